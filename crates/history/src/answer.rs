@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use canary_core::{LatencyCode, Wall, is_slow};
 
-use self::breaks::{PAUSE_MARGIN, Spans};
+pub(crate) use self::breaks::PAUSE_MARGIN;
 pub use self::counts::Noticeable;
 use self::record::Fault;
 pub use self::record::{
@@ -23,6 +23,7 @@ pub use self::record::{
 use crate::minute::Minute;
 use crate::sample::Sample;
 use crate::seconds;
+use crate::spans::Spans;
 
 /// The stop of a bot explains a gap that began at most this much earlier.
 const STOP_WITHIN: Duration = Duration::from_secs(30);

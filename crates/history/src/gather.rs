@@ -1,12 +1,13 @@
 //! Records that travel between bots: their clocks differ, and several bots may have copies of one
 //! row.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use canary_core::{NodeName, Wall};
 
 use crate::minute::Minute;
+use crate::sample::Sample;
 use crate::segment::{Change, Record, Writer};
 
 /// Smaller differences between clocks are ignored. They are within the time of a message.
@@ -112,6 +113,34 @@ pub fn add(records: &mut Vec<Record>, others: Vec<Record>) {
         Record::Nodes(_) | Record::Event(_) | Record::Members(_) => true,
     };
     records.extend(others.into_iter().filter(is_new));
+}
+
+/// The records that complete a copy of a source's own ones. Readers merge the rows of one minute.
+pub fn lacking(copy: Vec<Record>, own: Vec<Record>) -> Vec<Record> {
+    let mut held: BTreeMap<(Minute, NodeName), Sample> = BTreeMap::new();
+    let mut records = Vec::new();
+    for record in copy {
+        let Record::Row(row) = record else {
+            records.push(record);
+            continue;
+        };
+        for (target, sample) in row.samples {
+            let known = held.entry((row.minute, target));
+            known.and_modify(|known| *known = known.merged(sample)).or_insert(sample);
+        }
+    }
+    let known = records.len();
+    add(&mut records, own);
+    let mut new = records.split_off(known);
+    for record in &mut new {
+        let Record::Row(row) = record else { continue };
+        row.samples.retain_mut(|(target, sample)| {
+            let Some(copied) = held.remove(&(row.minute, target.clone())) else { return true };
+            *sample = sample.less(copied);
+            copied.unmeasured & sample.unmeasured != copied.unmeasured
+        });
+    }
+    new
 }
 
 /// The wanted minutes for which there is no row of `source`.

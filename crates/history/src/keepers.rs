@@ -18,6 +18,8 @@ const KEEPERS_MIN: usize = 3;
 /// mesh of up to 40 nodes, every bot stores all pairs and answers alone. 200 nodes have 8 keepers
 /// each.
 const PAIRS: usize = 1_600;
+/// A bot with at most so many other nodes copies all of them.
+pub(crate) const COPIES_ALL_MAX: usize = PAIRS.isqrt() - 1;
 
 /// A node whose measurements are stored, or a bot that can store those of others.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -11,7 +11,8 @@
 //!   the same format.
 //! * [`answer`] decides for one pair whether the network was the cause of a problem. An [`Inquiry`]
 //!   applies the rules and the recorded incidents to that question.
-//! * [`Quality`] sums up how good the network was, from a [`Summary`] of each source and day.
+//! * [`Quality`] sums up how good the network was, from a [`Summary`] of each source and day. A pair
+//!   counts during the [`stays`] of both of its nodes.
 //!
 //! A second without a record is unknown. Nothing in this crate fills such gaps.
 
@@ -29,6 +30,8 @@ mod recorder;
 mod sample;
 mod seconds;
 mod segment;
+mod spans;
+mod stays;
 mod store;
 mod summary;
 pub mod when;
@@ -38,13 +41,13 @@ pub use answer::{
     Answer, Finding, History, Incident, IncidentKind, Noticeable, Question, USUAL_MINUTES, answer,
     first_record, state_at,
 };
-pub use gather::{add, missing, moved, packed, packed_latest};
+pub use gather::{add, lacking, missing, moved, packed, packed_latest};
 pub use inquiry::{Concern, Inquiry, Party};
 pub use keepers::{Candidate, candidates, is_keeper, keepers, zone};
 pub use members::Members;
 pub use minute::Minute;
 pub use needs::Needs;
-pub use quality::{Breaks, Figures, Quality, Times};
+pub use quality::{Breaks, Figures, Quality, Source};
 pub use recorder::{NODES_EVERY, Recorder};
 pub use sample::{Latency, Sample, lost_share};
 pub use seconds::{Seconds, gaps, minutes, period};
@@ -52,6 +55,8 @@ pub use segment::{
     Change, FormatError, MAGIC, Nodes, Record, Row, StoredEvent, Wanted, Writer, latest_members,
     read,
 };
+pub use spans::{Spans, Times};
+pub use stays::{NodeList, stays};
 pub use store::{Files, Memory, ReadError, Size, Store};
 pub use summary::{Counts, SUMMARY_MINUTES, Summary, Tally};
 pub use worst_pair::Trouble;

@@ -4,24 +4,37 @@
 //! refused while the bot of its target ran. It is **up** if it is not down and a direction worked.
 //! All other seconds are not measured. Availability is up ÷ (up + down), over all pairs. Short
 //! breaks between two probes do not count as available.
+//!
+//! A pair counts while both of its nodes are on their sides. The work grows with the pairs that
+//! existed, however many nodes came and went.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::{Range, RangeInclusive};
 use std::time::Duration;
 
 use canary_core::{LatencyCode, NodeName, Wall};
 
+use crate::answer::PAUSE_MARGIN;
 use crate::minute::Minute;
 use crate::needs::Needs;
 use crate::sample::lost_share;
 use crate::seconds::{Seconds, minutes};
+use crate::spans::{Spans, Times, later, overlap};
 use crate::summary::{Counts, SUMMARY_MINUTES, States, Summary};
 use crate::worst_pair::{Trouble, WorstPairs};
 
 type Runs = Vec<(u32, States)>;
 
-/// Nodes, each with the time in which it counts.
-pub type Times = BTreeMap<NodeName, Range<Wall>>;
+/// A node whose summary a report needs.
+#[derive(Clone, Debug)]
+pub struct Source {
+    /// The node.
+    pub name: NodeName,
+    /// Its target, if it has only one.
+    pub target: Option<NodeName>,
+    /// The minutes of a day in which it has pairs.
+    pub minutes: RangeInclusive<Minute>,
+}
 
 /// Short breaks of the network. Each cuts it into parts, and concerns the pairs between them.
 #[derive(Debug, Default)]
@@ -47,18 +60,18 @@ impl Breaks {
     }
 }
 
-fn overlap(one: &Range<Wall>, other: &Range<Wall>) -> Range<Wall> {
-    one.start.max(other.start)..one.end.min(other.end)
-}
-
 /// Sums up the summaries of all sources, one day after the other.
 #[derive(Debug)]
 pub struct Quality {
     sides: [Times; 2],
     period: Range<Wall>,
     needs: Needs,
-    /// The nodes that each planned maintenance covers.
-    planned: Vec<Times>,
+    /// When planned maintenance covers a node.
+    planned: Times,
+    /// When a node may not have answered, because its machine was paused.
+    paused: Times,
+    /// The first probe of a new pair is due within this time.
+    first_probe: Duration,
     /// Those of the present day.
     breaks: Breaks,
     /// The first minute of the present day.
@@ -78,7 +91,7 @@ pub struct Quality {
 pub struct Figures {
     /// The number of pairs. Both directions are one pair.
     pub pairs: u64,
-    /// The seconds in which a pair belongs to the report, summed over all pairs.
+    /// The seconds in which a pair should have been measured, summed over all pairs.
     pub seconds: u64,
     /// The seconds in which a pair was up, summed over all pairs.
     pub up: u64,
@@ -116,28 +129,42 @@ impl Quality {
     /// Begins a report about all pairs with one node on each side. The sides may overlap.
     /// Directions that are not required are left out, and so are pairs that have no other.
     pub fn new(sides: [Times; 2], period: Range<Wall>, needs: Needs) -> Self {
-        let (day, any_down) =
-            (Minute::of(period.start), vec![Seconds::NONE; SUMMARY_MINUTES as usize]);
-        let (planned, breaks, waiting, medians, figures, worst_pairs) = Default::default();
         Self {
             sides,
+            day: Minute::of(period.start),
             period,
             needs,
-            planned,
-            breaks,
-            day,
-            waiting,
-            any_down,
-            medians,
-            figures,
-            worst_pairs,
+            planned: Times::new(),
+            paused: Times::new(),
+            first_probe: Duration::ZERO,
+            breaks: Breaks::default(),
+            waiting: BTreeMap::new(),
+            any_down: vec![Seconds::NONE; SUMMARY_MINUTES as usize],
+            medians: BTreeMap::new(),
+            figures: Figures::default(),
+            worst_pairs: WorstPairs::default(),
         }
     }
 
-    /// Counts a pair apart while it is down, and one of its nodes is in one of these times.
+    /// Counts a pair apart while it is down, and one of its nodes is in these times.
     #[must_use]
-    pub fn with_planned(self, planned: Vec<Times>) -> Self {
+    pub fn with_planned(self, planned: Times) -> Self {
         Self { planned, ..self }
+    }
+
+    /// Takes the failures of a pair for not measured while one of its machines was paused.
+    #[must_use]
+    pub fn with_paused(self, mut paused: Times) -> Self {
+        for time in paused.values_mut() {
+            *time = Spans::new(time.periods(), PAUSE_MARGIN);
+        }
+        Self { paused, ..self }
+    }
+
+    /// Expects the first result of a new pair after this time.
+    #[must_use]
+    pub fn with_first_probe(self, first_probe: Duration) -> Self {
+        Self { first_probe, ..self }
     }
 
     /// Sets the breaks of the present day.
@@ -147,29 +174,30 @@ impl Quality {
 
     /// Whether a node of this side, 0 or 1, must reach a node of the other one.
     pub fn is_required_from(&self, side: usize) -> bool {
-        self.sides[side].keys().any(|source| self.targets(source, 1 - side).next().is_some())
+        let targets = self.sides[1 - side].keys();
+        self.sides[side].keys().any(|from| targets.clone().any(|to| self.is_required(from, to)))
     }
 
-    /// The nodes of a side that `source` must reach.
-    fn targets(&self, source: &NodeName, side: usize) -> impl Iterator<Item = &NodeName> {
-        self.sides[side].keys().filter(move |to| *to != source && !self.needs.excludes(source, to))
+    fn is_required(&self, source: &NodeName, target: &NodeName) -> bool {
+        source != target && !self.needs.excludes(source, target)
     }
 
     /// The time in which the first node is on the first side, and the other one on the second.
-    fn time_across(&self, [one, other]: [&NodeName; 2]) -> Option<Range<Wall>> {
-        let time = overlap(self.sides[0].get(one)?, self.sides[1].get(other)?);
+    fn time_across(&self, [one, other]: [&NodeName; 2]) -> Option<Spans> {
+        let time = self.sides[0].get(one)?.and(self.sides[1].get(other)?);
         (one != other && !time.is_empty()).then_some(time)
     }
 
     /// The time in which a pair belongs to the report.
-    fn time_of(&self, [one, other]: [&NodeName; 2]) -> Option<Range<Wall>> {
-        let times = [[one, other], [other, one]].into_iter().filter_map(|of| self.time_across(of));
-        times.reduce(|one, other| one.start.min(other.start)..one.end.max(other.end))
+    fn time_of(&self, [one, other]: [&NodeName; 2]) -> Spans {
+        let ways = [[one, other], [other, one]].map(|way| self.time_across(way));
+        ways.iter().flatten().flat_map(Spans::periods).collect()
     }
 
-    fn nodes(&self) -> impl Iterator<Item = &NodeName> + Clone {
-        let [one, other] = &self.sides;
-        one.keys().chain(other.keys().filter(|node| !one.contains_key(*node)))
+    /// The part of a period of a pair in which it should have results.
+    fn due(&self, time: Range<Wall>) -> Range<Wall> {
+        let is_new = time.start > self.period.start;
+        if is_new { later(time.start, self.first_probe)..time.end } else { time }
     }
 
     /// The parts of the period that have one summary each.
@@ -179,21 +207,42 @@ impl Quality {
         firsts.map(|first| first..=first.plus(i64::from(SUMMARY_MINUTES) - 1).min(last)).collect()
     }
 
-    /// The nodes whose summaries are needed, each with its target if it has only one.
-    pub fn sources(&self) -> Vec<(NodeName, Option<NodeName>)> {
-        let with_target = |source: &NodeName| {
-            let sides = (0..2).filter(|side| self.sides[*side].contains_key(source));
-            let mut targets = sides.flat_map(|side| self.targets(source, 1 - side));
-            let first = targets.next()?;
-            Some((source.clone(), targets.all(|other| other == first).then(|| first.clone())))
-        };
-        self.nodes().filter_map(with_target).collect()
+    /// The nodes whose summaries are needed for one of the [`days`](Self::days).
+    pub fn sources(&self, day: &RangeInclusive<Minute>) -> Vec<Source> {
+        let day = day.start().start()..day.end().plus(1).start();
+        let sides = self.sides.each_ref().map(|side| times_within(side, &day));
+        let times = sides.each_ref().map(|side| side.values().flat_map(Spans::periods).collect());
+        let names: BTreeSet<_> = sides.iter().flat_map(BTreeMap::keys).collect();
+        names.into_iter().filter_map(|name| self.source(name, &sides, &times)).collect()
     }
 
-    /// Adds the summary of a source for the present day.
-    pub fn add(&mut self, source: &NodeName, summary: Summary) {
+    /// `times` are those in which each side has any node. `None` if the node has no pair.
+    fn source(&self, name: &NodeName, sides: &[Times; 2], times: &[Spans; 2]) -> Option<Source> {
+        let mut periods = Vec::new();
+        let mut targets = Vec::new();
+        for (side, other) in [(0, 1), (1, 0)] {
+            let Some(own) = sides[side].get(name) else { continue };
+            periods.extend(own.and(&times[other]).periods());
+            targets.extend(sides[other].keys().filter(|to| self.is_required(name, to)).take(2));
+        }
+        let first = *targets.first()?;
+        let start = periods.iter().map(|period| period.start).min()?;
+        let end = periods.iter().map(|period| period.end).max()?;
+        Some(Source {
+            name: name.clone(),
+            target: targets.iter().all(|other| *other == first).then(|| first.clone()),
+            minutes: minutes(&(start..end)),
+        })
+    }
+
+    /// Adds the summary of a source for its minutes of the present day.
+    pub fn add(&mut self, Source { name: source, minutes, .. }: &Source, summary: Summary) {
         let mut backs = self.waiting.remove(source).unwrap_or_default();
-        for (target, pair) in summary.0 {
+        let before = minutes.start().0.saturating_sub(self.day.0);
+        for (target, mut pair) in summary.0 {
+            if before > 0 {
+                pair.runs.insert(0, (before, States::default()));
+            }
             let ways = [[source, &target], [&target, source]];
             let Some(way) = ways.iter().position(|of| self.time_across(*of).is_some()) else {
                 continue;
@@ -230,13 +279,15 @@ impl Quality {
 
     /// Counts the seconds of both directions of a pair.
     fn count(&mut self, pair: [&NodeName; 2], there: &[(u32, States)], back: &[(u32, States)]) {
-        let Some(time) = self.time_of(pair) else { return };
-        let planned = self.planned.iter().flat_map(|times| pair.map(|node| times.get(node)));
-        let planned: Vec<_> = planned.flatten().cloned().collect();
+        let time = self.time_of(pair);
+        let due: Spans = time.periods().map(|period| self.due(period)).collect();
+        let planned = time_of_either(&self.planned, pair);
+        let paused = time_of_either(&self.paused, pair);
         let breaks = self.breaks.of(pair);
         let before = self.figures;
         // These minutes may belong to one of the times only in part.
-        let edges = planned.iter().chain(&breaks).chain([&time]);
+        let edges = [&time, &due, &planned, &paused].into_iter().flat_map(Spans::periods);
+        let edges = edges.chain(breaks.iter().cloned());
         let mut edges: Vec<_> = edges.flat_map(|of| [of.start, of.end].map(Minute::of)).collect();
         edges.sort_unstable();
         let last = *minutes(&self.period).end();
@@ -251,15 +302,18 @@ impl Quality {
             let [(_, one), (_, other)] = runs;
             let edge = edges.get(edges.partition_point(|edge| *edge < minute));
             let whole = edge.map_or(end, |edge| end.min(*edge)).0 - minute.0;
-            let asked = Seconds::of(minute, &time);
+            let asked = time.seconds(minute);
             // The last result of a bot that is killed stays valid for a moment.
             let ran = |of: States| !(!of.known()).widened(1).widened(-1).widened(-1);
             let refused = one.refused & ran(other) | other.refused & ran(one);
             let failing = (one.silent | other.silent | refused) & asked;
             let length = runs[0].0.min(runs[1].0).min(whole).max(1);
-            let unplanned =
-                planned.iter().fold(asked, |rest, time| rest & !Seconds::of(minute, time));
-            let (down, up) = (failing & unplanned, (one.works | other.works) & asked & !failing);
+            let up = (one.works | other.works) & asked & !failing;
+            let failing = failing & !paused.seconds(minute);
+            let unplanned = asked & !planned.seconds(minute);
+            let down = failing & unplanned;
+            let early = (up | failing) & !due.seconds(minute);
+            self.figures.seconds += early.count() * u64::from(length);
             self.figures.planned_down += (failing & !down).count() * u64::from(length);
             self.figures.down += down.count() * u64::from(length);
             self.figures.up += up.count() * u64::from(length);
@@ -295,19 +349,48 @@ impl Quality {
             .find(|(_, count)| before.checked_sub(**count).map(|rest| before = rest).is_none());
         let mut figures =
             Figures { median: median.map(|(median, _)| median.decode()), ..self.figures };
-        let mut nodes = self.nodes();
-        while let Some(one) = nodes.next() {
-            let is_required = |other: &&NodeName| {
-                !self.needs.excludes(one, other) || !self.needs.excludes(other, one)
-            };
-            for time in
-                nodes.clone().filter(is_required).filter_map(|other| self.time_of([one, other]))
-            {
-                figures.pairs += 1;
-                figures.seconds +=
-                    time.end.unix_millis().div_ceil(1_000) - time.start.unix_millis() / 1_000;
+        let stays = self.stays();
+        for (index, (stay, one)) in stays.iter().enumerate() {
+            let joined = stays[index + 1..].iter().take_while(|(next, _)| next.start < stay.end);
+            for (next, other) in joined {
+                if !self.is_required(one, other) && !self.is_required(other, one) {
+                    continue;
+                }
+                // Nodes that come back meet several times.
+                let meeting = overlap(stay, next);
+                let time = self.time_of([one, other]);
+                let first = time.periods().next();
+                figures.pairs += u64::from(first.is_some_and(|of| meeting.contains(&of.start)));
+                let due = time.within(&meeting).map(|period| self.due(period));
+                for Range { start, end } in due.filter(|period| !period.is_empty()) {
+                    figures.seconds +=
+                        end.unix_millis().div_ceil(1_000) - start.unix_millis() / 1_000;
+                }
             }
         }
         figures
     }
+
+    /// The periods in which a node is on any side, the earliest first.
+    fn stays(&self) -> Vec<(Range<Wall>, &NodeName)> {
+        let names: BTreeSet<_> = self.sides.iter().flat_map(BTreeMap::keys).collect();
+        let mut stays = Vec::new();
+        for name in names {
+            let times = self.sides.iter().filter_map(|side| side.get(name));
+            let time: Spans = times.flat_map(Spans::periods).collect();
+            stays.extend(time.periods().map(|period| (period, name)));
+        }
+        stays.sort_by_key(|(period, _)| period.start);
+        stays
+    }
+}
+
+/// The nodes that have a time within a period, each with that time.
+fn times_within(times: &Times, period: &Range<Wall>) -> Times {
+    let times = times.iter().filter(|(_, time)| time.during(period).is_some());
+    times.map(|(name, time)| (name.clone(), time.within(period).collect())).collect()
+}
+
+fn time_of_either(times: &Times, pair: [&NodeName; 2]) -> Spans {
+    pair.into_iter().filter_map(|node| times.get(node)).flat_map(Spans::periods).collect()
 }

@@ -1,7 +1,7 @@
 //! Turns the snapshots of a bot into records: a row for each source and minute, and each change of
 //! state with its time.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use canary_core::{
     NodeName, Now, Pair, Row as Published, Snapshot, State, Status, Time, Version, Wall, is_slow,
 };
 
-use crate::keepers::{Candidate, candidates, is_keeper};
+use crate::keepers::{COPIES_ALL_MAX, Candidate, candidates, is_keeper};
 use crate::members::Members;
 use crate::minute::Minute;
 use crate::sample::{Latency, Sample};
@@ -75,8 +75,10 @@ struct Copied {
     /// The probes of the latest frame, and those of earlier ones that no pair has got.
     attempts: u32,
     /// Whether the row was current during all of this minute. If not, the copy may lack failures,
-    /// and is not recorded.
+    /// and is recorded only if the node is gone.
     is_whole: bool,
+    /// Whether the node has just joined, and its first row has not arrived.
+    is_new: bool,
     pairs: BTreeMap<NodeName, Track>,
 }
 
@@ -105,6 +107,12 @@ struct Clock {
 }
 
 impl Clock {
+    /// The same at an earlier time.
+    fn back_to(self, time: Time) -> Self {
+        let time = time.min(self.now.time);
+        Self { now: Now { time, wall: wall_of(self.now, time) }, ..self }
+    }
+
     /// The seconds of the minute between two times.
     fn seconds(self, from: Time, to: Time) -> Seconds {
         Seconds::of(self.minute, &period(wall_of(self.now, from), wall_of(self.now, to)))
@@ -187,9 +195,14 @@ impl Track {
         }
     }
 
-    /// Notes that the bot of the target does not run. Its last success says nothing about this time.
-    fn miss_target(&mut self) {
-        self.open = self.open.filter(|_| self.has_failed());
+    /// Notes that the target left the mesh. The latest result says nothing about later times.
+    fn end(&mut self, left_at: Time, pace: Pace, clock: Clock) {
+        // A dead node that is removed counts as having left at its last heartbeat.
+        let until = if self.has_failed() { clock.now.time } else { left_at };
+        if let Some(open) = self.held(until, pace) {
+            self.measured = self.measured | clock.seconds(open, until);
+        }
+        self.open = None;
     }
 
     /// Adds a result. Returns whether the state of the pair changed.
@@ -257,7 +270,11 @@ impl Recorder {
             records = self.take(snapshot);
             self.copies.values_mut().for_each(|copied| copied.is_whole = is_steady);
         }
-        if minute != self.minute || snapshot.members.len() != self.members {
+        let has_changed = minute != self.minute || snapshot.members.len() != self.members;
+        if has_changed || snapshot.present().nth(COPIES_ALL_MAX).is_none() {
+            self.choose_copies(snapshot, is_steady);
+        }
+        if has_changed {
             records.extend(self.see_nodes(snapshot, minute));
             if minute != self.minute {
                 records.extend(self.list_members(snapshot, minute, false));
@@ -293,6 +310,8 @@ impl Recorder {
     pub fn take(&mut self, snapshot: &Snapshot) -> Vec<Record> {
         let records = self.records(None, snapshot, snapshot.now.wall);
         self.changes.clear();
+        self.copies.retain(|source, _| snapshot.member(source).is_some_and(has_not_left));
+        self.sources.retain(|(source, _)| snapshot.member(source).is_some_and(has_not_left));
         let tracks = self.copies.values_mut().map(|copied| &mut copied.pairs);
         for pairs in tracks.chain([&mut self.own]) {
             pairs.retain(|name, track| {
@@ -321,36 +340,39 @@ impl Recorder {
 
     /// The records of the current minute, in which valid results hold up to `until`.
     fn records(&self, wanted: Option<&NodeName>, snapshot: &Snapshot, until: Wall) -> Vec<Record> {
-        let row = |source: &NodeName, pairs: &BTreeMap<NodeName, Track>| {
-            let publisher = snapshot.member(source);
-            let sample = |(target, track): (&NodeName, &Track)| {
-                let pace = Pace::of(snapshot, publisher, snapshot.member(target));
-                Some((target.clone(), track.sample(pace, self.clock(snapshot), until)?))
-            };
-            let samples = pairs.iter().filter_map(sample).collect();
-            Row { source: source.clone(), minute: self.minute, samples }
-        };
-        let copies = (self.copies.iter())
-            .filter(|(source, copied)| copied.is_whole && is_current(snapshot, source))
-            .map(|(source, copied)| (source, &copied.pairs));
-        let rows = std::iter::once((&snapshot.me.name, &self.own))
-            .chain(copies)
-            .filter(|(source, _)| wanted.is_none_or(|wanted| wanted == *source))
-            .map(|(source, pairs)| row(source, pairs))
-            .filter(|row| {
-                !row.samples.is_empty() || row.source == snapshot.me.name && only_accepts(snapshot)
-            })
-            .map(Record::Row);
-        rows.chain(self.changes.iter().cloned().map(Record::Change)).collect()
+        let me = &snapshot.me.name;
+        let clock = self.clock(snapshot);
+        let mut rows = Vec::new();
+        if wanted.is_none_or(|wanted| wanted == me) {
+            rows.push(row(me, &self.own, snapshot, clock, until));
+        }
+        for (source, copied) in &self.copies {
+            let is_wanted = wanted.is_none_or(|wanted| wanted == source);
+            let Some(member) = snapshot.member(source).filter(|_| is_wanted) else { continue };
+            if !member.status.is_present() {
+                // The node may never return, and its own record with it.
+                let clock = clock.back_to(member.row_holds_at);
+                rows.push(row(source, &copied.pairs, snapshot, clock, clock.now.wall));
+            } else if copied.is_whole && is_current(snapshot, source) {
+                rows.push(row(source, &copied.pairs, snapshot, clock, until));
+            }
+        }
+        rows.retain(|row| !row.samples.is_empty() || row.source == *me && only_accepts(snapshot));
+        let changes = self.changes.iter().cloned().map(Record::Change);
+        rows.into_iter().map(Record::Row).chain(changes).collect()
     }
 
-    /// Ends the successes of the pairs to nodes whose bots were stopped.
+    /// Ends the pairs to nodes that left the mesh.
     fn read_left(&mut self, snapshot: &Snapshot) {
+        let clock = self.clock(snapshot);
         for member in snapshot.members.iter().filter(|member| member.status == Status::Left) {
             let copies = self.copies.values_mut().map(|copied| &mut copied.pairs);
             let rows = copies.chain([&mut self.own]);
-            rows.filter_map(|pairs| pairs.get_mut(&member.record.name))
-                .for_each(Track::miss_target);
+            for track in rows.filter_map(|pairs| pairs.get_mut(&member.record.name)) {
+                if track.open.is_some() {
+                    track.end(member.since, Pace::of(snapshot, None, Some(member)), clock);
+                }
+            }
         }
     }
 
@@ -439,7 +461,12 @@ impl Recorder {
     fn read_others(&mut self, snapshot: &Snapshot) {
         let clock = self.clock(snapshot);
         for (source, copied) in &mut self.copies {
-            copied.is_whole &= is_current(snapshot, source);
+            let is_current = is_current(snapshot, source);
+            copied.is_new &= !is_current;
+            if copied.is_new {
+                continue;
+            }
+            copied.is_whole &= is_current;
             let Some(member) = snapshot.member(source) else { continue };
             let Some(row) = &member.row else { continue };
             let instance = member.record.instance.0;
@@ -454,32 +481,41 @@ impl Recorder {
         }
     }
 
-    /// Records the nodes of the mesh, and decides whose rows this bot copies.
-    fn see_nodes(&mut self, snapshot: &Snapshot, minute: Minute) -> Option<Record> {
+    /// Decides whose rows this bot copies. `is_steady` is true if it has seen the time before.
+    fn choose_copies(&mut self, snapshot: &Snapshot, is_steady: bool) {
         let candidates = candidates(snapshot);
-        let others = || snapshot.nodes().filter(|member| member.status != Status::Left);
         let source = |member: &MemberView| (member.record.name.clone(), member.status.is_present());
-        let sources: Vec<_> = others().map(source).collect();
-        if candidates != self.candidates || sources != self.sources {
-            let rules = snapshot.rules();
-            let me = Candidate::new(&snapshot.me, rules);
-            let is_mine = |member: &&MemberView| {
-                let name = &member.record.name;
-                // A bot that is cut off is the only candidate. It must not copy the rows of all nodes
-                // when they come back.
-                let may_copy = member.status.is_present() || self.copies.contains_key(name);
-                may_copy
-                    && is_keeper(&me, &Candidate::new(&member.record, rules), &candidates, rules)
-            };
-            let mine: BTreeSet<_> =
-                others().filter(is_mine).map(|member| member.record.name.clone()).collect();
-            self.copies.retain(|source, _| mine.contains(source));
-            for source in mine {
-                self.copies.entry(source).or_default();
-            }
-            (self.candidates, self.sources) = (candidates, sources);
+        let sources: Vec<_> = others(snapshot).map(source).collect();
+        if candidates == self.candidates && sources == self.sources {
+            return;
         }
-        let mut nodes: Vec<_> = others()
+        let rules = snapshot.rules();
+        let me = Candidate::new(&snapshot.me, rules);
+        let mut former = std::mem::take(&mut self.copies);
+        for MemberView { record, status, .. } in others(snapshot) {
+            let copied = former.remove(&record.name);
+            // A bot that is cut off is the only candidate. It must not copy the rows of all nodes
+            // when they come back.
+            let may_copy = status.is_present() || copied.is_some();
+            if !may_copy || !is_keeper(&me, &Candidate::new(record, rules), &candidates, rules) {
+                continue;
+            }
+            let was_there = self.sources.binary_search_by(|(name, _)| name.cmp(&record.name));
+            let is_new =
+                is_steady && was_there.is_err() && record.incarnation > snapshot.me.incarnation;
+            let instance = record.instance.0;
+            let new = Copied { instance, is_whole: is_new, is_new, ..Copied::default() };
+            self.copies.insert(record.name.clone(), copied.unwrap_or(new));
+        }
+        // The rest has left the mesh, and is kept until its last minute is recorded.
+        self.copies.append(&mut former);
+        self.candidates = candidates;
+        self.sources = sources;
+    }
+
+    /// Records the nodes of the mesh.
+    fn see_nodes(&mut self, snapshot: &Snapshot, minute: Minute) -> Option<Record> {
+        let mut nodes: Vec<_> = others(snapshot)
             .filter(|member| member.expected || member.status.is_present())
             .map(|member| (member.record.name.clone(), member.status))
             .chain([(snapshot.me.name.clone(), Status::Alive)])
@@ -525,6 +561,31 @@ impl Recorder {
         let (at, by) = (snapshot.now.wall, snapshot.me.name.clone());
         Some(Record::Members(Members { at, by, list }))
     }
+}
+
+fn has_not_left(member: &MemberView) -> bool {
+    member.status != Status::Left
+}
+
+/// The other known nodes that have not left.
+fn others(snapshot: &Snapshot) -> impl Iterator<Item = &MemberView> {
+    snapshot.nodes().filter(|member| has_not_left(member))
+}
+
+/// The row of a source, in which valid results hold up to `until`.
+fn row(
+    source: &NodeName,
+    pairs: &BTreeMap<NodeName, Track>,
+    snapshot: &Snapshot,
+    clock: Clock,
+    until: Wall,
+) -> Row {
+    let publisher = snapshot.member(source);
+    let samples = pairs.iter().filter_map(|(target, track)| {
+        let pace = Pace::of(snapshot, publisher, snapshot.member(target));
+        Some((target.clone(), track.sample(pace, clock, until)?))
+    });
+    Row { source: source.clone(), minute: clock.minute, samples: samples.collect() }
 }
 
 /// Whether the results of a node arrive. If not, earlier ones say nothing about the present.

@@ -64,6 +64,17 @@ impl Sample {
         self.latency.map(|latency| latency.median.decode())
     }
 
+    /// The same without the counts of a part of its minute.
+    pub(crate) fn less(self, part: Self) -> Self {
+        Self {
+            attempts: self.attempts.saturating_sub(part.attempts),
+            failures: self.failures.saturating_sub(part.failures),
+            losses: self.losses.saturating_sub(part.losses),
+            lost: [0, 1].map(|way| self.lost[way].saturating_sub(part.lost[way])),
+            ..self
+        }
+    }
+
     /// Combines two records of the same minute. There are two if the bot was restarted, or if its
     /// clock was set back.
     #[must_use]

@@ -109,13 +109,20 @@ impl Summary {
         tally.finish()
     }
 
-    /// The most minutes that any pair has a record of.
+    /// The number of minutes in which any pair has a record.
     pub fn minutes(&self) -> u32 {
-        let known = |pair: &OfPair| {
-            let runs = pair.runs.iter().filter(|(_, states)| states.known() != Seconds::NONE);
-            runs.map(|(minutes, _)| minutes).sum()
-        };
-        self.0.values().map(known).max().unwrap_or_default()
+        let mut is_known = [false; SUMMARY_MINUTES as usize];
+        for pair in self.0.values() {
+            let mut first = 0;
+            for (minutes, states) in &pair.runs {
+                let end = first + *minutes as usize;
+                if states.known() != Seconds::NONE {
+                    is_known[first..end].fill(true);
+                }
+                first = end;
+            }
+        }
+        is_known.into_iter().map(u32::from).sum()
     }
 
     /// The packed form, for another bot.
@@ -175,7 +182,11 @@ pub struct Tally {
     before: Minute,
     len: usize,
     source: Option<NodeName>,
-    pairs: BTreeMap<NodeName, Minutes>,
+    /// The place of each target in `pairs`.
+    places: BTreeMap<NodeName, usize>,
+    pairs: Vec<Minutes>,
+    /// The targets of the previous row with their places. Most rows have the same ones.
+    previous: Vec<(NodeName, Option<usize>)>,
 }
 
 #[derive(Debug, Default)]
@@ -197,16 +208,23 @@ impl Tally {
             before: minutes.start().plus(-1),
             len: count as usize + 2,
             source: None,
-            pairs: BTreeMap::new(),
+            places: BTreeMap::new(),
+            pairs: Vec::new(),
+            previous: Vec::new(),
         }
     }
 
-    fn pair(&mut self, target: &NodeName) -> Option<&mut Minutes> {
-        if !self.pairs.contains_key(target) && self.pairs.len() < PAIRS_MAX {
-            let (measured, medians) = (vec![Seconds::NONE; self.len], vec![None; self.len]);
-            self.pairs.insert(target.clone(), Minutes { measured, medians, ..Minutes::default() });
+    /// `None` if there are too many pairs.
+    fn place(&mut self, target: &NodeName) -> Option<usize> {
+        if !self.places.contains_key(target) && self.pairs.len() < PAIRS_MAX {
+            self.places.insert(target.clone(), self.pairs.len());
+            self.pairs.push(Minutes {
+                measured: vec![Seconds::NONE; self.len],
+                medians: vec![None; self.len],
+                ..Minutes::default()
+            });
         }
-        self.pairs.get_mut(target)
+        self.places.get(target).copied()
     }
 
     /// Adds a record.
@@ -214,16 +232,21 @@ impl Tally {
         let index = record.minute().0.checked_sub(self.before.0).map(|index| index as usize);
         match (record, index.filter(|index| *index < self.len)) {
             (Record::Row(row), Some(index)) => {
-                for (target, sample) in &row.samples {
-                    let Some(pair) = self.pair(target) else { continue };
-                    pair.add(index, sample);
-                    pair.partial.add(row.minute, sample);
+                let targets = row.samples.iter().map(|(target, _)| target);
+                if !targets.clone().eq(self.previous.iter().map(|(target, _)| target)) {
+                    self.previous = targets.map(|to| (to.clone(), self.place(to))).collect();
+                }
+                for ((_, sample), (_, place)) in row.samples.iter().zip(&self.previous) {
+                    if let Some(place) = *place {
+                        self.pairs[place].add(index, sample);
+                        self.pairs[place].partial.add(row.minute, sample);
+                    }
                 }
                 self.source = Some(row.source);
             }
             (Record::Change(change), Some(_)) => {
-                if let Some(pair) = self.pair(&change.target.clone()) {
-                    pair.changes.push(change);
+                if let Some(place) = self.place(&change.target) {
+                    self.pairs[place].changes.push(change);
                 }
             }
             _ => {}
@@ -233,11 +256,14 @@ impl Tally {
     /// The summary of all records.
     pub fn finish(mut self) -> Summary {
         if let Some(source) = &self.source {
-            for (target, pair) in &mut self.pairs {
+            for (target, place) in &self.places {
+                let pair = &mut self.pairs[*place];
                 pair.partial.complete(source, target, &mut pair.changes);
             }
         }
-        let pairs = self.pairs.into_iter().map(|(target, pair)| (target, pair.finish(self.before)));
+        let pairs = self.places.into_iter().map(|(target, place)| {
+            (target, std::mem::take(&mut self.pairs[place]).finish(self.before))
+        });
         Summary(pairs.collect())
     }
 }

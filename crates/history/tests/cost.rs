@@ -10,7 +10,7 @@ use std::time::Instant;
 
 use canary_core::NodeName;
 use canary_history::{
-    Minute, Needs, Quality, Record, Recorder, Store, Summary, Tally, Wanted, packed,
+    Minute, Needs, Quality, Record, Recorder, Spans, Store, Summary, Tally, Wanted, packed,
 };
 use support::{Lab, name};
 
@@ -80,11 +80,12 @@ fn report(store: &Store, source: &NodeName, last: Minute) {
     store.read(&Wanted::for_summary(source, None, &day), &mut |record| tally.add(record));
     let (summary, summed) = (tally.finish().pack(), begun.elapsed());
     let period = last.plus(-days * 1_440).start()..last.start();
-    let zones = [0..100, 100..200].map(|zone| zone.map(|of| (name(of), period.clone())).collect());
+    let time = Spans::from_iter([period.clone()]);
+    let zones = [0..100, 100..200].map(|zone| zone.map(|of| (name(of), time.clone())).collect());
     let mut quality = Quality::new(zones, period, Needs::default());
     let (before, mut most, begun) = (memory("Anonymous:").unwrap(), 0, Instant::now());
-    for _ in quality.days() {
-        for (number, (source, _)) in quality.sources().iter().enumerate() {
+    for day in quality.days() {
+        for (number, source) in quality.sources(&day).iter().enumerate() {
             quality.add(source, Summary::unpack(&summary).unwrap());
             // Most pairs wait for their other direction after the first zone.
             most = most.max(if number == 99 { memory("Anonymous:").unwrap() } else { 0 });

@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use canary_core::{Failure, NodeName, Wall};
 use canary_history::{
-    Breaks, Change, Figures, Minute, Needs, Quality, Record, Row, Sample, Seconds, Summary, Times,
+    Breaks, Change, Figures, Minute, Needs, Quality, Record, Row, Sample, Seconds, Source, Spans,
+    Summary, Times,
 };
 
 /// 2026-11-01 00:00:00 UTC.
@@ -53,7 +54,10 @@ fn probed(pair: [&str; 2], minutes: u64, breaks: &[Range<u64>], how: Failure) ->
 }
 
 fn times(nodes: &[&str], time: &Range<u64>) -> Times {
-    nodes.iter().map(|node| (name(node), at(time.start)..at(time.end))).collect()
+    nodes
+        .iter()
+        .map(|node| (name(node), Spans::from_iter([at(time.start)..at(time.end)])))
+        .collect()
 }
 
 fn quality(sides: [&[&str]; 2], period: Range<u64>) -> Quality {
@@ -71,12 +75,12 @@ fn sum(quality: Quality, records: &[Record]) -> Figures {
 
 fn filled(mut quality: Quality, records: &[Record]) -> Quality {
     for day in quality.days() {
-        for (source, _) in quality.sources() {
-            let is_wanted = |record: &&Record| {
-                record.source() == Some(&source)
-                    && (day.start().plus(-1)..=*day.end()).contains(&record.minute())
-            };
-            let summary = Summary::of(&day, records.iter().filter(is_wanted).cloned().collect());
+        for source in quality.sources(&day) {
+            let wanted = source.minutes.start().plus(-1)..=*source.minutes.end();
+            let own = records.iter().filter(|record| {
+                record.source() == Some(&source.name) && wanted.contains(&record.minute())
+            });
+            let summary = Summary::of(&source.minutes, own.cloned().collect());
             quality.add(&source, Summary::unpack(&summary.pack()).unwrap());
         }
         quality.end_day();
@@ -143,7 +147,7 @@ fn planned_maintenance_is_counted_apart() {
     let records =
         probed(["a", "b"], 10, std::slice::from_ref(&(60_000..360_000)), Failure::Timeout);
     for (node, expected) in [("b", (300, 150, 150)), ("c", (300, 300, 0))] {
-        let planned = vec![times(&[node], &(120_000..270_000))];
+        let planned = times(&[node], &(120_000..270_000));
         let found = sum(quality([&["a"], &["b"]], 0..600_000).with_planned(planned), &records);
         assert_eq!((found.up, found.down, found.planned_down), expected);
     }
@@ -195,7 +199,8 @@ fn the_worst_pair_is_found_among_more_troubled_pairs_than_are_kept() {
         };
         let samples = all.iter().filter(|target| *target != source).map(sample).collect();
         let row = Record::Row(Row { source: name(source), minute: BEGIN, samples });
-        quality.add(&name(source), Summary::of(&(BEGIN..=BEGIN), vec![row]));
+        let source = Source { name: name(source), target: None, minutes: BEGIN..=BEGIN };
+        quality.add(&source, Summary::of(&(BEGIN..=BEGIN), vec![row]));
     }
     quality.end_day();
     let (nodes, trouble) = quality.worst_pair().unwrap();

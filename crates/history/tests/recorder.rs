@@ -7,8 +7,8 @@ use std::time::Duration;
 use crate::support::{Lab, name};
 use canary_core::{Attempt, Failure, LatencyCode, Pair, Status, Timing, Wall};
 use canary_history::{
-    Answer, Change, History, Minute, Question, Record, Recorder, Seconds, Wanted, answer, gaps,
-    packed, read,
+    Answer, Change, History, Minute, Question, Record, Recorder, Row, Sample, Seconds, Wanted,
+    answer, gaps, lacking, packed, read,
 };
 
 /// Records some minutes. The lab begins in the middle of a minute.
@@ -147,6 +147,57 @@ fn a_minute_that_this_bot_saw_only_in_part_has_no_copy() {
         let is_copied = [-1, 0, 1].map(|later| samples.contains_key(&minute.plus(later)));
         assert_eq!(is_copied, [true, false, true]);
     }
+}
+
+#[test]
+fn a_copy_has_the_last_minute_of_a_node_that_leaves_or_dies() {
+    for status in [Status::Left, Status::Dead] {
+        let mut lab = Lab::new(5, 0);
+        let mut recorder = Recorder::default();
+        // The lab begins 20 s after a full minute.
+        let mut records = record(&mut lab, &mut recorder, 110);
+        let minute = Minute::of(lab.now().wall);
+        lab.failing.insert((2, 3, Failure::Timeout));
+        records.extend(record(&mut lab, &mut recorder, 20));
+        lab.status[2] = status;
+        lab.late.insert(2);
+        records.extend(record(&mut lab, &mut recorder, 120));
+        let samples = of_pair(&records, 2, 3).samples;
+        let (last, sample) = samples.last_key_value().unwrap();
+        assert_eq!((*last, sample.failure), (minute, Some(Failure::Timeout)), "{status:?}");
+        let unmeasured: Vec<_> = sample.unmeasured.periods(minute).collect();
+        let [rest] = &unmeasured[..] else { panic!("{unmeasured:?}") };
+        assert!((29..=31).contains(&rest.end.since(rest.start).as_secs()), "{rest:?}");
+    }
+}
+
+#[test]
+fn a_source_completes_a_part_of_a_minute_and_no_probe_counts_twice() {
+    let minute = Minute(1_000);
+    let part = Seconds::of(minute, &(minute.start()..Wall::from_unix_millis(60_020_000)));
+    let whole = Sample { attempts: 20, failures: 9, ..Sample::default() };
+    let copied = Sample { attempts: 7, failures: 1, unmeasured: !part, ..whole };
+    let [own, mut copy] = [whole, copied].map(|sample| {
+        vec![Record::Row(Row { source: name(0), minute, samples: vec![(name(1), sample)] })]
+    });
+    for _ in 0..2 {
+        copy.extend(lacking(copy.clone(), own.clone()));
+        assert_eq!(of_pair(&copy, 0, 1).samples[&minute], whole);
+    }
+}
+
+#[test]
+fn a_dead_node_that_was_removed_no_longer_fails() {
+    let mut lab = Lab::new(5, 0);
+    let mut recorder = Recorder::default();
+    let mut records = record(&mut lab, &mut recorder, 70);
+    lab.lose(3, Failure::Timeout);
+    records.extend(record(&mut lab, &mut recorder, 60));
+    lab.status[3] = Status::Left;
+    lab.unmeasured.insert((2, 3));
+    let removed = Minute::of(lab.now().wall);
+    records.extend(record(&mut lab, &mut recorder, 180));
+    assert_eq!(of_pair(&records, 2, 3).samples.keys().last(), Some(&removed));
 }
 
 #[test]

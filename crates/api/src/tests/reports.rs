@@ -354,3 +354,76 @@ async fn every_question_about_the_past_needs_room_until_its_answer_is_sent() {
     drop(unread);
     api.get("/api/v2/report").await;
 }
+
+/// Removes the measurements from and to the goose in a period.
+fn without_goose(api: &Api, period: std::ops::Range<Wall>) {
+    for record in api.mesh.past.lock().unwrap().iter_mut() {
+        if let Past::Row(row) = record
+            && period.contains(&row.minute.start())
+        {
+            let is_source = row.source.as_str() == "goose";
+            row.samples.retain(|(target, _)| !is_source && target.as_str() != "goose");
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_pair_counts_while_both_of_its_nodes_belong_to_the_mesh() {
+    // The report is about 21:40 to 22:00. The goose has no record from 21:45 to 21:55.
+    let (all, rest) = (&THEN[..], &THEN[..2]);
+    let mut dead = mesh_of(1_700, all);
+    dead.members[1].status = Status::Dead;
+    for (case, meshes, measured) in [
+        ("it joins", vec![mesh_of(2_400, rest), mesh_of(1_100, all)], 1.0),
+        ("it leaves", vec![mesh_of(2_400, all), mesh_of(1_700, rest)], 1.0),
+        ("it returns", vec![mesh_of(2_400, all), mesh_of(1_700, rest), mesh_of(1_100, all)], 1.0),
+        ("it is dead", vec![mesh_of(2_400, all), dead], 2.0 / 3.0),
+    ] {
+        let api = api_after(&meshes);
+        without_goose(&api, ago(1_700)..ago(1_100));
+        let report = api.get("/api/v2/report?from=21:40&to=22:00").await;
+        assert_eq!(report["measured_ratio"], measured, "{case}");
+        assert_eq!(report["pairs"], 3, "{case}");
+    }
+}
+
+#[tokio::test]
+async fn nodes_that_never_met_are_no_pair() {
+    let later = [("owl", "a"), ("crow", "b"), ("duck", "a")];
+    let api = api_after(&[mesh_of(2_400, &THEN), mesh_of(1_700, &later)]);
+    assert_eq!(api.get("/api/v2/report?from=21:40&to=22:00").await["pairs"], 5);
+}
+
+#[tokio::test]
+async fn a_time_without_a_mesh_is_not_measured() {
+    let meshes = [mesh_of(2_400, &THEN), mesh_of(1_700, &THEN[..1]), mesh_of(1_100, &THEN)];
+    let api = api_after(&meshes);
+    let stopped = ago(1_700)..ago(1_100);
+    api.mesh
+        .past
+        .lock()
+        .unwrap()
+        .retain(|record| record.source().is_none() || !stopped.contains(&record.minute().start()));
+    // The records begin at 21:34.
+    for period in ["from=21:40&to=22:00", "from=21:24&to=21:44"] {
+        let report = api.get(&format!("/api/v2/report?{period}")).await;
+        assert_eq!(report["measured_ratio"], 0.5, "{period}");
+    }
+}
+
+#[tokio::test]
+async fn history_and_report_agree_that_a_paused_machine_is_not_the_network() {
+    for (node, down) in [("goose", 0.0), ("owl", 100.0)] {
+        let api = api();
+        let location = json!({ "scope": "node", "label": null, "nodes": [node] });
+        let found = json!({ "kind": "machine_paused", "location": location,
+            "at": crate::json::time(ago(591)), "length_seconds": 98.0, "summary": "It was paused." });
+        let event = json!({ "sequence": 1, "kind": "break", "break": found });
+        without_events(&api).push(stored(ago(490), event));
+        let question = "source=duck&target=goose&from=22:00&to=22:10";
+        let history = api.get(&format!("/api/v2/history?{question}")).await;
+        assert_eq!(history["cause"] == "network", down > 0.0, "{}", history["answer"]);
+        let report = api.get(&format!("/api/v2/report?{question}")).await;
+        assert_eq!(report["down_seconds"], down, "{node}");
+    }
+}

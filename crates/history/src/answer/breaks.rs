@@ -11,13 +11,14 @@ use crate::minute::Minute;
 use crate::sample::Sample;
 use crate::seconds::{minutes, period};
 use crate::segment::Change;
+use crate::spans::{Spans, later};
 use crate::when::length;
 
 /// The probes of different pairs begin at different times. This long after one pair failed, the
 /// others with the same fault have failed, too.
 const OTHERS_WITHIN: Duration = Duration::from_secs(15);
 /// A pair counts as failing until its next probe after a pause.
-pub(super) const PAUSE_MARGIN: Duration = Duration::from_secs(7);
+pub(crate) const PAUSE_MARGIN: Duration = Duration::from_secs(7);
 /// Whether a bot ran during a break is read from at most so many minutes after the period.
 const AFTER_MINUTES: i64 = 2;
 /// A bot reports a lack only after several probes in a row, which may take this long.
@@ -138,42 +139,10 @@ fn spell(question: &Question<'_>, breaks: &[(Option<Wall>, &Break)]) -> Option<S
     })
 }
 
-/// Periods in the order of time, none of which touches another one.
-pub(super) struct Spans(Vec<Range<Wall>>);
-
-impl Spans {
-    /// Joins periods, each with a margin at both ends.
-    pub(super) fn new(periods: impl Iterator<Item = Range<Wall>>, margin: Duration) -> Self {
-        let mut periods: Vec<_> =
-            periods.map(|known| known.start.back(margin)..later(known.end, margin)).collect();
-        periods.sort_unstable_by_key(|known| known.start);
-        periods.dedup_by(|next, known| {
-            let touches = next.start <= known.end;
-            known.end = if touches { known.end.max(next.end) } else { known.end };
-            touches
-        });
-        Self(periods)
-    }
-
-    fn of(incidents: &[Incident], kinds: &[IncidentKind], margin: Duration) -> Self {
-        let wanted = incidents.iter().filter(|incident| kinds.contains(&incident.kind));
-        Self::new(wanted.map(Incident::span), margin)
-    }
-
-    /// The first one that overlaps a period.
-    pub(super) fn during(&self, period: &Range<Wall>) -> Option<&Range<Wall>> {
-        let next = self.0.partition_point(|known| known.end <= period.start);
-        self.0.get(next).filter(|known| known.start < period.end)
-    }
-
-    pub(super) fn cover(&self, period: &Range<Wall>) -> bool {
-        self.during(period)
-            .is_some_and(|known| known.start <= period.start && period.end <= known.end)
-    }
-}
-
-fn later(at: Wall, by: Duration) -> Wall {
-    Wall::from_unix_millis(at.unix_millis().saturating_add(by.as_millis() as u64))
+/// The times of the incidents of some kinds, each with a margin at both ends.
+fn times_of(incidents: &[Incident], kinds: &[IncidentKind], margin: Duration) -> Spans {
+    let wanted = incidents.iter().filter(|incident| kinds.contains(&incident.kind));
+    Spans::new(wanted.map(Incident::span), margin)
 }
 
 /// The evidence about the causes of breaks.
@@ -226,11 +195,11 @@ impl<'a> Witnesses<'a> {
             question,
             history,
             back,
-            paths: Spans::of(incidents, &[PathsFailing, Degraded, LargeLost], Duration::ZERO),
-            nodes: Spans::of(incidents, &[NodeFailing], Duration::ZERO),
-            hosts: Spans::of(incidents, &[Host], 2 * OTHERS_WITHIN),
-            busy: Spans::of(incidents, &[Busy], 2 * OTHERS_WITHIN),
-            paused: Spans::of(incidents, &[IncidentKind::Paused], PAUSE_MARGIN),
+            paths: times_of(incidents, &[PathsFailing, Degraded, LargeLost], Duration::ZERO),
+            nodes: times_of(incidents, &[NodeFailing], Duration::ZERO),
+            hosts: times_of(incidents, &[Host], 2 * OTHERS_WITHIN),
+            busy: times_of(incidents, &[Busy], 2 * OTHERS_WITHIN),
+            paused: times_of(incidents, &[IncidentKind::Paused], PAUSE_MARGIN),
             lacking,
             is_chance: failed > 0.0 && fail_by_chance(failed, all, lost / f64::max(calm, 1.0)),
         }

@@ -32,7 +32,7 @@ pub struct NetworkReport {
     pub break_seconds: f64,
     /// How long at least one pair was down.
     pub any_down_seconds: u64,
-    /// The share of the period in which a pair was measured, on average.
+    /// The measured share of the time in which the pairs belonged to the mesh.
     pub measured_ratio: f64,
     /// The median of the hourly medians of all pairs.
     pub median_seconds: Option<f64>,

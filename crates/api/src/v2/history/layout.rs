@@ -7,7 +7,9 @@ use std::sync::Arc;
 
 use canary_core::reach::{Rule, RuleKind, Rules};
 use canary_core::{Labels, NodeName, Record as Node, Snapshot, Status, Target, Wall};
-use canary_history::{Minute, Needs, Record, StoredEvent, Times, Wanted};
+use canary_history::{
+    Minute, Needs, NodeList, Nodes, Record, Spans, StoredEvent, Times, Wanted, stays,
+};
 use serde::{Deserialize, Serialize};
 
 use super::episodes::events;
@@ -131,8 +133,8 @@ fn value_at<T>(values: &BTreeMap<Wall, T>, at: Wall) -> Option<&T> {
 /// The nodes, labels and rules of a period.
 pub(crate) struct Layout {
     pub(super) period: Range<Wall>,
-    /// The nodes that belonged to the mesh in a part of the period.
-    pub(super) members: BTreeSet<NodeName>,
+    /// The nodes that belonged to the mesh in the period, each with its time.
+    pub(super) members: Times,
     /// The records of each node, by the time from which they hold.
     records: BTreeMap<NodeName, BTreeMap<Wall, Arc<Node>>>,
     rules: BTreeMap<Wall, Rules>,
@@ -146,9 +148,10 @@ impl Layout {
         let known = snapshot.nodes().map(|member| &member.record).chain([&snapshot.me]);
         let all = snapshot.members.iter().map(|member| &member.record).chain([&snapshot.me]);
         let records = all.map(|node| (node.name.clone(), [(PRESENT, Arc::clone(node))].into()));
+        let whole = Spans::from_iter([period.clone()]);
         Self {
             period,
-            members: known.map(|node| node.name.clone()).collect(),
+            members: known.map(|node| (node.name.clone(), whole.clone())).collect(),
             records: records.collect(),
             rules: [(PRESENT, snapshot.rules().clone())].into(),
             me: Arc::clone(&snapshot.me),
@@ -164,40 +167,40 @@ impl Layout {
     /// The same from events of this bot that begin more than a day before the period.
     pub(super) async fn of(reading: &Reading, records: &[Record], period: Range<Wall>) -> Self {
         let mut layout = Self::present(&reading.source.snapshot(), period);
-        let present = std::mem::take(&mut layout.members);
         let mut notes: Vec<_> = events(records).filter(|event| is_note(&event.text)).collect();
         notes.sort_by_key(|note| note.at);
+        let mut lists = Vec::new();
         for note in notes {
             if let Ok(Note { layout: update }) = serde_json::from_str(&note.text) {
-                layout.apply(note.at, update);
+                lists.push(layout.apply(note.at, update));
             }
         }
         let first_whole = layout.rules.keys().next().copied().unwrap_or(PRESENT);
         if first_whole > layout.period.start {
-            layout.read_lists(reading, first_whole.min(layout.period.end)).await;
+            lists.extend(layout.read_lists(reading, first_whole.min(layout.period.end)).await);
         }
+        let members = stays(lists, &layout.period);
         // A bot that knew no other node may have the records of others now.
-        if layout.members.len() < 2 {
-            layout.members = present;
+        if members.len() >= 2 {
+            layout.members = members;
         }
         layout
     }
 
-    fn apply(&mut self, at: Wall, Update { groups, gone, rules }: Update) {
-        if at <= self.period.start {
-            self.members
-                .retain(|name| rules.is_none() && !gone.iter().any(|of| of == name.as_str()));
-        }
+    fn apply(&mut self, at: Wall, Update { groups, gone, rules }: Update) -> NodeList {
+        let gone = gone.iter().filter_map(|name| name.parse().ok()).collect();
+        let mut list = NodeList { at, nodes: BTreeSet::new(), gone, is_whole: rules.is_some() };
         self.rules.extend(rules.and_then(|rules| Some((at, rules.parse()?))));
         for Group { labels, port, nodes } in groups {
             let (labels, target) = (Labels::new(labels), Target::new(self.me.target.host(), port));
             let (Ok(labels), Ok(target)) = (labels, target) else { continue };
             for name in nodes.iter().filter_map(|name| name.parse::<NodeName>().ok()) {
-                self.members.extend((at < self.period.end).then(|| name.clone()));
+                list.nodes.insert(name.clone());
                 let (labels, target) = (labels.clone(), target.clone());
                 self.add(at, Arc::new(Node { name, labels, target, ..Node::clone(&self.me) }));
             }
         }
+        list
     }
 
     fn add(&mut self, at: Wall, node: Arc<Node>) {
@@ -209,10 +212,10 @@ impl Layout {
 
     /// Reads the time before the first note. Earlier releases store only lists of nodes, and of
     /// the other members with their labels.
-    async fn read_lists(&mut self, reading: &Reading, until: Wall) {
+    async fn read_lists(&mut self, reading: &Reading, until: Wall) -> Vec<NodeList> {
         let (mut first, last) =
             (Minute::of(self.period.start).plus(-LISTED_EVERY), Minute::of(until));
-        let mut at_begin = Vec::new();
+        let mut lists: Vec<NodeList> = Vec::new();
         while first <= last {
             let day = first..=last.min(first.plus(WHOLE_EVERY));
             first = day.end().plus(1);
@@ -220,9 +223,12 @@ impl Layout {
                 Wanted { events: false, nodes: true, ..Wanted::events_of(&self.me.name, day) };
             for record in reading.recall(wanted).await.records {
                 match record {
-                    Record::Nodes(list) if list.at <= self.period.start => at_begin = list.nodes,
-                    Record::Nodes(list) if list.at < until => {
-                        self.members.extend(list.nodes.into_iter().map(|(name, _)| name));
+                    Record::Nodes(Nodes { at, nodes }) if at < until => {
+                        let nodes = nodes.into_iter().map(|(name, _)| name).collect();
+                        // A month has thousands of lists, and most are the same.
+                        if lists.last().is_none_or(|last| last.nodes != nodes || last.at > at) {
+                            lists.push(NodeList { at, nodes, gone: Vec::new(), is_whole: true });
+                        }
                     }
                     Record::Members(members) if members.at < until => {
                         for member in members.list.expected {
@@ -233,7 +239,7 @@ impl Layout {
                 }
             }
         }
-        self.members.extend(at_begin.into_iter().map(|(name, _)| name));
+        lists
     }
 
     /// A node at a time. `None` if its labels are not known.
@@ -250,28 +256,22 @@ impl Layout {
         first.or(last)
     }
 
-    /// For each of these nodes that passes a test within a time: from when it first does, until it
-    /// last does.
-    pub(super) fn times<'a>(
-        &self,
-        names: impl IntoIterator<Item = &'a NodeName>,
-        within: &Range<Wall>,
-        passes: impl Fn(&Node) -> bool,
-    ) -> Times {
-        let mut times = Times::new();
-        for name in names {
+    /// The part of its time in which each node passes a test. Nodes that never do are left out.
+    pub(super) fn passing(&self, times: &Times, passes: impl Fn(&Node) -> bool) -> Times {
+        let mut passing = Times::new();
+        for (name, time) in times {
             let changes = self.records.get(name).into_iter().flat_map(BTreeMap::keys).copied();
-            let mut edges = vec![within.start];
-            edges.extend(changes.filter(|at| within.start < *at && *at < within.end));
-            edges.push(within.end);
+            let edges: Vec<_> =
+                [Wall::default()].into_iter().chain(changes).chain([PRESENT]).collect();
             let bare =
                 Node { name: name.clone(), labels: Labels::default(), ..Node::clone(&self.me) };
-            for part in edges.windows(2) {
-                if passes(self.node(name, part[0]).unwrap_or(&bare)) {
-                    times.entry(name.clone()).or_insert(part[0]..part[1]).end = part[1];
-                }
+            let parts = edges.windows(2).map(|part| part[0]..part[1]);
+            let parts = parts.filter(|part| passes(self.node(name, part.start).unwrap_or(&bare)));
+            let time = time.and(&parts.collect());
+            if !time.is_empty() {
+                passing.insert(name.clone(), time);
             }
         }
-        times
+        passing
     }
 }

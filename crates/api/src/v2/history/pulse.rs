@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use canary_core::{NodeName, Snapshot, Wall};
-use canary_history::{Breaks, Incident, IncidentKind, Record, StoredEvent, when};
+use canary_history::{Breaks, Incident, IncidentKind, Record, StoredEvent, Times, when};
 use canary_insight::pulse::{self, BreakKind, Fact, FactKind, Location, View};
 use canary_insight::released::sentences;
 use serde::{Deserialize, Serialize};
@@ -264,19 +264,38 @@ impl PastPulse {
         layout: &Layout,
     ) -> Breaks {
         let mut stalls = Breaks::default();
+        let nodes = nodes.iter().filter(|node| {
+            layout.members.get(*node).is_none_or(|stays| stays.within(time).next().is_some())
+        });
+        let nodes: Vec<_> = nodes.collect();
         for (span, found) in &self.breaks {
             if found.known_kind() == Some(BreakKind::Stalled)
                 && span.start < time.end
                 && time.start < span.end
             {
                 stalls.times.push(span.clone());
-                for node in nodes {
+                for &node in &nodes {
                     let part = found.location.part(node, span.start, layout);
                     stalls.parts.entry(node.clone()).or_default().push(part);
                 }
             }
         }
         stalls
+    }
+
+    /// The times in which the machines of nodes were paused.
+    pub(super) fn pauses(&self) -> Times {
+        let mut pauses = Times::new();
+        for (span, found) in &self.breaks {
+            if found.known_kind() != Some(BreakKind::MachinePaused) {
+                continue;
+            }
+            for node in found.location.nodes.iter().filter_map(|node| node.parse().ok()) {
+                let known = pauses.entry(node).or_default();
+                *known = known.periods().chain([span.clone()]).collect();
+            }
+        }
+        pauses
     }
 
     /// The times in which a short break of this node would have been found.

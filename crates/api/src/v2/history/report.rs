@@ -10,7 +10,7 @@ use axum::extract::rejection::QueryRejection;
 use axum::extract::{Query, State};
 use axum::response::{IntoResponse, Response};
 use canary_core::{NodeName, Wall};
-use canary_history::{Figures, Quality, Summary, Times, Trouble, Wanted, when};
+use canary_history::{Figures, Quality, Source, Spans, Summary, Times, Trouble, Wanted, when};
 use canary_insight::Subkind;
 use futures_util::{StreamExt as _, stream};
 use http::{HeaderMap, header};
@@ -148,11 +148,15 @@ impl Side {
         let is_node = single.as_ref().is_some_and(|node| layout.node(node, period.end).is_some());
         let label = name.and_then(|name| name.split_once('=')).filter(|_| !is_node);
         let times = match (name, label) {
-            (None, _) => layout.times(&layout.members, period, |_| true),
+            (None, _) => layout.members.clone(),
             (_, Some((key, value))) => {
-                layout.times(&layout.members, period, |node| node.labels.value(key) == Some(value))
+                layout.passing(&layout.members, |node| node.labels.value(key) == Some(value))
             }
-            _ => layout.times(&single, period, |_| true),
+            _ => Times::from_iter(single.map(|node| {
+                // The layout may lack a node of which there are records.
+                let time = layout.members.get(&node).cloned();
+                (node, time.unwrap_or_else(|| Spans::from_iter([period.clone()])))
+            })),
         };
         let (name, nodes) = (name.unwrap_or(ALL).to_owned(), times.keys().cloned().collect());
         Self { name, nodes, times, is_label: label.is_some() }
@@ -215,30 +219,21 @@ async fn make(
     let layout = Layout::of(reading, &records, period.0..period.1).await;
     let (sides, quality) = begin(names, &layout);
     let nodes = &sides[0].nodes | &sides[1].nodes;
-    let mut quality = quality.with_planned(planned(&records, &nodes, &layout));
     let of_sides = sides.each_ref().map(|side| &side.nodes);
     let pulse =
         PastPulse::of((&records, &reading.source.pulse()), of_sides, &layout.period, &layout);
+    let mut quality = quality
+        .with_planned(planned(&records, &nodes, &layout))
+        .with_paused(pulse.pauses())
+        .with_first_probe(reading.source.snapshot().planned_interval);
     drop(records);
-    let (days, sources) = (quality.days(), quality.sources());
-    let (mut done, all) = (0, days.len() * sources.len());
+    let days = quality.days();
+    let all = days.iter().map(|day| quality.sources(day).len()).sum();
+    let mut done = 0;
     for day in days {
         let whole_day = day.start().start()..day.end().plus(1).start();
         quality.set_breaks(pulse.stalls(&nodes, &whole_day, &layout));
-        let asking = stream::iter(sources.clone()).map(|(source, target)| {
-            let (reading, day) = (reading.clone(), day.clone());
-            async move {
-                // The minutes of one pair are cheaper than a summary of all pairs.
-                let summary = match target {
-                    None => reading.source.summarize(source.clone(), day, &reading.permit).await,
-                    target => {
-                        let wanted = Wanted::for_summary(&source, target, &day);
-                        Summary::of(&day, reading.recall(wanted).await.records)
-                    }
-                };
-                (source, summary)
-            }
-        });
+        let asking = stream::iter(quality.sources(&day)).map(|source| summarize(reading, source));
         let mut asking = asking.buffer_unordered(AT_ONCE);
         while let Some((source, summary)) = asking.next().await {
             quality.add(&source, summary);
@@ -295,6 +290,19 @@ async fn make(
     }
     report.note = (!notes.is_empty()).then(|| notes.join(" "));
     report
+}
+
+async fn summarize(reading: &Reading, source: Source) -> (Source, Summary) {
+    let Source { name, target, minutes } = source.clone();
+    // The minutes of one pair are cheaper than a summary of all pairs.
+    let summary = match target {
+        None => reading.source.summarize(name, minutes, &reading.permit).await,
+        target => {
+            let wanted = Wanted::for_summary(&name, target, &minutes);
+            Summary::of(&minutes, reading.recall(wanted).await.records)
+        }
+    };
+    (source, summary)
 }
 
 fn pair([one, other]: &[NodeName; 2], trouble: &Trouble) -> ReportPair {

@@ -5,7 +5,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use canary_core::{NodeName, Record, Snapshot, Wall};
-use canary_history::{Times, when};
+use canary_history::{Spans, Times, when};
 use canary_insight::silences::covers_node;
 
 use super::layout::Layout;
@@ -16,12 +16,12 @@ pub(crate) fn nodes(snapshot: &Snapshot) -> impl Iterator<Item = &Arc<Record>> {
     snapshot.nodes().map(|member| &member.record).chain([&snapshot.me])
 }
 
-/// For each recorded silence, the nodes that it covered in the period of the layout.
+/// The times in which a recorded silence covered each of these nodes, in the period of the layout.
 pub(super) fn planned(
     records: &[canary_history::Record],
     nodes: &BTreeSet<NodeName>,
     layout: &Layout,
-) -> Vec<Times> {
+) -> Times {
     let period = &layout.period;
     let mut periods: BTreeMap<String, (Range<Wall>, Vec<String>)> = BTreeMap::new();
     for silence in stored_events::events(records).filter_map(|(_, event)| event.silence) {
@@ -31,8 +31,16 @@ pub(super) fn planned(
         let (known, _) = periods.entry(silence.id).or_insert((from..until, silence.covers));
         known.end = known.end.min(until);
     }
-    let with_nodes = |(range, covers): (Range<Wall>, Vec<String>)| {
-        layout.times(nodes, &range, |node| covers.iter().any(|entry| covers_node(entry, node)))
-    };
-    periods.into_values().filter(|(range, _)| !range.is_empty()).map(with_nodes).collect()
+    let mut planned = Times::new();
+    for (range, covers) in periods.into_values() {
+        let time = Spans::from_iter([range]);
+        let all = nodes.iter().map(|node| (node.clone(), time.clone())).collect();
+        let covered =
+            layout.passing(&all, |node| covers.iter().any(|entry| covers_node(entry, node)));
+        for (node, time) in covered {
+            let known = planned.entry(node).or_default();
+            *known = known.periods().chain(time.periods()).collect();
+        }
+    }
+    planned
 }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use canary_core::MemberView;
-use canary_history::{Minute, Wanted, add};
+use canary_history::{Minute, Wanted, lacking};
 
 use super::answerer::ROW_MINUTES_MAX;
 use super::keeper::Order;
@@ -55,9 +55,7 @@ impl Archive {
             ..Wanted::all(minutes)
         };
         let theirs = self.request(member, source, &wanted).await.ok()?;
-        let mut records = self.read(wanted).await?;
-        let known = records.len();
-        add(&mut records, theirs);
-        self.order(|reply| Order::Write(records.split_off(known), reply)).await
+        let records = lacking(self.read(wanted).await?, theirs);
+        self.order(|reply| Order::Write(records, reply)).await
     }
 }
