@@ -357,18 +357,27 @@ pub fn read(
     wanted: &Wanted,
     visit: &mut dyn FnMut(Record),
 ) -> Result<(), FormatError> {
-    read_up_to_damage(bytes, wanted, visit).map(drop)
+    read_up_to_damage(bytes, Checksums::Verify, wanted, visit).map(drop)
 }
 
-/// The same. Returns the number of bytes from the first damaged record to the end.
+/// Whether a reader verifies the checksums. That takes most of its time if it wants few records.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Checksums {
+    Verify,
+    /// The same bytes were verified before.
+    Skip,
+}
+
+/// Like [`read`]. Returns the number of bytes from the first damaged record to the end.
 pub(crate) fn read_up_to_damage(
     bytes: &[u8],
+    checksums: Checksums,
     wanted: &Wanted,
     visit: &mut dyn FnMut(Record),
 ) -> Result<usize, FormatError> {
     let mut decoder = Decoder { wanted, names: Vec::new(), before: BTreeMap::new(), pairs: 0 };
     let (mut extras, mut rest) = (Extras::default(), bytes.len().saturating_sub(MAGIC.len()));
-    for (kind, body) in records(bytes)? {
+    for (kind, body) in records(bytes, checksums)? {
         if decoder.decode(kind, body, extras, visit).is_err() {
             break;
         }
@@ -398,7 +407,7 @@ pub fn latest_members(bytes: &[u8]) -> Result<Option<Members>, FormatError> {
 /// The last list of members in a segment, and the minute of the last measurement.
 pub(crate) fn members_and_last_row(bytes: &[u8]) -> Result<(Option<Members>, Minute), FormatError> {
     let (mut latest, mut last_row) = (None, Minute::default());
-    for (kind, body) in records(bytes)? {
+    for (kind, body) in records(bytes, Checksums::Verify)? {
         match kind {
             kind::MEMBERS => latest = Members::unpack(Reader(body)).ok().or(latest),
             kind::ROW => {
@@ -414,7 +423,10 @@ pub(crate) fn members_and_last_row(bytes: &[u8]) -> Result<(Option<Members>, Min
 
 /// The kinds and bodies of all records up to the first one that is damaged. Later records may refer
 /// to it.
-fn records(bytes: &[u8]) -> Result<impl Iterator<Item = (u8, &[u8])>, FormatError> {
+fn records(
+    bytes: &[u8],
+    checksums: Checksums,
+) -> Result<impl Iterator<Item = (u8, &[u8])>, FormatError> {
     // A crash may cut the first bytes, and the answer of a bot may be empty.
     let rest: &[u8] = match bytes.split_at_checked(MAGIC.len()) {
         _ if MAGIC.starts_with(bytes) => &[],
@@ -426,16 +438,17 @@ fn records(bytes: &[u8]) -> Result<impl Iterator<Item = (u8, &[u8])>, FormatErro
         None => return Err(FormatError::Foreign),
     };
     let mut reader = Reader(rest);
-    Ok(std::iter::from_fn(move || record(&mut reader).ok()))
+    Ok(std::iter::from_fn(move || record(&mut reader, checksums).ok()))
 }
 
-fn record<'a>(reader: &mut Reader<'a>) -> Result<(u8, &'a [u8]), Malformed> {
+fn record<'a>(reader: &mut Reader<'a>, checksums: Checksums) -> Result<(u8, &'a [u8]), Malformed> {
     let (len, sum) = (reader.u32_le()? as usize, reader.u32_le()?);
     if len > RECORD_BYTES_MAX {
         return Err(Malformed);
     }
     let (kind, body) = reader.take(len)?.split_first().ok_or(Malformed)?;
-    if checksum(*kind, body) == sum { Ok((*kind, body)) } else { Err(Malformed) }
+    let is_right = checksums == Checksums::Skip || checksum(*kind, body) == sum;
+    if is_right { Ok((*kind, body)) } else { Err(Malformed) }
 }
 
 /// The bodies of the records that belong to the next row.
@@ -531,10 +544,11 @@ impl Decoder<'_> {
         visit: &mut dyn FnMut(Record),
     ) -> Result<(), Malformed> {
         let index: u32 = reader.number()?;
-        let source = self.name(index as usize)?.clone();
-        if !is_wanted(&self.wanted.source, &source) {
+        let source = self.name(index as usize)?;
+        if !is_wanted(&self.wanted.source, source) {
             return Ok(());
         }
+        let source = source.clone();
         let minute = Minute(reader.number()?);
         // The row is read even if its minute is not wanted, because later rows refer to it.
         let is_in_time = self.wanted.minutes.contains(&minute);
@@ -547,6 +561,7 @@ impl Decoder<'_> {
         let mut idle = None;
         let before = self.before.entry(index).or_default();
         let mut samples = Vec::new();
+        let has_all_targets = is_in_time && self.wanted.target.is_none();
         let mut next = 0_usize;
         while !reader.0.is_empty() {
             let (skipped, count) = (reader.number::<usize>()?, reader.number::<usize>()?);
@@ -560,6 +575,9 @@ impl Decoder<'_> {
                     return Err(Malformed);
                 }
                 before.resize(end, Before::default());
+            }
+            if has_all_targets {
+                samples.reserve(count);
             }
             for (target, before) in before.iter_mut().enumerate().take(end).skip(first) {
                 let name = &self.names[target];

@@ -4,17 +4,18 @@
 //! by a later run of the bot. So there is nothing to repair after a crash. The oldest files are
 //! removed when all of them together exceed the limit.
 
+use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::io;
 use std::ops::RangeInclusive;
 
-use canary_core::{NodeName, Wall};
+use canary_core::{NodeName, Wall, stable_hash};
 
 use crate::gather::moved;
 use crate::members::Members;
 use crate::minute::Minute;
-use crate::segment::{self, FormatError, Record, Wanted, Writer};
+use crate::segment::{self, Checksums, FormatError, Record, Wanted, Writer};
 
 /// How many minutes one file covers at most. Reading one minute means reading one file.
 const FILE_MINUTES: u32 = 60;
@@ -88,6 +89,10 @@ struct Tier {
     bytes_max: u64,
     /// The size of each file by its name. The names are in the order of time.
     sizes: BTreeMap<String, u64>,
+    /// The minutes of the records in each file that this run has written.
+    minutes: BTreeMap<String, RangeInclusive<Minute>>,
+    /// The [`fingerprint`] that a file had when it was last read without damage.
+    verified: RefCell<BTreeMap<String, u64>>,
     open: Option<Open>,
     /// The files that this run has written since its clock was set.
     own: BTreeSet<String>,
@@ -107,15 +112,36 @@ struct Open {
 
 impl Tier {
     fn new(files: Box<dyn Files>, bytes_max: u64) -> Self {
-        let (sizes, own) = Default::default();
-        Self { files, bytes_max, sizes, own, open: None, written: Minute::default(), steady: 0 }
+        Self {
+            files,
+            bytes_max,
+            sizes: BTreeMap::new(),
+            minutes: BTreeMap::new(),
+            verified: RefCell::default(),
+            open: None,
+            own: BTreeSet::new(),
+            written: Minute::default(),
+            steady: 0,
+        }
     }
 
     fn list_files(&mut self) -> io::Result<()> {
         self.sizes.clear();
         let files = self.files.list()?.into_iter();
         self.sizes = files.filter(|(name, _)| begun(name).is_some()).collect();
+        self.minutes.retain(|name, _| self.sizes.contains_key(name));
+        self.verified.get_mut().retain(|name, _| self.sizes.contains_key(name));
         Ok(())
+    }
+
+    /// Notes that these records are written to a file.
+    fn note_minutes(&mut self, name: &str, records: &[&Record]) {
+        for minute in records.iter().map(|record| record.minute()) {
+            match self.minutes.get_mut(name) {
+                Some(known) => *known = minute.min(*known.start())..=minute.max(*known.end()),
+                None => drop(self.minutes.insert(name.to_owned(), minute..=minute)),
+            }
+        }
     }
 
     /// Writes records, in a new file if the open one is full, too old, or cannot be extended.
@@ -136,6 +162,7 @@ impl Tier {
             self.make_room(bytes.len() as u64, &open.name, minute)?;
             if self.files.extend(&open.name, size, &bytes).is_ok() {
                 self.sizes.insert(open.name.clone(), size + bytes.len() as u64);
+                self.note_minutes(&open.name, records);
                 open.latest = minute;
                 self.open = Some(open);
                 return Ok(());
@@ -155,6 +182,7 @@ impl Tier {
         records.iter().for_each(|record| writer.put(record));
         let bytes = writer.take();
         let name = self.add(now, at, &bytes)?;
+        self.note_minutes(&name, records);
         Ok((name, writer))
     }
 
@@ -169,12 +197,11 @@ impl Tier {
     }
 
     fn new_name(&self, at: Wall) -> String {
-        let name = |millis: u64| format!("{millis:014}{SUFFIX}");
         let mut millis = at.unix_millis();
-        while self.sizes.contains_key(&name(millis)) {
+        while self.sizes.contains_key(&file_name(millis)) {
             millis += 1;
         }
-        name(millis)
+        file_name(millis)
     }
 
     /// Moves all files of `other` here.
@@ -222,6 +249,8 @@ impl Tier {
             _ => self.sizes.remove(name),
         };
         self.own.remove(name);
+        self.minutes.remove(name);
+        self.verified.get_mut().remove(name);
         Ok(())
     }
 
@@ -236,22 +265,45 @@ impl Tier {
         visit: &mut dyn FnMut(Record),
     ) -> Result<(), ReadError> {
         let bytes = self.files.read(name)?;
-        match segment::read_up_to_damage(&bytes, wanted, visit)? {
-            0 => Ok(()),
-            lost => Err(ReadError::Damaged { lost, all: bytes.len() }),
+        let fingerprint = fingerprint(&bytes);
+        let is_verified = self.verified.borrow().get(name) == Some(&fingerprint);
+        let checksums = if is_verified { Checksums::Skip } else { Checksums::Verify };
+        let lost = segment::read_up_to_damage(&bytes, checksums, wanted, visit)?;
+        if lost > 0 {
+            return Err(ReadError::Damaged { lost, all: bytes.len() });
         }
+        self.verified.borrow_mut().insert(name.to_owned(), fingerprint);
+        Ok(())
     }
 
     /// The files that may have records of these minutes, oldest first.
     fn of<'a>(&'a self, wanted: &'a Wanted) -> impl Iterator<Item = &'a String> {
         let (first, last) = (*wanted.minutes.start(), *wanted.minutes.end());
-        self.sizes.keys().filter(move |name| {
-            begun(name).is_some_and(|begun| {
-                begun <= last.plus(LATE_MINUTES)
-                    && begun.plus(i64::from(FILE_MINUTES) + LATE_MINUTES) >= first
-            })
+        // The names are in the order of time.
+        let earliest = first.plus(-i64::from(FILE_MINUTES) - LATE_MINUTES);
+        let names = self.sizes.range(file_name(earliest.start().unix_millis())..);
+        let names = names.map(|(name, _)| name);
+        let names = names.take_while(move |name| begun(name) <= Some(last.plus(LATE_MINUTES)));
+        names.filter(move |name| {
+            // An earlier list of the nodes may still be valid.
+            let known = self.minutes.get(*name).filter(|_| !wanted.nodes);
+            known.is_none_or(|known| *known.start() <= last && first <= *known.end())
         })
     }
+}
+
+/// A hash that shows whether a file has changed. It is many times faster than its checksums.
+fn fingerprint(bytes: &[u8]) -> u64 {
+    let (words, rest) = bytes.as_chunks::<8>();
+    let mut hash = stable_hash(rest.iter().copied()) ^ bytes.len() as u64;
+    for word in words {
+        hash = hash.rotate_left(7).wrapping_add(u64::from_le_bytes(*word));
+    }
+    hash
+}
+
+fn file_name(millis: u64) -> String {
+    format!("{millis:014}{SUFFIX}")
 }
 
 /// When the file with this name was created. `None` if it is no file of a store.

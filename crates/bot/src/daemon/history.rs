@@ -266,7 +266,7 @@ impl Archive {
     ) -> Summary {
         let snapshot = self.reader.snapshot();
         let origin = snapshot.member(&source).filter(|member| can_ask(&snapshot, member));
-        // Nodes that joined later may be the best keepers now, and have no copies.
+        // The keepers change with the mesh, so some of them may have no copies.
         let asked = if origin.is_some() { KEEPERS_ASKED / 2 } else { KEEPERS_ASKED };
         let others = copies(&snapshot, &source).into_iter().take(asked).map(Some);
         let count = minutes.end().0 - minutes.start().0 + 1;
@@ -297,7 +297,9 @@ impl Archive {
     ) -> Result<Summary, RecallError> {
         let wanted = Wanted::for_summary(source, None, minutes);
         let asked = Wanted { minutes: minutes.clone(), ..wanted.clone() };
-        if let Some(summary) = Summary::unpack(&self.segment(member, source, &asked).await?) {
+        if minutes.end().0 - minutes.start().0 >= ROW_MINUTES_MAX
+            && let Some(summary) = Summary::unpack(&self.segment(member, source, &asked).await?)
+        {
             return Ok(summary);
         }
         // The time is short, the summary is too long, or the bot is of an earlier release.
@@ -389,11 +391,18 @@ fn can_ask(snapshot: &Snapshot, member: &MemberView) -> bool {
 /// The other bots that store the measurements of a node and can be asked, the best first.
 fn copies<'a>(snapshot: &'a Snapshot, name: &NodeName) -> Vec<&'a MemberView> {
     let all = candidates(snapshot);
-    keepers(&Candidate::named(name, snapshot), &all, snapshot.rules())
-        .into_iter()
-        .filter_map(|keeper| snapshot.member(keeper))
-        .filter(|of| can_ask(snapshot, of))
-        .collect()
+    let keepers = keepers(&Candidate::named(name, snapshot), &all, snapshot.rules()).into_iter();
+    let keepers = keepers.filter_map(|keeper| snapshot.member(keeper));
+    let mut keepers: Vec<_> = keepers.filter(|of| can_ask(snapshot, of)).collect();
+    if is_gone(snapshot, name) {
+        // Bots that started later may not have fetched its records yet.
+        keepers.sort_by_key(|keeper| keeper.record.incarnation);
+    }
+    keepers
+}
+
+fn is_gone(snapshot: &Snapshot, name: &NodeName) -> bool {
+    *name != snapshot.me.name && !snapshot.member(name).is_some_and(|of| of.status.is_present())
 }
 
 /// Splits a request into parts of so many minutes. An answer has some minutes more than its part,

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use canary_api::PeerMark;
-use canary_core::{Instance, MemberView, NodeName, Snapshot, Time, rendezvous};
+use canary_core::{Instance, MemberView, NodeName, Snapshot, Time, Wall, rendezvous};
 use canary_history::{Minute, Wanted};
 use canary_node::{Mark, RecallError};
 
@@ -41,6 +41,17 @@ fn poll_interval(snapshot: &Snapshot) -> Option<Duration> {
     (!snapshot.present().all(sends)).then(|| by_size.max(POLL_INTERVAL_MIN))
 }
 
+/// For how long this bot may have missed the marks of a member that it sees for the first time.
+fn missed_of_new(member: &MemberView, snapshot: &Snapshot) -> Duration {
+    let [started, own_start] =
+        [&member.record, &snapshot.me].map(|node| Wall::from_unix_millis(node.incarnation.0));
+    // The earlier marks of a node that joins a running mesh are from that mesh.
+    if started.since(own_start) > MARGIN {
+        return snapshot.now.wall.since(started).min(MISSED_MAX);
+    }
+    MISSED_MAX
+}
+
 /// The members that this bot saw.
 #[derive(Debug, Default)]
 struct Seen(BTreeMap<NodeName, Contact>);
@@ -63,8 +74,7 @@ impl Seen {
         for member in snapshot.present() {
             let (name, instance) = (&member.record.name, member.record.instance);
             let missed = match self.0.get(name) {
-                // This bot has just started, or it was cut off from this member since then.
-                None => Some(MISSED_MAX),
+                None => Some(missed_of_new(member, snapshot)),
                 // A member that was restarted has missed marks itself.
                 Some(before) if before.instance != instance => None,
                 Some(before) => before.missed.max(before.away.map(|away| now.since(away))),
@@ -80,7 +90,10 @@ impl Seen {
                 contact.away.get_or_insert(now);
             }
         }
-        self.0.retain(|_, contact| contact.away.is_none_or(|away| now.since(away) < MISSED_MAX));
+        self.0.retain(|name, contact| {
+            snapshot.member(name).is_some()
+                && contact.away.is_none_or(|away| now.since(away) < MISSED_MAX)
+        });
         (returned, longest)
     }
 
@@ -153,10 +166,14 @@ impl Archive {
         let (me, source) = (&self.reader.snapshot().me.name, &member.record.name);
         let theirs =
             self.request(member, source, &Wanted::events_of(source, minutes.clone())).await?;
+        let theirs = canary_api::marks(&theirs, source);
+        if theirs.is_empty() {
+            return Ok(());
+        }
         let busy = || RecallError::Unanswered(me.clone(), "it has too many requests".to_owned());
         let near = minutes.start().plus(-1)..=minutes.end().plus(1);
         let own = self.read(Wanted::events_of(me, near)).await.ok_or_else(busy)?;
-        let (theirs, own) = (canary_api::marks(&theirs, source), canary_api::marks(&own, me));
+        let own = canary_api::marks(&own, me);
         canary_net::lock(&self.marks).add_missed(theirs, own);
         Ok(())
     }

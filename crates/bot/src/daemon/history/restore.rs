@@ -1,10 +1,13 @@
 //! Fetches the records that this bot has lost from the copies of other bots: after a start without
 //! its files, for the time in which it did not run, and for a damaged file.
+//!
+//! Many nodes of an autoscaled fleet live for minutes. So a bot that has just started leaves the
+//! records of nodes that are gone to older bots, if enough of those have them.
 
 use std::collections::BTreeMap;
 use std::ops::{Range, RangeInclusive};
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use canary_core::{MemberView, NodeName, Snapshot, Wall, rendezvous};
 use canary_history::{
@@ -15,7 +18,7 @@ use tracing::{info, warn};
 
 use super::answerer::{REQUEST_MINUTES_MAX, ROW_MINUTES_MAX};
 use super::keeper::{Order, RECORD_INTERVAL};
-use super::{Archive, KEEPERS_ASKED, can_ask, copies, must_wait};
+use super::{Archive, KEEPERS_ASKED, can_ask, copies, is_gone, must_wait};
 
 /// How often to look for lost records: until the bot is ready, and later.
 const LOOK_INTERVALS: (Duration, Duration) = (Duration::from_millis(100), Duration::from_secs(10));
@@ -24,14 +27,27 @@ const LOOK_INTERVALS: (Duration, Duration) = (Duration::from_millis(100), Durati
 const UNREADY_MAX: Duration = Duration::from_secs(60);
 /// So many bots are asked for the hours that have records.
 const WITNESSES: usize = 3;
-/// A node is new for this time after a witness first measured it.
-const NEW_FOR: Duration = Duration::from_secs(300);
+/// For so long after its start, a bot puts off the records that it need not have yet.
+const YOUNG_FOR: Duration = Duration::from_secs(600);
+/// It need not have those of a node that is gone while so many other bots have copies.
+const COPIES_MIN: usize = 3;
 /// How often a period is requested if bots do not answer.
 const TRIES: usize = 5;
+
+/// The periods that are still to be fetched.
+#[derive(Debug, Default)]
+struct Backlog {
+    /// Each with the number of its tries.
+    lost: Vec<(Range<Wall>, usize)>,
+    /// Those in which records were put off. `None` once the bot is no longer young.
+    put_off: Option<Vec<Range<Wall>>>,
+}
 
 /// The result of fetching a period.
 #[derive(Debug, Default)]
 struct Fetched {
+    may_put_off: bool,
+    has_put_off: bool,
     records: usize,
     /// The latest request that failed.
     error: Option<RecallError>,
@@ -45,28 +61,30 @@ impl Fetched {
     }
 }
 
-/// The nodes that these rows name, each with the first minute in which they do.
-fn first_minutes(records: &[Record]) -> BTreeMap<NodeName, Minute> {
-    let mut firsts = BTreeMap::new();
+/// The nodes that these rows name, each with the first and the last minute in which they do.
+fn named(records: &[Record]) -> BTreeMap<NodeName, RangeInclusive<Minute>> {
+    let mut named = BTreeMap::new();
     for record in records {
         let Record::Row(row) = record else { continue };
         for node in row.samples.iter().map(|(target, _)| target).chain([&row.source]) {
-            let first = firsts.entry(node.clone()).or_insert(row.minute);
-            *first = row.minute.min(*first);
+            let known = named.entry(node.clone()).or_insert(row.minute..=row.minute);
+            *known = row.minute.min(*known.start())..=row.minute.max(*known.end());
         }
     }
-    firsts
+    named
 }
 
 impl Archive {
     /// Fetches lost records whenever there are some. Never returns.
     pub(crate) async fn restore(self: Arc<Self>) {
-        let (mut alarm, mut lost) = (canary_net::Alarm::default(), Vec::new());
+        let started = Instant::now();
+        let mut alarm = canary_net::Alarm::default();
+        let mut backlog = Backlog { put_off: Some(Vec::new()), ..Backlog::default() };
         let first = async {
             while !self.reader.snapshot().settled || !canary_net::lock(&self.shared).is_open {
                 alarm.after(LOOK_INTERVALS.0).await;
             }
-            self.fetch_lost(&mut lost).await;
+            self.fetch_lost(&mut backlog).await;
         };
         let ready = || canary_net::lock(&self.shared).state.is_restoring = false;
         {
@@ -79,7 +97,9 @@ impl Archive {
         }
         loop {
             alarm.tick(LOOK_INTERVALS.1).await;
-            self.fetch_lost(&mut lost).await;
+            let due = backlog.put_off.take_if(|_| started.elapsed() > YOUNG_FOR);
+            backlog.lost.extend(due.into_iter().flatten().map(|period| (period, 0)));
+            self.fetch_lost(&mut backlog).await;
         }
     }
 
@@ -91,7 +111,7 @@ impl Archive {
     }
 
     /// Fetches each lost period once. Those that must be tried again stay, with their tries.
-    async fn fetch_lost(&self, lost: &mut Vec<(Range<Wall>, usize)>) {
+    async fn fetch_lost(&self, Backlog { lost, put_off }: &mut Backlog) {
         self.give_way().await;
         let snapshot = self.reader.snapshot();
         let mut witnesses: Vec<_> =
@@ -107,7 +127,12 @@ impl Archive {
         witnesses.truncate(WITNESSES);
         lost.extend(canary_net::lock(&self.shared).lost.drain(..).map(|period| (period, 0)));
         for (period, tries) in std::mem::take(lost) {
-            let Fetched { records, error, .. } = self.fetch(&period, &witnesses, &snapshot).await;
+            let mut fetched = Fetched { may_put_off: put_off.is_some(), ..Fetched::default() };
+            self.fetch(&period, &witnesses, &snapshot, &mut fetched).await;
+            let Fetched { records, error, has_put_off, .. } = fetched;
+            if has_put_off && let Some(put_off) = put_off {
+                put_off.push(period.clone());
+            }
             if records > 0 {
                 info!(records, "fetched missing records of the history from other bots");
             }
@@ -129,8 +154,8 @@ impl Archive {
         period: &Range<Wall>,
         witnesses: &[&MemberView],
         snapshot: &Snapshot,
-    ) -> Fetched {
-        let mut fetched = Fetched::default();
+        fetched: &mut Fetched,
+    ) {
         let (first, mut last) = minutes(period).into_inner();
         loop {
             let week = last.plus(1 - i64::from(REQUEST_MINUTES_MAX)).max(first)..=last;
@@ -153,16 +178,15 @@ impl Archive {
                 let begin = Minute(hour * ROW_MINUTES_MAX);
                 let hour =
                     begin.max(*week.start())..=begin.plus(i64::from(ROW_MINUTES_MAX) - 1).min(last);
-                let records =
-                    self.fetch_hour(hour, period.end, witness, snapshot, &mut fetched).await;
+                let records = self.fetch_hour(hour, period.end, witness, snapshot, fetched).await;
                 fetched.records += records.len();
                 let is_full = self.order(|reply| Order::Write(records, reply)).await;
                 if is_full == Some(true) && first == Minute(0) {
-                    return fetched;
+                    return;
                 }
             }
             if hours.is_empty() || *week.start() == first {
-                return fetched;
+                return;
             }
             last = week.start().plus(-1);
         }
@@ -194,23 +218,21 @@ impl Archive {
         // The row of the witness names the nodes of that time.
         let wanted = Wanted { events: false, nodes: false, ..Wanted::all(hour.clone()) };
         let mut of_witness = Some(fetched.of(self.request(witness, first, &wanted).await));
-        let mut sources = first_minutes(of_witness.as_deref().unwrap_or_default());
+        let mut sources = named(of_witness.as_deref().unwrap_or_default());
         if !snapshot.rules().requires(&witness.record, &snapshot.me) {
             // The witness does not measure this bot, and may still have its row.
-            sources.entry(me.clone()).or_insert(*hour.start());
+            sources.entry(me.clone()).or_insert(hour.clone());
         }
         let last_over = Minute::of(snapshot.now.wall).plus(-1).min(*hour.end());
         // The bot may know more nodes by now, and so be the keeper of fewer.
         self.give_way().await;
         let all = candidates(&self.reader.snapshot());
-        for (source, began) in sources {
-            // No bot has the time before a new node. When a whole mesh starts, asking all keepers
-            // for it would take many requests.
-            let expected = began.max(*hour.start())..=last_over;
-            let is_new = source != *me
-                && began > *hour.start()
-                && began >= Minute::of(snapshot.now.wall.back(NEW_FOR));
-            if is_new && began > last_over {
+        for (source, named) in sources {
+            // No bot has the time before a node joined, or after it left. Asking all keepers for it
+            // would take many requests.
+            let began = *named.start();
+            let expected = began..=last_over.min(*named.end());
+            if source != *me && began > *hour.start() && expected.is_empty() {
                 continue;
             }
             let member = snapshot.member(&source);
@@ -223,11 +245,19 @@ impl Archive {
             if !*fetched.is_kept.entry(source.clone()).or_insert_with(is_kept) {
                 continue;
             }
+            let keepers = copies(snapshot, &source);
+            let older = keepers
+                .iter()
+                .filter(|of| of.record.incarnation.0 < began.plus(1).start().unix_millis());
+            if fetched.may_put_off && is_gone(snapshot, &source) && older.count() >= COPIES_MIN {
+                fetched.has_put_off = true;
+                continue;
+            }
             let mut records = held.remove(&Some(source.clone())).unwrap_or_default();
             let known = records.len();
             self.give_way().await;
             let origin = member.filter(|member| can_ask(snapshot, member));
-            for holder in origin.into_iter().chain(copies(snapshot, &source)).take(KEEPERS_ASKED) {
+            for holder in origin.into_iter().chain(keepers).take(KEEPERS_ASKED) {
                 if missing(&records, &source, &hour) == 0 {
                     break;
                 }
@@ -236,7 +266,8 @@ impl Archive {
                     None => fetched.of(self.request(holder, &source, &wanted).await),
                 };
                 add(&mut records, theirs);
-                if is_new && records.len() > known && missing(&records, &source, &expected) == 0 {
+                let is_complete = expected.is_empty() || missing(&records, &source, &expected) == 0;
+                if source != *me && records.len() > known && is_complete {
                     break;
                 }
             }
