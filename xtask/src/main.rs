@@ -53,6 +53,7 @@ fn main() -> ExitCode {
                     &root(),
                     &["bench", "-p", "canary-bot", "--bench", "budgets", "--bench", "added_error"],
                 )
+                & cargo(&root(), &["bench", "-p", "canary-bot", "--bench", "fleet"])
         }
         _ => {
             eprintln!(
