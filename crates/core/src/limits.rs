@@ -282,6 +282,9 @@ pub const RETURN_WAIT: Duration = Duration::from_secs(10);
 pub const TARGETS_WAIT: Duration = Duration::from_secs(3);
 /// How long a node that left is remembered.
 pub const LEFT_RETAINED: Duration = Duration::from_secs(24 * 3600);
+/// Nodes that left more than [`LEFT_LISTED`] ago and are still remembered, or as many as are present
+/// if that is more. Each takes about 20 kB. Above this limit, the first to leave is forgotten.
+pub(crate) const LEFT_MAX: usize = 256;
 /// A bot remembers that a node was removed from the mesh for this much longer than it remembers
 /// dead nodes. After that, no peer expects the node any more.
 pub const ENDED_RETAINED: Duration = Duration::from_secs(24 * 3600);

@@ -632,6 +632,22 @@ fn a_stored_node_that_left_is_not_missing_if_bots_of_the_first_release_ran_all_t
 }
 
 #[test]
+fn only_the_latest_of_many_nodes_that_left_are_remembered_and_no_other_comes_back() {
+    let (mut core, members) = drained_core(&["owl"]);
+    let visitors: Vec<_> = (0..300).map(|number| record(&format!("visitor-{number}"))).collect();
+    for (visitor, now) in visitors.iter().zip((100..).step_by(100)) {
+        admit(&mut core, visitor, at(now));
+        let line = Line { left: true, ..Line::default() };
+        let entries = vec![Entry { instance: visitor.instance, line }];
+        deliver(&mut core, &members[0], Exchange { entries, ..Exchange::default() }, at(now));
+    }
+    run(&mut core, 30_000, 95_000, |output, _| well(output));
+    deliver(&mut core, &members[0], silent_for(&visitors[0], HOUR), at(95_000));
+    let remembered = visitors.iter().filter(|visitor| listed(&core, visitor, 95_000).is_some());
+    assert!(remembered.eq(&visitors[300 - 256..]));
+}
+
+#[test]
 fn a_node_that_left_is_not_missing_for_a_bot_that_was_away_during_its_last_run() {
     let goose = record("goose");
     let is_corrected = |answer: Exchange| {

@@ -8,7 +8,7 @@ use crate::context::liveness::Status;
 use crate::context::members::Slot;
 use crate::context::{Context, Timer};
 use crate::limits::{
-    HOUSEKEEPING_INTERVAL, HOUSEKEEPING_SLACK, LEFT_RETAINED, UNPROVEN_FORGET_AFTER,
+    HOUSEKEEPING_INTERVAL, HOUSEKEEPING_SLACK, LEFT_MAX, LEFT_RETAINED, UNPROVEN_FORGET_AFTER,
 };
 use crate::membership::Membership;
 
@@ -51,6 +51,26 @@ impl Core {
         self.follow();
         for slot in self.cx.members.other_slots() {
             self.maintain_member(slot);
+            self.follow();
+        }
+        self.limit_left();
+    }
+
+    /// Forgets the nodes that left first, if there are too many. Those that failed before they left
+    /// go last, because an incident may be open about them.
+    fn limit_left(&mut self) {
+        let members = &self.cx.members;
+        let left = members.others().filter(|(_, member)| member.left_long_ago(self.cx.now.time));
+        let mut left: Vec<_> = left.collect();
+        if left.len() <= LEFT_MAX {
+            return;
+        }
+        let present = members.others().filter(|(_, member)| member.is_present()).count();
+        left.sort_by_key(|(_, of)| (of.pair.failing_since().is_some(), of.liveness.since()));
+        left.truncate(left.len().saturating_sub(LEFT_MAX.max(present)));
+        let surplus: Vec<_> = left.into_iter().map(|(slot, _)| slot).collect();
+        for slot in surplus {
+            self.cx.forget(slot);
             self.follow();
         }
     }

@@ -51,7 +51,10 @@ impl Sessions {
     ) -> Arc<ClientConfig> {
         let mut targets = crate::lock(&self.0);
         let target = (host.to_owned(), port);
-        // Targets that have left the mesh stay until this limit is reached.
+        // Before the table grows, drop the sessions that have ended, as those of nodes that left.
+        if targets.len() == targets.capacity() {
+            targets.retain(|_, held| held.since.elapsed() <= SESSIONS_TIME);
+        }
         if targets.len() >= SESSIONS_MAX && !targets.contains_key(&target) {
             targets.clear();
         }
