@@ -24,6 +24,8 @@ struct Fault {
     cause: fn(&Zones, usize) -> Expected,
     /// The kind of its incident.
     kind: &'static str,
+    /// Further flags of the bots.
+    flags: &'static [&'static str],
 }
 
 /// The words of the right incident.
@@ -43,6 +45,11 @@ fn after(addresses: impl IntoIterator<Item = impl ToString>) -> Vec<String> {
     addresses.into_iter().map(|address| format!("end after {}", address.to_string())).collect()
 }
 
+/// The words for one of the parallel links.
+fn between(link: u8) -> String {
+    format!("link between {} and {}", on_link(link, 1), on_link(link, 2))
+}
+
 /// The words for lost packets in one direction.
 fn sends(from: &str, to: &str) -> Vec<String> {
     vec![format!("of the packets from zone={from} (2 nodes) to zone={to} ")]
@@ -50,8 +57,24 @@ fn sends(from: &str, to: &str) -> Vec<String> {
 
 const FAULTS: &[Fault] = &[
     Fault {
+        name: "one lossy link of four",
+        kind: "group_lossy",
+        // A held connection that happens to take the link stalls, which is an incident of its own.
+        flags: &["--pulse", "off"],
+        cause: |zones, run| {
+            let link = run as u8 % LINKS;
+            let drop = "-m statistic --mode random --probability 0.25 -j DROP";
+            for router in &zones.routers()[..2] {
+                rule(router, &format!("PREROUTING -t raw -i l{link} {drop}"));
+            }
+            let never = (0..LINKS).filter(|other| *other != link).map(between).collect();
+            Expected { says: vec![vec![between(link)]], never }
+        },
+    },
+    Fault {
         name: "a lossy direction",
         kind: "group_lossy",
+        flags: &[],
         cause: |zones, run| {
             let (from, to) = if run % 2 == 0 { ("a", "b") } else { ("b", "a") };
             let source = zones.network(run % 2);
@@ -66,6 +89,7 @@ const FAULTS: &[Fault] = &[
     Fault {
         name: "lost first packets of one zone",
         kind: "group_lossy",
+        flags: &[],
         cause: |zones, _| {
             let source = zones.network(0);
             // A fifth would be close to the tolerated loss, where the time to an incident is chance.
@@ -80,6 +104,7 @@ const FAULTS: &[Fault] = &[
     Fault {
         name: "one broken link of four",
         kind: "group_lossy",
+        flags: &[],
         cause: |zones, run| {
             let link = run as u8 % LINKS;
             for router in &zones.routers()[..2] {
@@ -96,6 +121,7 @@ const FAULTS: &[Fault] = &[
     Fault {
         name: "a dead hop",
         kind: "partition",
+        flags: &[],
         cause: |zones, _| {
             rule(zones.routers()[1], "PREROUTING -t raw -j DROP");
             Expected {
@@ -107,11 +133,13 @@ const FAULTS: &[Fault] = &[
     Fault {
         name: "a rejecting firewall",
         kind: "partition",
+        flags: &[],
         cause: |zones, _| reject(zones, "FORWARD -j REJECT --reject-with icmp-admin-prohibited"),
     },
     Fault {
         name: "a firewall that refuses one direction",
         kind: "one_way",
+        flags: &[],
         cause: |zones, _| {
             let source = zones.network(0);
             reject(zones, &format!("FORWARD -s {source} -p tcp --syn -j REJECT"))
@@ -136,7 +164,7 @@ fn text(incident: &Value) -> String {
 
 /// Causes a fault in a new mesh. Returns how long it took until every bot named it, or what was wrong.
 fn run(zones: &Zones, fault: &Fault, number: usize) -> Result<Duration, String> {
-    let bots = zones.start(&[]);
+    let bots = zones.start(fault.flags);
     settle(&bots);
     let is_green = |bot: &Bot| bot.verdict()["green"] == true;
     wait_at_rest(patience(secs(60)), REST, || bots.iter().all(is_green));

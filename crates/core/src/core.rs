@@ -459,7 +459,10 @@ impl Core {
             Timer::Housekeeping => self.housekeeping(),
             Timer::Budget => self.schedule.fire_ready(&mut self.cx),
             Timer::Dial(slot) => dial_dead(slot, &mut self.cx),
-            Timer::Trace => self.tracer.trace_next(&mut self.cx),
+            Timer::Trace => {
+                self.tracer.trace_next(&mut self.cx);
+                self.queue_flow_trace();
+            }
             Timer::Seed(index) => self.membership.seed_due(index, &mut self.cx),
             Timer::Contest => self.membership.contest_again(&mut self.cx),
             Timer::Leave => self.cx.outbox.push(Output::Left),
@@ -506,6 +509,9 @@ impl Core {
     fn publish(&mut self) {
         let Self { cx, membership, publisher, gossip, tracer, ecmp, .. } = self;
         publisher.set_routes(tracer.published(cx), ecmp.published());
+        if let Some(entry) = ecmp.entry(cx) {
+            publisher.publish_entry(entry, false, cx);
+        }
         let not_expected =
             NotExpected { ends: membership.recent_ends(cx), unlisted: membership.unlisted(cx) };
         let share = |roster| gossip.rows.share_roster(roster);

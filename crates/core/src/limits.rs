@@ -518,6 +518,17 @@ pub const BURST_REPEATS: u8 = 2;
 pub const PORTS_CONFIRMED_EVERY: Duration = Duration::from_secs(5);
 /// Pairs whose ports are being tried, or are known to fail. More show nothing new about one fault.
 pub const PORTS_SUSPECTED_MAX: usize = 16;
+/// Bots that measure flows to each other to find a lossy link, in a mesh of any size.
+pub const SEARCH_HOSTS: usize = 8;
+/// Flows of each of them, to all others together. A bot traces about one a second, so all take about
+/// a minute.
+pub const SEARCH_FLOWS: usize = 42;
+/// Traces of one flow if some routers do not answer. A lossy link also loses packets of traces.
+pub const FLOW_TRACES_MAX: u8 = 3;
+/// How long the flows are measured. With a loss of 2 %, nearly each one has lost a packet by then.
+pub const SEARCH_TIME: Duration = Duration::from_secs(240);
+/// The search is repeated so often while its incident lasts. The routes may have changed.
+pub const SEARCH_AGAIN_AFTER: Duration = Duration::from_secs(3600);
 /// Traces and pairs with failing ports in one row: all that a bot may have at once.
 pub const ROUTE_ENTRIES_MAX: usize = 40;
 /// Timeout of the request for a route to the node that traces it, and to a node that passes the

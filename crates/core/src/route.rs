@@ -3,3 +3,4 @@
 
 pub(crate) mod ecmp;
 pub(crate) mod tracer;
+pub(crate) mod wanted;

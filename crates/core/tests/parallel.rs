@@ -1,8 +1,12 @@
-//! How a bot finds out that one of several parallel links is broken.
+//! How a bot finds out that one of several parallel links is broken, and measures flows to find
+//! a lossy one.
 
 use std::time::Duration;
 
-use canary_core::{Config, Core, FailingPorts, Flow, Hop, Output, PortResult, Trace, TraceEnd};
+use canary_core::{
+    Config, Core, FailingPorts, Flow, Hop, InnerTopic, Output, PortResult, SearchCounts,
+    SearchOrder, Trace, TraceEnd,
+};
 
 use crate::support::{Mock, World, admit, at, core, record, well};
 
@@ -66,6 +70,20 @@ impl Lab {
             output => well(output),
         });
         (from..to).step_by(20).for_each(|now| world.step(core, now));
+    }
+
+    /// Orders a search with all members, or ends it.
+    fn search(&mut self, search: Option<u64>, now: u64) {
+        let members = self.core.snapshot(at(now)).members;
+        let targets = members.iter().map(|member| member.record.name.clone()).collect();
+        let order = search.map(|search| SearchOrder { search, targets });
+        self.core.handle_search(order.as_ref(), at(now));
+    }
+
+    /// The entry of the search in the own row.
+    fn entry(&self, now: u64) -> Option<Vec<u8>> {
+        let row = self.core.snapshot(at(now)).own_row.unwrap();
+        Some(InnerTopic::Flows.read(&row, at(now).time)?.0.to_vec())
     }
 
     fn published(&self, now: u64) -> (Vec<FailingPorts>, Vec<Trace>) {
@@ -136,4 +154,48 @@ fn a_cut_of_the_whole_way_is_not_taken_for_the_broken_link_from_before() {
     assert_eq!((pair.failing_since().is_some(), pair.note()), (true, None));
     lab.run((104_500, 140_000), |_, _| true);
     assert_eq!(lab.published(140_000).0, []);
+}
+
+#[test]
+fn a_search_has_the_same_budget_in_any_mesh_and_its_counts_stay_until_it_is_ended() {
+    for members in [2, 7, 30] {
+        let mut lab = Lab::with(members);
+        lab.search(Some(7), FAULT_FROM);
+        lab.run((FAULT_FROM, 340_000), |_, _| false);
+        let attempts: usize = lab.bursts.iter().map(|(_, ports)| ports).sum();
+        assert!((42 * 150..42 * 240).contains(&attempts), "{members}: {attempts}");
+        assert!(lab.bursts.iter().all(|(at, _)| *at < FAULT_FROM + 240_000), "{members}");
+
+        let counts = SearchCounts::unpack(&lab.entry(340_000).unwrap()).unwrap();
+        let flows: Vec<_> = counts.pairs.iter().flat_map(|pair| &pair.flows).collect();
+        assert_eq!((counts.search, flows.len()), (7, 42), "{members}");
+        assert_eq!(flows.iter().map(|flow| usize::from(flow.sent)).sum::<usize>(), attempts);
+        assert!(flows.iter().all(|flow| flow.hops == ["10.4.0.1".parse().ok()]), "{flows:?}");
+
+        lab.search(None, 340_000);
+        lab.run((340_000, 400_000), |_, _| false);
+        assert_eq!(lab.entry(400_000), None, "{members}");
+    }
+}
+
+#[test]
+fn counts_that_are_cut_off_or_beyond_the_limits_are_refused() {
+    let mut lab = Lab::with(1);
+    lab.search(Some(7), FAULT_FROM);
+    lab.run((FAULT_FROM, 120_000), |_, _| false);
+    let entry = lab.entry(120_000).unwrap();
+    assert!(SearchCounts::unpack(&entry).is_some());
+    for length in 2..entry.len() {
+        assert_eq!(SearchCounts::unpack(&entry[..length]), None, "{length}");
+    }
+    assert_eq!(SearchCounts::unpack(&[&entry, &entry[1..]].concat()), None);
+}
+
+#[test]
+fn a_bot_that_traces_no_routes_takes_no_part_in_a_search() {
+    let mut lab = Lab { core: core(Config::default()), bursts: Vec::new(), port: 40_000 };
+    admit(&mut lab.core, &record("node-0"), at(0));
+    lab.search(Some(7), 0);
+    lab.run((0, 60_000), |_, _| false);
+    assert_eq!((lab.bursts.len(), lab.entry(60_000)), (0, None));
 }

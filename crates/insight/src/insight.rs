@@ -4,7 +4,7 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use canary_core::{Now, Snapshot, Wall};
+use canary_core::{Now, SearchOrder, Snapshot, Wall};
 
 use crate::conclude::networks::name_incidents;
 use crate::conclude::silences::{Silence, SilenceMarker};
@@ -12,6 +12,7 @@ use crate::conclude::verdict;
 use crate::conclude::verdict::PairTally;
 use crate::find::cluster::Clusters;
 use crate::find::diagnosis::Diagnosis;
+use crate::find::links::Links;
 use crate::find::networks::{MainNetwork, MeasuredNetwork};
 use crate::find::published::PublishedIncident;
 use crate::find::pulse::Pulses;
@@ -42,6 +43,7 @@ pub struct Insight {
     services: ServiceFaults,
     clusters: Clusters,
     pulses: Pulses,
+    links: Links,
     tracker: Tracker,
     marker: SilenceMarker,
 }
@@ -105,6 +107,11 @@ impl Insight {
     /// The usual loss of the paths of this bot.
     pub(crate) fn usual_loss(&mut self) -> &mut UsualLoss {
         &mut self.pulses.usual_loss
+    }
+
+    /// The flows that this bot has to measure, to find a lossy link.
+    pub(crate) fn search_order(&self) -> Option<&SearchOrder> {
+        self.links.order()
     }
 
     /// Finds the problems of the main network, and adds those of all others.
@@ -185,6 +192,7 @@ impl Insight {
         agreement::follow_others(findings.all_mut(), ids, snapshot);
         self.clusters.refine(findings.all_mut(), snapshot);
         self.pulses.refine(findings.all_mut(), snapshot.now);
+        self.links.refine(findings.all_mut(), &self.tracker, snapshot);
         living_hosts::add_remarks(findings.all_mut(), around.further, snapshot.now);
         // Last, because these findings have their remarks already.
         let departed = departures::findings(findings.all(), &self.matrix, &self.tracker, snapshot);

@@ -65,7 +65,7 @@ pub use alerts::{
     RECEIVERS_MAX, Receiver, ReleasedAlerts, Request, Undelivered,
 };
 pub use conclude::{declared, setup, silences};
-pub use find::{cluster, pulse, reach, restarts, roll};
+pub use find::{cluster, links, pulse, reach, restarts, roll};
 pub use insight::{Insight, assess};
 pub use model::pace::pause_after;
 pub use model::{expiry, limits, recorded};

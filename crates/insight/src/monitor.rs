@@ -15,7 +15,7 @@ mod publisher;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use canary_core::{NodeName, Now, Snapshot, Time, Wall};
+use canary_core::{NodeName, Now, SearchOrder, Snapshot, Time, Wall};
 
 use self::lists::{
     LossList, RESTARTS_FILE, RestartList, SILENCES_FILE, SilenceList, USUAL_LOSS_FILE,
@@ -54,6 +54,8 @@ pub struct Monitor {
     alerts: Alerts,
     /// The input of the alerts.
     latest: Option<Arc<Assessment>>,
+    /// The latest order for each network. `None` stands for the main one.
+    searches: BTreeMap<Option<String>, Option<SearchOrder>>,
     outputs: Vec<Output>,
 }
 
@@ -71,6 +73,7 @@ impl Monitor {
             losses: LossList::default(),
             alerts: Alerts::new(receivers),
             latest: None,
+            searches: BTreeMap::new(),
             outputs: Vec::new(),
         }
     }
@@ -140,9 +143,21 @@ impl Monitor {
         let further = self.networks.views(measured, &assessment.networks);
         self.outputs.extend(self.silences.store(assessment.now));
         self.losses.write(self.insight.usual_loss(), main.now.time, &mut self.outputs);
+        self.order_searches();
         let assessment = Arc::new(assessment);
         self.latest = Some(with_further_findings(&assessment, &further));
         Observation { main: NetworkView { assessment, pulse: self.insight.pulse() }, further }
+    }
+
+    /// Passes on the orders that have changed.
+    fn order_searches(&mut self) {
+        let further = self.networks.insights().map(|(name, insight)| (Some(name.clone()), insight));
+        for (network, insight) in further.chain([(None, &self.insight)]) {
+            let order = insight.search_order().cloned();
+            if self.searches.insert(network.clone(), order.clone()).flatten() != order {
+                self.outputs.push(Output::Search { network, order });
+            }
+        }
     }
 
     /// Reads the last snapshot before the bot stops. All hosts may be rebooting together.

@@ -175,6 +175,7 @@ impl Incident {
             closed: self.closed,
             seems_over: sentences::seems_over(&self.advice),
             is_replaced: self.is_replaced,
+            has_lossy_part: false,
             severity: self.severity,
             confidence: self.confidence,
             pairs: self.pairs.clone(),

@@ -9,6 +9,7 @@ pub(crate) mod declared;
 mod doubt;
 mod headline;
 mod hold;
+mod links;
 pub(crate) mod networks;
 mod node;
 mod pairs;
@@ -70,6 +71,7 @@ fn add_remark(remark: &Remark, draft: &mut Draft) {
         Remark::Check(remark) => service_check::add_remark(remark, draft),
         Remark::Cluster(remark) => cluster::add_remark(remark, draft),
         Remark::Pulse(remark) => pulse::add_remark(remark, draft),
+        Remark::LossSearch(search) => links::add(search, draft),
         Remark::NeverWorked { has_rules } => reach::add_never_worked(*has_rules, draft),
         Remark::HostIsUp { network } => networks::add_host_is_up(network, draft),
         Remark::NodeLeft(node) => {

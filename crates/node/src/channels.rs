@@ -34,6 +34,8 @@ pub(crate) enum Command {
     SentAlerts(SentAlerts),
     /// Data for the own row.
     Publish { entry: RowEntry, is_urgent: bool },
+    /// Begin, change or end the search for a lossy link.
+    Search(Option<canary_core::SearchOrder>),
     /// The services outside the mesh that this bot measures.
     PlannedChecks(Vec<PlannedCheck>),
     /// Leave the mesh.

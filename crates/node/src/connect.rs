@@ -190,7 +190,7 @@ pub(crate) fn begin(socket: Socket, address: SocketAddr) -> io::Result<TcpStream
 
 /// Lets the last packet of the handshake carry our first data, because the client sends first. On
 /// systems that do not support this, it takes one packet more.
-fn speak_first(socket: &Socket) {
+pub(crate) fn speak_first(socket: &Socket) {
     #[cfg(target_os = "linux")]
     let _ = socket.set_tcp_quickack(false);
     #[cfg(not(target_os = "linux"))]

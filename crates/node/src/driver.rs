@@ -335,6 +335,7 @@ impl Driver {
             Command::Publish { entry, is_urgent } => {
                 self.parts.core.handle_entry(entry, is_urgent, clock::now());
             }
+            Command::Search(order) => self.parts.core.handle_search(order.as_ref(), clock::now()),
             Command::FindRoute { source, target, reply } => {
                 let id = self.expect_reply(reply);
                 self.parts.core.find_route(id, &source, target, clock::now());

@@ -28,7 +28,7 @@ mod query;
 mod service_check;
 mod transport;
 
-pub use bot::{Bot, Builder, Reader, StartError, WayBack};
+pub use bot::{Bot, Builder, Reader, StartError, WayBack, order_search};
 pub use channels::End;
 pub use cluster::{Part, Platform};
 #[doc(hidden)]

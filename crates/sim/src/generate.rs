@@ -3,6 +3,7 @@
 
 pub mod brief;
 mod case;
+pub mod fabric;
 mod harm;
 mod lines;
 pub mod messages;

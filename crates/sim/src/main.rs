@@ -5,6 +5,7 @@ use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
 use canary_sim::drill::{self, Drill, STORIES, Story};
+use canary_sim::generate::fabric::{self, Fabric};
 use canary_sim::generate::{self, Case, Detail};
 use canary_sim::hunt::hunt;
 use canary_sim::scenario::{ALL, Scenario};
@@ -75,6 +76,9 @@ struct Args {
     /// With --generate: draws small companies and their faults, and judges what their pagers get
     #[arg(long, requires = "generate", conflicts_with_all = ["brief", "transcript", "messages", "healthy", "shapes", "nodes_max"])]
     pager: bool,
+    /// With --generate: draws fabrics with a lossy link or router, and scores the part that is named
+    #[arg(long, requires = "generate", conflicts_with_all = ["brief", "transcript", "messages", "healthy", "shapes", "nodes_max", "pager", "script"])]
+    fabrics: bool,
     /// Plays a fixed story, or all, and judges what the pager gets; may be repeated
     #[arg(long, value_name = "NAME", conflicts_with_all = ["scenario", "hunt", "detector", "insight", "generate"])]
     story: Vec<String>,
@@ -142,6 +146,10 @@ fn run(args: &Args) -> Result<bool, Box<dyn std::error::Error>> {
         if args.pager {
             let drills = (0..count).map(|number| Drill::draw(args.seed.wrapping_add(number)));
             return Ok(drill::run(drills, args.script, &mut out)?.are_good());
+        }
+        if args.fabrics {
+            let fabrics = (0..count).map(|number| Fabric::draw(args.seed.wrapping_add(number)));
+            return Ok(fabric::run(fabrics, &mut out)?.are_good());
         }
         let cases = (0..count).map(|number| Case::draw(args.seed.wrapping_add(number)));
         let cases = cases.filter(|case| args.nodes_max.is_none_or(|max| case.hosts() <= max));

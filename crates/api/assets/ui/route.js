@@ -80,6 +80,7 @@ export class PairRoute {
     return [
       element("h3", {}, "Route ", button),
       text && element("p", { text }),
+      this.#answer?.loss && element("p", { text: this.#answer.loss }),
       this.#answer && picture(this.#answer, this.#page.shown.matrix, false),
       this.#answer && this.#table(),
       ...this.#problems(),

@@ -11,6 +11,10 @@ pub struct NodeRoute {
     pub target: String,
     /// The result in one sentence.
     pub answer: String,
+    /// During an incident about lost packets of this pair: a sentence that names the link or router
+    /// that loses them, or says why none is named.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub loss: Option<String>,
     /// From the source to the target.
     pub there: RouteWay,
     /// From the target to the source.

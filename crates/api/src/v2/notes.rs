@@ -116,6 +116,7 @@ fn differ(before: &Open, now: &Open) -> bool {
         || (&before.pairs.sources, &before.pairs.targets)
             != (&now.pairs.sources, &now.pairs.targets)
         || before.silence != now.silence
+        || before.has_lossy_part != now.has_lossy_part
         || (before.confidence, before.subkind, &before.culprit)
             != (now.confidence, now.subkind, &now.culprit)
 }

@@ -6,7 +6,7 @@ use axum::extract::rejection::QueryRejection;
 use axum::extract::{Query, State};
 use axum::response::Response;
 use canary_core::{DatedTrace, NoTrace, NodeName, Route, Snapshot, TraceEnd, Wall};
-use canary_insight::route_text;
+use canary_insight::{Assessment, Pairs, route_text};
 use http::HeaderMap;
 use serde::Deserialize;
 #[cfg(test)]
@@ -117,12 +117,23 @@ pub(super) async fn between(bot: &dyn Source, source: &NodeName, target: &NodeNa
     let now = snapshot.now.wall;
     NodeRoute {
         answer: route_text(source, target, there.as_ref(), back.as_ref()),
+        loss: loss(source, target, &bot.report()),
         source: source.to_string(),
         target: target.to_string(),
         there: RouteWay::of(there.as_ref(), why_there, now),
         back: RouteWay::of(back.as_ref(), why_back, now),
         alike: alike([source, target], &snapshot),
     }
+}
+
+/// The result of the search for the loss of a pair, in either direction.
+fn loss(source: &NodeName, target: &NodeName, report: &Assessment) -> Option<String> {
+    let mut own = report.open.iter().filter(|incident| {
+        let Pairs { sources, targets, .. } = &incident.pairs;
+        sources.contains(source) && targets.contains(target)
+            || sources.contains(target) && targets.contains(source)
+    });
+    own.find_map(|incident| incident.text.parts.loss_search.clone())
 }
 
 fn alike([source, target]: [&NodeName; 2], snapshot: &Snapshot) -> Vec<RouteTrace> {

@@ -50,8 +50,11 @@ impl PairRoute {
 
     /// Writes text for people. On a terminal, lines have at most `room` columns.
     pub(crate) fn write(&self, room: Option<usize>, out: &mut impl Write) -> io::Result<()> {
-        let NodeRoute { source, target, answer, there, back, .. } = &self.reply.shape;
-        let (mut lines, mut traces) = (vec![answer.clone(), String::new()], Vec::new());
+        let NodeRoute { source, target, answer, loss, there, back, .. } = &self.reply.shape;
+        let mut lines = vec![answer.clone()];
+        lines.extend(loss.clone());
+        lines.push(String::new());
+        let mut traces = Vec::new();
         for (name, way, from, to) in
             [("there", there, source, target), ("back", back, target, source)]
         {

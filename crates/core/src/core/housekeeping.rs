@@ -45,6 +45,7 @@ impl Core {
         cx.report(&rows);
         tracer.compare(cx);
         ecmp.send(cx);
+        self.queue_flow_trace();
         self.update_calm(&rows);
         self.poll_service_checks(&rows);
         self.poll_never_tests();

@@ -10,6 +10,7 @@ use crate::context::{CallPurpose, Context, CountedCall, RelayedRoute};
 use crate::identity::{Instance, NodeName};
 use crate::limits::{ROUTE_RELAYS_MAX, ROUTE_TIMEOUTS, ROUTES_PASSED_ON_MAX};
 use crate::message::{Request, Response};
+use crate::route::ecmp::search::SearchOrder;
 use crate::row::cell::State;
 use crate::row::route::ecmp_ports::PortResult;
 use crate::row::route::trace::{Flow, NoTrace, Trace};
@@ -29,7 +30,21 @@ impl Core {
     /// reason why there is none.
     pub fn handle_trace(&mut self, id: TraceId, result: Result<Trace, String>, now: Now) {
         self.take_input(None, now);
+        if let Some(flow) = self.tracer.flow_of(id) {
+            self.ecmp.traced(flow, result.as_ref().ok());
+        }
         self.tracer.traced(id, result, &mut self.cx);
+    }
+
+    /// Begins or changes the part of this bot in the search for a lossy link. `None` ends it.
+    pub fn handle_search(&mut self, order: Option<&SearchOrder>, now: Now) {
+        self.take_input(None, now);
+        self.ecmp.order_search(order, &self.cx);
+    }
+
+    /// Gives the tracer the next flow that needs a trace.
+    pub(super) fn queue_flow_trace(&mut self) {
+        self.tracer.want(|cx| self.ecmp.next_trace(cx), &mut self.cx);
     }
 
     /// Handles the results of a burst that [`Output::Burst`](crate::Output::Burst) ordered. Leave

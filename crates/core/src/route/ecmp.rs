@@ -1,15 +1,24 @@
-//! Finds out whether one of several parallel links to a node is broken.
+//! Tries fixed source ports again and again, because routers choose one of several parallel links by
+//! them. The ports that lose packets then show which link does.
 //!
 //! If a probe of a living node fails, its packets may have been lost by chance, the whole way may
 //! be down, or the probe took one of several parallel links that is broken. Only in the last case
 //! do the same source ports fail every time while others work. So this bot tries the port that
 //! failed once more. If it still fails, a burst of other ports follows. Those that fail are tried
 //! again, each time together with a port that works.
+//!
+//! A link that loses only some packets needs hundreds of such bursts, and those of several bots. So
+//! the diagnosis orders them during an incident (`search.rs`), and compares their counts.
+
+pub(crate) mod flows;
+pub(crate) mod search;
 
 use std::collections::BTreeMap;
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use self::search::{Search, SearchOrder};
 use crate::context::liveness::Status;
 use crate::context::member::Member;
 use crate::context::members::Slot;
@@ -20,10 +29,12 @@ use crate::identity::Target;
 use crate::limits::{
     BURST_PORTS, BURST_REPEATS, PORTS_CONFIRMED_EVERY, PORTS_SUSPECTED_MAX, VERIFY_AFTER,
 };
+use crate::route::wanted::{FlowId, WantedTrace};
 use crate::row::cell::Failure;
+use crate::row::entries::{InnerTopic, RowEntry};
 use crate::row::latency_code::LatencyCode;
 use crate::row::route::ecmp_ports::{PortResult, PortShare, SortedFlows};
-use crate::row::route::trace::Flow;
+use crate::row::route::trace::{Flow, Trace};
 use crate::util::time::Time;
 
 /// The shortest time that a node gets to answer. A slow pair gets twice the time of its probes.
@@ -84,6 +95,7 @@ struct Found {
 pub(crate) struct Ecmp {
     is_on: bool,
     suspects: BTreeMap<Slot, Suspect>,
+    search: Option<Search>,
 }
 
 impl Ecmp {
@@ -136,6 +148,9 @@ impl Ecmp {
         if !cx.load.keeps_up() {
             return;
         }
+        if let Some(search) = &mut self.search {
+            search.send(cx);
+        }
         let mut may_burst = true;
         for (slot, suspect) in &mut self.suspects {
             let Some(member) = cx.members.get(*slot).filter(|member| is_fit(member)) else {
@@ -144,16 +159,16 @@ impl Ecmp {
             let Some(source_ports) = suspect.next_ports(member, &mut may_burst, now) else {
                 continue;
             };
-            let patience = patience(member).min(cx.config.probe_timeout);
-            let (id, peer) = (BurstId(cx.outbox.number()), Arc::clone(&member.record));
-            (suspect.sent, suspect.tried_at) = (Some(id), now);
-            let target = suspect.flow.target;
-            cx.outbox.push(Output::Burst { id, peer, target, source_ports, patience });
+            suspect.sent = order_burst(*slot, suspect.flow.target, source_ports, cx);
+            suspect.tried_at = now;
         }
     }
 
     /// Handles the results of the attempts. A port that this host could not use has none.
     pub(crate) fn ended(&mut self, id: BurstId, results: &[PortResult], cx: &mut Context) {
+        if let Some(search) = &mut self.search {
+            search.ended(id, results);
+        }
         let slot = self.suspects.iter().find(|(_, suspect)| suspect.sent == Some(id));
         let slot = slot.map(|(slot, _)| *slot);
         let Some((slot, suspect)) = slot.and_then(|slot| self.suspects.remove_entry(&slot)) else {
@@ -188,6 +203,30 @@ impl Ecmp {
         self.suspects.iter().filter_map(published).collect()
     }
 
+    /// Begins, changes or ends the search for a lossy link.
+    pub(crate) fn order_search(&mut self, order: Option<&SearchOrder>, cx: &Context) {
+        let present = self.search.take();
+        self.search = order.filter(|_| self.is_on).map(|order| Search::new(order, present, cx));
+    }
+
+    /// The next flow to trace. Report its result by [`Self::traced`].
+    pub(crate) fn next_trace(&mut self, cx: &Context) -> Option<WantedTrace> {
+        self.search.as_mut()?.next_trace(cx)
+    }
+
+    /// Handles the trace of a flow. `None` if it could not be made.
+    pub(crate) fn traced(&mut self, id: FlowId, trace: Option<&Trace>) {
+        if let Some(search) = &mut self.search {
+            search.traced(id, trace);
+        }
+    }
+
+    /// The entry of the own row with the counts of the search. It is empty if there are none.
+    pub(crate) fn entry(&self, cx: &Context) -> Option<RowEntry> {
+        let counts = self.search.as_ref().and_then(|search| search.counts(cx).entry());
+        counts.or_else(|| InnerTopic::Flows.entry(Vec::new()))
+    }
+
     /// Drops everything about a node.
     pub(crate) fn forget(&mut self, slot: Slot, cx: &mut Context) {
         if self.suspects.remove(&slot).is_some_and(|suspect| suspect.known().is_some()) {
@@ -200,6 +239,21 @@ impl Ecmp {
 /// be proven to get any packets. A node that no bot reaches may be overloaded.
 fn is_fit(member: &Member) -> bool {
     member.is_gossip_partner() && member.liveness.status() == Status::Alive
+}
+
+/// Orders one attempt from each port. `None` if the node may get none.
+fn order_burst(
+    slot: Slot,
+    target: SocketAddr,
+    source_ports: Vec<u16>,
+    cx: &mut Context,
+) -> Option<BurstId> {
+    let member = cx.members.get(slot).filter(|member| is_fit(member))?;
+    let patience = patience(member).min(cx.config.probe_timeout);
+    let peer = Arc::clone(&member.record);
+    let id = BurstId(cx.outbox.number());
+    cx.outbox.push(Output::Burst { id, peer, target, source_ports, patience });
+    Some(id)
 }
 
 fn patience(member: &Member) -> Duration {

@@ -23,6 +23,7 @@ use crate::limits::{
     TRACE_AGAIN_AFTER, TRACE_ATTEMPTS_MAX, TRACE_FAILING_MAX, TRACE_FRESH, TRACE_INTERVAL,
 };
 use crate::message::Response;
+use crate::route::wanted::{FlowId, WantedTrace};
 use crate::row::cell::Failure;
 use crate::row::latency_code::LatencyCode;
 use crate::row::route::ecmp_ports::SortedFlows;
@@ -87,6 +88,7 @@ enum UnderWay {
     Pair(Slot),
     /// A step of a survey, and when it was ordered.
     Survey(Step, Time),
+    Flow(FlowId),
 }
 
 /// Which routes are traced next, and the latest traces.
@@ -105,6 +107,8 @@ pub(crate) struct Tracer {
     under_way: BTreeMap<TraceId, UnderWay>,
     /// Further traces about one present fault.
     survey: Option<Survey>,
+    /// The next flow of the search for a lossy link.
+    wanted: Option<WantedTrace>,
     pairs: BTreeMap<Slot, OfPair>,
     zones: BTreeMap<String, OfZone>,
     /// The earliest time for the next trace.
@@ -253,9 +257,23 @@ impl Tracer {
         })
     }
 
+    /// Takes the next flow to trace, unless one is waiting.
+    pub(crate) fn want(
+        &mut self,
+        next: impl FnOnce(&Context) -> Option<WantedTrace>,
+        cx: &mut Context,
+    ) {
+        if self.wanted.is_none()
+            && let Some(wanted) = next(cx)
+        {
+            self.wanted = Some(wanted);
+            self.schedule(cx);
+        }
+    }
+
     fn schedule(&self, cx: &mut Context) {
-        let of_survey = self.survey.as_ref().is_some_and(Survey::is_waiting).then_some(Time::ZERO);
-        match of_survey.or(self.waiting.first().map(|(at, _)| at)) {
+        let is_due = self.wanted.is_some() || self.survey.as_ref().is_some_and(Survey::is_waiting);
+        match is_due.then_some(Time::ZERO).or(self.waiting.first().map(|(at, _)| at)) {
             // A deadline in the past would look as if the loop of this bot had stalled.
             Some(at) => {
                 let at = at.max(self.next_at).max(cx.now.time);
@@ -280,6 +298,11 @@ impl Tracer {
             } else if let Some(slot) = due {
                 self.waiting.cancel(slot);
                 self.trace(slot, cx);
+            } else if let Some(WantedTrace { id, flow }) = self.wanted.take() {
+                if let Some(member) = cx.members.get(id.slot).filter(|member| member.proven) {
+                    let peer = Arc::clone(&member.record);
+                    self.order(peer, flow, patience(member), UnderWay::Flow(id), cx);
+                }
             } else {
                 break;
             }
@@ -350,6 +373,14 @@ impl Tracer {
             held.or_insert(OfZone { tried_at: now, reached: None }).tried_at = now;
         }
         self.order(peer, flow, patience, UnderWay::Pair(slot), cx);
+    }
+
+    /// The flow that a trace is about, if it was wanted.
+    pub(crate) fn flow_of(&self, id: TraceId) -> Option<FlowId> {
+        match self.under_way.get(&id)? {
+            UnderWay::Flow(flow) => Some(*flow),
+            UnderWay::Pair(_) | UnderWay::Survey(..) => None,
+        }
     }
 
     /// Handles the end of a trace.

@@ -55,6 +55,8 @@ pub enum InnerTopic {
     UsualLoss,
     /// The address from which peers get the connections of a source behind NAT.
     Nat,
+    /// The flows that the source measures to find a lossy link.
+    Flows,
 }
 
 impl InnerTopic {

@@ -2,6 +2,7 @@
 //! bots pass on only a few.
 
 pub(crate) mod ecmp_ports;
+pub(crate) mod flow_counts;
 pub(crate) mod trace;
 
 use std::time::Duration;

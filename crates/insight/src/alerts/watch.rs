@@ -346,6 +346,7 @@ fn is_sign(finding: &WaitingFinding, alert: &Alert, now: Now) -> bool {
 #[derive(PartialEq, PartialOrd)]
 struct Extent {
     severity: Option<Severity>,
+    has_lossy_part: bool,
     is_in_no_doubt: bool,
     harmed: usize,
 }
@@ -354,6 +355,7 @@ impl Extent {
     fn of(members: &[Arc<IncidentState>]) -> Self {
         Self {
             severity: members.iter().map(|member| member.severity).max(),
+            has_lossy_part: members.iter().any(|one| one.has_lossy_part),
             is_in_no_doubt: members.iter().all(|member| member.confidence > Confidence::Low),
             harmed: members.iter().map(|one| one.pairs.explained + one.checks.len()).sum(),
         }

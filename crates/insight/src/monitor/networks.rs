@@ -49,6 +49,10 @@ impl Networks {
         }
     }
 
+    pub(super) fn insights(&self) -> impl Iterator<Item = (&String, &Insight)> {
+        self.insights.iter()
+    }
+
     /// The names of those for which the main network does not stand.
     pub(super) fn names(&self) -> Vec<&str> {
         self.settings.iter().filter(|one| !one.is_main).map(|one| one.name.as_str()).collect()

@@ -41,6 +41,7 @@ pub fn summary_parts(subkind: Option<Subkind>, summary: &str, advice: &str) -> S
     let latency = summary.split(", ").find(|part| part.contains(" ms instead of "));
     SummaryParts {
         network: None,
+        loss_search: None,
         loss: loss(summary),
         latency: latency.map(str::to_owned),
         sides: None,

@@ -63,6 +63,8 @@ struct PendingChange {
 #[derive(PartialEq, PartialOrd)]
 struct Extent {
     severity: Severity,
+    /// The lossy part is found late, and people need it most.
+    has_lossy_part: bool,
     pairs: usize,
     checks: usize,
 }
@@ -70,7 +72,8 @@ struct Extent {
 impl Extent {
     fn new(incident: &IncidentState) -> Self {
         let IncidentState { severity, pairs, checks, .. } = incident;
-        Self { severity: *severity, pairs: pairs.explained, checks: checks.len() }
+        let has_lossy_part = incident.has_lossy_part;
+        Self { severity: *severity, has_lossy_part, pairs: pairs.explained, checks: checks.len() }
     }
 }
 
@@ -220,6 +223,7 @@ impl TrackedFinding {
             confidence: finding.confidence,
             pairs: finding.pairs.clone(),
             way: finding.way(),
+            has_lossy_part: finding.has_lossy_part(),
             checks: finding.checks(),
             reopened: self.returns.reopened,
             silence: None,

@@ -8,6 +8,7 @@ pub(crate) mod coverage;
 pub(crate) mod declared;
 mod doubt;
 mod hold;
+pub(crate) mod links;
 pub(crate) mod networks;
 pub(crate) mod pairs;
 pub(crate) mod pulse;
@@ -26,6 +27,7 @@ use canary_core::NodeName;
 use self::cluster::{ClusterRemark, MissingBots};
 pub(crate) use self::doubt::Doubt;
 pub use self::hold::Hold;
+use self::links::LossSearch;
 use self::networks::NetworkIncident;
 use self::pairs::{BadPairs, PairsRemark};
 use self::pulse::{Break, LastingFault, PulseRemark};
@@ -63,6 +65,7 @@ pub(crate) enum Remark {
     Check(CheckRemark),
     Cluster(ClusterRemark),
     Pulse(PulseRemark),
+    LossSearch(LossSearch),
     /// The blamed node left the mesh before a repair was measured.
     NodeLeft(NodeName),
     /// The blamed host answers on a further network.

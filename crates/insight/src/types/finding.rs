@@ -11,6 +11,7 @@ pub(crate) use self::absorb::{Findings, Knowledge, SourceOutput};
 pub(crate) use self::key::Key;
 use crate::model::Layer;
 use crate::types::cause::Cause;
+use crate::types::facts::links::LossSearch;
 use crate::types::facts::networks::{NetworkIncident, Origin};
 use crate::types::facts::pulse::Direction;
 use crate::types::facts::reach::ReachProblem;
@@ -199,6 +200,11 @@ impl Finding {
             },
             _ => None,
         }
+    }
+
+    /// Whether the link or router that loses its packets is known.
+    pub(crate) fn has_lossy_part(&self) -> bool {
+        self.remarks.iter().any(|remark| matches!(remark, Remark::LossSearch(LossSearch::Found(_))))
     }
 
     /// The failing checks that it is about.

@@ -51,6 +51,8 @@ pub struct IncidentState {
     pub pairs: Pairs,
     /// The one direction in which packets are lost or late, if that is known.
     pub way: Option<Way>,
+    /// Whether the link or router that loses its packets is known.
+    pub has_lossy_part: bool,
     /// The failing checks that it is about.
     pub checks: Vec<ServiceCheck>,
     /// How often it came back.
@@ -83,6 +85,7 @@ impl IncidentState {
             confidence: Confidence::Low,
             pairs: Pairs::default(),
             way: None,
+            has_lossy_part: false,
             checks: Vec::new(),
             reopened: 0,
             silence: None,
@@ -146,6 +149,8 @@ pub struct SummaryParts {
     pub breaks: Vec<Wall>,
     /// The further network that the headline names.
     pub network: Option<String>,
+    /// A sentence that names the link or router that loses the packets, or says why none is named.
+    pub loss_search: Option<String>,
 }
 
 /// A hash of the culprit and its problem.

@@ -1,6 +1,6 @@
 //! The data that a bot has to publish or to store.
 
-use canary_core::{RowEntry, SentAlerts};
+use canary_core::{RowEntry, SearchOrder, SentAlerts};
 
 /// Something that the driver of a [`crate::Monitor`] has to carry out.
 #[derive(Clone, Debug)]
@@ -14,6 +14,13 @@ pub enum Output {
     },
     /// Replace the list of sent alerts in that row.
     SentAlerts(SentAlerts),
+    /// Begin, change or end the part of this bot in the search for a lossy link.
+    Search {
+        /// `None` for the main network.
+        network: Option<String>,
+        /// `None` ends it.
+        order: Option<SearchOrder>,
+    },
     /// Replace a file of the data directory, if there is one.
     File {
         /// Its name.

@@ -24,6 +24,7 @@ pub(super) struct Draft {
     pub(super) latency: Option<String>,
     pub(super) sides: Option<String>,
     pub(super) breaks: Vec<Wall>,
+    pub(super) loss_search: Option<String>,
 }
 
 /// One part of the advice.
@@ -63,6 +64,7 @@ impl Draft {
             latency: None,
             sides: None,
             breaks: Vec::new(),
+            loss_search: None,
         }
     }
 
@@ -86,6 +88,11 @@ impl Draft {
     /// Puts a clause at the end of the advice, such as a command to copy.
     pub(super) fn append(&mut self, clause: impl Into<Clause>) {
         self.advice.push(clause.into());
+    }
+
+    /// Replaces the first advice, and keeps the clauses around it.
+    pub(super) fn replace_advice(&mut self, clause: Clause) {
+        self.advice[self.insert_at - 1] = clause;
     }
 
     /// Replaces the whole advice.
@@ -116,6 +123,7 @@ impl Draft {
             latency: self.latency,
             sides: self.sides,
             breaks: self.breaks,
+            loss_search: self.loss_search,
             ..SummaryParts::default()
         };
         for clause in self.advice {

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use canary_core::{
     Labels, MemberList, MemberView, NoTrace, NodeName, NotRemoved, Record, Response, Route,
-    RowEntry, SentAlerts, Snapshot,
+    RowEntry, SearchOrder, SentAlerts, Snapshot,
 };
 use tokio::sync::{mpsc, oneshot, watch};
 
@@ -30,6 +30,12 @@ pub struct Reader {
     pub(super) describer: Describer,
     pub(super) recaller: Recaller,
     pub(super) is_idle_test_due: Arc<AtomicBool>,
+}
+
+/// Begins or changes the part of a bot in the search for a lossy link. `None` ends it. Returns false
+/// if the bot is too busy. It is no method, because the library exports all methods of [`Reader`].
+pub fn order_search(reader: &Reader, order: Option<SearchOrder>) -> bool {
+    reader.commands.try_send(Command::Search(order)).is_ok()
 }
 
 impl Reader {

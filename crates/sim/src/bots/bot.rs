@@ -134,6 +134,11 @@ impl Bot {
                 Output::SentAlerts(alerts) => {
                     world.tell(self.host, |core, now| core.handle_sent_alerts(alerts, now));
                 }
+                Output::Search { network: None, order } => {
+                    world.tell(self.host, |core, now| core.handle_search(order.as_ref(), now));
+                }
+                // Further networks have no routers here.
+                Output::Search { network: Some(_), .. } => {}
                 Output::File { name, text } => {
                     if let Some(directory) = &mut directory {
                         directory.files.insert(name, text);

@@ -7,7 +7,7 @@ use canary_api::{Content, read_released_alerts, receiver_settings, released_aler
 use canary_core::Snapshot;
 use canary_insight::{Monitor, NetworkSetting, Observation, Output};
 use canary_net::clock;
-use canary_node::Reader;
+use canary_node::{Reader, order_search};
 
 use crate::daemon::networks::Further;
 use crate::daemon::small_files::SmallFiles;
@@ -87,6 +87,12 @@ impl Driver {
         match output.clone() {
             Output::Entry { entry, is_urgent } => self.reader.publish_entry(entry, is_urgent),
             Output::SentAlerts(alerts) => self.reader.publish_sent_alerts(alerts),
+            Output::Search { network: None, order } => order_search(&self.reader, order),
+            Output::Search { network: Some(name), order } => {
+                let further = self.further.iter().find(|further| further.network.name == name);
+                let reader = further.and_then(|further| further.reader.as_ref());
+                reader.is_none_or(|reader| order_search(reader, order))
+            }
             Output::File { .. } => true,
         }
     }

@@ -212,7 +212,7 @@ impl Trace {
     }
 }
 
-fn put_address(packed: &mut Vec<u8>, address: IpAddr, is_ipv6: bool) {
+pub(super) fn put_address(packed: &mut Vec<u8>, address: IpAddr, is_ipv6: bool) {
     match address {
         IpAddr::V4(address) if !is_ipv6 => packed.extend(address.octets()),
         IpAddr::V4(address) => packed.extend(address.to_ipv6_mapped().octets()),
@@ -221,7 +221,7 @@ fn put_address(packed: &mut Vec<u8>, address: IpAddr, is_ipv6: bool) {
     }
 }
 
-fn address(reader: &mut Reader<'_>, is_ipv6: bool) -> Option<IpAddr> {
+pub(super) fn address(reader: &mut Reader<'_>, is_ipv6: bool) -> Option<IpAddr> {
     if is_ipv6 {
         let bytes: [u8; 16] = reader.take(16).ok()?.try_into().ok()?;
         return Some(Ipv6Addr::from(bytes).into());

@@ -10,7 +10,7 @@ use futures_util::future::join_all;
 use socket2::SockRef;
 use tokio::net::TcpStream;
 
-use crate::connect::{begin, open_from};
+use crate::connect::{begin, open_from, speak_first};
 use crate::prober::Prober;
 use crate::prober::dial::ProbeTarget;
 use crate::prober::fast_probe::{encode_request, exchange};
@@ -41,21 +41,21 @@ impl Prober {
         peer: &ProbeTarget<'_>,
         patience: Duration,
     ) -> io::Result<PortResult> {
-        let stream = begin(open_from(flow, peer.via)?, flow.target)?;
+        let socket = open_from(flow, peer.via)?;
+        // The reset then leaves before the end of the handshake, so the target accepts nothing.
+        speak_first(&socket);
+        let stream = begin(socket, flow.target)?;
         let source_port = stream.local_addr()?.port();
         let error = match tokio::time::timeout(patience, stream.writable()).await {
             Ok(_) => stream.take_error()?.map(|error| error.kind()),
             // This process may not have run, while the kernel completed the handshake.
             Err(_) => stream.peer_addr().err().map(|_| io::ErrorKind::TimedOut),
         };
-        if error.is_none() {
-            self.finish(stream, peer, FINISH_TIMEOUT.max(patience * 2)).await;
-        }
         let is_answered = matches!(error, None | Some(io::ErrorKind::ConnectionRefused));
         Ok(PortResult { source_port, is_answered })
     }
 
-    /// Ends a connection that only tested the way. With TLS, it sends a probe first. Otherwise the
+    /// Ends the connection of a trace. With TLS, it sends a probe first. Otherwise the
     /// target would count a failed handshake.
     pub(super) async fn finish(
         &self,

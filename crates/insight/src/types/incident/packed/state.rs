@@ -64,6 +64,7 @@ pub(crate) fn read_state(
         closed: None,
         seems_over: false,
         is_replaced: false,
+        has_lossy_part: false,
         checks: Vec::new(),
         network: None,
     };

@@ -1,0 +1,145 @@
+//! Finds the link or router that loses the packets of an incident between groups.
+//!
+//! A few bots measure fixed flows to each other, and publish the route and the losses of each. Every
+//! bot then compares them:
+//!
+//! | file | does |
+//! |---|---|
+//! | `hosts.rs` | chooses the bots |
+//! | `flows.rs` | groups the flows by their ends, and says which ones lose packets |
+//! | `routers.rs` | finds the addresses that belong to one router |
+//! | `parts.rs` | lists the links and routers, each with its flows |
+//! | `judge.rs` | tests which part explains the losses |
+
+mod flows;
+mod hosts;
+mod judge;
+mod parts;
+mod routers;
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use canary_core::limits::SEARCH_HOSTS;
+use canary_core::{InnerTopic, NodeName, SearchCounts, SearchOrder, Snapshot, Time};
+
+pub use self::hosts::choose_hosts;
+pub use self::judge::locate;
+use crate::track::Tracker;
+use crate::types::facts::links::LossSearch;
+pub use crate::types::facts::links::{LossyPart, Part, Unplaced};
+use crate::types::facts::{Remark, Statement};
+use crate::types::finding::Finding;
+use crate::types::incident::{Id, Kind, Pairs, Subkind};
+
+/// How often the counts are compared. Bots publish them about every 10 s.
+const JUDGED_EVERY: Duration = Duration::from_secs(5);
+
+/// The searches of the open incidents.
+#[derive(Debug, Default)]
+pub(crate) struct Links {
+    results: BTreeMap<Id, Result<LossyPart, Unplaced>>,
+    order: Option<SearchOrder>,
+    next_at: Time,
+}
+
+impl Links {
+    /// The flows that this bot has to measure.
+    pub(crate) fn order(&self) -> Option<&SearchOrder> {
+        self.order.as_ref()
+    }
+
+    /// Adds the result of its search to each finding with an open incident about lost packets.
+    pub(crate) fn refine(
+        &mut self,
+        findings: &mut [Finding],
+        tracker: &Tracker,
+        snapshot: &Snapshot,
+    ) {
+        if snapshot.now.time >= self.next_at {
+            self.next_at = snapshot.now.time + JUDGED_EVERY;
+            self.search(tracker, snapshot);
+        }
+        for finding in findings {
+            let id = finding.key.id();
+            let search = match self.results.get(&id) {
+                Some(Ok(part)) => LossSearch::Found(part.clone()),
+                Some(Err(why)) => LossSearch::Unplaced(why.clone()),
+                None if finding.kind == Kind::NodeLossy && is_loss(finding) => {
+                    LossSearch::Unplaced(Unplaced::OwnNetwork)
+                }
+                None => continue,
+            };
+            // A source may repeat its previous finding.
+            finding.remarks.retain(|remark| !matches!(remark, Remark::LossSearch(_)));
+            finding.remarks.push(Remark::LossSearch(search));
+        }
+    }
+
+    /// There is one search at a time, for the newest incident.
+    fn search(&mut self, tracker: &Tracker, snapshot: &Snapshot) {
+        let mut open = tracker.open();
+        open.retain(|incident| incident.kind == Kind::GroupLossy);
+        self.results.retain(|id, _| open.iter().any(|one| one.id == *id));
+        open.retain(|one| {
+            self.results.contains_key(&one.id)
+                || tracker.findings().any(|of| of.key.id() == one.id && is_loss(of))
+        });
+        self.order = None;
+        let Some(newest) = open.iter().max_by_key(|incident| (incident.since, incident.id)) else {
+            return;
+        };
+        self.order = order(newest.id, &newest.pairs, snapshot);
+        let result = locate(&published_counts(newest.id, snapshot));
+        let is_news = match (self.results.get(&newest.id), &result) {
+            (Some(Ok(known)), Ok(found)) => known.part != found.part,
+            // The result outlasts the repair, after which no flow loses packets.
+            (Some(Ok(_)), Err(_)) => false,
+            (None | Some(Err(_)), _) => true,
+        };
+        if is_news {
+            self.results.insert(newest.id, result);
+        }
+    }
+}
+
+/// Whether a finding is about packets that a link may lose. If only the connections of one direction
+/// suffer, a firewall or a NAT is at its limit, and more attempts would add to that.
+fn is_loss(finding: &Finding) -> bool {
+    match &finding.statement {
+        Statement::Pairs(facts) => {
+            matches!(finding.subkind, None | Some(Subkind::SomeConnectionsFail))
+                && facts.harmed.is_none()
+                && facts.summary.rates.same_ports.is_none()
+        }
+        _ => finding.subkind == Some(Subkind::BeatsLost),
+    }
+}
+
+/// `None` if this bot takes no part.
+fn order(id: Id, pairs: &Pairs, snapshot: &Snapshot) -> Option<SearchOrder> {
+    // Old bots measure no flows.
+    let bots = snapshot.present().filter(|member| member.takes_part);
+    let records: Vec<_> = bots.map(|member| &*member.record).chain([&*snapshot.me]).collect();
+    let mut targets = choose_hosts(id.0, &records, pairs);
+    let me = targets.iter().position(|name| *name == snapshot.me.name)?;
+    targets.remove(me);
+    Some(SearchOrder { search: id.0, targets })
+}
+
+/// The counts of the bots that take part in a search.
+fn published_counts(id: Id, snapshot: &Snapshot) -> BTreeMap<NodeName, SearchCounts> {
+    let current = snapshot.present().filter(|member| !member.row_is_of_before);
+    let others = current.map(|member| (&member.record.name, &member.row));
+    let mut all = BTreeMap::new();
+    for (name, row) in others.chain([(&snapshot.me.name, &snapshot.own_row)]) {
+        let entry = row.as_ref().and_then(|row| InnerTopic::Flows.read(row, snapshot.now.time));
+        let counts = entry.and_then(|(packed, _)| SearchCounts::unpack(packed));
+        // While bots see other members, they choose other hosts.
+        if let Some(counts) = counts.filter(|of| of.search == id.0 && all.len() < 2 * SEARCH_HOSTS)
+        {
+            all.insert(name.clone(), counts);
+        }
+    }
+    all
+}

@@ -1,0 +1,74 @@
+//! Facts about the link or router that loses packets.
+
+use std::net::IpAddr;
+
+/// The result of the search for the place of a loss.
+#[derive(Clone, Debug)]
+pub(crate) enum LossSearch {
+    Found(LossyPart),
+    Unplaced(Unplaced),
+}
+
+/// A part that loses packets.
+#[derive(Clone, Debug)]
+pub struct LossyPart {
+    /// The part.
+    pub part: Part,
+    /// The share of packets that it loses, in each direction in which it loses any.
+    pub loss: f64,
+    /// How many of the flows are seen to pass it.
+    pub passing: usize,
+    /// How many flows were compared.
+    pub flows: usize,
+}
+
+/// A part of a network, by the addresses that traces show.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Part {
+    /// The link between two routers, with an address of each.
+    Link([IpAddr; 2]),
+    /// A router.
+    Router(Vec<IpAddr>),
+    /// The first router of some hosts. All their flows also pass its links.
+    Gateway(Vec<IpAddr>),
+    /// Several links and routers that carry exactly the same flows.
+    Stretch {
+        /// An address of each router, in their order.
+        routers: Vec<IpAddr>,
+        /// Whether it includes the link to the hosts at one end.
+        has_hosts: bool,
+    },
+}
+
+impl Part {
+    /// All addresses that describe it.
+    pub fn addresses(&self) -> &[IpAddr] {
+        match self {
+            Self::Link(ends) => ends,
+            Self::Router(all) | Self::Gateway(all) | Self::Stretch { routers: all, .. } => all,
+        }
+    }
+}
+
+/// Why no part is named.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Unplaced {
+    /// The flows are not traced yet.
+    TooFewFlows,
+    /// The same ports take different routes.
+    ChangingRoutes,
+    /// The traces show at most one router between any hosts.
+    NoRouters,
+    /// No two sites trace each other.
+    NoWayBack,
+    /// The loss is at or beside a router that does not answer.
+    SilentRouters,
+    /// The loss is between the hosts and their first router, or may be.
+    OwnNetwork,
+    /// The loss does not depend on the route.
+    NoDifference,
+    /// No part explains all losses.
+    NoSinglePart,
+    /// The counts fit several parts so far. These are the best.
+    Undecided(Vec<Part>),
+}

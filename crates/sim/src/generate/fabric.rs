@@ -1,0 +1,246 @@
+//! Draws fabrics with a lossy link or router, and scores the part that the bots name.
+//!
+//! It plays only the search, from the opening of the incident on: the choice of the hosts, their
+//! traces and attempts, and the test. No core runs, so a fabric takes about 50 ms.
+
+mod network;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::io::{self, Write};
+
+use canary_core::{
+    Flow, FlowTable, Incarnation, Instance, Labels, MeshName, NodeName, PairCounts, PortResult,
+    Record, SearchCounts, Target,
+};
+use canary_insight::Pairs;
+use canary_insight::links::{LossyPart, Part, Unplaced, choose_hosts, locate};
+use fastrand::Rng;
+
+use self::network::Connection;
+pub use self::network::{Answers, Balancing, Fabric, Lossy, Switch};
+use super::Share;
+use crate::parallel::for_each_played;
+
+/// The part must be named within so many seconds of the incident.
+const WITHIN: u32 = 180;
+/// Counts are published every so many seconds.
+const PUBLISHED_EVERY: u32 = 10;
+/// The seconds until the bots begin, and until their rows have arrived and are compared.
+const DELAY: u32 = 10;
+/// The per cent of parts that must be named, and of searches that may name a healthy one.
+const RIGHT_MIN: f64 = 90.0;
+const WRONG_MAX: f64 = 1.0;
+
+/// The results of one search.
+#[derive(Clone, Debug)]
+pub struct Outcome {
+    /// Each part that was named, and after how many seconds.
+    pub named: Vec<(u32, LossyPart)>,
+    /// Why the last comparison named none.
+    pub unplaced: Option<Unplaced>,
+}
+
+/// The scores of many fabrics.
+#[derive(Clone, Debug, Default)]
+pub struct Scores {
+    /// Of the parts that flows can tell from all others, those that are named in time.
+    pub right: Share,
+    /// Of the other parts, those that are named, or a stretch that has them.
+    pub narrowed: Share,
+    /// The searches that ever name a healthy part.
+    pub wrong: Share,
+    /// The right parts whose loss is given within a third.
+    pub loss_right: Share,
+    /// The seconds until each right part was named.
+    pub seconds: Vec<u32>,
+}
+
+impl Scores {
+    /// Whether they reach the goals.
+    pub fn are_good(&self) -> bool {
+        self.right.percent() >= RIGHT_MIN && self.wrong.percent() <= WRONG_MAX
+    }
+}
+
+/// Plays the fabrics, and prints each miss and the scores.
+///
+/// # Errors
+///
+/// If `out` fails.
+pub fn run(
+    fabrics: impl Iterator<Item = Fabric> + Send,
+    out: &mut impl Write,
+) -> io::Result<Scores> {
+    let mut scores = Scores::default();
+    for_each_played(fabrics, play, |fabric, outcome| {
+        let is_wrong = outcome.named.iter().any(|(_, found)| !fabric.has_fault_in(&found.part));
+        let mut in_time = outcome.named.iter().filter(|(second, _)| *second <= WITHIN);
+        let last = in_time.next_back().filter(|_| !is_wrong);
+        let exact = last.filter(|(_, found)| !matches!(found.part, Part::Stretch { .. }));
+        scores.wrong.add(is_wrong);
+        if fabric.is_distinct() {
+            scores.right.add(exact.is_some());
+        } else {
+            scores.narrowed.add(last.is_some());
+        }
+        if let Some((second, found)) = exact {
+            scores.seconds.push(*second);
+            scores.loss_right.add((found.loss / fabric.loss - 1.0).abs() < 1.0 / 3.0);
+        }
+        if is_wrong || fabric.is_distinct() && exact.is_none() {
+            writeln!(
+                out,
+                "{}: {fabric:?}\n  {outcome:?}",
+                if is_wrong { "WRONG" } else { "missed" }
+            )?;
+        }
+        Ok(())
+    })?;
+    scores.seconds.sort_unstable();
+    let median = scores.seconds.get(scores.seconds.len() / 2).copied().unwrap_or_default();
+    writeln!(out, "named within {WITHIN} s, if flows can tell it  {}", scores.right)?;
+    writeln!(out, "others, named or within a stretch         {}", scores.narrowed)?;
+    writeln!(out, "a healthy part is named                   {}", scores.wrong)?;
+    writeln!(out, "the loss is right within a third          {}", scores.loss_right)?;
+    writeln!(out, "median time                               {median} s")?;
+    Ok(scores)
+}
+
+/// Plays one search to its end.
+pub fn play(fabric: &Fabric) -> Outcome {
+    let rng = &mut Rng::with_seed(fabric.seed);
+    let hosts = fabric.chosen_hosts();
+    let mut bots: Vec<_> = hosts.iter().map(|host| Bot::new(*host, &hosts)).collect();
+    let mut outcome = Outcome { named: Vec::new(), unplaced: None };
+    for second in 1..=canary_core::limits::SEARCH_TIME.as_secs() as u32 {
+        bots.iter_mut().for_each(|bot| bot.measure(fabric, rng));
+        if second % PUBLISHED_EVERY != 0 {
+            continue;
+        }
+        let result = locate(&bots.iter().map(|bot| (name(bot.host), bot.counts())).collect());
+        outcome.unplaced = result.clone().err();
+        if let Ok(found) = result
+            && outcome.named.last().is_none_or(|(_, known)| known.part != found.part)
+        {
+            outcome.named.push((second + DELAY, found));
+        }
+    }
+    outcome
+}
+
+/// One bot of the search.
+struct Bot {
+    host: usize,
+    pairs: BTreeMap<usize, FlowTable>,
+}
+
+impl Bot {
+    fn new(host: usize, hosts: &[usize]) -> Self {
+        let others = hosts.iter().filter(|other| **other != host);
+        Self {
+            host,
+            pairs: others.map(|other| (*other, FlowTable::new(hosts.len() - 1))).collect(),
+        }
+    }
+
+    /// One second: an attempt for each traced flow, and one trace.
+    fn measure(&mut self, fabric: &Fabric, rng: &mut Rng) {
+        let from = self.host;
+        for (to, flows) in &mut self.pairs {
+            let mut results = Vec::new();
+            for port in flows.ports() {
+                let is_answered = fabric.connects(Connection { from, to: *to, port }, rng);
+                results.push(PortResult { source_port: port, is_answered });
+            }
+            flows.count(&results);
+        }
+        let untraced = self.pairs.iter_mut().filter_map(|(to, of)| Some((of.untraced()?, *to, of)));
+        if let Some((number, to, flows)) = untraced.min_by_key(|(number, ..)| *number) {
+            let new = Flow { source_port: rng.u16(1..), target: ([192, 0, 2, 1], 8081).into() };
+            let flow = flows.begin_trace(number).unwrap_or(new);
+            let connection = Connection { from, to, port: flow.source_port };
+            flows.traced(number, Some(&fabric.trace(connection, flow, rng)));
+        }
+    }
+
+    fn counts(&self) -> SearchCounts {
+        let pairs = self.pairs.iter();
+        let pairs =
+            pairs.map(|(to, flows)| PairCounts { target: name(*to), flows: flows.counts() });
+        SearchCounts { search: 0, pairs: pairs.collect() }
+    }
+}
+
+fn name(host: usize) -> NodeName {
+    format!("host-{host:03}").parse().expect("this is a name")
+}
+
+/// The truth about a fabric.
+impl Fabric {
+    /// The routers of the first lossy part.
+    fn culprits(&self) -> Vec<Switch> {
+        self.lossy.first().map(|lossy| routers_of(*lossy)).unwrap_or_default()
+    }
+
+    /// The hosts of the search. Its incident is between one rack and the others, or between all.
+    fn chosen_hosts(&self) -> Vec<usize> {
+        let all = 0..self.hosts();
+        let mut pairs = Pairs { sources: all.clone().map(name).collect(), ..Pairs::default() };
+        pairs.targets.clone_from(&pairs.sources);
+        let leaf = self.culprits().into_iter().find(|router| matches!(router, Switch::Leaf(_)));
+        if let Some(Switch::Leaf(leaf)) = leaf {
+            pairs.sources = all.clone().filter(|of| self.leaf_of(*of) == leaf).map(name).collect();
+            pairs.targets.retain(|name| !pairs.sources.contains(name));
+        }
+        let records: Vec<_> = all.clone().map(|host| self.record(host)).collect();
+        let chosen = choose_hosts(self.seed, &Vec::from_iter(&records), &pairs);
+        all.filter(|host| chosen.contains(&name(*host))).collect()
+    }
+
+    fn record(&self, host: usize) -> Record {
+        let rack = self.has_labels.then(|| ("rack".to_owned(), self.leaf_of(host).to_string()));
+        Record {
+            mesh: MeshName::default(),
+            name: name(host),
+            target: Target::unknown(),
+            labels: Labels::new(rack).expect("this is a label"),
+            incarnation: Incarnation(1),
+            instance: Instance(1),
+        }
+    }
+
+    /// Whether flows can tell the lossy part from all others. With two racks, a spine and its links
+    /// carry the same flows. The part and some of its neighbours must answer, with an address that
+    /// depends on the route of the flow.
+    fn is_distinct(&self) -> bool {
+        let answering_leaves =
+            (0..self.leaves).filter(|of| !self.silent.contains(&Switch::Leaf(*of)));
+        let answering_spines =
+            (0..self.spines).filter(|of| !self.silent.contains(&Switch::Spine(*of)));
+        answering_leaves.count() > 2
+            && answering_spines.count() > 0
+            && self.answers != Answers::Outbound
+            && self.culprits().iter().all(|router| !self.silent.contains(router))
+    }
+
+    /// Whether a named part is one that loses packets, or a stretch that has one.
+    pub fn has_fault_in(&self, part: &Part) -> bool {
+        let named: BTreeSet<_> = part.addresses().iter().map(|at| self.owner(*at)).collect();
+        self.lossy.iter().any(|lossy| {
+            let routers: BTreeSet<_> = routers_of(*lossy).into_iter().map(Some).collect();
+            match part {
+                Part::Stretch { .. } => !routers.is_empty() && routers.is_subset(&named),
+                Part::Link(_) => routers == named && routers.len() == 2,
+                Part::Router(_) | Part::Gateway(_) => routers == named && routers.len() == 1,
+            }
+        })
+    }
+}
+
+fn routers_of(lossy: Lossy) -> Vec<Switch> {
+    match lossy {
+        Lossy::Wire { from, to } => vec![from, to],
+        Lossy::Router(router) => vec![router],
+        Lossy::Cable(_) => Vec::new(),
+    }
+}

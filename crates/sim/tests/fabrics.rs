@@ -1,0 +1,83 @@
+//! Which link or router the bots name in generated fabrics.
+
+use std::collections::BTreeSet;
+
+use canary_insight::links::Unplaced;
+use canary_sim::generate::fabric::{self, Answers, Balancing, Fabric, Lossy, Switch, play};
+
+const LEAF: Switch = Switch::Leaf(2);
+const SPINE: Switch = Switch::Spine(1);
+const UP: Lossy = Lossy::Wire { from: LEAF, to: SPINE };
+const DOWN: Lossy = Lossy::Wire { from: SPINE, to: LEAF };
+
+/// Four racks and two spines. One link loses 12 %.
+fn usual() -> Fabric {
+    Fabric {
+        seed: 1,
+        leaves: 4,
+        spines: 2,
+        rack_size: 2,
+        has_labels: true,
+        answers: Answers::Inbound,
+        balancing: Balancing::ByFlow,
+        silent: BTreeSet::new(),
+        usual_loss: 0.0,
+        lossy: vec![UP, DOWN],
+        loss: 0.12,
+    }
+}
+
+#[test]
+fn the_named_part_is_as_small_as_the_flows_allow() {
+    let table = [
+        (usual(), "Link([10.1.0.21, 10.1.0.22])"),
+        (Fabric { lossy: vec![UP], ..usual() }, "Link([10.1.0.21, 10.1.0.22])"),
+        (Fabric { lossy: vec![DOWN], ..usual() }, "Link([10.1.0.21, 10.1.0.22])"),
+        (Fabric { balancing: Balancing::Symmetric, ..usual() }, "Link([10.1.0.21, 10.1.0.22])"),
+        (Fabric { answers: Answers::Loopback, ..usual() }, "Link([10.1.0.2, 10.1.0.5])"),
+        (
+            Fabric { lossy: vec![Lossy::Router(SPINE)], ..usual() },
+            "Router([10.1.0.6, 10.1.0.14, 10.1.0.22, 10.1.0.30])",
+        ),
+        (
+            Fabric { lossy: vec![Lossy::Router(LEAF)], ..usual() },
+            "Gateway([10.0.2.1, 10.1.0.17, 10.1.0.21])",
+        ),
+        (
+            Fabric { leaves: 2, lossy: vec![Lossy::Router(SPINE)], ..usual() },
+            "Stretch { routers: [10.0.0.1, 10.1.0.6, 10.1.0.13], has_hosts: false }",
+        ),
+    ];
+    for (fabric, expected) in table {
+        let outcome = play(&fabric);
+        let [(_, found)] = &outcome.named[..] else { panic!("{fabric:?}: {outcome:?}") };
+        assert_eq!(format!("{:?}", found.part), expected, "{fabric:?}");
+        assert!((0.08..0.16).contains(&found.loss), "{fabric:?}: {found:?}");
+    }
+}
+
+#[test]
+fn no_part_is_named_if_the_flows_do_not_show_it() {
+    let other_link = Lossy::Wire { from: Switch::Leaf(0), to: Switch::Spine(0) };
+    let table = [
+        (Fabric { silent: [SPINE].into(), ..usual() }, Unplaced::SilentRouters),
+        (Fabric { silent: [LEAF].into(), ..usual() }, Unplaced::SilentRouters),
+        (Fabric { balancing: Balancing::ByPacket, ..usual() }, Unplaced::ChangingRoutes),
+        (Fabric { lossy: vec![UP, DOWN, other_link], ..usual() }, Unplaced::NoSinglePart),
+        (Fabric { lossy: Vec::new(), usual_loss: 0.05, ..usual() }, Unplaced::NoDifference),
+        (Fabric { lossy: vec![Lossy::Cable(0)], rack_size: 1, ..usual() }, Unplaced::OwnNetwork),
+        (Fabric { leaves: 1, lossy: vec![Lossy::Cable(0)], ..usual() }, Unplaced::NoRouters),
+    ];
+    for (fabric, why) in table {
+        let outcome = play(&fabric);
+        assert!(outcome.named.is_empty(), "{fabric:?}: {outcome:?}");
+        assert_eq!(outcome.unplaced, Some(why), "{fabric:?}");
+    }
+}
+
+#[test]
+fn generated_fabrics_reach_the_goals() {
+    let mut printed = Vec::new();
+    let scores = fabric::run((1..=100).map(Fabric::draw), &mut printed).unwrap();
+    assert!(scores.are_good(), "{}", String::from_utf8_lossy(&printed));
+}
