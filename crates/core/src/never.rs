@@ -73,6 +73,8 @@ struct Test {
     /// When a connection failed, while there is no later evidence of the target.
     failed_at: Option<Time>,
     state: State,
+    /// Hosts behind different NATs may share a network. On the mesh port, the target can prove that.
+    is_tried_if_ambiguous: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -190,7 +192,13 @@ impl NeverTests {
                 let mut test = Test::new(node.clone(), before.remove(&subject));
                 // Only a test ends a breach, unless it was one of another host.
                 let is_open = matches!(test.state, State::Open { .. });
-                if node.is_behind_other_nat || holders[&node.record.target] > 1 && !is_open {
+                test.is_tried_if_ambiguous =
+                    node.is_behind_other_nat && rules.all()[rule].port().is_none();
+                if test.is_tried_if_ambiguous {
+                    if !is_open {
+                        test = Test { state: State::Ambiguous, failed_at: None, ..test };
+                    }
+                } else if node.is_behind_other_nat || holders[&node.record.target] > 1 && !is_open {
                     self.has_news |= is_open;
                     test = Test { state: State::Ambiguous, ..Test::new(node.clone(), None) };
                 } else if test.state == State::Ambiguous {
@@ -274,13 +282,19 @@ impl Test {
     fn new(node: Node, before: Option<Self>) -> Self {
         match before {
             Some(before) => Self { node, ..before },
-            None => Self { node, ordered_at: Time::ZERO, failed_at: None, state: State::NotTested },
+            None => Self {
+                node,
+                ordered_at: Time::ZERO,
+                failed_at: None,
+                state: State::NotTested,
+                is_tried_if_ambiguous: false,
+            },
         }
     }
 
     fn is_due(&self, interval: Duration, now: Time) -> bool {
         now.since(self.ordered_at) >= interval
-            && self.state != State::Ambiguous
+            && (self.state != State::Ambiguous || self.is_tried_if_ambiguous)
             && self.node.alive_at.is_some()
     }
 }

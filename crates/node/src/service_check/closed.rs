@@ -47,8 +47,10 @@ pub(crate) async fn is_open(
     // A firewall may answer the handshake itself. On the mesh port, the node can prove that it did.
     match Box::pin(prober.measure(target)).await {
         Ok(answer) => (answer.name == node.name).then_some(true),
-        Err(failed) if matches!(failed.kind, Failure::Local | Failure::Dns | Failure::Auth) => None,
-        Err(_) => Some(false),
+        Err(failed) => match failed.kind {
+            Failure::Local | Failure::Dns | Failure::Auth | Failure::Tls => None,
+            _ => Some(false),
+        },
     }
 }
 

@@ -63,7 +63,7 @@ fn doubt(network: &Network, own: &[IpNet]) -> Option<String> {
         ),
     };
     Some(format!(
-        "{name}: {choice}; to name one, give this host a prefix such as --network {name}={other}"
+        "{name}: {choice}; to name one that no other host has, give this host a prefix such as --network {name}={other}"
     ))
 }
 

@@ -194,7 +194,8 @@ impl Roll {
             // A pod is missing, so only the earlier knowledge shows which nodes need none.
             without.retain(|name| self.unwanted.contains(name));
         }
-        if wanted == 0 || self.nodes.len() - without.len() < wanted {
+        // A node that is switched off has a pod, and is not among these nodes.
+        if wanted == 0 || with_pod.len().max(self.nodes.len() - without.len()) < wanted {
             without.clear();
         }
         self.nodes
