@@ -10,6 +10,8 @@ use crate::spans::{Spans, Times, later};
 
 /// The bots of a mesh that starts or stops as a whole do so within this time.
 const FORMS_WITHIN: Duration = Duration::from_secs(60);
+/// A node that the lists omit for longer had left.
+const OMITTED_MAX: Duration = Duration::from_secs(3600);
 /// The end of a stay that goes on.
 const NEVER: Wall = Wall::from_unix_millis(u64::MAX);
 
@@ -32,7 +34,7 @@ struct Stays {
     periods: BTreeMap<NodeName, Vec<Range<Wall>>>,
     present: BTreeSet<NodeName>,
     /// Nodes that a whole list lacks, and that are not known to have left. A bot that has just
-    /// started may not know them, so their stay goes on if they are listed again.
+    /// started may not know them, so their stay goes on if they are soon listed again.
     omitted: BTreeSet<NodeName>,
 }
 
@@ -42,8 +44,9 @@ impl Stays {
             return;
         }
         let periods = self.periods.entry(node.clone()).or_default();
+        let was_omitted = self.omitted.remove(node);
         match periods.last_mut() {
-            Some(last) if self.omitted.remove(node) => last.end = NEVER,
+            Some(last) if was_omitted && at.since(last.end) <= OMITTED_MAX => last.end = NEVER,
             _ => periods.push(at..NEVER),
         }
     }

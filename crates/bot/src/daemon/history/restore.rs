@@ -27,8 +27,9 @@ const LOOK_INTERVALS: (Duration, Duration) = (Duration::from_millis(100), Durati
 const UNREADY_MAX: Duration = Duration::from_secs(60);
 /// So many bots are asked for the hours that have records.
 const WITNESSES: usize = 3;
-/// For so long after its start, a bot puts off the records that it need not have yet.
-const YOUNG_FOR: Duration = Duration::from_secs(600);
+/// For so long after its start, a bot puts off the records that it need not have yet. It is short,
+/// because an upgrade may replace all other keepers within minutes.
+const YOUNG_FOR: Duration = Duration::from_secs(60);
 /// It need not have those of a node that is gone while so many other bots have copies.
 const COPIES_MIN: usize = 3;
 /// How often a period is requested if bots do not answer.

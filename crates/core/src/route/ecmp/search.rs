@@ -57,10 +57,11 @@ impl Search {
         let mut before = BTreeMap::new();
         if let Some(present) = present
             && present.number == order.search
-            && present.pairs.len() == slots.len()
         {
             search.begun = present.begun;
-            before = present.pairs;
+            if present.pairs.len() == slots.len() {
+                before = present.pairs;
+            }
         }
         for slot in &slots {
             let Some(member) = cx.members.get(*slot) else { continue };
