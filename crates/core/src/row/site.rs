@@ -30,7 +30,8 @@ impl Site {
             return Self::Common;
         };
         // A branch that reaches the mesh through a tunnel has no NAT. A carrier's NAT has many.
-        let in_mesh = host.target.host().parse().is_ok_and(|own| is_near(own, address));
+        // A host name does not show the network of the mesh.
+        let in_mesh = host.target.host().parse().ok().is_none_or(|own| is_near(own, address));
         if !has_zone
             && !in_mesh
             && addresses::of_host(row).into_iter().any(|own| is_near(own, address))

@@ -121,8 +121,10 @@ struct OtherBots {
     bots: usize,
     /// Those of them that measure it.
     measuring: u32,
-    /// Their recent loss.
+    /// The recent loss of those that have lost a packet.
     loss: PingLoss,
+    /// How many these are.
+    lossy: u32,
     /// Bots of the same zone and site that have a higher weight for it than this bot, up to
     /// [`SERVICE_CHECKERS`].
     ahead: usize,
@@ -234,6 +236,7 @@ impl ServiceChecks {
             for (id, loss) in ping_loss::losses(row) {
                 if let Some(&index) = indexes.get(&id) {
                     others[index].loss = [others[index].loss, loss].into_iter().sum();
+                    others[index].lossy += 1;
                 }
             }
         }
@@ -350,7 +353,10 @@ impl OwnCheck {
     /// Adapts to what the other bots publish.
     fn follow(&mut self, others: OtherBots, now: Time, rng: &mut Rng) {
         self.bots = others.bots + 1;
-        self.loss = [others.loss, self.own_loss()].into_iter().sum();
+        // Bots without a loss publish no counts. They measure about as often as this one.
+        let clean_bots = others.measuring.saturating_sub(others.lossy);
+        let clean = PingLoss { lost: 0, sent: self.own_loss().sent.saturating_mul(clean_bots) };
+        self.loss = [others.loss, clean, self.own_loss()].into_iter().sum();
         self.is_mine = !self.is_shared() || others.ahead < SERVICE_CHECKERS;
         // Bots of another cluster may report the API server at the same address.
         let is_same_service = self.planned.check.kind() != CheckKind::ApiServer;
@@ -384,7 +390,8 @@ impl OwnCheck {
     fn measures(&self) -> bool {
         self.is_mine
             || self.is_ping() && self.failing.is_some()
-            || self.failing_somewhere_since.is_some() && !self.is_ping()
+            // One ping of each host shows who has lost a device. More could exceed its limit.
+            || self.failing_somewhere_since.is_some_and(|since| !self.is_ping() || self.result.at < since)
             || !self.has_had_result
             || self.is_left_out()
     }

@@ -156,7 +156,10 @@ impl ServiceFaults {
             let follows_gateway = !were_due.contains(one.check) && one.lacks_gateway(&lacking);
             let follows_loss = !were_due.contains(one.check)
                 && one.may_be_loss()
-                && self.impaired.loses_packets(one.check);
+                && one
+                    .hosts
+                    .iter()
+                    .any(|host| self.impaired.loses_packets(one.check, &host.record.name));
             if follows_gateway || follows_loss || one.follows_from_other(&lacking, &failing) {
                 explained.push(one.check.clone());
             } else if !without_results.contains(one.check) {

@@ -50,11 +50,17 @@ impl ImpairedPaths {
         now.since(self.read_at) >= MODEL.step && self.paths.values().any(Paths::is_suspect)
     }
 
-    /// Whether a loss on the path of a check is a reason for an incident.
-    pub(super) fn loses_packets(&self, check: &ServiceCheck) -> bool {
-        self.findings
-            .iter()
-            .any(|finding| finding.has_no_hold() && lists(finding, Impairment::Loss, check))
+    /// Whether a loss on the path from a host to a check is a reason for an incident.
+    pub(super) fn loses_packets(&self, check: &ServiceCheck, host: &NodeName) -> bool {
+        for finding in self.findings.iter().filter(|finding| finding.has_no_hold()) {
+            if let Statement::Check(CheckProblem::Impaired(facts)) = &finding.statement
+                && facts.impairment == Impairment::Loss
+                && facts.all.iter().any(|one| one.check == *check && one.hosts.contains(host))
+            {
+                return true;
+            }
+        }
+        false
     }
 
     /// Reads the new attempts. The checks that are `failing` have a finding already.
