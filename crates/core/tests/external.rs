@@ -162,11 +162,16 @@ fn a_private_address_is_measured_in_each_site_and_a_public_one_by_three_bots() {
     let others =
         HostChecks { others: texts.map(|text| check(text).id()).into(), ..HostChecks::default() };
     type Entry = fn(u8) -> Option<RowEntry>;
-    let table: [(&str, Entry, [usize; 2]); 4] = [
+    let table: [(&str, Entry, [usize; 2]); 5] = [
         ("no NAT", |_| None, [3, 3]),
         ("one NAT", |_| addresses::nat_entry([198, 51, 100, 1].into()), [3, 3]),
         ("a NAT each", |host| addresses::nat_entry([198, 51, 100, host].into()), [6, 3]),
-        ("a tunnel each", |_| addresses::entry(&[[192, 168, 1, 10].into()]), [6, 3]),
+        ("one LAN", |host| addresses::entry(&[[192, 168, 1, host].into()]), [3, 3]),
+        (
+            "a tunnel each",
+            |host| addresses::entry(&[[192, 168, 1, 10].into(), [10, 8, 0, host].into()]),
+            [6, 3],
+        ),
     ];
     for (case, entry, expected) in table {
         let mut measuring = [0, 0];

@@ -30,12 +30,13 @@ impl Site {
             return Self::Common;
         };
         // A branch that reaches the mesh through a tunnel has no NAT. A carrier's NAT has many.
-        // A host name does not show the network of the mesh.
-        let in_mesh = host.target.host().parse().ok().is_none_or(|own| is_near(own, address));
-        if !has_zone
-            && !in_mesh
-            && addresses::of_host(row).into_iter().any(|own| is_near(own, address))
-        {
+        let all = addresses::of_host(row);
+        let in_mesh = match host.target.host().parse() {
+            Ok(own) => is_near(own, address),
+            // A host name may stand for any address of the host.
+            Err(_) => all.iter().all(|own| is_near(*own, address)),
+        };
+        if !has_zone && !in_mesh && all.iter().any(|own| is_near(*own, address)) {
             return Self::Host(host.name.clone());
         }
         nat.map_or(Self::Common, Self::Nat)
