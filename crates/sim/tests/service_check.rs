@@ -132,6 +132,8 @@ fn devices_behind_one_lossy_link_are_one_incident() {
     mesh.impair_paths(LOSS, ALL);
     mesh.pass(300);
     mesh.assert_one(&["4 services", "the links that they share"]);
+    mesh.pass(600);
+    mesh.assert_one(&["services", "the links that they share"]);
 }
 
 #[test]

@@ -34,6 +34,8 @@ pub(super) struct ImpairedPaths {
     read_at: Time,
     /// The results of the latest reading.
     findings: Vec<Finding>,
+    /// The checks that each open incident has listed at any time.
+    members: BTreeMap<Key, Members>,
     explained: Vec<Explained>,
 }
 
@@ -42,6 +44,12 @@ pub(super) struct ImpairedPaths {
 struct Explained {
     check: ServiceCheck,
     fault: Key,
+}
+
+#[derive(Debug)]
+struct Members {
+    impairment: Impairment,
+    checks: BTreeSet<ServiceCheck>,
 }
 
 impl ImpairedPaths {
@@ -77,6 +85,7 @@ impl ImpairedPaths {
         }
         self.read_at = now;
         self.read_paths(inputs);
+        self.note_members(tracker);
         self.explained.clear();
         let mut findings = Vec::new();
         let mut taken = failing.clone();
@@ -101,7 +110,7 @@ impl ImpairedPaths {
             // A full queue loses packets and delays them, and long round trips delay the answer.
             let harmful = causes.iter().filter(|cause| cause.hold.is_none());
             taken.extend(harmful.map(|cause| cause.facts.check.clone()));
-            for (key, together) in self.group(impairment, causes, tracker) {
+            for (key, together) in self.group(impairment, causes) {
                 findings.extend(finding(key, impairment, together, tracker, snapshot));
             }
         }
@@ -140,17 +149,25 @@ impl ImpairedPaths {
         }
     }
 
-    /// Joins causes that began together. A check stays in its incident until it is well.
-    fn group(
-        &self,
-        impairment: Impairment,
-        mut causes: Vec<Cause>,
-        tracker: &Tracker,
-    ) -> BTreeMap<Key, Vec<Cause>> {
+    fn note_members(&mut self, tracker: &Tracker) {
+        for finding in &self.findings {
+            let Statement::Check(CheckProblem::Impaired(facts)) = &finding.statement else {
+                continue;
+            };
+            let none = Members { impairment: facts.impairment, checks: BTreeSet::new() };
+            let members = self.members.entry(finding.key.clone()).or_insert(none);
+            members.checks.extend(facts.all.iter().map(|one| one.check.clone()));
+        }
+        self.members.retain(|key, _| tracker.is_open(key));
+    }
+
+    /// Joins causes that began together. A check belongs to its incident until that ends, because it
+    /// may seem well for a minute by chance.
+    fn group(&self, impairment: Impairment, mut causes: Vec<Cause>) -> BTreeMap<Key, Vec<Cause>> {
         let mut groups: BTreeMap<Key, Vec<Cause>> = BTreeMap::new();
-        for open in self.findings.iter().filter(|finding| tracker.is_open(&finding.key)) {
-            let own = causes.extract_if(.., |cause| lists(open, impairment, &cause.facts.check));
-            groups.entry(open.key.clone()).or_default().extend(own);
+        for (key, members) in self.members.iter().filter(|(_, of)| of.impairment == impairment) {
+            let own = causes.extract_if(.., |cause| members.checks.contains(&cause.facts.check));
+            groups.entry(key.clone()).or_default().extend(own);
         }
         // The first check by its text gives the key, so that all bots choose the same one.
         for cause in causes {
@@ -175,11 +192,6 @@ impl ImpairedPaths {
             }
         }
     }
-}
-
-fn lists(finding: &Finding, impairment: Impairment, check: &ServiceCheck) -> bool {
-    let Statement::Check(CheckProblem::Impaired(facts)) = &finding.statement else { return false };
-    facts.impairment == impairment && facts.all.iter().any(|one| one.check == *check)
 }
 
 /// Paths may share a link. Servers share nothing, unless they have one address or resolve names.
