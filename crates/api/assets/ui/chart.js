@@ -23,7 +23,7 @@ export class Chart {
   #isOver = false;
 
   /** `labels` name one or two lines that are no directions. */
-  constructor(source, target, unit, title, labels = null) {
+  constructor(source, target, unit, title, labels = /** @type {string[] | null} */ (null)) {
     this.unit = unit;
     this.labels = labels;
     this.directions = [

@@ -6,14 +6,41 @@ import { Panel } from "./panel.js";
 import { SPANS } from "./timeline.js";
 import { duration, percent } from "./words.js";
 
+/**
+ * @typedef {{ check: string, name: string | null }} Check
+ * @typedef {object} Page
+ * @property {{ target: string }} address
+ * @property {{ known: { checks: Check[] } }} follower
+ * @typedef {{ attempts: number, failures: number, retransmissions: number }} Counts
+ * @typedef {Counts & { at: string, state: string, median_seconds: number | null }} Point
+ * @typedef {object} Past The answer of the history about a check.
+ * @property {string} source
+ * @property {string} target
+ * @property {string} check
+ * @property {string} answer
+ * @property {Counts} measured
+ * @property {number | null} usual_seconds
+ * @property {{ loss_ratio: number } | null} noticeable
+ * @property {Point[]} points
+ * @property {Point[]} [server_points]
+ */
+
 /** An earlier time is shown with so much before and after it. */
 const AROUND = 1_800_000;
 const NONE = { value: null, isFailed: false };
+/** The round trips of one measurement, if it has several. */
+const ROUND_TRIPS = new Map(Object.entries({ http: 2, https: 3, "api-server": 3 }));
 
-/** The name by which the API finds a check. */
+/**
+ * The name by which the API finds a check.
+ * @param {Check} check
+ */
 export const titleOf = ({ check, name }) => name ?? check;
 
-/** Whether the chosen target is a check. */
+/**
+ * Whether the chosen target is a check.
+ * @param {Page} page
+ */
 export function isService({ address: { target }, follower }) {
   return follower.known.checks.some((check) => [check.check, titleOf(check)].includes(target));
 }
@@ -21,8 +48,10 @@ export function isService({ address: { target }, follower }) {
 export class ServicePanel extends Panel {
   /** The history changes once a minute, and takes time to read. */
   static every = 20_000;
+  /** @type {Chart[] | null} */
   #charts = null;
 
+  /** @param {Page} page */
   constructor(page) {
     super(page, "service");
   }
@@ -42,11 +71,12 @@ export class ServicePanel extends Panel {
       query.set("from", new Date(time - AROUND).toISOString());
       if (time + AROUND < this.page.follower.now)
         query.set("to", new Date(time + AROUND).toISOString());
-    } else if (span !== "1h") query.set("from", `-${SPANS[span].ms / 3_600_000}h`);
+    } else if (span !== "1h") query.set("from", `-${SPANS[/** @type {keyof typeof SPANS} */ (span)].ms / 3_600_000}h`);
     const title = { heading: [this.named(source), " → ", target] };
-    this.ask(`history?${query}`, "points", title, (past) => this.#past(past));
+    this.ask(`history?${query}`, "points", title, (/** @type {Past} */ past) => this.#past(past));
   }
 
+  /** @param {Past} past */
   #past(past) {
     const { measured, usual_seconds: usual, noticeable } = past;
     const facts = [
@@ -80,14 +110,23 @@ export class ServicePanel extends Panel {
   }
 }
 
-/** The share of the round trips that lost a packet. The request of a URL has several. */
+/**
+ * The share of the round trips that lost a packet.
+ * @param {Counts} counts
+ * @param {string} check
+ */
 function lostShare({ attempts, failures, retransmissions: lost }, check) {
-  const roundTrips = { http: 2, https: 3, "api-server": 3 }[check.split(":")[0]] ?? 1;
+  const roundTrips = ROUND_TRIPS.get(check.split(":")[0]) ?? 1;
   const all = (attempts - failures) * roundTrips + lost;
   return all > 0 ? lost / all : null;
 }
 
-/** The points of a chart. `second` has the values of a second line by their times. */
+/**
+ * The points of a chart.
+ * @param {Past} past
+ * @param {(point: Point) => number | null} read
+ * @param {Map<string, number | null>} second The values of a second line by their times.
+ */
 function points(past, read, second = new Map()) {
   return past.points.map((point) => ({
     at: Date.parse(point.at) / 1000,
