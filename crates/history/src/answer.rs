@@ -8,7 +8,6 @@
 mod breaks;
 mod counts;
 mod record;
-mod service_check;
 
 use std::ops::Range;
 use std::time::Duration;
@@ -21,7 +20,6 @@ use self::record::Fault;
 pub use self::record::{
     Answer, History, Incident, IncidentKind, Question, USUAL_MINUTES, first_record, state_at,
 };
-pub use self::service_check::CheckHistory;
 use crate::minute::Minute;
 use crate::sample::Sample;
 use crate::seconds;

@@ -12,7 +12,6 @@ mod dns;
 mod host;
 mod ping;
 mod problem;
-mod route;
 pub(crate) mod setting;
 mod url;
 
@@ -23,7 +22,9 @@ use std::sync::{Arc, Mutex, OnceLock};
 use std::time::{Duration, Instant};
 
 use canary_core::limits::{NEIGHBOUR_KEPT_MAX, SERVICE_CHECKS_MAX};
-use canary_core::{CheckNote, CheckReport, Failure, PlannedCheck, RowEntry, ServiceCheck, Target};
+use canary_core::{
+    CheckNote, CheckReport, Failure, PlannedCheck, RowEntry, ServiceCheck, Target, ping_loss,
+};
 use canary_net::origin::Origin;
 use canary_net::outbound::Proxy;
 use canary_net::tls::Set;
@@ -41,8 +42,8 @@ use address_policy::{Purpose, allow};
 use blocking::Blocking;
 use closed::is_closed;
 use host::{Gateway, HostConfig, ResolverConfig};
-use ping::{Pacer, Ping};
-use problem::{MeasureError, addresses, allowed, echoes, fails, handshake, works};
+use ping::{Losses, Ping};
+use problem::{MeasureError, addresses, allowed, works};
 use setting::{Check, CheckSetting, Checked, MYSQL_WARNING, text_of};
 use url::Request;
 
@@ -119,14 +120,12 @@ pub(crate) struct Checker {
     cluster: cluster::Cluster,
     /// When each gateway last answered a packet, and when a port last greeted as MySQL.
     answered: Mutex<BTreeMap<ServiceCheck, Instant>>,
-    pacer: Pacer,
+    losses: Mutex<BTreeMap<ServiceCheck, Losses>>,
     /// Limits the warnings about each check.
     warned: Mutex<BTreeMap<ServiceCheck, LogThrottle>>,
     /// The services of this host that worked in the previous run of the bot.
     worked: Vec<ServiceCheck>,
     notes: Mutex<BTreeMap<ServiceCheck, Vec<CheckNote>>>,
-    /// When the latest route was traced.
-    traced_at: Mutex<Option<Instant>>,
     blocking: Blocking,
     commands: OnceLock<mpsc::Sender<Command>>,
 }
@@ -149,7 +148,7 @@ impl Checker {
     pub(crate) fn new(given: Vec<CheckSetting>, trust: Live<Set>) -> Self {
         // Names of checks do not influence what this bot reports about its own look-ups.
         let resolver = Resolver::for_checks();
-        let (known, platform, cluster, answered, pacer, warned, worked, notes, commands) =
+        let (known, platform, cluster, answered, losses, warned, worked, notes, commands) =
             Default::default();
         Self {
             given,
@@ -159,11 +158,10 @@ impl Checker {
             platform,
             cluster,
             answered,
-            pacer,
+            losses,
             warned,
             worked,
             notes,
-            traced_at: Mutex::default(),
             blocking: Blocking::default(),
             commands,
         }
@@ -275,12 +273,13 @@ impl Checker {
             _ => None,
         };
         self.note(check, reason, details);
+        let failed = |failure| CheckReport { outcome: Err(failure), status: None, expires: None };
         match measured {
             Ok(report) => Some(report),
-            Err(MeasureError::Failed(failure)) => Some(fails(failure)),
+            Err(MeasureError::Failed(failure)) => Some(failed(failure)),
             Err(MeasureError::Explained(failure, why)) => {
                 self.warn(check, "a check fails", why);
-                Some(fails(failure))
+                Some(failed(failure))
             }
             Err(MeasureError::NotTried) => None,
             Err(MeasureError::PingForbidden) => {
@@ -343,15 +342,15 @@ impl Checker {
                     let request = self.request(check, cluster::readiness(address, &token)?).await?;
                     return request.measure(None, &self.resolver, &trust.get()).await;
                 }
-                Ok(self.connect(address, details).await?.1)
+                Ok(works(Some(self.connect(address, details).await?.1)))
             }
             Service::Given(Check::Dns(name)) => dns::resolves(name, resolver).await,
             Service::Given(Check::Tcp(target)) => {
-                let (stream, report) = self.connect(target, details).await?;
+                let (stream, took) = self.connect(target, details).await?;
                 if is_mysql(stream).await && self.note_answer(check).is_none() {
                     self.warn(check, "a check may lock this host out", MYSQL_WARNING.to_owned());
                 }
-                Ok(report)
+                Ok(works(Some(took)))
             }
             Service::Given(Check::Closed(target)) => {
                 // Without an address, no connection is tried.
@@ -367,7 +366,7 @@ impl Checker {
                 measured
             }
             Service::Given(Check::Host) => Err(MeasureError::NotTried),
-            Service::Device(ping) => self.ping(ping, details).await,
+            Service::Device(ping) => self.ping(check, ping, details).await,
         }
     }
 
@@ -376,14 +375,32 @@ impl Checker {
         canary_net::lock(&self.answered).insert(check.clone(), Instant::now())
     }
 
-    async fn ping(&self, ping: &Ping, details: &mut Details) -> Result<CheckReport, MeasureError> {
+    async fn ping(
+        &self,
+        check: &ServiceCheck,
+        ping: &Ping,
+        details: &mut Details,
+    ) -> Result<CheckReport, MeasureError> {
         let (host, target) = (ping.target.host(), &ping.target);
         let found = addresses(&self.resolver, target, LOOK_UP_TIMEOUT).await?;
         // A row need not repeat an address that the text of the check has.
         if host.parse::<IpAddr>().is_err() {
             details.addresses = found.iter().map(SocketAddr::ip).collect();
         }
-        ping.measure(&allowed(&found, host)?, &self.pacer).await
+        let mut losses = canary_net::lock(&self.losses).get(check).cloned().unwrap_or_default();
+        let had_loss = losses.total().lost > 0;
+        let measured = ping.measure(&allowed(&found, host)?, &mut losses).await;
+        let is_news = had_loss || losses.total().lost > 0;
+        let all = &mut *canary_net::lock(&self.losses);
+        all.insert(check.clone(), losses);
+        if is_news
+            && let Some(commands) = self.commands.get()
+            && let Some(entry) = ping_loss::entry(all.iter().map(|(check, of)| (check, of.total())))
+        {
+            // If the driver is busy, the next measurement publishes it.
+            let _ = commands.try_send(Command::Publish { entry, is_urgent: false });
+        }
+        measured
     }
 
     /// The request of a URL. Its files may be on a mount that hangs.
@@ -397,14 +414,12 @@ impl Checker {
         &self,
         target: &Target,
         details: &mut Details,
-    ) -> Result<(TcpStream, CheckReport), MeasureError> {
+    ) -> Result<(TcpStream, Duration), MeasureError> {
         let connecting = async {
             let found = addresses(&self.resolver, target, LOOK_UP_TIMEOUT).await?;
             details.addresses = found.iter().map(SocketAddr::ip).collect();
             let connected = connect_any(&allowed(&found, target.host())?).await;
-            let (stream, took) = connected.map_err(|error| MeasureError::of_connect(&error))?;
-            let report = CheckReport { path: handshake(&stream, took), ..works(Some(took)) };
-            Ok((stream, report))
+            connected.map_err(|error| MeasureError::of_connect(&error))
         };
         let connected = tokio::time::timeout(TIMEOUT, connecting).await;
         connected.unwrap_or(Err(MeasureError::Failed(Failure::Timeout)))
@@ -422,7 +437,7 @@ impl Checker {
         allow(to, Purpose::Gateway)?;
         if let Some(took) = ping::answers(to).await {
             self.note_answer(check);
-            return Ok(echoes(took));
+            return Ok(works(Some(took)));
         }
         let begun = Instant::now();
         let sent = async {
@@ -441,7 +456,7 @@ impl Checker {
             answer.map(|sent| sent.map_err(|error| error.kind()))
         {
             self.note_answer(check);
-            return Ok(echoes(begun.elapsed()));
+            return Ok(works(Some(begun.elapsed())));
         }
         let asked =
             self.blocking.run(check, move || netlink::neighbour_answers(address, interface));

@@ -126,9 +126,6 @@ impl Report {
         };
         let measured = percent(report.measured_ratio, 1);
         let mut first = match report.availability_ratio.map(|ratio| percent(ratio, 3)) {
-            Some(share) if report.check.is_some() => format!(
-                "{target} was available to {source} for {share} of the measured time. {measured} of the period was measured."
-            ),
             Some(share) => format!(
                 "The network {between} was available for {share} of the measured time. {measured} of the period was measured."
             ),
@@ -146,10 +143,7 @@ impl Report {
         lines.extend(report.note.as_deref().or(report.explain_availability()).map(str::to_owned));
         lines.push(String::new());
         lines.push(format!("time        {} to {} UTC", time(&report.from), time(&report.to)));
-        lines.push(match &report.check {
-            Some(check) => format!("check       {check}, measured by {pairs} of these nodes"),
-            None => format!("pairs       {pairs} (both directions count as one)"),
-        });
+        lines.push(format!("pairs       {pairs} (both directions count as one)"));
         lines.extend(report.away.iter().map(|away| format!("copies      {away}")));
         if self.is_unknown() {
             return lines;
@@ -157,7 +151,6 @@ impl Report {
         let (down, any) = (length(report.down_seconds), length(report.any_down_seconds as f64));
         lines.push(match pairs {
             1 => format!("down        {down}"),
-            _ if report.check.is_some() => format!("down        {down} for each node, on average"),
             _ => {
                 format!("down        {down} for each pair, on average; at least one pair for {any}")
             }
