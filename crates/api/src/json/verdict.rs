@@ -96,7 +96,7 @@ pub struct Declaration {
     pub kind: String,
     /// Its text, or the name of the network or node.
     pub name: String,
-    /// What is not tested, and why. Null if it fails.
+    /// The untested part, with the reason. Null if it fails.
     pub summary: Option<String>,
     /// Whether only a change of the network itself would allow a test, as behind NAT.
     pub is_by_design: bool,
