@@ -126,7 +126,7 @@ mod tests {
             ("a peer takes the address of a working link", &["1+", "1!"], Some(1)),
             ("a bridge of containers", &["1b"], None),
             ("a bridge that leads to peers", &["1b", "1br", "1b"], Some(1)),
-            ("the only address reaches nobody", &["1"], Some(1)),
+            ("the only address reaches no peer", &["1"], Some(1)),
             ("the peers measure another link", &["1r-", "1r- 2r+"], Some(2)),
             ("a floating address", &["1 2", "1+ 2r+"], Some(2)),
             ("a pulled cable changes the routes", &["1r+ 2", "1 2r+"], Some(1)),
