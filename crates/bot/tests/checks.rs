@@ -250,6 +250,21 @@ fn three_bots_of_a_zone_measure_a_service_and_all_do_when_it_fails_for_another_z
     let measured = wait(patience(MINUTE), || measuring(&bots[6], &check) == all);
     assert!(measured.is_some(), "{:?}", measuring(&bots[6], &check));
     assert_eq!(bots[6].series("canary_check_"), []);
+
+    // The check takes the place of a node, also at a bot that does not have it.
+    for (command, words) in [
+        (&["history", "host-5", &check][..], "failed: refused"),
+        (&["report", "zone=b", &check], "was available to zone=b for"),
+        (&["route", "host-1", &check], "without a router between them"),
+        (&["export", &check], "is one measurement of"),
+    ] {
+        eventually!(
+            patience(MINUTE),
+            || bots[6].ask(command).1.contains(words),
+            "{}",
+            bots[6].ask(command).1
+        );
+    }
 }
 
 #[test]
@@ -307,7 +322,8 @@ fn devices_answer_ping_by_name_and_those_that_fail_together_are_one_incident() {
 
     // The device rejects one request in ten, which is loss and no failure.
     let every_tenth = "-m statistic --mode nth --every 10 --packet 0";
-    let rule = format!("INPUT -p icmp -d {} {every_tenth} -j REJECT", lab.address(140));
+    let path = format!("-s {} -d {}", lab.address(1), lab.address(140));
+    let rule = format!("INPUT -p icmp {path} {every_tenth} -j REJECT");
     assert!(inside(&lab.hosts[3], &format!("iptables -A {rule}")));
     let has_loss = || bots[0].series("canary_check_loss_ratio").iter().any(|(_, loss)| *loss > 0.0);
     eventually!(patience(MINUTE), has_loss, "{}", bots[0].ask(&["checks"]).1);

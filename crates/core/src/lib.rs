@@ -94,6 +94,7 @@ pub use route::ecmp::flows::FlowTable;
 pub use route::ecmp::search::SearchOrder;
 pub use row::addresses;
 pub use row::cell::{Cell, Failure, PackError, Reader, State, put_varint};
+pub use row::check_path;
 pub use row::entries::{InnerTopic, RowEntry, Topic};
 pub use row::latency_code::{JitterCode, LatencyCode};
 pub use row::notes::CheckNote;
@@ -118,6 +119,7 @@ pub use row::series::ProbeKind;
 pub use row::service_check::{
     CheckId, CheckKind, CheckResult, CheckState, CheckTextError, HostChecks, ServiceCheck,
 };
+pub use row::site::Site;
 pub use row::{CellNews, CellView, Frame, Merge, Patch, Row, Version};
 pub use service_check::schedule::{CheckReport, PlannedCheck};
 pub use util::hash::{rendezvous, stable_hash};

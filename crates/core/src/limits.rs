@@ -545,6 +545,22 @@ pub const ROUTES_PASSED_ON_MAX: usize = 8;
 pub const CHECK_INTERVAL: Duration = Duration::from_secs(10);
 /// The same for a service of the host that never answered. It is probably not reachable by design.
 pub const CHECK_INTERVAL_UNSEEN: Duration = Duration::from_secs(60);
+/// How often a bot sends a ping to a device. After a loss, it sends half as many.
+pub const PING_INTERVAL: Duration = Duration::from_secs(4);
+/// That pause is at least this for each bot that measures the device. A common firewall answers
+/// one request a second.
+pub const PING_PAUSE_PER_BOT: Duration = Duration::from_millis(1300);
+/// It is at least this for each device of the bot, because many may be behind one limit.
+pub const PING_PAUSE_PER_DEVICE: Duration = Duration::from_millis(50);
+/// It is at most this, so that a dead device is still noticed.
+pub const PING_INTERVAL_MAX: Duration = Duration::from_secs(25);
+/// How often a bot measures a service to which packets are lost. At the usual rate it would take
+/// many minutes to tell a fault from chance.
+pub const CHECK_INTERVAL_LOSSY: Duration = Duration::from_secs(2);
+/// The time over which the published loss of a check is counted.
+pub const CHECK_LOSS_WINDOW: Duration = Duration::from_secs(120);
+/// The measurements of one check in a row. With those of all checks, they fit into one entry.
+pub const CHECK_ATTEMPTS_MAX: usize = 5;
 /// Pause after a first failure. A second one confirms it.
 pub const CHECK_REPEAT: Duration = Duration::from_secs(1);
 /// Failures in a row after which a service check counts as failed. One may be a lost packet.

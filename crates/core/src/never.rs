@@ -19,6 +19,7 @@ use crate::identity::{NodeName, Record, Target};
 use crate::limits::{BREACHES_MAX, NEVER_INTERVAL, NEVER_TESTS_PER_SECOND};
 use crate::reach::RuleKind;
 use crate::row::section::reach::{Breach, NeverOutcome};
+use crate::row::site::is_private;
 use crate::util::time::Time;
 
 /// The main mesh may list a node for so long after its death.
@@ -149,7 +150,7 @@ impl NeverTests {
                 record: Arc::clone(&member.record),
                 alive_at: member.is_present().then(|| member.liveness.evidence_at()),
                 is_behind_other_nat: has_other_nat
-                    && is_private(&member.record.target)
+                    && member.record.target.host().parse().is_ok_and(is_private)
                     && !is_dialled_nearby(member, cx),
             });
         }
@@ -296,17 +297,6 @@ impl Test {
         now.since(self.ordered_at) >= interval
             && (self.state != State::Ambiguous || self.is_tried_if_ambiguous)
             && self.node.alive_at.is_some()
-    }
-}
-
-/// Whether other sites may have the same address: a private one, or one of a carrier's NAT.
-fn is_private(target: &Target) -> bool {
-    match target.host().parse() {
-        Ok(IpAddr::V4(address)) => {
-            address.is_private() || matches!(address.octets(), [100, 64..128, ..])
-        }
-        Ok(IpAddr::V6(address)) => address.is_unique_local(),
-        Err(_) => false,
     }
 }
 

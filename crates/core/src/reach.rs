@@ -10,7 +10,7 @@
 mod rule;
 pub(crate) mod shape;
 
-pub use self::rule::{Limits, Rule, RuleError, RuleId, RuleKind, Side};
+pub use self::rule::{Limits, Rule, RuleError, RuleId, RuleKind, Side, read_limits};
 use crate::identity::Record;
 use crate::limits::RULES_MAX;
 use crate::util::hash::stable_hash;

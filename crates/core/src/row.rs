@@ -3,6 +3,7 @@
 pub mod addresses;
 mod alerts;
 pub(crate) mod cell;
+pub mod check_path;
 pub(crate) mod columns;
 pub(crate) mod entries;
 pub(crate) mod latency_code;
@@ -13,6 +14,7 @@ pub(crate) mod route;
 pub(crate) mod section;
 pub(crate) mod series;
 pub(crate) mod service_check;
+pub(crate) mod site;
 
 use std::borrow::Cow;
 use std::iter;

@@ -1,4 +1,5 @@
 //! Checks of services outside the mesh, such as name servers. Their results are in
 //! `row/service_check.rs`.
 
+mod path;
 pub(crate) mod schedule;

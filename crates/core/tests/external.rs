@@ -3,9 +3,10 @@
 use std::collections::BTreeMap;
 
 use crate::support::{Mock, admit, answer_of, at, deliver, record, well, with_frame};
+use canary_core::check_path::PathReport;
 use canary_core::{
     Cell, CheckReport, CheckResult, CheckState, Config, Core, Exchange, Failure, Frame, HostChecks,
-    Output, PlannedCheck, Roster, ServiceCheck, Wall,
+    Output, PlannedCheck, Roster, RowEntry, ServiceCheck, Wall, addresses,
 };
 
 const NAMES: [&str; 6] = ["duck", "eagle", "goose", "heron", "owl", "swan"];
@@ -18,11 +19,12 @@ fn planned(texts: &[&str], is_implied: bool) -> Vec<PlannedCheck> {
     texts.iter().map(|text| PlannedCheck { check: check(text), is_implied }).collect()
 }
 
+const NO_PATH: PathReport = PathReport { round_trip: None, answer: None, lost: 0 };
 const WORKS: Option<CheckReport> =
-    Some(CheckReport { outcome: Ok(None), status: None, expires: None });
+    Some(CheckReport { outcome: Ok(None), status: None, expires: None, path: NO_PATH });
 
 fn fails(failure: Failure) -> Option<CheckReport> {
-    Some(CheckReport { outcome: Err(failure), status: None, expires: None })
+    Some(CheckReport { outcome: Err(failure), status: None, expires: None, path: NO_PATH })
 }
 
 /// The checks of a bot that measures one service, which fails.
@@ -81,10 +83,22 @@ fn run(
 
 /// Lets the core receive a row of `name` with these checks.
 fn publish(core: &mut Core, name: &str, version: u64, checks: &HostChecks, now: u64) {
+    publish_with(core, name, version, checks, None, now);
+}
+
+fn publish_with(
+    core: &mut Core,
+    name: &str,
+    version: u64,
+    checks: &HostChecks,
+    entry: Option<RowEntry>,
+    now: u64,
+) {
     let roster = Roster::new(NAMES.map(|name| name.parse().unwrap()));
     let wall = Wall::from_unix_millis(1 << 40);
     let frame = Frame::new(version, roster.id(), wall, &[Cell::default(); NAMES.len()]);
-    let (source, frame) = (record(name), frame.with_checks(checks, at(now).time));
+    let source = record(name);
+    let frame = entry.into_iter().fold(frame.with_checks(checks, at(now).time), Frame::with_entry);
     let exchange = Exchange { rosters: vec![roster.pack()], ..with_frame(&source, frame) };
     deliver(core, &source, exchange, at(now));
 }
@@ -140,6 +154,60 @@ fn three_bots_measure_a_service_that_works_and_all_measure_one_that_fails() {
         assert_eq!(published, Some(CheckState::Ok(None)), "the others need this result soon");
     }
     assert!(shares.len() == texts.len() && shares.values().all(|bots| *bots == 3), "{shares:?}");
+}
+
+#[test]
+fn a_private_address_is_measured_in_each_site_and_a_public_one_by_three_bots() {
+    let texts = ["ping:192.168.1.20", "ping:203.0.113.9"];
+    let others =
+        HostChecks { others: texts.map(|text| check(text).id()).into(), ..HostChecks::default() };
+    type Entry = fn(u8) -> Option<RowEntry>;
+    let table: [(&str, Entry, [usize; 2]); 5] = [
+        ("no NAT", |_| None, [3, 3]),
+        ("one NAT", |_| addresses::nat_entry([198, 51, 100, 1].into()), [3, 3]),
+        ("a NAT each", |host| addresses::nat_entry([198, 51, 100, host].into()), [6, 3]),
+        ("one LAN", |host| addresses::entry(&[[192, 168, 1, host].into()]), [3, 3]),
+        (
+            "a tunnel each",
+            |host| addresses::entry(&[[192, 168, 1, 10].into(), [10, 8, 0, host].into()]),
+            [6, 3],
+        ),
+    ];
+    for (case, entry, expected) in table {
+        let mut measuring = [0, 0];
+        for (host, name) in (0..).zip(NAMES) {
+            let mut core = member_of_all(name);
+            core.handle_planned_checks(planned(&texts, false), at(0));
+            entry(host).into_iter().for_each(|entry| core.handle_entry(entry, true, at(0)));
+            for (host, other) in (0..).zip(NAMES).filter(|(_, other)| *other != name) {
+                publish_with(&mut core, other, 1, &others, entry(host), 0);
+            }
+            run(&mut core, (0, 20_000), |_| WORKS);
+            let measured = run(&mut core, (20_000, 40_000), |_| WORKS);
+            for (count, text) in measuring.iter_mut().zip(texts) {
+                *count += usize::from(measured.contains_key(&check(text)));
+            }
+        }
+        assert_eq!(measuring, expected, "{case}");
+    }
+}
+
+#[test]
+fn pings_have_a_low_rate_for_each_device_and_bot_and_a_loss_lowers_it() {
+    let lossy =
+        WORKS.map(|report| CheckReport { path: PathReport { lost: 1, ..NO_PATH }, ..report });
+    // The devices, their results, and the pings of this bot in 100 s.
+    for (devices, report, expected) in
+        [(1, WORKS, 20..=26), (1, lossy, 10..=13), (250, WORKS, 1_500..=2_000)]
+    {
+        let texts: Vec<_> = (1..=devices).map(|number| format!("ping:10.9.0.{number}")).collect();
+        let texts: Vec<_> = texts.iter().map(String::as_str).collect();
+        let mut core = member_of_all("owl");
+        core.handle_planned_checks(planned(&texts, false), at(0));
+        run(&mut core, (0, 20_000), |_| report);
+        let pings: usize = run(&mut core, (20_000, 120_000), |_| report).values().sum();
+        assert!(expected.contains(&pings), "{devices}: {pings}");
+    }
 }
 
 #[test]

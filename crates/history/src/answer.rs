@@ -8,6 +8,7 @@
 mod breaks;
 mod counts;
 mod record;
+mod service_check;
 
 use std::ops::Range;
 use std::time::Duration;
@@ -20,6 +21,7 @@ use self::record::Fault;
 pub use self::record::{
     Answer, History, Incident, IncidentKind, Question, USUAL_MINUTES, first_record, state_at,
 };
+pub use self::service_check::CheckHistory;
 use crate::minute::Minute;
 use crate::sample::Sample;
 use crate::seconds;

@@ -11,6 +11,7 @@
 //!   the same format.
 //! * [`answer`] decides for one pair whether the network was the cause of a problem. An [`Inquiry`]
 //!   applies the rules and the recorded incidents to that question.
+//! * [`CheckHistory`] answers the same question about the path to a service.
 //! * [`Quality`] sums up how good the network was, from a [`Summary`] of each source and day. A pair
 //!   counts during the [`stays`] of both of its nodes.
 //!
@@ -38,8 +39,8 @@ pub mod when;
 mod worst_pair;
 
 pub use answer::{
-    Answer, Finding, History, Incident, IncidentKind, Noticeable, Question, USUAL_MINUTES, answer,
-    first_record, state_at,
+    Answer, CheckHistory, Finding, History, Incident, IncidentKind, Noticeable, Question,
+    USUAL_MINUTES, answer, first_record, state_at,
 };
 pub use gather::{add, lacking, missing, moved, packed, packed_latest};
 pub use inquiry::{Concern, Inquiry, Party};

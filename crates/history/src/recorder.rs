@@ -1,6 +1,8 @@
 //! Turns the snapshots of a bot into records: a row for each source and minute, and each change of
 //! state with its time.
 
+mod service_check;
+
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,6 +12,7 @@ use canary_core::{
     NodeName, Now, Pair, Row as Published, Snapshot, State, Status, Time, Version, Wall, is_slow,
 };
 
+use self::service_check::CheckTracks;
 use crate::keepers::{COPIES_ALL_MAX, Candidate, candidates, is_keeper};
 use crate::members::Members;
 use crate::minute::Minute;
@@ -63,6 +66,7 @@ pub struct Recorder {
     stored_at: Minute,
     /// The number of other members in the previous snapshot.
     members: usize,
+    checks: CheckTracks,
     /// Changes that were not returned yet.
     changes: Vec<Change>,
 }
@@ -287,6 +291,8 @@ impl Recorder {
         }
         self.read_others(snapshot);
         self.read_left(snapshot);
+        let clock = self.clock(snapshot);
+        self.checks.read(self.copies.keys(), snapshot, clock, &mut self.changes);
         records
     }
 
@@ -308,7 +314,9 @@ impl Recorder {
     /// The records since the last minute began. The next call of [`observe`](Self::observe) returns
     /// only later ones, so call this before the bot ends.
     pub fn take(&mut self, snapshot: &Snapshot) -> Vec<Record> {
-        let records = self.records(None, snapshot, snapshot.now.wall);
+        let mut records = self.records(None, snapshot, snapshot.now.wall);
+        self.checks.add_to(&mut records, snapshot, self.clock(snapshot), snapshot.now.wall);
+        self.checks.clear(|source| *source == snapshot.me.name || self.copies.contains_key(source));
         self.changes.clear();
         self.copies.retain(|source, _| snapshot.member(source).is_some_and(has_not_left));
         self.sources.retain(|(source, _)| snapshot.member(source).is_some_and(has_not_left));
@@ -331,7 +339,13 @@ impl Recorder {
     /// The same with only the row of one source, if one is `wanted`.
     #[doc(hidden)]
     pub fn so_far_of(&self, wanted: Option<&NodeName>, snapshot: &Snapshot) -> Vec<Record> {
-        self.records(wanted, snapshot, self.minute.plus(1).start())
+        let until = self.minute.plus(1).start();
+        let mut records = self.records(wanted, snapshot, until);
+        self.checks.add_to(&mut records, snapshot, self.clock(snapshot), until);
+        records.retain(
+            |of| !matches!(of, Record::Row(row) if wanted.is_some_and(|one| *one != row.source)),
+        );
+        records
     }
 
     fn clock(&self, snapshot: &Snapshot) -> Clock {

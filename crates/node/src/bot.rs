@@ -293,6 +293,7 @@ impl Builder {
 
     /// Connects the parts of a bot, and starts its tasks.
     fn assemble(self, door: Door, address: SocketAddr, core: Core) -> Bot {
+        let can_trace = self.can_trace();
         let host_name = rustix::system::uname().nodename().to_string_lossy().into_owned();
         let target = &core.record().target;
         let names = vec![self.name.as_str().to_owned(), host_name, target.host().to_owned()];
@@ -388,6 +389,7 @@ impl Builder {
             links,
             old_bots: host_of_old_bots,
             checker,
+            can_trace,
             commands,
             arrivals,
             snapshots,
@@ -443,12 +445,15 @@ impl Builder {
         let core = if self.waits_for_stored { core.awaiting_stored() } else { core };
         let core = if self.has_same_targets { core.with_same_targets() } else { core };
         let core = if self.has_fixed_rate { core.with_fixed_rate() } else { core };
-        let can_trace = self.routes && cfg!(target_os = "linux");
-        let core = if can_trace { core.with_routes() } else { core };
+        let core = if self.can_trace() { core.with_routes() } else { core };
         Ok(match Release::new(env!("CARGO_PKG_VERSION")) {
             Some(release) => core.with_release(release),
             None => core,
         })
+    }
+
+    fn can_trace(&self) -> bool {
+        self.routes && cfg!(target_os = "linux")
     }
 
     /// Whether old bots can be in this mesh. They do not support mesh tokens, client

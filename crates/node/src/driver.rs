@@ -10,8 +10,9 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use canary_core::{
-    BurstId, CallError, CallId, CheckReport, ConnectId, Core, Output, PortResult, ProbeId, Record,
-    Request, RequestId, Response, Secured, ServiceCheck, Snapshot, Trace, TraceId, addresses,
+    BurstId, CallError, CallId, CheckReport, ConnectId, Core, NoTrace, NodeName, Output,
+    PortResult, ProbeId, Record, Request, RequestId, Response, Route, Secured, ServiceCheck,
+    Snapshot, Trace, TraceId, addresses, check_path,
 };
 use canary_net::tls::{Facts, PeerNames};
 use canary_net::{Alarm, Boxed, RefusedClients};
@@ -97,6 +98,7 @@ enum Done {
     Trace(TraceId, Result<Trace, String>),
     Burst(BurstId, Vec<PortResult>),
     Check(ServiceCheck, Option<CheckReport>),
+    ServiceRoute(RequestId, Result<Box<Route>, NoTrace>),
     Connect(ConnectId, Option<bool>),
 }
 
@@ -110,6 +112,7 @@ pub(crate) struct Parts {
     pub(crate) old_bots: Option<old_bots::Host>,
     /// Measures services outside the mesh. `None` if this bot has no such checks.
     pub(crate) checker: Option<Arc<Checker>>,
+    pub(crate) can_trace: bool,
     pub(crate) commands: mpsc::Receiver<Command>,
     pub(crate) arrivals: mpsc::Receiver<IncomingRequest>,
     pub(crate) snapshots: watch::Sender<Arc<Snapshot>>,
@@ -338,6 +341,11 @@ impl Driver {
             Command::Search(order) => self.parts.core.handle_search(order.as_ref(), clock::now()),
             Command::FindRoute { source, target, reply } => {
                 let id = self.expect_reply(reply);
+                if source == self.parts.core.record().name
+                    && check_path::of_target(&target).is_some()
+                {
+                    return self.trace_service(id, target);
+                }
                 self.parts.core.find_route(id, &source, target, clock::now());
             }
             Command::PlannedChecks(checks) => {
@@ -359,7 +367,27 @@ impl Driver {
             return;
         }
         let id = self.expect_reply(arrived.reply);
+        if let Request::Route { source, target } = &arrived.request
+            && *source == self.parts.core.record().instance
+            && check_path::of_target(target).is_some()
+        {
+            return self.trace_service(id, target.clone());
+        }
         self.parts.core.handle_request(id, arrived.request, clock::now());
+    }
+
+    /// Answers a request for the route to a service. The core has no addresses of services.
+    fn trace_service(&mut self, id: RequestId, target: NodeName) {
+        let checker = self.parts.checker.clone();
+        let prober = Some(Arc::clone(&self.parts.prober)).filter(|_| self.parts.can_trace);
+        self.run(async move {
+            let route = match (checker, prober) {
+                (_, None) => Err(NoTrace::Off),
+                (None, _) => Err(NoTrace::UnknownTarget),
+                (Some(checker), Some(prober)) => Box::pin(checker.route(target, &prober)).await,
+            };
+            Done::ServiceRoute(id, route.map(Box::new))
+        });
     }
 
     /// Numbers a request that the core will answer.
@@ -422,6 +450,11 @@ impl Driver {
             }
             Ok(Done::Check(check, report)) => {
                 self.parts.core.handle_check(&check, report, clock::now());
+            }
+            Ok(Done::ServiceRoute(id, route)) => {
+                if let Some(reply) = self.replies.remove(&id) {
+                    let _ = reply.send(Ok(Response::Route(route)));
+                }
             }
             Ok(Done::Connect(id, is_open)) => {
                 self.parts.core.handle_connect(id, is_open, clock::now());

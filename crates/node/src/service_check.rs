@@ -12,6 +12,7 @@ mod dns;
 mod host;
 mod ping;
 mod problem;
+mod route;
 pub(crate) mod setting;
 mod url;
 
@@ -22,9 +23,7 @@ use std::sync::{Arc, Mutex, OnceLock};
 use std::time::{Duration, Instant};
 
 use canary_core::limits::{NEIGHBOUR_KEPT_MAX, SERVICE_CHECKS_MAX};
-use canary_core::{
-    CheckNote, CheckReport, Failure, PlannedCheck, RowEntry, ServiceCheck, Target, ping_loss,
-};
+use canary_core::{CheckNote, CheckReport, Failure, PlannedCheck, RowEntry, ServiceCheck, Target};
 use canary_net::origin::Origin;
 use canary_net::outbound::Proxy;
 use canary_net::tls::Set;
@@ -42,8 +41,8 @@ use address_policy::{Purpose, allow};
 use blocking::Blocking;
 use closed::is_closed;
 use host::{Gateway, HostConfig, ResolverConfig};
-use ping::{Losses, Ping};
-use problem::{MeasureError, addresses, allowed, works};
+use ping::{Pacer, Ping};
+use problem::{MeasureError, addresses, allowed, echoes, fails, handshake, works};
 use setting::{Check, CheckSetting, Checked, MYSQL_WARNING, text_of};
 use url::Request;
 
@@ -120,12 +119,14 @@ pub(crate) struct Checker {
     cluster: cluster::Cluster,
     /// When each gateway last answered a packet, and when a port last greeted as MySQL.
     answered: Mutex<BTreeMap<ServiceCheck, Instant>>,
-    losses: Mutex<BTreeMap<ServiceCheck, Losses>>,
+    pacer: Pacer,
     /// Limits the warnings about each check.
     warned: Mutex<BTreeMap<ServiceCheck, LogThrottle>>,
     /// The services of this host that worked in the previous run of the bot.
     worked: Vec<ServiceCheck>,
     notes: Mutex<BTreeMap<ServiceCheck, Vec<CheckNote>>>,
+    /// When the latest route was traced.
+    traced_at: Mutex<Option<Instant>>,
     blocking: Blocking,
     commands: OnceLock<mpsc::Sender<Command>>,
 }
@@ -148,7 +149,7 @@ impl Checker {
     pub(crate) fn new(given: Vec<CheckSetting>, trust: Live<Set>) -> Self {
         // Names of checks do not influence what this bot reports about its own look-ups.
         let resolver = Resolver::for_checks();
-        let (known, platform, cluster, answered, losses, warned, worked, notes, commands) =
+        let (known, platform, cluster, answered, pacer, warned, worked, notes, commands) =
             Default::default();
         Self {
             given,
@@ -158,10 +159,11 @@ impl Checker {
             platform,
             cluster,
             answered,
-            losses,
+            pacer,
             warned,
             worked,
             notes,
+            traced_at: Mutex::default(),
             blocking: Blocking::default(),
             commands,
         }
@@ -273,13 +275,12 @@ impl Checker {
             _ => None,
         };
         self.note(check, reason, details);
-        let failed = |failure| CheckReport { outcome: Err(failure), status: None, expires: None };
         match measured {
             Ok(report) => Some(report),
-            Err(MeasureError::Failed(failure)) => Some(failed(failure)),
+            Err(MeasureError::Failed(failure)) => Some(fails(failure)),
             Err(MeasureError::Explained(failure, why)) => {
                 self.warn(check, "a check fails", why);
-                Some(failed(failure))
+                Some(fails(failure))
             }
             Err(MeasureError::NotTried) => None,
             Err(MeasureError::PingForbidden) => {
@@ -342,15 +343,15 @@ impl Checker {
                     let request = self.request(check, cluster::readiness(address, &token)?).await?;
                     return request.measure(None, &self.resolver, &trust.get()).await;
                 }
-                Ok(works(Some(self.connect(address, details).await?.1)))
+                Ok(self.connect(address, details).await?.1)
             }
             Service::Given(Check::Dns(name)) => dns::resolves(name, resolver).await,
             Service::Given(Check::Tcp(target)) => {
-                let (stream, took) = self.connect(target, details).await?;
+                let (stream, report) = self.connect(target, details).await?;
                 if is_mysql(stream).await && self.note_answer(check).is_none() {
                     self.warn(check, "a check may lock this host out", MYSQL_WARNING.to_owned());
                 }
-                Ok(works(Some(took)))
+                Ok(report)
             }
             Service::Given(Check::Closed(target)) => {
                 // Without an address, no connection is tried.
@@ -366,7 +367,7 @@ impl Checker {
                 measured
             }
             Service::Given(Check::Host) => Err(MeasureError::NotTried),
-            Service::Device(ping) => self.ping(check, ping, details).await,
+            Service::Device(ping) => self.ping(ping, details).await,
         }
     }
 
@@ -375,32 +376,14 @@ impl Checker {
         canary_net::lock(&self.answered).insert(check.clone(), Instant::now())
     }
 
-    async fn ping(
-        &self,
-        check: &ServiceCheck,
-        ping: &Ping,
-        details: &mut Details,
-    ) -> Result<CheckReport, MeasureError> {
+    async fn ping(&self, ping: &Ping, details: &mut Details) -> Result<CheckReport, MeasureError> {
         let (host, target) = (ping.target.host(), &ping.target);
         let found = addresses(&self.resolver, target, LOOK_UP_TIMEOUT).await?;
         // A row need not repeat an address that the text of the check has.
         if host.parse::<IpAddr>().is_err() {
             details.addresses = found.iter().map(SocketAddr::ip).collect();
         }
-        let mut losses = canary_net::lock(&self.losses).get(check).cloned().unwrap_or_default();
-        let had_loss = losses.total().lost > 0;
-        let measured = ping.measure(&allowed(&found, host)?, &mut losses).await;
-        let is_news = had_loss || losses.total().lost > 0;
-        let all = &mut *canary_net::lock(&self.losses);
-        all.insert(check.clone(), losses);
-        if is_news
-            && let Some(commands) = self.commands.get()
-            && let Some(entry) = ping_loss::entry(all.iter().map(|(check, of)| (check, of.total())))
-        {
-            // If the driver is busy, the next measurement publishes it.
-            let _ = commands.try_send(Command::Publish { entry, is_urgent: false });
-        }
-        measured
+        ping.measure(&allowed(&found, host)?, &self.pacer).await
     }
 
     /// The request of a URL. Its files may be on a mount that hangs.
@@ -414,12 +397,14 @@ impl Checker {
         &self,
         target: &Target,
         details: &mut Details,
-    ) -> Result<(TcpStream, Duration), MeasureError> {
+    ) -> Result<(TcpStream, CheckReport), MeasureError> {
         let connecting = async {
             let found = addresses(&self.resolver, target, LOOK_UP_TIMEOUT).await?;
             details.addresses = found.iter().map(SocketAddr::ip).collect();
             let connected = connect_any(&allowed(&found, target.host())?).await;
-            connected.map_err(|error| MeasureError::of_connect(&error))
+            let (stream, took) = connected.map_err(|error| MeasureError::of_connect(&error))?;
+            let report = CheckReport { path: handshake(&stream, took), ..works(Some(took)) };
+            Ok((stream, report))
         };
         let connected = tokio::time::timeout(TIMEOUT, connecting).await;
         connected.unwrap_or(Err(MeasureError::Failed(Failure::Timeout)))
@@ -437,7 +422,7 @@ impl Checker {
         allow(to, Purpose::Gateway)?;
         if let Some(took) = ping::answers(to).await {
             self.note_answer(check);
-            return Ok(works(Some(took)));
+            return Ok(echoes(took));
         }
         let begun = Instant::now();
         let sent = async {
@@ -456,7 +441,7 @@ impl Checker {
             answer.map(|sent| sent.map_err(|error| error.kind()))
         {
             self.note_answer(check);
-            return Ok(works(Some(begun.elapsed())));
+            return Ok(echoes(begun.elapsed()));
         }
         let asked =
             self.blocking.run(check, move || netlink::neighbour_answers(address, interface));

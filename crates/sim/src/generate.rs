@@ -306,8 +306,9 @@ fn describe(case: &Case, missed: BTreeSet<&str>, script: Option<Vec<String>>) ->
     };
     let healthy = if case.faults.is_empty() { " --healthy" } else { "" };
     let shapes = if case.shape == Shape::Flat { "" } else { " --shapes" };
-    let replay =
-        format!("replay: canary-sim --generate 1 --seed {}{healthy}{shapes} --script", case.seed);
+    let services = if case.has_impaired_services { " --services" } else { "" };
+    let options = format!("{healthy}{shapes}{services}");
+    let replay = format!("replay: canary-sim --generate 1 --seed {}{options} --script", case.seed);
     let mut lines = vec![format!("missed: {missed}"), case.to_string(), replay];
     lines.extend(script.unwrap_or_default());
     lines.join("\n  ") + "\n"

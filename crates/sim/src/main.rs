@@ -69,6 +69,9 @@ struct Args {
     /// With --generate: gives the networks hubs, NAT or tiers, and the bots the rules for them
     #[arg(long, requires = "generate", conflicts_with = "brief")]
     shapes: bool,
+    /// With --generate: plants a loss or a delay on the paths to the services instead
+    #[arg(long, requires = "generate", conflicts_with_all = ["brief", "healthy", "pager", "fabrics"])]
+    services: bool,
     /// With --generate: puts the hosts behind lines like real ones, and scores the messages that
     /// would be sent
     #[arg(long, requires = "generate", conflicts_with_all = ["brief", "transcript", "script"])]
@@ -161,6 +164,7 @@ fn run(args: &Args) -> Result<bool, Box<dyn std::error::Error>> {
         }
         let cases = cases.map(|case| if args.healthy { case.healthy() } else { case });
         let cases = cases.map(|case| if args.shapes { case.shaped() } else { case });
+        let cases = cases.map(|of| if args.services { of.with_impaired_services() } else { of });
         if args.messages {
             return Ok(generate::messages::run(cases.map(Case::realistic), &mut out)?.are_good());
         }

@@ -170,6 +170,23 @@ fn one_fault_does_not_hide_another() {
 }
 
 #[test]
+fn a_starved_host_is_named_behind_a_long_line_too() {
+    let (missed, _, lines) = replay(11);
+    assert!(missed.is_empty(), "{missed:?}\n{lines}");
+}
+
+#[test]
+fn generated_losses_and_delays_on_the_paths_to_services_are_named() {
+    let cases = (1..).map(Case::draw).filter(|case| case.hosts() <= 8);
+    let cases = cases.take(12).map(Case::with_impaired_services);
+    let mut misses = Vec::new();
+    let scores = generate::run(cases, generate::Detail::Misses, &mut misses).unwrap();
+    let misses = String::from_utf8(misses).unwrap();
+    assert!(scores.right.of >= 6 && scores.right.percent() >= 90.0, "{misses}");
+    assert!(scores.single.percent() >= 85.0 && scores.left_open == 0, "{misses}");
+}
+
+#[test]
 fn a_starved_host_that_hardly_measures_is_not_called_slow() {
     let (missed, _, lines) = replay(3_356);
     assert!(missed.is_empty(), "{missed:?}\n{lines}");

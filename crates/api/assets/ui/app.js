@@ -21,6 +21,7 @@ import { ReportView } from "./report.js";
 import { FaultView } from "./route.js";
 import { RulesView } from "./rules.js";
 import { NetworksView } from "./networks.js";
+import { ServicePanel } from "./service.js";
 import { SetupView } from "./setup.js";
 import { SignIn } from "./signin.js";
 import { StripView } from "./strip.js";
@@ -53,6 +54,7 @@ class Page {
     new StripView(this),
     this.#board,
     new PairPanel(this),
+    new ServicePanel(this),
     new NodePanel(this),
     new IncidentsView(this),
     new NetworksView(this),

@@ -1,4 +1,4 @@
-// Both directions of a pair over time.
+// Both directions of a pair over time, or the path to a service.
 
 import { element, isolated, name } from "./dom.js";
 import { clock, value } from "./words.js";
@@ -22,12 +22,14 @@ export class Chart {
   #plot = null;
   #isOver = false;
 
-  constructor(source, target, unit, title) {
+  /** `labels` name one or two lines that are no directions. */
+  constructor(source, target, unit, title, labels = /** @type {string[] | null} */ (null)) {
     this.unit = unit;
+    this.labels = labels;
     this.directions = [
       [source, target],
       [target, source],
-    ];
+    ].slice(0, labels ? 1 : 2);
     const ways = this.directions.map((names) => names.map(isolated).join(" → ")).join(" and ");
     const label = `${title} of ${ways} over time`;
     this.holder = element("div", { class: "chart", role: "img", "aria-label": label });
@@ -49,6 +51,7 @@ export class Chart {
       failed,
       points.map(() => usual),
     ];
+    if (this.labels?.length === 1) data.splice(2);
     this.#plot ??= this.#create(uPlot, width, data);
     this.#plot.setSize({ width, height: HIGH });
     this.#plot.setData(data);
@@ -61,9 +64,9 @@ export class Chart {
     const axis = { stroke: colour("--dim"), grid: lines, ticks: lines };
     const time = (at) => clock(at * 1000).slice(0, 8);
     const spell = (number) => value(number, this.unit);
-    const [there, back] = this.directions.map(([from, to]) =>
-      element("span", {}, name(from), " → ", name(to)),
-    );
+    const [there, back] =
+      this.labels ??
+      this.directions.map(([from, to]) => element("span", {}, name(from), " → ", name(to)));
     const series = (label, stroke, dash) => ({
       label,
       stroke,
@@ -97,7 +100,7 @@ export class Chart {
           value: (_, mark) => (mark === null ? "–" : "yes"),
         },
         { ...series("usual", colour("--dim"), [2, 4]), width: 1, points: { show: false } },
-      ],
+      ].slice(0, data.length),
     };
     return new uPlot(options, data, this.holder);
   }

@@ -1,12 +1,15 @@
 // Services outside the mesh: whether each one works, and its result on each host.
 
 import { CardView, element } from "./dom.js";
+import { titleOf } from "./service.js";
 import { date, duration, list, millis } from "./words.js";
 
 const ORDER = ["failed", "not_measured", "ok"];
 /** The table of hosts has at most so many rows and columns. Each host may have its own gateway. */
 const ROWS_MAX = 200;
 const COLUMNS_MAX = 32;
+
+const WITH_PAST = ["ping", "tcp", "http", "dns", "name_server", "api_server", "gateway"];
 
 const isFailed = (result) => result?.state === "failed";
 const label = ({ check, name }) => (name ? `${name} (${check})` : check);
@@ -83,10 +86,24 @@ export class ChecksView extends CardView {
       "tr",
       {},
       this.#showsHosts && element("td", { class: "number dim", text: `[${column + 1}]` }),
-      element("td", { class: "address", text: label(check), title }),
+      element("td", { class: "address", title }, this.#opener(check)),
       element("td", { class: "number", text: duration(check.rtt_seconds) }),
       element("td", { class: type, text }),
     );
+  }
+
+  /** The name of a check. It opens its past on the host for which it is worst. */
+  #opener(check) {
+    const badness = (result) => (isFailed(result) ? 2 : (result.loss_ratio ?? 0));
+    const [worst] = [...check.results].sort((a, b) => badness(b) - badness(a));
+    if (!worst || !WITH_PAST.includes(check.kind)) return label(check);
+    return element("button", {
+      type: "button",
+      class: "plain",
+      text: label(check),
+      "data-key": `check ${label(check)}`,
+      onclick: () => this.page.address.openPair(worst.node, titleOf(check)),
+    });
   }
 
   /** The checks as columns of a matrix, and what its cells mean. */

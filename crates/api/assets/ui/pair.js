@@ -9,6 +9,7 @@ import { PairRecord } from "./record.js";
 import { PairRoute } from "./route.js";
 import { PairRules } from "./rules.js";
 import { explains } from "./selection.js";
+import { isService } from "./service.js";
 import { clock, date, duration, lasted, moment, percent, state, time, value } from "./words.js";
 
 /** The panel lists so many changes of the state, and so many other incidents. */
@@ -53,7 +54,7 @@ export class PairPanel extends Panel {
 
   render() {
     const { source, target } = this.page.address;
-    if (source === null || target === null) return this.clear();
+    if (source === null || target === null || isService(this.page)) return this.clear();
     const path = `pairs/${encodeURIComponent(source)}/${encodeURIComponent(target)}`;
     const swap = element("button", {
       type: "button",

@@ -2,10 +2,9 @@
 
 import { byId, Card, element } from "./dom.js";
 
-/** One answer of the bot may render the page several times. */
-const EVERY = 1500;
-
 export class Panel {
+  /** One answer of the bot may render the page several times. */
+  static every = 1500;
   #asking = null;
   #shown = null;
   #askedAt = -Infinity;
@@ -40,7 +39,7 @@ export class Panel {
       const isSheet = getComputedStyle(this.card.holder).position === "fixed";
       if (isSheet) byId("grid").scrollIntoView({ block: "start" });
     }
-    if (this.#asking || performance.now() - this.#askedAt < EVERY) {
+    if (this.#asking || performance.now() - this.#askedAt < this.constructor.every) {
       // Other parts of the panel may have changed.
       if (this.#answer) this.card.show(this.head(title), ...draw(this.#answer));
       return;

@@ -8,12 +8,15 @@ pub use report::*;
 
 use super::{Break, Event, Gap, Incident, PulseFact};
 
-/// The past of one pair.
-#[derive(Debug, Deserialize, Serialize)]
+/// The past of one pair, or of the path from a node to a service.
+#[derive(Debug, Default, Deserialize, Serialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct PairHistory {
     pub source: String,
     pub target: String,
+    /// The check, if the target is a service. Absent otherwise.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub check: Option<String>,
     /// The begin of the period.
     pub from: String,
     /// The end of the period.
@@ -56,12 +59,16 @@ pub struct PairHistory {
     pub points: Vec<Point>,
     /// The measurements of the opposite direction.
     pub reverse_points: Vec<Point>,
+    /// For a URL or a name server: the time until its answer, without the round trips in `points`.
+    /// Absent otherwise.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub server_points: Vec<Point>,
     /// Nodes whose measurements are missing in the gaps, and why.
     pub unanswered: Vec<Unanswered>,
 }
 
 /// The sums over all minutes that the period touches.
-#[derive(Debug, Deserialize, Serialize)]
+#[derive(Debug, Default, Deserialize, Serialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct PastMeasured {
     /// Probes from the source to the target.

@@ -9,6 +9,9 @@ use serde::{Deserialize, Serialize};
 pub struct NodeRoute {
     pub source: String,
     pub target: String,
+    /// The check, if the target is a service. It has no route back. Absent otherwise.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub check: Option<String>,
     /// The result in one sentence.
     pub answer: String,
     /// During an incident about lost packets of this pair: a sentence that names the link or router

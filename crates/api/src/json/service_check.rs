@@ -71,7 +71,8 @@ pub struct CheckOnNode {
     pub status: Option<u16>,
     /// The time until the answer. Null if there was none.
     pub rtt_seconds: Option<f64>,
-    /// The share of the echo requests of the last two minutes that got no answer. Only for `ping`.
+    /// The share of the round trips of the last two minutes that lost a packet. Absent if the kind
+    /// of the check does not show that.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub loss_ratio: Option<f64>,
     /// Why a `ping` check fails although its device answers. Absent otherwise.

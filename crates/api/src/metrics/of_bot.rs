@@ -103,8 +103,7 @@ fn checks(snapshot: &Snapshot, out: &mut Exposition) {
     let loss = measured.filter_map(|CheckResult { check, .. }| {
         Some((check_labels(check), ping_loss::ratio(snapshot.own_row.as_ref()?, check)?))
     });
-    let help =
-        "Share of the echo requests of a ping check that got no answer in the last two minutes.";
+    let help = "Share of the round trips of a check that lost a packet in the last two minutes.";
     gauges(out, "canary_check_loss", help, Some("ratio"), loss);
 }
 

@@ -6,9 +6,10 @@ use std::time::Duration;
 use axum::extract::rejection::{PathRejection, QueryRejection};
 use axum::extract::{Path, Query, State};
 use axum::response::{IntoResponse, Response};
+use canary_core::check_path::has_path;
 use canary_core::joiners::is_unprintable;
-use canary_core::{Snapshot, Wall};
-use canary_history::when;
+use canary_core::{ServiceCheck, Snapshot, Wall};
+use canary_history::{Answer, when};
 use http::{HeaderMap, header};
 use serde::Deserialize;
 #[cfg(test)]
@@ -19,6 +20,7 @@ use super::history::Asked;
 use super::history::episodes::Episode;
 use super::history::past::{find, node, time_of};
 use super::history::questions::{DAYS_MIN, Questions, REPORT_DAYS, Reading};
+use super::history::service_check::{check_called, checks_of, incidents_about, measuring};
 use super::notes::{example, route_of};
 use super::response::answer;
 use super::route::between;
@@ -30,6 +32,10 @@ const MARGIN: Duration = Duration::from_secs(600);
 const SHOWN_MAX: Duration = Duration::from_secs(7 * 24 * 3600);
 /// The most changes of the pair, and the most hosts of each side, that are listed.
 const LISTED_MAX: usize = 50;
+/// The chart of a service is that of the first of so many hosts whose record shows the fault.
+const HOSTS_TRIED_MAX: usize = 9;
+/// The latest incident of a check is looked for in this time.
+const LATEST_WITHIN: Duration = Duration::from_secs(31 * 24 * 3600);
 /// The file loads nothing and runs nothing.
 const POLICY: &str = "default-src 'none'; style-src 'unsafe-inline'";
 const STYLE: &str = "body{font:15px/1.5 system-ui,sans-serif;max-width:56rem;margin:2rem auto;padding:0 1rem;color:#1a1d21;background:#fff}\
@@ -55,7 +61,7 @@ pub(super) struct Filter {
 #[cfg_attr(test, utoipa::path(
     get,
     path = "/api/v2/incidents/{id}/export",
-    params(("id" = String, Path, description = "The id of the incident."), Filter),
+    params(("id" = String, Path, description = "The id of the incident, or the name of a check for its latest incident."), Filter),
     responses(
         (status = 200, body = String, content_type = "text/html", description = "The file."),
         (status = 404, body = Problem, content_type = "application/problem+json", description = "The bot has no record of this incident."),
@@ -77,6 +83,11 @@ pub(super) async fn export(
 async fn file(reading: Reading, id: String, at: Wall) -> Result<Response, Problem> {
     let snapshot = reading.source.snapshot();
     let now = snapshot.now.wall;
+    let called = check_called(&id, None, &snapshot);
+    let id = match &called {
+        Some(check) => latest_about(&reading, check, at).await?,
+        None => id,
+    };
     let (episode, mut records, namesakes) = find(&reading, &id, at).await?;
     if let Some(network) = &episode.incident.network {
         let detail = format!("this incident is on the network {network}; add --network {network}");
@@ -85,8 +96,18 @@ async fn file(reading: Reading, id: String, at: Wall) -> Result<Response, Proble
     let (since, until) = (episode.since, episode.until.unwrap_or(now));
     let traced = route_of(&records, &episode, now)
         .and_then(|route| Some([route.source.parse().ok()?, route.target.parse().ok()?]));
-    let mut history = None;
-    if let Some([source, target]) = traced.or_else(|| example(&episode.incident, &snapshot)) {
+    let mut pairs = Vec::from_iter(traced.or_else(|| example(&episode.incident, &snapshot)));
+    if let Some(check) = called.or_else(|| checks_of(&episode.incident).into_iter().find(has_path))
+    {
+        let hosts = measuring(&check, &snapshot).into_iter().take(HOSTS_TRIED_MAX);
+        pairs.extend(hosts.filter_map(|host| Some([host, check.as_str().parse().ok()?])));
+    }
+    let mut history: Option<PairHistory> = None;
+    for [source, target] in pairs {
+        // A service may have been well for some of its hosts.
+        if history.as_ref().is_some_and(|view| view.cause == Answer::Network.as_str()) {
+            break;
+        }
         let margin = MARGIN.max(until.since(since).min(SHOWN_MAX) / 4);
         let length = until.since(since).min(SHOWN_MAX) + margin;
         let end = Wall::from_unix_millis(since.unix_millis() + length.as_millis() as u64);
@@ -112,6 +133,22 @@ async fn file(reading: Reading, id: String, at: Wall) -> Result<Response, Proble
         (header::CONTENT_DISPOSITION, &*name),
     ];
     Ok((head, html).into_response())
+}
+
+/// The id of the latest incident about a check that had begun at a time.
+async fn latest_about(
+    reading: &Reading,
+    check: &ServiceCheck,
+    at: Wall,
+) -> Result<String, Problem> {
+    let episodes = incidents_about(reading, check, (at.back(LATEST_WITHIN), at)).await;
+    let latest = episodes.into_iter().max_by_key(|episode| episode.since).ok_or_else(|| {
+        Problem::not_found(format!(
+            "{} had no incident in 31 days; canary-bot report shows its figures",
+            check.title()
+        ))
+    })?;
+    Ok(latest.incident.id)
 }
 
 /// The route of one pair of an incident.
@@ -216,11 +253,14 @@ fn document(
     }
     if let Some(history @ PairHistory { source, target, changes, .. }) = history {
         html += &format!("<h2>Measurements between {} and {}</h2>", text(source), text(target));
-        for (from, to, points) in
-            [(source, target, &history.points), (target, source, &history.reverse_points)]
-        {
-            let chart = chart(history, points, episode);
-            html += &format!("<h3>{} → {}</h3>{chart}\n", text(from), text(to));
+        let mut charts = vec![(format!("{source} → {target}"), &history.points)];
+        if history.check.is_none() {
+            charts.push((format!("{target} → {source}"), &history.reverse_points));
+        } else if !history.server_points.is_empty() {
+            charts.push((format!("The time until {target} answered"), &history.server_points));
+        }
+        for (title, points) in charts {
+            html += &format!("<h3>{}</h3>{}\n", text(&title), chart(history, points, episode));
         }
         html += "<p><small>Blue: median latency. Grey: worst latency. Red: share of failed probes. Orange: share of probes \
                  that retransmitted a packet. Shaded yellow: this incident. Shaded grey: other incidents. Times are UTC.</small></p>\n";
@@ -279,9 +319,13 @@ fn document(
         );
     }
     let by = text(&format!("{} at {}", snapshot.me.name, utc(snapshot.now.wall)));
-    html + &format!(
-        "<p><small>Each probe is a new TCP connection with one request. Written by canary-bot on {by}.</small></p>\n</html>\n"
-    )
+    let probes = match history.and_then(|history| history.check.as_ref()) {
+        Some(check) => {
+            format!("Each probe is one measurement of {}, and shows no direction", text(check))
+        }
+        None => "Each probe is a new TCP connection with one request".to_owned(),
+    };
+    html + &format!("<p><small>{probes}. Written by canary-bot on {by}.</small></p>\n</html>\n")
 }
 
 /// All traces of a route, each with the node that made it.

@@ -6,6 +6,7 @@ pub(crate) mod past;
 pub(crate) mod pulse;
 pub(crate) mod questions;
 pub(crate) mod report;
+pub(crate) mod service_check;
 pub(crate) mod silences;
 pub(crate) mod stored_events;
 
@@ -17,12 +18,11 @@ use std::time::Duration;
 use axum::extract::rejection::QueryRejection;
 use axum::extract::{Query, State};
 use axum::response::Response;
-use canary_core::{LatencyCode, NodeName, Snapshot, Wall};
+use canary_core::{LatencyCode, NodeName, ServiceCheck, Snapshot, Wall};
 use canary_history::{
     Answer, Concern, Finding, History, Incident as Known, IncidentKind, Inquiry, Minute, Party,
     Record, Sample, USUAL_MINUTES, Wanted, when,
 };
-use canary_insight::Subkind;
 use http::HeaderMap;
 use serde::Deserialize;
 #[cfg(test)]
@@ -64,7 +64,7 @@ const POINTS_MAX: u32 = 10_000;
 pub(super) struct Filter {
     /// The node that measures.
     source: String,
-    /// The node that is measured.
+    /// The node that is measured, or a check by its name or its text.
     target: String,
     /// The begin of the period, such as `02:40`, `yesterday 02:40`, `-2h` or RFC 3339. Times
     /// without an offset are UTC. Default: an hour before the end, or the first record of the pair
@@ -85,7 +85,8 @@ pub(super) struct Filter {
 /// The bot combines its own records with those of the source, and with copies of other bots if the
 /// source does not answer. `answer` begins with "Not the network", "It was the network" or
 /// "Unknown". If the rules require only the opposite direction, the response is about that one, and
-/// has `source` and `target` swapped.
+/// has `source` and `target` swapped. If `target` is a check that the source leaves to others, the
+/// response has a node of its zone as `source`.
 #[cfg_attr(test, utoipa::path(
     get,
     path = "/api/v2/history",
@@ -144,6 +145,11 @@ impl Asked {
         reading: &Reading,
     ) -> Result<(PairHistory, Vec<Record>), Problem> {
         let snapshot = reading.source.snapshot();
+        for [host, name] in [[&self.source, &self.target], [&self.target, &self.source]] {
+            if let Some(check) = service_check::check_called(name.as_str(), Some(host), &snapshot) {
+                return Ok((self.about_check(host, &check, reading).await?, Vec::new()));
+            }
+        }
         let (from, to) = self.period;
         let last_part = canary_history::period(from.max(to.back(LAYOUT_OF_LAST)), to);
         let layout = Layout::read(reading, last_part).await;
@@ -176,22 +182,9 @@ impl Asked {
         let unanswered = unanswered.into_iter().filter(|_| !finding.gaps.is_empty());
         let unanswered = unanswered.map(|(node, why)| Unanswered { node: node.to_string(), why });
         let view = PairHistory {
-            source: inquiry.source.name.to_string(),
-            target: inquiry.target.name.to_string(),
-            from: time(inquiry.period.start),
-            to: time(to),
-            cause: finding.cause.as_str().to_owned(),
-            answer: finding.sentence.clone(),
-            measured: PastMeasured::of(&finding),
-            usual_seconds: seconds(finding.usual),
-            noticeable: finding.noticeable.map(|noticeable| NoticeableFault {
-                break_seconds: noticeable.break_of.as_secs_f64(),
-                loss_ratio: noticeable.loss_ratio,
-            }),
-            gaps: finding.gaps.iter().map(Gap::of).collect(),
             others,
             reverse_others,
-            changes: changes(&inquiry),
+            changes: changes([&inquiry.there, &inquiry.back], &inquiry.period),
             incidents: episodes.into_iter().map(|episode| episode.incident).collect(),
             pulse_facts: pulse.facts(),
             breaks: pulse.breaks.into_iter().map(|(_, found)| found).collect(),
@@ -201,8 +194,66 @@ impl Asked {
             points: points(&inquiry.there, &span, step),
             reverse_points: points(&inquiry.back, &span, step),
             unanswered: unanswered.collect(),
+            ..PairHistory::of(inquiry.names().map(NodeName::as_str), &inquiry.period, &finding)
         };
         Ok((view, records))
+    }
+
+    async fn about_check(
+        &self,
+        host: &NodeName,
+        check: &ServiceCheck,
+        reading: &Reading,
+    ) -> Result<PairHistory, Problem> {
+        let snapshot = reading.source.snapshot();
+        let mut period = canary_history::period(self.period.0, self.period.1);
+        let history = service_check::record_for(reading, host, check, &period).await;
+        if history.network.samples.is_empty() && node(&snapshot, host).is_none() {
+            return Err(unknown(host.as_str()));
+        }
+        if !self.is_whole {
+            period = service_check::from_first_record(&history, period);
+        }
+        let episodes = service_check::incidents_about(reading, check, self.period).await;
+        let incidents: Vec<_> = episodes.iter().map(service_check::known).collect();
+        let mut finding = history.judge(period.clone(), &incidents);
+        finding.sentence += &service_check::substitute(host, &history);
+        let span = canary_history::minutes(&period);
+        let step = self.step.unwrap_or_else(|| count(&span).div_ceil(POINTS));
+        let mut changes = changes([&history.network], &period);
+        changes.iter_mut().for_each(|change| check.title().clone_into(&mut change.target));
+        Ok(PairHistory {
+            check: Some(check.to_string()),
+            changes,
+            incidents: episodes.into_iter().map(|episode| episode.incident).collect(),
+            away: away(&snapshot, [&history.source]),
+            step_seconds: u64::from(step) * 60,
+            points: points(&history.network, &span, step),
+            server_points: points(&history.server, &span, step),
+            ..PairHistory::of([history.source.as_str(), check.title()], &period, &finding)
+        })
+    }
+}
+
+impl PairHistory {
+    /// The answer and its figures.
+    fn of([source, target]: [&str; 2], period: &Range<Wall>, finding: &Finding) -> Self {
+        Self {
+            source: source.to_owned(),
+            target: target.to_owned(),
+            from: time(period.start),
+            to: time(period.end),
+            cause: finding.cause.as_str().to_owned(),
+            answer: finding.sentence.clone(),
+            measured: PastMeasured::of(finding),
+            usual_seconds: seconds(finding.usual),
+            noticeable: finding.noticeable.map(|noticeable| NoticeableFault {
+                break_seconds: noticeable.break_of.as_secs_f64(),
+                loss_ratio: noticeable.loss_ratio,
+            }),
+            gaps: finding.gaps.iter().map(Gap::of).collect(),
+            ..Self::default()
+        }
     }
 }
 
@@ -271,7 +322,7 @@ fn meaning(episode: &Episode, inquiry: &Inquiry, layout: &Layout) -> Option<Inci
         blames_address: matches!(incident.culprit, OrNewer::Known(Culprit::Target { .. })),
         encloses_pair: episode.concerns(pair[0], pair[1]),
         is_scattered: episode.scattered().is_some(),
-        checks: Vec::new(),
+        checks: service_check::checks_of(incident),
     };
     match &incident.culprit {
         OrNewer::Known(Culprit::Node { node }) => concern.blames_party = pair.contains(&&**node),
@@ -288,12 +339,6 @@ fn meaning(episode: &Episode, inquiry: &Inquiry, layout: &Layout) -> Option<Inci
             }
         }
         _ => {}
-    }
-    if concern.subkind == Some(Subkind::CheckFailed) {
-        // Each line of the evidence begins with a check.
-        let words = incident.evidence.iter().filter_map(|line| line.split(' ').next());
-        let checks = words.filter(|word| word.contains(':')).filter_map(|word| word.parse().ok());
-        concern.checks = checks.collect();
     }
     inquiry.meaning(&concern)
 }
@@ -392,8 +437,8 @@ fn seconds(time: Option<Duration>) -> Option<f64> {
     time.map(|time| time.as_secs_f64())
 }
 
-fn changes(Inquiry { there, back, period, .. }: &Inquiry) -> Vec<PairChanged> {
-    let mut changes: Vec<_> = there.changes.iter().chain(&back.changes).collect();
+fn changes<const N: usize>(ways: [&History; N], period: &Range<Wall>) -> Vec<PairChanged> {
+    let mut changes: Vec<_> = ways.iter().flat_map(|way| &way.changes).collect();
     changes.retain(|change| (period.start..=period.end).contains(&change.at));
     changes.sort_unstable();
     let changes = changes.into_iter().map(|change| PairChanged {

@@ -5,7 +5,9 @@ use std::sync::Arc;
 use axum::extract::rejection::QueryRejection;
 use axum::extract::{Query, State};
 use axum::response::Response;
-use canary_core::{DatedTrace, NoTrace, NodeName, Route, Snapshot, TraceEnd, Wall};
+use canary_core::{
+    DatedTrace, NoTrace, NodeName, Route, ServiceCheck, Snapshot, TraceEnd, Wall, check_path,
+};
 use canary_insight::{Assessment, Pairs, route_text};
 use http::HeaderMap;
 use serde::Deserialize;
@@ -14,6 +16,7 @@ use utoipa::IntoParams;
 
 use super::Problem;
 use super::history::past::{node, unknown};
+use super::history::service_check::check_called;
 use super::response::answer;
 use super::views::time;
 use crate::Source;
@@ -30,7 +33,7 @@ const ALIKE_MAX: usize = 8;
 pub(super) struct Filter {
     /// One node.
     source: String,
-    /// The other node.
+    /// The other node, or a check by its name or its text.
     target: String,
 }
 
@@ -97,12 +100,40 @@ pub(super) async fn route(
         name.filter(|name| *name == snapshot.me.name || snapshot.member(name).is_some())
     };
     let source = known(&source).ok_or_else(|| unknown(&source))?;
+    if let Some(check) = check_called(&target, Some(&source), &snapshot) {
+        return Ok(answer(&headers, &to_service(&*api.source, &source, &check).await));
+    }
     let target = known(&target).ok_or_else(|| unknown(&target))?;
     if source == target {
         let detail = "source and target are the same node";
         return Err(Problem::bad_request(detail));
     }
     Ok(answer(&headers, &between(&*api.source, &source, &target).await))
+}
+
+async fn to_service(bot: &dyn Source, source: &NodeName, check: &ServiceCheck) -> NodeRoute {
+    let name = check_path::target_name(check);
+    let mut route = bot.route(source.clone(), name.clone()).await;
+    let target = check.title().parse().unwrap_or(name);
+    if let Ok(route) = &mut route {
+        route.now.target = NodeName::clone(&target);
+    }
+    let problem = route.as_ref().err().map(|why| match why {
+        NoTrace::UnknownTarget => {
+            "its bot does not have this check, or is of an earlier release".to_owned()
+        }
+        why => why.to_string(),
+    });
+    let route = route.ok();
+    NodeRoute {
+        answer: route_text(source, &target, route.as_ref(), None)
+            + " A service shows no route back.",
+        source: source.to_string(),
+        target: target.to_string(),
+        check: Some(check.to_string()),
+        there: RouteWay::of(route.as_ref(), problem, bot.snapshot().now.wall),
+        ..NodeRoute::default()
+    }
 }
 
 /// Traces both directions.
@@ -120,6 +151,7 @@ pub(super) async fn between(bot: &dyn Source, source: &NodeName, target: &NodeNa
         loss: loss(source, target, &bot.report()),
         source: source.to_string(),
         target: target.to_string(),
+        check: None,
         there: RouteWay::of(there.as_ref(), why_there, now),
         back: RouteWay::of(back.as_ref(), why_back, now),
         alike: alike([source, target], &snapshot),

@@ -44,7 +44,7 @@ impl CheckOnNode {
     }
 }
 
-fn row_of<'a>(record: &Record, snapshot: &'a Snapshot) -> Option<&'a Row> {
+pub(super) fn row_of<'a>(record: &Record, snapshot: &'a Snapshot) -> Option<&'a Row> {
     match snapshot.member(&record.name) {
         Some(member) if record.name != snapshot.me.name => member.row.as_deref(),
         _ => snapshot.own_row.as_deref(),

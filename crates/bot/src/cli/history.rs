@@ -42,6 +42,7 @@ fn history() -> Command {
         .after_help(
             "Examples:\n  canary-bot history payments-7 db-1 --from 02:40 --to 02:55\n  \
              canary-bot history payments-7 db-1 --from -2h\n  \
+             canary-bot history payments-7 tcp:db.example.net:5432\n  \
              canary-bot history payments-7 db-1 --from yesterday 02:40-02:55 Europe/Berlin\n\n\
              Exit codes: 0 not the network, 1 the request to the bot failed, 2 usage error, \
              3 it was the network, 5 it is not known.",
@@ -58,7 +59,7 @@ fn report() -> Command {
             "source",
             "A node, or the nodes with a label such as zone=a [default: all nodes]",
         ))
-        .arg(side("target", "The other side [default: all nodes]"))
+        .arg(side("target", "The other side, or the name of a check [default: all nodes]"))
         .arg(month.conflicts_with_all(["from", "to"]))
         .args(period())
         .args([switch("json", "Write JSON").conflicts_with("csv"), switch("csv", "Write CSV")])
@@ -74,7 +75,7 @@ fn report() -> Command {
 }
 
 fn export() -> Command {
-    let id = "The id of the incident, as status, history and report show it";
+    let id = "The id of the incident, as status, history and report show it, or the name of a check for its latest one";
     Command::new("export")
         .about("Write one incident as an HTML file to send to a provider")
         .arg(Arg::new("id").required(true).value_name("INCIDENT").help(id))

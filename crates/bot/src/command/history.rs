@@ -76,7 +76,9 @@ impl PairPast {
         };
         let failures = measured.failures;
         // The numbers are those of whole minutes.
-        let is_outside = failures > 0 && past.others.is_none() && self.cause() != Answer::Network;
+        let has_failed =
+            past.others.is_some() || measured.failing_seconds.is_some_and(|seconds| seconds > 0.0);
+        let is_outside = failures > 0 && !has_failed && self.cause() != Answer::Network;
         lines.push(format!(
             "measured    {}, {failures} failed{}, {} retransmitted",
             counted(measured.attempts, "probe"),

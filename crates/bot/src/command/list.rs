@@ -145,7 +145,7 @@ impl List {
             let failed = check.results.iter().filter(|result| result.state == "failed");
             let mut what = failed.map(failure).collect::<Vec<_>>().join(", ");
             if let Some(loss) = check.loss_ratio.filter(|loss| *loss > 0.0 && what.is_empty()) {
-                what = format!("{:.1} % of the packets are lost", loss * 100.0);
+                what = format!("{:.1} % of the round trips lose a packet", loss * 100.0);
             }
             if what.is_empty() {
                 what = check.not_measured_reason.clone().unwrap_or_default();

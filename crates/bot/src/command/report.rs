@@ -126,6 +126,9 @@ impl Report {
         };
         let measured = percent(report.measured_ratio, 1);
         let mut first = match report.availability_ratio.map(|ratio| percent(ratio, 3)) {
+            Some(share) if report.check.is_some() => format!(
+                "{target} was available to {source} for {share} of the measured time. {measured} of the period was measured."
+            ),
             Some(share) => format!(
                 "The network {between} was available for {share} of the measured time. {measured} of the period was measured."
             ),
@@ -143,7 +146,10 @@ impl Report {
         lines.extend(report.note.as_deref().or(report.explain_availability()).map(str::to_owned));
         lines.push(String::new());
         lines.push(format!("time        {} to {} UTC", time(&report.from), time(&report.to)));
-        lines.push(format!("pairs       {pairs} (both directions count as one)"));
+        lines.push(match &report.check {
+            Some(check) => format!("check       {check}, measured by {pairs} of these nodes"),
+            None => format!("pairs       {pairs} (both directions count as one)"),
+        });
         lines.extend(report.away.iter().map(|away| format!("copies      {away}")));
         if self.is_unknown() {
             return lines;
@@ -151,6 +157,7 @@ impl Report {
         let (down, any) = (length(report.down_seconds), length(report.any_down_seconds as f64));
         lines.push(match pairs {
             1 => format!("down        {down}"),
+            _ if report.check.is_some() => format!("down        {down} for each node, on average"),
             _ => {
                 format!("down        {down} for each pair, on average; at least one pair for {any}")
             }
@@ -176,8 +183,9 @@ impl Report {
             ));
         }
         for way @ ReportDirection { source, target, lost_packets, .. } in &report.directions {
-            let lost =
-                way.loss_ratio.map(|ratio| format!("{lost_packets} lost ({})", percent(ratio, 3)));
+            let of = if report.check.is_some() { " of the round trips" } else { "" };
+            let share = way.loss_ratio.map(|ratio| percent(ratio, 3));
+            let lost = share.map(|share| format!("{lost_packets} lost ({share}{of})"));
             let lost = lost.as_deref().unwrap_or("loss not known");
             let probes = match way.not_required {
                 true => "only answers, because this direction is not required".to_owned(),

@@ -2,7 +2,7 @@
 
 use std::io::{self, Write};
 
-use canary_api::json::{NodeRoute, RouteHop, RouteTrace};
+use canary_api::json::{Checks, NodeRoute, RouteHop, RouteTrace};
 use unicode_width::UnicodeWidthStr as _;
 
 use crate::client::{AskError, Reply, Server};
@@ -27,7 +27,11 @@ impl PairRoute {
         [source, target]: [String; 2],
     ) -> Result<Self, AskError> {
         let nodes = node_names(server).await?;
-        let (source, target) = (meant(&nodes, source)?, meant(&nodes, target)?);
+        let source = meant(&nodes, source)?;
+        let target = match meant(&nodes, target.clone()) {
+            Err(_) if is_check(server, &target).await => target,
+            node => node?,
+        };
         let parameters = [("source", Some(&*source)), ("target", Some(&*target))];
         Ok(Self { reply: server.reply(&query("/api/v2/route", &parameters)).await? })
     }
@@ -35,7 +39,8 @@ impl PairRoute {
     /// Whether packets arrive in both directions. `None` if a direction was not traced, and the other
     /// one does not fail.
     pub(crate) fn works(&self) -> Option<bool> {
-        let NodeRoute { there, back, .. } = &self.reply.shape;
+        let NodeRoute { there, back, check, .. } = &self.reply.shape;
+        let back = if check.is_some() { there } else { back };
         let ends = [there, back].map(|way| way.now.as_ref().map(|trace| trace.end.as_str()));
         if ends.iter().flatten().any(|end| *end != "reached") {
             return Some(false);
@@ -93,6 +98,12 @@ impl PairRoute {
         }
         Ok(())
     }
+}
+
+/// Whether a bot has a check with this name, text or service.
+async fn is_check(server: &Server, name: &str) -> bool {
+    let Checks { checks } = server.get("/api/v2/checks").await.unwrap_or_default();
+    checks.iter().any(|check| check.name.as_deref() == Some(name) || check.check.ends_with(name))
 }
 
 /// When and with which ports a trace was made.

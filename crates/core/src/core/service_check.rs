@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use super::{Core, Snapshot};
 use crate::context::PartnerRows;
+use crate::context::members::ME;
 use crate::identity::Record;
 use crate::limits::SERVICE_CHECKS_LISTED_MAX;
 use crate::row::service_check::{
@@ -89,7 +90,11 @@ impl Core {
 
     /// Orders the measurements that are due, and publishes the latest results.
     pub(super) fn poll_service_checks(&mut self, rows: &PartnerRows) {
-        if let Some(to_publish) = self.service_checks.poll(rows, &mut self.cx) {
+        let own_row = self.gossip.rows.row(ME).cloned();
+        if let Some(to_publish) = self.service_checks.poll(rows, own_row.as_deref(), &mut self.cx) {
+            for entry in to_publish.entries {
+                self.publisher.publish_entry(entry, false, &mut self.cx);
+            }
             let (checks, is_urgent) = (to_publish.checks, to_publish.is_urgent);
             self.publisher.publish_checks(checks, is_urgent, &mut self.cx);
         }

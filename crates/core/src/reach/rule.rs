@@ -347,6 +347,11 @@ impl Limits {
     }
 }
 
+/// Reads limits such as `rtt=5ms&loss=1%`. `None` if one is malformed, or given twice.
+pub fn read_limits(text: &str) -> Option<Limits> {
+    Limits::read(text).ok()
+}
+
 fn read_rtt(text: &str) -> Option<Duration> {
     let (number, unit) =
         UNITS.iter().find_map(|(name, unit)| Some((text.strip_suffix(name)?, unit)))?;

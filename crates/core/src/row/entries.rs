@@ -57,6 +57,8 @@ pub enum InnerTopic {
     Nat,
     /// The flows that the source measures to find a lossy link.
     Flows,
+    /// The latest measurements of the paths to services.
+    CheckPaths,
 }
 
 impl InnerTopic {

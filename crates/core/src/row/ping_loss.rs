@@ -1,12 +1,14 @@
-//! The packets that the devices of ping checks have lost lately.
+//! The packets that checks have lost lately. Released bots publish only those of ping checks.
 
 use super::Row;
 use super::cell::{Reader, put_varint};
-use super::entries::{RowEntry, Topic};
-use crate::row::service_check::{CheckKind, ServiceCheck};
+use super::check_path::round_trips;
+use super::entries::{InnerTopic, RowEntry, Topic};
+use crate::limits::SERVICE_CHECKS_MAX;
+use crate::row::service_check::{CheckId, CheckKind, ServiceCheck};
 use crate::util::time::Time;
 
-/// How many echo requests got no answer.
+/// How many requests got no answer.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct PingLoss {
     /// The requests without an answer.
@@ -42,20 +44,24 @@ pub fn entry<'a>(all: impl Iterator<Item = (&'a ServiceCheck, PingLoss)>) -> Opt
     RowEntry::new(Topic::PingLoss, packed)
 }
 
-/// The share of its requests that the source of a row has lost. `None` if the check is no ping.
-pub fn ratio(row: &Row, check: &ServiceCheck) -> Option<f64> {
-    if check.kind() != CheckKind::Ping {
-        return None;
-    }
+/// The checks of a row that have lost packets.
+pub(crate) fn losses(row: &Row) -> impl Iterator<Item = (CheckId, PingLoss)> {
     let mut reader = Reader(row.entry(Topic::PingLoss, Time::ZERO).unwrap_or_default().0);
-    let wanted = check.id().to_bytes();
-    let mut find = || loop {
-        let id = reader.take(wanted.len()).ok()?;
+    let all = std::iter::from_fn(move || {
+        let id = CheckId::read(&mut reader)?;
         let lost = reader.varint().ok()?.try_into().ok()?;
         let sent = reader.varint().ok()?.try_into().ok()?;
-        if id == wanted {
-            return Some(PingLoss { lost, sent });
-        }
-    };
-    Some(find().unwrap_or_default().ratio())
+        Some((id, PingLoss { lost, sent }))
+    });
+    all.take(SERVICE_CHECKS_MAX)
+}
+
+/// The share of its requests that the source of a row has lost. `None` if it does not count them.
+pub fn ratio(row: &Row, check: &ServiceCheck) -> Option<f64> {
+    let has_paths = InnerTopic::CheckPaths.read(row, Time::ZERO).is_some();
+    if check.kind() != CheckKind::Ping && !(has_paths && round_trips(check) > 0) {
+        return None;
+    }
+    let wanted = check.id();
+    Some(losses(row).find(|(id, _)| *id == wanted).map_or(0.0, |(_, loss)| loss.ratio()))
 }

@@ -206,6 +206,10 @@ impl CheckId {
     pub(crate) fn to_bytes(self) -> [u8; 4] {
         self.0.to_le_bytes()
     }
+
+    pub(crate) fn read(reader: &mut Reader<'_>) -> Option<Self> {
+        Some(Self(u32::from_le_bytes(reader.take(4).ok()?.try_into().ok()?)))
+    }
 }
 
 /// The state of a service, as one host sees it.
@@ -329,6 +333,10 @@ pub(crate) struct PackedCheck<'a> {
 impl PackedCheck<'_> {
     pub(crate) fn fails(self) -> bool {
         self.result.first().is_some_and(|code| *code >= FAILED)
+    }
+
+    pub(crate) fn is_measured(self) -> bool {
+        !self.result.is_empty() && !self.is_unmeasured()
     }
 
     /// Whether the bot should measure the check itself, and has no result.

@@ -1,8 +1,10 @@
 //! Decides when this bot measures services outside the mesh, and when it leaves them to others.
 //!
-//! Three bots of each zone measure each check that they have in common. If the service fails for
-//! any bot, all bots measure it. Then the results show where the fault is. Each bot itself measures
-//! the gateway and the name servers of its host.
+//! Three bots of each zone and site measure each check that they have in common. If the service
+//! fails for any bot, all bots measure it. Then the results show where the fault is. Each bot itself
+//! measures the gateway and the name servers of its host.
+//!
+//! Devices and firewalls limit the rate of pings. So a fault never adds any, and a loss halves them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -10,23 +12,34 @@ use std::time::Duration;
 
 use fastrand::Rng;
 
+use super::path::Path;
 use crate::context::output::Output;
 use crate::context::{Context, PartnerRows};
 use crate::identity::NodeName;
 use crate::limits::{
-    CHECK_FAILURES_MIN, CHECK_INTERVAL, CHECK_INTERVAL_UNSEEN, CHECK_PAUSE_PER_BOT, CHECK_REPEAT,
-    CHECK_RESULT_MAX, SERVICE_CHECKERS, SERVICE_CHECKS_MAX,
+    CHECK_FAILURES_MIN, CHECK_INTERVAL, CHECK_INTERVAL_LOSSY, CHECK_INTERVAL_UNSEEN,
+    CHECK_PAUSE_PER_BOT, CHECK_REPEAT, CHECK_RESULT_MAX, PING_INTERVAL, PING_INTERVAL_MAX,
+    PING_PAUSE_PER_BOT, PING_PAUSE_PER_DEVICE, SERVICE_CHECKERS, SERVICE_CHECKS_MAX,
 };
 use crate::pair::FailuresInARow;
+use crate::row::Row;
 use crate::row::cell::Failure;
+use crate::row::check_path::{self, PathReport};
+use crate::row::entries::RowEntry;
+use crate::row::ping_loss::{self, PingLoss};
 use crate::row::service_check::{
     CheckId, CheckKind, CheckResult, CheckState, HostChecks, ServiceCheck, entries,
 };
+use crate::row::site::Site;
 use crate::util::hash::stable_hash;
 use crate::util::time::{Time, Wall};
 
 /// The label that names the zone of a node.
 const ZONE: &str = "zone";
+/// A service is measured more often if it has lost so many packets lately, and this share of them.
+/// A working line loses fewer.
+const LOSSY_FROM: u32 = 2;
+const LOSSY_RATIO: f64 = 0.05;
 
 /// A check that this bot has.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -47,6 +60,8 @@ pub struct CheckReport {
     pub status: Option<u16>,
     /// When the certificate of the service expires, if it has one.
     pub expires: Option<Wall>,
+    /// The times and the lost packets of its path.
+    pub path: PathReport,
 }
 
 /// The checks of this bot.
@@ -80,6 +95,11 @@ struct OwnCheck {
     is_mine: bool,
     /// How many bots have this check.
     bots: usize,
+    /// The shortest pause between two pings that the rates of the device and of this bot allow.
+    ping_pause: Duration,
+    /// The recent loss of all bots that have any.
+    loss: PingLoss,
+    path: Path,
     /// Since when it has failed for any bot. `None` while it works for all.
     failing_somewhere_since: Option<Time>,
     /// The latest failures. `None` while the latest measurement succeeded.
@@ -99,7 +119,13 @@ struct OwnCheck {
 struct OtherBots {
     /// Bots that have it.
     bots: usize,
-    /// Bots of the same zone that have a higher weight for it than this bot, up to
+    /// Those of them that measure it.
+    measuring: u32,
+    /// The recent loss of those that have lost a packet.
+    loss: PingLoss,
+    /// How many these are.
+    lossy: u32,
+    /// Bots of the same zone and site that have a higher weight for it than this bot, up to
     /// [`SERVICE_CHECKERS`].
     ahead: usize,
     /// Whether it fails for any of them.
@@ -110,6 +136,8 @@ struct OtherBots {
 #[derive(Debug)]
 pub(crate) struct ChecksToPublish {
     pub(crate) checks: HostChecks,
+    /// The paths and their losses.
+    pub(crate) entries: Vec<RowEntry>,
     /// Whether other bots need it soon.
     pub(crate) is_urgent: bool,
 }
@@ -132,14 +160,19 @@ impl ServiceChecks {
 
     /// Orders the measurements that are due. Returns the state to publish, or `None` if this bot
     /// has no checks and its row has none.
-    pub(crate) fn poll(&mut self, rows: &PartnerRows, cx: &mut Context) -> Option<ChecksToPublish> {
+    pub(crate) fn poll(
+        &mut self,
+        rows: &PartnerRows,
+        own_row: Option<&Row>,
+        cx: &mut Context,
+    ) -> Option<ChecksToPublish> {
         // After the last check was removed, the row is published once without any.
         if self.checks.is_empty() && !self.is_listed {
             return None;
         }
         self.is_listed = !self.checks.is_empty();
         let now = cx.now.time;
-        self.share(rows, cx);
+        self.share(rows, own_row, cx);
         for own in &mut self.checks {
             own.expire(now);
             if own.is_due(now) {
@@ -147,7 +180,7 @@ impl ServiceChecks {
                 cx.outbox.push(Output::Check(own.planned.check.clone()));
             }
         }
-        Some(self.publication())
+        Some(self.publication(now))
     }
 
     /// Handles the result of a measurement. `report` is `None` if this host could not carry it out.
@@ -161,16 +194,20 @@ impl ServiceChecks {
         let own = self.checks.iter_mut().find(|own| own.planned.check == *check);
         let Some(own) = own else { return };
         let Some(ordered_at) = own.ordered_at.take() else { return };
-        if let Some(report) = report
+        if let Some(mut report) = report
             && is_evidence(check, report, cx)
         {
+            if cx.local_health.is_starved(now) {
+                // The answer may have waited on this host.
+                report.path = PathReport { lost: report.path.lost, ..PathReport::default() };
+            }
             own.record(report, ordered_at, now);
         }
         own.due = now + own.pause().mul_f64(0.9 + 0.2 * cx.rng.f64());
     }
 
     /// Reads in the rows of other bots which of them have the same checks, and which checks fail.
-    fn share(&mut self, rows: &PartnerRows, cx: &mut Context) {
+    fn share(&mut self, rows: &PartnerRows, own_row: Option<&Row>, cx: &mut Context) {
         let me = Arc::clone(cx.record());
         let zone = me.labels.value(ZONE);
         let mut others = vec![OtherBots::default(); self.checks.len()];
@@ -183,6 +220,7 @@ impl ServiceChecks {
                 let Some(&index) = indexes.get(&theirs.id) else { continue };
                 let others = &mut others[index];
                 others.bots += 1;
+                others.measuring += u32::from(theirs.is_measured());
                 others.fails |= theirs.fails();
                 // A bot that cannot measure it, for example without IPv6, leaves it to others.
                 let competes = is_same_zone && !theirs.is_unmeasured();
@@ -190,16 +228,27 @@ impl ServiceChecks {
                     && others.ahead < SERVICE_CHECKERS
                     && weight(&record.name, theirs.id) > own_weights[index]
                 {
-                    others.ahead += 1;
+                    let check = &self.checks[index].planned.check;
+                    let site = own_row.map_or(Site::Common, |row| Site::of(&me, row, check));
+                    others.ahead += usize::from(Site::of(record, row, check) == site);
+                }
+            }
+            for (id, loss) in ping_loss::losses(row) {
+                if let Some(&index) = indexes.get(&id) {
+                    others[index].loss = [others[index].loss, loss].into_iter().sum();
+                    others[index].lossy += 1;
                 }
             }
         }
+        let devices = self.checks.iter().filter(|own| own.is_ping() && own.measures()).count();
+        let of_bot = PING_INTERVAL.max(PING_PAUSE_PER_DEVICE * devices as u32);
         for (own, others) in self.checks.iter_mut().zip(others) {
+            own.ping_pause = of_bot.max(PING_PAUSE_PER_BOT * (others.measuring + 1));
             own.follow(others, cx.now.time, &mut cx.rng);
         }
     }
 
-    fn publication(&mut self) -> ChecksToPublish {
+    fn publication(&mut self, now: Time) -> ChecksToPublish {
         let mut checks = HostChecks::default();
         let mut urgent = UrgentResults::default();
         for own in self.checks.iter().filter(|own| !own.is_left_out()) {
@@ -217,7 +266,14 @@ impl ServiceChecks {
         let is_urgent = urgent.failing != self.published.failing
             || !urgent.working.is_subset(&self.published.working);
         self.published = urgent;
-        ChecksToPublish { checks, is_urgent }
+        ChecksToPublish { checks, entries: self.entries(now), is_urgent }
+    }
+
+    fn entries(&self, now: Time) -> Vec<RowEntry> {
+        let listed = self.checks.iter().filter(|own| !own.is_left_out());
+        let paths = listed.clone().map(|own| (own.id, own.path.published(now)));
+        let losses = listed.map(|own| (&own.planned.check, own.own_loss()));
+        check_path::entry(paths, now).into_iter().chain(ping_loss::entry(losses)).collect()
     }
 }
 
@@ -255,6 +311,9 @@ impl OwnCheck {
             due: now,
             is_mine: true,
             bots: 1,
+            ping_pause: PING_INTERVAL,
+            loss: PingLoss::default(),
+            path: Path::default(),
             failing_somewhere_since: None,
             failing: None,
             working_since: None,
@@ -283,9 +342,21 @@ impl OwnCheck {
         self.planned.check.is_of_cluster() && !self.planned.is_implied
     }
 
+    fn is_ping(&self) -> bool {
+        self.result.check.kind() == CheckKind::Ping
+    }
+
+    fn own_loss(&self) -> PingLoss {
+        self.path.loss(check_path::round_trips(&self.planned.check))
+    }
+
     /// Adapts to what the other bots publish.
     fn follow(&mut self, others: OtherBots, now: Time, rng: &mut Rng) {
         self.bots = others.bots + 1;
+        // Bots without a loss publish no counts. They measure about as often as this one.
+        let clean_bots = others.measuring.saturating_sub(others.lossy);
+        let clean = PingLoss { lost: 0, sent: self.own_loss().sent.saturating_mul(clean_bots) };
+        self.loss = [others.loss, clean, self.own_loss()].into_iter().sum();
         self.is_mine = !self.is_shared() || others.ahead < SERVICE_CHECKERS;
         // Bots of another cluster may report the API server at the same address.
         let is_same_service = self.planned.check.kind() != CheckKind::ApiServer;
@@ -318,7 +389,9 @@ impl OwnCheck {
     /// whether the service can be reached from here at all.
     fn measures(&self) -> bool {
         self.is_mine
-            || self.failing_somewhere_since.is_some()
+            || self.is_ping() && self.failing.is_some()
+            // One ping of each host shows who has lost a device. More could exceed its limit.
+            || self.failing_somewhere_since.is_some_and(|since| !self.is_ping() || self.result.at < since)
             || !self.has_had_result
             || self.is_left_out()
     }
@@ -353,12 +426,28 @@ impl OwnCheck {
             return CHECK_INTERVAL_UNSEEN;
         }
         let fails_somewhere = self.failing_somewhere_since.is_some();
+        if self.is_ping() {
+            // The pings may have caused the loss. If it goes on at a slower rate, they did not.
+            let is_lossy = self.loss.lost > 0 && !fails_somewhere;
+            return (self.ping_pause * if is_lossy { 2 } else { 1 }).min(PING_INTERVAL_MAX);
+        }
+        let is_lossy = self.loss.lost >= LOSSY_FROM && self.loss.ratio() > LOSSY_RATIO;
+        if is_lossy && !fails_somewhere && check_path::limits(&self.planned.check).is_some() {
+            return CHECK_INTERVAL_LOSSY.max(self.pause_of_all()).min(self.usual_pause(false));
+        }
+        self.usual_pause(fails_somewhere)
+    }
+
+    fn usual_pause(&self, fails_somewhere: bool) -> Duration {
         let all_measure =
             self.is_of_cluster() || (fails_somewhere && !self.planned.check.is_of_one_host());
         if all_measure { CHECK_INTERVAL.max(self.pause_of_all()) } else { CHECK_INTERVAL }
     }
 
     fn record(&mut self, report: CheckReport, ordered_at: Time, now: Time) {
+        if check_path::has_path(&self.planned.check) {
+            self.path.add(ordered_at, report.outcome.err(), report.path);
+        }
         match report.outcome {
             Ok(took) => {
                 self.failing = None;
@@ -390,6 +479,7 @@ impl OwnCheck {
 
     /// Drops an old result, because it shows nothing about the present.
     fn expire(&mut self, now: Time) {
+        self.path.expire(now);
         let result = &mut self.result;
         if result.is_measured() && now >= self.result_expires_at {
             result.state = CheckState::Unmeasured;

@@ -1,9 +1,11 @@
 //! The source of problems of services outside the mesh, such as name servers.
 //!
 //! The hosts for which a check fails show where the fault is: at the service, on the way from a
-//! group of hosts, or on one host (`column.rs`, `failing.rs`). A check gets no finding if a fault of
+//! group of hosts, or on one host (`search.rs`, `failing.rs`). A check gets no finding if a fault of
 //! the network explains it (`crossing.rs`), or a failing service that it needs (`needs.rs`). The
 //! remaining checks are joined by their cause (`finding.rs`).
+//!
+//! The same search judges the paths to services that work (`paths.rs`, `impaired.rs`).
 
 mod cluster;
 mod column;
@@ -11,9 +13,12 @@ mod crossing;
 mod failing;
 mod finding;
 mod gateways;
+mod impaired;
 mod lasting;
 mod needs;
+mod paths;
 mod repairs;
+mod search;
 mod together;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -24,6 +29,7 @@ use self::cluster::ClusterChecks;
 use self::column::CheckColumn;
 use self::crossing::Crossing;
 use self::failing::FailingCheck;
+use self::impaired::ImpairedPaths;
 use self::lasting::{LastingProblems, works};
 use self::needs::LackingHosts;
 use self::repairs::Repairs;
@@ -44,6 +50,7 @@ pub(crate) struct ServiceFaults {
     columns: BTreeMap<ServiceCheck, CheckColumn>,
     cluster: ClusterChecks,
     lasting: LastingProblems,
+    impaired: ImpairedPaths,
     groups: together::Groups,
     /// When all results were read last.
     read_at: Option<Time>,
@@ -83,7 +90,9 @@ impl ServiceFaults {
             output.findings.extend(unseen.cloned());
             let inputs = CheckInputs { checks: &checks, faults, cut_off: &cut_off, snapshot };
             self.add_failing(inputs, tracker, &mut output);
+            self.impaired.read(inputs, &due_checks(&output.findings), tracker);
         }
+        self.impaired.add_findings(faults, &mut output);
         output.knowledge.extend(self.cluster.knowledge(snapshot));
         output.findings.extend(self.lasting.expiring().cloned());
         // A bot whose own network was broken lately gets no results.
@@ -97,6 +106,7 @@ impl ServiceFaults {
     fn needs_reading(&self, tracker: &Tracker, snapshot: &Snapshot) -> bool {
         self.read_at.is_none_or(|at| snapshot.now.time.since(at) >= CHECKS_READ)
             || !self.columns.is_empty()
+            || self.impaired.is_due(snapshot.now.time)
             || tracker.previous().any(|finding| due(finding).is_some())
             || snapshot.has_failed_check()
     }
@@ -144,8 +154,13 @@ impl ServiceFaults {
         for one in &failing {
             // A check that was known to fail while its gateway worked keeps its incident.
             let follows_gateway = !were_due.contains(one.check) && one.lacks_gateway(&lacking);
+            let follows_loss = !were_due.contains(one.check)
+                && one.may_be_loss()
+                && one.names().any(|host| self.impaired.loses_packets(one.check, host));
             if follows_gateway || one.follows_from_other(&lacking, &failing) {
                 explained.push(one.check.clone());
+            } else if follows_loss {
+                self.impaired.add_failures(one);
             } else if !without_results.contains(one.check) {
                 let leader = self.groups.leader(one.check);
                 causes.entry(finding::key(one, leader, &servers)).or_default().push(one);

@@ -11,6 +11,7 @@
 //! | it has lasted. The greater it is, the shorter is that time | a warning |
 //! | many connections fail | critical |
 
+use std::ops::Range;
 use std::time::Duration;
 
 use canary_core::limits::SLOW_MIN;
@@ -42,6 +43,11 @@ const NOTICED_LOSS_SHORT: f64 = 0.002;
 const NOTICED_LOSS_LONG: f64 = 0.007;
 /// The bits of a full TCP segment, times the constant in the formula of Mathis and others (1997).
 const TRANSFER_BITS: f64 = 1448.0 * 8.0 * 1.22;
+/// The answer of a server must take so many usual times more, and this much more. People notice that.
+const ANSWER_DELAY_TIMES: u32 = 3;
+const ANSWER_DELAY_MIN: Duration = Duration::from_millis(200);
+/// How long that must last: the greatest delay, and the smallest. Busy servers have slow moments.
+const ANSWER_LASTING: Range<Duration> = Duration::from_secs(60)..Duration::from_secs(300);
 /// The share of connections that may fail on a working path.
 const FAILING_MAX: f64 = 0.01;
 /// If connections fail, and this share of all fails or stalls, the incident is critical.
@@ -100,6 +106,11 @@ impl Tolerance {
         Self { loss: self.between(LOSS_OF_CABLE, self.loss), ..self }
     }
 
+    /// The tolerance of a host without CPU time. No line causes that, however long it is.
+    pub(crate) fn of_late_host(self) -> Self {
+        Self { round_trip: Some(SHORT), ..self }
+    }
+
     /// The position of the paths on the curve: 0 if they are short, and 1 if they are long.
     pub(crate) fn length(self) -> f64 {
         let round_trip = self.round_trip.unwrap_or(LONG).clamp(SHORT, LONG);
@@ -132,6 +143,17 @@ impl Tolerance {
 /// The size of the harm of one round trip that `took` longer than `usual`.
 pub(crate) fn slowness(took: Duration, usual: Duration) -> f64 {
     took.saturating_sub(usual).div_duration_f64(usual + HOST_NOISE)
+}
+
+/// The size of the harm of a server that `took` longer than `usual` for its answer.
+pub(crate) fn answer_slowness(took: Duration, usual: Duration) -> f64 {
+    took.saturating_sub(usual).div_duration_f64(ANSWER_DELAY_MIN.max(usual * ANSWER_DELAY_TIMES))
+}
+
+/// How long most answers of a server must be so slow.
+pub(crate) fn answer_lasting(took: Duration, usual: Duration) -> Duration {
+    let lasting = ANSWER_LASTING.end.div_f64(answer_slowness(took, usual).max(1.0).sqrt());
+    lasting.max(ANSWER_LASTING.start)
 }
 
 /// When a fault was active.

@@ -1,7 +1,9 @@
 //! The test of the diagnosis, for counts of attempts that were recorded earlier. It compares the
 //! observed share of bad attempts with the share that chance explains.
 
-use crate::model::{MODEL, nats};
+use std::time::Duration;
+
+use crate::model::{MODEL, harm, nats};
 
 /// The largest share that is tested. The evidence is not defined for a share of 1.
 const SHARE_MAX: f64 = 0.99;
@@ -35,6 +37,11 @@ pub fn weigh(bad: f64, all: f64, usual: f64, tries: f64) -> Weight {
     } else {
         Weight::Chance
     }
+}
+
+/// Whether people feel that a server `took` longer than `usual`.
+pub fn is_slow_answer(took: Duration, usual: Duration) -> bool {
+    harm::answer_slowness(took, usual) >= 1.0
 }
 
 /// Whether chance explains that some attempts timed out, if the share `lossy` of the others lost a

@@ -161,7 +161,7 @@ impl Finding {
                 Course::Outage
             }
             Statement::Pairs(_)
-            | Statement::Check(CheckProblem::Failing(_))
+            | Statement::Check(CheckProblem::Failing(_) | CheckProblem::Impaired(_))
             | Statement::Reach(ReachProblem::Excess(_))
             | Statement::RepeatedBreaks(_)
             | Statement::LastingPulse(_)

@@ -151,6 +151,7 @@ impl Headline<'_> {
                     tense.verb("exceed", "exceeded")
                 )
             }
+            Subkind::CheckFailed if self.parts.latency.is_some() => format!("{who} {is} slow"),
             Subkind::CheckFailed => format!("A check {}: {who}", tense.verb("fails", "failed")),
         }
     }

@@ -52,11 +52,7 @@ pub(super) fn packets_lost(
     short_way: &str,
     advice: impl Into<Clause>,
 ) -> Draft {
-    // An attempt is bad if it loses any of its packets.
-    let packets = facts.summary.harm.packets;
-    let good_attempts = 1.0 - facts.summary.rates.bad_share.min(0.99);
-    let percent = 100.0 * (1.0 - good_attempts.powf(1.0 / packets));
-    let percent = nearest(&LOSS_STEPS, |step| step.ln() - percent.max(0.1).ln());
+    let percent = loss_percent(facts.summary.rates.bad_share, facts.summary.harm.packets);
     let share = format!("{percent} % of the packets");
     let mut draft = Draft::new(format!("about {share} {way} have been lost"), advice);
     draft.loss = Some(format!("{share} {short_way}"));
@@ -74,6 +70,13 @@ pub(super) fn transfer_speed(loss: f64, tolerance: Tolerance) -> Option<String> 
     let megabits = tolerance.transfer_bits_per_second(loss)? / 1e6;
     let megabits = nearest(&SPEED_STEPS, |step| step.ln() - megabits.ln());
     Some(format!("one transfer reaches only an estimated {megabits} Mbit/s"))
+}
+
+/// The loss at which a share of the attempts loses any of its packets.
+pub(super) fn loss_percent(bad_share: f64, packets: f64) -> f64 {
+    let good_attempts = 1.0 - bad_share.min(0.99);
+    let percent = 100.0 * (1.0 - good_attempts.powf(1.0 / packets));
+    nearest(&LOSS_STEPS, |step| step.ln() - percent.max(0.1).ln())
 }
 
 /// Such as `1 in 9 new connections from duck takes over a second`. `None` if none does.

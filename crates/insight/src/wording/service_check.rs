@@ -1,6 +1,8 @@
 //! The sentences about services outside the mesh.
 
-use canary_core::{CheckKind, Failure, ServiceCheck};
+mod impaired;
+
+use canary_core::{CheckKind, Failure, NodeName, ServiceCheck};
 
 use super::phrase::{count, inflect, list};
 use super::reported::certificate_expires;
@@ -14,6 +16,7 @@ use crate::types::incident::Culprit;
 pub(super) fn describe(problem: &CheckProblem, culprit: &Culprit) -> Draft {
     match problem {
         CheckProblem::Failing(checks) => failing(checks),
+        CheckProblem::Impaired(checks) => impaired::describe(checks),
         CheckProblem::Unmeasured { checks, reason } => {
             let has = inflect(checks.len(), "has", "have");
             let mut draft = Draft::new(
@@ -34,6 +37,9 @@ pub(super) fn add_remark(remark: &CheckRemark, draft: &mut Draft) {
         }
         CheckRemark::AlsoFails { check, hosts: None } => {
             draft.evidence.push(format!("{check} fails, too"));
+        }
+        CheckRemark::AlsoSuffers(check) => {
+            draft.evidence.push(format!("the path to {check} suffers, too"));
         }
         CheckRemark::LookUpsFail => {
             draft.evidence.push("look-ups of host names fail, too".to_owned());
@@ -160,6 +166,7 @@ fn detail(one: &CheckFailure) -> String {
 fn advice(checks: &FailingChecks) -> String {
     let first = &checks.all[0];
     let advice = match checks.scope {
+        _ if checks.is_of_site => return site_advice(&checks.hosts),
         Scope::Host if first.measured != 1 => return format!("look at {}", checks.hosts[0]),
         Scope::Service if are_devices(&checks.all) => {
             "they failed together; look at the gateway or the switch in front of them"
@@ -171,6 +178,14 @@ fn advice(checks: &FailingChecks) -> String {
         Scope::Label(_) | Scope::Way => "look at the path from there",
     };
     advice.to_owned()
+}
+
+/// The advice if a private address fails for all hosts of their sites.
+fn site_advice(hosts: &[NodeName]) -> String {
+    format!(
+        "other sites may have another device at this address; look at the one at the site of {}, and at the way to it",
+        list(hosts)
+    )
 }
 
 /// The advice if the service itself is the cause.

@@ -1,10 +1,10 @@
 //! Tests incidents about devices that answer ping.
 
-use canary_core::ping_loss::{self, PingLoss};
 use canary_insight::Id;
 
 use super::*;
 
+/// Released bots report a high loss so, and all bots the loss of large packets.
 const LOSSY: CheckState = CheckState::Failed(Failure::Other);
 
 /// The open incidents after so many seconds, in which each check has one state on all hosts.
@@ -101,27 +101,6 @@ fn a_device_behind_a_lossy_link_is_not_blamed_even_before_the_loss_is_an_inciden
     let report = outside.watch(120, &checks, |host, _| if host >= 3 { LOSSY } else { WORKS });
     assert_eq!(only(&report).kind, Kind::GroupLossy);
     assert!(report.closed.is_empty(), "{:?}", report.closed);
-}
-
-#[test]
-fn a_host_is_blamed_for_lost_pings_only_if_the_others_lose_far_fewer() {
-    let checks = ["ping:10.0.0.51"];
-    let check: ServiceCheck = checks[0].parse().unwrap();
-    for (lost_by_others, is_blamed) in [(2, true), (15, false)] {
-        let mut outside = Outside::new(3, 0);
-        outside.watch(10, &checks, |_, _| WORKS);
-        for (host, lost) in [22, lost_by_others, lost_by_others].into_iter().enumerate() {
-            let losses = [(&check, PingLoss { lost, sent: 100 })].into_iter();
-            outside.lab.entries.insert(host, ping_loss::entry(losses).unwrap());
-        }
-        let report = outside.watch(90, &checks, |host, _| if host == 0 { LOSSY } else { WORKS });
-        assert_eq!(
-            only(&report).culprit == Culprit::Node(name(0)),
-            is_blamed,
-            "{}",
-            report.verdict
-        );
-    }
 }
 
 #[test]

@@ -14,6 +14,19 @@ pub(crate) fn timing(socket: &impl std::os::fd::AsRawFd) -> Option<KernelTiming>
     })
 }
 
+/// The retransmitted segments that the other side has not reported as duplicates. A kernel also
+/// repeats its last segment if the acknowledgement is only delayed (RFC 8985).
+#[cfg(target_os = "linux")]
+pub(crate) fn lost(socket: &impl std::os::fd::AsRawFd) -> u32 {
+    info(socket).map_or(0, |info| info.tcpi_total_retrans.saturating_sub(info.tcpi_dsack_dups))
+}
+
+/// Zero: the system does not provide this.
+#[cfg(not(target_os = "linux"))]
+pub(crate) fn lost<S>(_socket: &S) -> u32 {
+    0
+}
+
 /// The bytes and packets of a connection so far, in both directions.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Carried {

@@ -9,7 +9,7 @@
 pub(crate) mod ecmp;
 
 use std::io;
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
 use canary_core::{Flow, Target, Trace};
@@ -54,7 +54,7 @@ impl Prober {
         let failed = failed.filter(|failed| peer.addresses.contains(&failed.target));
         let first = peer.addresses.first().map(|address| Flow { source_port: 0, target: *address });
         let flow = failed.or(first).ok_or_else(unresolved)?;
-        let tracing = system::trace(flow, patience, &peer, self);
+        let tracing = system::trace(flow, patience, &peer, Some(self));
         match tokio::time::timeout(TIMEOUT, tracing).await {
             Ok(Ok(trace)) => {
                 let is_of_failure = failed.is_some_and(|failed| failed == trace.flow);
@@ -66,6 +66,20 @@ impl Prober {
             _ => Err(TraceError::Timeout),
         }
     }
+
+    /// Traces the route to a service. Its connection is closed without a request.
+    pub(crate) async fn trace_service(
+        &self,
+        address: SocketAddr,
+        patience: Duration,
+    ) -> io::Result<Trace> {
+        let target =
+            Target::new(&address.ip().to_string(), address.port()).map_err(io::Error::other)?;
+        let peer = ProbeTarget::at(&target, vec![address], &self.resolver);
+        let tracing =
+            system::trace(Flow { source_port: 0, target: address }, patience, &peer, None);
+        tokio::time::timeout(TIMEOUT, tracing).await?
+    }
 }
 
 #[cfg(not(target_os = "linux"))]
@@ -76,7 +90,7 @@ mod system {
         _flow: Flow,
         _patience: Duration,
         _peer: &ProbeTarget<'_>,
-        _prober: &Prober,
+        _prober: Option<&Prober>,
     ) -> std::io::Result<Trace> {
         Err(std::io::ErrorKind::Unsupported.into())
     }
@@ -126,7 +140,7 @@ mod system {
         mut flow: Flow,
         patience: Duration,
         peer: &ProbeTarget<'_>,
-        prober: &Prober,
+        prober: Option<&Prober>,
     ) -> io::Result<Trace> {
         let (mut hops, mut silent) = (Vec::new(), 0);
         let (begun, last_patience) = (Instant::now(), patience.max(LAST_PATIENCE));
@@ -134,7 +148,9 @@ mod system {
         let time_for_hops = TIMEOUT.saturating_sub(patience + last_patience + FINISH_TIMEOUT);
         let target = flow.target;
         let finish = async |stream: TcpStream| {
-            if limit_hops(&SockRef::from(&stream), target, TTL).is_ok() {
+            if limit_hops(&SockRef::from(&stream), target, TTL).is_ok()
+                && let Some(prober) = prober
+            {
                 prober.finish(stream, peer, FINISH_TIMEOUT).await;
             }
         };

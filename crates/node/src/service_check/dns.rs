@@ -5,6 +5,7 @@ use std::io;
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::time::{Duration, Instant};
 
+use canary_core::check_path::PathReport;
 use canary_core::{CheckReport, Failure};
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesOrdered;
@@ -18,7 +19,7 @@ use super::problem::{MeasureError, works};
 
 /// A question is sent again after this time, and at most this often. One packet may be lost.
 const REPEAT: Duration = Duration::from_secs(1);
-const ATTEMPTS: u32 = 3;
+const ATTEMPTS: u8 = 3;
 /// The longest answer by UDP that is read. Some servers exceed the 512 bytes of RFC 1035.
 const ANSWER_BYTES_MAX: usize = 4096;
 /// For this long, all hosts ask their name servers for the same new name. So a shared cache passes on
@@ -44,6 +45,31 @@ enum Answer {
     Truncated,
 }
 
+/// An answer, and how many questions were sent before the one that it belongs to.
+#[derive(Clone, Copy, Debug)]
+struct Reply {
+    answer: Answer,
+    lost: u8,
+}
+
+impl Reply {
+    /// Its time cannot be divided between the network and the server.
+    fn report(self, begun: Instant) -> CheckReport {
+        let took = begun.elapsed();
+        let answer = (self.lost == 0).then_some(took);
+        CheckReport {
+            path: PathReport { round_trip: None, answer, lost: self.lost },
+            ..works(Some(took))
+        }
+    }
+
+    /// The same for a name that must have an address.
+    fn found(self, begun: Instant) -> Result<CheckReport, MeasureError> {
+        let is_found = self.answer == Answer::Found;
+        is_found.then(|| self.report(begun)).ok_or(MeasureError::Failed(Failure::Dns))
+    }
+}
+
 /// Whether a name server resolves names. It is asked for one that no cache has.
 pub(super) async fn serves(
     server: SocketAddr,
@@ -52,8 +78,7 @@ pub(super) async fn serves(
     let number = canary_net::clock::wall().unix_millis() / NAME_MILLIS;
     let name = format!("canary-bot-{number}.{}", config.domain.as_deref().unwrap_or(SPARE_DOMAIN));
     let begun = Instant::now();
-    ask(server, &name, TYPE::A, config).await?;
-    Ok(works(Some(begun.elapsed())))
+    Ok(ask(server, &name, TYPE::A, config).await?.report(begun))
 }
 
 /// Whether a program gets an address for a name. The first server that knows an answer decides. All
@@ -65,13 +90,12 @@ pub(super) async fn resolves(
     let begun = Instant::now();
     let mut answers = FuturesOrdered::new();
     for server in &config.servers {
-        answers.push_back(has_address(*server, name, config));
+        answers.push_back(look_up(*server, name, config));
     }
     let mut problem = MeasureError::NotTried;
     while let Some(answer) = answers.next().await {
         match answer {
-            Ok(true) => return Ok(works(Some(begun.elapsed()))),
-            Ok(false) => return Err(MeasureError::Failed(Failure::Dns)),
+            Ok(reply) => return reply.found(begun),
             Err(error) => problem = error,
         }
     }
@@ -85,18 +109,17 @@ pub(super) async fn knows(
     config: &ResolverConfig,
 ) -> Result<CheckReport, MeasureError> {
     let begun = Instant::now();
-    let is_known = has_address(server, name, config).await?;
-    is_known.then(|| works(Some(begun.elapsed()))).ok_or(MeasureError::Failed(Failure::Dns))
+    look_up(server, name, config).await?.found(begun)
 }
 
-async fn has_address(
+async fn look_up(
     server: SocketAddr,
     name: &str,
     config: &ResolverConfig,
-) -> Result<bool, MeasureError> {
+) -> Result<Reply, MeasureError> {
     match ask(server, name, TYPE::A, config).await? {
-        Answer::Empty => Ok(ask(server, name, TYPE::AAAA, config).await? == Answer::Found),
-        answer => Ok(answer == Answer::Found),
+        Reply { answer: Answer::Empty, .. } => ask(server, name, TYPE::AAAA, config).await,
+        reply => Ok(reply),
     }
 }
 
@@ -106,40 +129,43 @@ async fn ask(
     name: &str,
     kind: TYPE,
     config: &ResolverConfig,
-) -> Result<Answer, MeasureError> {
+) -> Result<Reply, MeasureError> {
     let servers: Vec<_> = config.servers.iter().map(SocketAddr::ip).collect();
     allow(server, Purpose::Dns { servers: &servers })?;
     // The port is random, and so is the number, so that no other host can forge the answer easily.
     let id = getrandom::u32().map_err(|_| MeasureError::NotTried)? as u16;
-    let mut question = Packet::new_query(id);
-    question.set_flags(PacketFlag::RECURSION_DESIRED);
-    question.questions.push(Question::new(
-        Name::new_unchecked(name),
-        kind.into(),
-        CLASS::IN.into(),
-        false,
-    ));
+    // A repeated question has a number of its own, so that a late answer does not look like a loss.
+    let questions: Vec<_> = (0..ATTEMPTS)
+        .map(|attempt| question(id.wrapping_add(attempt.into()), name, kind))
+        .collect();
     let asking = async {
-        let bytes = question.build_bytes_vec().map_err(io::Error::other)?;
-        let read = |packet: &[u8]| answer(&question, packet);
-        match config.uses_tcp {
-            true => by_tcp(server, &bytes, read).await,
-            false => match by_udp(server, &bytes, read).await? {
-                Answer::Truncated => by_tcp(server, &bytes, read).await,
-                answer => Ok(answer),
-            },
+        if !config.uses_tcp {
+            let reply = by_udp(server, &questions).await?;
+            if reply.answer != Answer::Truncated {
+                return Ok(reply);
+            }
         }
+        by_tcp(server, &questions[0]).await
     };
-    match tokio::time::timeout(config.timeout(), asking).await {
-        Err(_) => Err(MeasureError::Failed(Failure::Timeout)),
-        Ok(Err(error)) => Err(MeasureError::of_connect(&error)),
-        Ok(Ok(Answer::Failed | Answer::Truncated)) => Err(MeasureError::Failed(Failure::Dns)),
-        Ok(Ok(Answer::Refused)) => Err(MeasureError::Explained(
+    let reply = tokio::time::timeout(config.timeout(), asking).await;
+    let reply = reply.map_err(|_| MeasureError::Failed(Failure::Timeout))?;
+    let reply = reply.map_err(|error| MeasureError::of_connect(&error))?;
+    match reply.answer {
+        Answer::Failed | Answer::Truncated => Err(MeasureError::Failed(Failure::Dns)),
+        Answer::Refused => Err(MeasureError::Explained(
             Failure::Protocol,
             format!("{} refuses the question", server.ip()),
         )),
-        Ok(Ok(answer)) => Ok(answer),
+        _ => Ok(reply),
     }
+}
+
+fn question(id: u16, name: &str, kind: TYPE) -> Packet<'_> {
+    let mut packet = Packet::new_query(id);
+    packet.set_flags(PacketFlag::RECURSION_DESIRED);
+    let name = Name::new_unchecked(name);
+    packet.questions.push(Question::new(name, kind.into(), CLASS::IN.into(), false));
+    packet
 }
 
 /// Reads an answer. `None` if it belongs to another question.
@@ -171,11 +197,7 @@ fn answer(question: &Packet<'_>, bytes: &[u8]) -> Option<Answer> {
     })
 }
 
-async fn by_udp(
-    server: SocketAddr,
-    question: &[u8],
-    read: impl Fn(&[u8]) -> Option<Answer>,
-) -> io::Result<Answer> {
+async fn by_udp(server: SocketAddr, questions: &[Packet<'_>]) -> io::Result<Reply> {
     let any = match server {
         SocketAddr::V4(_) => SocketAddr::from((Ipv4Addr::UNSPECIFIED, 0)),
         SocketAddr::V6(_) => SocketAddr::from((Ipv6Addr::UNSPECIFIED, 0)),
@@ -183,13 +205,15 @@ async fn by_udp(
     let socket = UdpSocket::bind(any).await?;
     socket.connect(server).await?;
     let mut packet = vec![0; ANSWER_BYTES_MAX];
-    for attempt in 1..=ATTEMPTS {
-        socket.send(question).await?;
+    for (attempt, question) in (1..).zip(questions) {
+        socket.send(&question.build_bytes_vec().map_err(io::Error::other)?).await?;
         let answered = async {
             loop {
                 let len = socket.recv(&mut packet).await?;
-                if let Some(answer) = read(&packet[..len]) {
-                    return Ok(answer);
+                for (lost, question) in (0..).zip(questions) {
+                    if let Some(answer) = answer(question, &packet[..len]) {
+                        return Ok(Reply { answer, lost });
+                    }
                 }
             }
         };
@@ -201,16 +225,13 @@ async fn by_udp(
     Err(io::ErrorKind::TimedOut.into())
 }
 
-async fn by_tcp(
-    server: SocketAddr,
-    question: &[u8],
-    read: impl Fn(&[u8]) -> Option<Answer>,
-) -> io::Result<Answer> {
+async fn by_tcp(server: SocketAddr, question: &Packet<'_>) -> io::Result<Reply> {
+    let bytes = question.build_bytes_vec().map_err(io::Error::other)?;
     let mut stream = TcpStream::connect(server).await?;
-    stream.write_all(&[&(question.len() as u16).to_be_bytes(), question].concat()).await?;
+    stream.write_all(&[&(bytes.len() as u16).to_be_bytes(), &bytes[..]].concat()).await?;
     let mut packet = vec![0; stream.read_u16().await?.into()];
     stream.read_exact(&mut packet).await?;
-    Ok(read(&packet).unwrap_or(Answer::Failed))
+    Ok(Reply { answer: answer(question, &packet).unwrap_or(Answer::Failed), lost: 0 })
 }
 
 #[cfg(test)]

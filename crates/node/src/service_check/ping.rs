@@ -1,39 +1,36 @@
 //! Measures a device that answers only ping. It uses the datagram socket for ICMP, which needs no
 //! privileges, but must be allowed by `net.ipv4.ping_group_range`.
 
-use std::collections::VecDeque;
 use std::io;
 use std::net::SocketAddr;
+use std::pin::pin;
+use std::sync::Mutex;
 use std::time::Duration;
 
-use canary_core::ping_loss::PingLoss;
 use canary_core::{CheckReport, Failure, Target};
 use futures_util::future::join_all;
 use socket2::{Domain, Protocol, Socket, Type};
 use tokio::net::UdpSocket;
-use tokio::time::{Instant, timeout_at};
+use tokio::time::{Instant, sleep, sleep_until};
 
-use super::problem::{MeasureError, works};
+use super::problem::{MeasureError, echoes, fails};
 use crate::connect::by_turns;
 
-/// The requests of one measurement, and the pause between them.
-const REQUESTS: u16 = 10;
-const PAUSE: Duration = Duration::from_millis(100);
-/// How long the answer to the last request may take.
-const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
-/// The same for each of the two requests that only ask whether a device is there.
+/// A measurement is one request. Like the first packet of a connection, it is repeated if it gets no
+/// answer.
+const REQUESTS: u8 = 3;
+const ANSWER_TIMEOUT: Duration = Duration::from_millis(1500);
+/// The same for the requests that only ask whether a device is there.
+const QUICK_REQUESTS: u8 = 2;
 const QUICK_TIMEOUT: Duration = Duration::from_millis(500);
+/// The shortest pause between any two requests to devices, because limits allow only small bursts.
+/// With it, the most devices of a bot can all be dead, and still have recent results.
+const PAUSE_MIN: Duration = Duration::from_millis(30);
 /// If the first address of a name is silent, so many others are asked.
 const OTHER_ADDRESSES_MAX: usize = 7;
 /// The bytes of data that the program `ping` sends.
 const USUAL_BYTES: u16 = 56;
 const HEADER_BYTES: usize = 8;
-/// The time over which loss is counted.
-const LOSS_WINDOW: Duration = Duration::from_secs(120);
-/// A device fails if it loses one in so many packets, over at least so many measurements. It is the
-/// share from which failing connections between bots are critical.
-const LOSS_ONE_IN: u32 = 5;
-const LOSS_MEASUREMENTS: usize = 5;
 
 /// A check of a device by ping.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -44,28 +41,34 @@ pub(super) struct Ping {
     pub(super) size: Option<u16>,
 }
 
-/// The recent measurements of one device, the latest last.
-#[derive(Clone, Debug, Default)]
-pub(super) struct Losses(VecDeque<(Instant, PingLoss)>);
+/// Spreads the requests of a bot over time.
+#[derive(Debug, Default)]
+pub(super) struct Pacer {
+    /// The earliest time of the next request.
+    free_at: Mutex<Option<Instant>>,
+}
 
-impl Losses {
-    fn add(&mut self, loss: PingLoss) {
-        self.0.retain(|(at, _)| at.elapsed() < LOSS_WINDOW);
-        self.0.push_back((Instant::now(), loss));
+impl Pacer {
+    async fn turn(&self) {
+        let now = Instant::now();
+        let turn = {
+            let mut free_at = canary_net::lock(&self.free_at);
+            let turn = free_at.map_or(now, |at| at.max(now));
+            *free_at = Some(turn + PAUSE_MIN);
+            turn
+        };
+        if turn > now {
+            sleep_until(turn).await;
+        }
     }
+}
 
-    pub(super) fn total(&self) -> PingLoss {
-        self.0.iter().map(|(_, loss)| *loss).sum()
-    }
-
-    /// The recent loss, if it is high and goes on. An outage is no loss of a device that answers.
-    fn lasting(&self) -> Option<PingLoss> {
-        let answered = self.0.iter().rev().map(|(_, loss)| *loss).filter(|of| of.lost < of.sent);
-        let recent: Vec<_> = answered.take(LOSS_MEASUREMENTS).collect();
-        let goes_on = recent.len() == LOSS_MEASUREMENTS && recent[0].lost > 0;
-        let total: PingLoss = recent.into_iter().sum();
-        (goes_on && total.lost * LOSS_ONE_IN >= total.sent).then_some(total)
-    }
+/// The answer to one of the requests of a measurement.
+#[derive(Clone, Copy, Debug)]
+struct Echo {
+    round_trip: Duration,
+    /// The earlier requests, which got no answer.
+    lost: u8,
 }
 
 impl Ping {
@@ -73,40 +76,34 @@ impl Ping {
     pub(super) async fn measure(
         &self,
         addresses: &[SocketAddr],
-        losses: &mut Losses,
+        pacer: &Pacer,
     ) -> Result<CheckReport, MeasureError> {
         let addresses = by_turns(addresses);
         let (&first, others) = addresses.split_first().ok_or(MeasureError::NotTried)?;
         let mut address = first;
-        let mut times = exchange(first, self.size, REQUESTS, ANSWER_TIMEOUT).await;
-        if !times.as_ref().is_ok_and(|times| !times.is_empty())
-            && let Some(other) = answering(others).await
+        let mut echo = exchange(first, self.size, REQUESTS, ANSWER_TIMEOUT, pacer).await;
+        if !matches!(echo, Ok(Some(_)))
+            && let Some(other) = answering(others, pacer).await
         {
             address = other;
-            times = exchange(other, self.size, REQUESTS, ANSWER_TIMEOUT).await;
+            echo = exchange(other, self.size, REQUESTS, ANSWER_TIMEOUT, pacer).await;
         }
-        let sent = u32::from(REQUESTS);
-        if !matches!(times, Err(PingError::Forbidden)) {
-            let answered = times.as_ref().map_or(0, Vec::len) as u32;
-            losses.add(PingLoss { lost: sent - answered, sent });
-        }
-        let mut times = times.map_err(|error| self.problem(&error))?;
-        times.sort_unstable();
-        let Some(median) = times.get(times.len() / 2) else {
-            return Err(match self.size {
-                Some(_) if answers(address).await.is_some() => self.too_large(),
-                _ => MeasureError::Failed(Failure::Timeout),
-            });
-        };
-        match losses.lasting() {
-            // Rounded, so that the sentence does not change with each measurement.
-            Some(loss) => {
-                let percent = (loss.ratio() * 10.0).round() * 10.0;
-                let why = format!("about {percent} % of the packets are lost");
-                Err(MeasureError::Explained(Failure::Other, why))
+        let failure = match echo.map_err(|error| self.problem(&error)) {
+            Ok(Some(Echo { round_trip, lost })) => {
+                let mut report = echoes(round_trip);
+                report.path.lost = lost;
+                return Ok(report);
             }
-            None => Ok(works(Some(*median))),
-        }
+            Ok(None) if self.size.is_some() && answers(address).await.is_some() => {
+                return Err(self.too_large());
+            }
+            Ok(None) => Failure::Timeout,
+            Err(MeasureError::Failed(failure)) => failure,
+            Err(error) => return Err(error),
+        };
+        let mut report = fails(failure);
+        report.path.lost = REQUESTS;
+        Ok(report)
     }
 
     fn problem(&self, error: &PingError) -> MeasureError {
@@ -129,23 +126,19 @@ impl Ping {
 }
 
 /// The first of these addresses that answers. They are asked at the same time.
-async fn answering(addresses: &[SocketAddr]) -> Option<SocketAddr> {
+async fn answering(addresses: &[SocketAddr], pacer: &Pacer) -> Option<SocketAddr> {
     let asked = addresses.iter().take(OTHER_ADDRESSES_MAX);
-    let times = join_all(asked.map(|address| exchange(*address, None, 2, ANSWER_TIMEOUT))).await;
-    let position =
-        times.iter().position(|times| times.as_ref().is_ok_and(|all| !all.is_empty()))?;
+    let asked =
+        asked.map(|address| exchange(*address, None, QUICK_REQUESTS, ANSWER_TIMEOUT, pacer));
+    let position = join_all(asked).await.iter().position(|echo| matches!(echo, Ok(Some(_))))?;
     addresses.get(position).copied()
 }
 
 /// The time until an address answers a small request. `None` if it does not, or if this host may
 /// not ask.
 pub(super) async fn answers(address: SocketAddr) -> Option<Duration> {
-    for _ in 0..2 {
-        if let Some(time) = exchange(address, None, 1, QUICK_TIMEOUT).await.ok()?.pop() {
-            return Some(time);
-        }
-    }
-    None
+    let echo = exchange(address, None, QUICK_REQUESTS, QUICK_TIMEOUT, &Pacer::default()).await;
+    Some(echo.ok()??.round_trip)
 }
 
 /// Why no request was answered.
@@ -157,42 +150,52 @@ enum PingError {
     Io(#[from] io::Error),
 }
 
-/// Sends `count` echo requests, and returns the round trips of those that were answered. A request
-/// that a router rejects is lost like any other. Its error is the result only if all are lost.
+/// Sends up to `count` echo requests, until one is answered. A request that a router rejects is lost
+/// like any other. Its error is the result only if all are lost.
 async fn exchange(
     address: SocketAddr,
     size: Option<u16>,
-    count: u16,
+    count: u8,
     timeout: Duration,
-) -> Result<Vec<Duration>, PingError> {
+    pacer: &Pacer,
+) -> Result<Option<Echo>, PingError> {
+    pacer.turn().await;
     let socket = open(address, size.is_some())?;
     // The kernel fills in the identifier and the checksum, and passes on only our answers.
     let mut request = vec![0; HEADER_BYTES + usize::from(size.unwrap_or(USUAL_BYTES))];
     request[0] = if address.is_ipv4() { 8 } else { 128 };
-    let (mut unanswered, mut times, mut errors) = (Vec::new(), Vec::new(), Vec::new());
+    let mut sent_at = Vec::new();
+    let mut error = None;
     for sequence in 0..count {
-        request[6..HEADER_BYTES].copy_from_slice(&sequence.to_be_bytes());
+        request[HEADER_BYTES - 1] = sequence;
         socket.writable().await?;
-        unanswered.push(Some(Instant::now()));
-        errors.extend(socket.send(&request).await.err());
-        let until = Instant::now() + if sequence + 1 < count { PAUSE } else { timeout };
-        let mut header = [0; HEADER_BYTES];
-        while times.len() + errors.len() < usize::from(count)
-            && let Ok(received) = timeout_at(until, socket.recv(&mut header)).await
-        {
-            if let Err(error) = received {
-                errors.push(error);
-                continue;
+        sent_at.push(Instant::now());
+        error = socket.send(&request).await.err().or(error);
+        // A late answer to an earlier request counts until the next one is sent.
+        let mut waiting = pin!(async {
+            sleep(timeout).await;
+            if sequence + 1 < count {
+                pacer.turn().await;
             }
-            let answered = usize::from(u16::from_be_bytes([header[6], header[7]]));
-            let sent_at = unanswered.get_mut(answered).and_then(Option::take);
-            times.extend(sent_at.map(|at| at.elapsed()));
+        });
+        let mut header = [0; HEADER_BYTES];
+        loop {
+            tokio::select! {
+                biased;
+                received = socket.recv(&mut header) => match received {
+                    Ok(_) => {
+                        let lost = header[HEADER_BYTES - 1];
+                        if let Some(at) = sent_at.get(usize::from(lost)) {
+                            return Ok(Some(Echo { round_trip: at.elapsed(), lost }));
+                        }
+                    }
+                    Err(rejected) => error = Some(rejected),
+                },
+                () = &mut waiting => break,
+            }
         }
     }
-    match errors.pop() {
-        Some(error) if times.is_empty() => Err(error.into()),
-        _ => Ok(times),
-    }
+    error.map_or(Ok(None), |error| Err(error.into()))
 }
 
 fn open(address: SocketAddr, is_whole: bool) -> Result<UdpSocket, PingError> {
@@ -225,24 +228,3 @@ fn forbid_fragments(socket: &Socket, address: SocketAddr) {
 
 #[cfg(not(target_os = "linux"))]
 fn forbid_fragments(_socket: &Socket, _address: SocketAddr) {}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_a_high_loss_that_goes_on_fails_a_device() {
-        for (lost, fails) in [
-            (&[3, 3, 3, 3, 3][..], true),
-            (&[3, 3, 10, 3, 3, 3], true),
-            (&[1, 1, 2, 1, 1], false),
-            (&[9, 9], false),
-            (&[5, 5, 5, 5, 0], false),
-            (&[0, 0, 0, 0, 10, 10, 10, 4], false),
-        ] {
-            let mut losses = Losses::default();
-            lost.iter().for_each(|&lost| losses.add(PingLoss { lost, sent: 10 }));
-            assert_eq!(losses.lasting().is_some(), fails, "{lost:?}");
-        }
-    }
-}

@@ -4,11 +4,17 @@ use std::io;
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use canary_core::check_path::PathReport;
 use canary_core::{CheckReport, Failure, Target};
+use tokio::net::TcpStream;
 
 use super::address_policy::{Forbidden, Purpose, allow};
 use crate::connect::failure::{ErrorSource, connect_error_source};
 use crate::connect::resolve::Resolver;
+use crate::connect::tcp_info;
+
+/// Kernels repeat the first packets of a connection after this time (RFC 6298).
+const SYN_REPEAT: Duration = Duration::from_secs(1);
 
 /// Why there is no result.
 #[derive(Debug, PartialEq, Eq)]
@@ -41,7 +47,32 @@ impl From<Forbidden> for MeasureError {
 }
 
 pub(super) fn works(took: Option<Duration>) -> CheckReport {
-    CheckReport { outcome: Ok(took), status: None, expires: None }
+    CheckReport { outcome: Ok(took), status: None, expires: None, path: PathReport::default() }
+}
+
+pub(super) fn fails(failure: Failure) -> CheckReport {
+    CheckReport { outcome: Err(failure), ..works(None) }
+}
+
+/// A device has answered after one round trip.
+pub(super) fn echoes(took: Duration) -> CheckReport {
+    let path = PathReport { round_trip: Some(took), ..PathReport::default() };
+    CheckReport { path, ..works(Some(took)) }
+}
+
+/// The path of a connection that has just been opened in this time. The kernel's round trip lacks
+/// the delays of this process.
+pub(super) fn handshake(stream: &TcpStream, took: Duration) -> PathReport {
+    let timing = tcp_info::timing(stream);
+    let round_trip = timing.map(|timing| timing.rtt).filter(|rtt| !rtt.is_zero()).unwrap_or(took);
+    // If the server has repeated its packet first, this kernel has not counted the loss.
+    let has_waited = round_trip >= SYN_REPEAT;
+    let lost = timing.map_or(0, |timing| timing.retransmissions).max(has_waited.into());
+    PathReport {
+        round_trip: (lost == 0).then_some(round_trip),
+        answer: None,
+        lost: lost.try_into().unwrap_or(u8::MAX),
+    }
 }
 
 /// The addresses of a service that checks may connect to.

@@ -5,7 +5,9 @@ use std::fmt;
 use std::net::IpAddr;
 use std::str::FromStr;
 
+use canary_core::check_path::UP_ONLY;
 use canary_core::limits::SERVICE_CHECKS_MAX;
+use canary_core::reach::read_limits;
 use canary_core::{ServiceCheck, Target, TargetError};
 use canary_net::origin::{Origin, OriginError};
 use canary_net::outbound;
@@ -155,6 +157,8 @@ pub(super) fn text_of(check: &Check) -> String {
 pub struct CheckSetting {
     pub(super) checked: Checked,
     name: Option<String>,
+    /// The options that say how its path is judged, by their keys.
+    judging: BTreeMap<String, String>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -183,14 +187,14 @@ pub enum CheckSettingError {
     Name,
     /// This kind of check does not have an option.
     #[error(
-        "it has an unknown option; ping: has name and size, host has none, the others have name"
+        "it has an unknown option or value; write name=NAME, rtt=20ms, loss=1% or judge=up, or size=1472 for ping:; closed: has only name, and host has none"
     )]
     Option,
 }
 
 impl From<Check> for CheckSetting {
     fn from(check: Check) -> Self {
-        Self { checked: Checked::Service(check), name: None }
+        Self { checked: Checked::Service(check), name: None, judging: BTreeMap::new() }
     }
 }
 
@@ -204,7 +208,7 @@ impl FromStr for CheckSetting {
             _ if address.contains("://") => Checked::Service(text.parse()?),
             _ => Checked::Service(address.parse()?),
         };
-        let mut setting = Self { checked, name: None };
+        let mut setting = Self { checked, name: None, judging: BTreeMap::new() };
         for option in options.split(['&', '#']).filter(|option| !option.is_empty()) {
             setting.set(option)?;
         }
@@ -240,6 +244,10 @@ impl fmt::Display for CheckSetting {
                 }
             }
         }
+        for (key, value) in &self.judging {
+            write!(f, "{separator}{key}={value}")?;
+            separator = '&';
+        }
         self.name.iter().try_for_each(|name| write!(f, "{separator}name={name}"))
     }
 }
@@ -261,6 +269,13 @@ impl CheckSetting {
             ("size", Checked::Device(ping)) => {
                 let size = value.parse().ok().filter(|size| *size <= PING_BYTES_MAX);
                 ping.size = Some(size.ok_or(CheckSettingError::Size)?);
+            }
+            (_, Checked::Service(Check::Closed(_))) => return Err(CheckSettingError::Option),
+            ("rtt" | "loss" | "judge", _) => {
+                if option != UP_ONLY && read_limits(option).is_none() {
+                    return Err(CheckSettingError::Option);
+                }
+                self.judging.insert(key.to_owned(), value.to_owned());
             }
             // A URL reads its other options itself.
             (_, Checked::Service(Check::Http(_))) => {}

@@ -40,6 +40,8 @@ fn a_setting_may_be_a_ping_and_have_a_name() {
         ("PING:Printer.example", "ping:printer.example", "ping:printer.example", "printer.example"),
         ("ping:[FD00:0::1]#name=a#size=1452", "ping:fd00::1#size=1452&name=a", "a", "fd00::1"),
         ("tcp:[fd00::1]:22#name=Büro", "tcp:[fd00::1]:22#name=Büro", "Büro", "fd00::1"),
+        ("tcp:a:1#name=b&rtt=5ms&loss=2%", "tcp:a:1#loss=2%&rtt=5ms&name=b", "b", "a"),
+        ("https://a/#judge=up&name=b", "https://a/#judge=up&name=b", "b", "a"),
         ("https://a/b?key=1#name=pay&status=401", "https://a/b#name=pay", "pay", "a"),
     ] {
         let check = text.parse::<CheckSetting>().unwrap().to_string();
@@ -53,6 +55,10 @@ fn a_setting_may_be_a_ping_and_have_a_name() {
         ("ping:a#size=70000", "#size=1472"),
         ("ping:a#name=a,b", "#name=printer-2"),
         ("tcp:a:1#size=1", "unknown option"),
+        ("tcp:a:1#rtt=fast", "rtt=20ms"),
+        ("ping:a#loss=100%", "loss=1%"),
+        ("https://a/#judge=no", "judge=up"),
+        ("closed:a:1#rtt=5ms", "unknown option"),
         ("host#name=a", "unknown option"),
     ] {
         let error = text.parse::<CheckSetting>().unwrap_err().to_string();

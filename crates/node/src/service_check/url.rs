@@ -3,9 +3,11 @@
 use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::ops::RangeInclusive;
+use std::os::fd::AsRawFd as _;
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant, SystemTime};
 
+use canary_core::check_path::PathReport;
 use canary_core::{CheckReport, Failure, Target, Wall};
 use canary_net::origin::Origin;
 use canary_net::outbound::{self, Proxy};
@@ -17,13 +19,14 @@ use rustls::{AlertDescription, CertificateError, ClientConfig};
 use tokio::io::AsyncWriteExt as _;
 
 use super::address_policy::{Forbidden, Purpose, allow, is_metadata_name};
-use super::problem::{MeasureError, addresses, allowed};
-use crate::connect::connect_any;
+use super::problem::{MeasureError, addresses, allowed, handshake};
 use crate::connect::failure::{ErrorSource, error_source};
 use crate::connect::resolve::Resolver;
+use crate::connect::{connect_any, tcp_info};
 
 /// The options that a URL may have.
-pub(super) const OPTIONS: [&str; 5] = ["name", "status", "timeout", "token-file", "header-file"];
+pub(super) const OPTIONS: [&str; 8] =
+    ["name", "rtt", "loss", "judge", "status", "timeout", "token-file", "header-file"];
 /// The default timeout, and the longest one. The next result must come before the last one is too old.
 const TIMEOUTS: (Duration, Duration) = (Duration::from_secs(5), Duration::from_secs(20));
 /// After this time without an answer through the proxy, a direct connection is tried as well.
@@ -33,6 +36,9 @@ const PROXY_HEAD_START: Duration = Duration::from_secs(2);
 const GUARD_TIMEOUT: Duration = Duration::from_secs(1);
 /// Most certificates of a server whose ends are tested. No valid chain is longer.
 const CHAIN_MAX: usize = 10;
+/// A request that has waited for a lost packet takes at least this long. A faster one may have its
+/// answer before the server reports a needless retransmission.
+const STALL_MIN: Duration = Duration::from_millis(200);
 const TOO_MANY_REQUESTS: u16 = 429;
 
 /// A request, and what its answer must be.
@@ -150,9 +156,14 @@ impl Request {
             self.addresses.get_or_init(|| found.iter().map(SocketAddr::ip).collect());
         }
         let begun = Instant::now();
-        let (mut stream, _) =
+        let (mut stream, connected_in) =
             connect_any(&found).await.map_err(|error| MeasureError::of_connect(&error))?;
+        let mut path = handshake(&stream, connected_in);
+        // The stream stays open until its counters are read.
+        let socket = stream.as_raw_fd();
         if let Some(proxy) = proxy {
+            // The way behind the proxy cannot be told from the server.
+            path.round_trip = None;
             let opened = proxy.tunnel(&mut stream, &self.url).await;
             opened.map_err(|error| {
                 MeasureError::Explained(Failure::Unreachable, error.to_string())
@@ -177,6 +188,12 @@ impl Request {
         stream.flush().await.map_err(problem)?;
         let status = outbound::read_status(&mut stream).await.map_err(problem)?;
         let took = begun.elapsed();
+        if took >= connected_in + STALL_MIN {
+            path.lost = path.lost.max(tcp_info::lost(&socket).try_into().unwrap_or(u8::MAX));
+        }
+        let round_trips = if self.url.is_secure() { 3 } else { 2 };
+        let of_network = path.round_trip.unwrap_or_default() * round_trips;
+        path.answer = (path.lost == 0).then(|| took.saturating_sub(of_network));
         let is_well = self.statuses.iter().any(|range| range.contains(&status));
         if !is_well && status == TOO_MANY_REQUESTS {
             return Err(MeasureError::NotTried);
@@ -188,6 +205,7 @@ impl Request {
         Ok(CheckReport {
             outcome: if is_well { Ok(Some(took)) } else { Err(Failure::Protocol) },
             status: Some(status),
+            path: if is_well { path } else { PathReport::default() },
             expires: first
                 .map(|first| Wall::from_unix_millis(first.expires_unix().saturating_mul(1000))),
         })

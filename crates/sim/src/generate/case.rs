@@ -30,6 +30,8 @@ pub struct Case {
     pub(super) restart: Option<Restart>,
     pub(super) probe_interval: Duration,
     pub(super) has_checks: bool,
+    /// Whether a fault of the paths to the services has replaced those of the seed.
+    pub(super) has_impaired_services: bool,
     /// Without any, hosts restart, join and leave.
     pub(super) faults: Vec<Planted>,
 }
@@ -118,6 +120,7 @@ impl Case {
             restart: None,
             probe_interval: Duration::from_secs(spread(rng, 3.0, 21.0) as u64),
             has_checks: rng.u8(..3) == 0,
+            has_impaired_services: false,
             faults: Vec::new(),
         };
         let faults = [0, 1, 1, 1, 1, 1, 1, 2, 2, 3][rng.usize(..10)];
@@ -147,6 +150,26 @@ impl Case {
     pub fn shaped(self) -> Self {
         let rng = &mut Rng::with_seed(self.seed ^ 0x7368_6170);
         Self { shape: Shape::draw(self.hosts(), rng), ..self }
+    }
+
+    /// The same hosts with one fault of their paths to the services: a loss or a delay.
+    #[must_use]
+    pub fn with_impaired_services(self) -> Self {
+        let rng = &mut Rng::with_seed(self.seed ^ 0x7365_7276);
+        let effect = if rng.bool() {
+            Effect::Drop(spread(rng, 0.02, 0.6))
+        } else {
+            Effect::Delay(millis(spread(rng, 10.0, 150.0)))
+        };
+        let begins = Duration::from_secs(rng.u64(..20));
+        let fault = Planted {
+            location: Location::Service,
+            effect: Some(effect),
+            pattern: Pattern::Steady,
+            begins,
+            ends: begins + LASTING,
+        };
+        Self { has_checks: true, has_impaired_services: true, faults: vec![fault], ..self }
     }
 
     /// Whether the rules require a pair. Every host checks the services.

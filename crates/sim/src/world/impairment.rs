@@ -116,6 +116,16 @@ impl World {
         limits.chain(self.limits.get(&(from, to)).copied()).min()
     }
 
+    /// The way from a host to the services, and the way back.
+    pub(super) fn service_links(&self, host: HostId) -> [Link; 2] {
+        // The services are behind the same uplink as the first host.
+        let [there, back] = [(host, HostId(0)), (HostId(0), host)]
+            .map(|(from, to)| self.uplinks.apply(self.link, from, to, self.now));
+        let Some(first) = self.impairments.first() else { return [there, back] };
+        let service = HostId(first.packets.len() - 1);
+        [self.impaired(there, host, service), self.impaired(back, service, host)]
+    }
+
     /// How the connection of a host to a service fails on its way.
     pub(super) fn impaired_service(&self, host: HostId) -> Option<Failure> {
         let service = HostId(self.impairments.first()?.packets.len() - 1);

@@ -7,7 +7,9 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::time::Duration;
 
-use canary_core::{CheckKind, CheckReport, Failure, PlannedCheck, ServiceCheck};
+use canary_core::check_path::{self, PathReport};
+use canary_core::{CheckKind, CheckReport, Failure, PlannedCheck, ServiceCheck, stable_hash};
+use fastrand::Rng;
 
 use super::input::{Checked, Input};
 use super::{HostId, World, set_or_remove};
@@ -24,6 +26,8 @@ const GATEWAY_TIMEOUT: Duration = Duration::from_secs(1);
 pub(super) struct Services {
     checks: BTreeMap<HostId, Vec<ServiceCheck>>,
     faults: BTreeMap<(HostId, ServiceCheck), Failure>,
+    /// The servers that take another time than [`ANSWER_TIME`].
+    answer_times: BTreeMap<ServiceCheck, Duration>,
 }
 
 impl World {
@@ -36,6 +40,11 @@ impl World {
     /// A service fails for a host in this way, or works again.
     pub fn fail_service(&mut self, id: HostId, check: &ServiceCheck, how: Option<Failure>) {
         set_or_remove(&mut self.services.faults, (id, check.clone()), how);
+    }
+
+    /// A server takes this long for each answer, or its usual time again.
+    pub fn slow_service(&mut self, check: &ServiceCheck, answer_time: Option<Duration>) {
+        set_or_remove(&mut self.services.answer_times, check.clone(), answer_time);
     }
 
     /// All services work again for all hosts.
@@ -74,8 +83,34 @@ impl World {
             (_, Some(failure)) => Some(Err(failure)),
             (_, None) => Some(Ok(Some(taken))),
         };
-        let report = outcome.map(|outcome| CheckReport { outcome, status: None, expires: None });
+        let path =
+            if failure.is_none() { self.service_path(id, &check) } else { PathReport::default() };
+        let report =
+            outcome.map(|outcome| CheckReport { outcome, status: None, expires: None, path });
         self.schedule(self.now + taken, id, Input::Checked(Box::new(Checked { check, report })));
+    }
+
+    /// One measurement of the path to a service that works.
+    fn service_path(&self, id: HostId, check: &ServiceCheck) -> PathReport {
+        let [there, back] = self.service_links(id);
+        let loss = 1.0 - (1.0 - there.loss) * (1.0 - back.loss);
+        // These numbers are not those of the world, so that they change no other event.
+        let salt = stable_hash(check.as_str().bytes().chain(id.0.to_le_bytes()));
+        let mut rng = Rng::with_seed(self.now.micros() ^ salt);
+        let lost = (0..check_path::round_trips(check)).filter(|_| rng.f64() < loss).count() as u8;
+        let round_trip = [there, back].map(|link| link.delay + link.jitter.mul_f64(rng.f64()));
+        let round_trip = round_trip.into_iter().sum();
+        let answer = self.services.answer_times.get(check).copied().unwrap_or(ANSWER_TIME);
+        match check.kind() {
+            _ if lost > 0 => PathReport { lost, ..PathReport::default() },
+            CheckKind::Dns | CheckKind::NameServer => {
+                PathReport { round_trip: None, answer: Some(round_trip + answer), lost }
+            }
+            CheckKind::Http => {
+                PathReport { round_trip: Some(round_trip), answer: Some(answer), lost }
+            }
+            _ => PathReport { round_trip: Some(round_trip), answer: None, lost },
+        }
     }
 
     /// How a check fails, by a fault of its own or of a service that it needs.

@@ -5,13 +5,16 @@ use serde::{Deserialize, Serialize};
 use crate::json::{Break, Gap, PulseFact};
 
 /// How good the network between two sets of nodes was in a period.
-#[derive(Debug, Deserialize, Serialize)]
+#[derive(Debug, Default, Deserialize, Serialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct NetworkReport {
     /// One side: a node, a label such as `zone=a`, or `all nodes`.
     pub source: String,
     /// The other side.
     pub target: String,
+    /// The check, if the other side is a service. Absent otherwise.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub check: Option<String>,
     /// The number of required pairs with one node on each side. Both directions are one pair.
     pub pairs: u64,
     /// The begin of the period.

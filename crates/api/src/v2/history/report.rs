@@ -1,5 +1,7 @@
 //! How good the network was: between two nodes, between two groups, or in the whole mesh.
 
+mod service_check;
+
 use std::collections::BTreeSet;
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -9,7 +11,7 @@ use axum::body::Body;
 use axum::extract::rejection::QueryRejection;
 use axum::extract::{Query, State};
 use axum::response::{IntoResponse, Response};
-use canary_core::{NodeName, Wall};
+use canary_core::{NodeName, ServiceCheck, Snapshot, Wall};
 use canary_history::{Figures, Quality, Source, Spans, Summary, Times, Trouble, Wanted, when};
 use canary_insight::Subkind;
 use futures_util::{StreamExt as _, stream};
@@ -24,6 +26,7 @@ use super::layout::Layout;
 use super::past::{OPEN_BEFORE, away, events_of, incidents_of, minutes, period_of, unknown};
 use super::pulse::PastPulse;
 use super::questions::{Questions, REPORT_DAYS, Reading, apart};
+use super::service_check::check_called;
 use super::silences::planned;
 use super::{BOTH_VIEWS_MAX, count};
 use crate::json::{NetworkReport, ReportDirection, ReportIncident, ReportPair, ReportProgress};
@@ -51,7 +54,7 @@ const COUNTING: &str = "A pair is down in each second in which a probe in either
 pub(crate) struct Filter {
     /// One side: a node, or the nodes that had a label in the period, such as `zone=a`. Default: all nodes.
     source: Option<String>,
-    /// The other side. Default: all nodes.
+    /// The other side, or a check by its name or its text. Default: all nodes.
     target: Option<String>,
     /// A month, such as `2026-11` or `2026-11 Europe/Berlin`, in place of `from` and `to`.
     #[cfg_attr(test, param(example = "now/M"))]
@@ -169,6 +172,23 @@ fn begin(names: &[Option<String>; 2], layout: &Layout) -> ([Side; 2], Quality) {
     (sides, Quality::new(times, layout.period.clone(), layout.needs()))
 }
 
+/// A check that takes the place of one side.
+struct Service<'a> {
+    name: &'a str,
+    check: ServiceCheck,
+    /// The other side.
+    hosts: Option<&'a str>,
+}
+
+fn service<'a>([one, other]: &'a [Option<String>; 2], snapshot: &Snapshot) -> Option<Service<'a>> {
+    [[other, one], [one, other]].into_iter().find_map(|[name, hosts]| {
+        let name = name.as_deref()?;
+        let hosts = hosts.as_deref();
+        let host = hosts.and_then(|host| host.parse().ok());
+        Some(Service { name, check: check_called(name, host.as_ref(), snapshot)?, hosts })
+    })
+}
+
 /// Refuses sides that have no pair in a layout.
 async fn check(
     reading: &Reading,
@@ -176,7 +196,11 @@ async fn check(
     layout: &Layout,
 ) -> Result<(), Problem> {
     let ([one, other], quality) = begin(names, layout);
+    let service = service(names, &reading.source.snapshot());
     for Side { name, nodes, is_label, .. } in [&one, &other] {
+        if service.as_ref().is_some_and(|service| service.name == name) {
+            continue;
+        }
         match nodes.first() {
             None if *is_label => {
                 return Err(Problem::not_found(format!(
@@ -186,6 +210,9 @@ async fn check(
             Some(node) if name == ALL || has_past(reading, node, layout).await => {}
             _ => return Err(unknown(name)),
         }
+    }
+    if service.is_some() {
+        return Ok(());
     }
     if one.nodes.union(&other.nodes).count() < 2 {
         return Err(Problem::bad_request("there is no pair: both sides have only the same node"));
@@ -217,6 +244,9 @@ async fn make(
     // No silence is longer than this time before the period.
     let records = events_of(reading, &reading.source.snapshot().me.name, period, OPEN_BEFORE).await;
     let layout = Layout::of(reading, &records, period.0..period.1).await;
+    if let Some(Service { check, hosts, .. }) = service(names, &reading.source.snapshot()) {
+        return service_check::make(reading, &Side::of(hosts, &layout), &check, period).await;
+    }
     let (sides, quality) = begin(names, &layout);
     let nodes = &sides[0].nodes | &sides[1].nodes;
     let of_sides = sides.each_ref().map(|side| &side.nodes);
@@ -259,6 +289,7 @@ async fn make(
         directions: directions(&quality, &figures, &sides),
         source: sides[0].name.clone(),
         target: sides[1].name.clone(),
+        check: None,
         pairs,
         from: time(period.0),
         to: time(period.1),

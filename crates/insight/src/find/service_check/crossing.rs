@@ -115,14 +115,14 @@ fn can_cause_failure(check: &FailingCheck<'_>, fault: &Finding, now: Now) -> boo
     }
 }
 
-/// Whether a loss under which few connections fail is heavy enough for the failures of a check. Pings
-/// are not retransmitted, so their check fails every time.
+/// Whether a loss under which few connections fail is heavy enough for the failures of a check. The
+/// pings of released bots then fail every time.
 fn follows_from_loss(check: &FailingCheck<'_>, loss: &Finding) -> bool {
     let Statement::Pairs(pairs) = &loss.statement else { return false };
     if check.is_impaired() {
         return pairs.summary.rates.bad_share >= MODEL.fails_often;
     }
-    check.is_silent() && !(is_mild_loss(loss) && check.column.fit.exceeds(MODEL.fails_often))
+    check.is_silent() && !(is_mild_loss(loss) && check.column.search.fit.exceeds(MODEL.fails_often))
 }
 
 /// Whether a loss is an incident, or about to become one. Any other must not hide a failing check.

@@ -2,7 +2,7 @@
 
 use canary_core::{
     CheckKind, CheckResult, CheckState, CheckedBy, Failure, Labels, NodeName, Record, ServiceCheck,
-    Snapshot, Time, ping_loss,
+    Site, Snapshot, Time,
 };
 
 use super::column::CheckColumn;
@@ -16,9 +16,6 @@ use crate::types::facts::service_check::Scope;
 
 /// The request of a URL takes up to so many round trips: name, connection, TLS and answer.
 const URL_ROUND_TRIPS: u32 = 4;
-
-/// The shares of lost pings of two hosts differ by up to this factor by chance.
-const LOSS_DIFFERS_BY: f64 = 4.0;
 
 /// A check that fails for some hosts.
 #[derive(Debug)]
@@ -43,13 +40,17 @@ pub(super) struct FailingCheck<'a> {
     pub(super) hold: Option<Hold>,
     /// Whether many of the requests of its hosts fail.
     pub(super) fails_often: bool,
+    /// Whether it works only in other sites, where its address may belong to other devices.
+    pub(super) is_of_site: bool,
+    /// Whether it works again for any of its hosts.
+    is_recovering: bool,
 }
 
 /// A host for which a check fails.
 #[derive(Debug)]
 pub(super) struct FailingHost<'a> {
     pub(super) record: &'a Record,
-    /// Its latest failure. For a host that only loses some pings, its latest result.
+    /// Its latest failure.
     pub(super) result: &'a CheckResult,
 }
 
@@ -62,7 +63,7 @@ impl<'a> FailingCheck<'a> {
         snapshot: &Snapshot,
     ) -> Option<Self> {
         let failures = column.failures(by).into_iter();
-        let mut hosts: Vec<_> =
+        let hosts: Vec<_> =
             failures.map(|(record, result)| FailingHost { record, result }).collect();
         let since = column.since(hosts.iter().map(|host| host.result.since).min()?);
         let kinds = hosts.iter().filter_map(|host| match host.result.state {
@@ -78,9 +79,6 @@ impl<'a> FailingCheck<'a> {
         {
             reason = hosts.iter().find_map(|host| note(host.record, check, snapshot)?.reason);
         }
-        if is_impaired {
-            add_lossy(&mut hosts, check, by, snapshot);
-        }
         let spared = spared(by, &hosts, since);
         let measured = hosts.len() + spared.len();
         let harm = column.harm();
@@ -91,6 +89,11 @@ impl<'a> FailingCheck<'a> {
         Some(Self {
             hold: Hold::for_harm(&harm, tolerance).filter(|_| !is_outage && may_be_line),
             fails_often: !is_impaired && (is_outage || harm.is_critical()),
+            is_of_site: is_of_site(check, by, |host| has_host(&hosts, host), snapshot),
+            is_recovering: by
+                .results
+                .iter()
+                .any(|(host, result)| !result.state.is_failed() && has_host(&hosts, &host.name)),
             check,
             column,
             measured,
@@ -128,19 +131,27 @@ impl<'a> FailingCheck<'a> {
 
     /// Whether it has failed often enough, and still does.
     pub(super) fn is_beyond_chance(&self) -> bool {
-        self.column.fit.nats >= MODEL.opens_failing && self.column.fit.goes_on()
+        self.column.search.fit.nats >= MODEL.opens_failing && self.column.search.fit.goes_on()
     }
 
     /// Whether it is clear for which hosts it fails, or it has lasted too long to wait for that.
     pub(super) fn is_decided(&self, now: Time) -> bool {
         let column = self.column;
         let is_clear = match self.scope {
-            Scope::AtTimes => column.comes_and_goes && column.lead >= 0.0,
+            Scope::AtTimes => column.comes_and_goes && column.search.lead >= 0.0,
             // Whichever hosts they are, the culprit is the same.
             Scope::Way => true,
-            _ => self.hosts.len() == self.measured || !column.blames_service(),
+            _ if !column.search.blames_service() => true,
+            _ => self.hosts.len() == self.measured && !self.is_recovering,
         };
         is_clear || !column.comes_and_goes && now.since(self.since) >= MODEL.undecided_max
+    }
+
+    /// Whether a loss of packets can be the cause: it times out, and no host waits long for an answer.
+    pub(super) fn may_be_loss(&self) -> bool {
+        let mut results = self.hosts.iter().map(|host| host.result);
+        self.failure == Failure::Timeout
+            && results.all(|result| result.at.since(result.since) < MODEL.undecided_max)
     }
 
     /// Whether the server itself has answered. One host that differs does not change this.
@@ -167,33 +178,24 @@ impl<'a> FailingCheck<'a> {
     }
 }
 
-/// Adds the hosts that lose nearly as many packets to a device. Near the limit, chance decides for
-/// which of them the check fails.
-fn add_lossy<'a>(
-    hosts: &mut Vec<FailingHost<'a>>,
+/// Whether other hosts measure a check, and none of them is in the site of a host that `suffers`.
+pub(super) fn is_of_site(
     check: &ServiceCheck,
-    by: &'a CheckedBy,
+    by: &CheckedBy,
+    suffers: impl Fn(&NodeName) -> bool,
     snapshot: &Snapshot,
-) {
-    let losses = hosts.iter().filter_map(|host| loss(host.record, check, snapshot));
-    let least = losses.fold(1.0, f64::min);
-    for (record, result) in &by.results {
-        let is_lossy =
-            loss(record, check, snapshot).is_some_and(|loss| loss > least / LOSS_DIFFERS_BY);
-        if let Err(place) = hosts.binary_search_by(|host| host.record.name.cmp(&record.name))
-            && is_lossy
-        {
-            hosts.insert(place, FailingHost { record, result });
-        }
+) -> bool {
+    let mut suffering = Vec::new();
+    let mut others = Vec::new();
+    for (host, _) in &by.results {
+        let sites = if suffers(&host.name) { &mut suffering } else { &mut others };
+        sites.extend(row(host, snapshot).map(|row| Site::of(host, row, check)));
     }
+    suffering.dedup();
+    !others.is_empty() && suffering.iter().all(|site| !others.contains(site))
 }
 
-/// The share of its packets to a device that a host loses.
-fn loss(host: &Record, check: &ServiceCheck, snapshot: &Snapshot) -> Option<f64> {
-    ping_loss::ratio(row(host, snapshot)?, check)
-}
-
-/// Whether a device answers, but loses packets or large ones.
+/// Whether a device answers, but loses large packets. Released bots also report a high loss so.
 fn is_impaired(check: &ServiceCheck, failure: Failure) -> bool {
     check.kind() == CheckKind::Ping && failure == Failure::Other
 }
@@ -247,16 +249,17 @@ fn scope(
         return Scope::Service;
     }
     let spares_many = spared.len() * MODEL.nearly > failing.len();
-    if column.blames_service() && column.is_answered() && spares_many {
+    if column.search.blames_service() && column.is_answered() && spares_many {
         return Scope::AtTimes;
     }
-    common_label(failing, spared).map_or(Scope::Way, Scope::Label)
+    let failing: Vec<_> = failing.iter().map(|host| &host.record.labels).collect();
+    common_label(&failing, spared).map_or(Scope::Way, Scope::Label)
 }
 
 /// The label that all failing hosts have, and no spared one. The zone goes first.
-fn common_label(failing: &[FailingHost<'_>], spared: &[&Labels]) -> Option<String> {
-    let common = failing.first()?.record.labels.iter().filter(|&(key, value)| {
-        failing.iter().all(|host| host.record.labels.value(key) == Some(value))
+pub(super) fn common_label(failing: &[&Labels], spared: &[&Labels]) -> Option<String> {
+    let common = failing.first()?.iter().filter(|&(key, value)| {
+        failing.iter().all(|labels| labels.value(key) == Some(value))
             && spared.iter().all(|labels| labels.value(key) != Some(value))
     });
     let (key, value) = common.min_by_key(|(key, _)| (*key != "zone", *key))?;

@@ -126,10 +126,13 @@ pub(super) fn from_checks(
         finding.holds.extend(together[0].hold);
     }
     // Checks that fail together are no independent evidence.
-    if together.iter().all(|one| one.column.fit.nats < MODEL.opens + MODEL.lead_sure) {
+    if together.iter().all(|one| one.column.search.fit.nats < MODEL.opens + MODEL.lead_sure) {
         finding.doubt(Doubt::FewMeasurements);
     }
-    if together.iter().all(|one| one.hosts.len() < one.measured && one.column.lead < MODEL.lead) {
+    if together
+        .iter()
+        .all(|one| one.hosts.len() < one.measured && one.column.search.lead < MODEL.lead)
+    {
         finding.doubt(Doubt::HostsUnclear);
     }
     finding
@@ -168,11 +171,13 @@ fn facts(together: &[&FailingCheck<'_>], checks: &CheckResults) -> FailingChecks
         status: one.status,
         reason: one.reason.clone(),
     });
-    let recent = RecentResults { failed: first.column.fit.bad, all: first.column.fit.all };
+    let recent =
+        RecentResults { failed: first.column.search.fit.bad, all: first.column.search.fit.all };
     FailingChecks {
         all: all.collect(),
         hosts: hosts.into_iter().collect(),
         scope: first.scope.clone(),
+        is_of_site: first.is_of_site,
         at_times: first.column.comes_and_goes.then_some(recent),
         results: together.iter().map(|one| checks[one.check].results.len()).sum(),
     }

@@ -1,5 +1,7 @@
 //! Facts about services outside the mesh.
 
+use std::time::Duration;
+
 use canary_core::{Failure, NodeName, ServiceCheck, Wall};
 
 /// A problem of services outside the mesh.
@@ -7,6 +9,8 @@ use canary_core::{Failure, NodeName, ServiceCheck, Wall};
 pub(crate) enum CheckProblem {
     /// Checks fail for one cause.
     Failing(FailingChecks),
+    /// Services work, but they or the paths to them are impaired by one cause.
+    Impaired(ImpairedChecks),
     /// No host has a result of these checks. One of them may know why.
     Unmeasured { checks: Vec<ServiceCheck>, reason: Option<String> },
     /// The certificate of the service expires soon.
@@ -18,6 +22,7 @@ impl CheckProblem {
     pub(crate) fn checks(&self) -> Vec<ServiceCheck> {
         match self {
             Self::Failing(failing) => failing.all.iter().map(|one| one.check.clone()).collect(),
+            Self::Impaired(impaired) => impaired.all.iter().map(|one| one.check.clone()).collect(),
             Self::Unmeasured { checks, .. } => checks.clone(),
             Self::CertificateExpires(_) => Vec::new(),
         }
@@ -32,10 +37,60 @@ pub(crate) struct FailingChecks {
     /// The hosts for which any of them fails, sorted by name.
     pub(crate) hosts: Vec<NodeName>,
     pub(crate) scope: Scope,
+    /// Whether it works only in other sites, where its address may belong to other devices.
+    pub(crate) is_of_site: bool,
     /// The recent results of the first one, if it fails only at times.
     pub(crate) at_times: Option<RecentResults>,
     /// How many results they have, good or bad.
     pub(crate) results: usize,
+}
+
+/// A way in which a service that works can be bad.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Impairment {
+    /// Packets on its path are lost.
+    Loss,
+    /// The round trip of its path is longer than usual.
+    SlowPath,
+    /// The server takes longer than usual.
+    SlowAnswer,
+}
+
+/// Checks that are impaired by one cause.
+#[derive(Clone, Debug)]
+pub(crate) struct ImpairedChecks {
+    pub(crate) impairment: Impairment,
+    /// At least one. The first one stands for all.
+    pub(crate) all: Vec<ImpairedCheck>,
+}
+
+/// How one check is impaired.
+#[derive(Clone, Debug)]
+pub(crate) struct ImpairedCheck {
+    pub(crate) check: ServiceCheck,
+    /// The hosts that suffer, sorted by name.
+    pub(crate) hosts: Vec<NodeName>,
+    /// How many hosts measure it.
+    pub(crate) measured: usize,
+    pub(crate) scope: Scope,
+    /// See [`FailingChecks::is_of_site`].
+    pub(crate) is_of_site: bool,
+    /// The round trips that lost a packet, or the measurements that were slow.
+    pub(crate) results: RecentResults,
+    /// The median of the slow ones.
+    pub(crate) delay: Option<Delay>,
+    /// Whether its own limit decides, and not what is usual.
+    pub(crate) has_limit: bool,
+    /// Whether its measurements show the time of the network apart from that of the server.
+    pub(crate) has_round_trip: bool,
+}
+
+/// A time that was too long.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Delay {
+    pub(crate) took: Duration,
+    /// The usual time, or the limit of the check.
+    pub(crate) usual: Duration,
 }
 
 /// How one check fails.
@@ -81,6 +136,8 @@ pub(crate) enum Scope {
 pub(crate) enum CheckRemark {
     /// The fault makes this check fail, for so many hosts if that is counted.
     AlsoFails { check: ServiceCheck, hosts: Option<usize> },
+    /// The fault impairs the path of this check.
+    AlsoSuffers(ServiceCheck),
     /// The fault makes look-ups of host names fail.
     LookUpsFail,
     /// The gateway of so many hosts on one side of a cut does not answer.

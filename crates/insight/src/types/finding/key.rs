@@ -6,9 +6,10 @@
 use std::fmt::Display;
 
 use canary_core::reach::RuleId;
-use canary_core::{NodeName, Release, stable_hash};
+use canary_core::{NodeName, Release, ServiceCheck, stable_hash};
 
 use crate::model::Layer;
+use crate::types::facts::service_check::Impairment;
 use crate::types::incident::{Culprit, Id, Kind, Subkind};
 
 /// Names a culprit and its problem. It stays the same when the kind of the incident changes.
@@ -97,6 +98,16 @@ impl Key {
     /// Failing checks, by the check, the host or the label that they have in common.
     pub(crate) fn checks(common: impl Display) -> Self {
         Self::new(format!("checks {common}"))
+    }
+
+    /// Impaired checks, by the first one.
+    pub(crate) fn impaired(impairment: Impairment, check: &ServiceCheck) -> Self {
+        let impairment = match impairment {
+            Impairment::Loss => "lossy",
+            Impairment::SlowPath => "slow",
+            Impairment::SlowAnswer => "late",
+        };
+        Self::new(format!("{impairment} checks {check}"))
     }
 
     /// If one name server fails after the other, it is one incident.

@@ -1,0 +1,236 @@
+//! Answers whether the network between a node and a service was the cause of a problem. The counts
+//! get the tests of a pair. The times of the server are recorded apart, so it can be named instead.
+
+use std::ops::Range;
+
+use canary_core::check_path::{server_name, target_name};
+use canary_core::{CheckKind, Failure, LatencyCode, NodeName, ServiceCheck, Wall};
+use canary_insight::recorded::is_slow_answer;
+
+use super::record::Fault;
+use super::{Answer, Finding, History, Incident, IncidentKind, Question, answer, counts, spell};
+use crate::sample::Sample;
+use crate::seconds::minutes;
+use crate::segment::Record;
+use crate::when;
+
+/// Everything that one node has recorded about one service.
+#[derive(Clone, Debug)]
+pub struct CheckHistory {
+    /// The node that measured.
+    pub source: NodeName,
+    /// The check.
+    pub check: ServiceCheck,
+    /// Its failures and losses, and the round trips of the network if they can be told apart.
+    pub network: History,
+    /// The rest of the time until the answer.
+    pub server: History,
+}
+
+impl CheckHistory {
+    /// Selects the records of one path.
+    pub fn of(records: &[Record], source: &NodeName, check: &ServiceCheck) -> Self {
+        Self {
+            source: source.clone(),
+            check: check.clone(),
+            network: History::of(records, source, &target_name(check)),
+            server: History::of(records, source, &server_name(check)),
+        }
+    }
+
+    /// The parts of a period without a record.
+    pub fn gaps(&self, period: &Range<Wall>) -> Vec<Range<Wall>> {
+        self.network.gaps(period)
+    }
+
+    /// Judges a period. The `incidents` are about the check: [`IncidentKind::Degraded`] for a loss.
+    pub fn judge(&self, period: Range<Wall>, incidents: &[Incident]) -> Finding {
+        let span = minutes(&period);
+        let target = self.check.title().parse().unwrap_or_else(|_| target_name(&self.check));
+        let usual = self.network.usual(&span);
+        let question = Question { usual, ..Question::new(&self.source, &target, period) };
+        let mut finding = answer(&question, &self.network, &History::default(), &[]);
+        if finding.median.is_none() {
+            let latencies =
+                self.server.samples.range(span.clone()).filter_map(|(_, of)| of.latency);
+            finding.median = self.server.median(&span).map(LatencyCode::decode);
+            finding.worst = latencies.map(|latency| latency.worst.decode()).max();
+            finding.usual = self.server.usual(&span).map(LatencyCode::decode);
+        }
+        let incidents: Vec<_> =
+            incidents.iter().filter(|of| of.overlaps(&question.period)).collect();
+        let faults = [
+            self.losses(&question, &finding, &incidents),
+            self.failures(&question, &finding),
+            self.slow_path(&question, &incidents),
+            self.slow_server(&question),
+        ];
+        let faults: Vec<_> = faults.into_iter().flatten().collect();
+        (finding.cause, finding.sentence) = self.conclude(&question, &finding, &faults, &incidents);
+        finding
+    }
+
+    fn conclude(
+        &self,
+        question: &Question<'_>,
+        finding: &Finding,
+        faults: &[Fault],
+        incidents: &[&Incident],
+    ) -> (Answer, String) {
+        let Question { source, target, .. } = question;
+        let quoted = incidents.first().map(|of| format!(" There was an incident: {}", of.summary));
+        let quoted = quoted.unwrap_or_default();
+        if let Some(Fault { words, .. }) = faults.iter().find(|of| of.cause == Answer::Network) {
+            let sentence =
+                format!("It was the network{words}.{quoted} A check shows no direction.");
+            return (Answer::Network, sentence);
+        }
+        let unknown = faults.iter().find(|fault| fault.cause == Answer::Unknown);
+        let doubt = match unknown {
+            Some(fault) => Some(fault.words.clone()),
+            None if !finding.gaps.is_empty() => Some(format!(
+                "{source} did not measure {target} {}",
+                spell(question, &finding.gaps)
+            )),
+            None if faults.is_empty() && !incidents.is_empty() => {
+                Some(format!("the measurements of {source} show no fault"))
+            }
+            None => None,
+        };
+        if let Some(doubt) = doubt {
+            return (Answer::Unknown, format!("Unknown: {doubt}.{quoted}"));
+        }
+        let cause = match faults.first() {
+            Some(fault) => format!(": {}.{quoted} The test was", fault.words),
+            None => ", as far as it was tested:".to_owned(),
+        };
+        let missed = finding.noticeable.map_or_else(String::new, |noticeable| {
+            let seconds = noticeable.break_of.as_secs();
+            format!(
+                "Breaks under {seconds} s, a loss under {:.0} %, ",
+                (noticeable.loss_ratio * 100.0).ceil()
+            )
+        });
+        let tested = self.tested();
+        let sentence = format!(
+            "Not the network{cause} {tested}. {missed}other ports and throughput were not tested. A check shows no direction."
+        );
+        (Answer::NotNetwork, sentence)
+    }
+
+    fn tested(&self) -> String {
+        let service = self.check.service();
+        match self.check.kind() {
+            CheckKind::Ping | CheckKind::Gateway => format!("pings to {service}"),
+            CheckKind::Dns => format!("look-ups of {service}"),
+            CheckKind::NameServer => format!("questions to {service}"),
+            CheckKind::Tcp => format!("new TCP connections to {service}"),
+            _ => format!("requests to {service}"),
+        }
+    }
+
+    /// The failures that weigh most against the network.
+    fn failures(&self, question: &Question<'_>, finding: &Finding) -> Option<Fault> {
+        if finding.failing.is_zero() {
+            return None;
+        }
+        let Question { source, target, period, .. } = question;
+        let span = minutes(period);
+        let changes = self.network.changes_in(&span).iter().filter_map(|change| change.failure);
+        let samples = self.network.samples.range(span).filter_map(|(_, sample)| sample.failure);
+        let failure = changes.chain(samples).min_by_key(|failure| !is_silence(*failure));
+        let length = when::length(finding.failing);
+        Some(match failure {
+            Some(Failure::Dns) => {
+                let words = format!("the name of {target} was not resolved for {length}");
+                Fault::counted(words, Answer::Unknown)
+            }
+            Some(failure) if is_silence(failure) => {
+                let words =
+                    format!(" or the server: {source} got no answer from {target} for {length}");
+                Fault::counted(words, Answer::Network)
+            }
+            Some(Failure::Other) | None => {
+                Fault::counted(format!("{target} failed for {length}"), Answer::Unknown)
+            }
+            Some(Failure::Refused | Failure::Reset) => {
+                let words = format!(
+                    "{target}, or a firewall in front of it, refused {source} for {length}"
+                );
+                Fault::counted(words, Answer::NotNetwork)
+            }
+            Some(_) => {
+                let words = format!("{target} answered with errors for {length}");
+                Fault::counted(words, Answer::NotNetwork)
+            }
+        })
+    }
+
+    /// One host has few measurements. An incident had those of all hosts, so any loss confirms it.
+    fn losses(
+        &self,
+        question: &Question<'_>,
+        finding: &Finding,
+        incidents: &[&Incident],
+    ) -> Option<Fault> {
+        let Question { source, target, .. } = question;
+        let Finding { losses, attempts, .. } = finding;
+        let counted = counts::losses(question, &self.network);
+        let has_incident =
+            *losses > 0 && incidents.iter().any(|of| of.kind == IncidentKind::Degraded);
+        if !has_incident && counted.as_ref()?.cause != Answer::Network {
+            return counted;
+        }
+        let rival = match self.check.kind() {
+            CheckKind::Ping => "a limit for pings",
+            CheckKind::Dns | CheckKind::NameServer => "a name server that drops questions",
+            _ => "a full accept queue",
+        };
+        let mut words = format!(
+            ", or {rival}: packets between {source} and {target} were lost, {losses} during {attempts} measurements"
+        );
+        if !finding.failing.is_zero() {
+            words += &format!(", and {target} failed for {}", when::length(finding.failing));
+        }
+        Some(Fault::counted(words, Answer::Network))
+    }
+
+    fn slow_path(&self, question: &Question<'_>, incidents: &[&Incident]) -> Option<Fault> {
+        // A gateway answers when it has nothing else to do.
+        let counted = counts::slowness(question, &self.network)
+            .filter(|_| self.check.kind() != CheckKind::Gateway)?;
+        if counted.cause != Answer::Network && incidents.is_empty() {
+            return Some(counted);
+        }
+        let Question { source, target, .. } = question;
+        let words =
+            format!(": the round trips between {source} and {target} were longer than usual");
+        Some(Fault::counted(words, Answer::Network))
+    }
+
+    fn slow_server(&self, question: &Question<'_>) -> Option<Fault> {
+        let span = minutes(&question.period);
+        let samples = self.server.samples.range(span.clone());
+        let slow = samples.filter(|(_, sample)| has_slow_answers(sample)).count();
+        let words = format!("{} was slow to answer for {slow} min", question.target);
+        match self.network.median(&span) {
+            _ if slow == 0 => None,
+            Some(_) => Some(Fault::counted(words, Answer::NotNetwork)),
+            None => {
+                let words = format!("{words}, which may be the server or the network to it");
+                Some(Fault::counted(words, Answer::Unknown))
+            }
+        }
+    }
+}
+
+fn is_silence(failure: Failure) -> bool {
+    matches!(failure, Failure::Timeout | Failure::Unreachable)
+}
+
+fn has_slow_answers(sample: &Sample) -> bool {
+    sample
+        .median()
+        .zip(sample.usual)
+        .is_some_and(|(took, usual)| is_slow_answer(took, usual.decode()))
+}

@@ -1,0 +1,202 @@
+//! Records the paths to services. Each one is a further target in the row of its source, so it is
+//! stored, copied and requested like a pair. No release lists a target that is no node.
+
+use std::collections::BTreeMap;
+
+use canary_core::check_path::{self, PathAttempt, Timed};
+use canary_core::limits::CHECK_RESULT_MAX;
+use canary_core::{
+    CheckId, Instance, NodeName, Record as Node, Row as Published, ServiceCheck, Snapshot, Version,
+    Wall,
+};
+
+use super::{Clock, Known, Pace, Track, wall_of};
+use crate::segment::{Change, Record, Row};
+
+/// The paths of this bot, and those of the nodes whose rows it copies.
+#[derive(Debug, Default)]
+pub(super) struct CheckTracks(BTreeMap<NodeName, Source>);
+
+#[derive(Debug)]
+struct Source {
+    instance: Instance,
+    /// The version of the frame that was read last.
+    version: Version,
+    paths: BTreeMap<CheckId, PathTrack>,
+}
+
+#[derive(Debug)]
+struct PathTrack {
+    /// The count of the attempts that were read.
+    read: Option<u8>,
+    /// Whether the latest frame has the path.
+    is_published: bool,
+    /// Its failures, losses and round trips.
+    network: Target,
+    /// The times of its server.
+    server: Target,
+}
+
+#[derive(Debug)]
+struct Target {
+    name: NodeName,
+    track: Track,
+}
+
+impl Target {
+    /// Returns whether its state changed.
+    fn add(
+        &mut self,
+        attempt: &PathAttempt,
+        timed: Option<Timed>,
+        pace: Pace,
+        clock: Clock,
+    ) -> bool {
+        let PathAttempt { at, failure, .. } = *attempt;
+        let sample = &mut self.track.sample;
+        sample.attempts = sample.attempts.saturating_add(1);
+        sample.failures = sample.failures.saturating_add(failure.is_some().into());
+        sample.usual = timed.and_then(|timed| timed.exceeded).or(sample.usual);
+        let latency = timed.map(|timed| timed.took);
+        self.track.add(Known { failure, is_accepted: false, latency, at }, pace, clock)
+    }
+}
+
+impl PathTrack {
+    fn new(check: &ServiceCheck) -> Self {
+        Self {
+            read: None,
+            is_published: true,
+            network: Target { name: check_path::target_name(check), track: Track::default() },
+            server: Target { name: check_path::server_name(check), track: Track::default() },
+        }
+    }
+
+    /// Returns whether the state of the path changed.
+    fn add(&mut self, attempt: &PathAttempt, pace: Pace, clock: Clock) -> bool {
+        if attempt.answer.is_some() {
+            self.server.add(attempt, attempt.answer, pace, clock);
+        }
+        if attempt.failure.is_none() {
+            let losses = &mut self.network.track.sample.losses;
+            *losses = losses.saturating_add(attempt.lost.into());
+        }
+        self.network.add(attempt, attempt.round_trip, pace, clock)
+    }
+}
+
+/// Attempts arrive with the next frame, also those of this bot.
+fn pace(snapshot: &Snapshot) -> Pace {
+    let valid = CHECK_RESULT_MAX.saturating_add(snapshot.publish_interval);
+    Pace { interval: valid, valid }
+}
+
+impl CheckTracks {
+    /// Reads the new attempts of this bot and of the nodes that it has `copied`.
+    pub(super) fn read<'a>(
+        &mut self,
+        copied: impl Iterator<Item = &'a NodeName>,
+        snapshot: &Snapshot,
+        clock: Clock,
+        changes: &mut Vec<Change>,
+    ) {
+        let others = copied.filter_map(|name| snapshot.member(name));
+        let others = others.map(|member| (&member.record, &member.row));
+        for (node, row) in others.chain([(&snapshot.me, &snapshot.own_row)]) {
+            let Some(row) = row else { continue };
+            let new = Source {
+                instance: node.instance,
+                version: Version::default(),
+                paths: BTreeMap::new(),
+            };
+            let source = self.0.entry(node.name.clone()).or_insert(new);
+            if source.instance != node.instance || source.version != row.frame().version() {
+                source.read(node, row, pace(snapshot), clock, changes);
+            }
+        }
+    }
+
+    /// Adds the samples of the minute to the rows among `records`. Results hold up to `until`.
+    pub(super) fn add_to(
+        &self,
+        records: &mut Vec<Record>,
+        snapshot: &Snapshot,
+        clock: Clock,
+        until: Wall,
+    ) {
+        let me = &snapshot.me.name;
+        let has_own = records.iter().any(|of| matches!(of, Record::Row(row) if row.source == *me));
+        // A bot without peers has no pair.
+        let mut alone = Row { source: me.clone(), minute: clock.minute, samples: Vec::new() };
+        let rows = records.iter_mut().filter_map(|record| match record {
+            Record::Row(row) => Some(row),
+            _ => None,
+        });
+        for row in rows.chain(Some(&mut alone).filter(|_| !has_own)) {
+            let paths =
+                self.0.get(&row.source).into_iter().flat_map(|source| source.paths.values());
+            for Target { name, track } in paths.flat_map(|path| [&path.network, &path.server]) {
+                let sample = track.sample(pace(snapshot), clock, until);
+                row.samples.extend(sample.map(|sample| (name.clone(), sample)));
+            }
+            row.samples.sort_by(|(one, _), (other, _)| one.cmp(other));
+        }
+        records.extend((!alone.samples.is_empty()).then_some(Record::Row(alone)));
+    }
+
+    /// Begins a new minute. Only the sources that are `kept` have their paths in it.
+    pub(super) fn clear(&mut self, is_kept: impl Fn(&NodeName) -> bool) {
+        self.0.retain(|name, _| is_kept(name));
+        for source in self.0.values_mut() {
+            source.paths.retain(|_, path| path.is_published);
+            for path in source.paths.values_mut() {
+                path.network.track.clear();
+                path.server.track.clear();
+            }
+        }
+    }
+}
+
+impl Source {
+    fn read(
+        &mut self,
+        node: &Node,
+        row: &Published,
+        pace: Pace,
+        clock: Clock,
+        changes: &mut Vec<Change>,
+    ) {
+        let has_restarted = self.instance != node.instance;
+        self.instance = node.instance;
+        self.version = row.frame().version();
+        let published = check_path::of_row(row, clock.now.time);
+        for (id, track) in &mut self.paths {
+            track.is_published = published.contains_key(id);
+            track.read = track.read.filter(|_| !has_restarted);
+        }
+        if published.keys().any(|id| !self.paths.contains_key(id)) {
+            for result in row.checks().unwrap_or_default().results {
+                let id = result.check.id();
+                if published.contains_key(&id) {
+                    self.paths.entry(id).or_insert_with(|| PathTrack::new(&result.check));
+                }
+            }
+        }
+        for (id, path) in published {
+            let Some(track) = self.paths.get_mut(&id) else { continue };
+            for attempt in path.since(track.read.replace(path.count)) {
+                let has_failed = track.network.track.has_failed();
+                if track.add(attempt, pace, clock) {
+                    changes.push(Change {
+                        at: wall_of(clock.now, attempt.at),
+                        source: node.name.clone(),
+                        target: track.network.name.clone(),
+                        failure: attempt.failure,
+                        is_accepted: false,
+                        failed_before: has_failed && attempt.failure.is_some(),
+                    });
+                }
+            }
+        }
+    }
+}

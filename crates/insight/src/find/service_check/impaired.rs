@@ -1,0 +1,290 @@
+//! The findings about services that work, but lose packets or are slow.
+//!
+//! An impairment gets no finding if a fault of the mesh explains it, or a worse one of the same
+//! check. Those that began together have one cause, such as a link in front of many devices.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use canary_core::check_path::{self, CheckPath};
+use canary_core::{CheckId, CheckKind, NodeName, ServiceCheck, Snapshot, Time};
+
+use super::failing::{FailingCheck, is_of_site};
+use super::lasting::{culprit_of, row};
+use super::paths::{Cause, IMPAIRMENTS, Paths};
+use super::{CheckInputs, remark};
+use crate::model::limits::LASTS_MIN;
+use crate::model::{Layer, MODEL};
+use crate::track::Tracker;
+use crate::types::facts::service_check::{
+    CheckProblem, CheckRemark, ImpairedChecks, Impairment, Scope,
+};
+use crate::types::facts::{Doubt, Hold, Statement};
+use crate::types::finding::{Finding, Key, SourceOutput, wall};
+use crate::types::incident::{Culprit, Kind, Severity, Subkind};
+
+/// The paths behind one lossy link lose their first packets within this time of each other.
+const TOGETHER: Duration = Duration::from_secs(120);
+
+/// Finds the impairments of services.
+#[derive(Debug, Default)]
+pub(super) struct ImpairedPaths {
+    /// The checks that have had a flaw lately.
+    paths: BTreeMap<ServiceCheck, Paths>,
+    read_at: Time,
+    /// The results of the latest reading.
+    findings: Vec<Finding>,
+    /// The checks that each open incident has listed at any time.
+    members: BTreeMap<Key, Members>,
+    explained: Vec<Explained>,
+    /// The checks of which a loss has made many connections fail since the latest reading.
+    critical: BTreeSet<ServiceCheck>,
+}
+
+/// A check that suffers from a fault of the mesh.
+#[derive(Debug)]
+struct Explained {
+    check: ServiceCheck,
+    fault: Key,
+}
+
+#[derive(Debug)]
+struct Members {
+    impairment: Impairment,
+    checks: BTreeSet<ServiceCheck>,
+}
+
+impl ImpairedPaths {
+    /// Whether new attempts should be read now. While all is well, they can wait for the results.
+    pub(super) fn is_due(&self, now: Time) -> bool {
+        now.since(self.read_at) >= MODEL.step && self.paths.values().any(Paths::is_suspect)
+    }
+
+    /// Whether a host loses packets on its path to the server of a check, beyond chance.
+    pub(super) fn loses_packets(&self, check: &ServiceCheck, host: &NodeName) -> bool {
+        let mut of_server = self.paths.values().filter(|paths| paths.check.host() == check.host());
+        of_server.any(|paths| paths.loses_packets(host))
+    }
+
+    /// Takes the failures of a check that follow from a loss.
+    pub(super) fn add_failures(&mut self, failing: &FailingCheck<'_>) {
+        if failing.hosts.len() > 1 && failing.column.comes_and_goes && failing.fails_often {
+            self.critical.insert(failing.check.clone());
+        }
+    }
+
+    /// Reads the new attempts. The checks that are `failing` have a finding already.
+    pub(super) fn read(
+        &mut self,
+        inputs: CheckInputs<'_>,
+        failing: &BTreeSet<ServiceCheck>,
+        tracker: &Tracker,
+    ) {
+        let CheckInputs { checks, snapshot, .. } = inputs;
+        let now = snapshot.now.time;
+        if now.since(self.read_at) < MODEL.step {
+            return;
+        }
+        self.read_at = now;
+        self.read_paths(inputs);
+        self.note_members(tracker);
+        self.explained.clear();
+        let critical = std::mem::take(&mut self.critical);
+        let mut findings = Vec::new();
+        let mut taken = failing.clone();
+        for impairment in IMPAIRMENTS {
+            let mut causes = Vec::new();
+            for (check, paths) in &mut self.paths {
+                let Some(mut cause) = paths.cause(impairment, now) else { continue };
+                let fault =
+                    inputs.faults.iter().find(|of| explains(of, impairment, &cause, snapshot));
+                self.explained.extend(
+                    fault.map(|of| Explained { check: check.clone(), fault: of.key.clone() }),
+                );
+                if fault.is_some() || taken.contains(check) {
+                    paths.clear(impairment);
+                    continue;
+                }
+                let hosts = &cause.facts.hosts;
+                cause.facts.is_of_site =
+                    is_of_site(check, &checks[check], |host| hosts.contains(host), snapshot);
+                causes.push(cause);
+            }
+            // A full queue loses packets and delays them, and long round trips delay the answer.
+            let harmful = causes.iter().filter(|cause| cause.hold.is_none());
+            taken.extend(harmful.map(|cause| cause.facts.check.clone()));
+            for (key, together) in self.group(impairment, causes) {
+                let is_critical = impairment == Impairment::Loss
+                    && together.iter().any(|cause| critical.contains(&cause.facts.check));
+                let severity = if is_critical { Severity::Critical } else { Severity::Warning };
+                let found = finding(key, impairment, together, tracker, snapshot);
+                findings.extend(found.map(|found| Finding { severity, ..found }));
+            }
+        }
+        self.findings = findings;
+    }
+
+    fn read_paths(&mut self, CheckInputs { checks, snapshot, .. }: CheckInputs<'_>) {
+        let now = snapshot.now.time;
+        let mut published: BTreeMap<&NodeName, BTreeMap<CheckId, CheckPath>> = BTreeMap::new();
+        let mut before = std::mem::take(&mut self.paths);
+        for (check, by) in checks {
+            let known = before.remove(check);
+            let is_known = known.is_some();
+            let Some(mut paths) = known.or_else(|| Paths::new(check)) else { continue };
+            let id = check.id();
+            let mut latest = Vec::new();
+            for (host, _) in &by.results {
+                let Some(row) = row(host, snapshot) else { continue };
+                let own =
+                    published.entry(&host.name).or_insert_with(|| check_path::of_row(row, now));
+                latest.extend(own.remove(&id).map(|path| (host, path)));
+            }
+            let has_flaw = latest.iter().any(|(host, path)| paths.finds_flaw(host, path));
+            if !is_known && !has_flaw {
+                continue;
+            }
+            for (host, path) in &latest {
+                // If the host was unreachable, its path may have suffered for the same reason.
+                let returned = snapshot.member(&host.name).map(|member| member.since);
+                paths.add(host, path, returned.unwrap_or_default());
+            }
+            // A flaw that is still published must not be read a second time.
+            if paths.update(now) || has_flaw {
+                self.paths.insert(check.clone(), paths);
+            }
+        }
+    }
+
+    fn note_members(&mut self, tracker: &Tracker) {
+        for finding in &self.findings {
+            let Statement::Check(CheckProblem::Impaired(facts)) = &finding.statement else {
+                continue;
+            };
+            let none = Members { impairment: facts.impairment, checks: BTreeSet::new() };
+            let members = self.members.entry(finding.key.clone()).or_insert(none);
+            members.checks.extend(facts.all.iter().map(|one| one.check.clone()));
+        }
+        self.members.retain(|key, _| tracker.is_open(key));
+    }
+
+    /// Joins causes that began together. A check belongs to its incident until that ends, because it
+    /// may seem well for a minute by chance.
+    fn group(&self, impairment: Impairment, mut causes: Vec<Cause>) -> BTreeMap<Key, Vec<Cause>> {
+        let mut groups: BTreeMap<Key, Vec<Cause>> = BTreeMap::new();
+        for (key, members) in self.members.iter().filter(|(_, of)| of.impairment == impairment) {
+            let own = causes.extract_if(.., |cause| members.checks.contains(&cause.facts.check));
+            groups.entry(key.clone()).or_default().extend(own);
+        }
+        // The first check by its text gives the key, so that all bots choose the same one.
+        for cause in causes {
+            let earlier = groups.iter().find(|(_, group)| {
+                group.first().is_some_and(|first| have_one_cause(impairment, first, &cause))
+            });
+            let key = match earlier {
+                Some((key, _)) => key.clone(),
+                None => Key::impaired(impairment, &cause.facts.check),
+            };
+            groups.entry(key).or_default().push(cause);
+        }
+        groups
+    }
+
+    /// Adds the results of the latest reading.
+    pub(super) fn add_findings(&self, faults: &[Finding], output: &mut SourceOutput) {
+        output.findings.extend(self.findings.iter().cloned());
+        for Explained { check, fault } in &self.explained {
+            if let Some(position) = faults.iter().position(|known| known.key == *fault) {
+                remark(output, position, CheckRemark::AlsoSuffers(check.clone()));
+            }
+        }
+    }
+}
+
+/// Paths may share a link. Servers share nothing, unless they have one address or resolve names.
+fn have_one_cause(impairment: Impairment, one: &Cause, other: &Cause) -> bool {
+    let checks = [&one.facts.check, &other.facts.check];
+    let is_one_server = checks[0].host() == checks[1].host()
+        || checks
+            .iter()
+            .all(|check| matches!(check.kind(), CheckKind::Dns | CheckKind::NameServer));
+    let apart = one.since.since(other.since).max(other.since.since(one.since));
+    let shares_host = one.facts.hosts.iter().any(|host| other.facts.hosts.contains(host));
+    apart <= TOGETHER && (is_one_server || impairment != Impairment::SlowAnswer && shares_host)
+}
+
+/// Whether a fault of the mesh lies on the paths of most attempts that went wrong.
+fn explains(fault: &Finding, impairment: Impairment, cause: &Cause, snapshot: &Snapshot) -> bool {
+    let is_alike = match (fault.layer(), impairment) {
+        _ if fault.holds.contains(&Hold::TooMild) => false,
+        (_, Impairment::SlowAnswer) if cause.facts.has_round_trip => {
+            fault.layer() == Some(Layer::Slow)
+        }
+        (Some(Layer::Failing | Layer::Lossy), Impairment::Loss) => true,
+        (Some(Layer::Slow), Impairment::SlowPath | Impairment::SlowAnswer) => true,
+        _ => fault.kind == Kind::ObserverUnreliable && impairment != Impairment::Loss,
+    };
+    let sides = match &fault.culprit {
+        _ if !is_alike => return false,
+        culprit if culprit.is_shared() => return true,
+        Culprit::Node(node) if serves(node, &cause.facts.check, snapshot) => return true,
+        // The only path of a mesh stands for the links of both hosts.
+        Culprit::Path { .. } => return snapshot.nodes().count() == 1,
+        Culprit::Groups { .. } => vec![&fault.pairs.sources[..], &fault.pairs.targets[..]],
+        culprit => vec![culprit.nodes()],
+    };
+    sides.iter().any(|side| {
+        let on_side = cause.witnesses.iter().filter(|host| side.contains(&host.name)).count();
+        on_side as f64 >= MODEL.most * cause.witnesses.len() as f64
+    })
+}
+
+/// Whether a service has the address of a node.
+fn serves(node: &NodeName, check: &ServiceCheck, snapshot: &Snapshot) -> bool {
+    let record = snapshot.member(node).map_or(&snapshot.me, |member| &member.record);
+    record.name == *node && record.target.host() == check.host()
+}
+
+/// The finding about causes that began `together`. `None` if they are too small to keep it open.
+fn finding(
+    key: Key,
+    impairment: Impairment,
+    mut together: Vec<Cause>,
+    tracker: &Tracker,
+    snapshot: &Snapshot,
+) -> Option<Finding> {
+    let now = snapshot.now;
+    together.retain(|cause| !cause.has_faded);
+    // The check that is named first must be one that suffers for certain.
+    together.sort_by_key(|cause| cause.hold.is_some());
+    let first = together.first()?;
+    let is_open = tracker.is_open(&key);
+    let since = together.iter().map(|cause| cause.since).min()?;
+    let facts =
+        ImpairedChecks { impairment, all: together.iter().map(|of| of.facts.clone()).collect() };
+    let culprit = culprit_of(BTreeSet::from_iter(together.iter().map(|cause| &cause.facts.check)));
+    let mut finding = Finding {
+        key,
+        subkind: Some(Subkind::CheckFailed),
+        since: Some(wall(since, now)),
+        last_sign: together.iter().map(|cause| wall(cause.last_sign, now)).max(),
+        lasts_min: LASTS_MIN,
+        holds: Vec::from_iter(first.hold.filter(|_| !is_open)),
+        // The closest kind that programs know.
+        ..Finding::new(
+            Kind::TargetUnanswered,
+            culprit,
+            Statement::Check(CheckProblem::Impaired(facts)),
+        )
+    };
+    if first.lead < 0.0 && now.time.since(since) < MODEL.undecided_max {
+        finding.hold(Hold::CulpritUnclear);
+    }
+    if first.nats < MODEL.opens + MODEL.lead_sure {
+        finding.doubt(Doubt::FewMeasurements);
+    }
+    if first.lead < MODEL.lead && (first.facts.scope != Scope::Service || first.lead < 0.0) {
+        finding.doubt(Doubt::HostsUnclear);
+    }
+    Some(finding)
+}

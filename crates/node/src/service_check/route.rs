@@ -1,0 +1,79 @@
+//! Traces the route to a service, at the request of a person. Only the services of this bot can be
+//! traced, so no peer can direct packets at another address.
+
+use std::net::SocketAddr;
+use std::time::{Duration, Instant};
+
+use canary_core::limits::TRACE_INTERVAL;
+use canary_core::{DatedTrace, NoTrace, NodeName, Route, Target, TraceEnd, check_path};
+
+use super::address_policy::{Purpose, allow};
+use super::problem::{addresses, allowed};
+use super::setting::Check;
+use super::{Checker, DISCARD_PORT, LOOK_UP_TIMEOUT, Service, host, ping};
+use crate::prober::Prober;
+
+/// How long a router may take to answer.
+const PATIENCE: Duration = Duration::from_millis(400);
+
+impl Checker {
+    /// The route to the service that has this [`check_path::target_name`].
+    pub(crate) async fn route(&self, name: NodeName, prober: &Prober) -> Result<Route, NoTrace> {
+        let known = canary_net::lock(&self.known).clone();
+        let mut services = known.services.iter();
+        let (_, service) = services
+            .find(|(check, _)| check_path::target_name(check) == name)
+            .ok_or(NoTrace::UnknownTarget)?;
+        self.take_turn()?;
+        let address = self.address(service, &known.host.resolver.servers).await;
+        let address =
+            address.ok_or_else(|| NoTrace::Failed("its address is not known".to_owned()))?;
+        let trace = prober.trace_service(address, PATIENCE).await;
+        let mut trace = trace.map_err(|error| NoTrace::Failed(error.to_string()))?;
+        // The trace uses TCP, which only the check of a connection needs.
+        let has_arrived = match service {
+            Service::Device(_) | Service::Gateway(_) => {
+                trace.end == TraceEnd::Refused || ping::answers(address).await.is_some()
+            }
+            Service::NameServer(_) | Service::Given(Check::Dns(_)) => {
+                trace.end == TraceEnd::Refused
+            }
+            _ => false,
+        };
+        if has_arrived {
+            trace.end = TraceEnd::Reached;
+        }
+        Ok(Route { now: DatedTrace { target: name, age: Duration::ZERO, trace }, before: None })
+    }
+
+    fn take_turn(&self) -> Result<(), NoTrace> {
+        let mut traced_at = canary_net::lock(&self.traced_at);
+        if traced_at.is_some_and(|at| at.elapsed() < TRACE_INTERVAL) {
+            return Err(NoTrace::Busy);
+        }
+        *traced_at = Some(Instant::now());
+        Ok(())
+    }
+
+    /// The first address that measurements of a service may use.
+    async fn address(&self, service: &Service, name_servers: &[SocketAddr]) -> Option<SocketAddr> {
+        let target = match service {
+            Service::Gateway(gateway) => {
+                let address = host::on_link(gateway.address, DISCARD_PORT, gateway.interface);
+                return allow(address, Purpose::Gateway).is_ok().then_some(address);
+            }
+            Service::NameServer(server) => return name_server(*server),
+            Service::Given(Check::Dns(_)) => return name_server(*name_servers.first()?),
+            Service::Device(ping) => Target::new(ping.target.host(), DISCARD_PORT).ok()?,
+            Service::Given(Check::Http(url)) => Target::new(url.host(), url.port()).ok()?,
+            Service::Given(Check::Tcp(target)) | Service::ApiServer(target) => target.clone(),
+            Service::Given(Check::Closed(_) | Check::Host) | Service::Cluster(_) => return None,
+        };
+        let found = addresses(&self.resolver, &target, LOOK_UP_TIMEOUT).await.ok()?;
+        allowed(&found, target.host()).ok()?.first().copied()
+    }
+}
+
+fn name_server(server: SocketAddr) -> Option<SocketAddr> {
+    allow(server, Purpose::Dns { servers: &[server.ip()] }).is_ok().then_some(server)
+}

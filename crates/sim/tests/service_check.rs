@@ -1,0 +1,223 @@
+//! Plays faults of a service that keeps working, and checks the incidents and the history.
+
+#![allow(clippy::unwrap_used)]
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+use std::time::Duration;
+
+use canary_core::{Config, Labels, ServiceCheck, Wall};
+use canary_history::{Answer, CheckHistory, Finding, Record, Recorder};
+use canary_insight::{Culprit, Id, Insight, Severity};
+use canary_sim::{Effect, HostId, Impairment, Link, World};
+
+/// The first three are in zone a. The next index stands for the services.
+const HOSTS: usize = 6;
+const ALL: Range<usize> = 0..HOSTS;
+const DB: &str = "tcp:10.0.0.9:5432#name=db";
+const SHOP: &str = "http://10.0.0.9/#name=shop";
+const LOSS: Effect = Effect::Drop(0.1);
+const DELAY: Effect = Effect::Delay(Duration::from_millis(40));
+
+/// A mesh whose first bot judges and records.
+struct Mesh {
+    world: World,
+    checks: Vec<ServiceCheck>,
+    insight: Insight,
+    recorder: Recorder,
+    records: Vec<Record>,
+    /// The latest summary of each incident that was open.
+    summaries: BTreeMap<Id, String>,
+    open: usize,
+    /// Whether an incident about a service was critical.
+    was_critical: bool,
+}
+
+impl Mesh {
+    /// A mesh that has learned what is usual.
+    fn new(checks: &[&str], link: Link) -> Self {
+        let checks: Vec<ServiceCheck> = checks.iter().map(|check| check.parse().unwrap()).collect();
+        let mut world = World::new(7, Config::default(), link);
+        for host in ALL {
+            let zone = ["a", "b"][host / 3];
+            let labels = Labels::new([("zone".to_owned(), zone.to_owned())]).unwrap();
+            let seeds = world.seeds_of(HostId(host));
+            let id = world.add_labelled(&format!("{zone}{host}"), labels, &seeds);
+            world.set_checks(id, checks.clone());
+        }
+        let mut mesh = Self {
+            world,
+            checks,
+            insight: Insight::new(),
+            recorder: Recorder::default(),
+            records: Vec::new(),
+            summaries: BTreeMap::new(),
+            open: 0,
+            was_critical: false,
+        };
+        mesh.pass(120);
+        mesh
+    }
+
+    fn impair(&mut self, effect: Effect, covers: impl Fn(usize, usize) -> bool) {
+        let packets = (0..=HOSTS).map(|from| (0..=HOSTS).map(|to| covers(from, to)).collect());
+        self.world.impair(vec![Impairment { packets: packets.collect(), effect, share: 1.0 }]);
+    }
+
+    /// The packets between these hosts and the services suffer.
+    fn impair_paths(&mut self, effect: Effect, hosts: Range<usize>) {
+        self.impair(effect, |from, to| from.max(to) == HOSTS && hosts.contains(&from.min(to)));
+    }
+
+    fn slow_server(&mut self, millis: Option<u64>) {
+        self.world.slow_service(&self.checks[0], millis.map(Duration::from_millis));
+    }
+
+    /// Returns the period that has passed.
+    fn pass(&mut self, seconds: u64) -> Range<Wall> {
+        let start = self.world.wall();
+        for _ in 0..seconds {
+            self.world.run(Duration::from_secs(1));
+            let snapshot = self.world.snapshot(HostId(0)).unwrap();
+            self.records.extend(self.recorder.observe(&snapshot));
+            let report = self.insight.observe(&snapshot);
+            self.open = report.open.len();
+            for incident in &report.open {
+                let is_of_service = matches!(incident.culprit, Culprit::Target(_));
+                self.was_critical |= is_of_service && incident.severity == Severity::Critical;
+                self.summaries.insert(incident.id, incident.summary.clone());
+            }
+        }
+        start..self.world.wall()
+    }
+
+    /// Asserts that there has been one incident, and that its summary has these parts.
+    #[track_caller]
+    fn assert_one(&self, parts: &[&str]) {
+        let summaries: Vec<_> = self.summaries.values().collect();
+        let [summary] = summaries[..] else { panic!("{parts:?}: {summaries:#?}") };
+        assert!(parts.iter().all(|part| summary.contains(part)), "{parts:?}: {summary}");
+    }
+
+    fn past(&self, host: usize, period: Range<Wall>) -> Finding {
+        let source = self.world.name(HostId(host));
+        CheckHistory::of(&self.records, source, &self.checks[0]).judge(period, &[])
+    }
+}
+
+#[test]
+fn an_impaired_path_is_one_warning_that_names_its_hosts_and_ends() {
+    let ping = "ping:10.0.0.9#name=printer";
+    let table: [(&str, Effect, Range<usize>, &[&str]); 7] = [
+        (DB, LOSS, ALL, &["10 % of the packets between all hosts and db", "accept queue"]),
+        (DB, LOSS, 3..HOSTS, &["packets between zone b and db", "path from there"]),
+        (DB, Effect::Drop(0.2), 4..5, &["packets between b4 and db"]),
+        (ping, LOSS, ALL, &["packets between all hosts and printer", "limit for pings"]),
+        (DB, DELAY, 3..HOSTS, &["the network between zone b and db", "about 81 ms instead of"]),
+        (SHOP, DELAY, ALL, &["the network between all hosts and shop"]),
+        ("tcp:10.0.0.9:1#rtt=50ms", DELAY, ALL, &["instead of at most 50 ms"]),
+    ];
+    for (check, effect, hosts, parts) in table {
+        let mut mesh = Mesh::new(&[check], Link::default());
+        mesh.impair_paths(effect, hosts);
+        mesh.pass(300);
+        mesh.assert_one(parts);
+        mesh.world.impair(Vec::new());
+        mesh.pass(240);
+        assert_eq!((mesh.open, mesh.summaries.len()), (0, 1), "{parts:?}");
+        assert!(!mesh.was_critical, "{parts:?}");
+    }
+}
+
+#[test]
+fn a_loss_that_makes_connections_fail_stays_one_incident_and_hides_no_outage() {
+    let mut mesh = Mesh::new(&[DB, SHOP], Link::default());
+    mesh.impair_paths(LOSS, ALL);
+    mesh.pass(180);
+    assert!(!mesh.was_critical);
+    mesh.impair_paths(Effect::Drop(0.55), ALL);
+    mesh.pass(300);
+    mesh.assert_one(&["have been lost"]);
+    assert!(mesh.was_critical);
+    mesh.impair_paths(Effect::Drop(1.0), ALL);
+    mesh.pass(60);
+    assert!(mesh.summaries.values().any(|one| one.contains("failed")), "{:?}", mesh.summaries);
+}
+
+#[test]
+fn devices_behind_one_lossy_link_are_one_incident() {
+    let mut mesh =
+        Mesh::new(&["ping:10.0.0.1", "ping:10.0.0.2", "ping:10.0.0.3", DB], Link::default());
+    mesh.impair_paths(LOSS, ALL);
+    mesh.pass(300);
+    mesh.assert_one(&["4 services", "the links that they share"]);
+    mesh.pass(600);
+    mesh.assert_one(&["services", "the links that they share"]);
+    assert!(!mesh.was_critical);
+}
+
+#[test]
+fn a_fault_of_the_mesh_explains_the_paths_that_cross_it() {
+    for effect in [LOSS, DELAY] {
+        let mut mesh = Mesh::new(&[DB, SHOP], Link::default());
+        mesh.impair(effect, |from, to| from != to && (from == 4 || to == 4));
+        mesh.pass(240);
+        mesh.world.impair(Vec::new());
+        mesh.pass(120);
+        mesh.assert_one(&["b4"]);
+    }
+}
+
+#[test]
+fn a_slow_server_and_a_lossy_path_differ_in_incidents_and_in_the_history() {
+    let mut mesh = Mesh::new(&[SHOP], Link::default());
+    let healthy = mesh.pass(120);
+    mesh.pass(60);
+    mesh.slow_server(Some(3_000));
+    let slow = mesh.pass(180);
+    mesh.assert_one(&["shop (http://10.0.0.9/) has been slow to answer", "network to it is fine"]);
+    mesh.slow_server(None);
+    mesh.pass(120);
+    mesh.impair_paths(LOSS, ALL);
+    let lossy = mesh.pass(240);
+    mesh.pass(90);
+    assert!(!mesh.was_critical);
+    // The first bot has its own record, and copies of the others.
+    for host in [0, 4] {
+        for (period, cause, words) in [
+            (&healthy, Answer::NotNetwork, "as far as it was tested"),
+            (&slow, Answer::NotNetwork, "shop was slow to answer"),
+            (&lossy, Answer::Network, "were lost"),
+        ] {
+            let Finding { cause: found, sentence, .. } = mesh.past(host, period.clone());
+            assert!(found == cause && sentence.contains(words), "{sentence}");
+        }
+    }
+}
+
+#[test]
+fn harmless_changes_and_those_that_an_option_allows_are_no_incidents() {
+    let mut mesh = Mesh::new(&[SHOP], Link::default());
+    for _ in 0..4 {
+        mesh.slow_server(Some(3_000));
+        mesh.pass(20);
+        mesh.slow_server(None);
+        mesh.pass(60);
+    }
+    mesh.slow_server(Some(100));
+    mesh.pass(400);
+    assert_eq!(mesh.summaries, BTreeMap::new(), "slow at times, and then by too little to feel");
+
+    for (check, effect) in [
+        ("gateway:10.0.0.1", DELAY),
+        ("tcp:10.0.0.9:1#judge=up", DELAY),
+        ("tcp:10.0.0.9:1#rtt=200ms", DELAY),
+        ("tcp:10.0.0.9:1#loss=10%", Effect::Drop(0.05)),
+        (DB, Effect::Drop(0.005)),
+    ] {
+        let mut mesh = Mesh::new(&[check], Link::default());
+        mesh.impair_paths(effect, ALL);
+        mesh.pass(600);
+        assert_eq!(mesh.summaries, BTreeMap::new(), "{check}");
+    }
+}
