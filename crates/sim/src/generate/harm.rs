@@ -115,10 +115,11 @@ fn directions(fault: &Planted) -> i32 {
 /// `active` of the requests.
 fn delay_need(case: &Case, fault: &Planted, delay: Duration, active: f64) -> Need {
     let added = delay * directions(fault).unsigned_abs();
+    let sites = case.hosts() + usize::from(fault.location == Location::Service);
     let mut pairs = 0;
     let mut hurt = 0;
     for from in 0..case.hosts() {
-        for to in (0..case.hosts()).filter(|to| case.covers(fault.location, from, *to)) {
+        for to in (0..sites).filter(|to| case.covers(fault.location, from, *to)) {
             let usual = case.link.delay * 2 + case.lines.usual_round_trip(from, to);
             pairs += 1;
             if added >= usual {

@@ -137,7 +137,7 @@ impl Case {
         let lost = |loss: f64, packets: i32| 1.0 - (1.0 - loss).powi(packets);
         let is_service = fault.location == Location::Service;
         let (shown, by_chance) = match fault.effect {
-            Some(Effect::Drop(loss)) if is_service => (lost(loss, 2).powi(3), BY_CHANCE),
+            Some(Effect::Drop(loss)) if is_service => (lost(loss, 2), lost(HEALTHY_LOSS, 2)),
             Some(Effect::Drop(loss)) => {
                 let shown = 1.0 - (1.0 - lost(loss, 2 * ways)) * (1.0 - lost(self.link.loss, 4));
                 (shown, lost(HEALTHY_LOSS, 4))
