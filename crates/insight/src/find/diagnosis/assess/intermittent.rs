@@ -48,7 +48,11 @@ impl Scene<'_> {
         is_open: bool,
         counts: &AttemptCounts<'_>,
     ) -> Option<Finding> {
-        let effect = Effect::measure(found, summary.since, counts, self.snapshot);
+        let mut effect = Effect::measure(found, summary.since, counts, self.snapshot);
+        let lateness = Lateness::classify(&found.block, &found.fit, counts);
+        if matches!(lateness, Lateness::OneHost(_)) {
+            effect.tolerance = effect.tolerance.of_late_host();
+        }
         if is_open && !self.is_layer(Layer::Large) && effect.harm.has_faded(effect.tolerance) {
             return None;
         }
@@ -56,7 +60,7 @@ impl Scene<'_> {
         summary.tolerance = effect.tolerance;
         summary.harmed_source = effect.one_way.as_ref().and_then(|pairs| pairs.from.minimum());
         let cause = FlawedCause { scene: self, found, summary, effect, counts };
-        match (Lateness::classify(&found.block, &found.fit, counts), found.cause.node()) {
+        match (lateness, found.cause.node()) {
             (Lateness::None, _) => cause.blame_network(),
             (Lateness::OneHost(host), _) => {
                 let mut finding = cause.blame_host(host)?;
