@@ -2,13 +2,14 @@
 //! row.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use canary_core::{NodeName, Wall};
 
 use crate::minute::Minute;
 use crate::sample::Sample;
-use crate::segment::{Change, Record, Writer};
+use crate::segment::{Change, Record, StoredRow, Visitor, Writer};
 
 /// Smaller differences between clocks are ignored. They are within the time of a message.
 const CLOCKS_APART_MIN: i64 = 1_000;
@@ -47,6 +48,36 @@ pub fn moved(record: Record, millis: i64) -> Record {
         Record::Members(mut members) => {
             members.at = wall(members.at);
             Record::Members(members)
+        }
+    }
+}
+
+/// Passes the records of some minutes on to a visitor, with the times of its clock.
+pub struct Moving<'a> {
+    /// It takes the records.
+    pub visitor: &'a mut dyn Visitor,
+    /// See [`moved`].
+    pub millis: i64,
+    /// The minutes, by the clock of the visitor.
+    pub minutes: RangeInclusive<Minute>,
+}
+
+impl Visitor for Moving<'_> {
+    fn record(&mut self, record: Record) {
+        let record = moved(record, self.millis);
+        // The nodes are written when they change, so earlier ones may still be valid.
+        let may_be_valid =
+            matches!(record, Record::Nodes(_)) && record.minute() <= *self.minutes.end();
+        if may_be_valid || self.minutes.contains(&record.minute()) {
+            self.visitor.record(record);
+        }
+    }
+
+    fn row(&mut self, row: StoredRow<'_>) {
+        if self.millis.abs() >= CLOCKS_APART_MIN {
+            self.record(Record::Row(row.to_row()));
+        } else if self.minutes.contains(&row.minute) {
+            self.visitor.row(row);
         }
     }
 }
@@ -144,11 +175,7 @@ pub fn lacking(copy: Vec<Record>, own: Vec<Record>) -> Vec<Record> {
 }
 
 /// The wanted minutes for which there is no row of `source`.
-pub fn missing(
-    records: &[Record],
-    source: &NodeName,
-    minutes: &std::ops::RangeInclusive<Minute>,
-) -> usize {
+pub fn missing(records: &[Record], source: &NodeName, minutes: &RangeInclusive<Minute>) -> usize {
     let known: BTreeSet<Minute> = records
         .iter()
         .filter_map(|record| match record {

@@ -42,7 +42,7 @@ pub use answer::{
     Answer, CheckHistory, Finding, History, Incident, IncidentKind, Noticeable, Question,
     USUAL_MINUTES, answer, first_record, state_at,
 };
-pub use gather::{add, lacking, missing, moved, packed, packed_latest};
+pub use gather::{Moving, add, lacking, missing, moved, packed, packed_latest};
 pub use inquiry::{Concern, Inquiry, Party};
 pub use keepers::{Candidate, candidates, is_keeper, keepers, zone};
 pub use members::Members;
@@ -53,11 +53,11 @@ pub use recorder::{NODES_EVERY, Recorder};
 pub use sample::{Latency, Sample, lost_share};
 pub use seconds::{Seconds, gaps, minutes, period};
 pub use segment::{
-    Change, FormatError, MAGIC, Nodes, Record, Row, StoredEvent, Wanted, Writer, latest_members,
-    read,
+    Change, FormatError, MAGIC, Nodes, Record, Row, StoredEvent, StoredRow, Visitor, Wanted,
+    Writer, latest_members, read,
 };
 pub use spans::{Spans, Times};
 pub use stays::{NodeList, stays};
-pub use store::{Files, Memory, ReadError, Size, Store};
+pub use store::{Files, Memory, ReadError, RecentFiles, Size, Store};
 pub use summary::{Counts, SUMMARY_MINUTES, Summary, Tally};
 pub use worst_pair::Trouble;

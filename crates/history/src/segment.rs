@@ -4,6 +4,7 @@
 //! at the first record that is damaged or incomplete, so a crash costs at most the latest record.
 
 mod sample;
+mod visitor;
 
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
@@ -11,6 +12,8 @@ use std::ops::RangeInclusive;
 use canary_core::{Failure, LatencyCode, NodeName, Status, Wall, stable_hash};
 
 use self::sample::{Before, FAILED_BEFORE, put_sample, read_sample, read_state, state};
+pub(crate) use self::sample::{StoredSample, worst};
+pub use self::visitor::{StoredRow, Visitor};
 use crate::members::Members;
 use crate::minute::Minute;
 use crate::pack::{Malformed, Reader, Values as _, put};
@@ -355,9 +358,9 @@ const fn read_status(code: u8) -> Status {
 pub fn read(
     bytes: &[u8],
     wanted: &Wanted,
-    visit: &mut dyn FnMut(Record),
+    mut visit: &mut dyn FnMut(Record),
 ) -> Result<(), FormatError> {
-    read_up_to_damage(bytes, Checksums::Verify, wanted, visit).map(drop)
+    read_up_to_damage(bytes, Checksums::Verify, wanted, &mut visit).map(drop)
 }
 
 /// Whether a reader verifies the checksums. That takes most of its time if it wants few records.
@@ -373,12 +376,12 @@ pub(crate) fn read_up_to_damage(
     bytes: &[u8],
     checksums: Checksums,
     wanted: &Wanted,
-    visit: &mut dyn FnMut(Record),
+    visitor: &mut dyn Visitor,
 ) -> Result<usize, FormatError> {
-    let mut decoder = Decoder { wanted, names: Vec::new(), before: BTreeMap::new(), pairs: 0 };
+    let mut decoder = Decoder::new(wanted);
     let (mut extras, mut rest) = (Extras::default(), bytes.len().saturating_sub(MAGIC.len()));
     for (kind, body) in records(bytes, checksums)? {
-        if decoder.decode(kind, body, extras, visit).is_err() {
+        if decoder.decode(kind, body, extras, visitor).is_err() {
             break;
         }
         // The length, the checksum and the kind stand before the body.
@@ -462,31 +465,53 @@ struct Extras<'a> {
 struct Decoder<'a> {
     wanted: &'a Wanted,
     names: Vec<NodeName>,
+    /// For each name, whether it is wanted as a source.
+    sources: Vec<bool>,
     before: BTreeMap<u32, Vec<Before>>,
     /// The number of all elements of `before`.
     pairs: usize,
+    /// Those of the latest row.
+    samples: Vec<StoredSample>,
 }
 
-impl Decoder<'_> {
+impl<'a> Decoder<'a> {
+    fn new(wanted: &'a Wanted) -> Self {
+        Self {
+            wanted,
+            names: Vec::new(),
+            sources: Vec::new(),
+            before: BTreeMap::new(),
+            pairs: 0,
+            samples: Vec::new(),
+        }
+    }
+
     /// Reads one record.
     fn decode(
         &mut self,
         kind: u8,
         body: &[u8],
         extras: Extras<'_>,
-        visit: &mut dyn FnMut(Record),
+        visitor: &mut dyn Visitor,
     ) -> Result<(), Malformed> {
         let mut reader = Reader(body);
         match kind {
             kind::NAMES => {
                 while !reader.0.is_empty() {
-                    self.names.push(reader.name()?);
+                    let name = reader.name()?;
+                    self.sources.push(is_wanted(&self.wanted.source, &name));
+                    self.names.push(name);
                 }
                 if self.names.len() > NAMES_MAX {
                     return Err(Malformed);
                 }
             }
-            kind::ROW => self.row(reader, extras, visit)?,
+            kind::ROW => {
+                let source: u32 = reader.number()?;
+                if *self.sources.get(source as usize).ok_or(Malformed)? {
+                    self.row(source, reader, extras, visitor)?;
+                }
+            }
             kind::CHANGES => {
                 let at = Wall::from_unix_millis(reader.number()?);
                 let source = self.name(reader.number()?)?.clone();
@@ -499,7 +524,7 @@ impl Decoder<'_> {
                     && is_wanted(&self.wanted.target, &target)
                 {
                     let change = Change { at, source, target, failure, is_accepted, failed_before };
-                    visit(Record::Change(change));
+                    visitor.record(Record::Change(change));
                 }
             }
             kind::NODES if self.wanted.nodes => {
@@ -511,21 +536,21 @@ impl Decoder<'_> {
                 }
                 // The nodes are written when they change, so earlier ones may still be valid.
                 if Minute::of(at) <= *self.wanted.minutes.end() {
-                    visit(Record::Nodes(Nodes { at, nodes }));
+                    visitor.record(Record::Nodes(Nodes { at, nodes }));
                 }
             }
             kind::MEMBERS if self.wanted.nodes => {
                 if let Some(members) =
                     Members::unpack(reader).ok().filter(|of| self.wanted.includes(of.at))
                 {
-                    visit(Record::Members(members));
+                    visitor.record(Record::Members(members));
                 }
             }
             kind::EVENT if self.wanted.events => {
                 let at = Wall::from_unix_millis(reader.number()?);
                 let text = std::str::from_utf8(reader.0).map_err(|_| Malformed)?;
                 if self.wanted.includes(at) {
-                    visit(Record::Event(StoredEvent { at, text: text.to_owned() }));
+                    visitor.record(Record::Event(StoredEvent { at, text: text.to_owned() }));
                 }
             }
             _ => {}
@@ -539,16 +564,12 @@ impl Decoder<'_> {
 
     fn row(
         &mut self,
+        index: u32,
         mut reader: Reader<'_>,
         extras: Extras<'_>,
-        visit: &mut dyn FnMut(Record),
+        visitor: &mut dyn Visitor,
     ) -> Result<(), Malformed> {
-        let index: u32 = reader.number()?;
-        let source = self.name(index as usize)?;
-        if !is_wanted(&self.wanted.source, source) {
-            return Ok(());
-        }
-        let source = source.clone();
+        let source = self.names.get(index as usize).ok_or(Malformed)?;
         let minute = Minute(reader.number()?);
         // The row is read even if its minute is not wanted, because later rows refer to it.
         let is_in_time = self.wanted.minutes.contains(&minute);
@@ -556,12 +577,11 @@ impl Decoder<'_> {
         let usual = read_values(extras.usual, |code| LatencyCode::from_raw(code.try_into().ok()?))?;
         let seconds = read_values(extras.unmeasured, |bits| Some(Seconds::from_bits(bits)))?;
         let lost = read_values(extras.lost, |both| Some([both as u16, (both >> 16) as u16]))?;
-        let is_of_minutes = self.wanted.target.as_ref() == Some(&source);
+        let is_of_minutes = self.wanted.target.as_ref() == Some(source);
         // The seconds in which no pair was measured.
         let mut idle = None;
         let before = self.before.entry(index).or_default();
-        let mut samples = Vec::new();
-        let has_all_targets = is_in_time && self.wanted.target.is_none();
+        self.samples.clear();
         let mut next = 0_usize;
         while !reader.0.is_empty() {
             let (skipped, count) = (reader.number::<usize>()?, reader.number::<usize>()?);
@@ -576,34 +596,28 @@ impl Decoder<'_> {
                 }
                 before.resize(end, Before::default());
             }
-            if has_all_targets {
-                samples.reserve(count);
-            }
-            for (target, before) in before.iter_mut().enumerate().take(end).skip(first) {
-                let name = &self.names[target];
-                let is_kept = is_in_time && !is_of_minutes && is_wanted(&self.wanted.target, name);
-                let sample = read_sample(&mut reader, before, is_kept)?;
+            for (target, before) in (first..).zip(&mut before[first..end]) {
+                let mut stored = read_sample(&mut reader, target, before)?;
                 if !is_in_time {
                     continue;
                 }
-                let unmeasured = seconds.get(&target).copied().unwrap_or_default();
+                let sample = &mut stored.sample;
+                sample.unmeasured = seconds.get(&target).copied().unwrap_or_default();
                 if is_of_minutes {
-                    idle = Some(idle.unwrap_or(Seconds::ALL) & unmeasured);
-                } else if is_kept {
-                    let usual = usual.get(&target).copied();
-                    let lost = lost.get(&target).copied().unwrap_or_default();
-                    samples.push((name.clone(), Sample { usual, unmeasured, lost, ..sample }));
+                    idle = Some(idle.unwrap_or(Seconds::ALL) & sample.unmeasured);
+                } else if is_wanted(&self.wanted.target, &self.names[target]) {
+                    sample.usual = usual.get(&target).copied();
+                    sample.lost = lost.get(&target).copied().unwrap_or_default();
+                    self.samples.push(stored);
                 }
             }
         }
         if let Some(unmeasured) = idle.filter(|idle| *idle != Seconds::NONE) {
-            samples.push((source.clone(), Sample { unmeasured, ..Sample::default() }));
+            let sample = Sample { unmeasured, ..Sample::default() };
+            self.samples.push(StoredSample { target: index as usize, sample, above: None });
         }
-        if is_in_time && (is_of_minutes || !samples.is_empty()) {
-            samples.sort_unstable_by(|(a, _), (b, _)| a.cmp(b));
-            // The month of one pair has many rows with one sample.
-            samples.shrink_to_fit();
-            visit(Record::Row(Row { source, minute, samples }));
+        if is_in_time && (is_of_minutes || !self.samples.is_empty()) {
+            visitor.row(StoredRow { source, minute, names: &self.names, samples: &self.samples });
         }
         Ok(())
     }

@@ -15,7 +15,7 @@ use canary_core::{NodeName, Wall, stable_hash};
 use crate::gather::moved;
 use crate::members::Members;
 use crate::minute::Minute;
-use crate::segment::{self, Checksums, FormatError, Record, Wanted, Writer};
+use crate::segment::{self, Checksums, FormatError, Record, Visitor, Wanted, Writer};
 
 /// How many minutes one file covers at most. Reading one minute means reading one file.
 const FILE_MINUTES: u32 = 60;
@@ -25,6 +25,8 @@ const LATE_MINUTES: i64 = 5;
 const FILE_SHARE: u64 = 8;
 /// After the clock has advanced by this many minutes without a jump, it is taken to be right.
 const STEADY_MINUTES: u32 = 10;
+/// The most bytes of [`RecentFiles`]: two days of all pairs of 50 nodes.
+const RECENT_BYTES_MAX: usize = 16 << 20;
 /// The end of the name of each file.
 const SUFFIX: &str = ".canary-history";
 
@@ -79,6 +81,20 @@ impl Files for Memory {
 
     fn remove(&mut self, name: &str) -> io::Result<()> {
         self.0.remove(name).map(drop).ok_or_else(|| io::ErrorKind::NotFound.into())
+    }
+}
+
+/// Files that were read without damage. A report reads each one again for every node.
+#[derive(Debug, Default)]
+pub struct RecentFiles(BTreeMap<String, Vec<u8>>);
+
+impl RecentFiles {
+    fn add(&mut self, name: &str, bytes: Vec<u8>) {
+        self.0.insert(name.to_owned(), bytes);
+        // Questions go from earlier times to later ones.
+        while self.0.values().map(Vec::len).sum::<usize>() > RECENT_BYTES_MAX {
+            self.0.pop_first();
+        }
     }
 }
 
@@ -258,21 +274,39 @@ impl Tier {
         self.sizes.values().sum()
     }
 
+    /// Returns the contents of the file.
     fn read(
         &self,
         name: &str,
         wanted: &Wanted,
-        visit: &mut dyn FnMut(Record),
-    ) -> Result<(), ReadError> {
+        visitor: &mut dyn Visitor,
+    ) -> Result<Vec<u8>, ReadError> {
         let bytes = self.files.read(name)?;
         let fingerprint = fingerprint(&bytes);
         let is_verified = self.verified.borrow().get(name) == Some(&fingerprint);
         let checksums = if is_verified { Checksums::Skip } else { Checksums::Verify };
-        let lost = segment::read_up_to_damage(&bytes, checksums, wanted, visit)?;
+        let lost = segment::read_up_to_damage(&bytes, checksums, wanted, visitor)?;
         if lost > 0 {
             return Err(ReadError::Damaged { lost, all: bytes.len() });
         }
         self.verified.borrow_mut().insert(name.to_owned(), fingerprint);
+        Ok(bytes)
+    }
+
+    /// Reads a file, unless it is among the `recent` ones and has not grown since.
+    fn read_again(
+        &self,
+        name: &str,
+        wanted: &Wanted,
+        visitor: &mut dyn Visitor,
+        recent: &mut RecentFiles,
+    ) -> Result<(), ReadError> {
+        match recent.0.get(name).filter(|of| self.sizes.get(name) == Some(&(of.len() as u64))) {
+            Some(bytes) => {
+                segment::read_up_to_damage(bytes, Checksums::Skip, wanted, visitor)?;
+            }
+            None => recent.add(name, self.read(name, wanted, visitor)?),
+        }
         Ok(())
     }
 
@@ -423,11 +457,29 @@ impl Store {
 
     /// Passes the wanted records to `visit`, roughly in the order of time. Files that cannot be
     /// read to their end are returned with the reason.
-    pub fn read(&self, wanted: &Wanted, visit: &mut dyn FnMut(Record)) -> Vec<(String, ReadError)> {
+    pub fn read(
+        &self,
+        wanted: &Wanted,
+        mut visit: &mut dyn FnMut(Record),
+    ) -> Vec<(String, ReadError)> {
+        self.visit(wanted, &mut visit, None)
+    }
+
+    /// Like [`read`](Self::read). It uses the `recent` files, and adds to them.
+    pub fn visit(
+        &self,
+        wanted: &Wanted,
+        visitor: &mut dyn Visitor,
+        mut recent: Option<&mut RecentFiles>,
+    ) -> Vec<(String, ReadError)> {
         let mut unread = Vec::new();
         for tier in self.disk.iter().chain([&self.memory]) {
             for name in tier.of(wanted) {
-                unread.extend(tier.read(name, wanted, visit).err().map(|why| (name.clone(), why)));
+                let result = match &mut recent {
+                    Some(recent) => tier.read_again(name, wanted, visitor, recent),
+                    None => tier.read(name, wanted, visitor).map(drop),
+                };
+                unread.extend(result.err().map(|why| (name.clone(), why)));
             }
         }
         unread
@@ -449,8 +501,8 @@ impl Store {
             return Ok(None);
         };
         let none = Wanted { nodes: false, ..Wanted::all(Minute(0)..=Minute(0)) };
-        disk.read(name, &none, &mut drop)?;
-        let (_, last) = segment::members_and_last_row(&disk.files.read(name)?)?;
+        let bytes = disk.read(name, &none, &mut drop::<Record>)?;
+        let (_, last) = segment::members_and_last_row(&bytes)?;
         // A file is created at the end of its first minute.
         Ok(begun(name).map(|begun| begun.plus(-1)..=last).filter(|minutes| !minutes.is_empty()))
     }

@@ -4,14 +4,14 @@
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
-use canary_core::{Failure, LatencyCode, NodeName};
+use canary_core::{Failure, JitterCode, LatencyCode, NodeName};
 
 use crate::minute::Minute;
 use crate::pack::{Malformed, Reader, Values as _, put};
 use crate::partial_minutes::PartialMinutes;
 use crate::sample::Sample;
 use crate::seconds::Seconds;
-use crate::segment::{Change, Record, Wanted};
+use crate::segment::{Change, Record, StoredRow, Visitor, Wanted, worst};
 
 /// The first bytes of a packed summary.
 const MAGIC: &[u8; 8] = b"CANARYS\x01";
@@ -185,14 +185,22 @@ pub struct Tally {
     /// The place of each target in `pairs`.
     places: BTreeMap<NodeName, usize>,
     pairs: Vec<Minutes>,
-    /// The targets of the previous row with their places. Most rows have the same ones.
-    previous: Vec<(NodeName, Option<usize>)>,
+    /// The target that had each number in an earlier row. Most rows have the same ones.
+    numbered: Vec<Option<Placed>>,
+}
+
+#[derive(Clone, Debug)]
+struct Placed {
+    target: NodeName,
+    place: usize,
 }
 
 #[derive(Debug, Default)]
 struct Minutes {
     measured: Vec<Seconds>,
     medians: Vec<Option<LatencyCode>>,
+    /// For each code of a distance to the worst latency, the largest median that had it.
+    medians_below: Vec<Option<LatencyCode>>,
     /// The failure at the end of each minute that has one.
     failures: BTreeMap<usize, (Option<Failure>, bool)>,
     changes: Vec<Change>,
@@ -210,7 +218,7 @@ impl Tally {
             source: None,
             places: BTreeMap::new(),
             pairs: Vec::new(),
-            previous: Vec::new(),
+            numbered: Vec::new(),
         }
     }
 
@@ -221,35 +229,50 @@ impl Tally {
             self.pairs.push(Minutes {
                 measured: vec![Seconds::NONE; self.len],
                 medians: vec![None; self.len],
+                medians_below: vec![None; 1 << u8::BITS],
                 ..Minutes::default()
             });
         }
         self.places.get(target).copied()
     }
 
+    /// The same for a target that has a number in its row.
+    fn place_numbered(&mut self, number: usize, target: &NodeName) -> Option<usize> {
+        if self.numbered.len() <= number {
+            self.numbered.resize(number + 1, None);
+        }
+        if let Some(placed) = self.numbered[number].as_ref().filter(|of| of.target == *target) {
+            return Some(placed.place);
+        }
+        let place = self.place(target)?;
+        self.numbered[number] = Some(Placed { target: target.clone(), place });
+        Some(place)
+    }
+
+    /// `None` if the summary does not need this minute.
+    fn index(&self, minute: Minute) -> Option<usize> {
+        let index = minute.0.checked_sub(self.before.0)? as usize;
+        (index < self.len).then_some(index)
+    }
+
     /// Adds a record.
     pub fn add(&mut self, record: Record) {
-        let index = record.minute().0.checked_sub(self.before.0).map(|index| index as usize);
-        match (record, index.filter(|index| *index < self.len)) {
-            (Record::Row(row), Some(index)) => {
-                let targets = row.samples.iter().map(|(target, _)| target);
-                if !targets.clone().eq(self.previous.iter().map(|(target, _)| target)) {
-                    self.previous = targets.map(|to| (to.clone(), self.place(to))).collect();
-                }
-                for ((_, sample), (_, place)) in row.samples.iter().zip(&self.previous) {
-                    if let Some(place) = *place {
-                        self.pairs[place].add(index, sample);
-                        self.pairs[place].partial.add(row.minute, sample);
+        let Some(index) = self.index(record.minute()) else { return };
+        match record {
+            Record::Row(row) => {
+                for (number, (target, sample)) in row.samples.iter().enumerate() {
+                    if let Some(place) = self.place_numbered(number, target) {
+                        self.pairs[place].add(index, row.minute, sample);
                     }
                 }
                 self.source = Some(row.source);
             }
-            (Record::Change(change), Some(_)) => {
+            Record::Change(change) => {
                 if let Some(place) = self.place(&change.target) {
                     self.pairs[place].changes.push(change);
                 }
             }
-            _ => {}
+            Record::Nodes(_) | Record::Event(_) | Record::Members(_) => {}
         }
     }
 
@@ -268,8 +291,31 @@ impl Tally {
     }
 }
 
+impl Visitor for Tally {
+    fn record(&mut self, record: Record) {
+        self.add(record);
+    }
+
+    fn row(&mut self, row: StoredRow<'_>) {
+        let Some(index) = self.index(row.minute) else { return };
+        for stored in row.samples {
+            let Some(place) = self.place_numbered(stored.target, &row.names[stored.target]) else {
+                continue;
+            };
+            let pair = &mut self.pairs[place];
+            pair.add(index, row.minute, &stored.sample);
+            if let Some(above) = stored.above.filter(|_| index > 0) {
+                let largest = &mut pair.medians_below[usize::from(above.get())];
+                *largest = stored.sample.latency.map(|latency| latency.median).max(*largest);
+            }
+        }
+        self.source.get_or_insert_with(|| row.source.clone());
+    }
+}
+
 impl Minutes {
-    fn add(&mut self, index: usize, sample: &Sample) {
+    fn add(&mut self, index: usize, minute: Minute, sample: &Sample) {
+        self.partial.add(minute, sample);
         self.measured[index] = self.measured[index] | !sample.unmeasured;
         if sample.failure.is_some() {
             self.failures.insert(index, (sample.failure, sample.is_accepted));
@@ -315,6 +361,11 @@ impl Minutes {
             let mut medians: Vec<_> = hour.iter().flatten().copied().collect();
             medians.sort_unstable();
             self.pair.medians.extend(medians.get(medians.len() / 2));
+        }
+        for (code, median) in (0..=u8::MAX).zip(self.medians_below) {
+            if let Some((median, above)) = median.zip(JitterCode::from_raw(code)) {
+                self.pair.worst = self.pair.worst.max(Some(worst(median, above)));
+            }
         }
         self.pair
     }

@@ -66,12 +66,38 @@ pub(super) fn put_sample(out: &mut Vec<u8>, sample: &Sample, before: &mut Before
     }
 }
 
-/// Reads a sample. Its worst latency takes time to compute, so it is right only if `is_wanted`.
+/// A sample as a segment has it.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct StoredSample {
+    /// The number of the name of its target.
+    pub(crate) target: usize,
+    /// Its worst latency is the median, because the right one takes time to compute.
+    pub(crate) sample: Sample,
+    /// The distance of the worst latency from the median.
+    pub(crate) above: Option<JitterCode>,
+}
+
+impl StoredSample {
+    pub(super) fn to_sample(self) -> Sample {
+        let mut sample = self.sample;
+        if let Some((latency, above)) = sample.latency.as_mut().zip(self.above) {
+            latency.worst = worst(latency.median, above);
+        }
+        sample
+    }
+}
+
+/// The latency that is so far above a median.
+pub(crate) fn worst(median: LatencyCode, above: JitterCode) -> LatencyCode {
+    // The smallest code stands for no distance.
+    if above.get() == 1 { median } else { LatencyCode::encode(median.decode() + above.decode()) }
+}
+
 pub(super) fn read_sample(
     reader: &mut Reader<'_>,
+    target: usize,
     before: &mut Before,
-    is_wanted: bool,
-) -> Result<Sample, Malformed> {
+) -> Result<StoredSample, Malformed> {
     let first = reader.byte()?;
     let attempts = match first & tag::ATTEMPTS {
         0 => before.attempts,
@@ -81,6 +107,7 @@ pub(super) fn read_sample(
     };
     before.attempts = attempts;
     let mut sample = Sample { attempts, ..Sample::default() };
+    let mut above = None;
     if first & tag::TROUBLE != 0 {
         sample.failures = reader.number()?;
         sample.losses = reader.number()?;
@@ -95,15 +122,10 @@ pub(super) fn read_sample(
         let median = u16::try_from(median).ok().and_then(LatencyCode::from_raw);
         let median = median.ok_or(Malformed)?;
         before.median = median.get();
-        let above = JitterCode::from_raw(reader.byte()?).ok_or(Malformed)?;
-        // The smallest code stands for no distance.
-        let worst = match is_wanted && above.get() != 1 {
-            true => LatencyCode::encode(median.decode() + above.decode()),
-            false => median,
-        };
-        sample.latency = Some(Latency { median, worst });
+        above = Some(JitterCode::from_raw(reader.byte()?).ok_or(Malformed)?);
+        sample.latency = Some(Latency { median, worst: median });
     }
-    Ok(sample)
+    Ok(StoredSample { target, sample, above })
 }
 
 /// The part of a state that tells that the host accepts connections.

@@ -10,8 +10,8 @@ use std::time::{Duration, Instant};
 use canary_api::{HistoryConfig, HistoryState};
 use canary_core::{NodeName, Now, Snapshot, Wall};
 use canary_history::{
-    FormatError, Minute, ReadError, Record, Recorder, Store, StoredEvent, Summary, Tally, Wanted,
-    moved, packed,
+    FormatError, Minute, Moving, ReadError, RecentFiles, Record, Recorder, Store, StoredEvent,
+    Summary, Tally, Visitor, Wanted, moved, packed,
 };
 use canary_net::LogThrottle;
 use canary_node::Reader;
@@ -67,6 +67,8 @@ pub(super) struct Keeper {
     shared: Arc<Mutex<Shared>>,
     directory: Option<PathBuf>,
     store: Store,
+    /// They are dropped with each snapshot.
+    recent: RecentFiles,
     recorder: Recorder,
     /// The snapshot that was recorded last.
     latest: Arc<Snapshot>,
@@ -111,6 +113,7 @@ impl Keeper {
             shared,
             directory,
             store,
+            recent: RecentFiles::default(),
             recorder,
             latest,
             behind,
@@ -139,7 +142,7 @@ impl Keeper {
                 Ok(Order::Sum(source, minutes, ahead, reply)) if !reply.is_closed() => {
                     let mut tally = Tally::new(&minutes);
                     let wanted = Wanted::for_summary(&source, None, &minutes);
-                    self.read(&wanted, ahead, &mut |record| tally.add(record));
+                    self.read(&wanted, ahead, &mut tally);
                     let _ = reply.send(tally.finish());
                 }
                 Ok(Order::Write(records, reply)) => {
@@ -166,6 +169,7 @@ impl Keeper {
             }
             self.record();
             self.check_files();
+            self.recent = RecentFiles::default();
             due = Instant::now() + RECORD_INTERVAL;
         }
     }
@@ -306,20 +310,19 @@ impl Keeper {
     }
 
     /// Visits records with the times of a clock that is so many milliseconds behind this host's.
-    fn read(&mut self, asked: &Wanted, ahead: i64, visit: &mut dyn FnMut(Record)) {
+    fn read(&mut self, asked: &Wanted, ahead: i64, visitor: &mut dyn Visitor) {
         // A minute may have begun since the latest recording.
         self.record();
         let shift = self.behind.saturating_add(ahead);
         let (first, last) = asked.minutes.clone().into_inner();
         let minutes = first.plus(shift / 60_000 - 1)..=last.plus(shift / 60_000 + 1);
         let wanted = &Wanted { minutes, ..asked.clone() };
-        let visit = &mut |record| match moved(record, shift.saturating_neg()) {
-            // The nodes are written when they change, so earlier ones may still be valid.
-            Record::Nodes(nodes) if Minute::of(nodes.at) <= last => visit(Record::Nodes(nodes)),
-            record if asked.minutes.contains(&record.minute()) => visit(record),
-            _ => {}
-        };
-        for (file, error) in self.store.read(wanted, visit) {
+        let millis = shift.saturating_neg();
+        let mut moving = Moving { visitor, millis, minutes: asked.minutes.clone() };
+        // The rows of one node are mostly followed by those of others.
+        let is_of_node = wanted.source.is_some() && wanted.target.is_none();
+        let recent = is_of_node.then_some(&mut self.recent);
+        for (file, error) in self.store.visit(wanted, &mut moving, recent) {
             self.unreadable(file, &error);
         }
         // The records of this minute are not in the store.
@@ -332,7 +335,8 @@ impl Keeper {
             let latest: Vec<_> =
                 self.waiting.iter().cloned().chain(so_far).filter(is_wanted).collect();
             // This release packs them, so it can also read them.
-            let _ = canary_history::read(&packed(&latest, usize::MAX), wanted, visit);
+            let segment = packed(&latest, usize::MAX);
+            let _ = canary_history::read(&segment, wanted, &mut |record| moving.record(record));
         }
     }
 
