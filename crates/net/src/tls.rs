@@ -28,8 +28,8 @@ pub use certificate::{Facts, PeerNames, Validity};
 use pem::Certificates;
 pub use rustls::pki_types::CertificateDer;
 pub use rustls::pki_types::pem::PemObject;
-pub use sessions::check_resumed;
-use sessions::{Sessions, Tickets};
+use sessions::Sessions;
+pub use sessions::{check_resumed, expect_peers};
 pub(crate) use shared::revoked;
 pub use shared::{PlainText, SHARED_TOKEN_LENGTH_MIN, SharedError};
 use verify::Configured;
@@ -334,7 +334,8 @@ impl Materials {
         let mut mesh = serving(asked, &[b"h2", b"http/1.1"])?;
         // Peers connect every few seconds, so let them resume sessions. New settings start without
         // sessions, so a peer that is no longer trusted has to present its certificate at once.
-        mesh.session_storage = Tickets::new();
+        let sessions = Sessions::default();
+        mesh.session_storage = sessions.tickets();
         mesh.send_tls13_tickets = 1;
         let (mesh, api) =
             (Some(Arc::new(mesh)), Some(Arc::new(serving(None, &[b"h2", b"http/1.1"])?)));
@@ -349,6 +350,7 @@ impl Materials {
             mesh,
             api,
             client,
+            sessions,
             own,
             requires_certificates,
             authorities,

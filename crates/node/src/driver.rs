@@ -212,6 +212,8 @@ impl Driver {
             let snapshot = self.parts.core.snapshot(clock::now());
             let pause = SNAPSHOT_PAUSE_PER_MEMBER * snapshot.members.len() as u32;
             self.pause = pause.clamp(SNAPSHOT_INTERVAL, SNAPSHOT_PAUSE_MAX);
+            let tls = self.parts.prober.guard.tls.get();
+            canary_net::tls::expect_peers(&tls, &snapshot.me.mesh, snapshot.present().count());
             self.parts.snapshots.send_replace(Arc::new(snapshot));
             self.shown_at = Instant::now();
             self.unpublished_from = self.parts.core.events().next();

@@ -28,7 +28,7 @@ use rustls::{
     ServerConfig, SignatureScheme,
 };
 
-use super::sessions::Tickets;
+use super::sessions::Sessions;
 use super::verify::signatures;
 use super::{Facts, Set, dialling, provider};
 use crate::{Live, Token};
@@ -124,7 +124,8 @@ impl Set {
             .map_err(failed)?;
         mesh.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
         // New settings start without sessions, so a removed token resumes none.
-        mesh.session_storage = Tickets::new();
+        let sessions = Sessions::default();
+        mesh.session_storage = sessions.tickets();
         mesh.send_tls13_tickets = 1;
 
         let mut client = ClientConfig::builder_with_provider(provider)
@@ -140,6 +141,7 @@ impl Set {
         Ok(Self {
             mesh: Some(Arc::new(mesh)),
             client: (plain_text != PlainText::Send).then(|| Arc::new(dialling(client))),
+            sessions,
             own: Some(Facts::of(&certificate).map_err(failed)?),
             requires_certificates: plain_text == PlainText::Refuse,
             shared: Some(Shared { members, plain_text }),
