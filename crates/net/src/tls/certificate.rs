@@ -5,9 +5,9 @@ use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use rustls::pki_types::{CertificateDer, UnixTime};
-use x509_parser::certificate::{X509Certificate, X509CertificateParser};
+use x509_parser::asn1_rs::{Any, Class};
+use x509_parser::certificate::X509Certificate;
 use x509_parser::extensions::GeneralName;
-use x509_parser::nom::Parser as _;
 use x509_parser::prelude::FromDer as _;
 use x509_parser::time::ASN1Time;
 
@@ -109,11 +109,18 @@ pub struct Validity {
 }
 
 impl Validity {
-    /// Reads the dates. `None` if the certificate is damaged.
+    /// Reads the dates. `None` if the certificate is damaged up to them.
     pub fn of(der: &CertificateDer<'_>) -> Option<Self> {
-        let mut parser = X509CertificateParser::new().with_deep_parse_extensions(false);
-        let (_, certificate) = parser.parse(der).ok()?;
-        let dates = certificate.validity();
+        let (_, certificate) = Any::from_der(der).ok()?;
+        let (_, signed) = Any::from_der(certificate.data).ok()?;
+        // The version may be missing. The serial number, the algorithm and the issuer follow it.
+        let (_, first) = Any::from_der(signed.data).ok()?;
+        let has_version = first.class() == Class::ContextSpecific;
+        let mut rest = signed.data;
+        for _ in 0..3 + usize::from(has_version) {
+            (rest, _) = Any::from_der(rest).ok()?;
+        }
+        let (_, dates) = x509_parser::certificate::Validity::from_der(rest).ok()?;
         Some(Self { not_before: moment(dates.not_before), not_after: moment(dates.not_after) })
     }
 
