@@ -10,10 +10,15 @@ use canary_history::lost_share;
 const WINDOW: Duration = Duration::from_secs(120);
 /// The most pairs with lost packets that are kept of one frame. A row may invent them.
 const PAIRS_MAX: usize = 256;
+/// Reading takes time for each member, and the frames of a large mesh are far apart.
+const PAUSE_PER_MEMBER: Duration = Duration::from_millis(1);
 
-/// The recent frames of each source, with the version of the latest one.
 #[derive(Debug, Default)]
-pub(crate) struct LostPackets(BTreeMap<NodeName, (Version, VecDeque<FrameLosses>)>);
+pub(crate) struct LostPackets {
+    /// The recent frames of each source, with the version of the latest one.
+    sources: BTreeMap<NodeName, (Version, VecDeque<FrameLosses>)>,
+    read_again_at: Time,
+}
 
 #[derive(Debug)]
 struct FrameLosses {
@@ -33,14 +38,18 @@ pub(crate) struct Shares {
 impl LostPackets {
     pub(crate) fn observe(&mut self, snapshot: &Snapshot) {
         let (me, now) = (&snapshot.me.name, snapshot.now.time);
-        self.0.retain(|name, _| name == me || snapshot.member(name).is_some());
+        if now < self.read_again_at {
+            return;
+        }
+        self.read_again_at = now + PAUSE_PER_MEMBER * snapshot.members.len() as u32;
+        self.sources.retain(|name, _| name == me || snapshot.member(name).is_some());
         let others = snapshot.members.iter().map(|member| (&member.record.name, &member.row));
         for (name, row) in others.chain([(me, &snapshot.own_row)]) {
             let Some((row, roster)) = row.as_ref().and_then(|row| Some((row, row.roster()?)))
             else {
                 continue;
             };
-            let (seen, frames) = self.0.entry(name.clone()).or_default();
+            let (seen, frames) = self.sources.entry(name.clone()).or_default();
             frames.retain(|frame| now.since(frame.at) < WINDOW);
             let is_new = std::mem::replace(seen, row.frame().version()) != *seen;
             let Some(attempts) = is_new.then(|| row.attempts()).flatten() else { continue };
@@ -60,7 +69,9 @@ impl LostPackets {
         index: impl Fn(&NodeName) -> Option<usize>,
     ) -> Shares {
         let mut shares = Shares { probes: vec![0.0; nodes], lost: BTreeMap::new() };
-        for (source, frames) in self.0.iter().filter_map(|(name, of)| Some((index(name)?, &of.1))) {
+        for (source, frames) in
+            self.sources.iter().filter_map(|(name, of)| Some((index(name)?, &of.1)))
+        {
             shares.probes[source] = frames.iter().map(|frame| frame.probes).sum();
             let lost = frames.iter().flat_map(|frame| &frame.lost);
             for (target, lost) in lost.filter_map(|(name, lost)| Some((index(name)?, lost))) {
