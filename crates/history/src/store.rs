@@ -301,13 +301,15 @@ impl Tier {
         visitor: &mut dyn Visitor,
         recent: &mut RecentFiles,
     ) -> Result<(), ReadError> {
-        match recent.0.get(name).filter(|of| self.sizes.get(name) == Some(&(of.len() as u64))) {
-            Some(bytes) => {
-                segment::read_up_to_damage(bytes, Checksums::Skip, wanted, visitor)?;
-            }
-            None => recent.add(name, self.read(name, wanted, visitor)?),
+        let size = self.sizes.get(name).copied();
+        let known = recent.0.get(name).filter(|bytes| size == Some(bytes.len() as u64));
+        let Some(bytes) = known else {
+            return self.read(name, wanted, visitor).map(|bytes| recent.add(name, bytes));
+        };
+        match segment::read_up_to_damage(bytes, Checksums::Skip, wanted, visitor)? {
+            0 => Ok(()),
+            lost => Err(ReadError::Damaged { lost, all: bytes.len() }),
         }
-        Ok(())
     }
 
     /// The files that may have records of these minutes, oldest first.

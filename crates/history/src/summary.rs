@@ -357,10 +357,14 @@ impl Minutes {
                 _ => self.pair.runs.push((1, states)),
             }
         }
+        let mut medians = Vec::new();
         for hour in self.medians[1..].chunks(60) {
-            let mut medians: Vec<_> = hour.iter().flatten().copied().collect();
-            medians.sort_unstable();
-            self.pair.medians.extend(medians.get(medians.len() / 2));
+            medians.clear();
+            medians.extend(hour.iter().flatten());
+            if !medians.is_empty() {
+                let middle = medians.len() / 2;
+                self.pair.medians.push(*medians.select_nth_unstable(middle).1);
+            }
         }
         for (code, median) in (0..=u8::MAX).zip(self.medians_below) {
             if let Some((median, above)) = median.zip(JitterCode::from_raw(code)) {

@@ -10,9 +10,9 @@ use canary_core::{
     NodeName, Status, Target, Wall,
 };
 use canary_history::{
-    Change, Files, FormatError, Latency, MAGIC, Members, Memory, Minute, Nodes, ReadError, Record,
-    Row, Sample, Seconds, Store, StoredEvent, Wanted, Writer, latest_members, packed,
-    packed_latest, read,
+    Change, Files, FormatError, Latency, MAGIC, Members, Memory, Minute, Nodes, ReadError,
+    RecentFiles, Record, Row, Sample, Seconds, Store, StoredEvent, Summary, Tally, Wanted, Writer,
+    latest_members, packed, packed_latest, read,
 };
 use std::time::Duration;
 
@@ -631,5 +631,28 @@ fn records_follow_a_clock_that_is_corrected() {
         store.write(at(wrong, 59), &[mark(wrong)]);
         store.move_own(at(right, 59), (i64::from(right) - i64::from(wrong)) * 60_000);
         assert_eq!(stored(&store, &all()), [mark(right)]);
+    }
+}
+
+#[test]
+fn a_summary_of_recent_files_equals_that_of_their_records_while_the_files_grow() {
+    let mut store = Store::new(1 << 20);
+    let mut recent = RecentFiles::default();
+    let mut random = fastrand::Rng::with_seed(3);
+    let day = BEGIN.plus(10)..=BEGIN.plus(140);
+    for (minute, mut records) in (0..).zip(minutes(150, 3, 6, 1)) {
+        for record in &mut records {
+            let Record::Row(row) = record else { continue };
+            for latency in row.samples.iter_mut().filter_map(|(_, of)| of.latency.as_mut()) {
+                latency.worst = LatencyCode::encode(Duration::from_micros(random.u64(330..9_000)));
+            }
+        }
+        store.write(at(minute + 1, 0), &records);
+        let wanted = Wanted::for_summary(&name(minute as usize % 3), None, &day);
+        let mut tally = Tally::new(&day);
+        assert!(store.visit(&wanted, &mut tally, Some(&mut recent)).is_empty());
+        let mut stored = Vec::new();
+        store.read(&wanted, &mut |record| stored.push(record));
+        assert_eq!(tally.finish(), Summary::of(&day, stored), "{minute}");
     }
 }

@@ -212,6 +212,7 @@ pub struct Reader<'a>(pub &'a [u8]);
 
 impl<'a> Reader<'a> {
     /// Reads one byte.
+    #[inline]
     pub fn byte(&mut self) -> Result<u8, PackError> {
         let (first, rest) = self.0.split_first().ok_or(PackError::Short)?;
         self.0 = rest;
@@ -219,6 +220,7 @@ impl<'a> Reader<'a> {
     }
 
     /// Reads `len` bytes.
+    #[inline]
     pub fn take(&mut self, len: usize) -> Result<&'a [u8], PackError> {
         let (head, rest) = self.0.split_at_checked(len).ok_or(PackError::Short)?;
         self.0 = rest;
@@ -230,6 +232,7 @@ impl<'a> Reader<'a> {
     }
 
     /// Reads a LEB128 varint.
+    #[inline]
     pub fn varint(&mut self) -> Result<u64, PackError> {
         let mut value = 0u64;
         for shift in (0..64).step_by(7) {

@@ -93,6 +93,7 @@ pub(crate) fn worst(median: LatencyCode, above: JitterCode) -> LatencyCode {
     if above.get() == 1 { median } else { LatencyCode::encode(median.decode() + above.decode()) }
 }
 
+#[inline]
 pub(super) fn read_sample(
     reader: &mut Reader<'_>,
     target: usize,
