@@ -90,7 +90,7 @@ pub use pair::baseline::{is_slow, is_unusual};
 pub use pair::packets::Packets;
 pub use pair::series::{Attempt, BothEnds, KernelTiming, Outcome, Series, Timing};
 pub use pair::{Detail, Pair};
-pub use route::ecmp::flows::FlowTable;
+pub use route::ecmp::flows::{FlowTable, TraceTurn};
 pub use route::ecmp::search::SearchOrder;
 pub use row::addresses;
 pub use row::cell::{Cell, Failure, PackError, Reader, State, put_varint};

@@ -525,6 +525,8 @@ pub const SEARCH_HOSTS: usize = 8;
 pub const SEARCH_FLOWS: usize = 42;
 /// Traces of one flow if some routers do not answer. A lossy link also loses packets of traces.
 pub const FLOW_TRACES_MAX: u8 = 3;
+/// The same for a flow that loses packets. The further ones follow when all flows are traced.
+pub const LOSSY_FLOW_TRACES_MAX: u8 = 12;
 /// How long the flows are measured. With a loss of 2 %, nearly each one has lost a packet by then.
 pub const SEARCH_TIME: Duration = Duration::from_secs(240);
 /// The search is repeated so often while its incident lasts. The routes may have changed.

@@ -174,7 +174,8 @@ fn a_search_has_the_same_budget_in_any_mesh_and_its_counts_stay_until_it_is_ende
 
         lab.search(None, 340_000);
         lab.run((340_000, 400_000), |_, _| false);
-        assert_eq!(lab.entry(400_000), None, "{members}");
+        let counts = SearchCounts::unpack(&lab.entry(400_000).unwrap());
+        assert_eq!(counts, Some(SearchCounts { search: 0, pairs: Vec::new() }), "{members}");
     }
 }
 

@@ -57,6 +57,14 @@ fn the_named_part_is_as_small_as_the_flows_allow() {
 }
 
 #[test]
+fn a_link_that_also_loses_many_packets_of_traces_is_named() {
+    let fabrics = (1..=20).map(|seed| Fabric { seed, loss: 0.5, ..usual() });
+    let mut printed = Vec::new();
+    let scores = fabric::run(fabrics, &mut printed).unwrap();
+    assert!(scores.are_good(), "{}", String::from_utf8_lossy(&printed));
+}
+
+#[test]
 fn no_part_is_named_if_the_flows_do_not_show_it() {
     let other_link = Lossy::Wire { from: Switch::Leaf(0), to: Switch::Spine(0) };
     let table = [

@@ -31,9 +31,10 @@ use crate::limits::{
 };
 use crate::route::wanted::{FlowId, WantedTrace};
 use crate::row::cell::Failure;
-use crate::row::entries::{InnerTopic, RowEntry};
+use crate::row::entries::RowEntry;
 use crate::row::latency_code::LatencyCode;
 use crate::row::route::ecmp_ports::{PortResult, PortShare, SortedFlows};
+use crate::row::route::flow_counts::SearchCounts;
 use crate::row::route::trace::{Flow, Trace};
 use crate::util::time::Time;
 
@@ -221,10 +222,14 @@ impl Ecmp {
         }
     }
 
-    /// The entry of the own row with the counts of the search. It is empty if there are none.
+    /// The entry of the own row with the counts of the search. Without any, it only shows that this
+    /// bot can take part in one.
     pub(crate) fn entry(&self, cx: &Context) -> Option<RowEntry> {
+        if !self.is_on {
+            return None;
+        }
         let counts = self.search.as_ref().and_then(|search| search.counts(cx).entry());
-        counts.or_else(|| InnerTopic::Flows.entry(Vec::new()))
+        counts.or_else(|| SearchCounts { search: 0, pairs: Vec::new() }.entry())
     }
 
     /// Drops everything about a node.

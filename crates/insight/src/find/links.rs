@@ -21,7 +21,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use canary_core::limits::SEARCH_HOSTS;
-use canary_core::{InnerTopic, NodeName, SearchCounts, SearchOrder, Snapshot, Time};
+use canary_core::{InnerTopic, NodeName, Record, SearchCounts, SearchOrder, Snapshot, Time};
 
 pub use self::hosts::choose_hosts;
 pub use self::judge::locate;
@@ -118,23 +118,33 @@ fn is_loss(finding: &Finding) -> bool {
 
 /// `None` if this bot takes no part.
 fn order(id: Id, pairs: &Pairs, snapshot: &Snapshot) -> Option<SearchOrder> {
-    // Old bots measure no flows.
-    let bots = snapshot.present().filter(|member| member.takes_part);
-    let records: Vec<_> = bots.map(|member| &*member.record).chain([&*snapshot.me]).collect();
+    let records: Vec<_> = entries(snapshot).map(|(record, _)| record).collect();
     let mut targets = choose_hosts(id.0, &records, pairs);
+    // Flows within one side would only show healthy links.
+    let mut sides = [&pairs.sources, &pairs.targets].into_iter();
+    if !sides.all(|side| targets.iter().any(|name| side.binary_search(name).is_ok())) {
+        return None;
+    }
     let me = targets.iter().position(|name| *name == snapshot.me.name)?;
     targets.remove(me);
     Some(SearchOrder { search: id.0, targets })
 }
 
+/// The bots that can measure flows, each with its packed counts. Released bots cannot.
+fn entries(snapshot: &Snapshot) -> impl Iterator<Item = (&Record, &[u8])> {
+    let current = snapshot.present().filter(|member| !member.row_is_of_before);
+    let others = current.map(|member| (&member.record, &member.row));
+    others.chain([(&snapshot.me, &snapshot.own_row)]).filter_map(|(record, row)| {
+        let (packed, _) = InnerTopic::Flows.read(row.as_ref()?, snapshot.now.time)?;
+        Some((&**record, packed))
+    })
+}
+
 /// The counts of the bots that take part in a search.
 fn published_counts(id: Id, snapshot: &Snapshot) -> BTreeMap<NodeName, SearchCounts> {
-    let current = snapshot.present().filter(|member| !member.row_is_of_before);
-    let others = current.map(|member| (&member.record.name, &member.row));
     let mut all = BTreeMap::new();
-    for (name, row) in others.chain([(&snapshot.me.name, &snapshot.own_row)]) {
-        let entry = row.as_ref().and_then(|row| InnerTopic::Flows.read(row, snapshot.now.time));
-        let counts = entry.and_then(|(packed, _)| SearchCounts::unpack(packed));
+    for (Record { name, .. }, packed) in entries(snapshot) {
+        let counts = SearchCounts::unpack(packed);
         // While bots see other members, they choose other hosts.
         if let Some(counts) = counts.filter(|of| of.search == id.0 && all.len() < 2 * SEARCH_HOSTS)
         {

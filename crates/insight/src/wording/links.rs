@@ -42,7 +42,7 @@ fn percent(loss: f64) -> f64 {
 fn reason(why: &Unplaced) -> String {
     let text = match why {
         Unplaced::TooFewFlows => {
-            "too few connections are traced. That takes a minute, and bots with --routes off trace none"
+            "too few connections are traced. That takes a minute, and earlier releases and bots with --routes off trace none"
         }
         Unplaced::ChangingRoutes => {
             "the same ports take different routes, as behind a NAT or with balancing by packet"

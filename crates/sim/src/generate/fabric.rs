@@ -155,7 +155,8 @@ impl Bot {
             flows.count(&results);
         }
         let untraced = self.pairs.iter_mut().filter_map(|(to, of)| Some((of.untraced()?, *to, of)));
-        if let Some((number, to, flows)) = untraced.min_by_key(|(number, ..)| *number) {
+        if let Some((turn, to, flows)) = untraced.min_by_key(|(turn, ..)| *turn) {
+            let number = turn.number;
             let new = Flow { source_port: rng.u16(1..), target: ([192, 0, 2, 1], 8081).into() };
             let flow = flows.begin_trace(number).unwrap_or(new);
             let connection = Connection { from, to, port: flow.source_port };

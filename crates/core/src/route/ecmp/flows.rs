@@ -1,11 +1,11 @@
 //! The fixed flows to one node: their routes, and how many of their attempts are lost.
 //!
-//! The first trace of a flow chooses its ports. Its attempts begin after its last trace, because the
-//! kernel allows a pair of ports once at a time.
+//! The first trace of a flow chooses its ports. It has no attempts during a trace, because the kernel
+//! allows a pair of ports once at a time.
 
 use std::net::{IpAddr, SocketAddr};
 
-use crate::limits::{FLOW_TRACES_MAX, SEARCH_FLOWS, TRACE_HOPS_MAX};
+use crate::limits::{FLOW_TRACES_MAX, LOSSY_FLOW_TRACES_MAX, SEARCH_FLOWS, TRACE_HOPS_MAX};
 use crate::row::route::ecmp_ports::PortResult;
 use crate::row::route::flow_counts::FlowCount;
 use crate::row::route::trace::{Flow, Trace};
@@ -38,15 +38,25 @@ enum Stage {
     Counting,
 }
 
+/// A flow that needs a trace. The smallest one goes first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct TraceTurn {
+    /// Its traces so far, if it is counting already. Otherwise zero.
+    round: u8,
+    /// The number of the flow.
+    pub number: usize,
+}
+
 impl FlowTable {
     /// The flows to one of so many nodes.
     pub fn new(targets: usize) -> Self {
         Self(vec![FixedFlow::default(); SEARCH_FLOWS / targets.max(1)])
     }
 
-    /// The lowest number of a flow that needs a trace.
-    pub fn untraced(&self) -> Option<usize> {
-        self.0.iter().position(|fixed| fixed.stage == Stage::NeedsTrace)
+    /// The next flow to trace.
+    pub fn untraced(&self) -> Option<TraceTurn> {
+        let flows = self.0.iter().enumerate();
+        flows.filter_map(|(number, fixed)| Some(TraceTurn { round: fixed.round()?, number })).min()
     }
 
     /// Notes that a flow is being traced. Returns its ports, unless the trace has to choose them.
@@ -66,8 +76,7 @@ impl FlowTable {
         if let Some(trace) = trace {
             fixed.add(trace);
         }
-        let is_complete = fixed.has_arrived && !fixed.count.hops.contains(&None);
-        let is_done = is_complete && (number >= RECHECKED || fixed.traces > 1);
+        let is_done = fixed.is_complete() && (number >= RECHECKED || fixed.traces > 1);
         let is_last = fixed.traces >= FLOW_TRACES_MAX;
         fixed.stage = if is_done || is_last { Stage::Counting } else { Stage::NeedsTrace };
     }
@@ -99,9 +108,10 @@ impl FlowTable {
         }
     }
 
-    /// The flows whose traces have ended.
+    /// The flows whose attempts have begun.
     pub fn counts(&self) -> Vec<FlowCount> {
-        let traced = self.counting().filter(|fixed| fixed.flow.is_some());
+        let begun = self.0.iter().filter(|of| of.stage == Stage::Counting || of.count.sent > 0);
+        let traced = begun.filter(|fixed| fixed.flow.is_some());
         traced.map(|fixed| fixed.count.clone()).collect()
     }
 
@@ -111,6 +121,21 @@ impl FlowTable {
 }
 
 impl FixedFlow {
+    fn is_complete(&self) -> bool {
+        self.has_arrived && !self.count.hops.contains(&None)
+    }
+
+    /// See [`TraceTurn`]. `None` if it needs no trace. The more packets a link loses, the more traces
+    /// it takes to see the routers behind it.
+    fn round(&self) -> Option<u8> {
+        let may_show_more = self.count.lost > 0 && self.traces < LOSSY_FLOW_TRACES_MAX;
+        match self.stage {
+            Stage::NeedsTrace => Some(0),
+            Stage::Counting if may_show_more && !self.is_complete() => Some(self.traces),
+            Stage::Counting | Stage::Tracing => None,
+        }
+    }
+
     /// Adds the routers of a trace to those of the earlier ones.
     fn add(&mut self, trace: &Trace) {
         // The ports were in use, so the trace took others.

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::flows::FlowTable;
+use super::flows::{FlowTable, TraceTurn};
 use super::{is_fit, order_burst};
 use crate::context::Context;
 use crate::context::members::Slot;
@@ -110,7 +110,7 @@ impl Search {
             return None;
         }
         let fit = self.pairs.iter().filter(|(slot, _)| cx.members.get(**slot).is_some_and(is_fit));
-        let (number, slot) =
+        let (TraceTurn { number, .. }, slot) =
             fit.filter_map(|(slot, pair)| Some((pair.flows.untraced()?, *slot))).min()?;
         let flow = self.pairs.get_mut(&slot)?.flows.begin_trace(number);
         Some(WantedTrace { id: FlowId { slot, number }, flow })

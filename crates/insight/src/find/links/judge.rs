@@ -9,7 +9,7 @@
 //! Ville's inequality, at most 1 search in 1,000 ever names a healthy part, however often it looks at
 //! the counts. The losses and shares are estimates, so `canary-sim --fabrics` measures the real rate.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 use canary_core::{NodeName, SearchCounts};
@@ -25,6 +25,8 @@ const ERROR_RATE: f64 = 0.001;
 const OUTLIERS: f64 = 0.02;
 /// Each pair needs more than so many traced flows, on average.
 const TRACED_MIN: usize = 3;
+/// With more addresses, each has too few flows, and comparing all pairs of them would take seconds.
+const ADDRESSES_MAX: usize = 512;
 /// If so many flows have changed their route, the ports do not decide it.
 const CHANGED_MAX: usize = 3;
 /// The shares of lossy flows that are tried for losses without a part.
@@ -103,7 +105,8 @@ fn check_traces(counts: &BTreeMap<NodeName, SearchCounts>) -> Result<(), Unplace
     if flows.iter().filter(|flow| flow.has_changed).count() >= CHANGED_MAX {
         return Err(Unplaced::ChangingRoutes);
     }
-    if flows.len() <= begun * TRACED_MIN {
+    let addresses: BTreeSet<_> = flows.iter().flat_map(|flow| &flow.hops).collect();
+    if flows.len() <= begun * TRACED_MIN || addresses.len() > ADDRESSES_MAX {
         return Err(Unplaced::TooFewFlows);
     }
     Ok(())
