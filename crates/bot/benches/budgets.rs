@@ -4,7 +4,8 @@
 //! In the first part, one real bot is in a large mesh whose other hosts are test programs. They
 //! cause the work that real bots would. In the second part,
 //! forty real bots are idle, without TLS and with it. To run only this part, use
-//! `cargo bench -p canary-bot --bench budgets -- forty`.
+//! `cargo bench -p canary-bot --bench budgets -- forty`. After sizes, a path names another program for
+//! the first part.
 
 #![allow(clippy::unwrap_used, clippy::print_stdout, missing_docs)]
 
@@ -14,7 +15,7 @@ mod peers;
 mod support;
 
 use std::net::SocketAddr;
-use std::process::ExitCode;
+use std::process::{Command, ExitCode};
 use std::time::{Duration, Instant};
 
 use peers::Peers;
@@ -73,7 +74,8 @@ fn rest(duration: Duration) {
 fn full_matrix_of(hosts: usize, cpu_max: f64, resident_max_mb: f64) -> bool {
     let mut plan = Plan { seeds: Vec::new(), ..plans(1).remove(0) };
     plan.add(&["--tls", "shared", "--mesh-token", peers::MESH_TOKEN]);
-    let bot = plan.start();
+    let program = std::env::args().skip(1).find(|argument| argument.contains('/'));
+    let bot = program.map_or_else(|| plan.start(), |path| plan.start_by(Command::new(path)));
     let mesh: SocketAddr = plan.target().parse().unwrap();
     let pair_interval = || {
         let state = get(bot.api(), "/api/v2/mesh").unwrap().body;

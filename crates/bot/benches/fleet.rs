@@ -1,7 +1,7 @@
 //! Measures a fleet whose nodes come and go, and exits with 1 if a limit is exceeded.
 //!
-//! `cargo bench -p canary-bot --bench fleet -- [PART [SIZE [PROGRAM]]]` runs one part: `report` with
-//! days, `joins` with seconds, or `memory` with nodes.
+//! `cargo bench -p canary-bot --bench fleet -- [PART [SIZE [PROGRAM]]]` runs one part: `report` or
+//! `service` with days, `joins` with seconds, or `memory` with nodes.
 
 #![allow(clippy::unwrap_used, clippy::print_stdout, missing_docs)]
 
@@ -26,6 +26,9 @@ fn main() -> ExitCode {
     let mut kept = true;
     if part.as_ref().is_none_or(|part| part == "report") {
         kept &= report::run(size.unwrap_or(30));
+    }
+    if part.as_ref().is_none_or(|part| part == "service") {
+        kept &= report::of_service(size.unwrap_or(30));
     }
     if part.as_ref().is_none_or(|part| part == "joins") {
         kept &= joins::run(size.unwrap_or(300));
