@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::time::Duration;
 
-use canary_core::{Config, Labels, ServiceCheck, Wall};
+use canary_core::{Config, Failure, Labels, ServiceCheck, Wall};
 use canary_history::{Answer, CheckHistory, Finding, Record, Recorder};
 use canary_insight::{Culprit, Id, Insight, Severity};
 use canary_sim::{Effect, HostId, Impairment, Link, World};
@@ -142,6 +142,25 @@ fn a_loss_that_makes_connections_fail_stays_one_incident_and_hides_no_outage() {
     mesh.impair_paths(Effect::Drop(1.0), ALL);
     mesh.pass(60);
     assert!(mesh.summaries.values().any(|one| one.contains("failed")), "{:?}", mesh.summaries);
+}
+
+#[test]
+fn a_service_that_is_blocked_for_one_host_is_still_judged_for_the_others() {
+    let mut mesh = Mesh::new(&[DB], Link::default());
+    mesh.world.fail_service(HostId(5), &mesh.checks[0], Some(Failure::Timeout));
+    mesh.pass(120);
+    mesh.impair_paths(DELAY, ALL);
+    mesh.pass(240);
+    let summaries: Vec<_> = mesh.summaries.values().collect();
+    assert!(mesh.open == 2 && summaries.iter().any(|one| one.contains("slow")), "{summaries:?}");
+}
+
+#[test]
+fn a_slow_path_explains_the_slow_answers_of_a_name_server() {
+    let mut mesh = Mesh::new(&[DB, "dns:db.example.net"], Link::default());
+    mesh.impair_paths(Effect::Delay(Duration::from_millis(400)), ALL);
+    mesh.pass(400);
+    mesh.assert_one(&["the network between all hosts and db"]);
 }
 
 #[test]

@@ -27,6 +27,8 @@ impl PairRoute {
         [source, target]: [String; 2],
     ) -> Result<Self, AskError> {
         let nodes = node_names(server).await?;
+        let is_reversed = meant(&nodes, source.clone()).is_err() && is_check(server, &source).await;
+        let [source, target] = if is_reversed { [target, source] } else { [source, target] };
         let source = meant(&nodes, source)?;
         let target = match meant(&nodes, target.clone()) {
             Err(_) if is_check(server, &target).await => target,

@@ -4,7 +4,7 @@
 //! fails for any bot, all bots measure it. Then the results show where the fault is. Each bot itself
 //! measures the gateway and the name servers of its host.
 //!
-//! Devices and firewalls limit the rate of pings. So a fault never adds any, and a loss halves them.
+//! Devices and firewalls limit the rate of pings. So a fault adds few, and a loss halves them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -36,10 +36,10 @@ use crate::util::time::{Time, Wall};
 
 /// The label that names the zone of a node.
 const ZONE: &str = "zone";
-/// A service is measured more often if it has lost so many packets lately, and this share of them.
-/// A working line loses fewer.
+/// A service is measured more often if it has lost so many packets lately, in this share of its
+/// round trips. A working line loses fewer.
 const LOSSY_FROM: u32 = 2;
-const LOSSY_RATIO: f64 = 0.05;
+const LOSSY_RATIO: f64 = 0.03;
 
 /// A check that this bot has.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -382,7 +382,8 @@ impl OwnCheck {
 
     /// The shortest pause if all bots measure it.
     fn pause_of_all(&self) -> Duration {
-        CHECK_PAUSE_PER_BOT.saturating_mul(u32::try_from(self.bots).unwrap_or(u32::MAX))
+        let per_bot = if self.is_ping() { PING_PAUSE_PER_BOT } else { CHECK_PAUSE_PER_BOT };
+        per_bot.saturating_mul(u32::try_from(self.bots).unwrap_or(u32::MAX))
     }
 
     /// Whether this bot measures it now. Each bot does so once after its start, so that it knows

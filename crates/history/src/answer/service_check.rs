@@ -2,6 +2,7 @@
 //! get the tests of a pair. The times of the server are recorded apart, so it can be named instead.
 
 use std::ops::Range;
+use std::time::Duration;
 
 use canary_core::check_path::{server_name, target_name};
 use canary_core::{CheckKind, Failure, LatencyCode, NodeName, ServiceCheck, Wall};
@@ -211,10 +212,12 @@ impl CheckHistory {
     fn slow_server(&self, question: &Question<'_>) -> Option<Fault> {
         let span = minutes(&question.period);
         let samples = self.server.samples.range(span.clone());
-        let slow = samples.filter(|(_, sample)| has_slow_answers(sample)).count();
-        let words = format!("{} was slow to answer for {slow} min", question.target);
+        let mut slow: Vec<_> = samples.filter_map(|(_, sample)| slow_answer(sample)).collect();
+        slow.sort_unstable();
+        let millis = slow.get(slow.len() / 2)?.as_millis();
+        let words =
+            format!("{} was slow to answer ({millis} ms) for {} min", question.target, slow.len());
         match self.network.median(&span) {
-            _ if slow == 0 => None,
             Some(_) => Some(Fault::counted(words, Answer::NotNetwork)),
             None => {
                 let words = format!("{words}, which may be the server or the network to it");
@@ -228,9 +231,8 @@ fn is_silence(failure: Failure) -> bool {
     matches!(failure, Failure::Timeout | Failure::Unreachable)
 }
 
-fn has_slow_answers(sample: &Sample) -> bool {
-    sample
-        .median()
-        .zip(sample.usual)
-        .is_some_and(|(took, usual)| is_slow_answer(took, usual.decode()))
+/// The median time of the answers of a minute, if people feel it.
+fn slow_answer(sample: &Sample) -> Option<Duration> {
+    let usual = sample.usual?.decode();
+    sample.median().filter(|took| is_slow_answer(*took, usual))
 }

@@ -90,7 +90,8 @@ impl ServiceFaults {
             output.findings.extend(unseen.cloned());
             let inputs = CheckInputs { checks: &checks, faults, cut_off: &cut_off, snapshot };
             self.add_failing(inputs, tracker, &mut output);
-            self.impaired.read(inputs, &due_checks(&output.findings), tracker);
+            let failing: Vec<_> = output.findings.iter().filter_map(due).collect();
+            self.impaired.read(inputs, &failing, tracker);
         }
         self.impaired.add_findings(faults, &mut output);
         output.knowledge.extend(self.cluster.knowledge(snapshot));
@@ -155,8 +156,8 @@ impl ServiceFaults {
             // A check that was known to fail while its gateway worked keeps its incident.
             let follows_gateway = !were_due.contains(one.check) && one.lacks_gateway(&lacking);
             let follows_loss = !were_due.contains(one.check)
-                && one.may_be_loss()
-                && one.names().any(|host| self.impaired.loses_packets(one.check, host));
+                && one.may_be_loss(&checks[one.check])
+                && one.names().any(|host| self.impaired.explains_timeouts(one.check, host));
             if follows_gateway || one.follows_from_other(&lacking, &failing) {
                 explained.push(one.check.clone());
             } else if follows_loss {

@@ -151,7 +151,9 @@ impl Headline<'_> {
                     tense.verb("exceed", "exceeded")
                 )
             }
-            Subkind::CheckFailed if self.parts.latency.is_some() => format!("{who} {is} slow"),
+            Subkind::CheckFailed if self.parts.latency.is_some() => {
+                format!("{who} {} slow", if who.contains(", ") { are } else { is })
+            }
             Subkind::CheckFailed => format!("A check {}: {who}", tense.verb("fails", "failed")),
         }
     }

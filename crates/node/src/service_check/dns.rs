@@ -95,7 +95,11 @@ pub(super) async fn resolves(
     let mut problem = MeasureError::NotTried;
     while let Some(answer) = answers.next().await {
         match answer {
-            Ok(reply) => return reply.found(begun),
+            Ok(reply) if matches!(problem, MeasureError::NotTried) => return reply.found(begun),
+            // The wait for an earlier server is a fault of that one, and no slow answer.
+            Ok(reply) => {
+                return Ok(CheckReport { path: PathReport::default(), ..reply.found(begun)? });
+            }
             Err(error) => problem = error,
         }
     }

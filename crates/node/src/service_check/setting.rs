@@ -187,7 +187,7 @@ pub enum CheckSettingError {
     Name,
     /// This kind of check does not have an option.
     #[error(
-        "it has an unknown option or value; write name=NAME, rtt=20ms, loss=1% or judge=up, or size=1472 for ping:; closed: has only name, and host has none"
+        "it has an unknown option or value; write name=NAME, rtt=20ms (at most 60s), loss=1% (below 100%) or judge=up, or size=1472 for ping:; closed: has only name, and host has none"
     )]
     Option,
 }

@@ -7,8 +7,8 @@ use std::time::Duration;
 use canary_core::check_path::{self, server_name, target_name};
 use canary_core::{CheckKind, NodeName, ServiceCheck, Site, Snapshot, Wall};
 use canary_history::{
-    CheckHistory, Incident as Known, IncidentKind, Minute, Record, USUAL_MINUTES, Wanted,
-    first_record, zone,
+    CheckHistory, Incident as Known, IncidentKind, Minute, Record, Spans, Times, USUAL_MINUTES,
+    Wanted, first_record, zone,
 };
 use canary_insight::Subkind;
 
@@ -18,8 +18,11 @@ use super::questions::Reading;
 use crate::json::Incident;
 use crate::v2::service_check::row_of;
 
-/// The most nodes whose records are read for one question.
-const SOURCES_MAX: usize = 12;
+/// One question reads the records of at most so many nodes, and for so many times its period.
+const SOURCES_MAX: usize = 64;
+const PERIODS_MAX: u32 = 12;
+/// In a longer period, a node that does not measure now is only read for a time without a record.
+const SHORT_PERIOD: Duration = Duration::from_secs(24 * 3600);
 
 /// The check that people mean by a name. Of several, one that the `source` has goes first. A check
 /// that no bot has any more is found by its whole text.
@@ -93,10 +96,19 @@ fn neighbours(source: &NodeName, check: &ServiceCheck, snapshot: &Snapshot) -> B
     near.map(|other| other.name.clone()).collect()
 }
 
+pub(super) fn length(periods: impl IntoIterator<Item = Range<Wall>>) -> Duration {
+    periods.into_iter().map(|period| period.end.since(period.start)).sum()
+}
+
 /// How long the path was measured in a period.
 pub(super) fn measured(history: &CheckHistory, period: &Range<Wall>) -> Duration {
-    let gaps = history.gaps(period).into_iter().map(|gap| gap.end.since(gap.start));
-    period.end.since(period.start).saturating_sub(gaps.sum())
+    period.end.since(period.start).saturating_sub(length(history.gaps(period)))
+}
+
+/// The parts of a period in which none of the paths was measured.
+pub(super) fn unmeasured(records: &[CheckHistory], period: &Range<Wall>) -> Spans {
+    let gaps = records.iter().map(|history| Spans::from_iter(history.gaps(period)));
+    gaps.fold(Spans::from_iter([period.clone()]), |common, own| common.and(&own))
 }
 
 async fn recall(
@@ -127,24 +139,36 @@ async fn recall(
 /// their start and during faults, which would distort the figures.
 pub(super) async fn records_among(
     reading: &Reading,
-    nodes: &BTreeSet<NodeName>,
+    nodes: &Times,
     check: &ServiceCheck,
     period: &Range<Wall>,
 ) -> Vec<CheckHistory> {
     let now = measuring(check, &reading.source.snapshot());
-    let (present, others): (Vec<_>, Vec<_>) = nodes.iter().partition(|node| now.contains(node));
-    let mut records = Vec::new();
-    let mut longest = Duration::ZERO;
-    for source in present.iter().chain(&others).take(SOURCES_MAX) {
-        if !now.contains(source) && longest * 2 > period.end.since(period.start) {
+    let (present, others): (Vec<_>, Vec<_>) = nodes.iter().partition(|(of, _)| now.contains(of));
+    let whole = period.end.since(period.start);
+    let mut budget = whole * PERIODS_MAX;
+    let mut lacking = Spans::from_iter([period.clone()]);
+    let mut read = Vec::new();
+    for (source, time) in present.into_iter().chain(others) {
+        let Some(stay) = time.periods().reduce(|first, later| first.start..later.end) else {
+            continue;
+        };
+        let stayed = stay.end.since(stay.start);
+        let is_covered = length(lacking.within(&stay)) * 2 < stayed;
+        if whole > SHORT_PERIOD && is_covered && !now.contains(source) {
+            continue;
+        }
+        if stayed > budget || read.len() == SOURCES_MAX {
             break;
         }
-        let history = recall(reading, source, check, period).await;
-        longest = longest.max(measured(&history, period));
-        records.push(history);
+        budget -= stayed;
+        let history = recall(reading, source, check, &stay).await;
+        lacking = lacking.and(&Spans::from_iter(history.gaps(period)));
+        read.push((measured(&history, period), stayed, history));
     }
-    records.retain(|history| measured(history, period) * 2 > longest);
-    records
+    let longest = read.iter().map(|(measured, ..)| *measured).max().unwrap_or_default();
+    read.retain(|(measured, stayed, _)| *measured * 2 > longest.min(*stayed));
+    read.into_iter().map(|(.., history)| history).collect()
 }
 
 /// The record of a source. If it has gaps, a longer one of its zone takes its place.
@@ -163,7 +187,9 @@ pub(super) async fn record_for(
     if is_chosen || own.gaps(period).is_empty() {
         return own;
     }
-    let others = records_among(reading, &neighbours(source, check, &snapshot), check, period).await;
+    let near = neighbours(source, check, &snapshot).into_iter();
+    let near = near.map(|node| (node, Spans::from_iter([period.clone()]))).collect();
+    let others = records_among(reading, &near, check, period).await;
     let longer = others.into_iter().filter(|other| measured(other, period) > length + length / 4);
     longer.max_by_key(|other| measured(other, period)).unwrap_or(own)
 }

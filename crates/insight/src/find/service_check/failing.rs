@@ -148,9 +148,10 @@ impl<'a> FailingCheck<'a> {
     }
 
     /// Whether a loss of packets can be the cause: it times out, and no host waits long for an answer.
-    pub(super) fn may_be_loss(&self) -> bool {
+    pub(super) fn may_be_loss(&self, by: &CheckedBy) -> bool {
         let mut results = self.hosts.iter().map(|host| host.result);
         self.failure == Failure::Timeout
+            && !is_down(by)
             && results.all(|result| result.at.since(result.since) < MODEL.undecided_max)
     }
 

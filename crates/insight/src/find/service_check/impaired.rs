@@ -17,7 +17,7 @@ use crate::model::limits::LASTS_MIN;
 use crate::model::{Layer, MODEL};
 use crate::track::Tracker;
 use crate::types::facts::service_check::{
-    CheckProblem, CheckRemark, ImpairedChecks, Impairment, Scope,
+    CheckProblem, CheckRemark, FailingChecks, ImpairedCheck, ImpairedChecks, Impairment, Scope,
 };
 use crate::types::facts::{Doubt, Hold, Statement};
 use crate::types::finding::{Finding, Key, SourceOutput, wall};
@@ -37,8 +37,8 @@ pub(super) struct ImpairedPaths {
     /// The checks that each open incident has listed at any time.
     members: BTreeMap<Key, Members>,
     explained: Vec<Explained>,
-    /// The checks of which a loss has made many connections fail since the latest reading.
-    critical: BTreeSet<ServiceCheck>,
+    /// The servers to which a loss has made many connections fail since the latest reading.
+    critical: BTreeSet<String>,
 }
 
 /// A check that suffers from a fault of the mesh.
@@ -60,24 +60,24 @@ impl ImpairedPaths {
         now.since(self.read_at) >= MODEL.step && self.paths.values().any(Paths::is_suspect)
     }
 
-    /// Whether a host loses packets on its path to the server of a check, beyond chance.
-    pub(super) fn loses_packets(&self, check: &ServiceCheck, host: &NodeName) -> bool {
+    /// Whether a loss on the path from a host to the server of a check explains its timeouts.
+    pub(super) fn explains_timeouts(&self, check: &ServiceCheck, host: &NodeName) -> bool {
         let mut of_server = self.paths.values().filter(|paths| paths.check.host() == check.host());
-        of_server.any(|paths| paths.loses_packets(host))
+        of_server.any(|paths| paths.explains_timeouts(host))
     }
 
     /// Takes the failures of a check that follow from a loss.
     pub(super) fn add_failures(&mut self, failing: &FailingCheck<'_>) {
         if failing.hosts.len() > 1 && failing.column.comes_and_goes && failing.fails_often {
-            self.critical.insert(failing.check.clone());
+            self.critical.insert(failing.check.host().to_owned());
         }
     }
 
-    /// Reads the new attempts. The checks that are `failing` have a finding already.
+    /// Reads the new attempts. The checks that are `failing` have a finding for those hosts.
     pub(super) fn read(
         &mut self,
         inputs: CheckInputs<'_>,
-        failing: &BTreeSet<ServiceCheck>,
+        failing: &[&FailingChecks],
         tracker: &Tracker,
     ) {
         let CheckInputs { checks, snapshot, .. } = inputs;
@@ -91,7 +91,7 @@ impl ImpairedPaths {
         self.explained.clear();
         let critical = std::mem::take(&mut self.critical);
         let mut findings = Vec::new();
-        let mut taken = failing.clone();
+        let mut worse = Vec::new();
         for impairment in IMPAIRMENTS {
             let mut causes = Vec::new();
             for (check, paths) in &mut self.paths {
@@ -101,7 +101,10 @@ impl ImpairedPaths {
                 self.explained.extend(
                     fault.map(|of| Explained { check: check.clone(), fault: of.key.clone() }),
                 );
-                if fault.is_some() || taken.contains(check) {
+                if fault.is_some()
+                    || failing.iter().any(|failing| fails_too(failing, &cause))
+                    || worse.iter().any(|worse| follows_from(worse, &cause.facts))
+                {
                     paths.clear(impairment);
                     continue;
                 }
@@ -110,12 +113,11 @@ impl ImpairedPaths {
                     is_of_site(check, &checks[check], |host| hosts.contains(host), snapshot);
                 causes.push(cause);
             }
-            // A full queue loses packets and delays them, and long round trips delay the answer.
             let harmful = causes.iter().filter(|cause| cause.hold.is_none());
-            taken.extend(harmful.map(|cause| cause.facts.check.clone()));
+            worse.extend(harmful.map(|cause| cause.facts.clone()));
             for (key, together) in self.group(impairment, causes) {
                 let is_critical = impairment == Impairment::Loss
-                    && together.iter().any(|cause| critical.contains(&cause.facts.check));
+                    && together.iter().any(|cause| critical.contains(cause.facts.check.host()));
                 let severity = if is_critical { Severity::Critical } else { Severity::Warning };
                 let found = finding(key, impairment, together, tracker, snapshot);
                 findings.extend(found.map(|found| Finding { severity, ..found }));
@@ -201,6 +203,20 @@ impl ImpairedPaths {
     }
 }
 
+/// Whether a check fails for one of the hosts that show an impairment.
+fn fails_too(failing: &FailingChecks, cause: &Cause) -> bool {
+    failing.all.iter().any(|one| one.check == cause.facts.check)
+        && cause.witnesses.iter().any(|host| failing.hosts.contains(&host.name))
+}
+
+/// A full queue loses packets and delays them, and long round trips delay the answer. If a check cannot
+/// time the network, another one shows it.
+fn follows_from(worse: &ImpairedCheck, later: &ImpairedCheck) -> bool {
+    let may_share_path = worse.delay.is_some() && !later.has_round_trip;
+    (worse.check == later.check || may_share_path)
+        && later.hosts.iter().any(|host| worse.hosts.contains(host))
+}
+
 /// Paths may share a link. Servers share nothing, unless they have one address or resolve names.
 fn have_one_cause(impairment: Impairment, one: &Cause, other: &Cause) -> bool {
     let checks = [&one.facts.check, &other.facts.check];
@@ -255,8 +271,8 @@ fn finding(
 ) -> Option<Finding> {
     let now = snapshot.now;
     together.retain(|cause| !cause.has_faded);
-    // The check that is named first must be one that suffers for certain.
-    together.sort_by_key(|cause| cause.hold.is_some());
+    // The first check describes all. It must suffer for certain, and should show for which hosts.
+    together.sort_by_key(|cause| (cause.hold.is_some(), cause.lead < MODEL.lead));
     let first = together.first()?;
     let is_open = tracker.is_open(&key);
     let since = together.iter().map(|cause| cause.since).min()?;

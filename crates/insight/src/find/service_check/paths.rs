@@ -21,6 +21,8 @@ pub(super) const IMPAIRMENTS: [Impairment; 3] =
     [Impairment::Loss, Impairment::SlowPath, Impairment::SlowAnswer];
 /// A round trip can lose the request or the answer.
 const PACKETS: i32 = 2;
+/// A check has failed after two measurements, each of which sends its first packet three times.
+const TRIES_OF_FAILURE: i32 = 6;
 /// A host measures a service seldom, so one break of a second spoils a large share of its attempts.
 /// A cause must show at so many times that are further apart than a measurement takes.
 const SIGNS_MIN: usize = 4;
@@ -153,10 +155,12 @@ impl Paths {
         self.searches.values().any(|search| has_signs(search) && !search.fit.is_over())
     }
 
-    /// Whether the attempts show a loss that includes this host. In an outage, none is answered.
-    pub(super) fn loses_packets(&self, host: &NodeName) -> bool {
+    /// Whether this host suffers from a loss that makes more results fail than chance does. It needs
+    /// recent signs, because no attempt is answered in an outage.
+    pub(super) fn explains_timeouts(&self, host: &NodeName) -> bool {
         self.searches.get(&Impairment::Loss).is_some_and(|search| {
             search.fit.nats >= MODEL.opens
+                && search.fit.rate.powi(TRIES_OF_FAILURE) >= MODEL.fails_by_chance_min
                 && search.fit.quiet() <= CHECKS_MISSING_MAX
                 && search.blames(host)
         })

@@ -22,8 +22,9 @@ pub(super) fn describe(ImpairedChecks { impairment, all }: &ImpairedChecks) -> D
     let advice = advice(*impairment, first, all.len());
     let mut draft = match first.delay {
         None => {
-            let RecentResults { failed, all } = first.results;
-            let share = format!("{} % of the packets", loss_percent(failed / all, 2.0));
+            let lost: f64 = all.iter().map(|one| one.results.failed).sum();
+            let round_trips: f64 = all.iter().map(|one| one.results.all).sum();
+            let share = format!("{} % of the packets", loss_percent(lost / round_trips, 2.0));
             let head = format!("about {share} between {hosts} and {subject} have been lost");
             let mut draft = Draft::new(head, advice);
             draft.loss = Some(format!("{share} between {hosts} and {title}"));

@@ -9,7 +9,7 @@ use crate::json::{NetworkReport, ReportDirection};
 use crate::v2::history::past::away;
 use crate::v2::history::questions::Reading;
 use crate::v2::history::service_check::{
-    incidents_about, measured, record_for, records_among, substitute,
+    incidents_about, length, measured, record_for, records_among, substitute, unmeasured,
 };
 use crate::v2::views::time;
 
@@ -31,12 +31,12 @@ pub(super) async fn make(
             notes += &substitute(host, &history);
             vec![history]
         }
-        None => records_among(reading, &hosts.nodes, check, &period).await,
+        None => records_among(reading, &hosts.times, check, &period).await,
     };
     let findings: Vec<_> =
         records.iter().map(|history| history.judge(period.clone(), &[])).collect();
-    let lengths = records.iter().map(|history| measured(history, &period).as_secs_f64());
-    let seconds: f64 = lengths.clone().sum();
+    let seconds: f64 = records.iter().map(|of| measured(of, &period).as_secs_f64()).sum();
+    let lacking = length(unmeasured(&records, &period).periods());
     let failing = findings.iter().map(|finding| finding.failing);
     let down = failing.clone().sum::<Duration>().as_secs_f64();
     let mut medians: Vec<_> = findings.iter().filter_map(|finding| finding.median).collect();
@@ -64,7 +64,7 @@ pub(super) async fn make(
         counting: COUNTING.to_owned(),
         down_seconds: down / records.len().max(1) as f64,
         any_down_seconds: failing.max().unwrap_or_default().as_secs(),
-        measured_ratio: lengths.fold(0.0, f64::max) / period.end.since(period.start).as_secs_f64(),
+        measured_ratio: 1.0 - lacking.div_duration_f64(period.end.since(period.start)),
         median_seconds: medians.get(medians.len() / 2).map(Duration::as_secs_f64),
         worst_seconds: findings.iter().filter_map(|of| of.worst).max().map(|of| of.as_secs_f64()),
         directions: vec![ReportDirection {
