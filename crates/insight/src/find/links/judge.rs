@@ -40,6 +40,8 @@ const TWIN_EVIDENCE: f64 = 6.0;
 const OWN_WEIGHT: f64 = 3.0;
 /// A part lies beside a silent router if fewer than one in so many of its flows show its neighbours.
 const ANSWERED_ONE_IN: usize = 4;
+/// If a greater share of lossy flows than of clean ones has gaps, by this much, the part may be in them.
+const GAPS_MAX: f64 = 0.25;
 /// The most parts that a search without a result lists.
 const LISTED_MAX: usize = 3;
 
@@ -92,6 +94,10 @@ pub fn locate(counts: &BTreeMap<NodeName, SearchCounts>) -> Result<LossyPart, Un
     if fits[0].unexplained(&flows) > lead || fits[0].has_twin(&candidates, &flows) {
         return Err(silence_or(Unplaced::NoSinglePart, &flows));
     }
+    if gap_share(&flows, |flow| flow.lossy) > gap_share(&flows, |flow| 1.0 - flow.lossy) + GAPS_MAX
+    {
+        return Err(Unplaced::SilentRouters);
+    }
     let part = common_part(&fits, &flows, &routers)?;
     let passing = fits[0].candidate.passing.flows.count_ones(..);
     Ok(LossyPart { part, loss: fits[0].loss(&flows), passing, flows: flows.all.len() })
@@ -110,6 +116,12 @@ fn check_traces(counts: &BTreeMap<NodeName, SearchCounts>) -> Result<(), Unplace
         return Err(Unplaced::TooFewFlows);
     }
     Ok(())
+}
+
+/// The share of the flows whose routes have a gap, each with a weight.
+fn gap_share(flows: &Flows<'_>, weight: fn(&Flow<'_>) -> f64) -> f64 {
+    let with_gap = flows.all.iter().filter(|flow| flow.count.hops.contains(&None));
+    with_gap.map(weight).sum::<f64>() / flows.all.iter().map(weight).sum::<f64>().max(1.0)
 }
 
 /// Silent routers are the reason for a missing result if most lossy flows pass one.
