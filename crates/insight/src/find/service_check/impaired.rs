@@ -63,7 +63,7 @@ impl ImpairedPaths {
     /// Whether a loss on the path from a host to the server of a check explains its timeouts.
     pub(super) fn explains_timeouts(&self, check: &ServiceCheck, host: &NodeName) -> bool {
         let mut of_server = self.paths.values().filter(|paths| paths.check.host() == check.host());
-        of_server.any(|paths| paths.explains_timeouts(host))
+        of_server.any(|paths| paths.explains_timeouts(host, self.read_at))
     }
 
     /// Takes the failures of a check that follow from a loss.

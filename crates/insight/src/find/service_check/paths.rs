@@ -155,15 +155,17 @@ impl Paths {
         self.searches.values().any(|search| has_signs(search) && !search.fit.is_over())
     }
 
-    /// Whether this host suffers from a loss that makes more results fail than chance does. It needs
-    /// recent signs, because no attempt is answered in an outage.
-    pub(super) fn explains_timeouts(&self, host: &NodeName) -> bool {
-        self.searches.get(&Impairment::Loss).is_some_and(|search| {
-            search.fit.nats >= MODEL.opens
-                && search.fit.rate.powi(TRIES_OF_FAILURE) >= MODEL.fails_by_chance_min
-                && search.fit.quiet() <= CHECKS_MISSING_MAX
-                && search.blames(host)
-        })
+    /// Whether this host suffers from a loss that makes more results fail than chance does. Only recent
+    /// attempts count, because none is answered in an outage.
+    pub(super) fn explains_timeouts(&self, host: &NodeName, now: Time) -> bool {
+        let Some(search) = self.searches.get(&Impairment::Loss) else { return false };
+        let recent = search.blamed_results().filter(|one| now.since(one.at) <= CHECKS_MISSING_MAX);
+        let lost: f64 = recent.clone().map(|result| result.bad).sum();
+        let all: f64 = recent.map(|result| result.all).sum();
+        let failing = (lost / all.max(1.0)).powi(TRIES_OF_FAILURE);
+        search.fit.nats >= MODEL.opens
+            && search.blames(host)
+            && failing >= MODEL.fails_by_chance_min
     }
 
     /// Forgets the attempts, because another fault explains them.
