@@ -107,7 +107,7 @@ impl Tolerance {
     }
 
     /// The tolerance of a host without CPU time. No line causes that, however long it is.
-    pub(crate) fn of_late_host(self) -> Self {
+    pub(crate) fn of_starved_host(self) -> Self {
         Self { round_trip: Some(SHORT), ..self }
     }
 

@@ -51,7 +51,7 @@ impl Scene<'_> {
         let mut effect = Effect::measure(found, summary.since, counts, self.snapshot);
         let lateness = Lateness::classify(&found.block, &found.fit, counts);
         if matches!(lateness, Lateness::OneHost(_)) {
-            effect.tolerance = effect.tolerance.of_late_host();
+            effect.tolerance = effect.tolerance.of_starved_host();
         }
         if is_open && !self.is_layer(Layer::Large) && effect.harm.has_faded(effect.tolerance) {
             return None;
