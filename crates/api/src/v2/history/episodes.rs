@@ -8,6 +8,7 @@ use canary_history::{Minute, Record, Seconds, StoredEvent, when};
 use canary_insight::{Assessment, Subkind};
 use serde::{Deserialize, Serialize};
 
+use super::service_check::checks_of;
 use crate::json::{Event, Incident, NodeRoute};
 use crate::v2::views::time;
 
@@ -189,8 +190,10 @@ pub(crate) fn episodes(
             }
             _ => {}
         }
-        let extent =
-            |of: &Episode| (includes(of), of.incident.is_critical(), of.incident.pairs.explained);
+        let extent = |of: &Episode| {
+            let harmed = of.incident.pairs.explained + checks_of(&of.incident).len();
+            (includes(of), of.incident.is_critical(), harmed)
+        };
         let replaces = match view {
             View::At(at) => seen <= at && later.until.is_none(),
             View::Worst | View::Of(_) => extent(&later) >= extent(episode),
