@@ -265,6 +265,8 @@ fn three_bots_of_a_zone_measure_a_service_and_all_do_when_it_fails_for_another_z
             bots[6].ask(command).1
         );
     }
+    let (_, earlier) = bots[6].ask(&["matrix", "--at=-2s"]);
+    assert!(earlier.contains("host-1") && !earlier.contains("check:"), "{earlier}");
 }
 
 #[test]

@@ -6,10 +6,10 @@
 mod sample;
 mod visitor;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 
-use canary_core::{Failure, LatencyCode, NodeName, Status, Wall, stable_hash};
+use canary_core::{Failure, LatencyCode, NodeName, Status, Wall, check_path, stable_hash};
 
 use self::sample::{Before, FAILED_BEFORE, put_sample, read_sample, read_state, state};
 pub(crate) use self::sample::{StoredSample, worst};
@@ -47,6 +47,8 @@ mod kind {
     /// The lost packets of the pairs in the next row, by direction. It stands before [`UNMEASURED`],
     /// because earlier releases expect that kind directly before the row.
     pub(super) const LOST: u8 = 9;
+    /// A row whose targets are services. Earlier releases would take them for nodes.
+    pub(super) const SERVICES: u8 = 10;
 }
 
 /// The pairs of one source in one minute, sorted by target.
@@ -161,6 +163,10 @@ impl Wanted {
         Self { source: node.clone(), target: node, nodes: false, ..Self::all(minutes) }
     }
 
+    fn is_of_minutes(&self) -> bool {
+        self.target.is_some() && self.target == self.source
+    }
+
     fn includes(&self, at: Wall) -> bool {
         self.minutes.contains(&Minute::of(at))
     }
@@ -182,12 +188,19 @@ pub enum FormatError {
 pub struct Writer {
     bytes: Vec<u8>,
     names: BTreeMap<NodeName, u32>,
+    /// The numbers of the names that stand for services.
+    services: BTreeSet<u32>,
     before: BTreeMap<(u32, u32), Before>,
 }
 
 impl Default for Writer {
     fn default() -> Self {
-        Self { bytes: MAGIC.to_vec(), names: BTreeMap::new(), before: BTreeMap::new() }
+        Self {
+            bytes: MAGIC.to_vec(),
+            names: BTreeMap::new(),
+            services: BTreeSet::new(),
+            before: BTreeMap::new(),
+        }
     }
 }
 
@@ -249,16 +262,27 @@ impl Writer {
             row.samples.iter().map(|(target, sample)| (self.index_of(target), *sample)).collect();
         indices.sort_unstable_by_key(|(index, _)| *index);
         indices.dedup_by_key(|(index, _)| *index);
-        self.put_values(kind::LOST, &indices, |Sample { lost: [there, back], .. }| {
+        let (services, nodes): (Vec<_>, Vec<_>) =
+            indices.into_iter().partition(|(index, _)| self.services.contains(index));
+        if !nodes.is_empty() || services.is_empty() {
+            self.put_samples(kind::ROW, source, row.minute, &nodes);
+        }
+        if !services.is_empty() {
+            self.put_samples(kind::SERVICES, source, row.minute, &services);
+        }
+    }
+
+    fn put_samples(&mut self, kind: u8, source: u32, minute: Minute, indices: &[(u32, Sample)]) {
+        self.put_values(kind::LOST, indices, |Sample { lost: [there, back], .. }| {
             Some(u64::from(*back) << 16 | u64::from(*there)).filter(|both| *both != 0)
         });
-        self.put_values(kind::UNMEASURED, &indices, |sample| {
+        self.put_values(kind::UNMEASURED, indices, |sample| {
             Some(sample.unmeasured.bits()).filter(|bits| *bits != 0)
         });
-        self.put_values(kind::USUAL, &indices, |sample| Some(sample.usual?.get().into()));
+        self.put_values(kind::USUAL, indices, |sample| Some(sample.usual?.get().into()));
         let mut body = Vec::new();
         put(&mut body, source.into());
-        put(&mut body, row.minute.0.into());
+        put(&mut body, minute.0.into());
         let mut next = 0;
         // Successive indices form a run, which has one head.
         for run in indices.chunk_by(|(a, _), (b, _)| a + 1 == *b) {
@@ -271,7 +295,7 @@ impl Writer {
                 put_sample(&mut body, sample, before);
             }
         }
-        self.append(kind::ROW, &body);
+        self.append(kind, &body);
     }
 
     /// Writes a value that few samples of a row have.
@@ -295,6 +319,7 @@ impl Writer {
         }
         let index = self.names.len() as u32;
         self.names.insert(name.clone(), index);
+        self.services.extend(check_path::is_of_service(name).then_some(index));
         let mut body = Vec::new();
         put(&mut body, name.as_str().len() as u64);
         body.extend(name.as_str().as_bytes());
@@ -506,7 +531,9 @@ impl<'a> Decoder<'a> {
                     return Err(Malformed);
                 }
             }
-            kind::ROW => {
+            // The minutes in which a bot measured are those of its pairs.
+            kind::SERVICES if self.wanted.is_of_minutes() => {}
+            kind::ROW | kind::SERVICES => {
                 let source: u32 = reader.number()?;
                 if *self.sources.get(source as usize).ok_or(Malformed)? {
                     self.row(source, reader, extras, visitor)?;

@@ -656,3 +656,26 @@ fn a_summary_of_recent_files_equals_that_of_their_records_while_the_files_grow()
         assert_eq!(tally.finish(), Summary::of(&day, stored), "{minute}");
     }
 }
+
+#[test]
+fn services_are_stored_in_a_kind_of_record_that_earlier_releases_skip() {
+    let sample = sample(&mut fastrand::Rng::with_seed(1));
+    let row = |targets: &[&str]| {
+        let samples = targets.iter().map(|target| (target.parse().unwrap(), sample)).collect();
+        Record::Row(Row { source: name(0), minute: BEGIN, samples })
+    };
+    let services = ["check:tcp:db:1#name=db", "server:http://shop/"];
+    let segment = packed(&[row(&[services[0], "server:1", services[1]])], usize::MAX);
+    let mut records = Vec::new();
+    read(&segment, &all(), &mut |record| records.push(record)).unwrap();
+    assert_eq!(records, [row(&["server:1"]), row(&services)]);
+
+    let mut kinds = Vec::new();
+    let mut rest = &segment[MAGIC.len()..];
+    while let Some((length, record)) = rest.split_first_chunk::<4>() {
+        kinds.push(record[4]);
+        rest = &record[4 + u32::from_le_bytes(*length) as usize..];
+    }
+    kinds.retain(|kind| matches!(kind, 2 | 10));
+    assert_eq!(kinds, [2, 10]);
+}

@@ -189,6 +189,12 @@ pub fn of_target(name: &NodeName) -> Option<ServiceCheck> {
     name.as_str().strip_prefix("check:")?.parse().ok().filter(has_path)
 }
 
+/// Whether a name is a [`target_name`] or a [`server_name`], and not that of a node.
+pub fn is_of_service(name: &NodeName) -> bool {
+    let Some((prefix, check)) = name.as_str().split_once(':') else { return false };
+    matches!(prefix, "check" | "server") && check.parse::<ServiceCheck>().is_ok()
+}
+
 fn name_with(prefix: &str, check: &ServiceCheck) -> NodeName {
     let mut text = prefix.to_owned() + check.as_str().split('#').next().unwrap_or_default();
     for (index, option) in options(check).filter(|option| !is_judging(option)).enumerate() {

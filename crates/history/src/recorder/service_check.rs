@@ -1,7 +1,7 @@
-//! Records the paths to services. Each one is a further target in the row of its source, so it is
-//! stored, copied and requested like a pair. No release lists a target that is no node.
+//! Records the paths to services. They are the targets of a further row of their source, so each is
+//! stored, copied and requested like a pair.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use canary_core::check_path::{self, PathAttempt, Timed};
 use canary_core::limits::CHECK_RESULT_MAX;
@@ -116,7 +116,7 @@ impl CheckTracks {
         }
     }
 
-    /// Adds the samples of the minute to the rows among `records`. Results hold up to `until`.
+    /// Adds a row of the minute for each source among `records`. Results hold up to `until`.
     pub(super) fn add_to(
         &self,
         records: &mut Vec<Record>,
@@ -124,24 +124,22 @@ impl CheckTracks {
         clock: Clock,
         until: Wall,
     ) {
-        let me = &snapshot.me.name;
-        let has_own = records.iter().any(|of| matches!(of, Record::Row(row) if row.source == *me));
+        let rows = records.iter().filter(|record| matches!(record, Record::Row(_)));
         // A bot without peers has no pair.
-        let mut alone = Row { source: me.clone(), minute: clock.minute, samples: Vec::new() };
-        let rows = records.iter_mut().filter_map(|record| match record {
-            Record::Row(row) => Some(row),
-            _ => None,
-        });
-        for row in rows.chain(Some(&mut alone).filter(|_| !has_own)) {
-            let paths =
-                self.0.get(&row.source).into_iter().flat_map(|source| source.paths.values());
+        let sources = rows.filter_map(Record::source).chain([&snapshot.me.name]);
+        let sources: BTreeSet<_> = sources.cloned().collect();
+        for source in sources {
+            let paths = self.0.get(&source).into_iter().flat_map(|source| source.paths.values());
+            let mut samples = Vec::new();
             for Target { name, track } in paths.flat_map(|path| [&path.network, &path.server]) {
                 let sample = track.sample(pace(snapshot), clock, until);
-                row.samples.extend(sample.map(|sample| (name.clone(), sample)));
+                samples.extend(sample.map(|sample| (name.clone(), sample)));
             }
-            row.samples.sort_by(|(one, _), (other, _)| one.cmp(other));
+            samples.sort_by(|(one, _), (other, _)| one.cmp(other));
+            if !samples.is_empty() {
+                records.push(Record::Row(Row { source, minute: clock.minute, samples }));
+            }
         }
-        records.extend((!alone.samples.is_empty()).then_some(Record::Row(alone)));
     }
 
     /// Begins a new minute. Only the sources that are `kept` have their paths in it.

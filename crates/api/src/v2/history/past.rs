@@ -6,7 +6,9 @@ use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use canary_core::reach::Need;
-use canary_core::{Failure, LatencyCode, NodeName, Record as Node, Snapshot, Status, Wall};
+use canary_core::{
+    Failure, LatencyCode, NodeName, Record as Node, Snapshot, Status, Wall, check_path,
+};
 use canary_history::{
     Change, Minute, NODES_EVERY, Needs, Record, Sample, Seconds, USUAL_MINUTES, Wanted, lost_share,
     state_at, when,
@@ -286,6 +288,7 @@ impl Past {
         all.extend(sources.iter().map(|source| ((*source).clone(), Status::Alive)));
         let mut unlisted: Vec<_> =
             named.into_iter().filter(|(name, _)| !all.contains_key(*name)).collect();
+        unlisted.retain(|(name, _)| !check_path::is_of_service(name));
         unlisted.sort_by_key(|(_, rows)| Reverse(*rows));
         unlisted.truncate(UNLISTED_MAX);
         all.extend(unlisted.into_iter().map(|(name, _)| (name.clone(), Status::Alive)));

@@ -9,7 +9,7 @@ use std::ops::{Range, RangeInclusive};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use canary_core::{MemberView, NodeName, Snapshot, Wall, rendezvous};
+use canary_core::{MemberView, NodeName, Snapshot, Wall, check_path, rendezvous};
 use canary_history::{
     Candidate, Minute, Record, Wanted, add, candidates, is_keeper, minutes, missing,
 };
@@ -72,6 +72,7 @@ fn named(records: &[Record]) -> BTreeMap<NodeName, RangeInclusive<Minute>> {
             *known = row.minute.min(*known.start())..=row.minute.max(*known.end());
         }
     }
+    named.retain(|name, _| !check_path::is_of_service(name));
     named
 }
 
