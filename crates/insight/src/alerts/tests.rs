@@ -446,6 +446,19 @@ fn a_better_culprit_of_the_same_fault_needs_no_second_alert() {
 }
 
 #[test]
+fn the_end_of_an_alert_does_not_have_the_view_of_a_bot_that_was_cut_off() {
+    let culprit = Culprit::Node(name(0));
+    let unreachable = Incident { culprit, ..Incident::clone(&incident(true, Severity::Critical)) };
+    let cut_off = Incident { kind: Kind::HostCutOff, ..unreachable.clone() };
+    let closed = Incident { closed: Some(Wall::default()), ..cut_off.clone() };
+    let mut play = Play::new(1, false);
+    assert_eq!(play.next(&[Arc::new(unreachable)], &[]).len(), 1);
+    assert_eq!(play.next(&[Arc::new(cut_off)], &[]).len(), 0);
+    let [end]: [_; 1] = play.next(&[], &[Arc::new(closed)]).try_into().unwrap();
+    assert_eq!((end.kind, end.incident.kind), (Ended, Kind::NodeUnreachable));
+}
+
+#[test]
 fn an_alert_keeps_the_highest_severity_of_its_incident() {
     use Severity::{Critical, Warning};
     let mut play = Play::new(1, true);

@@ -20,7 +20,7 @@ use crate::model::limits::{
 use crate::types::assessment::WaitingFinding;
 use crate::types::facts::Hold;
 use crate::types::finding::wall;
-use crate::types::incident::{Confidence, Course, Id, IncidentState, Severity};
+use crate::types::incident::{Confidence, Course, Id, IncidentState, Kind, Severity};
 use crate::wording::alerts::add_unknown_end;
 
 /// An alert ends if no bot has known its fault for this time. By then a restarted bot has found it.
@@ -165,8 +165,9 @@ impl Watch {
 
     fn take_signs(&mut self, alert: &mut Alert, members: &[Harm], round: &Round<'_>) {
         self.latest = Some(self.members[0].id);
-        // A bot that is cut off sees only its own part of the fault.
-        let is_clear = self.members.iter().all(|member| is_current(member)) && !self.is_alone;
+        // A bot that is cut off sees only its own part of the fault, also in the seconds after it.
+        let is_clear = !self.is_alone
+            && self.members.iter().all(|member| is_current(member) && !is_own_cut(member, round));
         if is_clear && Extent::of(&self.members) >= Extent::of(&self.worst) {
             self.worst.clone_from(&self.members);
         }
@@ -296,6 +297,10 @@ fn began_after_start(Harm { incident, .. }: &Harm, round: &Round<'_>) -> bool {
 fn is_of_other_network(alert: &Alert, round: &Round<'_>) -> bool {
     let Some(name) = &alert.scope.network else { return false };
     round.assessment.networks.iter().all(|own| own.name != *name || own.address.is_none())
+}
+
+fn is_own_cut(incident: &IncidentState, round: &Round<'_>) -> bool {
+    incident.kind == Kind::HostCutOff && incident.culprit.nodes().contains(&round.snapshot.me.name)
 }
 
 fn is_outage(member: &Harm) -> bool {
