@@ -192,7 +192,7 @@ pub fn of_target(name: &NodeName) -> Option<ServiceCheck> {
 /// Whether a name is a [`target_name`] or a [`server_name`], and not that of a node.
 pub fn is_of_service(name: &NodeName) -> bool {
     let Some((prefix, check)) = name.as_str().split_once(':') else { return false };
-    matches!(prefix, "check" | "server") && check.parse::<ServiceCheck>().is_ok()
+    matches!(prefix, "check" | "server") && check.parse().is_ok_and(|check| has_path(&check))
 }
 
 fn name_with(prefix: &str, check: &ServiceCheck) -> NodeName {
