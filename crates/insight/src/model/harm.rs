@@ -108,7 +108,7 @@ impl Tolerance {
 
     /// The tolerance of a host without CPU time. No line causes that, however long it is.
     pub(crate) fn of_starved_host(self) -> Self {
-        Self { round_trip: Some(SHORT), ..self }
+        Self { round_trip: self.round_trip.map(|usual| usual.min(SHORT)), ..self }
     }
 
     /// The position of the paths on the curve: 0 if they are short, and 1 if they are long.
