@@ -322,7 +322,7 @@ fn meaning(episode: &Episode, inquiry: &Inquiry, layout: &Layout) -> Option<Inci
         blames_address: matches!(incident.culprit, OrNewer::Known(Culprit::Target { .. })),
         encloses_pair: episode.concerns(pair[0], pair[1]),
         is_scattered: episode.scattered().is_some(),
-        checks: service_check::checks_of(incident),
+        checks: episodes::checks_of(incident),
     };
     match &incident.culprit {
         OrNewer::Known(Culprit::Node { node }) => concern.blames_party = pair.contains(&&**node),

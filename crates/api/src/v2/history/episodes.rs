@@ -3,12 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use canary_core::Wall;
+use canary_core::{ServiceCheck, Wall};
 use canary_history::{Minute, Record, Seconds, StoredEvent, when};
 use canary_insight::{Assessment, Subkind};
 use serde::{Deserialize, Serialize};
 
-use super::service_check::checks_of;
 use crate::json::{Event, Incident, NodeRoute};
 use crate::v2::views::time;
 
@@ -241,6 +240,15 @@ fn joined(mut episodes: Vec<Episode>) -> Vec<Episode> {
 #[derive(Deserialize)]
 struct Sequence {
     sequence: u64,
+}
+
+/// The checks of an incident. Each line of its evidence begins with one.
+pub(crate) fn checks_of(incident: &Incident) -> Vec<ServiceCheck> {
+    if incident.known_subkind() != Some(Subkind::CheckFailed) {
+        return Vec::new();
+    }
+    let words = incident.evidence.iter().filter_map(|line| line.split(' ').next());
+    words.filter(|word| word.contains(':')).filter_map(|word| word.parse().ok()).collect()
 }
 
 /// The events and notes among records.

@@ -10,12 +10,10 @@ use canary_history::{
     CheckHistory, Incident as Known, IncidentKind, Minute, Record, Spans, Times, USUAL_MINUTES,
     Wanted, first_record, zone,
 };
-use canary_insight::Subkind;
 
-use super::episodes::Episode;
+use super::episodes::{Episode, checks_of};
 use super::past::{incidents_of, node};
 use super::questions::Reading;
-use crate::json::Incident;
 use crate::v2::service_check::row_of;
 
 /// One question reads the records of at most so many nodes, and for so many times its period.
@@ -44,15 +42,6 @@ pub(crate) fn check_called(
 
 fn is_called(check: &ServiceCheck, name: &str) -> bool {
     check_path::has_path(check) && (check.is_called(name) || check.service() == name)
-}
-
-/// The checks of an incident. Each line of its evidence begins with one.
-pub(crate) fn checks_of(incident: &Incident) -> Vec<ServiceCheck> {
-    if incident.known_subkind() != Some(Subkind::CheckFailed) {
-        return Vec::new();
-    }
-    let words = incident.evidence.iter().filter_map(|line| line.split(' ').next());
-    words.filter(|word| word.contains(':')).filter_map(|word| word.parse().ok()).collect()
 }
 
 /// The incidents about a check in a period.
