@@ -17,9 +17,9 @@ use utoipa::IntoParams;
 
 use super::Problem;
 use super::history::Asked;
-use super::history::episodes::checks_of;
 use super::history::episodes::{Episode, checks_of};
 use super::history::past::{find, node, time_of};
+use super::history::questions::{DAYS_MIN, Questions, REPORT_DAYS, Reading};
 use super::history::service_check::{check_called, incidents_about, measuring};
 use super::notes::{example, route_of};
 use super::response::answer;
