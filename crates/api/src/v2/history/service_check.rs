@@ -124,6 +124,13 @@ async fn recall(
     CheckHistory::of(&records, source, check)
 }
 
+/// The record of one node, with the time that it was in the mesh and the time that it measured.
+struct Candidate {
+    history: CheckHistory,
+    stayed: Duration,
+    measured: Duration,
+}
+
 /// The records of those `nodes` that were chosen to measure a check. The others did so only at
 /// their start and during faults, which would distort the figures.
 pub(super) async fn records_among(
@@ -153,11 +160,11 @@ pub(super) async fn records_among(
         budget -= stayed;
         let history = recall(reading, source, check, &stay).await;
         lacking = lacking.and(&Spans::from_iter(history.gaps(period)));
-        read.push((measured(&history, period), stayed, history));
+        read.push(Candidate { measured: measured(&history, period), stayed, history });
     }
-    let longest = read.iter().map(|(measured, ..)| *measured).max().unwrap_or_default();
-    read.retain(|(measured, stayed, _)| *measured * 2 > longest.min(*stayed));
-    read.into_iter().map(|(.., history)| history).collect()
+    let longest = read.iter().map(|node| node.measured).max().unwrap_or_default();
+    read.retain(|node| node.measured * 2 > longest.min(node.stayed));
+    read.into_iter().map(|node| node.history).collect()
 }
 
 /// The record of a source. If it has gaps, a longer one of its zone takes its place.
