@@ -319,7 +319,7 @@ impl Keeper {
         let wanted = &Wanted { minutes, ..asked.clone() };
         let millis = shift.saturating_neg();
         let mut moving = Moving { visitor, millis, minutes: asked.minutes.clone() };
-        // The rows of one node are mostly followed by those of others.
+        // A report asks for one node after the other, so the same files are read again.
         let is_of_node = wanted.source.is_some() && wanted.target.is_none();
         let recent = is_of_node.then_some(&mut self.recent);
         for (file, error) in self.store.visit(wanted, &mut moving, recent) {
