@@ -180,5 +180,9 @@ pub(crate) const STEPS: usize = (MODEL.window.as_secs() / MODEL.step.as_secs()) 
 
 /// The evidence of `bad` among `all` attempts for the rate `with` against the rate `without`.
 pub(crate) fn nats(bad: f64, all: f64, with: f64, without: f64) -> f64 {
-    bad * (with / without).ln() + (all - bad).max(0.0) * ((1.0 - with) / (1.0 - without)).ln()
+    let good = (all - bad).max(0.0);
+    // The searches spend much of their time in these logarithms.
+    let of_bad = if bad == 0.0 { 0.0 } else { bad * (with / without).ln() };
+    let of_good = if good == 0.0 { 0.0 } else { good * ((1.0 - with) / (1.0 - without)).ln() };
+    of_bad + of_good
 }

@@ -250,7 +250,8 @@ impl<'a> AttemptCounts<'a> {
 
     /// An attempt at the very end of a step belongs to it, as in the time of its frame.
     fn step(&self, at: Time) -> usize {
-        let step = at.since(self.start).as_micros().saturating_sub(1) / MODEL.step.as_micros();
+        let micros = at.micros().saturating_sub(self.start.micros());
+        let step = micros.saturating_sub(1) / MODEL.step.as_micros() as u64;
         (step as usize).min(STEPS - 1)
     }
 
@@ -264,7 +265,9 @@ impl<'a> AttemptCounts<'a> {
         } else {
             0
         };
-        targets.intersection_count(among) as f32 - old_bots as f32 * (1.0 - self.old_bot_weight)
+        let words = targets.as_slice().iter().zip(among.as_slice());
+        let both: u32 = words.map(|(one, other)| (one & other).count_ones()).sum();
+        both as f32 - old_bots as f32 * (1.0 - self.old_bot_weight)
     }
 
     /// Adds to `sums` the attempts of a source to reach the targets that are in both sets.
@@ -279,6 +282,13 @@ impl<'a> AttemptCounts<'a> {
         if pairs <= 0.0 {
             return;
         }
+        let per_pair = &self.per_pair[source];
+        if self.gaps[source].is_empty() {
+            for step in 0..STEPS {
+                sums[step] += per_pair[step] * pairs;
+            }
+            return;
+        }
         let mut pairs = [pairs; STEPS];
         for gap in self.gaps[source].iter().filter(|gap| !gap.targets.is_disjoint(to)) {
             let broken = self.pairs(to, &(&gap.targets & among));
@@ -286,7 +296,6 @@ impl<'a> AttemptCounts<'a> {
                 pairs[step] -= broken;
             }
         }
-        let per_pair = &self.per_pair[source];
         for step in 0..STEPS {
             sums[step] += per_pair[step] * pairs[step];
         }

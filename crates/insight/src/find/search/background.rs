@@ -3,12 +3,14 @@
 //! A pair is *covered* if another cause has it, and *free* otherwise. A cause gets no evidence from
 //! the attempts of covered pairs that the other causes are expected to make go wrong.
 
+use std::collections::BTreeMap;
+
 use fixedbitset::FixedBitSet;
 
 use crate::find::search::fit::{BlockCounts, Expected, Fit, StepCounts};
 use crate::model::{Layer, MODEL, STEPS};
 use crate::read::block::{Block, Direction};
-use crate::read::counts::{AttemptCounts, Steps, TargetAndStep};
+use crate::read::counts::{AttemptCounts, Steps};
 use crate::read::matrix::Index;
 
 /// The explanation of the attempts without the cause that is tested.
@@ -20,6 +22,8 @@ pub(super) struct Background {
     pub(super) free: Vec<FixedBitSet>,
     /// By source: the remaining targets.
     covered: Vec<FixedBitSet>,
+    /// By source.
+    flaws: Vec<SourceFlaws>,
     others: Vec<OtherCause>,
 }
 
@@ -62,7 +66,9 @@ impl Background {
             others.push(OtherCause { fit: fit.clone(), targets });
         }
         let covered = counts.measured.iter().zip(&free).map(|(all, free)| all ^ free).collect();
-        Self { chance, free, covered, others }
+        let sources = free.iter().enumerate();
+        let flaws = sources.map(|(source, free)| SourceFlaws::new(counts, source, free)).collect();
+        Self { chance, free, covered, flaws, others }
     }
 
     /// Finds the times and the rate with which a cause of these pairs explains the attempts best.
@@ -102,7 +108,7 @@ impl Background {
     /// Sums up the attempts of a block.
     fn count(&self, counts: &AttemptCounts<'_>, block: &Block) -> BlockCounts {
         let mut sums = BlockCounts::NONE;
-        let BlockCounts { free, covered, by_others } = &mut sums;
+        let BlockCounts { free, covered, by_others, has_covered } = &mut sums;
         let mut free_untimed = [0.0; STEPS];
         let mut covered_untimed = [0.0; STEPS];
         // By other cause: the attempts that it covers.
@@ -110,55 +116,82 @@ impl Background {
         for Direction { from, to } in block.directions() {
             for source in from.intersection(&counts.evidence.witnesses) {
                 counts.add_attempts(&mut free.all, source, to, &self.free[source]);
+                let flaws = &self.flaws[source];
+                flaws.free.add_to(&mut free.bad, &mut free_untimed, to);
+                if self.covered[source].is_disjoint(to) {
+                    continue;
+                }
+                *has_covered = true;
                 counts.add_attempts(&mut covered.all, source, to, &self.covered[source]);
+                flaws.covered.add_to(&mut covered.bad, &mut covered_untimed, to);
                 for (attempts, other) in of_others.iter_mut().zip(&self.others) {
                     counts.add_attempts(attempts, source, to, &other.targets[source]);
                 }
-                self.tally(source, to, &counts.bad[source], &mut free.bad, &mut covered.bad);
-                let untimed = &counts.untimed[source];
-                self.tally(source, to, untimed, &mut free_untimed, &mut covered_untimed);
             }
         }
-        let with_untimed = covered.all;
         remove_untimed(free, &free_untimed);
+        if !*has_covered {
+            return sums;
+        }
+        let with_untimed = covered.all;
         remove_untimed(covered, &covered_untimed);
+        for (attempts, other) in of_others.iter().zip(&self.others) {
+            for ((bad, attempts), rate) in by_others.iter_mut().zip(attempts).zip(&other.fit.rates)
+            {
+                *bad += attempts * rate;
+            }
+        }
         for step in 0..STEPS {
-            let timed_share = covered.all[step] / with_untimed[step].max(f32::EPSILON);
-            by_others[step] = self.bad_by_others(&of_others, step) * timed_share;
+            by_others[step] *= covered.all[step] / with_untimed[step].max(f32::EPSILON);
         }
         sums
     }
+}
 
-    /// Adds each attempt of a source that leads `to` these targets to the free or the covered ones.
-    fn tally(
-        &self,
-        source: Index,
-        to: &FixedBitSet,
-        attempts: &[TargetAndStep],
-        free: &mut Steps,
-        covered: &mut Steps,
-    ) {
-        for &TargetAndStep { target, step } in attempts {
-            if !to.contains(target as usize) {
-                continue;
-            }
-            if self.free[source].contains(target as usize) {
-                free[usize::from(step)] += 1.0;
-            } else {
-                covered[usize::from(step)] += 1.0;
-            }
+/// The attempts of one source that went wrong or show nothing.
+#[derive(Debug)]
+struct SourceFlaws {
+    free: FlawsByTarget,
+    covered: FlawsByTarget,
+}
+
+impl SourceFlaws {
+    fn new(counts: &AttemptCounts<'_>, source: Index, free: &FixedBitSet) -> Self {
+        let mut by_target = BTreeMap::<u32, PairFlaws>::new();
+        for attempt in &counts.bad[source] {
+            by_target.entry(attempt.target).or_default().bad.push(attempt.step);
         }
+        for attempt in &counts.untimed[source] {
+            by_target.entry(attempt.target).or_default().untimed.push(attempt.step);
+        }
+        let pairs = by_target.into_iter().map(|(target, flaws)| (target as Index, flaws));
+        let (free, covered) = pairs.partition(|(target, _)| free.contains(*target));
+        Self { free: FlawsByTarget(free), covered: FlawsByTarget(covered) }
     }
+}
 
-    /// How many attempts the other causes make go wrong in a step, given the `attempts` of each.
-    fn bad_by_others(&self, attempts: &[Steps], step: usize) -> f32 {
-        let mut bad = 0.0;
-        for (attempts, other) in attempts.iter().zip(&self.others) {
-            if let Some(rate) = other.fit.rates.get(step) {
-                bad += attempts[step] * rate;
+/// Each tested cause reads the attempts of only some targets.
+#[derive(Debug)]
+struct FlawsByTarget(Vec<(Index, PairFlaws)>);
+
+/// The step of each such attempt of one pair.
+#[derive(Debug, Default)]
+struct PairFlaws {
+    bad: Vec<u8>,
+    untimed: Vec<u8>,
+}
+
+impl FlawsByTarget {
+    /// Counts the attempts that lead `to` these targets.
+    fn add_to(&self, bad: &mut Steps, untimed: &mut Steps, to: &FixedBitSet) {
+        for (_, flaws) in self.0.iter().filter(|(target, _)| to.contains(*target)) {
+            for step in &flaws.bad {
+                bad[usize::from(*step)] += 1.0;
+            }
+            for step in &flaws.untimed {
+                untimed[usize::from(*step)] += 1.0;
             }
         }
-        bad
     }
 }
 

@@ -7,11 +7,14 @@
 //! evidence for each, and refines the best rate. Steps that contradict the cause are evidence for
 //! health.
 
+mod episodes;
+
 use std::ops::Range;
 use std::time::Duration;
 
 use canary_core::Time;
 
+use self::episodes::{Episodes, end_of_run, runs, sum_of_steps};
 use crate::model::harm::Activity;
 use crate::model::{MODEL, STEPS, nats};
 use crate::read::block::Block;
@@ -75,6 +78,8 @@ pub(super) struct BlockCounts {
     pub(super) covered: StepCounts,
     /// How many attempts of the covered pairs the other causes make go wrong.
     pub(super) by_others: Steps,
+    /// Whether there is any covered pair.
+    pub(super) has_covered: bool,
 }
 
 /// The attempts that ended at one time: those that went wrong, and all.
@@ -182,8 +187,7 @@ impl Fit {
 
     /// The sum over the steps in which it was active.
     pub(crate) fn sum(&self, steps: &[f32]) -> f64 {
-        let active = steps.iter().enumerate().filter(|(step, _)| self.has(*step));
-        active.map(|(_, number)| f64::from(*number)).sum()
+        sum_of_steps(steps, self.active)
     }
 
     /// Whether so many attempts went wrong that a cause with this rate cannot be the only one.
@@ -233,7 +237,7 @@ impl Fit {
         let mut step = self.steps().start;
         while step < STEPS {
             let is_active = self.has(step);
-            let end = (step..STEPS).find(|next| self.has(*next) != is_active).unwrap_or(STEPS);
+            let end = end_of_run(self.active, step);
             let nats: f64 = self.nats_by_step[step..end].iter().sum();
             // After the end of a cause, it takes as much evidence to come back as to begin.
             let was_over =
@@ -258,32 +262,50 @@ fn health_to_end(health_in_pause: f64) -> f64 {
 }
 
 impl BlockCounts {
-    pub(super) const NONE: Self =
-        Self { free: StepCounts::NONE, covered: StepCounts::NONE, by_others: [0.0; STEPS] };
+    pub(super) const NONE: Self = Self {
+        free: StepCounts::NONE,
+        covered: StepCounts::NONE,
+        by_others: [0.0; STEPS],
+        has_covered: false,
+    };
 
     /// Finds the times and the rate with which a cause explains these attempts best. `chance` is the
     /// share that goes wrong by chance. In one `turn`, each source makes one attempt.
     pub(super) fn fit(&self, chance: f64, turn: Duration) -> Fit {
-        let tried = MODEL.rates.into_iter().map(|rate| self.fit_with_rate(rate, chance));
-        let best = tried.max_by(|a, b| a.nats.total_cmp(&b.nats));
-        let Some(best) = best.filter(|best| best.nats > 0.0) else { return Fit::default() };
+        let test = RateTest::new(self, chance);
+        let mut best = test.try_rate(MODEL.rates[0]);
+        for rate in &MODEL.rates[1..] {
+            let tried = test.try_rate(*rate);
+            if tried.episodes.nats >= best.episodes.nats {
+                best = tried;
+            }
+        }
+        if best.episodes.nats <= 0.0 {
+            return Fit::default();
+        }
         let bad: Steps = std::array::from_fn(|step| self.free.bad[step] + self.covered.bad[step]);
         let all: Steps = std::array::from_fn(|step| self.free.all[step] + self.covered.all[step]);
         let expected: Steps =
             std::array::from_fn(|step| chance as f32 * all[step] + self.by_others[step]);
 
-        let expected_sum = best.sum(&expected);
-        let rate = (best.sum(&bad) - expected_sum) / (best.sum(&all) - expected_sum).max(1.0);
-        let refined = self.fit_with_rate(rate.clamp(RATE_MIN, RATE_MAX), chance);
-        let mut fit = if refined.nats >= best.nats { refined } else { best };
+        let active = best.episodes.active;
+        let expected_sum = sum_of_steps(&expected, active);
+        let rate = (sum_of_steps(&bad, active) - expected_sum)
+            / (sum_of_steps(&all, active) - expected_sum).max(1.0);
+        let refined = test.try_rate(rate.clamp(RATE_MIN, RATE_MAX));
+        let chosen = if refined.episodes.nats >= best.episodes.nats { &refined } else { &best };
+        let mut fit = chosen.to_fit();
 
         // A cause begins and ends within a step, and may come in waves. So other causes must exceed
         // the rate of its own attempts in each step.
-        fit.rates.reserve_exact(STEPS);
+        let mut usual = [0.0; STEPS];
+        for episode in runs(fit.active) {
+            usual[episode].fill(fit.rate as f32);
+        }
+        fit.rates = vec![0.0; STEPS];
         for step in 0..STEPS {
-            let usual = if fit.has(step) { fit.rate as f32 } else { 0.0 };
             let seen = (bad[step] - expected[step]) / (all[step] - expected[step]).max(1.0);
-            fit.rates.push(usual.max(seen).min(1.0));
+            fit.rates[step] = usual[step].max(seen).min(1.0);
         }
         fit.is_recent = fit.quiet() <= turn + MODEL.step * 2;
         // On average, it began in the middle of its first step.
@@ -293,59 +315,99 @@ impl BlockCounts {
         fit.bad = fit.sum(&bad);
         fit
     }
+}
 
-    /// The episodes and the evidence of a cause with a given rate.
-    fn fit_with_rate(&self, rate: f64, chance: f64) -> Fit {
-        let weights = Expected { by_chance: chance, by_others: 0.0 }.weights(rate);
-        let mut nats_by_step = Vec::with_capacity(STEPS);
+/// The counts of a block in the form that each tried rate needs.
+struct RateTest {
+    chance: f64,
+    free: Outcomes,
+    /// The covered pairs, in the steps in which no other cause is active.
+    undisturbed: Option<Outcomes>,
+    /// The same in the remaining steps.
+    disturbed: Vec<DisturbedStep>,
+}
+
+/// The bad and the good attempts in each step.
+struct Outcomes {
+    bad: [f64; STEPS],
+    good: [f64; STEPS],
+}
+
+struct DisturbedStep {
+    step: usize,
+    expected: Expected,
+    bad: f64,
+    all: f64,
+}
+
+impl Outcomes {
+    fn new(counts: &StepCounts) -> Self {
+        let mut outcomes = Self { bad: [0.0; STEPS], good: [0.0; STEPS] };
         for step in 0..STEPS {
-            let bad = f64::from(self.free.bad[step]);
-            let all = f64::from(self.free.all[step]);
-            let of_free = bad * weights.bad + (all - bad).max(0.0) * weights.good;
-            let bad = f64::from(self.covered.bad[step]);
-            let all = f64::from(self.covered.all[step]);
-            nats_by_step.push(if self.by_others[step] == 0.0 {
-                // The weights save the logarithms.
-                of_free + bad * weights.bad + (all - bad).max(0.0) * weights.good
-            } else {
-                let by_others = f64::from(self.by_others[step]) / all;
-                of_free + Expected { by_chance: chance, by_others }.nats(bad.min(all), all, rate)
-            });
+            outcomes.bad[step] = f64::from(counts.bad[step]);
+            outcomes.good[step] = (f64::from(counts.all[step]) - outcomes.bad[step]).max(0.0);
         }
-        let Episodes { nats, active } = Episodes::best(&nats_by_step);
-        let mut fit = Fit { active, rate, nats, nats_by_step, ..Fit::default() };
-        fit.weigh_pauses();
-        fit
+        outcomes
+    }
+
+    fn add_to(&self, nats_by_step: &mut [f64; STEPS], weights: AttemptWeights) {
+        for (step, nats) in nats_by_step.iter_mut().enumerate() {
+            *nats += self.bad[step] * weights.bad;
+            *nats += self.good[step] * weights.good;
+        }
     }
 }
 
-/// A choice of the steps in which a cause is active.
-#[derive(Clone, Copy)]
-struct Episodes {
-    /// The evidence of these steps, minus the price of each episode after the first.
-    nats: f64,
-    /// One bit for each step.
-    active: u128,
+impl RateTest {
+    fn new(counts: &BlockCounts, chance: f64) -> Self {
+        let free = Outcomes::new(&counts.free);
+        let mut test = Self { chance, free, undisturbed: None, disturbed: Vec::new() };
+        if !counts.has_covered {
+            return test;
+        }
+        let undisturbed = test.undisturbed.insert(Outcomes::new(&counts.covered));
+        test.disturbed.reserve(STEPS);
+        for step in (0..STEPS).filter(|step| counts.by_others[*step] != 0.0) {
+            let all = f64::from(counts.covered.all[step]);
+            let by_others = f64::from(counts.by_others[step]) / all;
+            let expected = Expected { by_chance: chance, by_others };
+            let bad = undisturbed.bad[step].min(all);
+            test.disturbed.push(DisturbedStep { step, expected, bad, all });
+            undisturbed.bad[step] = 0.0;
+            undisturbed.good[step] = 0.0;
+        }
+        test
+    }
+
+    /// The episodes and the evidence of a cause with a given rate.
+    fn try_rate(&self, rate: f64) -> TriedRate {
+        // The weights save the logarithms.
+        let weights = Expected { by_chance: self.chance, by_others: 0.0 }.weights(rate);
+        let mut nats_by_step = [0.0; STEPS];
+        self.free.add_to(&mut nats_by_step, weights);
+        if let Some(undisturbed) = &self.undisturbed {
+            undisturbed.add_to(&mut nats_by_step, weights);
+        }
+        for DisturbedStep { step, expected, bad, all } in &self.disturbed {
+            nats_by_step[*step] += expected.nats(*bad, *all, rate);
+        }
+        TriedRate { rate, episodes: Episodes::best(&nats_by_step), nats_by_step }
+    }
 }
 
-impl Episodes {
-    const NONE: Self = Self { nats: 0.0, active: 0 };
+/// The evidence for a cause with one rate.
+struct TriedRate {
+    rate: f64,
+    nats_by_step: [f64; STEPS],
+    episodes: Episodes,
+}
 
-    /// The choice with the most evidence (Viterbi 1967).
-    fn best(nats_by_step: &[f64]) -> Self {
-        let mut best = Self::NONE;
-        // The best of the choices that are active in the latest step.
-        let mut running = Self { nats: f64::NEG_INFINITY, active: 0 };
-        for (step, nats) in nats_by_step.iter().enumerate() {
-            // A new episode keeps the earlier ones only if they are worth its price.
-            let earlier = Self { nats: best.nats - MODEL.episode, ..best };
-            let restarted = if earlier.nats > 0.0 { earlier } else { Self::NONE };
-            let before = if running.nats > restarted.nats { running } else { restarted };
-            running = Self { nats: before.nats + nats, active: before.active | 1 << step };
-            if running.nats > best.nats {
-                best = running;
-            }
-        }
-        best
+impl TriedRate {
+    fn to_fit(&self) -> Fit {
+        let Episodes { nats, active } = self.episodes;
+        let nats_by_step = self.nats_by_step.to_vec();
+        let mut fit = Fit { active, rate: self.rate, nats, nats_by_step, ..Fit::default() };
+        fit.weigh_pauses();
+        fit
     }
 }

@@ -158,13 +158,18 @@ fn sweep(
     // but the price of its name.
     let empty_cost = evidence.name_price() as f32 / 2.0;
     let mut costs = vec![0.0; groups.len()];
-    let mut alternatives = Vec::new();
-    for node in evidence.all.ones() {
-        costs.fill(empty_cost);
-        for other in evidence.all.ones().filter(|other| *other != node) {
-            costs[groups[other]] = 0.0;
+    let nodes: Vec<_> = evidence.all.ones().collect();
+    let mut sizes = vec![0; groups.len()];
+    for node in &nodes {
+        sizes[groups[*node]] += 1;
+    }
+    let mut alternatives = Vec::with_capacity(nodes.len());
+    for &node in &nodes {
+        sizes[groups[node]] -= 1;
+        for (cost, size) in costs.iter_mut().zip(&sizes) {
+            *cost = if *size == 0 { empty_cost } else { 0.0 };
         }
-        for other in evidence.all.ones().filter(|other| *other != node) {
+        for &other in nodes.iter().filter(|other| **other != node) {
             costs[groups[other]] += paths.between(node, other);
         }
         let best = cheapest(&costs, 0..costs.len());
@@ -172,6 +177,7 @@ fn sweep(
             groups[node] = best;
         }
         let own = groups[node];
+        sizes[own] += 1;
         let next = cheapest(&costs, (0..costs.len()).filter(|group| *group != own));
         alternatives.push(Alternative { node, group: next, cost: costs[next] - costs[own] });
     }

@@ -3,6 +3,7 @@
 //! It tests the candidates that have a name, then groups without a label that start from the best of
 //! them. The *lead* of the winner is the logarithm of its odds against chance and all its rivals.
 
+use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::candidates::candidates;
@@ -48,8 +49,8 @@ pub(super) struct Round<'a> {
     taken: &'a [FittedCause],
     background: Background,
     unnamed: UnnamedGroups,
-    /// The causes that this round has tested.
-    tested: BTreeMap<Cause, FittedCause>,
+    /// The causes that this round has tested. They are large, and the map moves its values.
+    tested: BTreeMap<Cause, Box<FittedCause>>,
 }
 
 impl<'a> Round<'a> {
@@ -78,13 +79,20 @@ impl<'a> Round<'a> {
 
     /// Tests a cause, unless it is known or excluded.
     fn test(&mut self, cause: Cause) {
-        let is_known =
-            self.tested.contains_key(&cause) || self.taken.iter().any(|taken| taken.cause == cause);
+        let is_taken = self.taken.iter().any(|taken| taken.cause == cause);
         let is_excluded =
             self.unnamed == UnnamedGroups::Excluded && cause.is_between_unnamed_groups();
-        if !is_known && !is_excluded {
-            self.tested.insert(cause.clone(), self.search.test(cause, &self.background));
+        if is_taken || is_excluded {
+            return;
         }
+        if let Entry::Vacant(entry) = self.tested.entry(cause) {
+            let tested = self.search.test(entry.key().clone(), &self.background);
+            entry.insert(Box::new(tested));
+        }
+    }
+
+    fn tested(&self) -> impl Iterator<Item = &FittedCause> {
+        self.tested.values().map(Box::as_ref)
     }
 
     /// Searches for groups without a label, and tests the causes between them. That is expensive in
@@ -96,7 +104,7 @@ impl<'a> Round<'a> {
         let starts = if is_large { &Start::ALL[..1] } else { &Start::ALL[..] };
         let mut tried = BTreeSet::new();
         for start in starts {
-            let allowed = self.tested.values().filter(|tested| start.allows(&tested.cause));
+            let allowed = self.tested().filter(|tested| start.allows(&tested.cause));
             let best = allowed.max_by(|a, b| a.value.total_cmp(&b.value));
             let Some(FittedCause { cause, block, fit, .. }) = best.filter(|best| best.value > 0.0)
             else {
@@ -120,9 +128,9 @@ impl<'a> Round<'a> {
     /// The tested cause with the highest rank, if it is better than chance.
     fn winner(&self) -> Option<&FittedCause> {
         // A starved host is a cause of its own, so it is no part of a group.
-        let best = match self.tested.values().find(|tested| self.is_starved_host(tested)) {
+        let best = match self.tested().find(|tested| self.is_starved_host(tested)) {
             Some(starved) => starved,
-            None => self.tested.values().max_by(|a, b| self.rank(a).total_cmp(&self.rank(b)))?,
+            None => self.tested().max_by(|a, b| self.rank(a).total_cmp(&self.rank(b)))?,
         };
         (self.rank(best) >= MODEL.explains).then_some(best)
     }
@@ -140,8 +148,7 @@ impl<'a> Round<'a> {
 
     /// The winner with its lead and its best rival.
     fn with_lead(&self, best: &FittedCause) -> FittedCause {
-        let rivals: Vec<_> =
-            self.tested.values().filter(|other| self.is_rival(best, other)).collect();
+        let rivals: Vec<_> = self.tested().filter(|other| self.is_rival(best, other)).collect();
         let odds_of_rivals: f64 = rivals.iter().map(|rival| (rival.value - best.value).exp()).sum();
         let odds_of_chance = (-best.value).exp();
         let lead = -(odds_of_rivals + odds_of_chance).ln();
