@@ -166,9 +166,9 @@ impl<'a> Fit<'a> {
     }
 
     fn new(candidate: &'a Candidate<'a>, passing: &Passing, ways: Ways, flows: &Flows<'_>) -> Self {
-        let mut passes = Vec::new();
-        let mut chances = Vec::new();
-        let mut bundles = Vec::new();
+        let mut passes = Vec::with_capacity(flows.all.len());
+        let mut chances = Vec::with_capacity(flows.all.len());
+        let mut bundles = Vec::with_capacity(flows.bundles.len());
         let shares: Vec<_> = flows.bundles.iter().map(|bundle| share(passing, bundle)).collect();
         let mut seen = flows.bundles.iter().zip(&shares).filter(|(_, share)| **share > 0.0);
         // The traces of the other direction show the part under addresses that are not known.
@@ -187,7 +187,7 @@ impl<'a> Fit<'a> {
                     () if passing.flows.contains(position) => 1.0,
                     () if is_half_seen && back > 0.0 => back,
                     // The silent hop may also be a router that never answers.
-                    () if is_silent_at(flow, passing.hops) => own * own,
+                    () if *own > 0.0 && is_silent_at(flow, passing.hops) => own * own,
                     () => 0.0,
                 };
                 if ways == Ways::Symmetric {

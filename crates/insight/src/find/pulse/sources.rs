@@ -131,13 +131,16 @@ impl PulseSources {
     }
 
     fn read_row(&mut self, record: &Arc<Record>, row: &Row, kept_since: Time, now: Now) {
-        let Some((packed, age)) = row.entry(Topic::Pulse, now.time) else { return };
         let version = row.frame().version();
-        let made = now.time.back(age);
         let is_read = self.get(&record.name).is_some_and(|known| {
             known.record.instance == record.instance && known.version == version
         });
-        if made < kept_since || is_read {
+        if is_read {
+            return;
+        }
+        let Some((packed, age)) = row.entry(Topic::Pulse, now.time) else { return };
+        let made = now.time.back(age);
+        if made < kept_since {
             return;
         }
         let Ok(entry) = Entry::unpack(packed) else { return };

@@ -139,7 +139,10 @@ fn highest_recent_loss(edge: &Edge<'_>) -> f64 {
     for count in edge.counts.iter().rev() {
         lost += count.lost;
         beats += count.beats;
-        highest = f64::max(highest, lost / beats);
+        // Without a further loss, the share only falls.
+        if count.lost > 0.0 {
+            highest = f64::max(highest, lost / beats);
+        }
     }
     highest
 }

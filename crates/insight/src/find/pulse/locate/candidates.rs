@@ -87,7 +87,15 @@ struct CandidateList<'a> {
     graph: &'a ConnectionGraph<'a>,
     /// By key and value, how many nodes have a label. Only keys that group nodes are listed.
     group_sizes: BTreeMap<&'a str, BTreeMap<&'a str, usize>>,
-    edges: BTreeMap<(LocationShape<'a>, Direction), Vec<usize>>,
+    edges: BTreeMap<LocationShape<'a>, DirectedEdges>,
+}
+
+/// The connections of one location.
+#[derive(Default)]
+struct DirectedEdges {
+    both: Vec<usize>,
+    from: Vec<usize>,
+    to: Vec<usize>,
 }
 
 impl<'a> CandidateList<'a> {
@@ -115,20 +123,22 @@ impl<'a> CandidateList<'a> {
 
     /// Adds a connection to the node at one end, and to its groups that do not include the peer.
     fn add_end(&mut self, edge: usize, node: usize, peer: usize, direction: Direction) {
-        self.add_directed(edge, LocationShape::Node(node), direction);
+        self.add(edge, LocationShape::Node(node), direction);
         for (key, value) in self.graph.labels(node).iter() {
-            if self.graph.labels(peer).value(key) == Some(value) {
+            let other = self.graph.labels(peer).value(key);
+            if other == Some(value) {
                 continue;
             }
             let Some(sizes) = self.group_sizes.get(key) else { continue };
             let group_count = sizes.len();
+            let size = sizes[value];
+            // As in a finding of the probes, the smaller group of a line comes first.
+            let larger = other.filter(|other| (size, value) < (sizes[other], *other));
             // A group of one node, or of all but one, has the connections of that node.
-            if (2..self.graph.nodes.len() - 1).contains(&sizes[value]) {
-                self.add_directed(edge, LocationShape::Label { key, value }, direction);
+            if (2..self.graph.nodes.len() - 1).contains(&size) {
+                self.add(edge, LocationShape::Label { key, value }, direction);
             }
-            if let Some(other) = self.graph.labels(peer).value(key)
-                && self.rank(key, value) < self.rank(key, other)
-            {
+            if let Some(other) = larger {
                 self.add_line(edge, key, [value, other], direction);
             }
             // Between two groups are the connections of either group. Only one end adds the edge.
@@ -138,33 +148,30 @@ impl<'a> CandidateList<'a> {
         }
     }
 
-    /// As in a finding of the probes, the smaller group of a line comes first.
-    fn rank(&self, key: &str, value: &'a str) -> impl PartialOrd + use<'a> {
-        (self.group_sizes[key][value], value)
-    }
-
     /// Adds a connection to the line between two groups, unless that is all links of one node.
     fn add_line(&mut self, edge: usize, key: &'a str, values: [&'a str; 2], direction: Direction) {
         let sizes = &self.group_sizes[key];
         if sizes.len() > 2 || sizes.values().all(|size| *size > 1) {
-            self.add_directed(edge, LocationShape::Line { key, values }, direction);
+            self.add(edge, LocationShape::Line { key, values }, direction);
         }
     }
 
-    fn add_directed(&mut self, edge: usize, shape: LocationShape<'a>, direction: Direction) {
-        self.add(edge, shape.clone(), direction);
-        self.add(edge, shape, Direction::Both);
-    }
-
+    /// A connection of one direction is also one of both.
     fn add(&mut self, edge: usize, shape: LocationShape<'a>, direction: Direction) {
-        self.edges.entry((shape, direction)).or_default().push(edge);
+        let edges = self.edges.entry(shape).or_default();
+        edges.both.push(edge);
+        match direction {
+            Direction::Both => {}
+            Direction::From => edges.from.push(edge),
+            Direction::To => edges.to.push(edge),
+        }
     }
 
     fn into_candidates(self) -> Vec<CandidateLocation<'a>> {
         let node_price = node_price(self.graph);
         let mut candidates = Vec::with_capacity(self.edges.len());
-        for ((shape, direction), edges) in self.edges {
-            let mut price = match shape {
+        for (shape, DirectedEdges { both, from, to }) in self.edges {
+            let price = match shape {
                 LocationShape::Everywhere => 0.0,
                 LocationShape::Between { .. } => DETAIL_PRICE,
                 LocationShape::Label { key, .. } => {
@@ -177,10 +184,20 @@ impl<'a> CandidateList<'a> {
                 LocationShape::Node(_) => node_price,
                 LocationShape::Path(_) | LocationShape::Nodes(_) => 2.0 * node_price,
             };
-            if direction != Direction::Both {
-                price += DETAIL_PRICE;
+            for (direction, price, edges) in [
+                (Direction::Both, price, both),
+                (Direction::From, price + DETAIL_PRICE, from),
+                (Direction::To, price + DETAIL_PRICE, to),
+            ] {
+                if !edges.is_empty() {
+                    candidates.push(CandidateLocation {
+                        shape: shape.clone(),
+                        direction,
+                        price,
+                        edges,
+                    });
+                }
             }
-            candidates.push(CandidateLocation { shape, direction, price, edges });
         }
         candidates
     }
