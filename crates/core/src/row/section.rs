@@ -26,32 +26,56 @@ use crate::row::section::release::Release;
 /// those that this release does not know. So a later release can add data and kinds, and older bots
 /// pass them on completely.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub(crate) struct Carried(Box<[(u32, Box<[u8]>)]>);
+pub(crate) struct Carried {
+    sections: Box<[(u32, Box<[u8]>)]>,
+    /// The [`bit`] of each section, and of each entry of the extension. Readers mostly ask for data
+    /// that a row does not have.
+    kinds: u128,
+}
+
+/// Several kinds may share a bit. With this divisor, the known ones do not.
+fn bit(kind: u64) -> u128 {
+    1 << (kind % 113)
+}
 
 impl Carried {
+    fn new(sections: Vec<(u32, Box<[u8]>)>) -> Self {
+        let mut carried = Self { sections: sections.into(), kinds: 0 };
+        let own = carried.sections.iter().map(|(kind, _)| u64::from(*kind));
+        let kinds = own.chain(carried.entries().map(|(kind, _)| kind));
+        carried.kinds = kinds.fold(0, |bits, kind| bits | bit(kind));
+        carried
+    }
+
     pub(crate) fn len(&self) -> usize {
-        self.0.iter().map(|(_, packed)| packed.len() + 8).sum()
+        self.sections.iter().map(|(_, packed)| packed.len() + 8).sum()
     }
 
     pub(crate) fn sections(&self) -> impl Iterator<Item = (u32, Cow<'_, [u8]>)> {
-        self.0.iter().map(|(kind, packed)| (*kind, Cow::Borrowed(&**packed)))
+        self.sections.iter().map(|(kind, packed)| (*kind, Cow::Borrowed(&**packed)))
     }
 
     fn section(&self, kind: u32) -> Option<&[u8]> {
-        self.0.iter().find(|(held, _)| *held == kind).map(|(_, packed)| &**packed)
+        self.sections.iter().find(|(held, _)| *held == kind).map(|(_, packed)| &**packed)
+    }
+
+    /// The entries of the extension with their kinds, up to the first malformed one.
+    fn entries(&self) -> impl Iterator<Item = (u64, &[u8])> {
+        let mut reader = Reader(self.section(kind::EXTENSION).unwrap_or_default());
+        std::iter::from_fn(move || {
+            let kind = reader.varint().ok()?;
+            let length = usize::try_from(reader.varint().ok()?).ok()?;
+            Some((kind, reader.take(length).ok()?))
+        })
     }
 
     /// The section of this kind, or else such an entry of the extension.
     pub(crate) fn get(&self, kind: u32) -> Option<&[u8]> {
+        if self.kinds & bit(kind.into()) == 0 {
+            return None;
+        }
         self.section(kind).or_else(|| {
-            let mut reader = Reader(self.section(kind::EXTENSION)?);
-            loop {
-                let (held, length) = (reader.varint().ok()?, reader.varint().ok()?);
-                let packed = reader.take(usize::try_from(length).ok()?).ok()?;
-                if held == u64::from(kind) {
-                    return Some(packed);
-                }
-            }
+            self.entries().find(|(held, _)| *held == u64::from(kind)).map(|(_, packed)| packed)
         })
     }
 
@@ -60,7 +84,7 @@ impl Carried {
     pub(crate) fn and(self, more: Option<(u32, Box<[u8]>)>) -> Self {
         let Some((kind, packed)) = more else { return self };
         let mut extension = self.section(kind::EXTENSION).unwrap_or_default().to_vec();
-        let mut sections = self.0.into_vec();
+        let mut sections = self.sections.into_vec();
         sections.retain(|(held, _)| *held != kind::EXTENSION);
         if kind < kind::EXTENSION && sections.len() + 1 < SECTIONS_CARRIED_MAX {
             sections.push((kind, packed));
@@ -70,7 +94,7 @@ impl Carried {
             extension.extend(packed);
         }
         sections.extend((!extension.is_empty()).then(|| (kind::EXTENSION, extension.into())));
-        Self(sections.into())
+        Self::new(sections)
     }
 
     /// Details of failures, in ascending order of the places of their cells.
@@ -146,7 +170,7 @@ impl<'a> Sections<'a> {
                 _ => return Err(PackError::Count),
             }
         }
-        read.carried = Carried(carried.into());
+        read.carried = Carried::new(carried);
         Ok(read)
     }
 }
