@@ -14,6 +14,10 @@ use canary_sim::table::{self, LOSSES, detector};
 use canary_sim::{fingerprint, score};
 use clap::Parser;
 
+/// With the allocator of the system, a run takes a tenth longer.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 /// Runs scenarios on simulated meshes of the real cores, and exits with 1 when a promise is
 /// broken.
 #[derive(Debug, Parser)]

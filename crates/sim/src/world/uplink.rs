@@ -5,7 +5,6 @@
 //! time, so it draws nothing from the randomness of the world.
 
 use std::cell::Cell;
-use std::collections::BTreeMap;
 use std::f64::consts::TAU;
 use std::time::Duration;
 
@@ -124,7 +123,7 @@ impl Line {
         let burst = (seconds / BURST.as_secs_f64()) as u64;
         let is_lossy = rng(seed.rotate_left(32), burst).f64() < self.burst_share;
         let loss = if is_lossy { self.burst_loss } else { 0.0 };
-        LineState { tick, queueing: self.queueing(load), loss }
+        LineState { tick, delay: (self.round_trip + self.queueing(load)) / 2, loss }
     }
 }
 
@@ -149,9 +148,8 @@ fn normal(seed: u64, number: u64) -> f64 {
 #[derive(Clone, Copy, Debug, Default)]
 struct LineState {
     tick: u64,
-    /// Of a round trip.
-    queueing: Duration,
-    /// In each direction.
+    /// In each direction, as is the loss.
+    delay: Duration,
     loss: f64,
 }
 
@@ -177,21 +175,22 @@ impl Uplink {
 #[derive(Debug, Default)]
 pub(super) struct Uplinks {
     all: Vec<Uplink>,
-    of_host: BTreeMap<HostId, usize>,
+    /// By host, the number of its uplink.
+    of_host: Vec<Option<usize>>,
 }
 
 impl Uplinks {
     fn between(&self, from: HostId, to: HostId) -> impl Iterator<Item = &Uplink> {
-        let ends = [self.of_host.get(&from), self.of_host.get(&to)];
+        let ends = [from, to].map(|host| self.of_host.get(host.0).copied().flatten());
         let passed = if ends[0] == ends[1] { [None; 2] } else { ends };
-        passed.into_iter().flatten().map(|number| &self.all[*number])
+        passed.into_iter().flatten().map(|number| &self.all[number])
     }
 
     /// Adds the present delay and loss of the uplinks between two hosts to a link.
     pub(super) fn apply(&self, mut link: Link, from: HostId, to: HostId, now: Time) -> Link {
         for uplink in self.between(from, to) {
             let state = uplink.state(now);
-            link.delay += (uplink.line.round_trip + state.queueing) / 2;
+            link.delay += state.delay;
             link.loss = 1.0 - (1.0 - link.loss) * (1.0 - state.loss);
         }
         link
@@ -206,7 +205,8 @@ impl World {
 
     /// Puts a host behind the uplink with this number.
     pub fn set_uplink(&mut self, host: HostId, uplink: usize) {
-        self.uplinks.of_host.insert(host, uplink);
+        self.uplinks.of_host.resize(self.hosts.len(), None);
+        self.uplinks.of_host[host.0] = Some(uplink);
     }
 
     /// How much longer a round trip takes now than at best. Zero in a world without uplinks.
@@ -233,7 +233,8 @@ mod tests {
     fn a_line_has_the_tail_and_the_loss_that_it_states() {
         for line in [Line::QUIET, Line::IN_USE, Line::SATELLITE, Line::BUSY_SATELLITE] {
             let states = states(line);
-            let mut delays: Vec<_> = states.iter().map(|state| state.queueing).collect();
+            let queueing = states.iter().map(|state| (state.delay * 2).abs_diff(line.round_trip));
+            let mut delays: Vec<_> = queueing.collect();
             delays.sort_unstable();
             for (percent, stated) in [50, 90, 99].into_iter().zip(line.queueing_millis) {
                 let millis = delays[delays.len() * percent / 100].as_secs_f64() * 1000.0;
@@ -251,9 +252,9 @@ mod tests {
     #[test]
     fn slow_seconds_come_in_waves() {
         let states = states(Line::SATELLITE);
-        let slow = Duration::from_millis(13);
-        let after_slow: Vec<_> = states.windows(2).filter(|two| two[0].queueing > slow).collect();
-        let still_slow = after_slow.iter().filter(|two| two[1].queueing > slow).count();
+        let slow = (Line::SATELLITE.round_trip + Duration::from_millis(13)) / 2;
+        let after_slow: Vec<_> = states.windows(2).filter(|two| two[0].delay > slow).collect();
+        let still_slow = after_slow.iter().filter(|two| two[1].delay > slow).count();
         assert!(still_slow * 10 > after_slow.len() * 8, "{still_slow} of {}", after_slow.len());
     }
 }
