@@ -29,8 +29,8 @@ use canary_bot::insight::{
 };
 use canary_bot::origin::{DialError, Origin, OriginError};
 use canary_bot::tls::{
-    CertificateDer, ClientAuth, Facts, Material, Materials, Mode, PeerNames, Set, TlsError,
-    Validity,
+    CertificateDer, ClientAuth, Facts, Material, Materials, Mode, PeerNames, PlainText, Set,
+    SharedError, TlsError, Validity,
 };
 use canary_bot::{
     AlertProtocol, AlertReceiver, Attempt, Bot, Builder, Config, Content, End, Failure, Guard,
@@ -38,25 +38,33 @@ use canary_bot::{
     PushProtocol, Reader, Record, Row, Seed, Snapshot, StartError, State, Status, Target, Timing,
     Token, Tokens,
 };
+use canary_core::pulse::{Counter, Hindrance, IdleLimit};
+use canary_core::reach::{
+    Limits, Need, Role, Rule, RuleError, RuleId, RuleKind, Rules, Side, TooManyRules,
+};
 use canary_core::{
-    BothEnds, Cell, CellNews, CellView, CheckId, CheckKind, CheckResult, CheckState,
-    CheckTextError, CheckedBy, Client, ConfigError, DatedTrace, Delay, Detail, EventKind, Events,
-    ExpectedNode, FailingPorts, FailureDetail, Flow, Frame, Histogram, Hop, HostChecks,
-    Incarnation, Instance, JitterCode, JoinFailure, KernelTiming, LabelError, LatencyCode, Lost,
-    MemberList, Merge, MeshName, MeshNameError, NameError, Native, NoTrace, NotRemoved, Now,
-    PackError, PackedRoster, Patch, PendingJoin, PortShare, ProbeKind, Refusal, Refusals,
-    RefusedFor, RefusedHost, Release, Roster, RosterId, Route, RowState, Secured, SentAlert,
-    SentAlerts, Series, ServiceCheck, Setting, SilentAddress, Slower, Standing, Summary,
-    TargetError, Time, Trace, TraceEnd, Unmeasured, Value, Wall,
+    Attempts, BothEnds, Breach, Cell, CellNews, CellView, CheckId, CheckKind, CheckNote,
+    CheckResult, CheckState, CheckTextError, CheckedBy, Client, ConfigError, DatedTrace, Delay,
+    Detail, EventKind, Events, ExpectedNode, FailingPorts, FailureDetail, Flaw, Flow, Frame,
+    Histogram, Hop, HostChecks, Incarnation, Instance, JitterCode, JoinFailure, KernelTiming,
+    LabelError, LatencyCode, Lost, MemberList, Merge, MeshName, MeshNameError, NameError, Native,
+    NeverOutcome, NoTrace, NotRemoved, Now, PackError, PackedRoster, Patch, PendingJoin, PortShare,
+    ProbeKind, ReachOutcome, Refusal, Refusals, RefusedFor, RefusedHost, Release, Roster, RosterId,
+    Route, RowEntry, RowState, Secured, SentAlert, SentAlerts, Series, ServiceCheck, Setting,
+    SilentAddress, Slower, Standing, Summary, TargetError, Time, Topic, Trace, TraceEnd,
+    Unmeasured, Value, Wall,
 };
 use canary_net::token::Verdict;
 use canary_net::{Failures, IpNet, RefusedClient, RefusedClients, Reloads, Stats, TokenError};
 use canary_node::{
-    Check, CheckError, ChecksError, DescribeError, Described, Direction, Forbidden, Historian,
-    Mark, NodeStats, Recall, RecallError, Traffic, WayBack,
+    Check, CheckError, CheckSetting, CheckSettingError, ChecksError, DescribeError, Described,
+    Direction, Forbidden, Historian, Mark, Meter, NodeStats, Part, Platform, Recall, RecallError,
+    Traffic, WayBack,
 };
+use http::HeaderValue;
 use http_body_util::Full;
 use hyper::client::conn::http1::SendRequest;
+use rustls::client::danger::ServerCertVerifier;
 use rustls::pki_types::UnixTime;
 use rustls::{ClientConfig, ServerConfig};
 use tokio::net::TcpStream;
@@ -114,12 +122,16 @@ macro_rules! traits {
 }
 
 mod bots;
+mod cluster;
 mod incidents;
 mod pairs;
+mod pulse;
 mod routes_and_checks;
 mod rows;
+mod rules;
 mod security;
 mod settings;
+mod silences;
 mod snapshots;
 
 /// A future that `tokio::spawn` accepts.

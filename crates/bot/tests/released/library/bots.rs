@@ -161,3 +161,32 @@ fn a_program_can_answer_from_its_own_history() {
 
     let _: Arc<dyn Historian> = Arc::new(Empty);
 }
+
+#[test]
+fn the_additions_up_to_release_0_3_stay() {
+    let _: fn(Builder, Vec<CheckSetting>, Live<Set>) -> Builder = Builder::check_settings;
+    let _: fn(Builder, Vec<ServiceCheck>) -> Builder = Builder::checks_worked;
+    let _: fn(Builder, bool) -> Builder = Builder::fixed_rate;
+    let _: fn(Builder, watch::Receiver<Platform>) -> Builder = Builder::platform;
+    let _: fn(Builder, bool) -> Builder = Builder::pulse;
+    let _: fn(Builder, bool) -> Builder = Builder::remove_unlisted;
+    let _: fn(Builder, Rules) -> Builder = Builder::rules;
+    let _: fn(Builder, bool) -> Builder = Builder::same_seeds;
+    let _ = |builder: Builder, networks: &[(&str, IpAddr)]| {
+        task::<Result<(Bot, Vec<Bot>), StartError>>(builder.start_with_networks(networks));
+    };
+    let _: fn(Builder, bool) -> Builder = Builder::wait_for_stored_members;
+
+    let _: fn(&Reader, Vec<Arc<Record>>, &Labels) = Reader::call_roll;
+    let _: fn(&Reader, RowEntry, bool) -> bool = Reader::publish_entry;
+    let _: fn(&Reader) = Reader::test_idle_timeout;
+
+    let _: fn(&RefusedClients, IpAddr, RefusedFor) = RefusedClients::record;
+
+    traits! { Meter: Debug, Default }
+    let _: fn(&Meter) -> u64 = Meter::between_zones;
+    let _: fn(&Meter) -> Duration = Meter::elapsed;
+    let _: fn(&Meter) -> u64 = Meter::within_zone;
+
+    let _: fn(&NodeStats) -> &Meter = NodeStats::meter;
+}

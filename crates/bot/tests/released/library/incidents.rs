@@ -1,5 +1,7 @@
 //! The module `insight`.
 
+use canary_bot::insight::{expiry, pulse, recorded};
+
 use super::*;
 
 #[test]
@@ -112,4 +114,32 @@ fn a_program_can_explain_the_mesh() {
     traits! { Subkind: Copy, Debug, Ord, Hash }
     let _: &[Subkind] = Subkind::KINDS;
     let _: fn(Subkind) -> &'static str = Subkind::as_str;
+}
+
+#[test]
+fn the_additions_up_to_release_0_3_stay() {
+    let _: fn(AlertPlanner, u64) -> AlertPlanner = AlertPlanner::with_receiver_bits;
+
+    let _: fn(&Coverage) -> usize = Coverage::not_required;
+
+    let _: fn(&Culprit) -> bool = Culprit::is_shared;
+
+    let _: fn(&Incident) -> Option<&str> = Incident::planned;
+
+    let _: fn(&Insight) -> Arc<pulse::View> = Insight::pulse;
+
+    has_variants! { Subkind:
+        BeatsLost, ConnectionsCut, ForbiddenConnection, HostExhausted, LimitExceeded,
+        MachinePaused, ManyPairsFail, NeverWorked, NodeNotBack, ShortBreaks, TransfersSlow,
+    }
+
+    frozen_enum! { recorded::Weight: Chance, Fault, Suspect }
+    traits! { recorded::Weight: Copy, Debug, Ord }
+
+    let _: fn(Option<Duration>) -> Duration = expiry::warning;
+
+    let _: fn(Duration, Duration) -> Duration = canary_bot::insight::pause_after;
+
+    let _: fn(f64, f64, f64) -> bool = recorded::fail_by_chance;
+    let _: fn(f64, f64, f64, f64) -> recorded::Weight = recorded::weigh;
 }

@@ -89,3 +89,8 @@ fn a_program_can_read_pairs() {
     traits! { Timing: Copy, Debug, Default, Eq }
     let _: fn(&Timing) -> Duration = Timing::total;
 }
+
+#[test]
+fn the_additions_up_to_release_0_3_stay() {
+    let _: fn(&Pair) -> Option<LatencyCode> = Pair::usual_total;
+}

@@ -72,3 +72,32 @@ fn a_program_can_read_routes_and_checks() {
     frozen_enum! { TraceEnd: Reached, Refused, Rejected(IpAddr), Unreachable(IpAddr), Loop, Silent }
     traits! { TraceEnd: Copy, Debug, Eq }
 }
+
+#[test]
+fn the_additions_up_to_release_0_3_stay() {
+    has_variants! { CheckKind: DnsPod, KubeProxy, Node, NodePort, Ping, Service }
+
+    frozen_struct! { CheckNote:
+        address: Option<IpAddr>, lifetime: Option<Duration>, reason: Option<String>,
+    }
+    traits! { CheckNote: Clone, Debug, Default, Eq }
+
+    let _: fn(&ServiceCheck, &str) -> bool = ServiceCheck::is_called;
+    let _: fn(&ServiceCheck) -> bool = ServiceCheck::is_of_cluster;
+    let _: fn(&ServiceCheck) -> Option<&str> = ServiceCheck::name;
+    let _: fn(&ServiceCheck) -> Option<NodeName> = ServiceCheck::node;
+    let _: fn(&ServiceCheck) -> &str = ServiceCheck::title;
+    let _: fn(&ServiceCheck) -> &str = ServiceCheck::without_name;
+
+    let _: fn(&Check) -> Result<Vec<String>, String> = Check::review;
+
+    traits! { CheckSetting:
+        Clone, Debug, Display, Eq, From<Check>, FromStr<Err = CheckSettingError>,
+    }
+    let _: fn(&CheckSetting) -> Option<&Check> = CheckSetting::check;
+    let _: fn(&CheckSetting) -> bool = CheckSetting::is_ping;
+    let _: fn(&[CheckSetting]) -> Result<(), ChecksError> = CheckSetting::verify_all;
+
+    has_variants! { CheckSettingError: Check(CheckError), Host, Name, Option, Size }
+    traits! { CheckSettingError: Clone, Eq, Error, From<CheckError> }
+}

@@ -188,3 +188,43 @@ fn a_row_returns_the_series_of_its_frame() {
     let row = Row::new(frame, Some(roster), Duration::ZERO, Time::ZERO);
     assert_eq!(row.series(kind).iter().map(|view| view.cell).collect::<Vec<_>>(), [failed]);
 }
+
+#[test]
+fn the_additions_up_to_release_0_3_stay() {
+    let _: fn(&Row) -> Option<Attempts> = Row::attempts;
+    let _: fn(&Row) -> Option<Duration> = Row::certificate_lifetime;
+    let _: fn(&Row, &ServiceCheck) -> Option<CheckNote> = Row::check_note;
+    let _: fn(&Row, Topic, Time) -> Option<(&[u8], Duration)> = Row::entry;
+    let _: fn(&Row) -> &[u8] = Row::long_attempts;
+    let _: fn(&Row) -> Option<Vec<(NodeName, u64)>> = Row::peer_certificates;
+    let _: fn(&Row) -> Option<ReachOutcome> = Row::reach;
+    let _: fn(Row, &Arc<Rules>) -> Row = Row::with_rules;
+
+    frozen_struct! { Attempts:
+        count: u32, flaws: Vec<(u32, Duration, Flaw)>, span: Duration, wake_ups: (u32, u32),
+    }
+    traits! { Attempts: Clone, Debug, Default, Eq }
+
+    frozen_enum! { Flaw:
+        Failed(Failure), Retransmitted, Slow { total: LatencyCode, usual: LatencyCode },
+    }
+    traits! { Flaw: Copy, Debug, Eq }
+
+    let _: fn(Frame, &Attempts) -> Frame = Frame::with_attempts;
+    let _: fn(Frame, RowEntry) -> Frame = Frame::with_entry;
+    let _: fn(Frame, Vec<(u32, u64)>) -> Frame = Frame::with_peer_certificates;
+    let _: fn(Frame, &ReachOutcome, Time) -> Frame = Frame::with_reach;
+
+    traits! { RowEntry: Clone, Debug, Eq }
+    let _: fn(Topic, Vec<u8>) -> Option<RowEntry> = RowEntry::new;
+    let _: fn(Duration) -> Option<RowEntry> = RowEntry::of_certificate;
+    let _ = |notes: Vec<(&ServiceCheck, &CheckNote)>| -> Option<RowEntry> {
+        RowEntry::of_checks(notes)
+    };
+
+    has_variants! { Topic:
+        Addresses, Calm, Certificate, Checks, Cluster, Deliveries, Networks, PingLoss, Pulse,
+        Restarts, Returning, Settings, Silences,
+    }
+    traits! { Topic: Copy, Debug, Ord }
+}

@@ -145,9 +145,9 @@ fn a_program_can_secure_connections() {
     traits! { Tokens: Clone, Debug, Default }
     let _: fn([Token; 1]) -> Tokens = Tokens::new;
     let _: fn(&Tokens) -> bool = Tokens::is_empty;
-    let _: fn(&Tokens) -> Option<http::HeaderValue> = Tokens::header;
-    let _: fn(&Tokens) -> Option<http::HeaderValue> = Tokens::basic;
-    let _: fn(&Tokens, Option<&http::HeaderValue>) -> Verdict = Tokens::judge;
+    let _: fn(&Tokens) -> Option<HeaderValue> = Tokens::header;
+    let _: fn(&Tokens) -> Option<HeaderValue> = Tokens::basic;
+    let _: fn(&Tokens, Option<&HeaderValue>) -> Verdict = Tokens::judge;
 
     traits! { Validity: Copy, Debug }
     let _: fn(&CertificateDer<'_>) -> Option<Validity> = Validity::of;
@@ -155,4 +155,28 @@ fn a_program_can_secure_connections() {
 
     frozen_enum! { Verdict: Valid, Missing, Invalid }
     traits! { Verdict: Copy, Debug, Eq }
+}
+
+#[test]
+fn the_additions_up_to_release_0_3_stay() {
+    let _: fn(&Guard) -> Option<HeaderValue> = Guard::token_header;
+
+    let _: fn(&Origin) -> Option<SocketAddr> = Origin::address;
+    let _: for<'a> fn(&'a Origin, &str) -> Option<&'a str> = Origin::option;
+    let _ = |origin: &Origin| items::<(&str, &str)>(origin.options());
+
+    let _: fn(&Facts) -> Duration = Facts::lifetime;
+
+    has_variants! { PlainText: Accept, Refuse, Send }
+    traits! { PlainText: Copy, Debug, Default, Eq }
+
+    let _: fn(&Set) -> bool = Set::is_shared;
+    let _: fn(&Set) -> bool = Set::proves_token;
+    let _: fn(&[Token], PlainText) -> Result<Set, SharedError> = Set::shared;
+    let _: fn(&Set) -> Option<&dyn ServerCertVerifier> = Set::verifier;
+
+    has_variants! { SharedError: Library(String), NoToken, Short(usize) }
+    traits! { SharedError: Error }
+
+    let _: usize = canary_bot::tls::SHARED_TOKEN_LENGTH_MIN;
 }

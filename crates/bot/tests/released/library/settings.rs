@@ -104,3 +104,12 @@ fn a_program_can_configure_bots() {
     frozen_enum! { Value: Time(Duration), Number(f64) }
     traits! { Value: Copy, Debug, PartialEq }
 }
+
+#[test]
+fn the_additions_up_to_release_0_3_stay() {
+    has_variants! { AlertProtocol: Discord, GoogleChat, Mattermost, Ntfy, PagerDuty, Slack, Teams }
+
+    let _ = |receiver: &AlertReceiver| items::<&AlertReceiver>(receiver.all());
+    let _: fn(AlertReceiver, AlertReceiver) -> AlertReceiver = AlertReceiver::and;
+    let _: fn(&AlertReceiver, bool) -> Result<Vec<String>, String> = AlertReceiver::review;
+}

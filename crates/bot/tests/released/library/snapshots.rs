@@ -147,3 +147,14 @@ fn a_program_can_read_the_mesh() {
     let _: fn(Wall, Wall) -> Duration = Wall::since;
     let _: fn(Wall, Duration) -> Wall = Wall::back;
 }
+
+#[test]
+fn the_additions_up_to_release_0_3_stay() {
+    let _ = |mesh: &Snapshot, node: &Record| -> bool { mesh.crowded()(node) };
+    let _: fn(&Snapshot, &Record) -> bool = Snapshot::dials;
+    let _: fn(&Snapshot) -> bool = Snapshot::is_busy;
+    let _: fn(&Snapshot) -> &Rules = Snapshot::rules;
+
+    let _: fn(&Events<u8, 4>) -> u64 = Events::next;
+    let _: fn(&mut Events<u8, 4>, u64) = Events::skip;
+}
