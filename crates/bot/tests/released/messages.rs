@@ -27,6 +27,9 @@ const OWL: &[u8] = b"65\x93UZ\x1cO\x9b";
 /// The same in the messages of `ca1d42b`.
 const OWL_CA1D42B: &[u8] = b"\x1d\x0e\x84\xae\x16\xe2\xffD";
 const DUCK_CA1D42B: &[u8; 8] = b"IN\xc1\xa8\xe9\x92\xc8\x81";
+/// The same in the messages of `79a596d5`.
+const OWL_79A596D5: &[u8] = b"896\xbd\x88n\x85\xcc";
+const DUCK_79A596D5: &[u8; 8] = b"\xcb\xc7 rG\x1e.e";
 /// The recorded targets of owl, duck and swan.
 const TARGETS: [&str; 3] =
     ["127.111.111.111:22001", "127.111.111.111:22002", "127.111.111.111:22003"];
@@ -275,6 +278,15 @@ fn a_present_bot_lives_with_released_ones() {
     shows(&owl, "/api/v2/nodes/duck", |node| node["state"] == "left");
 }
 
+/// The recorded owl had the roster of the recorded rows already. This one may still lack it.
+fn send_roster(owl: &Bot, duck: &[u8; 8]) {
+    let roster = packed_roster(&["duck", "owl", "swan"].map(str::to_owned));
+    let gossip = Message::default().fixed(1, u64::from_le_bytes(*duck));
+    let gossip = gossip.fixed(2, u64::from_le_bytes(instance(owl).try_into().unwrap()));
+    let request = Message::default().message(1, &gossip.bytes(7, &roster));
+    assert_eq!(call(owl.plan.mesh(), "Exchange", &request.0).unwrap().0, 200);
+}
+
 /// The rows have the sections 7 to 14, and 272.
 #[test]
 fn the_calls_and_sections_that_ca1d42b_added_are_understood() {
@@ -300,12 +312,7 @@ fn the_calls_and_sections_that_ca1d42b_added_are_understood() {
     for name in Messages::names("ca1d42b-exchange-request") {
         assert_eq!(ask("Exchange", &name)[0], 0x0a, "{name} is not answered by gossip");
     }
-    // The recorded owl had the roster of these rows already. This one may still lack it.
-    let roster = packed_roster(&["duck", "owl", "swan"].map(str::to_owned));
-    let gossip = Message::default().fixed(1, u64::from_le_bytes(*DUCK_CA1D42B));
-    let gossip = gossip.fixed(2, u64::from_le_bytes(instance(&owl).try_into().unwrap()));
-    let request = Message::default().message(1, &gossip.bytes(7, &roster));
-    assert_eq!(call(owl.plan.mesh(), "Exchange", &request.0).unwrap().0, 200);
+    send_roster(&owl, DUCK_CA1D42B);
     shows(&owl, "/api/v2/checks", |checks| {
         let check = &checks["checks"][0];
         check["check"] == "tcp:127.0.0.1:24000" && check["results"][0]["node"] == "duck"
@@ -317,6 +324,40 @@ fn the_calls_and_sections_that_ca1d42b_added_are_understood() {
     });
     ask("Trace", "ca1d42b-trace-request");
     ask("Recall", "ca1d42b-recall-request");
+    assert_understood(&owl);
+}
+
+/// The row has the extension, with the entries 274, 277, 512, 514, 515, 517, 521, 525, 529 and 530.
+/// The answers have the address of the caller.
+#[test]
+fn the_entries_that_79a596d5_publishes_are_understood() {
+    let owl = started(&plan("owl", &[], &[]));
+    let ((duck_port, duck_at), (swan_port, swan_at)) = (listener(), listener());
+    let mut messages = Messages::at([owl.plan.mesh(), duck_at, swan_at]);
+    messages.0.push((OWL_79A596D5.to_vec(), instance(&owl)));
+    let of_duck = [
+        ("Identify", "79a596d5-identify-answer"),
+        ("Probe", "79a596d5-probe-answer"),
+        ("Exchange", "79a596d5-exchange-answer"),
+    ];
+    let of_swan =
+        [("Identify", "79a596d5-swan-identify-answer"), ("Probe", "79a596d5-swan-probe-answer")];
+    let recorded = |(method, name)| (method, messages.all(name));
+    let duck = Double::start(duck_port, of_duck.map(recorded).into());
+    let _swan = Double::start(swan_port, of_swan.map(recorded).into());
+    let ask = |method: &str, name: &str| messages.send(&owl, method, name);
+
+    assert_eq!(ask("Join", "79a596d5-join-request")[..2], [8, 1], "the duck is not admitted");
+    assert!(wait(LIMIT, || duck.calls("Exchange") > 1).is_some(), "{}", owl.logged());
+    for name in Messages::names("79a596d5-exchange-request") {
+        assert_eq!(ask("Exchange", &name)[0], 0x0a, "{name} is not answered by gossip");
+    }
+    send_roster(&owl, DUCK_79A596D5);
+    shows(&owl, "/api/v2/nodes/duck", |node| node["version"] == "0.3.0");
+    shows(&owl, "/api/v2/silences", |all| {
+        let silence = &all["silences"][0];
+        silence["covers"][0] == "swan" && silence["reason"] == "new disks" && silence["by"] == "ann"
+    });
     assert_understood(&owl);
 }
 
