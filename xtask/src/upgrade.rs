@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 /// The versions that users run, so an upgrade can start from each. A release adds its commit.
-const RELEASED: &[&str] = &["f71052a", "ca1d42b", "df1bd405", "92cbf698"];
+const RELEASED: &[&str] = &["f71052a", "ca1d42b", "df1bd405", "92cbf698", "79a596d5"];
 
 /// Names the older program. If it is set, nothing is built.
 const PROGRAM: &str = "CANARY_BOT_RELEASED";
