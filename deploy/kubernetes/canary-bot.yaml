@@ -7,10 +7,10 @@ metadata:
   name: canary-canary-bot
   namespace: canary
   labels:
-    helm.sh/chart: canary-bot-0.3.0
+    helm.sh/chart: canary-bot-0.4.0
     app.kubernetes.io/name: canary-bot
     app.kubernetes.io/instance: canary
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
 automountServiceAccountToken: false
 ---
@@ -21,10 +21,10 @@ metadata:
   name: canary-canary-bot
   namespace: canary
   labels:
-    helm.sh/chart: canary-bot-0.3.0
+    helm.sh/chart: canary-bot-0.4.0
     app.kubernetes.io/name: canary-bot
     app.kubernetes.io/instance: canary
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
 data:
   CANARY_DAEMON_SET: "canary/canary-canary-bot"
@@ -41,10 +41,10 @@ kind: ClusterRole
 metadata:
   name: canary-canary-canary-bot
   labels:
-    helm.sh/chart: canary-bot-0.3.0
+    helm.sh/chart: canary-bot-0.4.0
     app.kubernetes.io/name: canary-bot
     app.kubernetes.io/instance: canary
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
 rules:
   - apiGroups: [""]
@@ -63,10 +63,10 @@ kind: ClusterRoleBinding
 metadata:
   name: canary-canary-canary-bot
   labels:
-    helm.sh/chart: canary-bot-0.3.0
+    helm.sh/chart: canary-bot-0.4.0
     app.kubernetes.io/name: canary-bot
     app.kubernetes.io/instance: canary
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -84,10 +84,10 @@ metadata:
   name: canary-canary-bot
   namespace: canary
   labels:
-    helm.sh/chart: canary-bot-0.3.0
+    helm.sh/chart: canary-bot-0.4.0
     app.kubernetes.io/name: canary-bot
     app.kubernetes.io/instance: canary
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
 rules:
   - apiGroups:
@@ -113,10 +113,10 @@ metadata:
   name: canary-canary-bot
   namespace: canary
   labels:
-    helm.sh/chart: canary-bot-0.3.0
+    helm.sh/chart: canary-bot-0.4.0
     app.kubernetes.io/name: canary-bot
     app.kubernetes.io/instance: canary
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -134,10 +134,10 @@ metadata:
   name: canary-canary-bot-api
   namespace: canary
   labels:
-    helm.sh/chart: canary-bot-0.3.0
+    helm.sh/chart: canary-bot-0.4.0
     app.kubernetes.io/name: canary-bot
     app.kubernetes.io/instance: canary
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/component: api
 spec:
@@ -161,10 +161,10 @@ metadata:
   name: canary-canary-bot-mesh
   namespace: canary
   labels:
-    helm.sh/chart: canary-bot-0.3.0
+    helm.sh/chart: canary-bot-0.4.0
     app.kubernetes.io/name: canary-bot
     app.kubernetes.io/instance: canary
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/component: mesh
 spec:
@@ -189,10 +189,10 @@ metadata:
   name: canary-canary-bot-peers
   namespace: canary
   labels:
-    helm.sh/chart: canary-bot-0.3.0
+    helm.sh/chart: canary-bot-0.4.0
     app.kubernetes.io/name: canary-bot
     app.kubernetes.io/instance: canary
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/component: peers
 spec:
@@ -214,10 +214,10 @@ metadata:
   name: canary-canary-bot
   namespace: canary
   labels:
-    helm.sh/chart: canary-bot-0.3.0
+    helm.sh/chart: canary-bot-0.4.0
     app.kubernetes.io/name: canary-bot
     app.kubernetes.io/instance: canary
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
 spec:
   updateStrategy:
@@ -237,7 +237,7 @@ spec:
         sidecar.istio.io/inject: "false"
       annotations:
         # A change of the settings restarts the pods; nothing else does.
-        checksum/config: dd4ddb2a6b138cd7198a086d1369d1f76906b928353d15eec3fbf906d69a15e6
+        checksum/config: 773c3f05bed2a22290f72cfe7e832ab8efea947e705078aad731e17ec8af7284
         checksum/secret: 01ba4719c80b6fe911b091a7c05124b64eeece964e09c058ef8f9805daca546b
         linkerd.io/inject: disabled
     spec:
@@ -255,7 +255,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: canary-bot
-          image: ghcr.io/canary-bot/canary-bot:0.3.0
+          image: ghcr.io/canary-bot/canary-bot:0.4.0
           imagePullPolicy: IfNotPresent
           args: [run]
           env:

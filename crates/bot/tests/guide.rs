@@ -96,7 +96,7 @@ fn run(name: &str, steps: &[&str], last: &str) {
     std::fs::create_dir_all(&package).unwrap();
     std::os::unix::fs::symlink(env!("CARGO_BIN_EXE_canary-bot"), package.join("canary-bot"))
         .unwrap();
-    std::fs::write(package.join("canary-bot_0.3.0-1_amd64.deb"), "").unwrap();
+    std::fs::write(package.join("canary-bot_0.4.0-1_amd64.deb"), "").unwrap();
     let script = format!("{}\nset -x\n{}", include_str!("guide/hosts.sh"), steps.join("\n"));
     let [a, b, c] = lab.network;
     // This folder has a stand-in for systemctl.
