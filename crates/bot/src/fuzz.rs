@@ -2,6 +2,8 @@
 //! must not panic. Its assertions are guarantees of the parsers. The fuzzers in `fuzz/` call these
 //! functions, and the tests call them with the files in `fuzz/corpus/`.
 
+pub mod monitor;
+
 use std::path::Path;
 use std::str::FromStr;
 
@@ -32,7 +34,13 @@ pub const TARGETS: &[(&str, Take)] = &[
     ("accept", accept),
     ("fast_probe", fast_probe),
     ("history", history),
+    ("monitor", monitor),
 ];
+
+/// Gives rows of peers and stored files to the diagnosis and the alerts.
+pub fn monitor(bytes: &[u8]) {
+    monitor::play(bytes);
+}
 
 /// Reads records of the history from another bot or a file, packs them again, and reads times that
 /// people type. Each record of the input begins with its length. The checksums are added here,
