@@ -12,7 +12,7 @@ use canary_core::{InnerTopic, MemberView, NodeName, Now, Reader, Snapshot, Wall,
 use crate::model::limits::{CLOCK_WRONG, OPEN_MAX};
 use crate::types::finding::apart;
 use crate::types::incident::packed::{
-    put_bytes, put_state, put_text, read_bytes, read_flag, read_state, read_text,
+    put_bytes, put_state, put_text, read_bytes, read_flag, read_state, read_text, shifted,
 };
 use crate::types::incident::{Course, Id, IncidentState};
 
@@ -45,17 +45,14 @@ impl PublishedIncident<'_> {
         state.set_network(self.network?);
         // The end of an outage would have been published at once.
         if state.course == Course::Outage {
-            state.last_sign = later(state.last_sign, self.age);
+            let age_millis = self.age.as_millis().try_into().ok()?;
+            state.last_sign = shifted(state.last_sign, age_millis)?;
             if let Some(outage) = state.outages.last_mut() {
-                outage.end = later(outage.end, self.age);
+                outage.end = shifted(outage.end, age_millis)?;
             }
         }
         Some(state)
     }
-}
-
-fn later(time: Wall, by: Duration) -> Wall {
-    Wall::from_unix_millis(time.unix_millis() + by.as_millis() as u64)
 }
 
 /// The incidents of all present bots, sorted by their names. `now` has the clock of most bots.

@@ -6,7 +6,7 @@ mod state;
 
 use canary_core::{NodeName, Reader, put_varint};
 
-pub(crate) use self::state::{put_state, read_state};
+pub(crate) use self::state::{put_state, read_state, shifted};
 use super::{Culprit, Group, Kind, SUBKINDS, Severity, Subkind};
 
 pub(crate) fn put_bytes(out: &mut Vec<u8>, bytes: &[u8]) {

@@ -87,9 +87,14 @@ fn read_count<T: TryFrom<u64>>(reader: &mut Reader<'_>) -> Option<T> {
 }
 
 fn read_time(reader: &mut Reader<'_>, ahead_millis: i64) -> Option<Wall> {
+    shifted(Wall::from_unix_millis(reader.varint().ok()?), ahead_millis)
+}
+
+/// `None` if the result is no valid time of a state.
+pub(crate) fn shifted(time: Wall, by_millis: i64) -> Option<Wall> {
     /// The begin of the year 9999. Later times cannot be printed.
     const MILLIS_MAX: u64 = 253_370_764_800_000;
-    let millis = reader.varint().ok()?.checked_add_signed(ahead_millis)?;
+    let millis = time.unix_millis().checked_add_signed(by_millis)?;
     (millis < MILLIS_MAX).then(|| Wall::from_unix_millis(millis))
 }
 
