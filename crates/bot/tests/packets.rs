@@ -124,8 +124,7 @@ fn one_broken_path_is_logged_by_kind_with_how_many_others_reach_the_node() {
 
 #[test]
 fn a_host_without_free_ports_is_named_as_that() {
-    // A bot that cannot connect and also wakes up late is rightly called too busy.
-    let _turn = alone();
+    let _turn = beside_others();
     let Some(lab) = Lab::build(3) else { return };
     let bots = lab.mesh();
     // The only port that is left for connections is the one at which the bot listens.

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use crate::support::{Lab, name, watch};
-use canary_core::{Failure, Secured, Status};
+use canary_core::{Failure, FailureDetail, Secured, Status};
 use canary_insight::{Confidence, Culprit, Insight, Kind, Report, Severity, Subkind};
 
 /// Returns a healthy mesh after its start.
@@ -62,6 +62,28 @@ fn a_host_that_cannot_open_connections_for_lack_of_ports_is_exhausted() {
     let [incident] = &report.open[..] else { panic!("{:?}", report.open) };
     assert_eq!(incident.kind, Kind::OutboundBroken, "{}", report.verdict);
     assert_eq!(incident.subkind, Some(Subkind::HostExhausted));
+}
+
+#[test]
+fn a_host_that_reports_a_lack_of_ports_is_exhausted_although_it_wakes_up_late() {
+    let cases = [
+        (Some(FailureDetail::Exhausted), Kind::OutboundBroken, Some(Subkind::HostExhausted)),
+        // Its probes were too late, or its release does not publish the detail.
+        (None, Kind::ObserverUnreliable, None),
+    ];
+    for (detail, kind, subkind) in cases {
+        let (mut lab, mut insight) = (Lab::new(6, 0), Insight::new());
+        lab.counted = Some(Vec::new());
+        lab.loaded.insert(4);
+        watch(&mut lab, &mut insight, 10);
+        for target in [0, 1, 2, 3, 5] {
+            lab.failing.insert((4, target, Failure::Local));
+            lab.notes.extend(detail.map(|detail| ((4, target), detail)));
+        }
+        let report = watch(&mut lab, &mut insight, 15);
+        let [incident] = &report.open[..] else { panic!("{:?}", report.open) };
+        assert_eq!((incident.kind, incident.subkind), (kind, subkind), "{}", report.verdict);
+    }
 }
 
 #[test]

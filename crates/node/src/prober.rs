@@ -84,7 +84,7 @@ impl ProbeError {
             ErrorSource::Network(failure) => Self::failed(failure, error.to_string()),
             // Fewer probes would free no ports, and the programs of this host fail in the same way.
             ErrorSource::ThisHost if error.kind() == io::ErrorKind::AddrNotAvailable => {
-                Self::failed(Failure::Local, error.to_string())
+                Self::Failed(Failure::Local, Some(FailureDetail::Exhausted), error.to_string())
             }
             ErrorSource::ThisHost => Self::Discarded(error.to_string()),
         }
@@ -316,10 +316,12 @@ impl Prober {
                 // If no other probe holds the resource, fewer probes do not help. The other nodes
                 // then need to know why this one does not answer.
                 drop(under_way);
-                match Arc::strong_count(&self.under_way) {
-                    1 => ProbeReport::Failed(Failure::Local).into(),
-                    _ => ProbeReport::Discarded.into(),
+                if Arc::strong_count(&self.under_way) > 1 {
+                    return ProbeReport::Discarded.into();
                 }
+                ProbeReport::Failed(Failure::Local)
+                    .with_detail(Some(FailureDetail::Exhausted))
+                    .into()
             }
         }
     }

@@ -43,7 +43,8 @@ pub struct Measured {
     /// More about the failure. Null if nothing more is known. `accepted`: the host accepts
     /// connections, but its bot does not answer. `gateway`: a proxy answers that it cannot reach
     /// the bot. `large_packets_lost`: small packets arrive, but large ones do not.
-    /// `intermittent`: other connections were answered at the same time. Later releases add notes.
+    /// `intermittent`: other connections were answered at the same time. `exhausted`: the source
+    /// lacks descriptors, ports or memory. Later releases add notes.
     pub failure_note: Option<String>,
     /// The size in bytes of the largest packets that arrive, if larger packets are lost. Null if no
     /// such limit is known.

@@ -413,6 +413,7 @@ fn state(pair: &Measured) -> String {
                 (Some("accepted"), _) => ", its bot hangs".to_owned(),
                 (Some("gateway"), _) => ", its bot is down behind a proxy".to_owned(),
                 (Some("intermittent"), _) => ", other connections work".to_owned(),
+                (Some("exhausted"), _) => ", it lacks descriptors, ports or memory".to_owned(),
                 (Some("large_packets_lost"), Some(bytes)) => {
                     format!(", packets above {bytes} bytes")
                 }

@@ -152,6 +152,7 @@ fn meaning(detail: FailureDetail) -> Option<&'static str> {
         FailureDetail::Gateway => {
             Some("the proxy in front of it answers, the bot behind it is down")
         }
+        FailureDetail::Exhausted => Some("this host lacks descriptors, ports or memory"),
         FailureDetail::Intermittent | FailureDetail::LargeLost(_) => None,
     }
 }

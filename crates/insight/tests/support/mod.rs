@@ -80,6 +80,8 @@ pub struct Lab {
     pub originals: BTreeSet<usize>,
     /// Hosts that have had no time to measure for a minute.
     pub busy: BTreeSet<usize>,
+    /// Hosts that wake up late every second time. Only rows that count their attempts show this.
+    pub loaded: BTreeSet<usize>,
     /// Pairs that their sources have not measured yet.
     pub unmeasured: BTreeSet<(usize, usize)>,
     /// If it is set, rows count their attempts: `(source, target, millisecond)` for each that failed.
@@ -145,6 +147,7 @@ impl Lab {
             hasty: BTreeSet::new(),
             originals: BTreeSet::new(),
             busy: BTreeSet::new(),
+            loaded: BTreeSet::new(),
             unmeasured: BTreeSet::new(),
             counted: None,
         }
@@ -276,10 +279,11 @@ impl Lab {
             (age < span).then_some((*target as u32, age, Flaw::Failed(Failure::Timeout)))
         });
         let count = (self.nodes as u64 - 1) * self.published_every / self.measured_every;
+        let late = if self.loaded.contains(&source) { count / 2 } else { 0 };
         Some(Attempts {
             span,
             count: count as u32,
-            wake_ups: (count as u32, 0),
+            wake_ups: (count as u32, late as u32),
             flaws: flaws.collect(),
         })
     }

@@ -1952,7 +1952,8 @@ pub struct Section {
     /// More bytes may follow in later releases.
     /// Of kind 7: for each cell that has a note, by its place, two varints: how many places are skipped before it, and the note. 1: the connection was
     /// accepted, and nothing answered. 2: a proxy answered that it does not reach the bot. 3: small packets get there, and large ones do not. 68 and
-    /// above: the same, and packets of so many bytes still get there. 4: other connections to the target were answered at the same time. A bot leaves out other notes.
+    /// above: the same, and packets of so many bytes still get there. 4: other connections to the target were answered at the same time. 5: the source
+    /// lacks ports, descriptors or memory. A bot leaves out other notes.
     /// Of kind 10, for each pair: a varint number of places that are skipped before it, a byte with what speaks for it being slow, in tenths of a
     /// nat, and the latency code of the usual total in two little-endian bytes. If their highest bit is set, it is no part of the code, and two varints
     /// follow: by how many microseconds the way to the target takes longer than usual, and the way back.

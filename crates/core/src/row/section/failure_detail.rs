@@ -20,6 +20,9 @@ pub enum FailureDetail {
     LargeLost(Option<u16>),
     /// Other connections to the node were answered while this one waited.
     Intermittent,
+    /// The operating system of the source refused a port, a descriptor or memory. Without this
+    /// detail, [`Failure::Local`](crate::Failure::Local) may also mean a lack of CPU time.
+    Exhausted,
 }
 
 /// A code of at least this number is a packet size. It is the smallest packet that every network
@@ -34,6 +37,7 @@ impl FailureDetail {
             Self::Gateway => "gateway",
             Self::LargeLost(_) => "large_packets_lost",
             Self::Intermittent => "intermittent",
+            Self::Exhausted => "exhausted",
         }
     }
 
@@ -41,7 +45,7 @@ impl FailureDetail {
     pub const fn packet_bytes_max(self) -> Option<u16> {
         match self {
             Self::LargeLost(bytes_max) => bytes_max,
-            Self::Accepted | Self::Gateway | Self::Intermittent => None,
+            Self::Accepted | Self::Gateway | Self::Intermittent | Self::Exhausted => None,
         }
     }
 
@@ -56,6 +60,7 @@ impl FailureDetail {
             Self::Gateway => 2,
             Self::LargeLost(None) => 3,
             Self::Intermittent => 4,
+            Self::Exhausted => 5,
             Self::LargeLost(Some(bytes_max)) => bytes_max.max(SIZES_FROM),
         }
     }
@@ -66,6 +71,7 @@ impl FailureDetail {
             2 => Some(Self::Gateway),
             3 => Some(Self::LargeLost(None)),
             4 => Some(Self::Intermittent),
+            5 => Some(Self::Exhausted),
             _ => {
                 let bytes_max = u16::try_from(code).ok().filter(|bytes| *bytes >= SIZES_FROM)?;
                 Some(Self::LargeLost(Some(bytes_max)))
@@ -119,6 +125,7 @@ mod tests {
             (1, FailureDetail::LargeLost(Some(1400))),
             (7, FailureDetail::LargeLost(None)),
             (9, FailureDetail::Intermittent),
+            (10, FailureDetail::Exhausted),
             (300, FailureDetail::Gateway),
             (301, FailureDetail::LargeLost(Some(u16::MAX))),
         ];
@@ -130,8 +137,8 @@ mod tests {
             assert!(read.starts_with(&unpack(&packed[..end]).collect::<Vec<_>>()));
         }
         assert_eq!(pack([]), None, "pairs without a note take no bytes");
-        // The codes 5 to 67 are unused, and larger codes than `u16::MAX` are no packet size.
-        let later = [0, 5, 0, 67, 0, 0xff, 0xff, 0xff, 1, 0, 1];
+        // The codes 6 to 67 are unused, and larger codes than `u16::MAX` are no packet size.
+        let later = [0, 6, 0, 67, 0, 0xff, 0xff, 0xff, 1, 0, 1];
         assert_eq!(unpack(&later).collect::<Vec<_>>(), [(3, FailureDetail::Accepted)]);
         let endless = [0xff; 40];
         assert_eq!(unpack(&endless).count(), 0);

@@ -89,6 +89,11 @@ impl FailingPair {
         self.detail == Some(FailureDetail::Intermittent)
     }
 
+    /// Whether its source could not try, and a lack of CPU time may be the reason.
+    pub(super) fn may_lack_time(&self) -> bool {
+        self.kind == Failure::Local && self.detail != Some(FailureDetail::Exhausted)
+    }
+
     /// Whether only its large packets are lost.
     pub(super) fn is_large_lost(&self) -> bool {
         self.detail.is_some_and(FailureDetail::is_large_lost)

@@ -423,10 +423,10 @@ impl RowData {
         if layer == Layer::Large { &self.large_lost } else { &self.failing }
     }
 
-    /// Whether it has no time to measure: its results are old, or it could not try a pair and often
-    /// wakes up late.
+    /// Whether it has no time to measure: its results are old, or it could not try a pair for an
+    /// unknown reason and often wakes up late.
     pub(super) fn has_no_time(&self) -> bool {
-        let untried = self.failing.iter().filter(|failing| failing.kind == Failure::Local);
+        let untried = self.failing.iter().filter(|failing| failing.may_lack_time());
         let since = untried.map(|failing| failing.first.min(self.framed_at)).min();
         let late_share =
             since.and_then(|at| self.attempts.late_share(&[at.back(MODEL.lasts)..self.framed_at]));
