@@ -46,15 +46,17 @@ pub(crate) fn all(root: &Path) -> bool {
     });
     tests(&steps, root, || {
         clippy.iter().for_each(|(name, command)| steps.run_in_background(name, command));
+        let mut figures = crate::figures::command(root);
+        steps.run_in_background("cargo xtask figures --check", figures.arg("--check"));
     });
     steps.call("the list of the library", || crate::library::check(root));
     install(&steps, root);
     steps.report()
 }
 
-/// Runs the tests, and calls `lints` beside the waiting ones. The fast tests come first, so that
+/// Runs the tests, and calls `checks` beside the waiting ones. The fast tests come first, so that
 /// errors are reported within minutes.
-fn tests(steps: &Steps, root: &Path, lints: impl FnOnce() + Send) {
+fn tests(steps: &Steps, root: &Path, checks: impl FnOnce() + Send) {
     let mut build = cargo(root, &["test", "--lib", "--bins", "--test", "*"]);
     let Some(built) = steps.read("build the tests of the product", build.args(LIST)) else {
         return;
@@ -76,7 +78,7 @@ fn tests(steps: &Steps, root: &Path, lints: impl FnOnce() + Send) {
             let others = build_other_tests(steps, root, &product);
             scope.spawn(move || run_other_tests(steps, &others));
             run_tests_that_compile(steps, root);
-            lints();
+            checks();
         });
         waiting("slow tests that mostly wait", WAITING_TESTS.0, &["--skip", LONGEST]);
         longest.join().expect("a step reports its failure, and does not panic");

@@ -1,5 +1,5 @@
 //! The commands of the project: `cargo xtask test`, `tidy`, `chart`, `messages`, `library`, `ci`,
-//! `upgrade`, `cluster`, `soak` and `bench`.
+//! `figures`, `upgrade`, `cluster`, `soak` and `bench`.
 
 #![expect(clippy::print_stdout, clippy::print_stderr, reason = "a command for people")]
 
@@ -9,6 +9,7 @@ mod ci;
 mod circles;
 mod cluster;
 mod documents;
+mod figures;
 mod files;
 mod library;
 mod machines;
@@ -25,6 +26,27 @@ use std::process::ExitCode;
 
 use cargo::cargo;
 
+const USAGE: &str = "\
+usage: cargo xtask TASK
+
+  test                    all tests: those of `cargo test`, the simulator, and the long ones
+  tidy                    check the arrows between crates and bans that no lint knows, and print the size
+  chart                   write the table of values in the chart's README
+  messages                write the code of the messages in proto/
+  library                 write the list of all that canary_bot exports, and print its changes
+  ci                      everything that CI runs
+  figures                 play the simulated suites, compare them with the committed results, and write these
+  figures --suite NAME    only this suite; may be repeated
+  figures --fresh [SEED]  the same with new seeds, for the figures of the README
+  figures --check         play a part of each suite, and fail if an outcome differs, as CI does
+  upgrade [COMMIT]        a rolling upgrade from the released versions, or from COMMIT, and back
+  cluster [SCENE...]      the chart and faults on a real Kubernetes cluster; it needs root and cgroup v1
+  soak [TIME [PATH]]      real bots under faults for an hour or TIME, built or from PATH; it needs root
+  soak simulated [DAYS [SEED]]
+                          the same in the simulator, for 40 days or DAYS
+  bench                   what real bots cost, held against the budgets; exits with 1 when one is missed
+  bench cost [PATH]       what a measurement costs, beside the canary-bot at PATH";
+
 fn main() -> ExitCode {
     let task = std::env::args().nth(1);
     let done = match task.as_deref() {
@@ -34,6 +56,7 @@ fn main() -> ExitCode {
         Some("messages") => cargo(&root(), &["run", "-p", "xtask-messages"]),
         Some("library") => library::write(&root()),
         Some("ci") => ci::all(&root()),
+        Some("figures") => figures::run(&root(), std::env::args().skip(2)),
         Some("cluster") => cluster::run(&root(), std::env::args().skip(2)),
         Some("soak") => soak::run(&root(), &Vec::from_iter(std::env::args().skip(2))),
         Some("upgrade") => upgrade::run(&root(), std::env::args().nth(2).as_deref()),
@@ -56,9 +79,7 @@ fn main() -> ExitCode {
                 & cargo(&root(), &["bench", "-p", "canary-bot", "--bench", "fleet"])
         }
         _ => {
-            eprintln!(
-                "usage: cargo xtask test | tidy | chart | messages | library | ci | upgrade [COMMIT] | cluster [SCENE...] | soak [TIME [PATH]] | bench [cost [PATH]]\n\n  test  all tests: those of `cargo test`, the simulator, and the long ones\n  chart write the table of values in the chart's README\n  messages\n        write the code of the messages in proto/\n  library\n        write the list of all that canary_bot exports, and print its changes\n  tidy  check the arrows between crates and bans that no lint knows, and print the size\n  ci    everything that CI runs\n  upgrade\n        a rolling upgrade from the released version, or from COMMIT, and back\n  cluster\n        the chart and faults on a real Kubernetes cluster; it needs root and cgroup v1\n  soak  real bots under faults for an hour or TIME, built or from PATH; it needs root\n        soak simulated [DAYS [SEED]]: the same in the simulator, for 40 days or DAYS\n  bench what real bots cost, held against the budgets; exits with 1 when one is missed\n        bench cost [PATH]: what a measurement costs, beside the canary-bot at PATH"
-            );
+            eprintln!("{USAGE}");
             false
         }
     };

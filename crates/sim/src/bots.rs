@@ -4,6 +4,7 @@
 mod bot;
 mod directory;
 mod further;
+mod inbox;
 mod pager;
 
 use std::collections::BTreeMap;
@@ -15,7 +16,8 @@ use canary_insight::{Assessment, Monitor, NetworkSetting, Observation};
 use self::bot::Bot;
 use self::directory::DataDirectory;
 pub use self::further::FurtherNetwork;
-pub use self::pager::{Condition, Message, Pager};
+pub use self::inbox::{Behaviour, Message};
+pub use self::pager::{Condition, Pager};
 use crate::world::{HostId, World};
 
 /// The timers of real bots are not in step. A bot learns of a message that another one has sent a
@@ -37,6 +39,11 @@ impl Bots {
     /// No bot runs yet, and no host has a data directory.
     pub fn new(pagers: Vec<Pager>) -> Self {
         Self { pagers, ..Self::default() }
+    }
+
+    /// The same with one receiver that shows each message.
+    pub fn with_chat() -> Self {
+        Self::new(vec![Pager::new(0, Behaviour::Chat)])
     }
 
     /// Gives a host an empty data directory, in place of the one that it has.
@@ -112,6 +119,7 @@ impl Bots {
         if let Some(further) = &mut self.further {
             further.world.run(world.elapsed().saturating_sub(further.world.elapsed()));
         }
+        self.pagers.iter_mut().for_each(|pager| pager.forget(world.elapsed()));
         self.running.retain(|host, bot| bot.run == world.run_of(*host));
         for (host, bot) in self.running.iter_mut().filter(|(host, _)| is_due(**host)) {
             let directory = self.directories.get_mut(host);

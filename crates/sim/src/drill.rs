@@ -1,11 +1,12 @@
 //! Tests the whole way from a fault to the pager. A drill breaks the network of a small company,
 //! whose bots all send alerts, and judges the messages that each receiver gets.
 //!
-//! Three invariants must hold:
+//! Four invariants must hold:
 //!
-//! 1. Each opening gets one end, with the same id and labels.
-//! 2. No two open alerts of one side of a cut cover the same harm.
-//! 3. Lasting harm that is not silenced has an open alert.
+//! 1. A page names each host and check that is down and not silenced, within `wait` and 30 s.
+//! 2. Each opening gets one end, with the same id and labels.
+//! 3. No two open alerts of one side of a cut cover the same harm.
+//! 4. Lasting harm that is not silenced has an open alert.
 //!
 //! They hold once a receiver answers, and while some bot or file keeps the record. [`Kind`] lists
 //! their violations, and the other mistakes that are counted.
@@ -14,26 +15,27 @@ mod alert;
 mod company;
 mod draw;
 mod judge;
+mod nights;
 mod play;
 mod record;
 mod step;
 mod stories;
 #[cfg(test)]
 mod tests;
+mod victims;
 mod violation;
 mod wiring;
 
-use std::collections::BTreeMap;
-use std::fmt;
-use std::io::{self, Write};
+use fastrand::Rng;
 
 use self::company::Company;
 use self::record::Record;
 use self::step::Step;
 pub use self::stories::{STORIES, Story};
-pub use self::violation::{Kind, Violation};
-use crate::generate::Share;
-use crate::parallel::for_each_played;
+pub use self::violation::Kind;
+use self::violation::Violation;
+use crate::bots::Behaviour;
+use crate::trial::{Detail, Form, Outcome, Score, Tally, Trial};
 
 /// A company, and the things that happen to it. The same drill gives the same messages.
 #[derive(Clone, Debug)]
@@ -50,133 +52,92 @@ enum Origin {
     Story(&'static str),
 }
 
-/// The result of one drill.
-#[derive(Clone, Debug, Default)]
-pub struct Outcome {
-    /// Those at all receivers.
-    pub violations: Vec<Violation>,
-    /// A fault counts once for each receiver at which it needed a page, or got one.
-    pub faults_right: Share,
-    /// The pages about these faults.
-    pub pages: usize,
-    /// The steps, the messages and the violations, one in each line.
-    pub script: Vec<String>,
+/// The scores of drills. A fault, a victim or a mistake counts once for each receiver.
+pub fn scores() -> Vec<Score> {
+    let mut scores = vec![
+        Score::new("named", Form::Share, "hosts and checks that are down, and named in time")
+            .at_least(100.0),
+        Score::new("named-after", Form::Seconds, "time until a page names one"),
+        Score::new("right", Form::Share, "faults that are reported exactly right").at_least(95.0),
+        Score::new("alerts", Form::Mean, "alerts for each fault"),
+        Score::new("pages", Form::Count, "pages"),
+        Score::new("too-many", Form::Count, "pages too many, which name nothing new"),
+    ];
+    scores.extend(violation::scores());
+    scores
 }
 
 impl Drill {
-    /// Plays the drill, and judges its messages.
-    pub fn play(&self) -> Outcome {
-        self.judge(&play::play(&self.company, &self.steps, self.seed))
+    /// Draws a drill: a healthy day with one or two faults, or a night with more trouble.
+    pub fn draw(seed: u64) -> Self {
+        use Behaviour::{Chat, CriticalOnly, Forgetful, IgnoresOpen};
+
+        let rng = &mut Rng::with_seed(seed ^ 0x6e_6967_6874);
+        let (mut company, steps) = if rng.bool() { nights::draw(rng) } else { draw::draw(seed) };
+        for receiver in &mut company.receivers {
+            receiver.behaviour =
+                draw::pick(rng, &[Chat, CriticalOnly, CriticalOnly, Forgetful, IgnoresOpen]);
+        }
+        Self { origin: Origin::Drawn, seed, company, steps }
     }
 
-    fn judge(&self, record: &Record) -> Outcome {
-        let mut outcome = Outcome::default();
+    fn judge(&self, record: &Record) -> (Outcome, Vec<Violation>) {
+        let mut outcome = Outcome { title: self.company.to_string(), ..Outcome::default() };
+        let mut violations = Vec::new();
         let mut lines = record.steps.clone();
         for (receiver, messages) in record.messages.iter().enumerate() {
-            let judgement = judge::judge(&self.company, record, receiver);
-            for (fault, pages) in judgement.pages {
-                let mut violations = judgement.violations.iter();
-                outcome.faults_right.add(violations.all(|found| found.fault != Some(fault)));
-                outcome.pages += pages;
-            }
-            outcome.violations.extend(judgement.violations);
+            violations.extend(self.judge_receiver(record, receiver, &mut outcome.tally));
             for message in messages {
                 let text = alert::describe(message, &self.company);
                 lines.push((alert::second(message.arrived), format!("  #{receiver} {text}")));
             }
         }
-        lines.extend(outcome.violations.iter().map(|found| (found.at, found.to_string())));
+        for violation in &violations {
+            outcome.tally.count(&violation.kind.key(), 1);
+            outcome.misses.push(format!("{:4} s {violation}", violation.at));
+        }
         lines.sort_by_key(|(second, _)| *second);
         outcome.script =
             lines.iter().map(|(second, text)| format!("{second:4} s {text}")).collect();
-        outcome
+        (outcome, violations)
     }
 
-    /// The command that plays it again.
-    pub fn replay(&self) -> String {
+    fn judge_receiver(
+        &self,
+        record: &Record,
+        receiver: usize,
+        tally: &mut Tally,
+    ) -> Vec<Violation> {
+        let alerts = alert::read_alerts(&self.company, record, receiver);
+        let naming = victims::judge(&self.company, record, receiver, &alerts);
+        naming.in_time().for_each(|is_in_time| tally.add("named", is_in_time));
+        naming.delays.iter().flatten().for_each(|delay| tally.add("named-after", *delay as u64));
+        tally.count("pages", naming.pages);
+        tally.count("too-many", naming.pages_too_many);
+
+        let judge::Judgement { mut violations, mut pages } =
+            judge::judge(&self.company, record, receiver, &alerts);
+        for fault in naming.violations.iter().filter_map(|violation| violation.fault) {
+            pages.entry(fault).or_default();
+        }
+        violations.extend(naming.violations);
+        for (fault, count) in pages {
+            tally.add("right", violations.iter().all(|found| found.fault != Some(fault)));
+            tally.add("alerts", count as u64);
+        }
+        violations
+    }
+}
+
+impl Trial for Drill {
+    fn replay(&self) -> String {
         match self.origin {
-            Origin::Drawn => {
-                format!("canary-sim --generate 1 --seed {} --pager --script", self.seed)
-            }
-            Origin::Story(name) => {
-                format!("canary-sim --story {name} --seed {} --script", self.seed)
-            }
+            Origin::Drawn => format!("--generate 1 --seed {} --pager", self.seed),
+            Origin::Story(name) => format!("--story {name} --seed {}", self.seed),
         }
     }
-}
 
-/// The scores of many drills.
-#[derive(Clone, Debug, Default)]
-pub struct Scores {
-    /// The number of violations of each kind.
-    pub violations: BTreeMap<Kind, usize>,
-    /// The drills without any.
-    pub drills_right: Share,
-    /// See [`Outcome::faults_right`].
-    pub faults_right: Share,
-    /// The pages about these faults.
-    pub pages: usize,
-}
-
-impl Scores {
-    fn add(&mut self, outcome: &Outcome) {
-        for violation in &outcome.violations {
-            *self.violations.entry(violation.kind).or_default() += 1;
-        }
-        self.drills_right.add(outcome.violations.is_empty());
-        self.faults_right.part += outcome.faults_right.part;
-        self.faults_right.of += outcome.faults_right.of;
-        self.pages += outcome.pages;
+    fn play(&self, _: Detail) -> Outcome {
+        self.judge(&play::play(&self.company, &self.steps, self.seed)).0
     }
-
-    /// Whether no invariant is violated, and nearly all faults get exactly the right messages.
-    pub fn are_good(&self) -> bool {
-        self.violations.keys().all(|kind| kind.invariant().is_none())
-            && (self.faults_right.of == 0 || self.faults_right.percent() >= 95.0)
-    }
-}
-
-impl fmt::Display for Scores {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for kind in Kind::ALL {
-            let count = self.violations.get(&kind).unwrap_or(&0);
-            let invariant = kind.invariant().map(|text| format!("  invariant: {text}"));
-            writeln!(f, "{:<34} {count:5}{}", format!("{kind:?}"), invariant.unwrap_or_default())?;
-        }
-        let pages = self.pages as f64 / self.faults_right.of.max(1) as f64;
-        writeln!(f, "pages for each fault               {pages:5.2}")?;
-        writeln!(f, "faults told exactly right (95 %)   {}", self.faults_right)?;
-        writeln!(f, "drills without a violation         {}", self.drills_right)
-    }
-}
-
-/// Plays these drills on all cores. Prints each violation with the command that replays it, and then
-/// the scores. With `has_script`, it also prints all steps and messages.
-///
-/// # Errors
-///
-/// If `out` cannot be written.
-///
-/// # Panics
-///
-/// If a simulation panics.
-pub fn run(
-    drills: impl Iterator<Item = Drill> + Send,
-    has_script: bool,
-    out: &mut impl Write,
-) -> io::Result<Scores> {
-    let mut scores = Scores::default();
-    for_each_played(drills, Drill::play, |drill, outcome| {
-        scores.add(&outcome);
-        if outcome.violations.is_empty() && !has_script {
-            return Ok(());
-        }
-        writeln!(out, "{}\n  replay: {}", drill.company, drill.replay())?;
-        if has_script {
-            return outcome.script.iter().try_for_each(|line| writeln!(out, "  {line}"));
-        }
-        outcome.violations.iter().try_for_each(|found| writeln!(out, "  {:4} s {found}", found.at))
-    })?;
-    write!(out, "{scores}")?;
-    Ok(scores)
 }

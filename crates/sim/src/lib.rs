@@ -9,27 +9,29 @@
 //! A [`scenario`] changes a mesh on a [`stage`], which records the faults and the findings. The
 //! checks in [`invariant`] read only snapshots and this record, never the inner state of a core.
 //! The program `canary-sim` runs scenarios and prints their findings. [`hunt`] draws random
-//! scenarios, and [`fingerprint`] compares two builds. [`score`] tests the diagnosis with a table of faults,
-//! and [`generate`] with random ones.
+//! scenarios, and [`fingerprint`] compares two builds.
 //!
-//! [`bots`] adds the rest of a bot to each core, up to its messages. A [`drill`] judges these.
+//! [`bots`] adds the rest of a bot to each core, up to its messages. Each [`trial`] scores such bots:
+//! [`score`] with a table of faults, [`generate`] with random ones, a [`drill`] by its pages, and
+//! [`large`] in large meshes. [`figures`] compares the outcomes with the committed ones.
 
 mod pace;
-mod parallel;
 mod setup;
 mod world;
 
 pub mod bots;
-pub mod direction;
 pub mod drill;
+pub mod figures;
 pub mod fingerprint;
 pub mod generate;
 pub mod hunt;
 pub mod invariant;
+pub mod large;
 pub mod scenario;
 pub mod score;
 pub mod stage;
 pub mod table;
+pub mod trial;
 
 pub use world::{
     Clock, Effect, HostId, Impairment, Line, Link, OldBot, OneWay, PARALLEL_LINKS, REORDERED_BY,

@@ -1,17 +1,24 @@
 //! `canary-sim`: runs scenarios on simulated meshes, and reports which promises were kept.
 
 use std::io::Write;
+use std::path::Path;
 use std::process::ExitCode;
-use std::time::{Duration, Instant};
+use std::time::{Duration, Instant, SystemTime};
 
 use canary_sim::drill::{self, Drill, STORIES, Story};
+use canary_sim::figures::{Figures, SUITES, Suite};
+use canary_sim::fingerprint;
+use canary_sim::generate::brief::{self, ShortFaults};
 use canary_sim::generate::fabric::{self, Fabric};
-use canary_sim::generate::{self, Case, Detail};
+use canary_sim::generate::{self, Case};
 use canary_sim::hunt::hunt;
+use canary_sim::large::hubs::{Hubs, SPOKES_MIN};
+use canary_sim::large::zones::{HOSTS_MIN, Zones};
 use canary_sim::scenario::{ALL, Scenario};
+use canary_sim::score::{self, NamedFault};
 use canary_sim::stage::{Observers, Setup, Stage};
 use canary_sim::table::{self, LOSSES, detector};
-use canary_sim::{fingerprint, score};
+use canary_sim::trial::{Detail, Sample};
 use clap::Parser;
 
 /// With the allocator of the system, a run takes a tenth longer.
@@ -63,8 +70,7 @@ struct Args {
     /// faults
     #[arg(long, conflicts_with_all = ["hunt", "detector"])]
     insight: bool,
-    /// Draws this many cases, one for each seed from --seed on, and scores the diagnosis of their
-    /// faults
+    /// Draws this many cases from --seed on, and scores the incidents and messages of whole bots
     #[arg(long, value_name = "COUNT", conflicts_with_all = ["scenario", "hunt", "detector", "insight"])]
     generate: Option<u64>,
     /// With --generate: leaves out the faults
@@ -76,20 +82,19 @@ struct Args {
     /// With --generate: plants a loss or a delay on the paths to the services instead
     #[arg(long, requires = "generate", conflicts_with_all = ["brief", "healthy", "pager", "fabrics"])]
     services: bool,
-    /// With --generate: puts the hosts behind lines like real ones, and scores the messages that
-    /// would be sent
-    #[arg(long, requires = "generate", conflicts_with_all = ["brief", "transcript", "script"])]
+    /// With --generate: puts the hosts behind lines like real ones
+    #[arg(long, requires = "generate", conflicts_with = "brief")]
     messages: bool,
     /// With --generate: draws small companies and their faults, and judges what their pagers get
     #[arg(long, requires = "generate", conflicts_with_all = ["brief", "transcript", "messages", "healthy", "shapes", "nodes_max"])]
     pager: bool,
-    /// With --generate: draws fabrics with a lossy link or router, and scores the part that is named
-    #[arg(long, requires = "generate", conflicts_with_all = ["brief", "transcript", "messages", "healthy", "shapes", "nodes_max", "pager", "script"])]
+    /// With --generate: draws fabrics with a lossy link or router, and tests the judge of links without bots
+    #[arg(long, requires = "generate", conflicts_with_all = ["brief", "transcript", "messages", "healthy", "shapes", "nodes_max", "pager"])]
     fabrics: bool,
     /// Plays a fixed story, or all, and judges what the pager gets; may be repeated
     #[arg(long, value_name = "NAME", conflicts_with_all = ["scenario", "hunt", "detector", "insight", "generate"])]
     story: Vec<String>,
-    /// With --generate: prints every change of every report and alert, to compare two builds
+    /// With --generate: prints every change of the diagnosis, to compare two builds
     #[arg(long, requires = "generate", conflicts_with = "brief")]
     transcript: bool,
     /// With --generate: plants short breaks, pauses and cut connections instead
@@ -98,9 +103,28 @@ struct Args {
     /// With --brief: plants only breaks of a host that last so long, in a LAN of --nodes hosts
     #[arg(long, requires = "brief", value_parser = humantime::parse_duration)]
     length: Option<Duration>,
-    /// With --generate: skips cases with more hosts than this
-    #[arg(long, requires = "generate")]
-    nodes_max: Option<usize>,
+    /// With --generate: draws only cases with at most so many hosts
+    #[arg(long, requires = "generate", value_parser = clap::value_parser!(u16).range(2..))]
+    nodes_max: Option<u16>,
+    /// Plays a mesh of --nodes hosts in three zones, which is calm or measures at the full rate
+    #[arg(long, value_parser = ["calm", "full"], conflicts_with_all = ["scenario", "hunt", "detector", "insight", "generate", "story"])]
+    zones: Option<String>,
+    /// Plays two hubs with --nodes spokes, which are behind NAT or open to the hubs
+    #[arg(long, value_parser = ["nat", "open"], conflicts_with_all = ["scenario", "hunt", "detector", "insight", "generate", "story", "zones"])]
+    hubs: Option<String>,
+    /// Plays the suites of the published figures, compares them with the committed results, and
+    /// writes these and the manual. Run it as `cargo xtask figures`
+    #[arg(long, conflicts_with_all = ["scenario", "hunt", "detector", "insight", "generate", "story", "zones", "hubs", "fingerprint", "seed", "script"])]
+    figures: bool,
+    /// With --figures: plays only this suite; may be repeated. --list names them
+    #[arg(long, requires = "figures", value_name = "NAME", value_parser = Suite::named)]
+    suite: Vec<Suite>,
+    /// With --figures: draws the cases from a new seed, or from this one, for the figures of the README
+    #[arg(long, requires = "figures", value_name = "SEED")]
+    fresh: Option<Option<u32>>,
+    /// With --figures: plays a part of each suite, writes nothing, and fails if an outcome differs
+    #[arg(long, requires = "figures", conflicts_with = "fresh")]
+    check: bool,
     /// With --insight: nodes have no labels
     #[arg(long)]
     unlabelled: bool,
@@ -111,7 +135,7 @@ struct Args {
     /// Prints what is done and found, while it happens
     #[arg(long)]
     script: bool,
-    /// Lists the scenarios and the stories
+    /// Lists the scenarios, the stories and the suites
     #[arg(long)]
     list: bool,
 }
@@ -137,47 +161,28 @@ fn run(args: &Args) -> Result<bool, Box<dyn std::error::Error>> {
         }
         writeln!(out, "\nFor --story:")?;
         for story in STORIES {
-            writeln!(out, "{:<18} {}", story.name, story.about)?;
+            writeln!(out, "{:<26} {}", story.name, story.about)?;
         }
+        writeln!(out, "\nFor --suite:\n{}", SUITES.map(|suite| suite.name).join(", "))?;
         return Ok(true);
     }
     if args.fingerprint {
         fingerprint::print(&mut out)?;
         return Ok(true);
     }
-    if !args.story.is_empty() {
-        let scores = drill::run(story_drills(args)?.into_iter(), args.script, &mut out)?;
-        return Ok(scores.violations.is_empty());
+    if args.figures {
+        return figures(args, &clock, &mut out);
     }
-    if let Some(count) = args.generate {
-        if args.pager {
-            let drills = (0..count).map(|number| Drill::draw(args.seed.wrapping_add(number)));
-            return Ok(drill::run(drills, args.script, &mut out)?.are_good());
-        }
-        if args.fabrics {
-            let fabrics = (0..count).map(|number| Fabric::draw(args.seed.wrapping_add(number)));
-            return Ok(fabric::run(fabrics, &mut out)?.are_good());
-        }
-        let cases = (0..count).map(|number| Case::draw(args.seed.wrapping_add(number)));
-        let cases = cases.filter(|case| args.nodes_max.is_none_or(|max| case.hosts() <= max));
-        if args.brief {
-            let sized = |case: Case| {
-                if args.length.is_some() { case.resized(args.nodes as usize) } else { case }
-            };
-            return Ok(generate::brief::run(cases.map(sized), args.length, &mut out)?);
-        }
-        let cases = cases.map(|case| if args.healthy { case.healthy() } else { case });
-        let cases = cases.map(|case| if args.shapes { case.shaped() } else { case });
-        let cases = cases.map(|of| if args.services { of.with_impaired_services() } else { of });
-        if args.messages {
-            return Ok(generate::messages::run(cases.map(Case::realistic), &mut out)?.are_good());
+    if let Some(sample) = sample(args)? {
+        if sample.trials.is_empty() {
+            return Err("these arguments give no case to play".into());
         }
         let detail = match args {
             Args { transcript: true, .. } => Detail::Transcript,
             Args { script: true, .. } => Detail::Script,
             _ => Detail::Misses,
         };
-        return Ok(generate::run(cases, detail, &mut out)?.are_good());
+        return Ok(sample.run(detail, &mut out)?);
     }
     let loss = args.loss.unwrap_or_default() / 100.0;
     if args.cpu.is_some_and(|cpu| !(0.1..=100.0).contains(&cpu)) {
@@ -206,22 +211,6 @@ fn run(args: &Args) -> Result<bool, Box<dyn std::error::Error>> {
         let losses = args.loss.map_or_else(|| LOSSES.to_vec(), |_| vec![loss]);
         return Ok(detector(setup, &losses, &kinds, seeds, &mut out)?);
     }
-    if args.insight {
-        let unknown = |name: &&String| score::all().all(|fault| fault.name != **name);
-        if let Some(name) = args.scenario.iter().find(unknown) {
-            let known: Vec<_> = score::all().map(|fault| fault.name).collect();
-            return Err(format!("there is no fault {name}; there are: {}", known.join(", ")).into());
-        }
-        return Ok(table::insight(
-            args.nodes as usize,
-            seeds,
-            !args.unlabelled,
-            &args.scenario,
-            args.script,
-            clock,
-            &mut out,
-        )?);
-    }
     let named = args.scenario.iter().map(|name| {
         Scenario::named(name)
             .ok_or_else(|| format!("there is no scenario {name}; --list names them"))
@@ -237,6 +226,108 @@ fn run(args: &Args) -> Result<bool, Box<dyn std::error::Error>> {
         }
     }
     Ok(held)
+}
+
+/// The files are those of the checkout in the current folder.
+fn figures(
+    args: &Args,
+    clock: &dyn Fn() -> Duration,
+    out: &mut impl Write,
+) -> Result<bool, Box<dyn std::error::Error>> {
+    let root = Path::new(".");
+    if !root.join("crates/sim/figures").is_dir() {
+        return Err("run `cargo xtask figures`, or run this in the root of a checkout".into());
+    }
+    let suites = if args.suite.is_empty() { SUITES.to_vec() } else { args.suite.clone() };
+    let figures = Figures { root, suites, clock };
+    if args.check {
+        return figures.check(out);
+    }
+    let fresh = args.fresh.map(|seed| seed.map_or_else(new_seed, u64::from));
+    if let Some(seed) = fresh {
+        writeln!(out, "fresh seeds from {seed}")?;
+    }
+    figures.write(fresh, out)?;
+    Ok(true)
+}
+
+/// The present second is far from all fixed seeds, and no earlier run has had it.
+fn new_seed() -> u64 {
+    SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs()
+}
+
+/// The trials that the arguments ask for. `None` if they ask for scenarios.
+fn sample(args: &Args) -> Result<Option<Sample>, String> {
+    let seed = args.seed;
+    let nodes = args.nodes as usize;
+    Ok(if !args.story.is_empty() {
+        Some(Sample::new(story_drills(args)?.into_iter(), drill::scores()))
+    } else if let Some(count) = args.generate {
+        Some(generated(args, count))
+    } else if args.insight {
+        Some(named_faults(args)?)
+    } else if let Some(rate) = &args.zones {
+        if nodes < HOSTS_MIN {
+            return Err(format!("--zones needs --nodes {HOSTS_MIN} or more"));
+        }
+        let mesh = Zones { hosts: nodes, is_calm: rate == "calm", seed };
+        Some(Sample::new([mesh].into_iter(), mesh.scores()))
+    } else if let Some(design) = &args.hubs {
+        if nodes < SPOKES_MIN {
+            return Err(format!("--hubs needs --nodes {SPOKES_MIN} or more"));
+        }
+        let mesh = Hubs { spokes: nodes, is_behind_nat: design == "nat", seed };
+        Some(Sample::new([mesh].into_iter(), mesh.scores()))
+    } else {
+        None
+    })
+}
+
+fn generated(args: &Args, count: u64) -> Sample {
+    let seeds = (0..count).map(|number| args.seed.wrapping_add(number));
+    if args.pager {
+        return Sample::new(seeds.map(Drill::draw), drill::scores());
+    }
+    if args.fabrics {
+        return Sample::new(seeds.map(Fabric::draw), fabric::scores());
+    }
+    let hosts_max = args.nodes_max.map_or(usize::MAX, usize::from);
+    let cases = Case::draw_from(args.seed, hosts_max).take(count as usize);
+    if args.brief {
+        let length = args.length;
+        let cases =
+            cases.map(|of| if length.is_some() { of.resized(args.nodes as usize) } else { of });
+        return Sample::new(cases.map(|case| ShortFaults { case, length }), brief::scores());
+    }
+    let cases = cases.map(|case| if args.healthy { case.healthy() } else { case });
+    let cases = cases.map(|case| if args.shapes { case.shaped() } else { case });
+    let cases = cases.map(|case| if args.services { case.with_impaired_services() } else { case });
+    let cases = cases.map(|case| if args.messages { case.realistic() } else { case });
+    Sample::new(cases, generate::scores())
+}
+
+/// Each chosen fault of the table with each seed.
+fn named_faults(args: &Args) -> Result<Sample, String> {
+    let mut faults = Vec::new();
+    for name in &args.scenario {
+        faults.push(score::all().find(|fault| fault.name == name).ok_or_else(|| {
+            let known: Vec<_> = score::all().map(|fault| fault.name).collect();
+            format!("there is no fault {name}; there are: {}", known.join(", "))
+        })?);
+    }
+    if args.scenario.is_empty() {
+        faults.extend(score::all().filter(|fault| !fault.is_long));
+    }
+    let nodes = args.nodes as usize;
+    faults.retain(|fault| fault.fits(nodes));
+    let mut trials = Vec::new();
+    for fault in &faults {
+        for number in 0..args.seeds {
+            let seed = args.seed.wrapping_add(number);
+            trials.push(NamedFault { fault, nodes, seed, labelled: !args.unlabelled });
+        }
+    }
+    Ok(Sample::new(trials.into_iter(), score::scores(&faults)))
 }
 
 /// Each chosen story with each seed.

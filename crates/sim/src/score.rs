@@ -1,5 +1,5 @@
-//! Tests the `insight` crate: breaks something in a settled mesh, and compares the incidents that
-//! the bots report with the real fault.
+//! Tests the diagnosis: breaks something in a settled mesh, and compares the incidents that
+//! whole bots report with the real fault.
 //!
 //! A test run is right if every observer names the culprit in time, and no observer names anything
 //! else.
@@ -8,22 +8,24 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use canary_core::{Config, Labels, NodeName};
-use canary_insight::{Change, Confidence, Culprit, Incident, Insight};
+use canary_insight::{Change, Confidence, Culprit, IncidentState};
 use fastrand::Rng;
 
 use self::wording::Wording;
+use crate::bots::Bots;
 use crate::invariant;
-use crate::pace::pause_after;
-use crate::world::{HostId, Link, World};
+use crate::world::{Clock, HostId, Link, World};
 
 mod expect;
 mod faults;
 mod service_check;
+mod trial;
 mod wording;
 
 pub use expect::{Expect, Fault};
 pub use faults::ALL;
 pub use service_check::ten_checks;
+pub use trial::{NamedFault, scores};
 
 /// All faults: those of the mesh, then those of services outside it.
 pub fn all() -> impl Iterator<Item = &'static Fault> {
@@ -62,11 +64,21 @@ pub struct Mesh {
     /// The zone of each host, whether or not it has a label.
     pub zones: Vec<usize>,
     labelled: bool,
-    /// Each with the run of its process, the latest event that was read, and when it is due.
-    observers: Vec<(HostId, u64, Insight, u64, Duration)>,
+    bots: Bots,
+    observers: Vec<Observer>,
     /// All changes of incidents that the observers reported.
     claims: Vec<Claim>,
     wording: Wording,
+}
+
+/// A host that runs a whole bot.
+#[derive(Debug)]
+struct Observer {
+    host: HostId,
+    /// The number of the process whose incidents count.
+    run: u64,
+    /// The latest event that was read.
+    sequence: u64,
 }
 
 #[derive(Clone, Debug)]
@@ -74,7 +86,7 @@ struct Claim {
     observer: HostId,
     at: Duration,
     change: Change,
-    incident: std::sync::Arc<Incident>,
+    incident: std::sync::Arc<IncidentState>,
 }
 
 /// The result of one test run.
@@ -117,21 +129,27 @@ impl Outcome {
 }
 
 impl Mesh {
-    fn new(nodes: usize, seed: u64, labelled: bool, config: Config) -> Self {
+    fn new(nodes: usize, seed: u64, labelled: bool, fault: &Fault) -> Self {
         let rng = Rng::with_seed(seed ^ 0x1d5e_c7ed);
-        let mut world = World::new(seed, config, Link::default());
+        let mut world = World::new(seed, (fault.config)(), Link::default());
         let zone_count = if nodes < 8 { 2 } else { 4 };
         let zones: Vec<_> = (0..nodes).map(|index| index * zone_count / nodes).collect();
         world.add_routers(&zones, seed);
+        if fault.has_pulse {
+            world.start_pulses(seed);
+        }
         for (index, zone) in zones.iter().enumerate() {
             let seeds: Vec<_> = (0..index.min(3)).map(HostId).collect();
-            world.add_labelled(&format!("bot-{index:03}"), labels(*zone, labelled), &seeds);
+            let id =
+                world.add_labelled(&format!("bot-{index:03}"), labels(*zone, labelled), &seeds);
+            world.set_clock(id, Clock { ahead_micros: 0, drift_ppm: 0 });
         }
         Self {
             world,
             rng,
             zones,
             labelled,
+            bots: Bots::with_chat(),
             observers: Vec::new(),
             claims: Vec::new(),
             wording: Wording::default(),
@@ -142,11 +160,12 @@ impl Mesh {
     pub fn join(&mut self, index: usize) {
         let zone = self.zones.last().copied().unwrap_or_default();
         self.zones.push(zone);
-        self.world.add_labelled(
+        let id = self.world.add_labelled(
             &format!("bot-{index:03}"),
             labels(zone, self.labelled),
             &[HostId(0), HostId(1), HostId(2)],
         );
+        self.world.set_clock(id, Clock { ahead_micros: 0, drift_ppm: 0 });
     }
 
     /// A random host at which no other bot joins, so that the remaining bots find each other again.
@@ -189,24 +208,22 @@ impl Mesh {
     }
 
     fn observe(&mut self) {
+        self.observers.iter().for_each(|observer| self.bots.attach(&self.world, observer.host));
+        self.bots.observe(&mut self.world);
         let at = self.world.elapsed();
-        for (id, run, insight, read, due) in &mut self.observers {
-            let runs = self.world.runs_freely(*id) && self.world.run_of(*id) == *run;
-            let Some(snapshot) = self.world.snapshot(*id).filter(|_| runs && at >= *due) else {
-                continue;
-            };
-            let report = insight.observe(&snapshot);
-            *due = at + pause_after(report.sight);
-            report.open.iter().for_each(|incident| self.wording.add(*id, incident));
-            for event in report.events.iter().filter(|event| event.sequence > *read) {
+        for Observer { host, run, sequence } in &mut self.observers {
+            let runs = self.world.runs_freely(*host) && self.world.run_of(*host) == *run;
+            let Some(assessment) = self.bots.assessment(*host).filter(|_| runs) else { continue };
+            assessment.open.iter().for_each(|incident| self.wording.add(*host, incident));
+            for event in assessment.events.iter().filter(|event| event.sequence > *sequence) {
                 self.claims.push(Claim {
-                    observer: *id,
+                    observer: *host,
                     at,
                     change: event.change,
                     incident: event.incident.clone(),
                 });
             }
-            *read = report.events.last().map_or(*read, |event| event.sequence);
+            *sequence = assessment.events.last().map_or(*sequence, |event| event.sequence);
         }
     }
 
@@ -223,7 +240,7 @@ impl Mesh {
         }
         self.observers = all
             .into_iter()
-            .map(|id| (id, self.world.run_of(id), Insight::new(), 0, Duration::ZERO))
+            .map(|host| Observer { host, run: self.world.run_of(host), sequence: 0 })
             .collect();
     }
 
@@ -231,14 +248,14 @@ impl Mesh {
     fn watching(&self) -> Vec<HostId> {
         let runs =
             |id: HostId, run: u64| self.world.runs_freely(id) && self.world.run_of(id) == run;
-        self.observers.iter().filter(|(id, run, ..)| runs(*id, *run)).map(|(id, ..)| *id).collect()
+        self.observers.iter().filter(|of| runs(of.host, of.run)).map(|of| of.host).collect()
     }
 
     fn name(&self, id: HostId) -> NodeName {
         self.world.name(id).clone()
     }
 
-    fn is_blamed(&self, blame: &Blame, incident: &Incident, expect: &Expect) -> bool {
+    fn is_blamed(&self, blame: &Blame, incident: &IncidentState, expect: &Expect) -> bool {
         let is_node = |(blame, _): &(Blame, _)| {
             if let Blame::Node(id) = blame { Some(self.name(*id)) } else { None }
         };
@@ -275,39 +292,26 @@ fn labels(zone: usize, labelled: bool) -> Labels {
     Labels::new(labelled.then(label)).expect("labels of a play are valid")
 }
 
-/// From this number of nodes on, faults that leave nothing behind share one mesh. A third of the
-/// time of a test run is spent until a new mesh has settled.
-const SHARED_FROM: usize = 300;
-
 /// Tests faults, each in a settled mesh.
 #[derive(Debug)]
 pub struct Scorer {
     nodes: usize,
     seed: u64,
     labelled: bool,
-    /// A settled mesh in which everything was repaired.
-    settled: Option<Mesh>,
 }
 
 impl Scorer {
     /// Uses meshes of this many nodes. If `labelled` is set, each node has a label with its zone.
     pub fn new(nodes: usize, seed: u64, labelled: bool) -> Self {
-        Self { nodes, seed, labelled, settled: None }
+        Self { nodes, seed, labelled }
     }
 
     /// Tests one fault; `None` if it makes no sense in a mesh of this size.
-    pub fn play(&mut self, fault: &Fault) -> Option<Outcome> {
-        if !(fault.nodes_min..=fault.nodes_max).contains(&self.nodes) {
-            return None;
-        }
-        let config = (fault.config)();
-        let is_shared = self.nodes >= SHARED_FROM && config == Config::default();
-        let settled = self.settled.take().filter(|_| is_shared);
-        let mut mesh =
-            settled.unwrap_or_else(|| Mesh::settled(self.nodes, self.seed, self.labelled, &config));
-        let outcome = play(&mut mesh, fault, &config);
-        self.settled = Some(mesh).filter(|_| is_shared && !fault.lasts);
-        Some(outcome)
+    pub fn play(&self, fault: &Fault) -> Option<Outcome> {
+        fault.fits(self.nodes).then(|| {
+            let config = (fault.config)();
+            play(&mut Mesh::settled(self.nodes, self.seed, self.labelled, fault), fault, &config)
+        })
     }
 }
 
@@ -317,9 +321,9 @@ fn pair_interval(nodes: usize, config: &Config) -> Duration {
 }
 
 impl Mesh {
-    fn settled(nodes: usize, seed: u64, labelled: bool, config: &Config) -> Self {
-        let mut mesh = Self::new(nodes, seed, labelled, config.clone());
-        let pair_interval = pair_interval(nodes, config);
+    fn settled(nodes: usize, seed: u64, labelled: bool, fault: &Fault) -> Self {
+        let mut mesh = Self::new(nodes, seed, labelled, fault);
+        let pair_interval = pair_interval(nodes, &(fault.config)());
         mesh.world.run_until(Duration::from_secs(60) + pair_interval * 4, invariant::all_know_all);
         mesh.world.run(pair_interval * 2 + Duration::from_secs(10));
         mesh
@@ -327,8 +331,6 @@ impl Mesh {
 }
 
 fn play(mesh: &mut Mesh, fault: &Fault, config: &Config) -> Outcome {
-    mesh.claims.clear();
-    mesh.wording = Wording::default();
     let pair_interval = pair_interval(mesh.zones.len(), config);
     let mut expect = Expect::default();
     (fault.choose)(mesh, &mut expect);
@@ -390,8 +392,8 @@ fn log(mesh: &Mesh, begun: Duration) -> Vec<String> {
             "{at:6.1} s  {by} {change} {} {} ({confidence}): {} {}",
             incident.kind_name(),
             incident.culprit,
-            incident.summary,
-            incident.evidence.join("; ")
+            incident.text.summary,
+            incident.text.evidence.join("; ")
         )
     };
     mesh.claims.iter().map(line).chain(mesh.wording.texts()).collect()

@@ -5,7 +5,6 @@ use std::ops::Range;
 use std::time::Duration;
 
 use crate::scenario::{Detections, Fault, Scenario, detections};
-use crate::score::{self, Outcome, Scorer};
 use crate::stage::{Death, Observers, Setup, Stage};
 use crate::world::{HostId, Link};
 
@@ -185,86 +184,4 @@ impl Row {
         out.flush()?;
         Ok(held)
     }
-}
-
-/// Tests faults in a mesh of one size, and prints a row for each fault: whether only the right
-/// culprit was named, and when. Returns whether no test run was misleading.
-pub fn insight(
-    nodes: usize,
-    seeds: Range<u64>,
-    labelled: bool,
-    only: &[String],
-    verbose: bool,
-    clock: impl Fn() -> Duration,
-    out: &mut impl Write,
-) -> io::Result<bool> {
-    writeln!(
-        out,
-        "nodes,labels,fault,causes,plays,right,misled,p50_s,p95_s,worst_s,closed_s,disagree,left_open,took_s,wrong"
-    )?;
-    let mut held = true;
-    let mut judges: Vec<_> = seeds.map(|seed| (seed, Scorer::new(nodes, seed, labelled))).collect();
-    let is_chosen = |fault: &&score::Fault| {
-        if only.is_empty() { !fault.is_long } else { only.iter().any(|only| only == fault.name) }
-    };
-    for fault in score::all().filter(is_chosen) {
-        let begun = clock();
-        let outcomes: Vec<_> = judges
-            .iter_mut()
-            .filter_map(|(seed, judge)| Some((*seed, judge.play(fault)?)))
-            .collect();
-        if outcomes.is_empty() {
-            continue;
-        }
-        let count = |is: &dyn Fn(&Outcome) -> bool| {
-            outcomes.iter().filter(|(_, outcome)| is(outcome)).count()
-        };
-        let mut times: Vec<_> =
-            outcomes.iter().flat_map(|(_, outcome)| outcome.named.iter().copied()).collect();
-        times.sort_unstable();
-        let closed = outcomes.iter().filter_map(|(_, outcome)| outcome.closed.last()).max();
-        let closed =
-            closed.map_or_else(|| "-".to_owned(), |time| format!("{:.0}", time.as_secs_f64()));
-        let at = |share: f64| {
-            let index = ((times.len() as f64 * share).ceil() as usize).saturating_sub(1);
-            times
-                .get(index)
-                .map_or_else(|| "-".to_owned(), |time| format!("{:.0}", time.as_secs_f64()))
-        };
-        let wrong = |(seed, outcome): &(u64, Outcome)| {
-            let claims: Vec<_> = outcome
-                .wrong
-                .iter()
-                .map(|(what, by, how)| format!("{what} (by {by}, {})", how.as_str()))
-                .collect();
-            let missed = outcome.expected
-                - outcome.named.iter().filter(|taken| **taken <= outcome.bound).count();
-            (!outcome.is_right())
-                .then(|| format!("seed {seed}: {missed} missed; {}", claims.join("; ")))
-        };
-        let wrong: Vec<_> = outcomes.iter().filter_map(wrong).collect();
-        let misled = count(&Outcome::is_misleading);
-        held &= misled == 0;
-        writeln!(
-            out,
-            "{nodes},{},\"{}\",{},{},{},{misled},{},{},{},{closed},{},{},{:.0},\"{}\"",
-            if labelled { "yes" } else { "no" },
-            fault.name,
-            fault.causes,
-            outcomes.len(),
-            count(&Outcome::is_right),
-            at(0.5),
-            at(0.95),
-            at(1.0),
-            count(&|outcome| outcome.disagree),
-            count(&|outcome| outcome.left_open > 0),
-            (clock() - begun).as_secs_f64(),
-            wrong.join(" | ")
-        )?;
-        for line in outcomes.iter().filter(|_| verbose).flat_map(|(_, outcome)| &outcome.log) {
-            writeln!(out, "    {line}")?;
-        }
-        out.flush()?;
-    }
-    Ok(held)
 }

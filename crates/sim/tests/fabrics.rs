@@ -3,7 +3,8 @@
 use std::collections::BTreeSet;
 
 use canary_insight::links::Unplaced;
-use canary_sim::generate::fabric::{self, Answers, Balancing, Fabric, Lossy, Switch, play};
+use canary_sim::generate::fabric::{self, Answers, Balancing, Fabric, Lossy, Switch, search};
+use canary_sim::trial::{Detail, Sample};
 
 const LEAF: Switch = Switch::Leaf(2);
 const SPINE: Switch = Switch::Spine(1);
@@ -49,7 +50,7 @@ fn the_named_part_is_as_small_as_the_flows_allow() {
         ),
     ];
     for (fabric, expected) in table {
-        let outcome = play(&fabric);
+        let outcome = search(&fabric);
         let [(_, found)] = &outcome.named[..] else { panic!("{fabric:?}: {outcome:?}") };
         assert_eq!(format!("{:?}", found.part), expected, "{fabric:?}");
         assert!((0.08..0.16).contains(&found.loss), "{fabric:?}: {found:?}");
@@ -58,10 +59,7 @@ fn the_named_part_is_as_small_as_the_flows_allow() {
 
 #[test]
 fn a_link_that_also_loses_many_packets_of_traces_is_named() {
-    let fabrics = (1..=20).map(|seed| Fabric { seed, loss: 0.5, ..usual() });
-    let mut printed = Vec::new();
-    let scores = fabric::run(fabrics, &mut printed).unwrap();
-    assert!(scores.are_good(), "{}", String::from_utf8_lossy(&printed));
+    assert_goals((1..=20).map(|seed| Fabric { seed, loss: 0.5, ..usual() }));
 }
 
 #[test]
@@ -77,7 +75,7 @@ fn no_part_is_named_if_the_flows_do_not_show_it() {
         (Fabric { leaves: 1, lossy: vec![Lossy::Cable(0)], ..usual() }, Unplaced::NoRouters),
     ];
     for (fabric, why) in table {
-        let outcome = play(&fabric);
+        let outcome = search(&fabric);
         assert!(outcome.named.is_empty(), "{fabric:?}: {outcome:?}");
         assert_eq!(outcome.unplaced, Some(why), "{fabric:?}");
     }
@@ -85,7 +83,11 @@ fn no_part_is_named_if_the_flows_do_not_show_it() {
 
 #[test]
 fn generated_fabrics_reach_the_goals() {
+    assert_goals((1..=100).map(Fabric::draw));
+}
+
+fn assert_goals(fabrics: impl Iterator<Item = Fabric>) {
     let mut printed = Vec::new();
-    let scores = fabric::run((1..=100).map(Fabric::draw), &mut printed).unwrap();
-    assert!(scores.are_good(), "{}", String::from_utf8_lossy(&printed));
+    let are_reached = Sample::new(fabrics, fabric::scores()).run(Detail::Misses, &mut printed);
+    assert!(matches!(are_reached, Ok(true)), "{}", String::from_utf8_lossy(&printed));
 }

@@ -11,7 +11,7 @@ use std::time::Duration;
 use canary_core::{Config, Labels};
 use canary_insight::pulse::FactKind;
 use canary_insight::{MessageKind, Observation, Severity};
-use canary_sim::bots::{Bots, Message, Pager};
+use canary_sim::bots::{Behaviour, Bots, Message, Pager};
 use canary_sim::{Clock, Effect, HostId, Impairment, Line, Link, World};
 
 use Told::{Critical, Resolved, Warning};
@@ -77,7 +77,7 @@ impl Mesh {
         for (seed, line) in (1..).zip(lines) {
             world.add_uplink(line, seed);
         }
-        let mut bots = Bots::new(vec![Pager::new(1)]);
+        let mut bots = Bots::new(vec![Pager::new(1, Behaviour::Chat)]);
         for host in 0..HOSTS {
             let zone = ["a", "b", "c"][zones[host]];
             let labels = Labels::new([("zone".to_owned(), zone.to_owned())]).unwrap();

@@ -6,7 +6,9 @@ use std::time::Duration;
 
 use canary_core::{Config, Labels};
 use canary_insight::{Change, Insight, Report};
-use canary_sim::generate::{Case, brief};
+use canary_sim::generate::Case;
+use canary_sim::generate::brief::{self, ShortFaults};
+use canary_sim::trial::{Detail, Sample};
 use canary_sim::{Clock, Effect, HostId, Impairment, Link, Starvation, World};
 
 const HOSTS: usize = 8;
@@ -71,8 +73,10 @@ fn changes(report: &Report) -> Vec<Change> {
 
 #[test]
 fn generated_breaks_pauses_and_cuts_are_found_where_they_were_planted() {
-    let (cases, mut out) = ((1..=8).map(Case::draw).filter(|case| case.hosts() <= 20), Vec::new());
-    assert!(brief::run(cases, None, &mut out).unwrap(), "{}", String::from_utf8_lossy(&out));
+    let cases = (1..=8).map(Case::draw).filter(|case| case.hosts() <= 20);
+    let sample = Sample::new(cases.map(|case| ShortFaults { case, length: None }), brief::scores());
+    let mut out = Vec::new();
+    assert!(sample.run(Detail::Misses, &mut out).unwrap(), "{}", String::from_utf8_lossy(&out));
 }
 
 #[test]

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use canary_core::{Config, Failure, Labels, ServiceCheck};
 use canary_insight::{Assessment, Culprit, DueAlert, Group, Kind};
-use canary_sim::bots::{Bots, Pager};
+use canary_sim::bots::{Behaviour, Bots, Pager};
 use canary_sim::{Clock, HostId, Link, World, target_of};
 
 use crate::history::{Archive, Disk};
@@ -57,7 +57,7 @@ impl Mesh {
         };
         // A good network loses a packet in 10,000.
         let mut world = World::new(seed, config, Link { loss: 1e-4, ..Link::default() });
-        let mut bots = Bots::new(vec![Pager::new(1)]);
+        let mut bots = Bots::new(vec![Pager::new(1, Behaviour::Chat)]);
         let mut archives = Vec::new();
         for (index, zone) in ZONES.into_iter().enumerate() {
             let labels = Labels::new([("zone".to_owned(), zone.to_owned())]).unwrap();

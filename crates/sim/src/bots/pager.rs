@@ -5,9 +5,10 @@ use std::time::Duration;
 
 use canary_core::Wall;
 use canary_insight::setup::DeliveryFailure;
-use canary_insight::{AlertFilter, Answer, DueAlert, Receiver, Request, Undelivered};
+use canary_insight::{AlertFilter, Answer, DueAlert, Receiver, Request, Severity, Undelivered};
 use fastrand::Rng;
 
+use super::inbox::{Behaviour, Inbox, Message};
 use crate::world::{HostId, World};
 
 /// How long a real bot tries to connect.
@@ -27,22 +28,7 @@ pub enum Condition {
     Down,
 }
 
-/// A message that a pager has accepted.
-#[derive(Clone, Debug)]
-pub struct Message {
-    /// The host of the bot that sent it.
-    pub sender: HostId,
-    /// When the bot began to connect, counted from the begin of the world.
-    pub sent: Duration,
-    /// The same on the wall clock.
-    pub wall: Wall,
-    /// When the pager got it.
-    pub arrived: Duration,
-    /// Its contents.
-    pub alert: DueAlert,
-}
-
-/// A receiver with the default options, which keeps each alert until it gets its end.
+/// A receiver with the default `wait`.
 #[derive(Debug)]
 pub struct Pager {
     /// It works at first.
@@ -51,6 +37,7 @@ pub struct Pager {
     pub messages: Vec<Message>,
     /// The hosts whose connections to it fail at once, because they have no route.
     pub unrouted: BTreeSet<HostId>,
+    inbox: Inbox,
     id: u64,
     losses: BTreeMap<HostId, f64>,
     rng: Rng,
@@ -75,11 +62,12 @@ impl Call {
 
 impl Pager {
     /// All hosts reach it. The id tells it from other receivers, and is the seed of its losses.
-    pub fn new(id: u64) -> Self {
+    pub fn new(id: u64, behaviour: Behaviour) -> Self {
         Self {
             condition: Condition::Working,
             messages: Vec::new(),
             unrouted: BTreeSet::new(),
+            inbox: Inbox::new(behaviour),
             id,
             losses: BTreeMap::new(),
             rng: Rng::with_seed(id),
@@ -98,12 +86,28 @@ impl Pager {
             && !self.unrouted.contains(&host)
     }
 
-    fn loss(&self, host: HostId) -> f64 {
+    /// Whether it has any open alert.
+    pub fn has_open_alert(&self) -> bool {
+        !self.inbox.is_empty()
+    }
+
+    /// The share of the packets that are lost on the way from a host.
+    pub fn loss(&self, host: HostId) -> f64 {
         self.losses.get(&host).copied().unwrap_or_default()
     }
 
     pub(super) fn receiver(&self) -> Receiver {
-        Receiver { id: self.id, file_id: self.id, forgets: false, filter: AlertFilter::default() }
+        let mut filter = AlertFilter::default();
+        if self.inbox.behaviour == Behaviour::CriticalOnly {
+            filter.severity_min = Severity::Critical;
+        }
+        let forgets = self.inbox.behaviour == Behaviour::Forgetful;
+        Receiver { id: self.id, file_id: self.id, forgets, filter }
+    }
+
+    /// Ends the alerts that it forgets.
+    pub(super) fn forget(&mut self, now: Duration) {
+        self.messages.extend(self.inbox.forget(now));
     }
 
     /// Lets a call go on. Returns its answer if it has ended.
@@ -141,12 +145,14 @@ impl Pager {
     }
 
     fn accept(&mut self, alert: &DueAlert, call: &Call, now: Duration) {
-        self.messages.push(Message {
+        let message = Message {
             sender: call.sender,
             sent: call.began,
             wall: call.wall,
             arrived: now,
             alert: alert.clone(),
-        });
+            is_page: false,
+        };
+        self.messages.extend(self.inbox.take(message));
     }
 }

@@ -14,7 +14,7 @@ use crate::world::{HostId, target_of};
 /// For so many seconds after its repair, a fault can still cause failed attempts.
 const AFTERMATH: usize = 10;
 
-/// An id at a pager, from its opening to its end. Each is one page.
+/// An id at a pager, from its opening to its end.
 #[derive(Debug)]
 pub(super) struct Alert<'a> {
     /// Empty if an end came without any opening.
@@ -61,10 +61,7 @@ impl Alert<'_> {
 
 /// A message in one line.
 pub(super) fn describe(message: &Message, company: &Company) -> String {
-    let alert = &message.alert;
-    let word = if alert.kind == MessageKind::Ended { "resolved" } else { alert.severity.as_str() };
-    let sender = company.name(message.sender.0);
-    format!("{word} {} from {sender}: {}", alert.incident.id, alert.headline)
+    format!("{} (from {})", message.describe(), company.name(message.sender.0))
 }
 
 /// The alerts of a receiver, in the order of their openings.
@@ -148,10 +145,10 @@ fn blames(incident: &IncidentState, path: Path, company: &Company) -> bool {
                 _ => true,
             };
             let address = service.address();
-            // A receiver does not get the list of checks, so the culprit alone names one, too.
+            // The record of an alert has no list of checks. Then its culprit names them.
             let is_named =
                 incident.checks.is_empty() && incident.culprit.to_string().contains(&*address);
-            is_source && (is_named || incident.checks.iter().any(|check| check.host() == address))
+            is_source && (is_named || incident.checks.contains(&service.check()))
         }
     }
 }

@@ -6,18 +6,20 @@ use std::ops::Range;
 use canary_core::reach::{Rule, RuleKind, Rules};
 use canary_core::{Labels, NodeName, ServiceCheck};
 
-/// The first so many hosts are the hubs.
-pub(super) const HUBS: usize = 2;
+use crate::bots::Behaviour;
+
 /// The name of the further network.
 pub(super) const STORAGE: &str = "storage";
 
-/// Five to twelve hosts in up to three sites. Hosts are numbered site by site, and are named `a1`,
+/// One to twelve hosts in up to three sites. Hosts are numbered site by site, and are named `a1`,
 /// `a2`, `b1` and so on.
 #[derive(Clone, Debug)]
 pub(super) struct Company {
     /// The number of hosts in each site.
     pub(super) sites: Vec<usize>,
     pub(super) design: Design,
+    /// In a design with hubs, the first so many hosts are these.
+    pub(super) hubs: usize,
     pub(super) labelling: Labelling,
     /// The round trip of the uplink of each site.
     pub(super) uplink_millis: u64,
@@ -25,9 +27,24 @@ pub(super) struct Company {
     pub(super) has_storage: bool,
     /// The site of the devices that all bots check.
     pub(super) devices: Option<usize>,
+    /// Whether they also check a second port of the database server.
+    pub(super) has_exporter: bool,
     pub(super) checks_gateways: bool,
     pub(super) has_data_directories: bool,
-    pub(super) receivers: Vec<Attachment>,
+    pub(super) receivers: Vec<Receiver>,
+}
+
+/// A receiver of alerts.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Receiver {
+    pub(super) attachment: Attachment,
+    pub(super) behaviour: Behaviour,
+}
+
+impl Receiver {
+    pub(super) fn chat(attachment: Attachment) -> Self {
+        Self { attachment, behaviour: Behaviour::Chat }
+    }
 }
 
 /// Which hosts may connect to which. A firewall enforces it, and the rules of the bots state it.
@@ -67,17 +84,17 @@ pub(super) enum Attachment {
 pub(super) enum Service {
     Printer,
     Database,
+    /// Another port of the database server.
+    Exporter,
     /// That of this site.
     Gateway(usize),
 }
 
 impl Service {
-    pub(super) const DEVICES: [Self; 2] = [Self::Printer, Self::Database];
-
     pub(super) fn address(self) -> String {
         match self {
             Self::Printer => "10.9.0.20".to_owned(),
-            Self::Database => "10.9.0.21".to_owned(),
+            Self::Database | Self::Exporter => "10.9.0.21".to_owned(),
             Self::Gateway(site) => format!("10.{site}.0.1"),
         }
     }
@@ -87,6 +104,7 @@ impl Service {
         let text = match self {
             Self::Printer => format!("ping:{address}"),
             Self::Database => format!("tcp:{address}:5432"),
+            Self::Exporter => format!("tcp:{address}:9100"),
             Self::Gateway(_) => format!("gateway:{address}"),
         };
         text.parse().expect("the checks are valid")
@@ -98,18 +116,20 @@ pub(super) fn site_name(site: usize) -> char {
 }
 
 impl Company {
-    /// A flat network with all labels, data directories, and a receiver in the first site.
+    /// A flat network with all labels, data directories, and a chat in the first site.
     pub(super) fn new(sites: &[usize]) -> Self {
         Self {
             sites: sites.to_vec(),
             design: Design::Flat,
+            hubs: 2,
             labelling: Labelling::ZonesAndRacks,
             uplink_millis: 0,
             has_storage: false,
             devices: None,
+            has_exporter: false,
             checks_gateways: false,
             has_data_directories: true,
-            receivers: vec![Attachment::Site(0)],
+            receivers: vec![Receiver::chat(Attachment::Site(0))],
         }
     }
 
@@ -152,11 +172,18 @@ impl Company {
         matches!(self.design, Design::Hubs | Design::Nat)
     }
 
-    pub(super) fn services_of(&self, host: usize) -> Vec<Service> {
+    /// The services that all bots check.
+    pub(super) fn device_services(&self) -> Vec<Service> {
         let mut services = Vec::new();
         if self.devices.is_some() {
-            services.extend(Service::DEVICES);
+            services.extend([Service::Printer, Service::Database]);
+            services.extend(self.has_exporter.then_some(Service::Exporter));
         }
+        services
+    }
+
+    pub(super) fn services_of(&self, host: usize) -> Vec<Service> {
+        let mut services = self.device_services();
         if self.checks_gateways {
             services.push(Service::Gateway(self.site_of(host)));
         }
@@ -168,7 +195,7 @@ impl Company {
         match self.design {
             _ if one == other => false,
             Design::Flat => true,
-            Design::Hubs | Design::Nat => one.min(other) < HUBS,
+            Design::Hubs | Design::Nat => one.min(other) < self.hubs,
             Design::Tiers => self.site_of(one).abs_diff(self.site_of(other)) <= 1,
         }
     }
@@ -177,7 +204,8 @@ impl Company {
         let mut targets = match self.design {
             Design::Flat if self.sites.len() > 1 => vec![0, self.sites[0]],
             Design::Tiers if self.site_of(host) == 2 => self.hosts_in(1).take(2).collect(),
-            _ => vec![0, 1],
+            Design::Hubs | Design::Nat => (0..self.hubs).collect(),
+            _ => self.hosts().take(2).collect(),
         };
         targets.retain(|target| *target != host);
         targets
@@ -199,7 +227,7 @@ impl Company {
         let letter = site_name(site).to_string();
         let mut labels = Vec::new();
         if self.has_hubs() {
-            labels.push(("role", if host < HUBS { "hub" } else { "spoke" }.to_owned()));
+            labels.push(("role", if host < self.hubs { "hub" } else { "spoke" }.to_owned()));
         }
         if self.design == Design::Tiers {
             labels.push(("tier", letter.clone()));
@@ -222,7 +250,10 @@ impl Company {
 impl fmt::Display for Company {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "sites {:?}, {:?}, labels {:?}", self.sites, self.design, self.labelling)?;
-        write!(f, ", uplinks {} ms, receivers {:?}", self.uplink_millis, self.receivers)?;
+        write!(f, ", uplinks {} ms", self.uplink_millis)?;
+        for Receiver { attachment, behaviour } in &self.receivers {
+            write!(f, ", receiver {behaviour:?} at {attachment:?}")?;
+        }
         if let Some(site) = self.devices {
             write!(f, ", devices in {}", site_name(site))?;
         }

@@ -1,33 +1,30 @@
-//! Draws a company, and the things that happen to it.
+//! Draws a company of five to twelve hosts, and one or two faults of a day that is otherwise healthy.
 
 use fastrand::Rng;
 
-use super::company::{Attachment, Company, Design, HUBS, Labelling, Service};
+use super::company::{Attachment, Company, Design, Labelling, Receiver};
 use super::step::Damage::{Loss, Ports, Total};
 use super::step::Step::{Break, Repair, Wait};
 use super::step::{Part, Step, even_cuts, flaps};
-use super::{Drill, Origin};
 use crate::bots::Condition;
 
 /// For so many seconds the bots are green between two unrelated faults.
 const CALM_BETWEEN: usize = 15;
 
-impl Drill {
-    /// Draws a drill. Each feature and each disturbance is drawn by itself, so all of them meet.
-    pub fn draw(seed: u64) -> Self {
-        let mut rng = Rng::with_seed(seed ^ 0x64_7269_6c6c);
-        let company = company(&mut rng);
-        let mut author = Author { company: &company, rng };
-        let mut steps = author.act();
-        if author.one_in(4) {
-            steps.push(Step::Settle(CALM_BETWEEN));
-            steps.extend(author.act());
-        }
-        Self { origin: Origin::Drawn, seed, company, steps }
+/// Each feature and each disturbance is drawn by itself, so all of them meet.
+pub(super) fn draw(seed: u64) -> (Company, Vec<Step>) {
+    let mut rng = Rng::with_seed(seed ^ 0x64_7269_6c6c);
+    let company = company(&mut rng);
+    let mut author = Author { company: &company, rng };
+    let mut steps = author.act();
+    if author.one_in(4) {
+        steps.push(Step::Settle(CALM_BETWEEN));
+        steps.extend(author.act());
     }
+    (company, steps)
 }
 
-fn pick<T: Copy>(rng: &mut Rng, choices: &[T]) -> T {
+pub(super) fn pick<T: Copy>(rng: &mut Rng, choices: &[T]) -> T {
     choices[rng.usize(..choices.len())]
 }
 
@@ -51,7 +48,8 @@ fn company(rng: &mut Rng) -> Company {
     for _ in 0..pick(rng, &[1, 1, 2]) {
         let anywhere = Attachment::Site(rng.usize(..site_count));
         let out_of_band = Attachment::OutOfBand;
-        receivers.push(pick(rng, &[Attachment::Site(0), anywhere, out_of_band, out_of_band]));
+        let attachment = pick(rng, &[Attachment::Site(0), anywhere, out_of_band, out_of_band]);
+        receivers.push(Receiver::chat(attachment));
     }
     let device_site = if design == Flat { rng.usize(..site_count) } else { 0 };
     Company {
@@ -63,7 +61,7 @@ fn company(rng: &mut Rng) -> Company {
         checks_gateways: rng.bool(),
         has_data_directories: rng.u8(..4) > 0,
         receivers,
-        sites,
+        ..Company::new(&sites)
     }
 }
 
@@ -119,9 +117,7 @@ impl Author<'_> {
         if self.company.has_storage {
             parts.extend([Part::StoragePort(self.rng.usize(self.company.storage_hosts())); 3]);
         }
-        if self.company.devices.is_some() {
-            parts.extend(Service::DEVICES.map(Part::Device));
-        }
+        parts.extend(self.company.device_services().into_iter().map(Part::Device));
         pick(&mut self.rng, &parts)
     }
 
@@ -163,7 +159,7 @@ impl Author<'_> {
             let is_hidden = hosts.clone().any(|host| lost.contains(&host));
             // Without any hub, no bot can see which other hosts are gone.
             let takes_hubs = self.company.has_hubs()
-                && (0..HUBS).all(|hub| lost.contains(&hub) || hosts.contains(&hub));
+                && (0..self.company.hubs).all(|hub| lost.contains(&hub) || hosts.contains(&hub));
             if matches!(other, Part::Uplink(_)) || !is_hidden && !takes_hubs {
                 return part;
             }

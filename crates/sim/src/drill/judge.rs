@@ -5,11 +5,13 @@ use std::collections::BTreeMap;
 
 use canary_insight::{MessageKind, Severity};
 
-use super::alert::{Alert, blamed_paths, read_alerts, second};
+use super::alert::{Alert, blamed_paths, second};
 use super::company::Company;
 use super::record::{Fault, Moment, Record};
+use super::step::Damage;
 use super::violation::{Kind, Violation};
 use super::wiring::Paths;
+use crate::bots::Behaviour;
 
 // All times are in seconds.
 
@@ -47,10 +49,14 @@ struct Judge<'a> {
     judgement: Judgement,
 }
 
-pub(super) fn judge(company: &Company, record: &Record, receiver: usize) -> Judgement {
-    let alerts = read_alerts(company, record, receiver);
+pub(super) fn judge(
+    company: &Company,
+    record: &Record,
+    receiver: usize,
+    alerts: &[Alert<'_>],
+) -> Judgement {
     let judgement = Judgement::default();
-    let mut judge = Judge { company, record, receiver, alerts: &alerts, judgement };
+    let mut judge = Judge { company, record, receiver, alerts, judgement };
     for (index, alert) in alerts.iter().enumerate() {
         judge.check_ends(alert);
         judge.check_openings(alert);
@@ -62,8 +68,9 @@ pub(super) fn judge(company: &Company, record: &Record, receiver: usize) -> Judg
         } else {
             judge.check_further_page(alert, fault, &earlier);
         }
-        judge.check_early_end(alert, fault);
-        judge.check_late_end(alert, fault);
+        let named = judge.named_faults(alert, fault);
+        judge.check_early_end(alert, &named);
+        judge.check_late_end(alert, fault, &named);
     }
     (0..record.faults.len()).for_each(|fault| judge.check_told(fault));
     judge.judgement
@@ -150,7 +157,7 @@ impl Judge<'_> {
     fn seems_to_last(&self, fault: usize, at: usize) -> bool {
         let recent = at.saturating_sub(REPAIR_KNOWN_WITHIN)..=at;
         let mut harms = recent.filter_map(|second| self.record.moment(second).harm_of(fault));
-        harms.any(|harm| !harm.is_paused)
+        harms.any(|harm| harm.damage != Damage::Pause)
     }
 
     /// Whether one bot could learn by the second `until` what another one did in the second `from`.
@@ -220,15 +227,29 @@ impl Judge<'_> {
         })
     }
 
-    /// An alert may end before the repair only if another one covers the fault.
-    fn check_early_end(&mut self, alert: &Alert<'_>, number: usize) {
+    /// The fault of an alert, and all others that its openings name.
+    fn named_faults(&self, alert: &Alert<'_>, own: usize) -> Vec<usize> {
+        let mut named = vec![own];
+        for number in (0..self.record.faults.len()).filter(|number| *number != own) {
+            let mut seconds = alert.openings.iter().map(|opening| second(opening.sent));
+            if seconds.any(|at| !self.tellable(number, at).is_disjoint(&alert.paths)) {
+                named.push(number);
+            }
+        }
+        named
+    }
+
+    /// An alert may end before the repair of one of its faults only if another one covers that.
+    fn check_early_end(&mut self, alert: &Alert<'_>, faults: &[usize]) {
         let Some(end) = alert.ends.first() else { return };
-        let Some(harm) = self.record.moment(second(end.sent)).harm_of(number) else { return };
+        let moment = self.record.moment(second(end.sent));
         let at = alert.closed();
-        let is_covered = self
-            .covering(&harm.paths)
-            .any(|other| other.opened() <= at + HANDOVER && at < other.closed());
-        if !is_covered {
+        let mut lasting = faults.iter().filter_map(|number| moment.harm_of(*number));
+        let are_covered = lasting.all(|harm| {
+            let mut others = self.covering(&harm.paths);
+            others.any(|other| other.opened() <= at + HANDOVER && at < other.closed())
+        });
+        if !are_covered {
             self.report_unless_forgotten(Kind::EarlyEnd, at, alert);
         }
     }
@@ -237,8 +258,9 @@ impl Judge<'_> {
         self.alerts.iter().filter(|alert| !alert.paths.is_disjoint(paths))
     }
 
-    /// Only the time counts in which the repair can be seen, and the end can be delivered.
-    fn check_late_end(&mut self, alert: &Alert<'_>, number: usize) {
+    /// Only the time counts in which the repair can be seen, and the end can be delivered. The
+    /// other faults that the alert has `named` must be over, too.
+    fn check_late_end(&mut self, alert: &Alert<'_>, number: usize, named: &[usize]) {
         let Some(end) = alert.ends.first() else { return };
         let fault = &self.record.faults[number];
         let mut limit = ENDED_WITHIN;
@@ -251,7 +273,8 @@ impl Judge<'_> {
             let can_end = moment.senders[self.receiver].iter().any(|host| {
                 moment.are_together(*host, alert.sender()) && shows_repair(moment, fault, *host)
             });
-            overdue = if can_end { overdue + 1 } else { 0 };
+            let is_over = named.iter().all(|other| moment.harm_of(*other).is_none());
+            overdue = if can_end && is_over { overdue + 1 } else { 0 };
             if overdue > limit {
                 return self.report_unless_forgotten(Kind::Stuck, at, alert);
             }
@@ -263,6 +286,11 @@ impl Judge<'_> {
         let fault = &self.record.faults[number];
         let moment = self.record.moment(at);
         let Some(harm) = moment.harm_of(number) else { return Paths::new() };
+        let takes_warnings =
+            self.company.receivers[self.receiver].behaviour != Behaviour::CriticalOnly;
+        if !takes_warnings && harm.damage.loss() < 1.0 {
+            return Paths::new();
+        }
         let mut own = harm.paths.clone();
         own.retain(|path| fault.counts(*path) && !moment.is_harmed_by_other(*path, number));
         let senders = &moment.senders[self.receiver];

@@ -1,11 +1,9 @@
 //! Builds the worlds of a company, plays the steps of a drill, and records what happens.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use canary_core::{Config, Failure, Target};
-use canary_insight::MessageKind;
 use canary_insight::silences::Silence;
 use fastrand::Rng;
 
@@ -13,8 +11,8 @@ use super::company::{Company, STORAGE, Service};
 use super::record::{Fault, Harm, Moment, Record};
 use super::step::{Damage, Part, Step};
 use super::wiring::{Broken, Path, Wiring};
-use crate::bots::{Bots, FurtherNetwork, Pager};
-use crate::world::{Clock, Effect, HostId, Impairment, Line, Link, World};
+use crate::bots::{Bots, Condition, FurtherNetwork, Pager};
+use crate::world::{Clock, Effect, HostId, Impairment, Line, Link, Starvation, World};
 
 // All times are in seconds.
 
@@ -108,8 +106,8 @@ fn impairment(company: &Company, broken: Broken, path: fn(usize, usize) -> Path)
 
 impl<'a> Player<'a> {
     fn new(company: &'a Company, seed: u64) -> Self {
-        let pagers =
-            (0..company.receivers.len() as u64).map(|number| Pager::new(seed << 8 | number));
+        let receivers = company.receivers.iter().zip(0..);
+        let pagers = receivers.map(|(of, number)| Pager::new(seed << 8 | number, of.behaviour));
         let mut bots = Bots::new(pagers.collect());
         bots.further = company.has_storage.then(|| storage_network(company, seed));
         let mut player = Self {
@@ -168,6 +166,9 @@ impl<'a> Player<'a> {
 
     fn pass(&mut self, seconds: usize) {
         for _ in 0..seconds {
+            if self.silences.iter().any(|(_, until)| *until == self.now()) {
+                self.moment = None;
+            }
             let moment = self.moment.take().unwrap_or_else(|| Arc::new(self.truth()));
             self.record.moments.push(Arc::clone(&moment));
             self.moment = Some(moment);
@@ -187,7 +188,7 @@ impl<'a> Player<'a> {
     fn is_calm(&self) -> bool {
         let mut assessments = self.world.running().filter_map(|host| self.bots.assessment(host));
         assessments.all(|assessment| assessment.open.is_empty())
-            && !self.bots.pagers.iter().any(has_open_alert)
+            && !self.bots.pagers.iter().any(Pager::has_open_alert)
     }
 
     fn truth(&self) -> Moment {
@@ -195,19 +196,32 @@ impl<'a> Player<'a> {
         for broken in &self.broken {
             let mut paths = Path::all(self.company);
             paths.retain(|path| broken.carries(*path, self.company));
-            harms.push(Harm {
-                fault: broken.fault,
-                paths,
-                is_paused: broken.damage == Damage::Pause,
-            });
+            harms.push(Harm { fault: broken.fault, paths, damage: broken.damage });
         }
+        let mut free_bots = self.running();
+        free_bots.retain(|host| self.world.runs_freely(HostId(*host)));
         let mut senders = Vec::new();
+        let mut witnesses = Vec::new();
         for pager in &self.bots.pagers {
             let mut hosts = self.running();
-            hosts.retain(|host| pager.accepts(HostId(*host)));
+            hosts.retain(|host| {
+                pager.accepts(HostId(*host)) && !self.world.is_paused(HostId(*host))
+            });
             senders.push(hosts);
+            let mut hosts = free_bots.clone();
+            hosts.retain(|host| {
+                pager.condition == Condition::Working
+                    && pager.loss(HostId(*host)) == 0.0
+                    && !self.is_silenced(*host)
+            });
+            witnesses.push(hosts);
         }
-        Moment { harms, sides: self.wiring().sides(), senders }
+        Moment { harms, sides: self.wiring().sides(), senders, free_bots, witnesses }
+    }
+
+    fn is_silenced(&self, host: usize) -> bool {
+        let mut active = self.silences.iter().filter(|(_, until)| self.now() < *until);
+        active.any(|(part, _)| part.hosts(self.company).contains(&host))
     }
 
     fn damage(&mut self, part: Part, damage: Damage) {
@@ -222,14 +236,21 @@ impl<'a> Player<'a> {
         let fault = &mut self.record.faults[number];
         let paths = Path::all(self.company).into_iter();
         fault.paths.extend(paths.filter(|path| broken.carries(*path, self.company)));
-        fault.was_lossy |= matches!(damage, Damage::Loss(_));
+        fault.was_lossy |= matches!(damage, Damage::Loss(_) | Damage::Starved);
         fault.has_flapped |= damage == Damage::Pause;
         if before.is_some() && matches!(part, Part::Switch(_)) {
             fault.resized = Some(now);
         }
-        if let Part::Host(host) = part {
+        for host in part.powered_hosts(self.company) {
             self.note_stop(&[host]);
             self.bots.kill(&mut self.world, HostId(host));
+        }
+        match (part, damage) {
+            (Part::Process(host), Damage::Starved) => {
+                self.world.starve(HostId(host), Some(Starvation::TWENTIETH));
+            }
+            (Part::Process(host), _) => self.world.pause(HostId(host)),
+            _ => {}
         }
         self.broken.push(broken);
         self.rewire();
@@ -239,8 +260,12 @@ impl<'a> Player<'a> {
         let broken = self.take_broken(part).expect("only a broken part is repaired");
         self.record.faults[broken.fault].repaired = self.now();
         self.rewire();
-        if let Part::Host(host) = part {
+        for host in part.powered_hosts(self.company) {
             self.start(host);
+        }
+        if let Part::Process(host) = part {
+            self.world.starve(HostId(host), None);
+            self.world.resume(HostId(host));
         }
     }
 
@@ -264,15 +289,17 @@ impl<'a> Player<'a> {
                 let failure = is_lost.then_some(Failure::Timeout);
                 self.world.fail_service(HostId(host), &service.check(), failure);
             }
-            for (pager, attachment) in self.bots.pagers.iter_mut().zip(&company.receivers) {
-                pager.set_loss(HostId(host), wiring.loss_to(*attachment, host));
+            for (pager, receiver) in self.bots.pagers.iter_mut().zip(&company.receivers) {
+                pager.set_loss(HostId(host), wiring.loss_to(receiver.attachment, host));
             }
         }
         self.moment = None;
     }
 
     fn impairments(&self, path: fn(usize, usize) -> Path) -> Vec<Impairment> {
-        self.broken.iter().map(|broken| impairment(self.company, *broken, path)).collect()
+        // The kernel of a paused bot still answers.
+        let parts = self.broken.iter().filter(|broken| !matches!(broken.part, Part::Process(_)));
+        parts.map(|broken| impairment(self.company, *broken, path)).collect()
     }
 
     fn start(&mut self, host: usize) {
@@ -309,7 +336,7 @@ impl<'a> Player<'a> {
     fn silence(&mut self, part: Part, seconds: usize) {
         let company = self.company;
         let mut covers: Vec<_> = part.hosts(company).map(|host| company.name(host)).collect();
-        for device in Service::DEVICES {
+        for device in company.device_services() {
             let is_behind = company.devices.is_some_and(|site| part == Part::Uplink(site));
             if is_behind || part == Part::Device(device) {
                 covers.push(device.check().to_string());
@@ -328,11 +355,6 @@ impl<'a> Player<'a> {
         };
         self.bots.monitor(host).expect("the bot runs").add_silence(silence);
         self.silences.push((part, self.now() + seconds));
+        self.moment = None;
     }
-}
-
-fn has_open_alert(pager: &Pager) -> bool {
-    let alerts = pager.messages.iter().map(|message| &message.alert);
-    let latest: BTreeMap<_, _> = alerts.map(|alert| (alert.incident.id, alert.kind)).collect();
-    latest.values().any(|kind| *kind != MessageKind::Ended)
 }

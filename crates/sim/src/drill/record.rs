@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::step::Part;
+use super::step::{Damage, Part};
 use super::wiring::{Path, Paths};
 use crate::bots::Message;
 
@@ -46,6 +46,11 @@ pub(super) struct Moment {
     pub(super) sides: Vec<usize>,
     /// For each receiver, the running bots whose messages it would accept.
     pub(super) senders: Vec<Vec<usize>>,
+    /// The running bots that are neither paused nor starved.
+    pub(super) free_bots: Vec<usize>,
+    /// For each receiver, those of them that are not silenced, and that reach it without loss while it
+    /// works.
+    pub(super) witnesses: Vec<Vec<usize>>,
 }
 
 /// The paths that one fault harms.
@@ -53,8 +58,7 @@ pub(super) struct Moment {
 pub(super) struct Harm {
     pub(super) fault: usize,
     pub(super) paths: Paths,
-    /// Whether they work for the moment.
-    pub(super) is_paused: bool,
+    pub(super) damage: Damage,
 }
 
 impl Moment {

@@ -10,6 +10,12 @@ use crate::bots::Condition;
 pub(super) enum Part {
     /// A whole host. Its bot ends without a goodbye, and starts again after the repair.
     Host(usize),
+    /// All hosts of a site, in the same way.
+    Site(usize),
+    /// The process of a bot. It stands still, or is starved, and its host works.
+    Process(usize),
+    /// All paths between hosts. Devices and receivers can still be reached.
+    Fabric,
     /// The cable of a host to the main network.
     Cable(usize),
     /// The access switch of a site.
@@ -31,6 +37,8 @@ pub(super) enum Damage {
     Ports(usize),
     /// It works for the moment, and will fail again.
     Pause,
+    /// A process gets a twentieth of the CPU time.
+    Starved,
 }
 
 /// One step of a drill. Only waits and restarts take time.
@@ -56,16 +64,28 @@ impl Part {
     /// The hosts that the part connects to all others.
     pub(super) fn hosts(self, company: &Company) -> Range<usize> {
         match self {
-            Self::Host(host) | Self::Cable(host) | Self::StoragePort(host) => host..host + 1,
+            Self::Host(host)
+            | Self::Cable(host)
+            | Self::StoragePort(host)
+            | Self::Process(host) => host..host + 1,
             Self::Switch(site) => company.switch_hosts(site),
-            Self::Uplink(site) => company.hosts_in(site),
+            Self::Uplink(site) | Self::Site(site) => company.hosts_in(site),
+            Self::Fabric => company.hosts(),
             Self::Device(_) => 0..0,
         }
+    }
+
+    /// The hosts that lose their power with the part.
+    pub(super) fn powered_hosts(self, company: &Company) -> Range<usize> {
+        if matches!(self, Self::Host(_) | Self::Site(_)) { self.hosts(company) } else { 0..0 }
     }
 
     pub(super) fn describe(self, company: &Company) -> String {
         match self {
             Self::Host(host) => format!("host {}", company.name(host)),
+            Self::Site(site) => format!("site {}", site_name(site)),
+            Self::Process(host) => format!("process {}", company.name(host)),
+            Self::Fabric => "all paths between hosts".to_owned(),
             Self::Cable(host) => format!("cable {}", company.name(host)),
             Self::Switch(_) => {
                 let names: Vec<_> = self.hosts(company).map(|host| company.name(host)).collect();
@@ -73,7 +93,7 @@ impl Part {
             }
             Self::Uplink(site) => format!("uplink {}", site_name(site)),
             Self::StoragePort(host) => format!("storage port {}", company.name(host)),
-            Self::Device(service) => format!("device {}", service.address()),
+            Self::Device(service) => format!("device {}", service.check()),
         }
     }
 }
@@ -84,7 +104,7 @@ impl Damage {
         match self {
             Self::Total | Self::Ports(_) => 1.0,
             Self::Loss(percent) => f64::from(percent) / 100.0,
-            Self::Pause => 0.0,
+            Self::Pause | Self::Starved => 0.0,
         }
     }
 }

@@ -1,10 +1,14 @@
 //! Fixed drills. Each is a known way in which one fault can give too many messages, or too few.
 
-use super::company::{Attachment, Company, Design};
-use super::step::Damage::{Loss, Total};
-use super::step::Step::{Break, Repair, Wait};
+use super::company::{Attachment, Company, Design, Labelling, Receiver, Service};
+use super::step::Damage::{Loss, Starved, Total};
+use super::step::Step::{Break, Repair, Silence, Wait};
 use super::step::{Part, Step, even_cuts, flaps};
 use super::{Drill, Origin};
+use crate::bots::Behaviour;
+
+const DATABASE: Part = Part::Device(Service::Database);
+const PRINTER: Part = Part::Device(Service::Printer);
 
 /// A fixed drill with a name.
 #[derive(Clone, Copy, Debug)]
@@ -18,7 +22,7 @@ pub struct Story {
 }
 
 /// All stories.
-pub const STORIES: [Story; 8] = [
+pub const STORIES: [Story; 25] = [
     Story {
         name: "host-outlasts-cut",
         about: "a host loses its cable during a cut, and stays away after the repair",
@@ -88,10 +92,151 @@ pub const STORIES: [Story; 8] = [
             flaps(Part::Uplink(1), early.into_iter().chain(late))
         },
     },
+    Story {
+        name: "site-down-then-database",
+        about: "a site is down, and later the database dies",
+        company: || on_call(&[3, 2]),
+        steps: || beside(&[Part::Site(1)], 100, DATABASE),
+    },
+    Story {
+        name: "maintenance-then-database",
+        about: "a site is off under a silence, and the database dies",
+        company: || on_call(&[3, 2]),
+        steps: || {
+            let mut steps = vec![Silence(Part::Site(1), 900), Wait(10)];
+            steps.extend(beside(&[Part::Site(1)], 100, DATABASE));
+            steps
+        },
+    },
+    Story {
+        name: "host-down-for-hours",
+        about: "a host has been dead for two hours when the database dies",
+        company: || on_call(&[4]),
+        steps: || beside(&[Part::Host(3)], 7_200, DATABASE),
+    },
+    Story {
+        name: "database-dies-again",
+        about: "a host and the database die; the database returns, and dies again",
+        company: || on_call(&[3]),
+        steps: || relapse(Part::Host(2), DATABASE),
+    },
+    Story {
+        name: "printer-holds-the-alert",
+        about: "the same with a printer in place of the host",
+        company: || on_call(&[3]),
+        steps: || relapse(PRINTER, DATABASE),
+    },
+    Story {
+        name: "last-host-of-a-zone",
+        about: "two of the three hosts of a zone are dead, and the last one dies",
+        company: || on_call(&[4, 3]),
+        steps: || beside(&[Part::Host(4), Part::Host(5)], 80, Part::Host(6)),
+    },
+    Story {
+        name: "second-port",
+        about: "the exporter on a server is dead, and later its database dies",
+        company: || Company { has_exporter: true, ..on_call(&[3]) },
+        steps: || beside(&[Part::Device(Service::Exporter)], 100, DATABASE),
+    },
+    Story {
+        name: "one-bot-second-check",
+        about: "the printer of a single bot is dead, and later its database dies",
+        company: || Company { devices: Some(0), ..out_of_band(&[1]) },
+        steps: || beside(&[PRINTER], 100, DATABASE),
+    },
+    Story {
+        name: "lone-bot-holds-the-id",
+        about: "a host is cut off and reaches the receiver; later half of the others die",
+        company: || on_call(&[3, 3]),
+        steps: || beside(&[Part::Cable(0)], 100, Part::Site(1)),
+    },
+    Story {
+        name: "collapse",
+        about: "three hosts lose each other for a minute",
+        company: || on_call(&[3]),
+        steps: || outage(Part::Fabric, 60),
+    },
+    Story {
+        name: "larger-site-dies",
+        about: "three of five hosts are dead for 55 s",
+        company: || on_call(&[2, 3]),
+        steps: || outage(Part::Site(1), 55),
+    },
+    Story {
+        name: "only-hub-dies",
+        about: "the only hub dies, and each spoke reaches the receiver",
+        company: || Company { design: Design::Hubs, hubs: 1, ..on_call(&[1, 3]) },
+        steps: || outage(Part::Host(0), 130),
+    },
+    Story {
+        name: "one-bot-database",
+        about: "the database of a single bot dies",
+        company: || on_call(&[1]),
+        steps: || outage(DATABASE, 120),
+    },
+    Story {
+        name: "survivor-database",
+        about: "one of two bots is dead, and later the database dies",
+        company: || on_call(&[2]),
+        steps: || beside(&[Part::Host(1)], 100, DATABASE),
+    },
+    Story {
+        name: "database-dies",
+        about: "the database dies on a healthy day",
+        company: || on_call(&[3]),
+        steps: || outage(DATABASE, 120),
+    },
+    Story {
+        name: "paused-bot",
+        about: "a bot stands still for 70 s, and then goes on with its old results",
+        company: || on_call(&[5]),
+        steps: || outage(Part::Process(2), 70),
+    },
+    Story {
+        name: "starved-bot",
+        about: "a bot is starved, and another host dies",
+        company: || on_call(&[5]),
+        steps: || {
+            let mut steps = vec![Break(Part::Process(2), Starved), Wait(100)];
+            steps.extend(outage(Part::Host(4), 90));
+            steps.push(Repair(Part::Process(2)));
+            steps
+        },
+    },
 ];
 
+/// Its bots check devices, and each reaches a receiver that takes only critical alerts.
+fn on_call(sites: &[usize]) -> Company {
+    let pager = Receiver { attachment: Attachment::OutOfBand, behaviour: Behaviour::CriticalOnly };
+    Company {
+        labelling: Labelling::Zones,
+        devices: Some(0),
+        receivers: vec![pager],
+        ..Company::new(sites)
+    }
+}
+
+/// A new part fails so many seconds after some old ones.
+fn beside(old: &[Part], age: usize, new: Part) -> Vec<Step> {
+    let mut steps: Vec<_> = old.iter().map(|part| Break(*part, Total)).collect();
+    steps.push(Wait(age));
+    steps.extend(outage(new, 120));
+    steps.extend(old.iter().copied().map(Repair));
+    steps
+}
+
+/// Two parts fail together. One of them works for two minutes, and fails again.
+fn relapse(companion: Part, part: Part) -> Vec<Step> {
+    let mut steps = vec![Break(companion, Total)];
+    steps.extend(outage(part, 80));
+    steps.push(Wait(120));
+    steps.extend(outage(part, 120));
+    steps.push(Repair(companion));
+    steps
+}
+
 fn out_of_band(sites: &[usize]) -> Company {
-    Company { receivers: vec![Attachment::OutOfBand], ..Company::new(sites) }
+    Company { receivers: vec![Receiver::chat(Attachment::OutOfBand)], ..Company::new(sites) }
 }
 
 fn outage(part: Part, seconds: usize) -> Vec<Step> {

@@ -9,7 +9,7 @@ use canary_insight::{Culprit, Id, IncidentState, Severity};
 use super::company::Company;
 use super::record::Record;
 use super::step::{Damage, Part, Step};
-use super::{Drill, Kind, Origin, play};
+use super::{Drill, Kind, Origin, draw, play};
 use crate::bots::Message;
 use crate::world::HostId;
 
@@ -30,7 +30,7 @@ fn dead_host() -> Drill {
 }
 
 fn kinds(drill: &Drill, record: &Record) -> BTreeSet<Kind> {
-    drill.judge(record).violations.iter().map(|violation| violation.kind).collect()
+    drill.judge(record).1.iter().map(|violation| violation.kind).collect()
 }
 
 fn send_at(message: &mut Message, second: u64) {
@@ -61,7 +61,7 @@ fn add_alert(messages: &mut Vec<Message>, id: u64, sender: usize, seconds: [u64;
 /// Changes the messages of the only receiver.
 type Mistake = fn(&mut Vec<Message>);
 
-const MISTAKES: [(&[Kind], Mistake); 18] = [
+const MISTAKES: [(&[Kind], Mistake); 22] = [
     (&[], |_| {}),
     (&[Kind::NoEnd], |messages| messages.truncate(1)),
     (&[Kind::NoEnd, Kind::ExtraEnd], |messages| incident(&mut messages[END]).id = Id(1)),
@@ -69,12 +69,20 @@ const MISTAKES: [(&[Kind], Mistake); 18] = [
     (&[Kind::OtherLabels], |messages| messages[END].alert.labels.zone.clear()),
     (&[Kind::OtherLabels], |messages| messages[END].alert.severity = Severity::Warning),
     (&[Kind::Duplicate], |messages| add_alert(messages, 1, 0, [150, 220])),
-    (&[Kind::Untold], Vec::clear),
-    (&[Kind::Untold], |messages| send_at(&mut messages[OPENING], 170)),
+    (&[Kind::Unnamed, Kind::Untold], Vec::clear),
+    (&[], |messages| send_at(&mut messages[OPENING], 120)),
+    (&[Kind::NamedLate], |messages| send_at(&mut messages[OPENING], 121)),
+    (&[Kind::Unnamed], |messages| messages[OPENING].is_page = false),
+    (&[Kind::Unnamed], |messages| {
+        messages.iter_mut().for_each(|message| message.alert.severity = Severity::Warning);
+    }),
+    (&[Kind::NamedLate, Kind::Untold], |messages| send_at(&mut messages[OPENING], 170)),
     (&[Kind::EarlyEnd], |messages| send_at(&mut messages[END], 150)),
     (&[Kind::Stuck], |messages| send_at(&mut messages[END], REPAIRED + 130)),
-    (&[Kind::WrongHosts], |messages| blame(&mut messages[OPENING], "a2")),
-    (&[Kind::PageWithoutFault, Kind::Untold], |messages| blame(&mut messages[OPENING], "z9")),
+    (&[Kind::Unnamed, Kind::WrongHosts], |messages| blame(&mut messages[OPENING], "a2")),
+    (&[Kind::Unnamed, Kind::PageWithoutFault, Kind::Untold], |messages| {
+        blame(&mut messages[OPENING], "z9")
+    }),
     (&[Kind::EndWithoutSubject], |messages| blame(&mut messages[END], "unknown")),
     (&[Kind::PageAfterRepair], |messages| add_alert(messages, 1, 0, [250, 260])),
     (&[Kind::Repeated], |messages| messages.push(messages[OPENING].clone())),
@@ -82,7 +90,7 @@ const MISTAKES: [(&[Kind], Mistake); 18] = [
         add_alert(messages, 1, 0, [151, 220]);
         send_at(&mut messages[END], 150);
     }),
-    (&[Kind::Untold, Kind::CriticalWhenOver], |messages| {
+    (&[Kind::NamedLate, Kind::Untold, Kind::CriticalWhenOver], |messages| {
         send_at(&mut messages[OPENING], REPAIRED + 40);
         send_at(&mut messages[END], REPAIRED + 50);
     }),
@@ -110,7 +118,7 @@ fn each_planted_mistake_is_found_and_nothing_else() {
     assert_eq!(kinds(&drill, &planted(&silenced, Vec::clear)), [].into());
 
     let mut forgotten = planted(&honest, |messages| messages.truncate(1));
-    forgotten.memory_losses.push(150);
+    forgotten.memory_losses.push(100);
     assert_eq!(kinds(&drill, &forgotten), [].into());
 }
 
@@ -133,6 +141,48 @@ fn the_far_side_of_a_cut_may_open_one_further_id() {
 }
 
 #[test]
+fn each_page_that_names_nothing_new_is_counted() {
+    let drill = dead_host();
+    let honest = play::play(&drill.company, &drill.steps, drill.seed);
+    let mistakes: [(u64, Mistake); 3] = [
+        (0, |_| {}),
+        (1, |messages| messages.push(messages[OPENING].clone())),
+        (2, |messages| {
+            add_alert(messages, 1, 0, [150, 220]);
+            add_alert(messages, 2, 0, [250, 260]);
+        }),
+    ];
+    for (too_many, mistake) in mistakes {
+        assert_eq!(drill.judge(&planted(&honest, mistake)).0.tally.sum("too-many"), too_many);
+    }
+}
+
+#[test]
+fn an_open_alert_covers_a_second_outage_only_if_its_victim_has_not_recovered() {
+    for (pause, is_covered) in [(20, true), (120, false)] {
+        let outage = dead_host().steps;
+        let steps = [&outage[..], &[Step::Wait(pause)], &outage[..]].concat();
+        let drill = Drill { steps, ..dead_host() };
+        let played = play::play(&drill.company, &drill.steps, drill.seed);
+        assert!(!kinds(&drill, &played).contains(&Kind::Unnamed), "{pause}");
+        let one_alert = planted(&played, |messages| drop(messages.drain(1..messages.len() - 1)));
+        assert_eq!(!kinds(&drill, &one_alert).contains(&Kind::Unnamed), is_covered, "{pause}");
+    }
+}
+
+#[test]
+fn drills_that_once_broke_a_promise_keep_it() {
+    // A silenced tier hides the one behind it. A cut seems to explain a check that failed before it.
+    // A receiver is slow to answer several ends. A part of a cut is reported late.
+    for seed in [1011, 13, 500_007, 500_056] {
+        let (company, steps) = draw::draw(seed);
+        let drill = Drill { origin: Origin::Drawn, seed, company, steps };
+        let (outcome, violations) = drill.judge(&play::play(&drill.company, &drill.steps, seed));
+        assert!(violations.is_empty(), "{seed}: {violations:#?}\n{}", outcome.script.join("\n"));
+    }
+}
+
+#[test]
 fn a_drawn_drill_repairs_all_that_it_breaks() {
     for seed in 0..2000 {
         let drill = Drill::draw(seed);
@@ -144,6 +194,6 @@ fn a_drawn_drill_repairs_all_that_it_breaks() {
                 _ => {}
             }
         }
-        assert!(broken.is_empty() && (5..=12).contains(&drill.company.hosts().len()), "{drill:?}");
+        assert!(broken.is_empty() && (1..=12).contains(&drill.company.hosts().len()), "{drill:?}");
     }
 }

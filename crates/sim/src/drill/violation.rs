@@ -2,9 +2,15 @@
 
 use std::fmt;
 
-/// A kind of violation. The first six break one of the three invariants.
+use crate::trial::{Form, Score};
+
+/// A kind of violation. The first eight break an invariant.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Kind {
+    /// A host or check is down, and no page names it.
+    Unnamed,
+    /// The page that names it comes too late.
+    NamedLate,
     /// An opening got no end.
     NoEnd,
     /// An id got more ends than openings.
@@ -40,54 +46,63 @@ pub enum Kind {
 }
 
 impl Kind {
-    /// All kinds.
-    pub const ALL: [Self; 16] = [
-        Self::NoEnd,
-        Self::ExtraEnd,
-        Self::OtherLabels,
-        Self::Duplicate,
-        Self::Untold,
-        Self::EarlyEnd,
-        Self::Stuck,
-        Self::PageWithoutFault,
-        Self::PageInSilence,
-        Self::WrongHosts,
-        Self::FurtherId,
-        Self::PagedAgain,
-        Self::PageAfterRepair,
-        Self::CriticalWhenOver,
-        Self::Repeated,
-        Self::EndWithoutSubject,
-    ];
-
-    /// The invariant that it breaks.
-    pub fn invariant(self) -> Option<&'static str> {
-        match self {
-            Self::NoEnd | Self::ExtraEnd | Self::OtherLabels => Some("each opening gets one end"),
-            Self::Duplicate => Some("one harm has one open alert"),
-            Self::Untold | Self::EarlyEnd => Some("lasting harm has an open alert"),
-            _ => None,
-        }
+    /// The key under which it is counted.
+    pub fn key(self) -> String {
+        format!("{self:?}")
     }
+}
+
+/// A score for each kind of violation.
+pub(super) fn scores() -> Vec<Score> {
+    let invariants = [
+        (Kind::Unnamed, "hosts and checks that are down, and that no page names"),
+        (Kind::NamedLate, "those that a page names too late"),
+        (Kind::NoEnd, "alerts without an end"),
+        (Kind::ExtraEnd, "ends too many"),
+        (Kind::OtherLabels, "ends with other labels than their opening"),
+        (Kind::Duplicate, "second alerts about the same harm"),
+        (Kind::Untold, "lasting harm without an open alert"),
+        (Kind::EarlyEnd, "ends that come too early"),
+    ];
+    let others = [
+        (Kind::Stuck, "alerts that stay open long after the repair"),
+        (Kind::PageWithoutFault, "pages about nothing that was broken"),
+        (Kind::PageInSilence, "pages about a silenced fault"),
+        (Kind::WrongHosts, "first pages that name healthy hosts, or too few"),
+        (Kind::FurtherId, "cuts with too many ids"),
+        (Kind::PagedAgain, "further pages after the end of the first one"),
+        (Kind::PageAfterRepair, "further pages after the repair"),
+        (Kind::CriticalWhenOver, "critical messages about a fault that was over"),
+        (Kind::Repeated, "open alerts that one side sends again"),
+        (Kind::EndWithoutSubject, "ends that name no host and no check"),
+    ];
+    let mut scores = Vec::new();
+    scores.extend(invariants.map(|(kind, text)| count(kind, text).at_most(0.0)));
+    scores.extend(others.map(|(kind, text)| count(kind, text)));
+    scores
+}
+
+fn count(kind: Kind, text: &str) -> Score {
+    Score::new(&kind.key(), Form::Count, text)
 }
 
 /// Something wrong in the messages that a receiver got.
 #[derive(Clone, Debug)]
-pub struct Violation {
+pub(super) struct Violation {
     /// The kind of mistake.
-    pub kind: Kind,
+    pub(super) kind: Kind,
     /// In seconds since the bots started.
-    pub at: usize,
+    pub(super) at: usize,
     /// The number of the receiver.
-    pub receiver: usize,
+    pub(super) receiver: usize,
     /// The number of the fault that it concerns.
-    pub fault: Option<usize>,
+    pub(super) fault: Option<usize>,
     /// The first message of the alert, or the fault without one.
-    pub text: String,
+    pub(super) text: String,
 }
 
 impl fmt::Display for Violation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "=> {:?} at #{}: {}", self.kind, self.receiver, self.text)
+        write!(f, "{:?} at #{}: {}", self.kind, self.receiver, self.text)
     }
 }

@@ -63,11 +63,13 @@ impl Broken {
             (Path::Main(one, other), Part::Uplink(_)) => {
                 hosts.contains(&one) != hosts.contains(&other)
             }
-            (Path::Main(one, other), Part::Host(_) | Part::Cable(_) | Part::Switch(_))
-            | (Path::Storage(one, other), Part::Host(_) | Part::StoragePort(_)) => {
-                hosts.contains(&one) || hosts.contains(&other)
-            }
-            (Path::Main(..) | Path::Storage(..), _) => false,
+            (Path::Main(..), Part::StoragePort(_) | Part::Device(_)) => false,
+            (Path::Main(one, other), _)
+            | (
+                Path::Storage(one, other),
+                Part::Host(_) | Part::Site(_) | Part::Process(_) | Part::StoragePort(_),
+            ) => hosts.contains(&one) || hosts.contains(&other),
+            (Path::Storage(..), _) => false,
             (Path::Check(_, service), Part::Device(device)) => service == device,
             (Path::Check(host, Service::Gateway(site)), _) => self.leads_to(host, site, company),
             (Path::Check(host, _), _) => {
@@ -80,9 +82,9 @@ impl Broken {
     fn leads_to(self, host: usize, site: usize, company: &Company) -> bool {
         let is_behind = self.hosts(company).contains(&host);
         match self.part {
-            Part::Host(_) | Part::Cable(_) | Part::Switch(_) => is_behind,
+            Part::Host(_) | Part::Site(_) | Part::Cable(_) | Part::Switch(_) => is_behind,
             Part::Uplink(own) => is_behind != (own == site),
-            Part::StoragePort(_) | Part::Device(_) => false,
+            Part::Process(_) | Part::Fabric | Part::StoragePort(_) | Part::Device(_) => false,
         }
     }
 }

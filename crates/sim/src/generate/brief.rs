@@ -1,26 +1,24 @@
 //! Plants faults of a few seconds at most, and compares them with the breaks that the pulse finds.
 
-use std::collections::BTreeMap;
-use std::io::{self, Write};
 use std::time::Duration;
 
-use canary_insight::Insight;
 use canary_insight::pulse::{Break, BreakKind};
 use fastrand::Rng;
 
 use super::case::{Case, Location};
 use super::script::world;
 use super::truth::name;
+use crate::bots::Bots;
+use crate::trial::{Detail, Form, Outcome, Score, Trial};
 use crate::world::{Effect, HostId, Impairment, World};
 
 /// The faults of each case, and the time from one to the next.
 const FAULTS: (usize, u64) = (8, 20);
-/// The share of the faults that must be found.
-const FOUND_MIN: f64 = 0.9;
+/// In a larger mesh, only the first so many hosts run a whole bot.
+const BOTS_MAX: usize = 20;
 /// The error that the begin of a break may have.
 const BEGIN_ERROR: u64 = 200;
 
-#[derive(Debug)]
 struct Planted {
     kind: BreakKind,
     location: Location,
@@ -28,56 +26,63 @@ struct Planted {
     at_millis: u64,
 }
 
-/// Plays cases, and prints each miss and the scores. Returns whether they reach the goals. With
-/// `length`, all faults are breaks of a host that last so long.
-pub fn run(
-    cases: impl Iterator<Item = Case>,
-    length: Option<Duration>,
-    out: &mut impl Write,
-) -> io::Result<bool> {
-    let (mut scores, mut wrong) = (BTreeMap::<_, [u32; 2]>::new(), 0);
-    for case in cases {
-        let (planted, mut found) = play(&case, length);
-        let mut misses = Vec::new();
+/// The scores of short faults.
+pub fn scores() -> Vec<Score> {
+    vec![
+        Score::new("found", Form::Share, "breaks, pauses and cuts that are found").at_least(90.0),
+        Score::new("wrong", Form::Count, "breaks that are wrong or false").at_most(0.0),
+    ]
+}
+
+/// The mesh of a case, with short faults in place of its own.
+#[derive(Clone, Debug)]
+pub struct ShortFaults {
+    /// The mesh.
+    pub case: Case,
+    /// If it is given, all faults are breaks of a host that last so long.
+    pub length: Option<Duration>,
+}
+
+impl Trial for ShortFaults {
+    fn replay(&self) -> String {
+        let arguments = format!("--generate 1 --seed {} --brief", self.case.seed);
+        let Some(length) = self.length else { return arguments };
+        format!("{arguments} --length {}ms --nodes {}", length.as_millis(), self.case.hosts())
+    }
+
+    fn play(&self, _: Detail) -> Outcome {
+        let (planted, mut found) = play(&self.case, self.length);
+        let title = self.case.clone().healthy().to_string();
+        let mut outcome = Outcome { title, ..Outcome::default() };
+        outcome.script.extend(found.iter().map(describe));
         for fault in planted {
-            let is_found =
-                found.extract_if(.., |found| fits(&case, &fault, found)).next().is_some();
-            let [right, all] = scores.entry(fault.kind.as_str()).or_default();
-            (*right, *all) = (*right + u32::from(is_found), *all + 1);
+            let fitting = found.extract_if(.., |found| fits(&self.case, &fault, found)).next();
+            outcome.tally.add("found", fitting.is_some());
+            if fitting.is_none() {
+                let Planted { kind, location, length, at_millis } = fault;
+                let text = format!("{kind:?} at {location:?} for {length:?} ({at_millis})");
+                outcome.misses.push(text);
+            }
             // A partial break claims no location.
             found.retain(|of| of.kind != BreakKind::Partial || !is_at(&fault, of));
-            misses.extend((!is_found).then(|| {
-                format!(
-                    "missed: {:?} at {:?} for {:?} ({})",
-                    fault.kind, fault.location, fault.length, fault.at_millis
-                )
-            }));
         }
-        wrong += found.len();
-        misses
-            .extend(found.iter().map(|of| format!("wrong: {} ({})", of.text, of.at.unix_millis())));
-        if !misses.is_empty() {
-            writeln!(out, "{}\n  {}", misses.join("\n"), case.clone().healthy())?;
-            writeln!(out, "  replay: canary-sim --generate 1 --seed {} --brief", case.seed)?;
-        }
+        outcome.tally.count("wrong", found.len());
+        outcome.misses.extend(found.iter().map(|of| format!("wrong: {}", describe(of))));
+        outcome
     }
-    scores
-        .iter()
-        .try_for_each(|(kind, [right, all])| writeln!(out, "{kind}: {right} of {all} found"))?;
-    writeln!(out, "wrong or false: {wrong}")?;
-    let [right, all] =
-        [0, 1].map(|index| scores.values().map(|of| f64::from(of[index])).sum::<f64>());
-    Ok(wrong == 0 && right >= FOUND_MIN * all)
+}
+
+fn describe(found: &Break) -> String {
+    format!("{} ({})", found.text, found.at.unix_millis())
 }
 
 fn play(case: &Case, fixed: Option<Duration>) -> (Vec<Planted>, Vec<Break>) {
-    let (mut rng, mut insight) = (Rng::with_seed(case.seed), Insight::new());
+    let mut rng = Rng::with_seed(case.seed);
     let mut world = world(case, &mut rng);
+    let mut bots = Bots::with_chat();
+    world.ids().take(BOTS_MAX).for_each(|host| bots.attach(&world, host));
     let mut watch = |world: &mut World, seconds: u64| {
-        for _ in 0..seconds {
-            world.run(Duration::from_secs(1));
-            world.snapshot(HostId(0)).map(|snapshot| insight.observe(&snapshot));
-        }
+        (0..seconds).for_each(|_| bots.run_second(world));
     };
     watch(&mut world, 30 + case.hosts() as u64 / 40);
     let mut planted = Vec::new();
@@ -115,7 +120,8 @@ fn play(case: &Case, fixed: Option<Duration>) -> (Vec<Planted>, Vec<Break>) {
     }
     let interval = world.snapshot(HostId(0)).map_or(0, |of| of.publish_interval.as_secs());
     watch(&mut world, 2 * interval);
-    (planted, insight.pulse().breaks.iter().map(|found| Break::clone(found)).collect())
+    let pulse = &bots.observation(HostId(0)).expect("the first bot runs").main.pulse;
+    (planted, pulse.breaks.iter().map(|found| Break::clone(found)).collect())
 }
 
 fn is_at(fault: &Planted, found: &Break) -> bool {

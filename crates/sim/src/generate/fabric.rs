@@ -1,12 +1,11 @@
 //! Draws fabrics with a lossy link or router, and scores the part that the bots name.
 //!
-//! It plays only the search, from the opening of the incident on: the choice of the hosts, their
-//! traces and attempts, and the test. No core runs, so a fabric takes about 50 ms.
+//! This is a test of the judge of links, and not of whole bots. It plays only the search, from the
+//! opening of the incident on: the choice of the hosts, their traces and attempts, and the test.
 
 mod network;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::io::{self, Write};
 
 use canary_core::{
     Flow, FlowTable, Incarnation, Instance, Labels, MeshName, NodeName, PairCounts, PortResult,
@@ -18,8 +17,7 @@ use fastrand::Rng;
 
 use self::network::Connection;
 pub use self::network::{Answers, Balancing, Fabric, Lossy, Switch};
-use super::Share;
-use crate::parallel::for_each_played;
+use crate::trial::{Detail, Form, Outcome, Score, Trial};
 
 /// The part must be named within so many seconds of the incident.
 const WITHIN: u32 = 180;
@@ -27,91 +25,66 @@ const WITHIN: u32 = 180;
 const PUBLISHED_EVERY: u32 = 10;
 /// The seconds until the bots begin, and until their rows have arrived and are compared.
 const DELAY: u32 = 10;
-/// The per cent of parts that must be named, and of searches that may name a healthy one.
-const RIGHT_MIN: f64 = 90.0;
-const WRONG_MAX: f64 = 1.0;
 
 /// The results of one search.
 #[derive(Clone, Debug)]
-pub struct Outcome {
+pub struct Search {
     /// Each part that was named, and after how many seconds.
     pub named: Vec<(u32, LossyPart)>,
     /// Why the last comparison named none.
     pub unplaced: Option<Unplaced>,
 }
 
-/// The scores of many fabrics.
-#[derive(Clone, Debug, Default)]
-pub struct Scores {
-    /// Of the parts that flows can tell from all others, those that are named in time.
-    pub right: Share,
-    /// Of the other parts, those that are named, or a stretch that has them.
-    pub narrowed: Share,
-    /// The searches that ever name a healthy part.
-    pub wrong: Share,
-    /// The right parts whose loss is given within a third.
-    pub loss_right: Share,
-    /// The seconds until each right part was named.
-    pub seconds: Vec<u32>,
+/// The scores of fabrics.
+pub fn scores() -> Vec<Score> {
+    vec![
+        Score::new("right", Form::Share, "parts that flows can tell apart, named in three minutes")
+            .at_least(90.0),
+        Score::new("narrowed", Form::Share, "other parts, named or within a named stretch"),
+        Score::new("wrong", Form::Share, "searches that name a healthy part").at_most(1.0),
+        Score::new("loss", Form::Share, "named parts whose loss is right within a third"),
+        Score::new("after", Form::Seconds, "time until a part is named"),
+    ]
 }
 
-impl Scores {
-    /// Whether they reach the goals.
-    pub fn are_good(&self) -> bool {
-        self.right.percent() >= RIGHT_MIN && self.wrong.percent() <= WRONG_MAX
+impl Trial for Fabric {
+    fn replay(&self) -> String {
+        format!("--generate 1 --seed {} --fabrics", self.seed)
+    }
+
+    fn play(&self, _: Detail) -> Outcome {
+        let search = search(self);
+        let is_wrong = search.named.iter().any(|(_, found)| !self.has_fault_in(&found.part));
+        let mut in_time = search.named.iter().filter(|(second, _)| *second <= WITHIN);
+        let last = in_time.next_back().filter(|_| !is_wrong);
+        let exact = last.filter(|(_, found)| !matches!(found.part, Part::Stretch { .. }));
+        let mut outcome = Outcome { title: format!("{self:?}"), ..Outcome::default() };
+        outcome.script.push(format!("{search:?}"));
+        outcome.tally.add("wrong", is_wrong);
+        if self.is_distinct() {
+            outcome.tally.add("right", exact.is_some());
+        } else {
+            outcome.tally.add("narrowed", last.is_some());
+        }
+        if let Some((second, found)) = exact {
+            outcome.tally.add("after", *second);
+            outcome.tally.add("loss", (found.loss / self.loss - 1.0).abs() < 1.0 / 3.0);
+        }
+        if is_wrong {
+            outcome.misses.push("a healthy part is named".to_owned());
+        } else if self.is_distinct() && exact.is_none() {
+            outcome.misses.push("no part is named in time".to_owned());
+        }
+        outcome
     }
 }
 
-/// Plays the fabrics, and prints each miss and the scores.
-///
-/// # Errors
-///
-/// If `out` fails.
-pub fn run(
-    fabrics: impl Iterator<Item = Fabric> + Send,
-    out: &mut impl Write,
-) -> io::Result<Scores> {
-    let mut scores = Scores::default();
-    for_each_played(fabrics, play, |fabric, outcome| {
-        let is_wrong = outcome.named.iter().any(|(_, found)| !fabric.has_fault_in(&found.part));
-        let mut in_time = outcome.named.iter().filter(|(second, _)| *second <= WITHIN);
-        let last = in_time.next_back().filter(|_| !is_wrong);
-        let exact = last.filter(|(_, found)| !matches!(found.part, Part::Stretch { .. }));
-        scores.wrong.add(is_wrong);
-        if fabric.is_distinct() {
-            scores.right.add(exact.is_some());
-        } else {
-            scores.narrowed.add(last.is_some());
-        }
-        if let Some((second, found)) = exact {
-            scores.seconds.push(*second);
-            scores.loss_right.add((found.loss / fabric.loss - 1.0).abs() < 1.0 / 3.0);
-        }
-        if is_wrong || fabric.is_distinct() && exact.is_none() {
-            writeln!(
-                out,
-                "{}: {fabric:?}\n  {outcome:?}",
-                if is_wrong { "WRONG" } else { "missed" }
-            )?;
-        }
-        Ok(())
-    })?;
-    scores.seconds.sort_unstable();
-    let median = scores.seconds.get(scores.seconds.len() / 2).copied().unwrap_or_default();
-    writeln!(out, "named within {WITHIN} s, if flows can tell it  {}", scores.right)?;
-    writeln!(out, "others, named or within a stretch         {}", scores.narrowed)?;
-    writeln!(out, "a healthy part is named                   {}", scores.wrong)?;
-    writeln!(out, "the loss is right within a third          {}", scores.loss_right)?;
-    writeln!(out, "median time                               {median} s")?;
-    Ok(scores)
-}
-
 /// Plays one search to its end.
-pub fn play(fabric: &Fabric) -> Outcome {
+pub fn search(fabric: &Fabric) -> Search {
     let rng = &mut Rng::with_seed(fabric.seed);
     let hosts = fabric.chosen_hosts();
     let mut bots: Vec<_> = hosts.iter().map(|host| Bot::new(*host, &hosts)).collect();
-    let mut outcome = Outcome { named: Vec::new(), unplaced: None };
+    let mut outcome = Search { named: Vec::new(), unplaced: None };
     for second in 1..=canary_core::limits::SEARCH_TIME.as_secs() as u32 {
         bots.iter_mut().for_each(|bot| bot.measure(fabric, rng));
         if second % PUBLISHED_EVERY != 0 {

@@ -91,7 +91,8 @@ impl Harm {
 
 /// Whether a fault must become an incident. On a LAN each one must, and on a WAN only lasting harm.
 pub(super) fn needs_incident(case: &Case, fault: &Planted) -> bool {
-    case.link.delay < LOCAL_DELAY_MAX || Harm::new(case, fault).need == Need::Message
+    let is_lan = case.link.delay < LOCAL_DELAY_MAX && case.lines.are_local();
+    is_lan || Harm::new(case, fault).need == Need::Message
 }
 
 /// The loss that no application feels on the paths of a fault.

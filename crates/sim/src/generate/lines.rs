@@ -48,6 +48,11 @@ impl Lines {
         Self { uplinks, of_site }
     }
 
+    /// Whether all hosts are in one data centre.
+    pub(super) fn are_local(&self) -> bool {
+        self.uplinks.iter().all(|line| line.name == Line::LOCAL.name)
+    }
+
     /// Whether the uplinks between two sites lose no packets.
     pub(super) fn are_clean(&self, one: usize, other: usize) -> bool {
         match [self.of_site.get(one), self.of_site.get(other)] {

@@ -4,30 +4,27 @@
 //! direction and the right severity, and if its alert is not taken back for another one. Each side of
 //! a cut sends its own messages, so each side is scored.
 
-mod play;
+mod sides;
 
-use std::fmt;
-use std::io::{self, Write};
 use std::time::Duration;
 
-use canary_insight::{Culprit, IncidentState, Kind, Severity, Subkind, Way};
+use canary_insight::{Culprit, IncidentState, Kind, MessageKind, Severity, Subkind, Way};
 
-use self::play::{CaseMessages, SentMessage, SideMessages};
-use super::Share;
+use self::sides::{SentMessage, SideMessages};
 use super::case::{Case, Location, Planted};
 use super::harm::{Harm, Need};
-use super::truth::{Blame, Expected, Truth, host};
-use crate::parallel::for_each_played;
+use super::play::Played;
+use super::truth::{Expected, Truth, host};
+use crate::trial::Form::{Count, Mean, Seconds, Share};
+use crate::trial::{Outcome, Score, Tally};
 use crate::world::Effect;
 
 /// A message that comes later than this after the repair is not about that fault.
 const LATE_MAX: Duration = Duration::from_secs(60);
 
-/// Why a message is wrong, or missing.
+/// Why a message is wrong.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Miss {
-    /// A fault that does harm got no message.
-    NoMessage,
+enum Miss {
     /// It names another culprit than that of its fault.
     Culprit,
     /// It names a direction that the fault does not have.
@@ -42,35 +39,23 @@ pub enum Miss {
     NoFault,
 }
 
-/// The scores of many cases. A fault counts once for each side that can see it.
-#[derive(Clone, Debug, Default)]
-pub struct MessageScores {
-    /// Of the faults that do harm, those that are too faint for the number of probes.
-    pub faint: Share,
-    /// Of the other faults that do harm, those whose first message is right.
-    pub first_right: Share,
-    /// The same if a message is wrong whenever its incident is replaced, even if its alert goes on.
-    pub first_right_strictly: Share,
-    /// Why the others are missed.
-    pub first_misses: Vec<Miss>,
-    /// How late each right first message was.
-    pub delays: Vec<Duration>,
-    /// All messages about these faults.
-    pub messages: usize,
-    /// Of all critical messages, those that are wrong.
-    pub critical_wrong: Share,
-    /// The same if a message is wrong whenever its incident is replaced.
-    pub critical_wrong_strictly: Share,
-    /// Why these messages are wrong.
-    pub critical_misses: Vec<Miss>,
-    /// Of the faults that do no harm, those with a message.
-    pub harmless_told: Share,
-    /// Messages that belong to no fault, in cases with faults.
-    pub without_fault: usize,
-    /// Messages in cases without a fault.
-    pub in_health: usize,
-    /// How long these cases lasted.
-    pub healthy_for: Duration,
+/// A fault counts once for each side that can see it.
+pub(super) fn scores() -> Vec<Score> {
+    vec![
+        Score::new("first-right", Share, "harmful faults whose first message is right")
+            .at_least(90.0),
+        Score::new("first-strict", Share, "the same, if every replaced incident is wrong"),
+        Score::new("no-message", Share, "harmful faults without any message"),
+        Score::new("harm-faint", Share, "harmful faults that are too faint to count"),
+        Score::new("first-after", Seconds, "time until a right first message"),
+        Score::new("end-after", Seconds, "time from the last repair to the last end"),
+        Score::new("messages", Mean, "messages for each harmful fault").at_most(1.1),
+        Score::new("critical-wrong", Share, "critical messages that are wrong").at_most(2.0),
+        Score::new("critical-strict", Share, "the same, if every replaced incident is wrong"),
+        Score::new("harmless", Share, "harmless faults with a message"),
+        Score::new("other-message", Count, "further messages beside faults"),
+        Score::new("false-message", Count, "messages in meshes without a fault").at_most(0.0),
+    ]
 }
 
 /// A message, and what is wrong with it.
@@ -88,83 +73,69 @@ impl ScoredMessage<'_> {
     }
 }
 
-impl MessageScores {
-    /// Adds the scores of a case. Returns a line for each miss.
-    fn add(&mut self, case: &Case, played: &CaseMessages) -> Vec<String> {
-        if case.faults.is_empty() {
-            self.healthy_for += played.watched;
-        }
-        played.sides.iter().flat_map(|side| self.add_side(case, side)).collect()
+pub(super) fn score(case: &Case, played: &Played, outcome: &mut Outcome) {
+    for side in played.sides(case) {
+        score_side(case, &side, outcome);
     }
+    let mut last_end = None;
+    for message in &played.messages {
+        let at = message.arrived.saturating_sub(played.warm_up);
+        outcome.script.push(format!("{:4} s {}", at.as_secs(), message.describe()));
+        last_end = (message.alert.kind == MessageKind::Ended).then_some(at).or(last_end);
+    }
+    if let Some(last_end) = last_end
+        && let Some(repaired) = case.faults.iter().map(|fault| fault.ends).max()
+    {
+        outcome.tally.add_time("end-after", last_end.saturating_sub(repaired));
+    }
+}
 
-    fn add_side(&mut self, case: &Case, side: &SideMessages) -> Vec<String> {
-        let truth = Truth::seen_by(case, side.hosts.clone());
-        let mut scored = Vec::new();
-        let mut lines = Vec::new();
-        for message in &side.sent {
-            let (whole, for_faults) = score_with_members(message, case, &truth);
-            scored.extend(for_faults);
-            let incident = &message.incident;
-            let miss = whole.miss;
-            if incident.severity == Severity::Critical {
-                self.critical_wrong.add(miss.is_some());
-                self.critical_wrong_strictly.add(!whole.is_strictly_right());
-                self.critical_misses.extend(miss);
-            }
-            match miss {
-                Some(Miss::NoFault) if case.faults.is_empty() => self.in_health += 1,
-                Some(Miss::NoFault) => self.without_fault += 1,
-                _ => {}
-            }
-            if let Some(miss) = miss {
-                let severity = incident.severity.as_str();
-                let seconds = message.at.as_secs();
-                lines
-                    .push(format!("{seconds:4} s {miss:?}: {severity}: {}", incident.text.summary));
-            }
+fn score_side(case: &Case, side: &SideMessages, outcome: &mut Outcome) {
+    let Outcome { tally, misses, .. } = outcome;
+    let truth = Truth::seen_by(case, &side.hosts);
+    let mut scored = Vec::new();
+    for message in &side.sent {
+        let (whole, for_faults) = score_with_members(message, case, &truth);
+        scored.extend(for_faults);
+        let IncidentState { severity, text, .. } = &*message.incident;
+        if *severity == Severity::Critical {
+            tally.add("critical-wrong", whole.miss.is_some());
+            tally.add("critical-strict", !whole.is_strictly_right());
         }
-        for (number, fault) in case.faults.iter().enumerate() {
-            let own: Vec<_> = scored.iter().filter(|one| one.fault == Some(number)).collect();
-            match (Harm::new(case, fault).need, truth.expected[number]) {
-                (_, Expected::Hidden) | (Need::Optional, _) => {}
-                (Need::Nothing, _) => {
-                    self.harmless_told.add(own.iter().any(|one| one.miss == Some(Miss::Harmless)));
+        let Some(miss) = whole.miss else { continue };
+        if miss == Miss::NoFault {
+            tally.count(if case.faults.is_empty() { "false-message" } else { "other-message" }, 1);
+        }
+        let second = message.at.as_secs();
+        misses.push(format!("messages: {miss:?} at {second} s: {severity:?}: {}", text.summary));
+    }
+    for (number, fault) in case.faults.iter().enumerate() {
+        let own: Vec<_> = scored.iter().filter(|one| one.fault == Some(number)).collect();
+        match (Harm::new(case, fault).need, truth.expected[number]) {
+            (_, Expected::Hidden) | (Need::Optional, _) => {}
+            (Need::Nothing, _) => {
+                tally.add("harmless", own.iter().any(|one| one.miss == Some(Miss::Harmless)));
+            }
+            (Need::Message, Expected::Faint) => tally.add("harm-faint", true),
+            (Need::Message, Expected::Named) => {
+                score_harmful(fault, &own, tally);
+                if own.len() != 1 {
+                    misses.push(format!("messages: {} about {fault}", own.len()));
                 }
-                (Need::Message, Expected::Faint) => self.faint.add(true),
-                (Need::Message, Expected::Named) => {
-                    self.add_harmful(fault, &own);
-                    if own.len() != 1 {
-                        lines.push(format!("{} messages about {fault}", own.len()));
-                    }
-                }
             }
         }
-        lines
     }
+}
 
-    fn add_harmful(&mut self, fault: &Planted, messages: &[&ScoredMessage<'_>]) {
-        self.faint.add(false);
-        self.messages += messages.len();
-        let miss = messages.first().map_or(Some(Miss::NoMessage), |first| first.miss);
-        self.first_right.add(miss.is_none());
-        self.first_right_strictly.add(messages.first().is_some_and(|one| one.is_strictly_right()));
-        match miss {
-            Some(miss) => self.first_misses.push(miss),
-            None => self.delays.push(messages[0].message.at.saturating_sub(fault.begins)),
-        }
-    }
-
-    /// The average number of messages about a fault that does harm.
-    pub fn messages_per_fault(&self) -> f64 {
-        self.messages as f64 / self.first_right.of.max(1) as f64
-    }
-
-    /// Whether all scores reach their goals.
-    pub fn are_good(&self) -> bool {
-        (self.first_right.of == 0 || self.first_right.percent() >= 90.0)
-            && self.critical_wrong.percent() <= 2.0
-            && self.messages_per_fault() <= 1.1
-            && self.in_health == 0
+fn score_harmful(fault: &Planted, messages: &[&ScoredMessage<'_>], tally: &mut Tally) {
+    let right = messages.first().filter(|first| first.miss.is_none());
+    tally.add("harm-faint", false);
+    tally.add("messages", messages.len() as u64);
+    tally.add("no-message", messages.is_empty());
+    tally.add("first-right", right.is_some());
+    tally.add("first-strict", right.is_some_and(|first| first.is_strictly_right()));
+    if let Some(first) = right {
+        tally.add_time("first-after", first.message.at.saturating_sub(fault.begins));
     }
 }
 
@@ -175,12 +146,12 @@ fn score_with_members<'a>(
     case: &Case,
     truth: &Truth<'_>,
 ) -> (ScoredMessage<'a>, Vec<ScoredMessage<'a>>) {
-    let own = score(message, &message.incident, case, truth);
+    let own = score_incident(message, &message.incident, case, truth);
     if message.members.len() < 2 {
         return (own, vec![own]);
     }
     let members: Vec<_> =
-        message.members.iter().map(|member| score(message, member, case, truth)).collect();
+        message.members.iter().map(|member| score_incident(message, member, case, truth)).collect();
     let whole = if members.iter().all(|member| member.miss.is_none()) { members[0] } else { own };
     let mut for_faults = vec![whole];
     for member in members {
@@ -193,22 +164,21 @@ fn score_with_members<'a>(
 }
 
 /// Scores one incident of a message.
-fn score<'a>(
+fn score_incident<'a>(
     message: &'a SentMessage,
     incident: &IncidentState,
     case: &Case,
     truth: &Truth<'_>,
 ) -> ScoredMessage<'a> {
-    let blame = Blame::from(incident);
-    let fault = truth.subject_of(blame).filter(|number| {
+    let fault = truth.subject_of(incident).filter(|number| {
         let Planted { begins, ends, .. } = case.faults[*number];
-        truth.is_about(blame, *number) && (begins..ends + LATE_MAX).contains(&message.at)
+        truth.is_about(incident, *number) && (begins..ends + LATE_MAX).contains(&message.at)
     });
     let Some(number) = fault else {
         return ScoredMessage { message, fault, miss: Some(Miss::NoFault) };
     };
     let harm = Harm::new(case, &case.faults[number]);
-    let miss = if !truth.named_by(blame).contains(&number) {
+    let miss = if !truth.named_by(incident).contains(&number) {
         Some(Miss::Culprit)
     } else if harm.need == Need::Nothing {
         Some(Miss::Harmless)
@@ -262,86 +232,6 @@ fn is_first(incident: &IncidentState, wanted: usize) -> bool {
     first.iter().any(|name| host(name) == Some(wanted))
 }
 
-/// One line for each kind, with its count.
-fn write_misses(f: &mut fmt::Formatter<'_>, misses: &[Miss]) -> fmt::Result {
-    let mut misses = misses.to_vec();
-    misses.sort_unstable();
-    for same in misses.chunk_by(PartialEq::eq) {
-        writeln!(f, "  missed: {:<34} {}", format!("{:?}", same[0]), same.len())?;
-    }
-    Ok(())
-}
-
-impl fmt::Display for MessageScores {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        writeln!(f, "harmful faults that are too faint            {}", self.faint)?;
-        writeln!(f, "first message right (90 %)                   {}", self.first_right)?;
-        write_misses(f, &self.first_misses)?;
-        writeln!(f, "  if each replaced incident is wrong         {}", self.first_right_strictly)?;
-        let mut delays = self.delays.clone();
-        delays.sort_unstable();
-        let [half, most] = [5, 9]
-            .map(|tenths| delays.get(delays.len() * tenths / 10).map_or(0, Duration::as_secs));
-        writeln!(
-            f,
-            "right first message after                    {half} s, nine of ten after {most} s"
-        )?;
-        writeln!(
-            f,
-            "messages for each fault (at most 1.1)        {:.2}",
-            self.messages_per_fault()
-        )?;
-        writeln!(f, "critical messages that are wrong (2 %)       {}", self.critical_wrong)?;
-        write_misses(f, &self.critical_misses)?;
-        writeln!(
-            f,
-            "  if each replaced incident is wrong         {}",
-            self.critical_wrong_strictly
-        )?;
-        writeln!(f, "harmless faults with a message               {}", self.harmless_told)?;
-        writeln!(f, "other messages beside faults                 {}", self.without_fault)?;
-        let hours = self.healthy_for.as_secs_f64() / 3600.0;
-        writeln!(
-            f,
-            "messages without a fault (none)              {} in {hours:.1} hours",
-            self.in_health
-        )
-    }
-}
-
-/// Plays these cases on all cores. Prints the misses of each with the command that replays it, and
-/// then the scores.
-///
-/// # Errors
-///
-/// If `out` cannot be written.
-///
-/// # Panics
-///
-/// If a simulation panics.
-pub fn run(
-    cases: impl Iterator<Item = Case> + Send,
-    out: &mut impl Write,
-) -> io::Result<MessageScores> {
-    let mut scores = MessageScores::default();
-    for_each_played(cases, play::play, |case, played| {
-        let misses = scores.add(case, &played);
-        if misses.is_empty() {
-            return Ok(());
-        }
-        let healthy = if case.faults.is_empty() { " --healthy" } else { "" };
-        writeln!(out, "{case}")?;
-        writeln!(
-            out,
-            "  replay: canary-sim --generate 1 --seed {} --messages{healthy}",
-            case.seed
-        )?;
-        misses.iter().try_for_each(|line| writeln!(out, "  {line}"))
-    })?;
-    write!(out, "{scores}")?;
-    Ok(scores)
-}
-
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used)]
@@ -350,6 +240,7 @@ mod tests {
     use super::*;
     use crate::generate::case::Pattern;
     use crate::generate::truth::name;
+    use crate::trial::Detail;
 
     type Change = fn(&mut SentMessage);
 
@@ -365,10 +256,18 @@ mod tests {
         Case { faults: vec![fault], ..Case::draw(1).resized(6) }
     }
 
-    fn scores(case: &Case, played: &CaseMessages) -> MessageScores {
-        let mut scores = MessageScores::default();
-        scores.add(case, played);
-        scores
+    fn play(case: &Case) -> Vec<SideMessages> {
+        Played::play(case, Detail::Misses).sides(case)
+    }
+
+    fn outcome(case: &Case, sides: &[SideMessages]) -> Outcome {
+        let mut outcome = Outcome::default();
+        sides.iter().for_each(|side| score_side(case, side, &mut outcome));
+        outcome
+    }
+
+    fn is_good(tally: &Tally) -> bool {
+        scores().iter().all(|score| score.is_reached(tally))
     }
 
     fn blame(message: &mut SentMessage, host: usize) {
@@ -378,9 +277,9 @@ mod tests {
     #[test]
     fn a_first_message_is_right_only_with_its_culprit_direction_and_severity() {
         let case = blocked_host();
-        let played = play::play(&case);
-        let honest = scores(&case, &played);
-        assert!(honest.are_good() && honest.first_right.part == 1, "{honest}");
+        let played = play(&case);
+        let honest = outcome(&case, &played).tally;
+        assert!(is_good(&honest) && honest.numbers("first-right") == [1], "{honest}");
 
         let changes: [(Miss, Change); 5] = [
             (Miss::Culprit, |message| blame(message, 2)),
@@ -390,63 +289,66 @@ mod tests {
                 message.was_replaced = true;
                 message.ended = Some(message.at);
             }),
-            (Miss::NoMessage, |message| message.at = Duration::ZERO),
+            (Miss::NoFault, |message| message.at = Duration::ZERO),
         ];
         for (miss, change) in changes {
             let mut changed = played.clone();
-            change(&mut changed.sides[0].sent[0]);
-            assert_eq!(scores(&case, &changed).first_misses, [miss]);
+            change(&mut changed[0].sent[0]);
+            let Outcome { tally, misses, .. } = outcome(&case, &changed);
+            assert!(misses[0].starts_with(&format!("messages: {miss:?} ")), "{misses:?}");
+            assert_eq!(tally.numbers("first-right"), [0]);
+            assert_eq!(tally.sum("no-message") == 1, miss == Miss::NoFault);
         }
     }
 
     #[test]
     fn a_replaced_incident_whose_alert_goes_on_is_wrong_only_in_the_strict_score() {
         let case = blocked_host();
-        let mut played = play::play(&case);
-        played.sides[0].sent[0].was_replaced = true;
-        let scores = scores(&case, &played);
-        assert_eq!(scores.critical_wrong, Share { part: 0, of: 1 });
-        assert_eq!(scores.critical_wrong_strictly, Share { part: 1, of: 1 });
+        let mut played = play(&case);
+        played[0].sent[0].was_replaced = true;
+        let tally = outcome(&case, &played).tally;
+        assert_eq!(tally.numbers("critical-wrong"), [0]);
+        assert_eq!(tally.numbers("critical-strict"), [1]);
     }
 
     #[test]
     fn a_message_counts_for_each_fault_that_a_member_names_and_is_wrong_with_a_wrong_member() {
         let mut case = blocked_host();
-        let mut played = play::play(&case);
+        let mut played = play(&case);
         case.faults.push(Planted { location: Location::ToHost(2), ..case.faults[0] });
         for (second_member, wrong) in [(2, 0), (3, 1)] {
-            let message = &mut played.sides[0].sent[0];
+            let message = &mut played[0].sent[0];
             blame(message, second_member);
             message.members.truncate(1);
             message.members.push(Arc::clone(&message.incident));
-            let scores = scores(&case, &played);
-            assert_eq!(scores.critical_wrong, Share { part: wrong, of: 1 });
-            assert_eq!(scores.first_right.part == 2, wrong == 0, "{scores}");
+            let tally = outcome(&case, &played).tally;
+            assert_eq!(tally.numbers("critical-wrong"), [wrong]);
+            assert_eq!(tally.sum("first-right") == 2, wrong == 0, "{tally}");
         }
     }
 
     #[test]
     fn a_diagnosis_that_names_every_candidate_scores_badly() {
         let case = blocked_host();
-        let mut played = play::play(&case);
-        let sent = &mut played.sides[0].sent;
+        let mut played = play(&case);
+        let sent = &mut played[0].sent;
         // It is even lucky, and names the right host first. Later it takes back all others.
         for host in [0, 1, 2, 3, 5] {
             let mut guess = SentMessage { was_replaced: true, ..sent[0].clone() };
             blame(&mut guess, host);
             sent.push(guess);
         }
-        let scores = scores(&case, &played);
-        assert_eq!(scores.critical_wrong, Share { part: 5, of: 6 });
-        assert!(scores.messages_per_fault() > 5.0 && !scores.are_good(), "{scores}");
+        let tally = outcome(&case, &played).tally;
+        assert_eq!(tally.numbers("critical-wrong"), [0, 1, 1, 1, 1, 1]);
+        assert!(tally.sum("messages") > 5 && !is_good(&tally), "{tally}");
     }
 
     #[test]
     fn both_sides_of_a_cut_are_scored() {
         let mut case = blocked_host();
         case.faults[0].location = Location::Uplink(0);
-        let played = play::play(&case);
-        assert_eq!(played.sides.len(), 2);
-        assert_eq!(scores(&case, &played).first_right, Share { part: 2, of: 2 });
+        let played = play(&case);
+        assert_eq!(played.len(), 2);
+        assert_eq!(outcome(&case, &played).tally.numbers("first-right"), [1, 1]);
     }
 }

@@ -7,7 +7,7 @@ use canary_history::{
     Answer, Finding, History, Incident as Known, IncidentKind, Question, Record, Recorder, answer,
     minutes,
 };
-use canary_insight::Incident;
+use canary_insight::IncidentState;
 
 use super::case::{Case, Location, Pattern, Planted};
 use super::truth::name;
@@ -74,7 +74,7 @@ impl Past {
     }
 
     /// Asks about the time of each fault, or about all of a case without one.
-    pub(super) fn ask(&self, case: &Case, incidents: &[&Incident]) -> Vec<Asked> {
+    pub(super) fn ask(&self, case: &Case, incidents: &[&IncidentState]) -> Vec<Asked> {
         let after = |time: Duration| {
             Wall::from_unix_millis(self.times.0.unix_millis() + time.as_millis() as u64)
         };
@@ -97,7 +97,7 @@ impl Past {
                 kind: IncidentKind::of(Some(incident.kind), incident.subkind),
                 since: incident.since,
                 until: incident.closed,
-                summary: incident.summary.clone(),
+                summary: incident.text.summary.clone(),
             });
             let usual = there.usual(&minutes(&period));
             let is_one_way = !case.requires(pair[1], pair[0]);

@@ -1,116 +1,104 @@
-//! Plays a case, and records the incidents of its observers.
+//! Plays a case with whole bots, and records their incidents, their messages and their history.
 
-use std::sync::Arc;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use canary_insight::{Change, Incident, Insight, Report};
 use fastrand::Rng;
 
-use super::case::Case;
+use super::case::{Case, Location};
+use super::observer::{IncidentKey, Observer};
 use super::past::Past;
-use super::script::{Script, choose_observers};
-use super::transcript::Transcript;
-use crate::pace::pause_after;
+use super::script::Script;
+use crate::bots::{Bots, Message};
+use crate::trial::Detail;
 use crate::world::{HostId, World};
 
-/// How much is printed about each case.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Detail {
-    /// Only cases with a miss.
-    Misses,
-    /// All cases, with a line for each state of an incident.
-    Script,
-    /// The same, and every change of every report and alert.
-    Transcript,
-}
+/// In a larger mesh, only so many hosts of each side run a whole bot, and the others only its core.
+/// The cost of the diagnosis grows with the cube of their number.
+const BOTS_MAX: usize = 20;
 
-/// One incident of one observer, from its opening to its end. Times count from the end of the
-/// warm-up.
+/// All that the bots of one case have reported, sent and recorded.
 #[derive(Debug)]
-pub(super) struct Life {
-    pub(super) opened: Duration,
-    /// Its state after each change of its culprit, its kind or its confidence.
-    pub(super) states: Vec<(Duration, Arc<Incident>)>,
-    pub(super) closed: Option<(Duration, Arc<Incident>)>,
+pub(super) struct Played {
+    /// Up to two bots of the largest side. There is at least one.
+    pub(super) observers: Vec<Observer>,
+    pub(super) messages: Vec<Message>,
+    /// The incidents of all bots whose place another one has taken.
+    pub(super) replaced: BTreeSet<IncidentKey>,
+    pub(super) past: Past,
+    pub(super) warm_up: Duration,
+    pub(super) watched: Duration,
 }
 
-/// The diagnosis of one bot, at the pace of a real one.
-#[derive(Debug)]
-pub(super) struct Observer {
-    host: HostId,
-    insight: Insight,
-    due: Duration,
-    sequence: u64,
-    pub(super) lives: Vec<Life>,
-    pub(super) transcript: Option<Transcript>,
-}
-
-impl Observer {
-    fn observe(&mut self, world: &World, at: Duration) {
-        let Some(snapshot) = world.snapshot(self.host).filter(|_| world.elapsed() >= self.due)
-        else {
-            return;
-        };
-        let report = self.insight.observe(&snapshot);
-        self.due = world.elapsed() + pause_after(report.sight);
-        self.record(&report, at);
-        if let Some(transcript) = &mut self.transcript {
-            transcript.add(&snapshot, &report, &self.insight.pulse(), at);
-        }
-    }
-
-    fn record(&mut self, report: &Report, at: Duration) {
-        let is_of = |life: &&mut Life, incident: &Incident| {
-            life.closed.is_none() && life.states[0].1.id == incident.id
-        };
-        for event in report.events.iter().filter(|event| event.sequence > self.sequence) {
-            let state = (at, Arc::clone(&event.incident));
-            match self.lives.iter_mut().find(|life| is_of(life, &event.incident)) {
-                Some(life) if event.change == Change::Closed => life.closed = Some(state),
-                Some(_) => {}
-                None => self.lives.push(Life { opened: at, states: vec![state], closed: None }),
+impl Played {
+    /// All bots reach the receiver, whatever the fault is.
+    pub(super) fn play(case: &Case, detail: Detail) -> Self {
+        let mut rng = Rng::with_seed(case.seed);
+        let mut script = Script::new(case, &mut rng);
+        let bystanders = choose_bystanders(case, &mut rng);
+        let mut bots = Bots::with_chat();
+        let mut observers = BTreeMap::new();
+        let mut replaced = BTreeSet::new();
+        let mut past = Past::new(case);
+        loop {
+            for host in script.world.running().filter(|host| !bystanders.contains(host)) {
+                bots.attach(&script.world, host);
             }
-        }
-        self.sequence = report.events.last().map_or(self.sequence, |event| event.sequence);
-        let said = |incident: &Incident| {
-            (incident.culprit.clone(), incident.kind, incident.subkind, incident.confidence)
-        };
-        for incident in &report.open {
-            if let Some(life) = self.lives.iter_mut().find(|life| is_of(life, incident))
-                && life.states.last().is_some_and(|(_, before)| said(before) != said(incident))
-            {
-                life.states.push((at, Arc::clone(incident)));
+            bots.run_second(&mut script.world);
+            past.observe(&script.world, script.at());
+            let mut has_open_incident = false;
+            for host in script.world.running() {
+                let Some(observation) = bots.observation(host) else { continue };
+                let observer = observers.entry(host).or_insert_with(|| Observer::new(host, detail));
+                observer.observe(&observation.main, script.world.run_of(host), script.at());
+                let assessment = &observation.main.assessment;
+                has_open_incident |= !assessment.open.is_empty();
+                let closed = assessment.closed.iter().filter(|incident| incident.is_replaced);
+                replaced.extend(closed.map(|incident| IncidentKey::new(host, incident)));
             }
+            if script.is_over(has_open_incident) {
+                break;
+            }
+            script.change(&mut rng);
+        }
+        let watched = script.world.elapsed();
+        Self {
+            observers: choose_observers(case, observers, &script.world, &mut rng),
+            messages: bots.pagers.swap_remove(0).messages,
+            replaced,
+            past,
+            warm_up: watched - script.at(),
+            watched,
         }
     }
 }
 
-/// Plays a case. Returns its observers, which are up to two of the hosts `among`, and for how long
-/// they watched.
-pub(super) fn play(
+/// The hosts of each side that run only a core.
+fn choose_bystanders(case: &Case, rng: &mut Rng) -> BTreeSet<HostId> {
+    let mut bystanders = BTreeSet::new();
+    for mut hosts in case.sides() {
+        rng.shuffle(&mut hosts);
+        bystanders.extend(hosts.into_iter().skip(BOTS_MAX).map(HostId));
+    }
+    bystanders
+}
+
+/// Prefers bots that have run all the time, and then those without a fault of their own. Their
+/// incidents play no part in the choice.
+fn choose_observers(
     case: &Case,
-    among: &[usize],
-    past: &mut Past,
-    detail: Detail,
-) -> (Vec<Observer>, Duration) {
-    let mut rng = Rng::with_seed(case.seed);
-    let mut script = Script::new(case, &mut rng);
-    let hosts = choose_observers(case, among, &mut rng);
-    let observer = |host: &usize| Observer {
-        host: HostId(*host),
-        insight: Insight::new(),
-        due: Duration::ZERO,
-        sequence: 0,
-        lives: Vec::new(),
-        transcript: (detail == Detail::Transcript).then(Transcript::new),
-    };
-    let mut observers: Vec<_> = hosts.iter().map(observer).collect();
-    loop {
-        observers.iter_mut().for_each(|observer| observer.observe(&script.world, script.at()));
-        past.observe(&script.world, script.at());
-        if script.is_over(observers[0].lives.iter().any(|life| life.closed.is_none())) {
-            return (observers, script.world.elapsed());
-        }
-        script.advance(&hosts, &mut rng);
-    }
+    mut all: BTreeMap<HostId, Observer>,
+    world: &World,
+    rng: &mut Rng,
+) -> Vec<Observer> {
+    let side = case.sides().swap_remove(0);
+    let mut observers: Vec<_> = side.iter().filter_map(|host| all.remove(&HostId(*host))).collect();
+    rng.shuffle(&mut observers);
+    observers.sort_by_key(|observer| {
+        let own = Location::Host(observer.host.0);
+        let has_fault = case.faults.iter().any(|fault| fault.location == own);
+        (world.run_of(observer.host), has_fault)
+    });
+    observers.truncate(2);
+    observers
 }

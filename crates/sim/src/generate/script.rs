@@ -11,13 +11,10 @@ use crate::world::{Clock, Effect, HostId, Impairment, Router, Starvation, Wire, 
 
 /// How long bots get to learn the usual latencies: this time, and so many probe intervals.
 const WARM_UP: (Duration, u32) = (Duration::from_secs(30), 20);
-/// How long the observers go on after the last repair: at least, and while an incident is open.
+/// How long the bots go on after the last repair: at least, and while an incident is open.
 const COOL_DOWN: (Duration, Duration) = (Duration::from_secs(120), Duration::from_secs(600));
 /// How long a case without a fault lasts, and how often a host restarts, joins or leaves in it.
 const HEALTHY: (Duration, u64) = (Duration::from_secs(1800), 90);
-/// A host that gets a twentieth of the CPU time.
-const STARVED: Starvation =
-    Starvation { run: Duration::from_millis(20), every: Duration::from_millis(400) };
 const CHECKS: [&str; 2] = ["tcp:10.0.0.9:5432", "http://10.0.0.9/health"];
 /// How long a bot is away that restarts during a fault.
 const RESTART: Duration = Duration::from_secs(3);
@@ -56,30 +53,23 @@ impl<'a> Script<'a> {
         self.at() >= self.repaired + if has_open_incident { COOL_DOWN.1 } else { COOL_DOWN.0 }
     }
 
-    /// Lets one second pass. The bots of the `observers` keep running.
-    pub(super) fn advance(&mut self, observers: &[usize], rng: &mut Rng) {
-        self.change(observers, rng);
-        self.world.run(Duration::from_secs(1));
-    }
-
     /// Makes the changes with which the next second begins.
-    pub(super) fn change(&mut self, observers: &[usize], rng: &mut Rng) {
+    pub(super) fn change(&mut self, rng: &mut Rng) {
         let at = self.at();
         if self.world.elapsed() >= self.warm_up {
             apply(self.case, &self.impairments, at, &mut self.world);
-            self.restart(observers, rng);
+            self.restart(rng);
             let is_healthy = self.case.faults.is_empty() && at < self.repaired;
             if is_healthy && at.as_secs().is_multiple_of(HEALTHY.1) {
-                change_members(self.case, observers, &mut self.world, rng);
+                change_members(self.case, &mut self.world, rng);
             }
         }
     }
 
-    fn restart(&mut self, observers: &[usize], rng: &mut Rng) {
+    fn restart(&mut self, rng: &mut Rng) {
         let Some(restart) = self.case.restart else { return };
         if self.at() == restart.at {
-            let others = self.world.running().filter(|id| !observers.contains(&id.0));
-            self.away = rng.choice(others.collect::<Vec<_>>());
+            self.away = rng.choice(self.world.running().collect::<Vec<_>>());
             match self.away {
                 Some(id) if restart.is_orderly => self.world.leave(id),
                 Some(id) => self.world.crash(id),
@@ -91,17 +81,6 @@ impl<'a> Script<'a> {
             self.world.start(id, &self.world.seeds_of(id));
         }
     }
-}
-
-/// Up to two of the hosts `among`, preferably ones without a fault of their own.
-pub(super) fn choose_observers(case: &Case, among: &[usize], rng: &mut Rng) -> Vec<usize> {
-    let mut hosts = among.to_vec();
-    rng.shuffle(&mut hosts);
-    hosts.sort_by_key(|host| {
-        case.faults.iter().any(|fault| fault.location == Location::Host(*host))
-    });
-    hosts.truncate(2);
-    hosts
 }
 
 pub(super) fn world(case: &Case, rng: &mut Rng) -> World {
@@ -165,7 +144,9 @@ fn apply(case: &Case, impairments: &[Option<Impairment>], at: Duration, world: &
         };
         let is_active = all().any(is_same);
         match fault.location {
-            Location::Host(host) => world.starve(HostId(host), is_active.then_some(STARVED)),
+            Location::Host(host) => {
+                world.starve(HostId(host), is_active.then_some(Starvation::TWENTIETH))
+            }
             Location::ParallelLink(zone) => {
                 let wires = [true, false].map(|is_outbound| Wire { zone, link: 0, is_outbound });
                 world.routers().broken.retain(|wire| wire.zone != zone);
@@ -176,10 +157,9 @@ fn apply(case: &Case, impairments: &[Option<Impairment>], at: Duration, world: &
     }
 }
 
-/// Restarts a host, adds one, or lets one leave. The observers and the join targets stay.
-fn change_members(case: &Case, observers: &[usize], world: &mut World, rng: &mut Rng) {
-    let chosen =
-        rng.choice(world.running().filter(|id| !observers.contains(&id.0)).collect::<Vec<_>>());
+/// Restarts a host, adds one, or lets one leave. The join targets stay.
+fn change_members(case: &Case, world: &mut World, rng: &mut Rng) {
+    let chosen = rng.choice(world.running().collect::<Vec<_>>());
     match (rng.u8(..4), chosen) {
         (0, Some(id)) if id.0 >= 3 => world.leave(id),
         (0 | 1, _) | (_, None) => add(case, case.hosts() - 1, world, rng),

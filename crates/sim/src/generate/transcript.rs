@@ -3,32 +3,25 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use canary_core::Snapshot;
-use canary_insight::pulse::View;
-use canary_insight::{AlertPlanner, Report};
+use canary_insight::{Assessment, NetworkView};
 
-/// Every change in the reports of one bot, and the alerts that it would send alone.
-#[derive(Debug)]
+/// Every change in the assessments of one bot.
+#[derive(Debug, Default)]
 pub(super) struct Transcript {
-    planner: AlertPlanner,
     /// The latest text about each subject.
     latest: BTreeMap<String, String>,
     pub(super) lines: Vec<String>,
 }
 
 impl Transcript {
-    pub(super) fn new() -> Self {
-        Self { planner: AlertPlanner::new(0, false), latest: BTreeMap::new(), lines: Vec::new() }
-    }
-
-    pub(super) fn add(&mut self, snapshot: &Snapshot, report: &Report, pulse: &View, at: Duration) {
-        let Report { is_green, verdict, sight, coverage, .. } = report;
+    pub(super) fn add(&mut self, NetworkView { assessment, pulse }: &NetworkView, at: Duration) {
+        let Assessment { is_green, verdict, sight, coverage, events, .. } = &**assessment;
         self.write(at, "verdict".to_owned(), format!("{is_green} {verdict}"));
         self.write(at, "pairs".to_owned(), format!("{sight:?} {coverage:?}"));
-        for incident in report.open.iter().chain(&report.closed) {
+        for incident in assessment.incidents() {
             self.write(at, format!("incident {}", incident.id), format!("{incident:?}"));
         }
-        for event in &report.events {
+        for event in events {
             let text = format!("{} {}", event.change.as_str(), event.incident.id);
             self.write(at, format!("event {}", event.sequence), text);
         }
@@ -38,10 +31,6 @@ impl Transcript {
         }
         let facts: Vec<_> = pulse.facts.iter().map(|fact| fact.text.as_str()).collect();
         self.write(at, "facts".to_owned(), facts.join(" | "));
-        for message in self.planner.due(snapshot, report) {
-            self.planner.sent(&message, report.now.time);
-            self.lines.push(format!("{:4} s alert: {message:?}", at.as_secs()));
-        }
     }
 
     /// Adds a line, unless the text about this subject is unchanged.

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use canary_core::NodeName;
 use canary_core::limits::LARGE_EVERY;
-use canary_insight::{Culprit, Incident, IncidentState, Kind, Subkind};
+use canary_insight::{Culprit, IncidentState, Kind, Subkind};
 
 use super::case::{Case, Location, Pattern, Planted};
 use crate::world::{Effect, SPIKES_SHARE};
@@ -41,31 +41,9 @@ pub(super) enum Expected {
 #[derive(Debug)]
 pub(super) struct Truth<'a> {
     case: &'a Case,
-    /// The hosts whose results reach the observer.
-    pub(super) heard: Vec<usize>,
     /// The pairs of each fault, and those that do not count for it.
     pairs: Vec<(Pairs, Pairs)>,
     pub(super) expected: Vec<Expected>,
-}
-
-/// The parts of an incident that say which fault it is about.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Blame<'a> {
-    kind: Kind,
-    subkind: Option<Subkind>,
-    culprit: &'a Culprit,
-}
-
-impl<'a> From<&'a Incident> for Blame<'a> {
-    fn from(incident: &'a Incident) -> Self {
-        Self { kind: incident.kind, subkind: incident.subkind, culprit: &incident.culprit }
-    }
-}
-
-impl<'a> From<&'a IncidentState> for Blame<'a> {
-    fn from(incident: &'a IncidentState) -> Self {
-        Self { kind: incident.kind, subkind: incident.subkind, culprit: &incident.culprit }
-    }
 }
 
 pub(super) fn name(host: usize) -> String {
@@ -197,11 +175,11 @@ impl Case {
 impl<'a> Truth<'a> {
     /// For an observer on the largest side.
     pub(super) fn of(case: &'a Case) -> Self {
-        Self::seen_by(case, case.sides().swap_remove(0))
+        Self::seen_by(case, &case.sides()[0])
     }
 
     /// For an observer that gets the results of these hosts.
-    pub(super) fn seen_by(case: &'a Case, heard: Vec<usize>) -> Self {
+    pub(super) fn seen_by(case: &'a Case, heard: &[usize]) -> Self {
         let service = case.hosts();
         let of = |fault: &Planted| case.pairs(|a, b| case.hits(fault, a, b));
         let (mut pairs, mut expected) = (Vec::new(), Vec::new());
@@ -239,11 +217,11 @@ impl<'a> Truth<'a> {
                 ignored.unwrap_or_else(|| case.pairs(|a, b| (a.max(b) == service) != is_service)),
             ));
         }
-        Self { case, heard, pairs, expected }
+        Self { case, pairs, expected }
     }
 
     /// The pairs for which the culprit of an incident stands.
-    fn blamed(&self, incident: Blame<'_>) -> Pairs {
+    fn blamed(&self, incident: &IncidentState) -> Pairs {
         let hosts = |names: &[NodeName]| names.iter().filter_map(host).collect::<Vec<_>>();
         let one = |name: &NodeName| hosts(std::slice::from_ref(name));
         let (all, service) = ((0..self.case.hosts()).collect::<Vec<_>>(), self.case.hosts());
@@ -252,7 +230,7 @@ impl<'a> Truth<'a> {
         } else {
             all.clone()
         };
-        let (from, to) = match incident.culprit {
+        let (from, to) = match &incident.culprit {
             Culprit::Node(node) => (one(node), others),
             Culprit::Nodes(group) => (hosts(&group.nodes), others),
             Culprit::Path { source, target, .. } => (one(source), one(target)),
@@ -262,7 +240,7 @@ impl<'a> Truth<'a> {
         // Both sides of a shared cause are all nodes. It spares the pairs within each group.
         let is_inside = |a: usize, b: usize| {
             let [(zone, rack), (other_zone, other_rack)] = [a, b].map(|site| self.case.sites[site]);
-            match incident.culprit {
+            match &incident.culprit {
                 Culprit::Groups { from, to, .. } if from == to => match from.label.as_deref() {
                     None => false,
                     Some("rack=*") => rack == other_rack,
@@ -279,7 +257,7 @@ impl<'a> Truth<'a> {
     }
 
     /// The faults whose culprit an incident names.
-    pub(super) fn named_by(&self, incident: Blame<'_>) -> Vec<usize> {
+    pub(super) fn named_by(&self, incident: &IncidentState) -> Vec<usize> {
         let blamed = self.blamed(incident);
         let is_named = |(number, (own, ignored)): &(usize, &(Pairs, Pairs))| {
             // A host without CPU time is no fault of the network, and the reverse.
@@ -291,21 +269,21 @@ impl<'a> Truth<'a> {
     }
 
     /// Whether an incident blames any pair of a fault.
-    pub(super) fn is_about(&self, incident: Blame<'_>, fault: usize) -> bool {
+    pub(super) fn is_about(&self, incident: &IncidentState, fault: usize) -> bool {
         let (own, _) = &self.pairs[fault];
         !self.blamed(incident).is_disjoint(own)
     }
 
     /// When the last fault ended that breaks any of the pairs that an incident blames. If none
     /// does, when the last of all faults ended.
-    pub(super) fn repaired(&self, incident: Blame<'_>) -> Option<Duration> {
+    pub(super) fn repaired(&self, incident: &IncidentState) -> Option<Duration> {
         let blamed = self.blamed(incident);
         let all = self.case.faults.iter().zip(&self.pairs);
         all.map(|(fault, (own, _))| (!blamed.is_disjoint(own), fault.ends)).max().map(|(_, at)| at)
     }
 
     /// The fault that an incident is about, whether or not it names the right culprit.
-    pub(super) fn subject_of(&self, incident: Blame<'_>) -> Option<usize> {
+    pub(super) fn subject_of(&self, incident: &IncidentState) -> Option<usize> {
         let (blamed, named) = (self.blamed(incident), self.named_by(incident));
         let is_slow = matches!(incident.kind, Kind::NodeSlow | Kind::GroupSlow | Kind::PathSlow);
         let is_large = incident.subkind == Some(Subkind::LargePacketsLost);

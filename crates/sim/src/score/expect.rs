@@ -85,8 +85,8 @@ pub struct Fault {
     pub is_intermittent: bool,
     /// Whether a test run takes hours. Then it only runs on request.
     pub is_long: bool,
-    /// Whether the mesh remains changed, even after the repair.
-    pub lasts: bool,
+    /// Whether the bots have the pulse, as they do by default.
+    pub has_pulse: bool,
     /// The configuration of the bots.
     pub config: fn() -> Config,
     /// Chooses the hosts that the fault affects.
@@ -95,6 +95,13 @@ pub struct Fault {
     pub act: Act,
     /// Repairs the fault.
     pub repair: Act,
+}
+
+impl Fault {
+    /// Whether it makes sense in a mesh of this size.
+    pub fn fits(&self, nodes: usize) -> bool {
+        (self.nodes_min..=self.nodes_max).contains(&nodes)
+    }
 }
 
 pub(super) const fn fault(name: &'static str, choose: Act, act: Act, repair: Act) -> Fault {
@@ -107,7 +114,7 @@ pub(super) const fn fault(name: &'static str, choose: Act, act: Act, repair: Act
         turns: 1,
         is_intermittent: false,
         is_long: false,
-        lasts: false,
+        has_pulse: true,
         config: Config::default,
         choose,
         act,
@@ -127,8 +134,9 @@ pub(super) const fn at_length(fault: Fault) -> Fault {
     Fault { is_long: true, ..fault }
 }
 
-pub(super) const fn lasting(fault: Fault) -> Fault {
-    Fault { lasts: true, ..fault }
+/// States what the probes alone must find, as with `--pulse off`.
+pub(super) const fn without_pulse(fault: Fault) -> Fault {
+    Fault { has_pulse: false, ..fault }
 }
 
 /// Uses a mesh of 60 to 200 nodes in which data spreads as slowly as in one of many hundreds:

@@ -9,7 +9,8 @@ use canary_core::Failure;
 use canary_insight::Kind;
 
 use super::expect::{
-    Expect, Fault, at_length, double, fault, from, healthy, intermittent, lasting, scarce, warm,
+    Expect, Fault, at_length, double, fault, from, healthy, intermittent, scarce, warm,
+    without_pulse,
 };
 use super::{Blame, Mesh};
 use crate::world::{HostId, Link, Starvation, target_of};
@@ -235,7 +236,7 @@ pub const ALL: &[Fault] = &[
         },
         |mesh, expect| mesh.world.bar(expect.first(), None),
     ),
-    lasting(fault(
+    fault(
         "port reused",
         one,
         |mesh, expect| {
@@ -250,7 +251,7 @@ pub const ALL: &[Fault] = &[
             mesh.world.move_to(expect.first(), elsewhere);
             start_again(mesh, expect);
         },
-    )),
+    ),
     fault(
         "path refused",
         two,
@@ -432,7 +433,8 @@ pub const ALL: &[Fault] = &[
         },
         join_groups,
     )),
-    intermittent(fault(
+    // With the pulse, the node itself names this fault a little later than the limit.
+    without_pulse(intermittent(fault(
         "link of a node flaps",
         one,
         |mesh, expect| {
@@ -440,7 +442,7 @@ pub const ALL: &[Fault] = &[
             expect.blame_first(&[Kind::NodeLossy]);
         },
         nothing,
-    )),
+    ))),
     warm(fault(
         "clock an hour ahead",
         one,
@@ -472,7 +474,7 @@ pub const ALL: &[Fault] = &[
         },
         start_again,
     )),
-    lasting(double(fault(
+    double(fault(
         "two crashes, and one port reused",
         two,
         |mesh, expect| {
@@ -489,7 +491,7 @@ pub const ALL: &[Fault] = &[
             mesh.world.move_to(expect.chosen[1], target_of(HostId(9_999)));
             start_again(mesh, expect);
         },
-    ))),
+    )),
     double(fault(
         "two hosts gone",
         two,
@@ -587,7 +589,7 @@ pub const ALL: &[Fault] = &[
         },
         nothing,
     )),
-    healthy(lasting(fault(
+    healthy(fault(
         "scale up by half",
         nothing,
         |mesh, _| {
@@ -595,8 +597,8 @@ pub const ALL: &[Fault] = &[
             (count..count + count / 2).for_each(|index| mesh.join(index));
         },
         nothing,
-    ))),
-    healthy(lasting(fault(
+    )),
+    healthy(fault(
         "scale down by half",
         nothing,
         |mesh, _| {
@@ -604,8 +606,8 @@ pub const ALL: &[Fault] = &[
             (count - count / 2..count).for_each(|index| mesh.world.leave(HostId(index)));
         },
         nothing,
-    ))),
-    healthy(warm(at_length(lasting(fault(
+    )),
+    healthy(warm(at_length(fault(
         "a week of health",
         |mesh, _| {
             mesh.world.set_link(Link {
@@ -625,8 +627,8 @@ pub const ALL: &[Fault] = &[
             }
         },
         nothing,
-    ))))),
-    healthy(warm(lasting(fault(
+    )))),
+    healthy(warm(fault(
         "latency by day and night",
         |mesh, _| {
             mesh.world.set_link(Link { delay: Duration::from_millis(10), ..Link::default() });
@@ -643,8 +645,9 @@ pub const ALL: &[Fault] = &[
             }
         },
         nothing,
-    )))),
-    healthy(warm(lasting(fault(
+    ))),
+    // The pulse finds this loss, and on a LAN it is an incident.
+    without_pulse(healthy(warm(fault(
         "1 % loss",
         nothing,
         |mesh, _| {

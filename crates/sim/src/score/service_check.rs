@@ -47,9 +47,9 @@ impl Scorer {
     /// Tests a fault in a new mesh whose bots have ten checks; `None` if it makes no sense in a
     /// mesh of this size.
     pub fn play_with_checks(&self, fault: &Fault) -> Option<Outcome> {
-        (fault.nodes_min..=fault.nodes_max).contains(&self.nodes).then(|| {
+        fault.fits(self.nodes).then(|| {
             let config = (fault.config)();
-            let mut mesh = Mesh::settled(self.nodes, self.seed, self.labelled, &config);
+            let mut mesh = Mesh::settled(self.nodes, self.seed, self.labelled, fault);
             add_checks(&mut mesh);
             play(&mut mesh, fault, &config)
         })
@@ -107,7 +107,7 @@ fn repair(mesh: &mut Mesh, expect: &mut Expect) {
 
 const fn fault(name: &'static str, act: Act) -> Fault {
     // The bots keep their checks after the repair.
-    Fault { turns: TURNS, lasts: true, ..expect::fault(name, choose, act, repair) }
+    Fault { turns: TURNS, ..expect::fault(name, choose, act, repair) }
 }
 
 const fn with_causes(causes: usize, fault: Fault) -> Fault {

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use canary_insight::{Confidence, Incident};
+use canary_insight::{Confidence, IncidentState};
 
 use super::Expect;
 use crate::world::HostId;
@@ -16,8 +16,8 @@ pub(super) const PARALLEL_LINK: &str = "one of several parallel links is broken"
 pub(super) struct Wording(BTreeMap<(String, Confidence), BTreeSet<HostId>>);
 
 impl Wording {
-    pub(super) fn add(&mut self, observer: HostId, incident: &Incident) {
-        for text in incident.evidence.iter().chain([&incident.summary]) {
+    pub(super) fn add(&mut self, observer: HostId, incident: &IncidentState) {
+        for text in incident.text.evidence.iter().chain([&incident.text.summary]) {
             self.0.entry((text.clone(), incident.confidence)).or_default().insert(observer);
         }
     }

@@ -30,6 +30,8 @@ impl Starvation {
     /// The process runs for a tenth of the time.
     pub const TENTH: Self =
         Self { run: Duration::from_millis(20), every: Duration::from_millis(200) };
+    /// It runs for a twentieth of the time.
+    pub const TWENTIETH: Self = Self { every: Duration::from_millis(400), ..Self::TENTH };
 }
 
 #[derive(Debug)]

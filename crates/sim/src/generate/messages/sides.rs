@@ -1,23 +1,17 @@
-//! Plays a case with whole bots, and records the messages from each side of a cut.
+//! Sorts the messages of a case by the side of a cut that sent them.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use canary_core::Wall;
-use canary_insight::{Id, IncidentState, MessageKind};
-use fastrand::Rng;
+use canary_insight::{IncidentState, MessageKind};
 
-use crate::bots::{Bots, Message, Pager};
+use crate::bots::Message;
 use crate::generate::case::{Case, Pattern};
-use crate::generate::script::Script;
-use crate::world::HostId;
+use crate::generate::observer::IncidentKey;
+use crate::generate::play::Played;
 
 /// The messages of so many sides are scored, the largest first.
 const SIDES_MAX: usize = 2;
-/// In a larger mesh, only so many bots of each side have the receiver and run the diagnosis. Its
-/// cost grows with the cube of their number.
-const SENDERS_MAX: usize = 20;
 
 /// A message that opens an alert, or makes it more severe.
 #[derive(Clone, Debug)]
@@ -42,79 +36,9 @@ pub(super) struct SideMessages {
     pub(super) sent: Vec<SentMessage>,
 }
 
-/// All messages of a case.
-#[derive(Clone, Debug)]
-pub(super) struct CaseMessages {
-    pub(super) sides: Vec<SideMessages>,
-    pub(super) watched: Duration,
-}
-
-/// One incident of one bot.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-struct IncidentKey {
-    bot: HostId,
-    id: Id,
-    opened: Wall,
-}
-
-impl IncidentKey {
-    fn new(bot: HostId, incident: &IncidentState) -> Self {
-        Self { bot, id: incident.id, opened: incident.opened }
-    }
-}
-
-/// All that the bots of a case have sent, and have taken back.
-struct Played {
-    messages: Vec<Message>,
-    replaced: BTreeSet<IncidentKey>,
-    warm_up: Duration,
-    watched: Duration,
-}
-
-pub(super) fn play(case: &Case) -> CaseMessages {
-    let played = Played::play(case);
-    let sides = case.sides().into_iter().take(SIDES_MAX);
-    let sides = sides.map(|hosts| played.side(case, hosts)).collect();
-    CaseMessages { sides, watched: played.watched }
-}
-
-/// The hosts of each side that have no receiver.
-fn choose_bystanders(case: &Case, rng: &mut Rng) -> BTreeSet<HostId> {
-    let mut bystanders = BTreeSet::new();
-    for mut hosts in case.sides() {
-        rng.shuffle(&mut hosts);
-        bystanders.extend(hosts.into_iter().skip(SENDERS_MAX).map(HostId));
-    }
-    bystanders
-}
-
 impl Played {
-    /// All bots reach the receiver, whatever the fault is.
-    fn play(case: &Case) -> Self {
-        let mut rng = Rng::with_seed(case.seed);
-        let mut script = Script::new(case, &mut rng);
-        let bystanders = choose_bystanders(case, &mut rng);
-        let mut bots = Bots::new(vec![Pager::new(0)]);
-        let mut replaced = BTreeSet::new();
-        loop {
-            for host in script.world.running().filter(|host| !bystanders.contains(host)) {
-                bots.attach(&script.world, host);
-            }
-            bots.run_second(&mut script.world);
-            let mut has_open_incident = false;
-            for host in script.world.running() {
-                let Some(assessment) = bots.assessment(host) else { continue };
-                has_open_incident |= !assessment.open.is_empty();
-                let closed = assessment.closed.iter().filter(|incident| incident.is_replaced);
-                replaced.extend(closed.map(|incident| IncidentKey::new(host, incident)));
-            }
-            if script.is_over(has_open_incident) {
-                let watched = script.world.elapsed();
-                let messages = bots.pagers.swap_remove(0).messages;
-                return Self { messages, replaced, warm_up: watched - script.at(), watched };
-            }
-            script.change(&[], &mut rng);
-        }
+    pub(super) fn sides(&self, case: &Case) -> Vec<SideMessages> {
+        case.sides().into_iter().take(SIDES_MAX).map(|hosts| self.side(case, hosts)).collect()
     }
 
     /// A message counts for a side if one of its bots sent it, or if they could learn of it and did

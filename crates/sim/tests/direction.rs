@@ -1,14 +1,13 @@
 //! Delays or loses packets in one direction, and checks the direction that incidents name. Every
 //! host has a clock with its own origin and drift. Only the direction counts here: whether the
-//! culprit is exact is the subject of [`score`](crate::score).
+//! culprit is exact is the subject of `insight.rs`.
 
 use std::time::Duration;
 
 use canary_core::{Config, Labels};
 use canary_insight::Insight;
+use canary_sim::{Clock, HostId, Link, OneWay, World};
 use fastrand::Rng;
-
-use crate::world::{Clock, HostId, Link, OneWay, World};
 
 const DELAY: OneWay = OneWay { delay: Duration::from_millis(10), loss: 0.0 };
 const LOSS: OneWay = OneWay { delay: Duration::ZERO, loss: 0.15 };
@@ -27,9 +26,9 @@ enum Location {
 
 /// A fault in one direction.
 #[derive(Clone, Copy, Debug)]
-pub struct Case {
+struct Case {
     /// Its name in tables.
-    pub name: &'static str,
+    name: &'static str,
     fault: OneWay,
     location: Location,
     /// For how long it is watched.
@@ -37,7 +36,7 @@ pub struct Case {
 }
 
 /// All cases. A single path, or a low loss, needs minutes to lose enough packets.
-pub const CASES: [Case; 8] = [
+const CASES: [Case; 8] = [
     Case { name: "delay, path", fault: DELAY, location: Location::Path, seconds: 120 },
     Case { name: "delay, node", fault: DELAY, location: Location::Node, seconds: 120 },
     Case { name: "delay, zone", fault: DELAY, location: Location::Zone, seconds: 120 },
@@ -50,7 +49,7 @@ pub const CASES: [Case; 8] = [
 
 /// The direction that incidents named.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Named {
+enum Named {
     /// All observers named the direction after this many seconds, and still did in the end.
     Right(u32),
     /// In the end, some observer had an incident without a direction.
@@ -98,7 +97,7 @@ fn is_from_first(summary: &str, first: &[String]) -> Option<bool> {
 /// # Panics
 ///
 /// If there are fewer than four nodes.
-pub fn run(Case { fault, location, seconds, .. }: Case, nodes: usize, seed: u64) -> Named {
+fn run(Case { fault, location, seconds, .. }: Case, nodes: usize, seed: u64) -> Named {
     let mut rng = Rng::with_seed(seed);
     let mut world = mesh(nodes, seed, &mut rng);
     let (one, zone) = (rng.usize(..nodes), nodes / ZONE_PARTS);
@@ -140,15 +139,10 @@ pub fn run(Case { fault, location, seconds, .. }: Case, nodes: usize, seed: u64)
     named_after.filter(|_| is_named).map_or(unnamed, Named::Right)
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_direction_of_delay_and_of_loss_is_named_although_clocks_drift() {
-        for (case, seed) in CASES.into_iter().flat_map(|case| [(case, 1), (case, 2)]) {
-            let named = run(case, 8, seed);
-            assert!(matches!(named, Named::Right(_)), "{}, seed {seed}: {named:?}", case.name);
-        }
+#[test]
+fn the_direction_of_delay_and_of_loss_is_named_although_clocks_drift() {
+    for (case, seed) in CASES.into_iter().flat_map(|case| [(case, 1), (case, 2)]) {
+        let named = run(case, 8, seed);
+        assert!(matches!(named, Named::Right(_)), "{}, seed {seed}: {named:?}", case.name);
     }
 }

@@ -1,0 +1,332 @@
+//! Asks for each host and check that is down whether a page named it in time, and counts the pages
+//! that name nothing new.
+//!
+//! An alert that is open proves nothing: it may be about another victim, or about an earlier outage
+//! of this one.
+//!
+//! The victims are those of the largest side that reaches the receiver. All hosts of a smaller side
+//! are down for it, so a further fault among them needs no page of its own.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+use std::sync::Arc;
+
+use canary_insight::Severity;
+
+use super::alert::{Alert, blamed_paths, second};
+use super::company::{Company, Service};
+use super::record::{Moment, Record};
+use super::step::{Damage, Part};
+use super::violation::{Kind, Violation};
+use super::wiring::{Path, Paths};
+use crate::bots::{Behaviour, Message};
+
+// All times are in seconds.
+
+/// The default `wait` of a receiver. It is not read from the product, so a longer one shows.
+const WAIT: usize = 30;
+/// A victim that is down for so long needs a page. Before that, bots may not know that it lasts.
+const NEEDS_PAGE: usize = WAIT + 20;
+/// The page must arrive within this time after the victim went down.
+const NAMED_WITHIN: usize = WAIT + 30;
+/// A victim that has worked for 30 s has recovered, and its next outage needs a new page. Bots get as
+/// long again to learn of the repair.
+const RECOVERED_AFTER: usize = 60;
+/// The same for five minutes, if it has failed [`FLAPS_MIN`] times in [`FLAPS_WITHIN`].
+const FLAPS_RECOVERED_AFTER: usize = 330;
+const FLAPS_MIN: usize = 3;
+const FLAPS_WITHIN: usize = 600;
+
+/// Something that can be down.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Victim {
+    Host(usize),
+    /// A host on the storage network.
+    Port(usize),
+    Check(Service),
+}
+
+impl Victim {
+    fn all(company: &Company) -> Vec<Self> {
+        let mut victims: Vec<_> = company.hosts().map(Self::Host).collect();
+        victims.extend(company.storage_hosts().map(Self::Port));
+        victims.extend(company.device_services().into_iter().map(Self::Check));
+        victims
+    }
+
+    fn describe(self, company: &Company) -> String {
+        match self {
+            Self::Host(host) => format!("host {}", company.name(host)),
+            Self::Port(host) => format!("storage port {}", company.name(host)),
+            Self::Check(service) => format!("check {}", service.check()),
+        }
+    }
+
+    /// The paths by which the side of a bot measures it, without those of paused or starved bots.
+    /// There are none if it is hidden behind another fault.
+    fn paths(self, viewer: usize, moment: &Moment, company: &Company) -> Paths {
+        let mut paths = Paths::new();
+        for &host in moment.free_bots.iter().filter(|host| moment.are_together(**host, viewer)) {
+            paths.extend(match self {
+                Self::Host(own) if company.are_paired(own, host) => {
+                    Some(Path::Main(own.min(host), own.max(host)))
+                }
+                Self::Port(own)
+                    if company.are_paired(own, host)
+                        && company.storage_hosts().contains(&host)
+                        && moment.are_together(own, viewer) =>
+                {
+                    Some(Path::Storage(own.min(host), own.max(host)))
+                }
+                Self::Check(service) => Some(Path::Check(host, service)),
+                _ => None,
+            });
+        }
+        paths
+    }
+}
+
+/// A victim that is down, as one bot and its side see it.
+#[derive(Clone, Debug)]
+struct Outage {
+    victim: Victim,
+    /// Since when it is down, while it is not silenced and the receiver works.
+    since: usize,
+    viewer: usize,
+    paths: Paths,
+    /// The latest of the faults that break these paths.
+    fault: usize,
+}
+
+/// The result for one receiver.
+#[derive(Debug, Default)]
+pub(super) struct Naming {
+    /// For each outage that needed a page, the seconds until the first one. `None` if none came.
+    pub(super) delays: Vec<Option<usize>>,
+    pub(super) violations: Vec<Violation>,
+    pub(super) pages: usize,
+    /// The pages that were the first neither about a victim nor about a fault.
+    pub(super) pages_too_many: usize,
+}
+
+impl Naming {
+    /// For each outage that needed a page, whether one came in time.
+    pub(super) fn in_time(&self) -> impl Iterator<Item = bool> {
+        self.delays.iter().map(|delay| delay.is_some_and(|delay| delay <= NAMED_WITHIN))
+    }
+}
+
+/// A message that notified a person.
+struct Page<'a> {
+    message: &'a Message,
+    alert: &'a Alert<'a>,
+    blamed: Paths,
+}
+
+impl Page<'_> {
+    fn arrived(&self) -> usize {
+        second(self.message.arrived)
+    }
+}
+
+struct Judge<'a> {
+    company: &'a Company,
+    record: &'a Record,
+    receiver: usize,
+    /// In the order of their arrival.
+    pages: Vec<Page<'a>>,
+}
+
+pub(super) fn judge(
+    company: &Company,
+    record: &Record,
+    receiver: usize,
+    alerts: &[Alert<'_>],
+) -> Naming {
+    let mut pages = Vec::new();
+    for alert in alerts {
+        for message in alert.openings.iter().filter(|message| message.is_page) {
+            pages.push(Page { message, alert, blamed: blamed_paths(&message.alert, company) });
+        }
+    }
+    pages.sort_by_key(Page::arrived);
+    let judge = Judge { company, record, receiver, pages };
+    let mut naming = Naming { pages: judge.pages.len(), ..Naming::default() };
+    let mut needed = judge.first_pages_of_faults();
+    for outage in judge.lasting_outages() {
+        let page = judge.first_page(&outage);
+        needed.extend(page);
+        let delay = page.map(|page| judge.pages[page].arrived().saturating_sub(outage.since));
+        naming.delays.push(delay);
+        naming.violations.extend(judge.violation(&outage, delay));
+    }
+    naming.pages_too_many = naming.pages - needed.len();
+    naming
+}
+
+impl Judge<'_> {
+    /// Each outage that has lasted for [`NEEDS_PAGE`]. Bots that have lost their memory since it
+    /// began cannot know of a dead host.
+    fn lasting_outages(&self) -> Vec<Outage> {
+        let mut lasting = Vec::new();
+        let mut present = BTreeMap::<Victim, Outage>::new();
+        for (at, moment) in self.record.moments.iter().enumerate() {
+            if at == 0 || !Arc::ptr_eq(moment, &self.record.moments[at - 1]) {
+                let before = std::mem::take(&mut present);
+                for mut outage in self.outages(at) {
+                    outage.since = before.get(&outage.victim).map_or(at, |known| known.since);
+                    present.insert(outage.victim, outage);
+                }
+            }
+            let due = present.values().filter(|outage| at + 1 == outage.since + NEEDS_PAGE);
+            lasting.extend(due.cloned());
+        }
+        lasting.retain(|outage| {
+            let began = self.record.faults[outage.fault].began;
+            !self.record.has_memory_loss(began + 1, outage.since + NAMED_WITHIN)
+        });
+        lasting
+    }
+
+    /// The victims that are down in one second, for the largest side that reaches the receiver.
+    fn outages(&self, at: usize) -> Vec<Outage> {
+        let moment = self.record.moment(at);
+        let witnesses = moment.witnesses[self.receiver].iter().copied();
+        let Some(viewer) = witnesses.rev().max_by_key(|host| moment.side_size(*host)) else {
+            return Vec::new();
+        };
+        let victims = Victim::all(self.company).into_iter();
+        victims.filter_map(|victim| self.outage(victim, viewer, at)).collect()
+    }
+
+    /// `None` if the victim works, is hidden or is silenced.
+    fn outage(&self, victim: Victim, viewer: usize, at: usize) -> Option<Outage> {
+        let moment = self.record.moment(at);
+        let paths = victim.paths(viewer, moment, self.company);
+        let mut broken = Paths::new();
+        let mut latest = None;
+        for harm in moment.harms.iter().filter(|harm| !harm.paths.is_disjoint(&paths)) {
+            let fault = &self.record.faults[harm.fault];
+            // A check that fails because of a cut is a consequence of that cut.
+            let is_consequence =
+                matches!(victim, Victim::Check(_)) && !matches!(fault.part, Part::Device(_));
+            if at < fault.silenced_until || is_consequence {
+                return None;
+            }
+            if harm.damage.loss() == 1.0 {
+                broken.extend(harm.paths.intersection(&paths));
+                latest = latest.max(Some(harm.fault));
+            }
+        }
+        let fault = latest.filter(|_| broken == paths)?;
+        Some(Outage { victim, since: at, viewer, paths, fault })
+    }
+
+    /// The position of the first page about an outage. One from before it counts only if the victim
+    /// has not recovered since, and its alert is still open.
+    fn first_page(&self, outage: &Outage) -> Option<usize> {
+        let failing_since = self.failing_since(outage);
+        let over_at = (outage.since..self.record.moments.len())
+            .find(|at| !self.are_harmed(&outage.paths, *at))
+            .unwrap_or(self.record.moments.len());
+        self.pages.iter().position(|page| {
+            (failing_since..over_at + NAMED_WITHIN).contains(&page.arrived())
+                && page.alert.closed() >= outage.since + NEEDS_PAGE
+                && self.wakes(page)
+                && self.names(page, outage)
+        })
+    }
+
+    /// A receiver that ignores open ids pages for warnings, too.
+    fn wakes(&self, page: &Page<'_>) -> bool {
+        page.message.alert.severity == Severity::Critical
+            || self.company.receivers[self.receiver].behaviour == Behaviour::IgnoresOpen
+    }
+
+    /// Either side of a cut may name the other one, or itself. But a smaller side blames all other
+    /// hosts for its own fault, which names none of them. A check needs only one of its paths.
+    fn names(&self, page: &Page<'_>, outage: &Outage) -> bool {
+        if let Victim::Check(service) = outage.victim {
+            let mut paths = self.company.hosts().map(|host| Path::Check(host, service));
+            return paths.any(|path| page.blamed.contains(&path));
+        }
+        let moment = self.record.moment(outage.since);
+        let mut viewers = vec![outage.viewer, page.message.sender.0];
+        viewers.retain(|viewer| moment.side_size(*viewer) >= moment.side_size(outage.viewer));
+        viewers.into_iter().any(|viewer| {
+            let paths = outage.victim.paths(viewer, moment, self.company);
+            self.are_harmed(&paths, outage.since) && paths.is_subset(&page.blamed)
+        })
+    }
+
+    /// Whether there are paths, and each of them loses packets.
+    fn are_harmed(&self, paths: &Paths, at: usize) -> bool {
+        let harms = &self.record.moment(at).harms;
+        let lossy = harms.iter().filter(|harm| harm.damage.loss() > 0.0);
+        !paths.is_empty()
+            && paths.iter().all(|path| lossy.clone().any(|harm| harm.paths.contains(path)))
+    }
+
+    /// The times in which the paths of an outage were harmed, up to its begin. The last one is its own.
+    fn failures(&self, outage: &Outage) -> Vec<Range<usize>> {
+        let mut failures: Vec<Range<usize>> = Vec::new();
+        for at in (0..=outage.since).filter(|at| self.are_harmed(&outage.paths, *at)) {
+            match failures.last_mut() {
+                Some(latest) if latest.end == at => latest.end += 1,
+                _ => failures.push(at..at + 1),
+            }
+        }
+        failures
+    }
+
+    /// The begin of the first failure after the victim of an outage had last recovered.
+    fn failing_since(&self, outage: &Outage) -> usize {
+        let failures = self.failures(outage);
+        for position in (1..failures.len()).rev() {
+            let earlier = &failures[..position];
+            let repaired = earlier[position - 1].end;
+            let recent = earlier.iter().filter(|failure| failure.end + FLAPS_WITHIN >= repaired);
+            let flaps = recent.count() >= FLAPS_MIN;
+            let pause_min = if flaps { FLAPS_RECOVERED_AFTER } else { RECOVERED_AFTER };
+            if failures[position].start >= repaired + pause_min {
+                return failures[position].start;
+            }
+        }
+        failures.first().map_or(outage.since, |first| first.start)
+    }
+
+    fn violation(&self, outage: &Outage, delay: Option<usize>) -> Option<Violation> {
+        let name = outage.victim.describe(self.company);
+        let (kind, text) = match delay {
+            Some(..=NAMED_WITHIN) => return None,
+            Some(delay) => (Kind::NamedLate, format!("{name}, after {delay} s")),
+            None => (Kind::Unnamed, name),
+        };
+        let at = outage.since + NAMED_WITHIN;
+        Some(Violation { kind, at, receiver: self.receiver, fault: Some(outage.fault), text })
+    }
+
+    /// The positions of the first page about each fault, and of the first critical one. A fault that
+    /// is silenced needs none, and a starved bot no critical one.
+    fn first_pages_of_faults(&self) -> BTreeSet<usize> {
+        let mut first = BTreeSet::new();
+        let mut highest = BTreeMap::new();
+        for (position, page) in self.pages.iter().enumerate() {
+            let Some(number) = page.alert.fault else { continue };
+            let severity = page.message.alert.severity;
+            let sent = second(page.message.sent);
+            let harm = self.record.moment(sent).harm_of(number);
+            let is_starved = harm.is_some_and(|harm| harm.damage == Damage::Starved);
+            let is_news = highest.get(&number) < Some(&severity);
+            if sent < self.record.faults[number].silenced_until
+                || (is_starved && severity == Severity::Critical)
+                || !is_news
+            {
+                continue;
+            }
+            highest.insert(number, severity);
+            first.insert(position);
+        }
+        first
+    }
+}

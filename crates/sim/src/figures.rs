@@ -1,0 +1,140 @@
+//! Plays the suites of the published figures, and compares them with the committed results.
+//!
+//! | file | has |
+//! |---|---|
+//! | `suites` | the cases of each suite |
+//! | `results` | the files with the outcome of each case |
+//! | `comparison` | the scores beside the committed ones, and the cases that changed |
+//! | `documents` | the tables and figures in the manual |
+
+mod comparison;
+mod documents;
+mod results;
+mod suites;
+
+use std::error::Error;
+use std::io::{self, IsTerminal, Write};
+use std::path::Path;
+use std::time::Duration;
+
+use self::results::{CaseResult, Results};
+pub use self::suites::{SUITES, Suite};
+use crate::trial::{Detail, Sample, for_each_played};
+
+/// The results of the seeds that stay, and of those that were drawn last.
+const FIXED: &str = "crates/sim/figures/fixed.txt";
+const FRESH: &str = "crates/sim/figures/fresh.txt";
+/// A log gets a line of progress after so many cases.
+const LOGGED_EVERY: usize = 50;
+
+/// One run of some suites in a checkout.
+pub struct Figures<'a> {
+    /// The root of the checkout.
+    pub root: &'a Path,
+    /// The suites to play.
+    pub suites: Vec<Suite>,
+    /// The time since the run began, for the line of progress.
+    pub clock: &'a dyn Fn() -> Duration,
+}
+
+impl Figures<'_> {
+    /// Plays the suites with their own seeds, or those that draw their cases from a `fresh` one.
+    /// Writes the results and the documents after each suite.
+    ///
+    /// # Errors
+    ///
+    /// If a file cannot be read or written, or a suite scores nothing.
+    pub fn write(&self, fresh: Option<u64>, out: &mut impl Write) -> Result<(), Box<dyn Error>> {
+        let mut fixed_results = Results::read(&self.root.join(FIXED))?;
+        let mut fresh_results = Results::read(&self.root.join(FRESH))?;
+        for suite in self.suites.iter().filter(|suite| suite.is_drawn || fresh.is_none()) {
+            let sample = suite.sample(fresh.unwrap_or(suite.seed));
+            let scores = sample.scores.clone();
+            let played = self.play(suite, sample)?;
+            if !scores[0].applies_to(&results::total(&played)) {
+                return Err(format!("the suite {} has scored nothing", suite.name).into());
+            }
+            let committed = fixed_results.of(suite.name);
+            comparison::print_scores(suite, &scores, committed, &played, out)?;
+            if fresh.is_some() {
+                fresh_results.replace(suite.name, played);
+                fresh_results.write(&self.root.join(FRESH))?;
+            } else {
+                comparison::print_changes(&scores, committed, &played, out)?;
+                fixed_results.replace(suite.name, played);
+                fixed_results.write(&self.root.join(FIXED))?;
+            }
+            for (path, text) in documents::outdated(self.root, &fixed_results, &fresh_results)? {
+                std::fs::write(path, text)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Plays the first cases of each suite. Returns whether their outcomes, and the documents, agree
+    /// with the committed results.
+    ///
+    /// # Errors
+    ///
+    /// If a file cannot be read.
+    pub fn check(&self, out: &mut impl Write) -> Result<bool, Box<dyn Error>> {
+        let fixed = Results::read(&self.root.join(FIXED))?;
+        let fresh = Results::read(&self.root.join(FRESH))?;
+        let mut differences = 0;
+        for (path, _) in documents::outdated(self.root, &fixed, &fresh)? {
+            writeln!(out, "{} has other figures than the results", path.display())?;
+            differences += 1;
+        }
+        for suite in &self.suites {
+            let mut sample = suite.sample(suite.seed);
+            let committed = fixed.of(suite.name);
+            let cases = sample.trials.iter().map(|trial| trial.replay());
+            if committed.is_empty() || !cases.eq(committed.iter().map(|case| case.replay.clone())) {
+                writeln!(out, "{}: {FIXED} has other cases than this suite", suite.name)?;
+                differences += 1;
+            }
+            if suite.is_drawn && fresh.of(suite.name).len() != sample.trials.len() {
+                writeln!(out, "{}: {FRESH} lacks cases; play the suite with --fresh", suite.name)?;
+                differences += 1;
+            }
+            sample.trials.truncate(suite.checked);
+            let scores = sample.scores.clone();
+            let played = self.play(suite, sample)?;
+            writeln!(out, "{}: played {} of {} cases", suite.name, played.len(), committed.len())?;
+            differences += comparison::print_changes(&scores, committed, &played, out)?;
+        }
+        if differences > 0 {
+            writeln!(out, "\nIf you intend this, run `cargo xtask figures` and commit its files.")?;
+        }
+        Ok(differences == 0)
+    }
+
+    fn play(&self, suite: &Suite, sample: Sample) -> io::Result<Vec<CaseResult>> {
+        let count = sample.trials.len();
+        let mut played = Vec::new();
+        self.show_progress(suite, 0, count);
+        for_each_played(
+            sample.trials.into_iter(),
+            |trial| trial.play(Detail::Misses).tally,
+            |trial, tally| {
+                played.push(CaseResult { replay: trial.replay(), tally });
+                self.show_progress(suite, played.len(), count);
+                Ok(())
+            },
+        )?;
+        Ok(played)
+    }
+
+    fn show_progress(&self, suite: &Suite, played: usize, count: usize) {
+        let seconds = (self.clock)().as_secs();
+        let name = suite.name;
+        let line = format!("{}:{:02} {name}: {played} of {count}", seconds / 60, seconds % 60);
+        let mut log = io::stderr();
+        // The line only informs, so errors are ignored.
+        if log.is_terminal() {
+            _ = write!(log, "\r{line}{}", if played == count { "\n" } else { "" });
+        } else if played == count || (played > 0 && played.is_multiple_of(LOGGED_EVERY)) {
+            _ = writeln!(log, "{line}");
+        }
+    }
+}
