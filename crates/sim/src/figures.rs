@@ -47,7 +47,12 @@ impl Figures<'_> {
     pub fn write(&self, fresh: Option<u64>, out: &mut impl Write) -> Result<(), Box<dyn Error>> {
         let mut fixed_results = Results::read(&self.root.join(FIXED))?;
         let mut fresh_results = Results::read(&self.root.join(FRESH))?;
-        for suite in self.suites.iter().filter(|suite| suite.is_drawn || fresh.is_none()) {
+        let mut suites = self.suites.clone();
+        suites.retain(|suite| suite.is_drawn || fresh.is_none());
+        if suites.is_empty() {
+            return Err("these suites have fixed cases; play them without --fresh".into());
+        }
+        for suite in &suites {
             let sample = suite.sample(fresh.unwrap_or(suite.seed));
             let scores = sample.scores.clone();
             let played = self.play(suite, sample)?;
@@ -60,7 +65,8 @@ impl Figures<'_> {
                 fresh_results.replace(suite.name, played);
                 fresh_results.write(&self.root.join(FRESH))?;
             } else {
-                comparison::print_changes(&scores, committed, &played, out)?;
+                let changed = comparison::print_changes(&scores, committed, &played, out)?;
+                writeln!(out, "  {changed} cases have changed; the results are in {FIXED}")?;
                 fixed_results.replace(suite.name, played);
                 fixed_results.write(&self.root.join(FIXED))?;
             }
@@ -82,7 +88,7 @@ impl Figures<'_> {
         let fresh = Results::read(&self.root.join(FRESH))?;
         let mut differences = 0;
         for (path, _) in documents::outdated(self.root, &fixed, &fresh)? {
-            writeln!(out, "{} has other figures than the results", path.display())?;
+            writeln!(out, "{} does not show the results of {FIXED}", path.display())?;
             differences += 1;
         }
         for suite in &self.suites {
@@ -105,6 +111,7 @@ impl Figures<'_> {
         }
         if differences > 0 {
             writeln!(out, "\nIf you intend this, run `cargo xtask figures` and commit its files.")?;
+            writeln!(out, "With `--suite NAME` it plays only one suite.")?;
         }
         Ok(differences == 0)
     }

@@ -173,6 +173,10 @@ fn run(args: &Args) -> Result<bool, Box<dyn std::error::Error>> {
     if args.figures {
         return figures(args, &clock, &mut out);
     }
+    // clap waives a required flag that conflicts with a given one.
+    if args.check || args.fresh.is_some() || !args.suite.is_empty() {
+        return Err("--check, --fresh and --suite need --figures".into());
+    }
     if let Some(sample) = sample(args)? {
         if sample.trials.is_empty() {
             return Err("these arguments give no case to play".into());

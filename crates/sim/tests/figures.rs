@@ -69,11 +69,11 @@ fn the_manual_shows_the_results_and_an_edited_figure_fails_the_check() {
 
     replace_first(&root.join(FIGURES), "| 100.0 %, 10 of 10 |", "| 100.0 %, 99 of 99 |");
     let (code, printed) = run(&root, CHECK);
-    assert!(code == 1 && printed.contains("figures.md has other figures"), "{printed}");
+    assert!(code == 1 && printed.contains("figures.md does not show the results"), "{printed}");
 
     replace_first(&root.join(FIXED), "right=1", "<<<<<<<");
     let (code, printed) = run(&root, PLAY);
-    assert!(code == 2 && printed.contains("fixed.txt: line 3"), "{printed}");
+    assert!(code == 2 && printed.contains("fixed.txt: line 4"), "{printed}");
 }
 
 #[test]
@@ -82,6 +82,7 @@ fn a_sample_has_the_stated_size_and_an_empty_one_fails() {
     let (_, printed) = run(here, "--generate 3 --nodes-max 2 --script");
     let titles = printed.lines().filter(|line| line.starts_with("2 hosts in "));
     assert_eq!(titles.count(), 3, "{printed}");
+    assert_eq!(run(here, "--story collapse --check").0, 2);
     for empty in ["--generate 0", "--generate 0 --pager", "--story all --seeds 0"] {
         let (code, printed) = run(here, empty);
         assert!(code == 2 && printed.contains("no case to play"), "{empty}: {printed}");

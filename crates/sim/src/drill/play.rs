@@ -1,9 +1,11 @@
 //! Builds the worlds of a company, plays the steps of a drill, and records what happens.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
 use canary_core::{Config, Failure, Target};
+use canary_insight::Id;
 use canary_insight::silences::Silence;
 use fastrand::Rng;
 
@@ -34,6 +36,8 @@ struct Player<'a> {
     silences: Vec<(Part, usize)>,
     /// The truth since the latest change.
     moment: Option<Arc<Moment>>,
+    /// The incidents that are open on any bot.
+    incidents: BTreeSet<Id>,
     record: Record,
 }
 
@@ -117,6 +121,7 @@ impl<'a> Player<'a> {
             broken: Vec::new(),
             silences: Vec::new(),
             moment: None,
+            incidents: BTreeSet::new(),
             record: Record::default(),
         };
         for host in company.hosts() {
@@ -173,6 +178,22 @@ impl<'a> Player<'a> {
             self.record.moments.push(Arc::clone(&moment));
             self.moment = Some(moment);
             self.bots.run_second(&mut self.world);
+            self.note_incidents();
+        }
+    }
+
+    /// Adds each new incident to the script, for people. The judge does not read it.
+    fn note_incidents(&mut self) {
+        let before = std::mem::take(&mut self.incidents);
+        for host in self.running() {
+            for incident in self.bots.assessment(HostId(host)).iter().flat_map(|of| &of.open) {
+                if self.incidents.insert(incident.id) && !before.contains(&incident.id) {
+                    let name = self.company.name(host);
+                    let severity = incident.severity.as_str();
+                    let text = format!("  {name} finds ({severity}): {}", incident.text.summary);
+                    self.record.steps.push((self.record.moments.len(), text));
+                }
+            }
         }
     }
 

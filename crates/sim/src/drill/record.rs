@@ -16,7 +16,7 @@ pub(super) struct Record {
     pub(super) memory_losses: Vec<usize>,
     /// For each receiver, in the order of their arrival.
     pub(super) messages: Vec<Vec<Message>>,
-    /// Each step in words, with its second.
+    /// Each step and each new incident in words, with its second.
     pub(super) steps: Vec<(usize, String)>,
 }
 

@@ -81,7 +81,7 @@ const MISTAKES: [(&[Kind], Mistake); 22] = [
     (&[Kind::Stuck], |messages| send_at(&mut messages[END], REPAIRED + 130)),
     (&[Kind::Unnamed, Kind::WrongHosts], |messages| blame(&mut messages[OPENING], "a2")),
     (&[Kind::Unnamed, Kind::PageWithoutFault, Kind::Untold], |messages| {
-        blame(&mut messages[OPENING], "z9")
+        blame(&mut messages[OPENING], "z9");
     }),
     (&[Kind::EndWithoutSubject], |messages| blame(&mut messages[END], "unknown")),
     (&[Kind::PageAfterRepair], |messages| add_alert(messages, 1, 0, [250, 260])),

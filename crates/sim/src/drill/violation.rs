@@ -58,7 +58,7 @@ pub(super) fn scores() -> Vec<Score> {
         (Kind::Unnamed, "hosts and checks that are down, and that no page names"),
         (Kind::NamedLate, "those that a page names too late"),
         (Kind::NoEnd, "alerts without an end"),
-        (Kind::ExtraEnd, "ends too many"),
+        (Kind::ExtraEnd, "ends without an open alert"),
         (Kind::OtherLabels, "ends with other labels than their opening"),
         (Kind::Duplicate, "second alerts about the same harm"),
         (Kind::Untold, "lasting harm without an open alert"),
@@ -69,7 +69,7 @@ pub(super) fn scores() -> Vec<Score> {
         (Kind::PageWithoutFault, "pages about nothing that was broken"),
         (Kind::PageInSilence, "pages about a silenced fault"),
         (Kind::WrongHosts, "first pages that name healthy hosts, or too few"),
-        (Kind::FurtherId, "cuts with too many ids"),
+        (Kind::FurtherId, "cuts with over two alerts, or over one if they flap"),
         (Kind::PagedAgain, "further pages after the end of the first one"),
         (Kind::PageAfterRepair, "further pages after the repair"),
         (Kind::CriticalWhenOver, "critical messages about a fault that was over"),
@@ -103,6 +103,6 @@ pub(super) struct Violation {
 
 impl fmt::Display for Violation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{:?} at #{}: {}", self.kind, self.receiver, self.text)
+        write!(f, "{:?} at receiver #{}: {}", self.kind, self.receiver, self.text)
     }
 }

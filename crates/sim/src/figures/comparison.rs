@@ -70,13 +70,21 @@ pub(super) fn print_changes(
             let score = scores.iter().find(|score| score.key == key);
             has_only_times &=
                 score.is_some_and(|of| matches!(of.form, Form::Seconds | Form::Hours));
+            let [old, new] = [before, case].map(|of| list(&of.tally, key, score));
             let text = score.map_or(key, |score| &score.text);
-            lines +=
-                &format!("    {text}: {} -> {}\n", before.tally.list(key), case.tally.list(key));
+            lines += &format!("    {text}: {old} -> {new}\n");
         }
         changes.push((has_only_times, lines));
     }
     changes.sort_by_key(|(has_only_times, _)| *has_only_times);
     changes.iter().try_for_each(|(_, lines)| out.write_all(lines.as_bytes()))?;
     Ok(changes.len())
+}
+
+/// A count of zero has no record.
+fn list(tally: &Tally, key: &str, score: Option<&Score>) -> String {
+    match score {
+        Some(Score { form: Form::Count, .. }) => tally.sum(key).to_string(),
+        _ => tally.list(key),
+    }
 }

@@ -37,10 +37,14 @@ fn fill(text: &str, fixed: &Results, fresh: &Results) -> Result<String, String> 
     let mut filled = parts.next().unwrap_or_default().to_owned();
     for part in parts {
         let (subject, _) = part.split_once(" -->").unwrap_or_default();
-        let (_, rest) =
+        let (old, rest) =
             part.split_once(END).ok_or_else(|| format!("{BEGIN}{subject} --> lacks its {END}"))?;
         let figures = match subject.split_once(' ') {
             Some((suite, key)) => share(&Suite::named(suite)?, key, fresh)?,
+            // A table stays until its suite has results again.
+            None if fixed.of(Suite::named(subject)?.name).is_empty() => {
+                old.split_once(" -->").unwrap_or_default().1.to_owned()
+            }
             None => table(&Suite::named(subject)?, fixed, fresh),
         };
         filled += &format!("{BEGIN}{subject} -->{figures}{END}{rest}");
@@ -69,7 +73,10 @@ fn table(suite: &Suite, fixed: &Results, fresh: &Results) -> String {
     for score in suite.scores() {
         if totals.iter().any(|total| score.applies_to(total)) {
             let values: Vec<_> = totals.iter().map(|total| score.value_text(total)).collect();
-            let goal = score.goal_text().unwrap_or_default();
+            let mut goal = score.goal_text().unwrap_or_default();
+            if totals.iter().any(|total| score.applies_to(total) && !score.is_reached(total)) {
+                goal += ", **missed**";
+            }
             table += &format!("| {} | {} | {goal} |\n", score.text, values.join(" | "));
         }
     }

@@ -10,6 +10,7 @@ use crate::trial::Tally;
 const HEADER: &str = "\
 # `cargo xtask figures` writes this file: suite | arguments of canary-sim | outcome.
 # The outcome has the numbers of each score. For a share, 1 means yes and 0 means no.
+# To read an outcome in words, play its case.
 ";
 
 /// The outcome of one case.
@@ -36,7 +37,10 @@ impl Results {
     pub(super) fn read(path: &Path) -> Result<Self, String> {
         match fs::read_to_string(path) {
             Ok(text) => Self::parse(&text).map_err(|why| {
-                format!("{}: {why}; restore the file, or delete it", path.display())
+                format!(
+                    "{}: {why}; restore it from git, or delete it and play all suites",
+                    path.display()
+                )
             }),
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Self::default()),
             Err(error) => Err(format!("cannot read {}: {error}", path.display())),

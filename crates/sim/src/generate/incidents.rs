@@ -23,7 +23,7 @@ pub(super) fn scores() -> Vec<Score> {
         Score::new("right", Share, "faults whose culprit is named").at_least(95.0),
         // One that a better one replaced does not count, and one that comes back is the same.
         Score::new("single", Share, "faults with exactly one incident").at_least(95.0),
-        Score::new("same-id", Share, "faults with one id on two bots"),
+        Score::new("same-id", Share, "faults that have the same id on two bots"),
         Score::new("faint", Share, "faults that are too faint to count").at_most(15.0),
         Score::new("named-after", Seconds, "time to name a fault that stops all connections"),
         Score::new("sure", Share, "right incidents with high confidence").at_least(70.0),
@@ -34,7 +34,8 @@ pub(super) fn scores() -> Vec<Score> {
         Score::new("after-repair", Count, "incidents that open after the repair").at_most(0.0),
         Score::new("left-open", Count, "incidents that stay open").at_most(0.0),
         Score::new("false-incident", Count, "incidents in meshes without a fault").at_most(0.0),
-        Score::new("acquitted", Share, "noticeable faults that the history denies").at_most(0.0),
+        Score::new("acquitted", Share, "clear faults that the history calls \"not the network\"")
+            .at_most(0.0),
         Score::new("blamed", Share, "healthy pairs that the history blames").at_most(0.0),
     ]
 }

@@ -45,7 +45,7 @@ pub(super) fn scores() -> Vec<Score> {
         Score::new("first-right", Share, "harmful faults whose first message is right")
             .at_least(90.0),
         Score::new("first-strict", Share, "the same, if every replaced incident is wrong"),
-        Score::new("no-message", Share, "harmful faults without any message"),
+        Score::new("no-message", Share, "harmful faults without any message").at_most(0.0),
         Score::new("harm-faint", Share, "harmful faults that are too faint to count"),
         Score::new("first-after", Seconds, "time until a right first message"),
         Score::new("end-after", Seconds, "time from the last repair to the last end"),

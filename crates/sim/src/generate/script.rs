@@ -145,7 +145,7 @@ fn apply(case: &Case, impairments: &[Option<Impairment>], at: Duration, world: &
         let is_active = all().any(is_same);
         match fault.location {
             Location::Host(host) => {
-                world.starve(HostId(host), is_active.then_some(Starvation::TWENTIETH))
+                world.starve(HostId(host), is_active.then_some(Starvation::TWENTIETH));
             }
             Location::ParallelLink(zone) => {
                 let wires = [true, false].map(|is_outbound| Wire { zone, link: 0, is_outbound });

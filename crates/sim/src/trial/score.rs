@@ -110,7 +110,8 @@ impl Score {
             Form::Count | Form::Mean | Form::Hours => String::new(),
         };
         Some(match self.goal? {
-            Goal::AtLeast(limit) => format!("{limit}{unit}"),
+            Goal::AtLeast(100.0) => "all".to_owned(),
+            Goal::AtLeast(limit) => format!("at least {limit}{unit}"),
             Goal::AtMost(0.0) => "none".to_owned(),
             Goal::AtMost(limit) => format!("at most {limit}{unit}"),
         })
