@@ -192,9 +192,11 @@ fn only_a_bot_that_stops_for_a_restart_is_expected_by_one_that_starts_later() {
     let mut bots = [plans[0].start(), plans[1].start(), plans[2].start_by(service)];
     crate::support::settle(&bots);
     std::fs::create_dir(runtime.path("returning")).unwrap();
-    for bot in bots.iter_mut().rev() {
-        bot.signal("TERM");
-        assert!(bot.ended(LIMIT).is_some());
+    // The first bot gets both goodbyes directly. One that another bot passes on lacks the mark of a
+    // restart, which then arrives with the next row of that bot.
+    for number in [1, 2, 0] {
+        bots[number].signal("TERM");
+        assert!(bots[number].ended(LIMIT).is_some());
     }
     let bot = plans[0].start();
     eventually!(LIMIT, || bot.nodes().is_some());
