@@ -39,16 +39,15 @@ impl Case {
 
 impl Trial for Case {
     fn replay(&self) -> String {
+        let flags = [
+            self.faults.is_empty().then_some("--healthy"),
+            (self.shape != Shape::Flat).then_some("--shapes"),
+            self.fault_flag,
+            (!self.lines.uplinks.is_empty()).then_some("--messages"),
+        ];
         let mut arguments = format!("--generate 1 --seed {}", self.seed);
-        for (applies, flag) in [
-            (self.faults.is_empty(), " --healthy"),
-            (self.shape != Shape::Flat, " --shapes"),
-            (self.has_impaired_services, " --services"),
-            (!self.lines.uplinks.is_empty(), " --messages"),
-        ] {
-            if applies {
-                arguments += flag;
-            }
+        for flag in flags.into_iter().flatten() {
+            arguments += &format!(" {flag}");
         }
         arguments
     }

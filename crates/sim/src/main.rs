@@ -82,6 +82,9 @@ struct Args {
     /// With --generate: plants a loss or a delay on the paths to the services instead
     #[arg(long, requires = "generate", conflicts_with_all = ["brief", "healthy", "pager", "fabrics"])]
     services: bool,
+    /// With --generate: plants a loss near the limits of harm instead
+    #[arg(long, requires = "generate", conflicts_with_all = ["brief", "healthy", "pager", "fabrics", "services"])]
+    mild_loss: bool,
     /// With --generate: puts the hosts behind lines like real ones
     #[arg(long, requires = "generate", conflicts_with = "brief")]
     messages: bool,
@@ -306,6 +309,7 @@ fn generated(args: &Args, count: u64) -> Sample {
     let cases = cases.map(|case| if args.healthy { case.healthy() } else { case });
     let cases = cases.map(|case| if args.shapes { case.shaped() } else { case });
     let cases = cases.map(|case| if args.services { case.with_impaired_services() } else { case });
+    let cases = cases.map(|case| if args.mild_loss { case.with_mild_loss() } else { case });
     let cases = cases.map(|case| if args.messages { case.realistic() } else { case });
     Sample::new(cases, generate::scores())
 }

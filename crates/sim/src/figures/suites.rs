@@ -26,7 +26,7 @@ pub struct Suite {
 }
 
 /// All suites. Those that are fast come first.
-pub const SUITES: [Suite; 11] = [
+pub const SUITES: [Suite; 12] = [
     Suite {
         name: "stories",
         seed: 1,
@@ -65,6 +65,13 @@ pub const SUITES: [Suite; 11] = [
         is_drawn: true,
         checked: 10,
         cases: |seed| generated(seed, 30, Case::with_impaired_services),
+    },
+    Suite {
+        name: "mild-loss",
+        seed: 550_000,
+        is_drawn: true,
+        checked: 20,
+        cases: |seed| generated(seed, 30, |case| case.with_mild_loss().realistic()),
     },
     Suite {
         name: "shapes",

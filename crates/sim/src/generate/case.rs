@@ -30,8 +30,8 @@ pub struct Case {
     pub(super) restart: Option<Restart>,
     pub(super) probe_interval: Duration,
     pub(super) has_checks: bool,
-    /// Whether a fault of the paths to the services has replaced those of the seed.
-    pub(super) has_impaired_services: bool,
+    /// The flag of `canary-sim` whose fault has replaced those of the seed.
+    pub(super) fault_flag: Option<&'static str>,
     /// Without any, hosts restart, join and leave.
     pub(super) faults: Vec<Planted>,
 }
@@ -120,7 +120,7 @@ impl Case {
             restart: None,
             probe_interval: Duration::from_secs(spread(rng, 3.0, 21.0) as u64),
             has_checks: rng.u8(..3) == 0,
-            has_impaired_services: false,
+            fault_flag: None,
             faults: Vec::new(),
         };
         let faults = [0, 1, 1, 1, 1, 1, 1, 2, 2, 3][rng.usize(..10)];
@@ -161,15 +161,23 @@ impl Case {
         } else {
             Effect::Delay(millis(spread(rng, 10.0, 150.0)))
         };
-        let begins = Duration::from_secs(rng.u64(..20));
-        let fault = Planted {
-            location: Location::Service,
-            effect: Some(effect),
-            pattern: Pattern::Steady,
-            begins,
-            ends: begins + LASTING,
+        let faults = vec![Planted::steady(Location::Service, effect, rng)];
+        Self { has_checks: true, fault_flag: Some("--services"), faults, ..self }
+    }
+
+    /// The same hosts with one loss near the limits of harm, on the uplink of a zone or at a host.
+    #[must_use]
+    pub fn with_mild_loss(self) -> Self {
+        let rng = &mut Rng::with_seed(self.seed ^ 0x6d69_6c64);
+        let host = rng.usize(..self.hosts());
+        let location = if rng.u8(..4) == 0 {
+            Location::Host(host)
+        } else {
+            Location::Uplink(self.sites[host].0)
         };
-        Self { has_checks: true, has_impaired_services: true, faults: vec![fault], ..self }
+        let effect = Effect::Drop(spread(rng, 0.003, 0.03));
+        let faults = vec![Planted::steady(location, effect, rng)];
+        Self { fault_flag: Some("--mild-loss"), faults, ..self }
     }
 
     /// Whether the rules require a pair. Every host checks the services.
@@ -268,6 +276,17 @@ impl Case {
 }
 
 impl Planted {
+    fn steady(location: Location, effect: Effect, rng: &mut Rng) -> Self {
+        let begins = Duration::from_secs(rng.u64(..20));
+        Self {
+            location,
+            effect: Some(effect),
+            pattern: Pattern::Steady,
+            begins,
+            ends: begins + LASTING,
+        }
+    }
+
     /// Whether it is active at this time after the warm-up.
     pub(super) fn is_active(&self, at: Duration) -> bool {
         let is_on = match self.pattern {
