@@ -433,8 +433,7 @@ pub const ALL: &[Fault] = &[
         },
         join_groups,
     )),
-    // With the pulse, the node itself names this fault a little later than the limit.
-    without_pulse(intermittent(fault(
+    intermittent(fault(
         "link of a node flaps",
         one,
         |mesh, expect| {
@@ -442,7 +441,7 @@ pub const ALL: &[Fault] = &[
             expect.blame_first(&[Kind::NodeLossy]);
         },
         nothing,
-    ))),
+    )),
     warm(fault(
         "clock an hour ahead",
         one,
