@@ -1,29 +1,42 @@
 //! Step 6: decides which messages this bot sends to each receiver, and when.
 //!
-//! An *alert* is about harm: pairs or checks that suffer. It keeps its id while its incidents come
-//! and go. The *ledger* records which alerts a receiver has got, and all bots share it. A bot sends
-//! the difference between the alerts that should be open and the ledger, when it is its *turn*.
+//! The promise: **a host or check that is down for `wait`, and not silenced, is named in an open
+//! alert.** The diagnosis words and groups a message, and cannot withhold it.
+//!
+//! An alert *covers* the victims that it has named, each until that one has recovered. Any other
+//! victim is *news*. The *ledger* records the alerts that a receiver has got, and all bots share it. A
+//! bot sends the difference between the alerts that should be open and the ledger, in its *turn*.
 //!
 //! | file | has |
 //! |---|---|
-//! | `scheduler` | the steps of one round. Read it first |
-//! | `scope`, `matching` | the harm of an alert, and the incidents that belong to it |
-//! | `alert`, `ledger`, `peers`, `share` | the record, and its way through the rows |
-//! | `drafts`, `watch` | when an alert opens, and when it is raised and ended |
-//! | `message`, `labels` | the contents of a message |
+//! | `decision` | whether a victim gets a message now, with the reason. Read it first |
+//! | `scheduler` | the steps of one round |
+//! | `victim`, `down`, `harm` | the hosts and checks that fail, and the incidents that explain them |
+//! | `cases`, `isolation`, `news`, `late` | the first message about a victim |
+//! | `watch`, `recovery`, `parts`, `scope` | what an open alert covers, and when it ends |
+//! | `alert`, `cover`, `ledger`, `peers`, `share` | the record, and its way through the rows |
+//! | `message`, `labels`, `undiagnosed` | the contents of a message |
 //! | `turn`, `sender`, `deliveries` | which bot sends, and its attempts |
 //! | `outbox` | all of this for one receiver, with its file |
 
 mod alert;
+mod cases;
+mod cover;
+mod decision;
 pub(crate) mod deliveries;
-mod drafts;
+mod down;
 mod filter;
+mod harm;
+mod isolation;
 mod labels;
+mod late;
 mod ledger;
-mod matching;
 mod message;
+mod news;
 mod outbox;
+mod parts;
 mod peers;
+mod recovery;
 mod round;
 mod scheduler;
 mod scope;
@@ -32,32 +45,43 @@ mod share;
 #[cfg(test)]
 mod tests;
 mod turn;
+mod undiagnosed;
+mod victim;
 mod watch;
 
 use std::cmp::Reverse;
 
 use canary_core::limits::{ENTRY_BYTES_MAX, SENT_ALERTS_MAX};
-use canary_core::{InnerTopic, Now, SentAlert, SentAlerts, Snapshot, Time};
+use canary_core::{InnerTopic, Now, SentAlert, SentAlerts, Time};
 
 use self::alert::Alert;
+pub use self::cover::Cover;
+pub use self::decision::{Decision, Reason, Wait};
 use self::deliveries::DeliveryEntry;
+pub use self::down::Exception;
+pub(crate) use self::down::{Down, Inputs};
 pub use self::filter::AlertFilter;
 pub use self::labels::AlertLabels;
 use self::ledger::revision;
 pub use self::message::{DueAlert, MessageKind};
 use self::outbox::Outbox;
 pub use self::outbox::Receiver;
-use self::peers::{Sign, put_alert};
+use self::peers::{PackedAlerts, Sign};
+pub use self::round::Copies;
 use self::round::advanced;
-pub use self::scheduler::AlertScheduler;
+pub(crate) use self::scheduler::AlertScheduler;
 pub(crate) use self::sender::Outcome;
 pub use self::sender::{Answer, Request, Undelivered};
 pub use self::share::RECEIVERS_MAX;
 use self::share::Share;
-use crate::types::assessment::Assessment;
+pub use self::victim::Victim;
 use crate::types::facts::setup::DeliveryFailure;
 use crate::types::incident::IncidentState;
 use crate::types::output::{Latest, Output};
+
+/// A long list of victims leaves so many bytes of a row for each further open alert.
+const ROOM_PER_ALERT: usize = 200;
+const _: () = assert!(ROOM_PER_ALERT * SENT_ALERTS_MAX < ENTRY_BYTES_MAX);
 
 /// The messages of this bot to all receivers together.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -66,7 +90,7 @@ pub struct AlertCounts {
     pub sent: u64,
     /// The attempts that failed.
     pub failed: u64,
-    /// The faults that were never reported, because no attempt worked while they were known.
+    /// The faults that were never reported, because no attempt worked in time.
     pub dropped: u64,
     /// Those that a receiver has not accepted yet.
     pub waiting: u64,
@@ -85,6 +109,7 @@ pub struct ReleasedAlerts {
 #[derive(Debug)]
 pub(crate) struct Alerts {
     outboxes: Vec<Outbox>,
+    down: Down,
     published: Latest<Option<Vec<(Sign, Alert)>>>,
     sent_alerts: Option<SentAlerts>,
     deliveries: Latest<DeliveryEntry>,
@@ -99,6 +124,7 @@ impl Alerts {
         }
         Self {
             outboxes,
+            down: Down::default(),
             published: Latest::default(),
             sent_alerts: None,
             deliveries: Latest::default(),
@@ -122,13 +148,14 @@ impl Alerts {
         }
     }
 
-    pub(crate) fn next_request(
-        &mut self,
-        receiver: usize,
-        snapshot: &Snapshot,
-        assessment: &Assessment,
-    ) -> Option<Request> {
-        self.outboxes.get_mut(receiver)?.next_request(snapshot, assessment)
+    pub(crate) fn next_request(&mut self, receiver: usize, inputs: Inputs<'_>) -> Option<Request> {
+        let outbox = self.outboxes.get_mut(receiver)?;
+        self.down.update(inputs);
+        outbox.next_request(inputs, &self.down)
+    }
+
+    pub(crate) fn decisions(&self, receiver: usize) -> impl Iterator<Item = &Decision> {
+        self.outboxes.get(receiver).into_iter().flat_map(|outbox| outbox.scheduler.decisions())
     }
 
     pub(crate) fn answer(&mut self, receiver: usize, answer: Answer, now: Time) {
@@ -183,17 +210,21 @@ impl Alerts {
         if !self.published.replace(Some(revisions.collect())) {
             return None;
         }
+        let open = all.iter().filter(|(_, entry)| entry.alert.is_open).count();
         // An empty alert, so that the entry is never empty.
-        let mut packed = vec![0];
-        for (scheduler, entry) in all {
-            let length = packed.len();
+        let mut packed = PackedAlerts::after(vec![0]);
+        // The copies of one alert for several receivers share their list of victims.
+        all[..open].sort_by_key(|(_, entry)| entry.alert.id);
+        for (position, (scheduler, entry)) in all.iter().enumerate() {
             let now = advanced(scheduler.now, now);
-            put_alert(&mut packed, scheduler.share.position, entry.sign, &entry.alert, now);
-            if packed.len() > ENTRY_BYTES_MAX {
-                packed.truncate(length);
+            let receiver = scheduler.share.position;
+            let room = ENTRY_BYTES_MAX - ROOM_PER_ALERT * (open.saturating_sub(position + 1));
+            if !packed.add(receiver, entry.sign, &entry.alert, now, room) {
+                let bare = Alert { cover: Cover::default(), ..entry.alert.clone() };
+                packed.add(receiver, entry.sign, &bare, now, ENTRY_BYTES_MAX);
             }
         }
-        Output::entry(InnerTopic::Alerts.entry(packed), true)
+        Output::entry(InnerTopic::Alerts.entry(packed.bytes), true)
     }
 
     fn delivery_entry(&self, now: Time) -> DeliveryEntry {

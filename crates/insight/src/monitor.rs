@@ -23,7 +23,9 @@ use self::lists::{
 pub use self::networks::NetworkSetting;
 use self::networks::Networks;
 use self::publisher::{Listing, Publisher};
-use crate::alerts::{AlertCounts, Alerts, Answer, Receiver, ReleasedAlerts, Request};
+use crate::alerts::{
+    AlertCounts, Alerts, Answer, Decision, Inputs, Receiver, ReleasedAlerts, Request,
+};
 use crate::conclude::silences::Silence;
 use crate::find::networks::MainNetwork;
 use crate::find::published;
@@ -160,6 +162,17 @@ impl Monitor {
         }
     }
 
+    /// Lets the alerts continue as if the latest observation had found nothing. Drills show with it that
+    /// no page depends on the diagnosis.
+    pub fn discard_findings(&mut self) {
+        if let Some(latest) = &mut self.latest {
+            let Assessment { open, closed, waiting, .. } = Arc::make_mut(latest);
+            open.clear();
+            closed.clear();
+            waiting.clear();
+        }
+    }
+
     /// Reads the last snapshot before the bot stops. All hosts may be rebooting together.
     pub fn stop(&mut self, main: &Snapshot) {
         self.restarts.exchange(main, &mut self.outputs);
@@ -189,9 +202,21 @@ impl Monitor {
 /// Outputs.
 impl Monitor {
     /// The next thing to do for a receiver. `None` if there is nothing, or if the previous request
-    /// has no answer yet.
-    pub fn next_request(&mut self, receiver: usize, main: &Snapshot) -> Option<Request> {
-        self.alerts.next_request(receiver, main, self.latest.as_ref()?)
+    /// has no answer yet. The snapshots may be newer than the latest observation.
+    pub fn next_request(
+        &mut self,
+        receiver: usize,
+        main: &Snapshot,
+        further: &BTreeMap<String, Arc<Snapshot>>,
+    ) -> Option<Request> {
+        let silences = &self.silences();
+        let assessment = self.latest.as_ref()?;
+        self.alerts.next_request(receiver, Inputs { main, further, silences, assessment })
+    }
+
+    /// Why this bot sends a message about each victim to a receiver, or why it does not.
+    pub fn decisions(&self, receiver: usize) -> impl Iterator<Item = &Decision> {
+        self.alerts.decisions(receiver)
     }
 
     /// The entries and the files that have changed since the previous call.

@@ -31,6 +31,8 @@ pub struct Bots {
     pub pagers: Vec<Pager>,
     /// `None` if the hosts have only the main network.
     pub further: Option<FurtherNetwork>,
+    /// Whether the search of each bot that starts returns nothing.
+    pub find_nothing: bool,
     running: BTreeMap<HostId, Bot>,
     directories: BTreeMap<HostId, DataDirectory>,
 }
@@ -77,7 +79,9 @@ impl Bots {
         if let Some(directory) = self.directories.get(&host) {
             directory.restore(&mut monitor, snapshot.now);
         }
-        self.running.insert(host, Bot::new(host, monitor, world));
+        let mut bot = Bot::new(host, monitor, world);
+        bot.finds_nothing = self.find_nothing;
+        self.running.insert(host, bot);
     }
 
     /// Stops a bot for a restart. Its goodbye says that it will return, and may take some seconds.

@@ -44,6 +44,8 @@ pub struct Drill {
     seed: u64,
     company: Company,
     steps: Vec<Step>,
+    /// Whether the search of its bots returns nothing.
+    is_undiagnosed: bool,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -78,7 +80,14 @@ impl Drill {
             receiver.behaviour =
                 draw::pick(rng, &[Chat, CriticalOnly, CriticalOnly, Forgetful, IgnoresOpen]);
         }
-        Self { origin: Origin::Drawn, seed, company, steps }
+        Self { origin: Origin::Drawn, seed, company, steps, is_undiagnosed: false }
+    }
+
+    /// The same drill with bots whose search returns nothing. Hosts and checks that are down must
+    /// still page.
+    #[must_use]
+    pub fn undiagnosed(self) -> Self {
+        Self { is_undiagnosed: true, ..self }
     }
 
     fn judge(&self, record: &Record) -> (Outcome, Vec<Violation>) {
@@ -131,13 +140,14 @@ impl Drill {
 
 impl Trial for Drill {
     fn replay(&self) -> String {
+        let flag = if self.is_undiagnosed { " --undiagnosed" } else { "" };
         match self.origin {
-            Origin::Drawn => format!("--generate 1 --seed {} --pager", self.seed),
-            Origin::Story(name) => format!("--story {name} --seed {}", self.seed),
+            Origin::Drawn => format!("--generate 1 --seed {} --pager{flag}", self.seed),
+            Origin::Story(name) => format!("--story {name} --seed {}{flag}", self.seed),
         }
     }
 
-    fn play(&self, _: Detail) -> Outcome {
-        self.judge(&play::play(&self.company, &self.steps, self.seed)).0
+    fn play(&self, detail: Detail) -> Outcome {
+        self.judge(&play::play(self, detail)).0
     }
 }

@@ -91,6 +91,9 @@ struct Args {
     /// With --generate: draws small companies and their faults, and judges what their pagers get
     #[arg(long, requires = "generate", conflicts_with_all = ["brief", "transcript", "messages", "healthy", "shapes", "nodes_max"])]
     pager: bool,
+    /// With --pager or --story: the search of the bots returns nothing
+    #[arg(long)]
+    undiagnosed: bool,
     /// With --generate: draws fabrics with a lossy link or router, and tests the judge of links without bots
     #[arg(long, requires = "generate", conflicts_with_all = ["brief", "transcript", "messages", "healthy", "shapes", "nodes_max", "pager"])]
     fabrics: bool,
@@ -180,6 +183,9 @@ fn run(args: &Args) -> Result<bool, Box<dyn std::error::Error>> {
     if args.check || args.fresh.is_some() || !args.suite.is_empty() {
         return Err("--check, --fresh and --suite need --figures".into());
     }
+    if args.undiagnosed && !args.pager && args.story.is_empty() {
+        return Err("--undiagnosed needs --pager or --story".into());
+    }
     if let Some(sample) = sample(args)? {
         if sample.trials.is_empty() {
             return Err("these arguments give no case to play".into());
@@ -268,7 +274,7 @@ fn sample(args: &Args) -> Result<Option<Sample>, String> {
     let seed = args.seed;
     let nodes = args.nodes as usize;
     Ok(if !args.story.is_empty() {
-        Some(Sample::new(story_drills(args)?.into_iter(), drill::scores()))
+        Some(drills(story_drills(args)?.into_iter(), args))
     } else if let Some(count) = args.generate {
         Some(generated(args, count))
     } else if args.insight {
@@ -293,7 +299,7 @@ fn sample(args: &Args) -> Result<Option<Sample>, String> {
 fn generated(args: &Args, count: u64) -> Sample {
     let seeds = (0..count).map(|number| args.seed.wrapping_add(number));
     if args.pager {
-        return Sample::new(seeds.map(Drill::draw), drill::scores());
+        return drills(seeds.map(Drill::draw), args);
     }
     if args.fabrics {
         return Sample::new(seeds.map(Fabric::draw), fabric::scores());
@@ -312,6 +318,11 @@ fn generated(args: &Args, count: u64) -> Sample {
     let cases = cases.map(|case| if args.mild_loss { case.with_mild_loss() } else { case });
     let cases = cases.map(|case| if args.messages { case.realistic() } else { case });
     Sample::new(cases, generate::scores())
+}
+
+fn drills(drills: impl Iterator<Item = Drill>, args: &Args) -> Sample {
+    let drills = drills.map(|drill| if args.undiagnosed { drill.undiagnosed() } else { drill });
+    Sample::new(drills, drill::scores())
 }
 
 /// Each chosen fault of the table with each seed.

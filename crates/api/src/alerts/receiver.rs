@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use canary_core::stable_hash;
-use canary_insight::{AlertFilter, RECEIVERS_MAX, Receiver, Severity};
+use canary_insight::{AlertFilter, Copies, RECEIVERS_MAX, Receiver, Severity};
 use canary_net::origin::{Origin, OriginError};
 use canary_net::tls::Set;
 use canary_net::{Live, Tokens, outbound};
@@ -197,7 +197,7 @@ impl AlertReceiver {
     }
 
     /// The incidents that it wants, by the options `severity` and `wait`.
-    pub(super) fn filter(&self) -> Result<AlertFilter, String> {
+    pub(super) fn filter(&self) -> Result<AlertFilter, Copies, String> {
         let url = &self.url;
         let mut filter = AlertFilter::default();
         if let Some(name) = url.option("severity") {
@@ -235,13 +235,16 @@ impl AlertReceiver {
 
     fn settings(&self) -> Receiver {
         let key = self.url.option("token-file").unwrap_or_default();
-        Receiver {
-            id: self.id(),
-            file_id: self.id() ^ stable_hash(key.bytes()),
-            forgets: self.protocol == AlertProtocol::Alertmanager,
-            // A program that embeds the bot may not have reviewed the options.
-            filter: self.filter().unwrap_or_default(),
-        }
+        // A program that embeds the bot may not have reviewed the options.
+        let filter = self.filter().unwrap_or_default();
+        let copies = match self.protocol {
+            AlertProtocol::Alertmanager => Copies::Needed,
+            AlertProtocol::PagerDuty => Copies::Ignored,
+            // A webhook may lead to either. One that takes only critical alerts leads to a pager.
+            AlertProtocol::Webhook if filter.severity_min == Severity::Critical => Copies::Ignored,
+            _ => Copies::Shown,
+        };
+        Receiver { id: self.id(), file_id: self.id() ^ stable_hash(key.bytes()), copies, filter }
     }
 
     /// Identifies it among the bots. They do not publish the URL, which may be a secret.

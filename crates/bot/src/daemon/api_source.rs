@@ -257,7 +257,7 @@ impl Source for ReaderSource {
     }
 
     fn next_alert_request(&self, receiver: usize) -> Option<Request> {
-        self.explained.driver.call(|monitor, main| monitor.next_request(receiver, main))
+        self.explained.driver.next_request(receiver)
     }
 
     fn answer_alert_request(&self, receiver: usize, answer: Answer) {

@@ -18,8 +18,8 @@ use canary_core::{
 use canary_insight::setup::DeliveryFailure;
 use canary_insight::silences::Silence;
 use canary_insight::{
-    AlertFilter, Answer, DueAlert, Monitor, NetworkSetting, Observation, Output, Receiver, Request,
-    Undelivered,
+    AlertFilter, Answer, Copies, DueAlert, Monitor, NetworkSetting, Observation, Output, Receiver,
+    Request, Undelivered,
 };
 
 /// The names and zones of the nodes, sorted by name. The first one is this bot.
@@ -84,8 +84,8 @@ struct Driver {
 /// One receiver of each sort.
 fn receivers() -> [Receiver; 2] {
     [
-        Receiver { id: 1, file_id: 1, forgets: false, filter: AlertFilter::default() },
-        Receiver { id: 2, file_id: 2, forgets: true, filter: AlertFilter::AT_ONCE },
+        Receiver { id: 1, file_id: 1, copies: Copies::Shown, filter: AlertFilter::default() },
+        Receiver { id: 2, file_id: 2, copies: Copies::Needed, filter: AlertFilter::AT_ONCE },
     ]
 }
 
@@ -168,7 +168,7 @@ impl Driver {
         }
         self.effects.observations.push(self.monitor.observe(&main, &further));
         for receiver in 0..receivers().len() {
-            while let Some(request) = self.monitor.next_request(receiver, &main) {
+            while let Some(request) = self.monitor.next_request(receiver, &main, &further) {
                 if let Request::Send(message) = request {
                     self.effects.messages.push(message);
                 }

@@ -1,11 +1,12 @@
 //! One alert, as all bots record it: its harm, its subject, and the latest message about it.
 
-use std::time::Duration;
-
 use canary_core::{Reader, Wall, put_varint};
 
+use super::cover::{Cover, VictimList};
 use super::labels::AlertLabels;
 use super::scope::Scope;
+use crate::model::limits::ALERT_TURN;
+use crate::types::finding::apart;
 use crate::types::incident::{Culprit, Id, IncidentState, Kind, Severity, Subkind, packed};
 
 /// The most names of one group of a culprit in a row.
@@ -27,13 +28,14 @@ pub(super) struct Alert {
     pub(super) severity: Option<Severity>,
     /// When the fault began.
     pub(super) since: Wall,
-    /// Until when more than a small part of it is known to have lasted.
+    /// Until when it is known to have lasted.
     pub(super) until: Wall,
     /// Whether all connections failed at first.
     pub(super) is_outage: bool,
     pub(super) scope: Scope,
     /// `None` in the same case.
     pub(super) subject: Option<Subject>,
+    pub(super) cover: Cover,
 }
 
 /// Lets a bot end an alert whose incident it has not seen.
@@ -61,6 +63,7 @@ impl Alert {
             is_outage: false,
             scope: Scope::default(),
             subject: None,
+            cover: Cover::default(),
         }
     }
 
@@ -69,6 +72,22 @@ impl Alert {
         self.version = sent_at.unix_millis().max(self.version.saturating_add(1));
         self.sent_at = sent_at;
         self.is_open = is_open;
+        if !is_open {
+            self.cover = Cover::default();
+        }
+    }
+
+    /// Whether this copy records a later message than another one, or the same.
+    pub(super) fn supersedes(&self, other: &Self) -> bool {
+        if self.version == other.version {
+            return other.is_open || !self.is_open;
+        }
+        self.version > other.version
+    }
+
+    /// Whether both copies are open, and about one fault. Each side of a cut may have sent one.
+    pub(super) fn has_fault_of(&self, other: &Self) -> bool {
+        self.is_open && other.is_open && apart(self.since, other.since) <= ALERT_TURN
     }
 
     /// Stands for its incidents.
@@ -83,41 +102,43 @@ impl Alert {
         incident
     }
 
-    /// Times travel as ages, so wrong clocks do not matter. Later releases may append to it.
-    pub(super) fn pack(&self, out: &mut Vec<u8>, now: Wall) {
+    /// Later releases may append to it. `previous` is the latest list of victims before it.
+    pub(super) fn pack(&self, out: &mut Vec<u8>, previous: &VictimList, now: Wall) {
         put_varint(out, self.id.0);
         put_varint(out, self.version);
         for time in [self.sent_at, self.since, self.until] {
-            put_varint(out, now.since(time).as_millis() as u64);
+            packed::put_age(out, time, now);
         }
         out.extend([self.is_open, self.is_outage].map(u8::from));
         self.scope.pack(out);
         if let (Some(severity), Some(subject)) = (self.severity, &self.subject) {
             packed::put_severity(out, severity);
             subject.pack(out);
+            self.cover.pack(out, previous, now);
         }
     }
 
     /// Reads an alert that was packed at `packed_at`. `None` if it is malformed.
-    pub(super) fn read(reader: &mut Reader<'_>, packed_at: Wall) -> Option<Self> {
+    pub(super) fn read(
+        reader: &mut Reader<'_>,
+        previous: &VictimList,
+        packed_at: Wall,
+    ) -> Option<Self> {
         Some(Self {
             id: Id(reader.varint().ok()?),
             // A higher one would leave no room for the next message.
             version: reader.varint().ok().filter(|version| *version < u64::MAX / 2)?,
-            sent_at: read_time(reader, packed_at)?,
-            since: read_time(reader, packed_at)?,
-            until: read_time(reader, packed_at)?,
+            sent_at: packed::read_age(reader, packed_at)?,
+            since: packed::read_age(reader, packed_at)?,
+            until: packed::read_age(reader, packed_at)?,
             is_open: packed::read_flag(reader)?,
             is_outage: packed::read_flag(reader)?,
             scope: Scope::read(reader)?,
             severity: packed::read_severity(reader),
             subject: Subject::read(reader),
+            cover: Cover::read(reader, previous, packed_at).unwrap_or_default(),
         })
     }
-}
-
-fn read_time(reader: &mut Reader<'_>, packed_at: Wall) -> Option<Wall> {
-    Some(packed_at.back(Duration::from_millis(reader.varint().ok()?)))
 }
 
 impl Subject {

@@ -50,15 +50,20 @@ impl AlertFilter {
 
     /// Whether the fault, or its latest outage, has lasted for the wait.
     pub(super) fn has_lasted(&self, incident: &IncidentState) -> bool {
+        self.time_left(incident).is_zero()
+    }
+
+    /// How much longer it must last for that.
+    pub(super) fn time_left(&self, incident: &IncidentState) -> Duration {
         let began = match (incident.course, incident.outages.last()) {
-            (Course::Setup, _) => return true,
+            (Course::Setup, _) => return Duration::ZERO,
             (Course::Outage, Some(latest)) => latest.start,
             (Course::Outage | Course::Impairment, _) => incident.since,
         };
-        incident.last_sign.since(began) >= self.wait
+        self.wait.saturating_sub(incident.last_sign.since(began))
     }
 
-    fn severity_of_series(&self, incident: &IncidentState) -> Option<Severity> {
+    pub(super) fn severity_of_series(&self, incident: &IncidentState) -> Option<Severity> {
         let is_critical = Harm::of_outages(self.series(incident)?).is_critical();
         Some(if is_critical { incident.severity } else { Severity::Warning })
     }

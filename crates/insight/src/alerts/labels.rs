@@ -35,7 +35,7 @@ impl AlertLabels {
     }
 }
 
-fn label_of<'a>(node: &NodeName, key: &str, snapshot: &'a Snapshot) -> Option<&'a str> {
+pub(super) fn label_of<'a>(node: &NodeName, key: &str, snapshot: &'a Snapshot) -> Option<&'a str> {
     if *node == snapshot.me.name {
         return snapshot.me.labels.value(key);
     }

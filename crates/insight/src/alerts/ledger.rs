@@ -8,6 +8,7 @@ use std::time::Duration;
 use canary_core::{Now, SentAlert, Time, Wall};
 
 use super::alert::Alert;
+use super::cover::Cover;
 use super::peers::{Peers, Sign};
 use super::share::Share;
 use crate::model::limits::{ALERT_KEEPERS, ALERT_TURN, ALERT_TURNS_MAX, ALERTS_MAX};
@@ -34,12 +35,14 @@ pub(super) struct Entry {
     is_published: bool,
     /// Since when no row has said all that this bot knows.
     lacking_since: Option<Time>,
-    copies: Copies,
+    /// How many victims it listed and covered in the round before.
+    victim_counts: (usize, usize),
+    copies: RowCopies,
 }
 
 /// The copies of one alert in the rows of the other bots.
 #[derive(Clone, Copy, Debug, Default)]
-struct Copies {
+struct RowCopies {
     has_older: bool,
     /// Whether any says all that this bot would, and whether that of a bot before this one does.
     has_equal: bool,
@@ -78,7 +81,7 @@ impl Ledger {
     }
 
     /// Takes over a copy of an alert, unless it is older.
-    pub(super) fn merge(&mut self, copy: Alert) {
+    pub(super) fn merge(&mut self, mut copy: Alert) {
         let key = self.share.key(copy.id);
         let Some(Entry { alert, is_mine, .. }) = self.entries.get_mut(&key) else {
             return self.insert(key, copy);
@@ -87,17 +90,28 @@ impl Ledger {
         if copy.version == alert.version && is_same_state && alert.subject.is_some() {
             alert.scope.add(&copy.scope);
             alert.until = alert.until.max(copy.until);
-        } else if (copy.version, !copy.is_open) >= (alert.version, !alert.is_open) {
-            *is_mine &= copy.version == alert.version;
-            if copy.subject.is_none() && alert.subject.is_some() && alert.is_open {
-                alert.version = copy.version;
-                alert.sent_at = copy.sent_at;
-                alert.is_open = copy.is_open;
-                alert.severity = alert.severity.max(copy.severity);
-            } else {
-                *alert = copy;
-            }
+            alert.cover.merge(&copy.cover);
+            return;
         }
+        if !copy.supersedes(alert) {
+            if alert.has_fault_of(&copy) {
+                alert.cover.extend(&copy.cover);
+            }
+            return;
+        }
+        *is_mine &= copy.version == alert.version;
+        if copy.subject.is_none() && alert.subject.is_some() && alert.is_open {
+            alert.advance(copy.is_open, copy.sent_at);
+            alert.version = copy.version;
+            alert.severity = alert.severity.max(copy.severity);
+            // A released bot may have named further victims.
+            alert.cover.is_complete = false;
+            return;
+        }
+        if copy.has_fault_of(alert) {
+            copy.cover.extend(&alert.cover);
+        }
+        *alert = copy;
     }
 
     /// If there is no room, the oldest end is forgotten.
@@ -109,7 +123,8 @@ impl Ledger {
             is_mine: false,
             is_published: false,
             lacking_since: None,
-            copies: Copies::default(),
+            victim_counts: (0, 0),
+            copies: RowCopies::default(),
         };
         self.entries.insert(key, entry);
         if self.entries.len() > ALERTS_MAX {
@@ -123,11 +138,13 @@ impl Ledger {
         self.entries
             .retain(|_, of| of.alert.is_open || now.wall.since(of.alert.sent_at) < END_KEPT);
         for entry in self.entries.values_mut() {
-            entry.copies = Copies::default();
+            entry.copies = RowCopies::default();
             entry.sign_of_others = Sign::Unknown;
             // The clock may have been set back.
             entry.alert.until = entry.alert.until.min(now.wall);
             entry.alert.sent_at = entry.alert.sent_at.min(now.wall);
+            entry.alert.cover.began = entry.alert.cover.began.min(now.wall);
+            entry.alert.cover.listed_at = entry.alert.cover.listed_at.min(now.wall);
         }
         for peer in &peers.others {
             let lines = Vec::from_iter(peer.lines.iter().map(|line| self.read_line(line, now)));
@@ -175,7 +192,10 @@ impl Ledger {
             let is_needed =
                 alert.is_open || now.wall.since(alert.sent_at) < END_PUBLISHED || copies.has_older;
             let rank = if is_needed { peers.rank(alert.id, &[]) } else { 0 };
-            let since = entry.lacking_since.unwrap_or(now.time);
+            // All bots see a victim recover, and the keepers publish that first.
+            let counts = (alert.cover.victims.len(), alert.cover.covered().count());
+            let has_changed = std::mem::replace(&mut entry.victim_counts, counts) != counts;
+            let since = entry.lacking_since.filter(|_| !has_changed).unwrap_or(now.time);
             entry.lacking_since = (is_needed && !copies.has_equal).then_some(since);
             let turn = PUBLISH_TURN * rank.min(ALERT_TURNS_MAX) as u32;
             let is_due = entry.lacking_since.is_some_and(|since| now.time.since(since) >= turn);
@@ -196,7 +216,11 @@ impl Ledger {
 impl Entry {
     fn count(&mut self, copy: &Alert, sign: Sign, is_before_me: bool) {
         let is_current = copy.version == self.alert.version && copy.is_open == self.alert.is_open;
-        let is_equal = is_current && (sign >= self.sign || !copy.is_open);
+        // Released bots list no victims, and a row may have no room for them.
+        let victims = &copy.cover.victims;
+        let has_victims =
+            *victims == self.alert.cover.victims || victims.is_empty() && !copy.cover.is_complete;
+        let is_equal = is_current && has_victims && (sign >= self.sign || !copy.is_open);
         self.copies.has_older |= !is_current;
         self.copies.has_equal |= is_equal;
         self.copies.has_equal_before |= is_equal && is_before_me;
@@ -219,5 +243,6 @@ impl Entry {
 /// The parts of an alert whose change must reach the rows and the file.
 pub(super) fn revision(alert: &Alert) -> Alert {
     let time = Wall::default();
-    Alert { sent_at: time, since: time, until: time, ..alert.clone() }
+    let cover = Cover { began: time, listed_at: time, ..alert.cover.clone() };
+    Alert { sent_at: time, since: time, until: time, cover, ..alert.clone() }
 }

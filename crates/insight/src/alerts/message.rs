@@ -3,12 +3,14 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use canary_core::{Snapshot, Wall};
+use canary_core::{NodeName, Snapshot, Wall};
 
 use super::alert::{Alert, Subject};
+use super::cover::Cover;
 use super::filter::AlertFilter;
 use super::labels::AlertLabels;
 use super::scope::Scope;
+use super::victim::{Victim, VictimId};
 use crate::find::cluster::pod_network_id;
 use crate::types::incident::{Course, Culprit, IncidentState, Severity};
 use crate::wording::Tense;
@@ -48,6 +50,10 @@ pub struct DueAlert {
     pub severity_before: Option<Severity>,
     /// Whether other bots should have sent it before this one.
     pub is_takeover: bool,
+    /// Whether its sender is cut off from most nodes.
+    pub is_of_cut: bool,
+    /// The hosts and checks that it adds to its alert.
+    pub cover: Cover,
 }
 
 impl DueAlert {
@@ -113,6 +119,8 @@ impl DueAlert {
             severity: incident.severity,
             severity_before: None,
             is_takeover: false,
+            is_of_cut: false,
+            cover: Cover::default(),
             incident: Arc::new(incident),
         }
     }
@@ -133,6 +141,26 @@ impl DueAlert {
             headline: self.fault().headline(Tense::Past).chars().take(HEADLINE_CHARS_MAX).collect(),
             labels: labels.clone(),
         });
+    }
+
+    /// Its hosts and checks, and the pairs of its incidents.
+    pub(super) fn victims(&self) -> BTreeSet<VictimId> {
+        let pairs = self.members.iter().map(|member| Victim::Pairs(member.id).id());
+        self.cover.covered().chain(pairs).collect()
+    }
+
+    /// Begins with words that are true on each side of a cut, and if the `lost` nodes are dead.
+    pub(super) fn describe_cut(&mut self, side: &[NodeName], lost: usize) {
+        self.is_of_cut = true;
+        self.headline = wording::add_cut(Arc::make_mut(&mut self.incident), side, lost);
+    }
+
+    /// Says which victims of its incidents no earlier alert has named.
+    pub(super) fn describe_new(&mut self, victims: &[&Victim]) {
+        let names: BTreeSet<_> = victims.iter().map(ToString::to_string).collect();
+        if !names.is_empty() {
+            wording::add_new(&mut self.headline, Arc::make_mut(&mut self.incident), &names);
+        }
     }
 
     /// The fault of a message that has members.
@@ -190,7 +218,7 @@ fn common_culprit(members: &[Arc<IncidentState>]) -> Option<Culprit> {
         }
         has_more_pairs |= !Arc::ptr_eq(member, first)
             && !member.pairs.sources.is_empty()
-            && !Scope::of(member).is_mostly_within(&Scope::of(first));
+            && !Scope::of(member).is_within(&Scope::of(first));
     }
     if has_more_pairs && !nodes.is_empty() {
         return Some(Culprit::from_nodes(nodes.into_iter().cloned().collect()));

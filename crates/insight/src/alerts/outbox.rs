@@ -8,10 +8,12 @@ use base64::engine::general_purpose::STANDARD;
 use canary_core::{Now, Reader, Snapshot, Time, Wall, put_varint};
 
 use super::alert::Alert;
+use super::down::{Down, Inputs};
 use super::filter::AlertFilter;
 use super::ledger::revision;
 use super::message::{DueAlert, MessageKind};
-use super::peers::{Sign, put_alert, read_alerts};
+use super::peers::{PackedAlerts, Sign, read_alerts};
+use super::round::Copies;
 use super::scheduler::AlertScheduler;
 use super::sender::{Answer, Outcome, Request, Sender};
 use super::share::Share;
@@ -36,8 +38,8 @@ pub struct Receiver {
     pub id: u64,
     /// Identifies it on this host, also among receivers with the same URL.
     pub file_id: u64,
-    /// Whether it merges copies of an alert, and ends one that is not repeated.
-    pub forgets: bool,
+    /// How it treats several messages with one id.
+    pub copies: Copies,
     /// The incidents that it wants.
     pub filter: AlertFilter,
 }
@@ -57,7 +59,7 @@ impl Outbox {
     pub(super) fn new(receiver: Receiver, share: Share) -> Self {
         Self {
             receiver,
-            scheduler: AlertScheduler::with_share(share, receiver.filter, receiver.forgets),
+            scheduler: AlertScheduler::with_share(share, receiver.filter, receiver.copies),
             sender: Sender::default(),
             ends: Vec::new(),
             round_at: None,
@@ -99,27 +101,23 @@ impl Outbox {
         self.scheduler.restore(alerts, now);
     }
 
-    pub(super) fn next_request(
-        &mut self,
-        snapshot: &Snapshot,
-        assessment: &Assessment,
-    ) -> Option<Request> {
-        let now = snapshot.now.time;
+    pub(super) fn next_request(&mut self, inputs: Inputs<'_>, down: &Down) -> Option<Request> {
+        let now = inputs.main.now.time;
         if self.sender.is_idle() && self.round_at.is_none_or(|at| now.since(at) >= ROUND_MIN) {
             self.round_at = Some(now);
-            self.begin_round(snapshot, assessment);
+            self.begin_round(inputs.main, inputs.assessment, down);
         }
         let request = self.sender.next_request(now);
         self.record_outcomes(now);
         request
     }
 
-    fn begin_round(&mut self, snapshot: &Snapshot, assessment: &Assessment) {
+    fn begin_round(&mut self, snapshot: &Snapshot, assessment: &Assessment, down: &Down) {
         let now = snapshot.now.time;
         let Self { scheduler, sender, ends, .. } = self;
         let had_waiting = scheduler.waiting() > 0;
         let dropped = scheduler.dropped();
-        let mut messages = scheduler.due(snapshot, assessment);
+        let mut messages = scheduler.due(snapshot, assessment, down);
         // If the receiver itself was down, another bot has shown that it is back.
         if had_waiting && scheduler.waiting() == 0 && dropped == scheduler.dropped() {
             sender.failure.take_if(|failure| failure.is_outage());
@@ -132,7 +130,7 @@ impl Outbox {
         messages.extend(ends.extract_if(.., |(at, _)| *at <= now).map(|(_, end)| end));
         sender.seed = snapshot.me.instance.0;
         sender.follow_cut(assessment.sight, scheduler.attempts, now);
-        if self.receiver.forgets {
+        if self.receiver.copies == Copies::Needed {
             sender.begin(messages);
         } else {
             sender.begin_alone(messages, scheduler.attempts, now);
@@ -151,7 +149,7 @@ impl Outbox {
             self.scheduler.record(&message, outcome, now);
             let has_ended =
                 was_open && outcome == Outcome::Accepted && message.kind == MessageKind::Ended;
-            if has_ended && self.receiver.forgets {
+            if has_ended && self.receiver.copies == Copies::Needed {
                 let times = (1..=END_REPEATS).map(|times| now + END_REPEATED_AFTER * times);
                 self.ends.extend(times.map(|at| (at, message.clone())));
             }
@@ -172,9 +170,10 @@ impl Outbox {
         let mut bytes = vec![FORMAT];
         put_varint(&mut bytes, now.wall.unix_millis());
         put_varint(&mut bytes, self.stored.value().0.map_or(0, DeliveryFailure::code).into());
+        let mut packed = PackedAlerts::after(bytes);
         for alert in self.scheduler.ledger.alerts() {
-            put_alert(&mut bytes, 0, Sign::Unknown, alert, now);
+            packed.add(0, Sign::Unknown, alert, now, usize::MAX);
         }
-        Some(Output::File { name: self.file_name(), text: STANDARD.encode(bytes) })
+        Some(Output::File { name: self.file_name(), text: STANDARD.encode(packed.bytes) })
     }
 }

@@ -1,10 +1,11 @@
 //! The bots that send alerts to the same receiver: the alerts in their rows, and their order.
 
-use canary_core::{InnerTopic, NodeName, Now, Reader, Row, SentAlert, Snapshot, stable_hash};
+use canary_core::{InnerTopic, NodeName, Now, Reader, Row, SentAlert, Snapshot, Wall, stable_hash};
 
 use super::alert::Alert;
+use super::cover::{VICTIMS_MAX, VictimList};
 use super::deliveries::DeliveryEntry;
-use super::share::Share;
+use super::share::{RECEIVERS_MAX, Share};
 use crate::types::facts::setup::DeliveryFailure;
 use crate::types::incident::{Id, packed};
 
@@ -20,28 +21,63 @@ pub(super) enum Sign {
     Lasts,
 }
 
-/// Adds one alert of a receiver to the entry of a row, or to a file.
-pub(super) fn put_alert(out: &mut Vec<u8>, position: u8, sign: Sign, alert: &Alert, now: Now) {
-    let mut bytes = vec![position, sign as u8];
-    alert.pack(&mut bytes, now.wall);
-    packed::put_bytes(out, &bytes);
+/// The alerts of all receivers in the entry of a row, or those of one in a file.
+#[derive(Debug, Default)]
+pub(super) struct PackedAlerts {
+    pub(super) bytes: Vec<u8>,
+    /// The latest list of victims that was not empty.
+    previous: VictimList,
+}
+
+impl PackedAlerts {
+    pub(super) fn after(bytes: Vec<u8>) -> Self {
+        Self { bytes, previous: VictimList::new() }
+    }
+
+    /// Adds one alert of the receiver at a position, if the bytes then stay within a limit.
+    pub(super) fn add(
+        &mut self,
+        position: u8,
+        sign: Sign,
+        alert: &Alert,
+        now: Now,
+        max: usize,
+    ) -> bool {
+        let mut bytes = vec![position, sign as u8];
+        alert.pack(&mut bytes, &self.previous, now.wall);
+        let length = self.bytes.len();
+        packed::put_bytes(&mut self.bytes, &bytes);
+        if self.bytes.len() > max {
+            self.bytes.truncate(length);
+            return false;
+        }
+        if alert.subject.is_some() && alert.severity.is_some() && !alert.cover.victims.is_empty() {
+            self.previous.clone_from(&alert.cover.victims);
+        }
+        true
+    }
 }
 
 /// The valid alerts of one receiver in these bytes.
-pub(super) fn read_alerts(
-    bytes: &[u8],
-    position: u8,
-    packed_at: canary_core::Wall,
-) -> Vec<(Sign, Alert)> {
+pub(super) fn read_alerts(bytes: &[u8], position: u8, packed_at: Wall) -> Vec<(Sign, Alert)> {
     let mut reader = Reader(bytes);
     let mut alerts = Vec::new();
+    let mut previous = VictimList::new();
+    let mut victims = 0;
     while let Some(bytes) = packed::read_bytes(&mut reader) {
-        if let [receiver, sign, alert @ ..] = bytes
-            && *receiver == position
-        {
+        let [receiver, sign, alert @ ..] = bytes else { continue };
+        let Some(alert) = Alert::read(&mut Reader(alert), &previous, packed_at) else { continue };
+        if !alert.cover.victims.is_empty() {
+            previous.clone_from(&alert.cover.victims);
+        }
+        // A few bytes can repeat a long list.
+        victims += alert.cover.victims.len();
+        if victims > VICTIMS_MAX * RECEIVERS_MAX {
+            break;
+        }
+        if *receiver == position {
             let sign = [Sign::Over, Sign::Lasts].into_iter().find(|known| *known as u8 == *sign);
-            let alert = Alert::read(&mut Reader(alert), packed_at);
-            alerts.extend(alert.map(|alert| (sign.unwrap_or_default(), alert)));
+            alerts.push((sign.unwrap_or_default(), alert));
         }
     }
     alerts

@@ -1,34 +1,65 @@
 //! The inputs of one round of the scheduler.
 
+use std::time::Duration;
+
 use canary_core::{Now, Snapshot, Time, Wall};
 
-use super::matching::Matcher;
+use super::down::Down;
+use super::filter::AlertFilter;
+use super::isolation::Cut;
 use super::peers::Peers;
+use super::share::Share;
 use crate::model::limits::REPAIR_KNOWN_WITHIN;
 use crate::types::assessment::Assessment;
+use crate::types::finding::wall;
 use crate::types::incident::IncidentState;
+
+/// How a receiver treats several messages with one id.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Copies {
+    /// It shows each, as a chat does.
+    Shown,
+    /// It wakes a person once, as a pager does.
+    Ignored,
+    /// It merges them, and ends an alert that is not repeated, as Alertmanager does.
+    Needed,
+}
 
 pub(super) struct Round<'a> {
     pub(super) snapshot: &'a Snapshot,
     pub(super) assessment: &'a Assessment,
+    pub(super) down: &'a Down,
     /// With the wall clock of the incidents.
     pub(super) now: Now,
     /// When this bot had its first round.
     pub(super) started: Time,
     pub(super) peers: Peers<'a>,
-    pub(super) matcher: Matcher,
-    /// Whether the receiver merges copies of an alert, and ends one that is not repeated.
-    pub(super) forgets: bool,
+    pub(super) share: Share,
+    pub(super) filter: AlertFilter,
+    pub(super) copies: Copies,
 }
 
 impl Round<'_> {
+    /// Whether an alert may be about several incidents.
+    pub(super) fn is_grouping(&self) -> bool {
+        !self.filter.is_at_once() && !self.peers.has_released
+    }
+
+    pub(super) fn wall(&self, at: Time) -> Wall {
+        later(wall(at, self.now), at.since(self.now.time))
+    }
+
     /// Until when an incident may have lasted.
     pub(super) fn latest_sign(&self, incident: &IncidentState) -> Wall {
         later(incident.last_sign, REPAIR_KNOWN_WITHIN).min(self.now.wall)
     }
+
+    pub(super) fn cut_since(&self, began: Time) -> Cut {
+        Cut::since(began, self.down, self.snapshot, &self.assessment.reach.hidden)
+    }
 }
 
-pub(super) fn later(time: Wall, by: std::time::Duration) -> Wall {
+pub(super) fn later(time: Wall, by: Duration) -> Wall {
     Wall::from_unix_millis(time.unix_millis().saturating_add(by.as_millis() as u64))
 }
 

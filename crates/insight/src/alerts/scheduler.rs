@@ -3,9 +3,9 @@
 //! Each round has four steps:
 //!
 //! 1. It *merges* the rows of the other bots into the ledger.
-//! 2. It *assigns* each open incident to the open alerts whose fault it is a part of.
-//! 3. It finds out which alerts should be open: those whose fault lasts, and new ones.
-//! 4. It returns the difference to the ledger, if it is the turn of this bot.
+//! 2. It *follows* each open alert: its incidents, and the victims that it still covers.
+//! 3. It *decides* about each victim. One that no alert covers is news.
+//! 4. It returns the news and the ends, if it is the turn of this bot.
 //!
 //! There is no queue. A message that was not delivered is still lacking, so it is returned again.
 
@@ -16,32 +16,38 @@ use std::time::Duration;
 use canary_core::{Now, Snapshot, Time};
 
 use super::alert::Alert;
-use super::drafts::Drafts;
+use super::cases::{Belonging, Facts};
+use super::decision::Decision;
+use super::down::Down;
 use super::filter::AlertFilter;
+use super::harm::Harm;
+use super::late::LateReports;
 use super::ledger::Ledger;
-use super::matching::{Harm, Match, Matcher};
 use super::message::{DueAlert, MessageKind};
+use super::news::News;
+use super::parts::{Match, Parts};
 use super::peers::{PeerAttempts, Peers};
-use super::round::{Round, advanced};
+use super::round::{Copies, Round, advanced};
 use super::sender::Outcome;
 use super::share::Share;
 use super::watch::Watch;
 use crate::types::assessment::Assessment;
-use crate::types::incident::Id;
+use crate::types::incident::{Id, Severity};
 
 /// A bot that has just started first learns which alerts were sent.
 const LEARNING_TIME: Duration = Duration::from_secs(10);
 
 /// Decides which messages this bot sends to one receiver.
 #[derive(Debug)]
-pub struct AlertScheduler {
+pub(crate) struct AlertScheduler {
     pub(crate) share: Share,
     filter: AlertFilter,
-    forgets: bool,
+    copies: Copies,
     pub(super) ledger: Ledger,
     /// One for each open alert, with its key.
     watches: BTreeMap<Id, Watch>,
-    drafts: Drafts,
+    news: News,
+    late: LateReports,
     started: Option<Time>,
     /// The time of the latest round.
     pub(super) now: Now,
@@ -50,20 +56,21 @@ pub struct AlertScheduler {
 }
 
 impl AlertScheduler {
-    /// Creates one that knows of no alert. If the receiver `forgets` alerts, open ones are repeated.
-    pub fn new(receiver: u64, filter: AlertFilter, forgets: bool) -> Self {
-        Self::with_share(Share::new(0, &[receiver]), filter, forgets)
+    /// Creates one that knows of no alert, for the only receiver of a bot.
+    pub(crate) fn new(receiver: u64, filter: AlertFilter, copies: Copies) -> Self {
+        Self::with_share(Share::new(0, &[receiver]), filter, copies)
     }
 
     /// The same for one of several receivers.
-    pub(super) fn with_share(share: Share, filter: AlertFilter, forgets: bool) -> Self {
+    pub(super) fn with_share(share: Share, filter: AlertFilter, copies: Copies) -> Self {
         Self {
             share,
             filter,
-            forgets,
+            copies,
             ledger: Ledger::new(share),
             watches: BTreeMap::new(),
-            drafts: Drafts::default(),
+            news: News::default(),
+            late: LateReports::default(),
             started: None,
             attempts: PeerAttempts::default(),
             now: Now { time: Time::ZERO, wall: canary_core::Wall::default() },
@@ -76,131 +83,170 @@ impl AlertScheduler {
         self.watches.clear();
         self.now = now;
         for alert in alerts {
-            let mut watch = Watch::new(&alert, now.time);
-            watch.is_restored = true;
-            self.watches.insert(self.share.key(alert.id), watch);
+            self.watches.insert(self.share.key(alert.id), Watch::restored(now.time));
             self.ledger.merge(alert);
         }
     }
 
     /// The messages that this bot has to send now: first about new faults, then about the latest.
-    pub fn due(&mut self, snapshot: &Snapshot, assessment: &Assessment) -> Vec<DueAlert> {
+    pub(crate) fn due(
+        &mut self,
+        snapshot: &Snapshot,
+        assessment: &Assessment,
+        down: &Down,
+    ) -> Vec<DueAlert> {
         let now = advanced(assessment.now, snapshot.now.time);
         self.now = now;
-        let peers = Peers::read(snapshot, &assessment.reach.hidden, self.share, now);
+        let Self { share, filter, copies, .. } = *self;
+        let peers = Peers::read(snapshot, &assessment.reach.hidden, share, now);
         self.attempts = peers.attempts();
-        let matcher = Matcher {
-            share: self.share,
-            filter: self.filter,
-            is_grouping: !self.filter.is_at_once() && !peers.has_released,
-            pair_interval: snapshot.pair_interval,
-        };
         let started = *self.started.get_or_insert(now.time);
         let round =
-            Round { snapshot, assessment, now, started, peers, matcher, forgets: self.forgets };
+            Round { snapshot, assessment, down, now, started, peers, share, filter, copies };
 
         self.ledger.read(&round.peers, now);
-        let free = self.assign(&round);
+        let harms = Harm::all(&round);
+        let belongings = self.follow(&harms, &round);
         self.ledger.choose_published(&round.peers, now);
-        let mut messages = self.drafts.due(free, &self.ledger, &round);
-        let mut open: Vec<_> = self.watches.iter_mut().collect();
-        open.sort_by_key(|(key, _)| Reverse(self.ledger.alert(**key).map(|alert| alert.version)));
-        for (key, watch) in open {
-            messages.extend(
-                self.ledger.entries.get(key).and_then(|entry| watch.message(entry, &round)),
-            );
-        }
+        let ledger = &self.ledger;
+        let facts = Facts { harms: &harms, belongings: &belongings, ledger, round: &round };
+        let mut messages = self.news.due(&facts);
+        messages.extend(self.late.due(&self.news, ledger, &round));
+        self.add_ends_and_repeats(&mut messages, &round);
         if now.time.since(started) < LEARNING_TIME {
             messages.clear();
         }
         messages
     }
 
-    /// Gives each open alert its incidents. Returns those that no open alert covers.
-    fn assign(&mut self, round: &Round<'_>) -> Vec<Harm> {
-        let open: Vec<_> =
-            round.assessment.open.iter().map(|one| Harm::new(one, round.snapshot)).collect();
-        let mut members: BTreeMap<Id, Vec<Harm>> = BTreeMap::new();
-        let mut free = Vec::new();
-        for harm in open.iter().cloned().chain(paused_series(round)) {
-            let keys = self.alerts_of(&harm, &open, round);
-            if keys.is_empty() {
-                free.push(harm);
-            } else if harm.incident.is_open() {
-                keys.into_iter().for_each(|key| members.entry(key).or_default().push(harm.clone()));
-            }
-        }
+    /// Gives each open alert its incidents. Returns the alerts of each incident.
+    fn follow(&mut self, harms: &[Harm], round: &Round<'_>) -> Vec<Belonging> {
         let mut before = std::mem::take(&mut self.watches);
-        for (key, entry) in self.ledger.entries.iter_mut().filter(|(_, entry)| entry.alert.is_open)
-        {
-            let mut watch =
-                before.remove(key).unwrap_or_else(|| Watch::new(&entry.alert, round.now.time));
-            let own = members.remove(key).unwrap_or_default();
-            free.extend(watch.follow(entry, own, &open, round));
+        let mut parts = BTreeMap::new();
+        for (key, entry) in self.ledger.entries.iter().filter(|(_, entry)| entry.alert.is_open) {
+            let watch = before.remove(key).unwrap_or_else(|| Watch::new(round.now.time));
+            parts.insert(*key, watch.parts(&entry.alert, round));
             self.watches.insert(*key, watch);
         }
-        free
+        let matches: Vec<_> =
+            harms.iter().map(|harm| self.alerts_of(harm, harms, &parts, round)).collect();
+        let mut belongings = vec![Belonging::default(); harms.len()];
+        for (key, watch) in &mut self.watches {
+            let Some(entry) = self.ledger.entries.get_mut(key) else { continue };
+            let positions =
+                (0..harms.len()).filter(|position| matches[*position].contains_key(key));
+            let own: Vec<_> = positions.clone().map(|at| (matches[at][key], &harms[at])).collect();
+            watch.follow(entry, &own, harms, round);
+            for (position, (found, harm)) in positions.zip(own) {
+                let Alert { id, severity, .. } = entry.alert;
+                let belonging = &mut belongings[position];
+                belonging.alert = belonging.alert.max(Some((severity, id)));
+                let is_same_harm = match harm.is_of_victims {
+                    true => {
+                        parts[key].have_told(harm, round) || parts[key].have_told_id(harm, round)
+                    }
+                    false => found < Match::Inside,
+                };
+                if is_same_harm && severity == Some(Severity::Warning) {
+                    belonging.warning = Some(id);
+                }
+            }
+        }
+        belongings
     }
 
     /// The keys of the open alerts that an incident belongs to most strongly.
-    fn alerts_of(&self, harm: &Harm, open: &[Harm], round: &Round<'_>) -> Vec<Id> {
-        let mut matches = Vec::new();
-        for alert in self.ledger.alerts().filter(|alert| alert.is_open) {
-            let found =
-                round.matcher.find(harm, alert).or_else(|| follows(harm, alert, open, round));
+    fn alerts_of(
+        &self,
+        harm: &Harm,
+        all: &[Harm],
+        parts: &BTreeMap<Id, Parts>,
+        round: &Round<'_>,
+    ) -> BTreeMap<Id, Match> {
+        let mut matches = BTreeMap::new();
+        for (key, parts) in parts {
+            let found = parts.find(harm, &self.ledger.entries[key].alert, round);
             // Without groups, an alert has no room for a second incident.
-            let is_taken = !round.matcher.is_grouping
-                && open.iter().any(|other| round.matcher.has_id(&other.incident, alert));
-            let found = found.filter(|found| *found == Match::Same || !is_taken);
-            matches.extend(found.map(|found| (found, self.share.key(alert.id))));
+            let mut ids = all.iter().filter(|of| of.incident.is_open()).map(|of| of.incident.id);
+            let is_taken = !round.is_grouping() && ids.any(|id| self.share.key(id) == *key);
+            if let Some(found) = found.filter(|found| *found == Match::Same || !is_taken) {
+                matches.insert(*key, found);
+            }
         }
-        let strongest = matches.iter().map(|(found, _)| *found).min();
+        let strongest = matches.values().copied().min();
+        matches.retain(|_, found| Some(*found) == strongest);
         matches
-            .into_iter()
-            .filter(|(found, _)| Some(*found) == strongest)
-            .map(|(_, key)| key)
-            .collect()
     }
 
-    /// Notes that the receiver accepted a message of [`Self::due`].
-    pub fn sent(&mut self, message: &DueAlert, now: Time) {
-        self.record(message, Outcome::Accepted, now);
+    fn add_ends_and_repeats(&mut self, messages: &mut Vec<DueAlert>, round: &Round<'_>) {
+        let mut open: Vec<_> = self.watches.iter_mut().collect();
+        open.sort_by_key(|(key, _)| Reverse(self.ledger.alert(**key).map(|alert| alert.version)));
+        for (key, watch) in open {
+            let entry = &self.ledger.entries[key];
+            match messages.iter_mut().find(|message| message.incident.id == entry.alert.id) {
+                Some(raise) if watch.is_repeat_due(entry, round) => {
+                    raise.kind = MessageKind::Repeated
+                }
+                Some(_) => {}
+                None => {
+                    let awaits_news = self.news.has_rest_of(&entry.alert, round);
+                    messages.extend(watch.message(entry, awaits_news, round));
+                }
+            }
+        }
     }
 
     /// Notes what became of a message of [`Self::due`].
     pub(crate) fn record(&mut self, message: &DueAlert, outcome: Outcome, now: Time) {
+        let is_news = message.kind == MessageKind::Opened || message.severity_before.is_some();
+        let watch = self.watches.get_mut(&self.share.key(message.incident.id));
+        if outcome == Outcome::Accepted {
+            self.record_accepted(message, is_news, now);
+        } else if is_news {
+            let pending = self.news.fail(message, outcome, now);
+            self.late.fail(message, pending, outcome, now);
+        } else if let Some(turn) = watch.and_then(Watch::turn) {
+            turn.fail(outcome, now);
+        }
+    }
+
+    fn record_accepted(&mut self, message: &DueAlert, is_news: bool, now: Time) {
         let id = message.incident.id;
         let key = self.share.key(id);
         let sent_at = advanced(self.now, now).wall;
+        if is_news {
+            self.late.remove(message);
+        }
         let known = self.ledger.alert(id).cloned();
         let Some(mut alert) = known.clone().filter(|alert| alert.is_open) else {
-            if message.kind != MessageKind::Opened {
+            if !is_news {
                 return;
-            }
-            if outcome != Outcome::Accepted {
-                return self.drafts.fail(message, outcome, now);
             }
             let version = known.map_or(0, |ended| ended.version);
             let mut alert = Alert { version, ..Alert::new(id, sent_at) };
             alert.advance(true, sent_at);
             message.describe(&mut alert);
+            alert.cover = message.cover.clone();
             alert.until = message.incident.closed.unwrap_or(sent_at);
-            self.drafts.remove(message);
-            self.watches.insert(key, Watch::opened(&alert, message, now));
+            self.watches.insert(key, Watch::opened(message, now));
             return self.ledger.record(alert);
         };
-        let Some(watch) = self.watches.get_mut(&key) else { return };
-        if outcome != Outcome::Accepted {
-            return watch.turn.iter_mut().for_each(|(_, turn)| turn.fail(outcome, now));
+        if let Some(watch) = self.watches.get_mut(&key) {
+            watch.note_sent(now);
         }
-        watch.repeated_at = now;
-        watch.turn = None;
         if message.kind == MessageKind::Ended || message.severity_before.is_some() {
+            alert.cover.victims.extend(&message.cover.victims);
+            alert.cover.began = message.cover.began;
             alert.advance(message.kind != MessageKind::Ended, sent_at);
             alert.severity = Some(message.severity);
             alert.until = message.incident.closed.unwrap_or(alert.until);
             self.ledger.record(alert);
         }
+    }
+
+    /// The decisions of the latest round.
+    pub(super) fn decisions(&self) -> impl Iterator<Item = &Decision> {
+        self.news.decisions.values()
     }
 
     /// The alerts that this bot publishes, in the list that released bots read.
@@ -210,36 +256,11 @@ impl AlertScheduler {
 
     /// How many messages the receiver has not accepted yet, although this bot sent them.
     pub(crate) fn waiting(&self) -> usize {
-        let turns = self.watches.values().filter_map(|watch| watch.turn);
-        turns.filter(|(_, turn)| turn.has_failed()).count() + self.drafts.waiting()
+        self.watches.values().filter(|watch| watch.has_failed()).count() + self.late.waiting()
     }
 
-    /// How many faults were never reported, because the receiver did not accept a message for as
-    /// long as they were known.
+    /// How many faults were never reported, because the receiver accepted no message in time.
     pub(crate) fn dropped(&self) -> u64 {
-        self.drafts.dropped
+        self.late.dropped
     }
-}
-
-/// The closed incidents that are short outages of a series, which may go on.
-fn paused_series(round: &Round<'_>) -> Vec<Harm> {
-    let filter = round.matcher.filter;
-    let closed = round.assessment.closed.iter().filter(|incident| {
-        !incident.is_replaced
-            && filter.series(incident).is_some()
-            && round.now.wall.since(incident.last_sign) < filter.quiet_time(incident)
-    });
-    closed.map(|incident| Harm::new(incident, round.snapshot)).collect()
-}
-
-/// A check that begins to fail when the fault of an alert gets worse belongs to that alert.
-fn follows(check: &Harm, alert: &Alert, open: &[Harm], round: &Round<'_>) -> Option<Match> {
-    if !round.matcher.is_grouping || check.scope.has_pairs() || check.scope.is_empty() {
-        return None;
-    }
-    let mut members =
-        open.iter().filter(|other| other.scope.has_pairs() && other.scope.is_same(&alert.scope));
-    members
-        .any(|member| round.matcher.began_at(check, member.incident.since))
-        .then_some(Match::Part)
 }

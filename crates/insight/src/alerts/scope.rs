@@ -2,16 +2,13 @@
 //!
 //! A scope has no direction and no culprit, so all explanations of one fault have about the same.
 
-use canary_core::{CheckedBy, NodeName, Reader, ServiceCheck, Snapshot, put_varint, stable_hash};
+use canary_core::{NodeName, Reader, ServiceCheck, put_varint, stable_hash};
 
+use super::victim::Victim;
 use crate::types::incident::{Culprit, IncidentState, Pairs, Subkind, packed};
 
 /// The most names of one set. A larger one is compared by a sample of this size.
 const SAMPLE_MAX: usize = 48;
-/// Two scopes are the same harm if each has this share of the other.
-const MOST: f64 = 0.66;
-/// A part of a scope is small below this share.
-const SMALL: f64 = 0.25;
 
 /// A set of names, as the lowest of their hashes.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -25,6 +22,13 @@ pub(super) struct Sample {
 impl Sample {
     pub(super) fn of_nodes<'a>(nodes: impl IntoIterator<Item = &'a NodeName>) -> Self {
         Self::new(nodes.into_iter().map(|node| hash(node.as_str())).collect(), false)
+    }
+
+    /// With all of them, however many they are.
+    fn whole(nodes: &[&NodeName]) -> Self {
+        let mut hashes: Vec<_> = nodes.iter().map(|node| hash(node.as_str())).collect();
+        hashes.sort_unstable();
+        Self { hashes, is_cut: false }
     }
 
     fn of_checks(checks: &[ServiceCheck]) -> Self {
@@ -52,10 +56,19 @@ impl Sample {
         self.hashes.last().copied().filter(|_| self.is_cut).unwrap_or(u32::MAX)
     }
 
-    /// The share of its names that `other` has. It is 0 if that is not known.
-    fn share_in(&self, other: &Self) -> f64 {
-        let known = &self.hashes[..self.hashes.partition_point(|hash| *hash <= other.limit())];
-        known.iter().filter(|hash| other.has(hash)).count() as f64 / known.len().max(1) as f64
+    /// The hashes of which `other` knows whether it has them.
+    fn known_to(&self, other: &Self) -> &[u32] {
+        &self.hashes[..self.hashes.partition_point(|hash| *hash <= other.limit())]
+    }
+
+    /// It is false if that is not known.
+    fn is_within(&self, other: &Self) -> bool {
+        let known = self.known_to(other);
+        !known.is_empty() && known.iter().all(|hash| other.has(hash))
+    }
+
+    fn overlaps(&self, other: &Self) -> bool {
+        self.hashes.iter().any(|hash| other.has(hash))
     }
 
     fn add(&mut self, other: &Self) {
@@ -136,64 +149,74 @@ impl Scope {
         !self.has_pairs() || self.near != self.far
     }
 
-    /// The share of its pairs that `other` has. Without pairs, the share of its checks.
-    pub(super) fn share_in(&self, other: &Self) -> f64 {
+    /// Whether `other` has all its pairs. Without pairs, its checks count.
+    pub(super) fn is_within(&self, other: &Self) -> bool {
         if self.network != other.network {
-            return 0.0;
+            return false;
         }
         if self.has_pairs() {
-            let straight = self.near.share_in(&other.near) * self.far.share_in(&other.far);
-            return (straight + self.crossed_share_in(other)).min(1.0);
+            let is_straight = self.near.is_within(&other.near) && self.far.is_within(&other.far);
+            return is_straight || self.is_crossed_within(other);
         }
-        let of_hosts = if other.hosts.is_empty() { 1.0 } else { self.hosts.share_in(&other.hosts) };
-        self.checks.share_in(&other.checks) * of_hosts
+        self.checks.is_within(&other.checks)
+            && (other.hosts.is_empty() || self.hosts.is_within(&other.hosts))
     }
 
-    fn crossed_share_in(&self, other: &Self) -> f64 {
-        self.near.share_in(&other.far) * self.far.share_in(&other.near)
-    }
-
-    pub(super) fn is_within(&self, other: &Self) -> bool {
-        self.share_in(other) >= 1.0
-    }
-
-    pub(super) fn is_mostly_within(&self, other: &Self) -> bool {
-        self.share_in(other) >= MOST
+    fn is_crossed_within(&self, other: &Self) -> bool {
+        self.near.is_within(&other.far) && self.far.is_within(&other.near)
     }
 
     pub(super) fn is_same(&self, other: &Self) -> bool {
-        self.is_mostly_within(other) && other.is_mostly_within(self)
+        self.is_within(other) && other.is_within(self)
     }
 
-    /// Whether it has few of the pairs of `whole`, or only those of one of its hosts.
-    pub(super) fn is_small_part_of(&self, whole: &Self) -> bool {
-        if !whole.has_pairs() {
-            return !whole.is_empty() && whole.checks.share_in(&self.checks) < SMALL;
+    pub(super) fn is_nested_with(&self, other: &Self) -> bool {
+        self.is_within(other) || other.is_within(self)
+    }
+
+    /// Whether both may explain one fault: one has the other, or they blame a common host.
+    pub(super) fn resembles(&self, other: &Self) -> bool {
+        self.is_nested_with(other)
+            || self.network == other.network && self.near.overlaps(&other.near)
+    }
+
+    /// Whether it is known to have a check, or a host on the side opposite to this bot.
+    pub(super) fn has_victim(&self, victim: &Victim, me: &NodeName) -> bool {
+        match victim {
+            Victim::Host { name, network } => {
+                let is_near = self.near.has(&hash(me.as_str()));
+                let side = if is_near { &self.far } else { &self.near };
+                *network == self.network && side.has(&hash(name.as_str()))
+            }
+            Victim::Check { check, .. } => self.checks.has(&hash(check.without_name())),
+            Victim::Pairs(_) => false,
         }
-        let is_one_host = self.near.hashes.len() == 1;
-        let is_one_of_several = is_one_host && whole.near != self.near && whole.far != self.near;
-        is_one_of_several || whole.share_in(self) < SMALL
+    }
+
+    /// Its pairs, and its checks.
+    pub(super) fn split(&self) -> [Self; 2] {
+        let Self { network, near, far, checks, hosts } = self.clone();
+        [Self { network, near, far, ..Self::default() }, Self { checks, hosts, ..Self::default() }]
     }
 
     /// Whether each of its pairs has an end among these nodes.
     pub(super) fn is_lost_with(&self, nodes: &[&NodeName]) -> bool {
-        let mut hashes: Vec<_> = nodes.iter().map(|node| hash(node.as_str())).collect();
-        hashes.sort_unstable();
-        let nodes = Sample { hashes, is_cut: false };
-        self.near.share_in(&nodes).max(self.far.share_in(&nodes)) >= 1.0
+        let nodes = Sample::whole(nodes);
+        self.near.is_within(&nodes) || self.far.is_within(&nodes)
     }
 
-    /// Whether it has only checks, and one of them fails for most of its hosts.
-    pub(super) fn has_failing_check(&self, snapshot: &Snapshot) -> bool {
-        if self.has_pairs() || self.is_empty() {
-            return false;
-        }
-        snapshot.checks().into_iter().any(|(check, CheckedBy { mut results, .. })| {
-            results.retain(|(host, _)| {
-                self.hosts.is_empty() || self.hosts.has(&hash(host.name.as_str()))
-            });
-            let failed = results.iter().filter(|(_, result)| result.state.is_failed()).count();
-            self.checks.has(&hash(check.without_name())) && failed * 2 > results.len()
+    /// Whether one of its sides is `lost`, and has one of the `own` nodes of an outage. The other side
+    /// must have all the `living` nodes of that outage.
+    pub(super) fn lies_between(
+        &self,
+        lost: &[&NodeName],
+        own: &[&NodeName],
+        living: &[&NodeName],
+    ) -> bool {
+        let [lost, own, living] = [lost, own, living].map(Sample::whole);
+        let sides = [(&self.near, &self.far), (&self.far, &self.near)];
+        sides.into_iter().any(|(side, other)| {
+            side.is_within(&lost) && side.overlaps(&own) && living.is_within(other)
         })
     }
 
@@ -214,7 +237,7 @@ impl Scope {
         if !other.has_pairs() || other.is_within(self) {
             return;
         }
-        let is_crossed = other.crossed_share_in(self).max(self.crossed_share_in(other)) >= MOST;
+        let is_crossed = other.is_crossed_within(self) || self.is_crossed_within(other);
         self.near.add(if is_crossed { &other.far } else { &other.near });
         self.far.add(if is_crossed { &other.near } else { &other.far });
         self.far.hashes.retain(|hash| !self.near.has(hash));
@@ -273,15 +296,15 @@ mod tests {
             cut.pack(&mut packed);
             assert!(packed.len() < 400, "{hosts}: {} bytes", packed.len());
             assert_eq!(Scope::read(&mut Reader(&packed)).as_ref(), Some(&cut));
-            // The other scope, whether it is the same harm, and whether it is a small part.
-            for (other, is_same, is_small) in [
-                (between(zone..hosts, 0..zone), true, false),
-                (between(1..zone, zone..hosts), true, false),
-                (between(0..zone / 2, zone..hosts), false, false),
-                (between(0..1, 1..hosts), false, true),
+            // The other scope, whether it lies within the cut, and whether it resembles it.
+            for (other, is_within, resembles) in [
+                (between(zone..hosts, 0..zone), true, true),
+                (between(0..zone / 2, zone..hosts), true, true),
+                (between(0..zone / 2, zone / 2..hosts), false, true),
+                (between(zone..zone + 2, zone + 2..hosts), false, false),
             ] {
-                let found = (other.is_same(&cut), other.is_small_part_of(&cut));
-                assert_eq!(found, (is_same, is_small), "{hosts}: {other:?}");
+                let found = (other.is_within(&cut), other.resembles(&cut));
+                assert_eq!(found, (is_within, resembles), "{hosts}: {other:?}");
             }
         }
     }

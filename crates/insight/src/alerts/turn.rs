@@ -1,31 +1,28 @@
 //! The wait of this bot before it sends a message that the receiver lacks.
 
-use std::cmp::Ordering;
 use std::time::Duration;
 
-use canary_core::{Attempt, Failure, MemberView, Snapshot, Status, Time, Wall, stable_hash};
+use canary_core::{Attempt, Failure, Snapshot, Time};
 
-use super::round::Round;
+use super::round::Copies;
 use super::sender::Outcome;
 use crate::find::cluster::{pod_network_id, rank_among_lost};
-use crate::model::MODEL;
 use crate::model::limits::{ALERT_TURN, ALERT_TURNS_MAX};
-use crate::types::finding::wall;
-use crate::types::incident::{Culprit, Id, IncidentState};
+use crate::types::incident::{Culprit, IncidentState};
 
 /// The pause after a message that the receiver did not get.
 const RETRIED_AFTER: Duration = Duration::from_secs(5);
 /// The longest pause after one that it refused. It doubles each time: the settings are probably wrong.
 const REFUSED_PAUSE_MAX: Duration = Duration::from_secs(600);
-/// How long a side of a cut waits for a larger one, which may need the turn of its second bot. A cut
-/// of under a minute then gives no second alert.
-const DEFERRED_BY: Duration = Duration::from_secs(25);
 /// The turn of a bot that is alive for the others, and can never learn what they have sent.
 const LONG_TURN: Duration = Duration::from_secs(300);
+/// So many lone bots send to a chat in one long turn.
+const LONE_SENDERS: usize = 5;
 
 /// One message that the receiver lacks.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Turn {
+    due_since: Time,
     /// The turns of the bots count from this time.
     since: Time,
     paused_until: Option<Time>,
@@ -34,13 +31,18 @@ pub(super) struct Turn {
 
 impl Turn {
     pub(super) fn new(since: Time) -> Self {
-        Self { since, paused_until: None, refusals: 0 }
+        Self { due_since: since, since, paused_until: None, refusals: 0 }
     }
 
-    /// Whether the `rank` bots before this one have had their turns, after a further `delay`.
-    pub(super) fn has_come(&self, rank: usize, delay: Duration, now: Time) -> bool {
-        let turn = self.since + delay + ALERT_TURN * rank.min(ALERT_TURNS_MAX) as u32;
-        now >= turn.max(self.paused_until.unwrap_or(turn))
+    pub(super) fn due_since(&self) -> Time {
+        self.due_since
+    }
+
+    /// When the `rank` bots before this one have had their turns, after a `delay` for all.
+    pub(super) fn begins_at(&self, rank: usize, delay: Duration) -> Time {
+        let first = self.since.max(self.due_since + delay);
+        let turn = first + ALERT_TURN * rank.min(ALERT_TURNS_MAX) as u32;
+        turn.max(self.paused_until.unwrap_or(turn))
     }
 
     pub(super) fn has_failed(&self) -> bool {
@@ -61,73 +63,29 @@ impl Turn {
     }
 }
 
-/// How much of the mesh this bot has lost since a fault began. Those that see more send first.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Isolation {
-    #[default]
-    None,
-    /// The other half has the first name.
-    Half,
-    Minority,
-    Alone,
+/// How long a lone bot waits before it sends to a chat, if so many lost nodes come before it by name.
+pub(super) fn lone_turn(rank: usize) -> Duration {
+    (LONG_TURN + ALERT_TURN) * (rank / LONE_SENDERS) as u32
 }
 
-impl Isolation {
-    pub(super) fn since(began: Wall, round: &Round<'_>) -> Self {
-        let Round { snapshot, assessment, now, .. } = round;
-        let (lost, lost_before): (Vec<_>, Vec<_>) =
-            dead(snapshot).partition(|node| wall(node.since, *now) >= began.back(MODEL.together));
-        let Some(first_lost) = lost.iter().map(|node| &node.record.name).min() else {
-            return Self::None;
-        };
-        // With rules, a dead node also hides those behind it.
-        let side = assessment.sight.visible;
-        let lost = assessment.sight.nodes.saturating_sub(side + lost_before.len());
-        let own = snapshot.present().map(|node| &node.record.name).chain([&snapshot.me.name]);
-        match lost.cmp(&side) {
-            Ordering::Greater if side == 1 => Self::Alone,
-            Ordering::Greater => Self::Minority,
-            Ordering::Equal if Some(first_lost) < own.min() => Self::Half,
-            Ordering::Equal | Ordering::Less => Self::None,
-        }
-    }
-
-    /// If a fault `has_pauses`, the others can tell it in those, and this bot learns of that.
-    pub(super) fn delay(self, has_pauses: bool) -> Duration {
-        match self {
-            Self::None => Duration::ZERO,
-            Self::Half => ALERT_TURN,
-            Self::Minority => DEFERRED_BY,
-            Self::Alone if has_pauses => ALERT_TURN * ALERT_TURNS_MAX as u32,
-            Self::Alone => DEFERRED_BY * 2,
-        }
-    }
-}
-
-/// The id of the alerts of all bots that are cut off from most others. They cannot agree on another.
-pub(super) fn cut_off_id() -> Id {
-    Id(stable_hash("cut off from most nodes".bytes()))
-}
-
-/// The nodes that should be there, and that this bot does not hear.
-pub(super) fn dead(snapshot: &Snapshot) -> impl Iterator<Item = &MemberView> {
-    snapshot.nodes().filter(|node| node.status == Status::Dead && node.expected)
-}
-
-/// How long this bot leaves an incident to others that see it, too, and cannot tell it what they have
-/// sent. The incident has been due `since` this time.
-pub(super) fn deferral(
-    incident: &IncidentState,
+/// How long this bot leaves a fault to others that see it, too, and cannot tell it what they have
+/// sent. The fault has been due `since` this time.
+pub(super) fn long_turn(
+    incident: Option<&IncidentState>,
+    is_alone: bool,
     snapshot: &Snapshot,
     since: Time,
-    merges: bool,
+    copies: Copies,
 ) -> Duration {
+    let is_own =
+        incident.map_or(is_alone, |of| of.culprit == Culprit::Node(snapshot.me.name.clone()));
     // The wait has a limit, because a proxy may refuse all bots.
-    if incident.culprit == Culprit::Node(snapshot.me.name.clone()) && is_refused(snapshot) {
+    if is_own && is_refused(snapshot) {
         return LONG_TURN;
     }
     // All bots of a cluster may have this incident.
-    if incident.id == pod_network_id() && !merges {
+    if incident.is_some_and(|incident| incident.id == pod_network_id()) && copies != Copies::Needed
+    {
         return LONG_TURN * rank_among_lost(snapshot, since) as u32;
     }
     Duration::ZERO

@@ -17,6 +17,7 @@ use std::time::Duration;
 use canary_core::limits::ENTRY_BYTES_MAX;
 use canary_core::{NodeName, Now, Snapshot, Time, Topic, Wall, is_invisible, joiners, stable_hash};
 
+pub(crate) use self::marker::ActiveSilences;
 pub use self::marker::{EVERYTHING, SilenceMarker, covers_node};
 
 /// The longest silence. One that is forgotten must not hide faults for long.

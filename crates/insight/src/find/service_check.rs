@@ -26,10 +26,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use canary_core::{CheckedBy, Failure, NodeName, ServiceCheck, Snapshot, Time};
 
 use self::cluster::ClusterChecks;
+pub(crate) use self::cluster::{POD_CHANGE_MAX, join_node_ports};
 use self::column::CheckColumn;
-use self::crossing::Crossing;
+use self::crossing::{Crossing, Successes};
 use self::failing::FailingCheck;
 use self::impaired::ImpairedPaths;
+pub(crate) use self::lasting::culprit_of;
 use self::lasting::{LastingProblems, works};
 use self::needs::LackingHosts;
 use self::repairs::Repairs;
@@ -48,6 +50,7 @@ pub(crate) struct ServiceFaults {
     repairs: Repairs,
     /// The recent results of each check that has failures.
     columns: BTreeMap<ServiceCheck, CheckColumn>,
+    successes: Successes,
     cluster: ClusterChecks,
     lasting: LastingProblems,
     impaired: ImpairedPaths,
@@ -62,8 +65,6 @@ struct CheckInputs<'a> {
     checks: &'a CheckResults,
     /// The findings of earlier sources.
     faults: &'a [Finding],
-    /// For each of them that breaks the network of some hosts, these hosts.
-    cut_off: &'a [BTreeSet<NodeName>],
     snapshot: &'a Snapshot,
 }
 
@@ -88,7 +89,7 @@ impl ServiceFaults {
             self.lasting.read(&checks, tracker, snapshot);
             let unseen = tracker.previous().filter(|finding| has_lost_results(finding, &checks));
             output.findings.extend(unseen.cloned());
-            let inputs = CheckInputs { checks: &checks, faults, cut_off: &cut_off, snapshot };
+            let inputs = CheckInputs { checks: &checks, faults, snapshot };
             self.add_failing(inputs, tracker, &mut output);
             let failing: Vec<_> = output.findings.iter().filter_map(due).collect();
             self.impaired.read(inputs, &failing, tracker);
@@ -114,6 +115,7 @@ impl ServiceFaults {
 
     fn read(&mut self, checks: &CheckResults, snapshot: &Snapshot) {
         self.read_at = Some(snapshot.now.time);
+        self.successes.read(checks);
         let mut before = std::mem::take(&mut self.columns);
         let flaky = before.iter().filter(|(_, column)| column.is_flaky());
         let flaky_servers: BTreeSet<_> = flaky.map(|(check, _)| check.host().to_owned()).collect();
@@ -138,7 +140,7 @@ impl ServiceFaults {
             failing.extend(FailingCheck::new(check, &checks[check], column, snapshot));
         }
         let Crossing { mut explained, hosts } =
-            crossing::remove_explained(&mut failing, inputs, output);
+            crossing::remove_explained(&mut failing, &self.successes, inputs, output);
         self.repairs.add_cut_off(hosts.iter(), snapshot.now.time);
 
         let lacking = LackingHosts::new(&failing, checks);

@@ -120,7 +120,8 @@ impl Networks {
                 is_green = false;
                 summary = wording::declared::of_network(&name, gap);
             }
-            states.push(NetworkState { name, prefix, address, is_green, summary, state });
+            let hidden = own.map(|own| own.assessment.reach.hidden.clone()).unwrap_or_default();
+            states.push(NetworkState { name, prefix, address, is_green, summary, state, hidden });
         }
         states
     }

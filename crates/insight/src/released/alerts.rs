@@ -5,7 +5,9 @@ use std::sync::Arc;
 use canary_core::{SentAlerts, Snapshot, Time};
 
 use super::{Incident, Report};
-use crate::alerts::{AlertFilter, AlertScheduler, DueAlert, MessageKind, Outcome, sent_alerts};
+use crate::alerts::{
+    AlertFilter, AlertScheduler, Copies, Down, DueAlert, MessageKind, Outcome, sent_alerts,
+};
 use crate::types::incident::Severity;
 
 /// A message that a receiver needs.
@@ -44,7 +46,8 @@ impl AlertPlanner {
     /// Creates a sender that knows of no alert. `receiver` identifies the receiver. If it `forgets`
     /// alerts, open ones are repeated.
     pub fn new(receiver: u64, forgets: bool) -> Self {
-        Self { receiver, scheduler: AlertScheduler::new(receiver, AlertFilter::AT_ONCE, forgets) }
+        let copies = if forgets { Copies::Needed } else { Copies::Shown };
+        Self { receiver, scheduler: AlertScheduler::new(receiver, AlertFilter::AT_ONCE, copies) }
     }
 
     /// Declares that these bits of each id name one of several receivers.
@@ -57,13 +60,13 @@ impl AlertPlanner {
 
     /// The messages that this bot has to send now, the most severe incidents first.
     pub fn due(&mut self, snapshot: &Snapshot, report: &Report) -> Vec<AlertMessage> {
-        let due = self.scheduler.due(snapshot, &report.to_assessment());
+        let due = self.scheduler.due(snapshot, &report.to_assessment(), &Down::default());
         due.iter().map(AlertMessage::from_inner).collect()
     }
 
     /// Notes that the receiver accepted a message of [`Self::due`].
     pub fn sent(&mut self, message: &AlertMessage, now: Time) {
-        self.scheduler.sent(&message.to_inner(), now);
+        self.scheduler.record(&message.to_inner(), Outcome::Accepted, now);
     }
 
     /// Notes that the receiver did not get a message of [`Self::due`].

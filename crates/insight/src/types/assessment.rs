@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use canary_core::{Now, Wall};
+use canary_core::{NodeName, Now, Wall};
 
 use crate::types::facts::Hold;
 use crate::types::facts::coverage::{Coverage, Sight};
@@ -71,6 +71,8 @@ pub struct NetworkState {
     pub summary: String,
     /// How far the whole mesh measures it.
     pub state: State,
+    /// The nodes to which only dead ones lead in it, sorted.
+    pub hidden: Vec<NodeName>,
 }
 
 impl Assessment {

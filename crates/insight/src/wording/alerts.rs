@@ -3,8 +3,10 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use canary_core::{NodeName, Wall};
+
 use super::headline::{Tense, on_network};
-use super::phrase::{count, list};
+use super::phrase::{clock, count, inflect, list};
 use crate::model::harm::Activity;
 use crate::model::limits::{CHECKS_LISTED, NAMES_LISTED};
 use crate::types::incident::{Confidence, Course, Culprit, IncidentState, IncidentText, Kind};
@@ -108,6 +110,40 @@ fn harm(incident: &IncidentState, tense: Tense) -> String {
     };
     let on = incident.network.as_deref().map(on_network).unwrap_or_default();
     format!("Some connections among {} {effect}{on}", count(nodes.len(), "node"))
+}
+
+/// Describes dead hosts that no incident explains.
+pub(crate) fn describe_lost_hosts(incident: &mut IncidentState, now: Wall) {
+    let hosts = incident.culprit.nodes();
+    let have = inflect(hosts.len(), "has", "have");
+    let on = incident.network.as_deref().map(on_network).unwrap_or_default();
+    let since = clock(incident.since, now);
+    incident.text.summary =
+        format!("{} {have} been unreachable{on} since {since}. {NO_CAUSE}", list(hosts));
+}
+
+/// Describes failing checks that have no incident of their own.
+pub(crate) fn describe_failing_checks(incident: &mut IncidentState, now: Wall) {
+    let have = inflect(incident.checks.len(), "has", "have");
+    let since = clock(incident.since, now);
+    incident.text.summary = format!("{} {have} failed since {since}. {NO_CAUSE}", incident.culprit);
+}
+
+const NO_CAUSE: &str = "No separate cause is known.";
+
+/// Begins a summary with the loss of most nodes, and returns that as a headline. A bot cannot tell
+/// whether its own `side` is cut off, or the others are dead.
+pub(crate) fn add_cut(incident: &mut IncidentState, side: &[NodeName], lost: usize) -> String {
+    let reach = inflect(side.len(), "reaches", "reach");
+    let headline = format!("{} {reach} none of the other {}", list(side), count(lost, "node"));
+    incident.text.summary = format!("{headline}. {}", incident.text.summary);
+    headline
+}
+
+/// Names the victims that are new, if an earlier alert has named others of the same incident.
+pub(crate) fn add_new(headline: &mut String, incident: &mut IncidentState, new: &BTreeSet<String>) {
+    *headline += &format!(" (new: {})", list(new));
+    incident.text.summary += &format!(" New since the earlier alert: {}.", list(new));
 }
 
 /// Describes a fault that this bot has not seen, and returns its headline.

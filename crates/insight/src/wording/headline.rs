@@ -74,6 +74,9 @@ impl Headline<'_> {
         let is_shared = self.culprit.is_shared();
         match kind {
             Kind::BotDown => format!("{who}: the bot {is} down"),
+            Kind::NodeUnreachable if self.culprit.nodes().len() > 1 => {
+                format!("{who} {are} unreachable")
+            }
             Kind::NodeUnreachable => format!("{who} {is} unreachable"),
             Kind::HostCutOff => format!("{who} {is} cut off from all other nodes"),
             Kind::InboundBroken => format!("Other nodes {cannot} connect to {who}"),

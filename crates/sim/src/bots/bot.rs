@@ -21,6 +21,8 @@ pub(super) struct Bot {
     pub(super) run: u64,
     pub(super) monitor: Monitor,
     pub(super) observation: Option<Observation>,
+    /// Whether its alerts get no findings of its diagnosis.
+    pub(super) finds_nothing: bool,
     started: Duration,
     observation_due: Duration,
     /// The history is written when this minute is over.
@@ -36,6 +38,7 @@ impl Bot {
             run: world.run_of(host),
             monitor,
             observation: None,
+            finds_nothing: false,
             started: world.elapsed(),
             observation_due: Duration::ZERO,
             minute: Minute::of(world.wall()),
@@ -66,9 +69,12 @@ impl Bot {
             let observation = self.monitor.observe(&main, &snapshots);
             self.observation_due = world.elapsed() + pause_after(observation.main.assessment.sight);
             self.observation = Some(observation);
+            if self.finds_nothing {
+                self.monitor.discard_findings();
+            }
         }
         for (position, pager) in pagers.iter_mut().enumerate() {
-            self.send(position, pager, &main, world);
+            self.send(position, pager, &main, &snapshots, world);
         }
         self.carry_out(world, main.now, directory.as_deref_mut());
         let minute = Minute::of(main.now.wall);
@@ -107,10 +113,17 @@ impl Bot {
     }
 
     /// Carries out the requests for one receiver, until one of them takes time.
-    fn send(&mut self, position: usize, pager: &mut Pager, main: &Snapshot, world: &World) {
+    fn send(
+        &mut self,
+        position: usize,
+        pager: &mut Pager,
+        main: &Snapshot,
+        further: &BTreeMap<String, Arc<Snapshot>>,
+        world: &World,
+    ) {
         loop {
             // While a call is under way, the monitor only notes that it still waits.
-            if let Some(request) = self.monitor.next_request(position, main) {
+            if let Some(request) = self.monitor.next_request(position, main, further) {
                 self.calls.insert(position, Call::new(request, self.host, world));
             }
             let Some(call) = self.calls.get_mut(&position) else { return };

@@ -5,7 +5,9 @@ use std::time::Duration;
 
 use canary_core::Wall;
 use canary_insight::setup::DeliveryFailure;
-use canary_insight::{AlertFilter, Answer, DueAlert, Receiver, Request, Severity, Undelivered};
+use canary_insight::{
+    AlertFilter, Answer, Copies, DueAlert, Receiver, Request, Severity, Undelivered,
+};
 use fastrand::Rng;
 
 use super::inbox::{Behaviour, Inbox, Message};
@@ -101,8 +103,12 @@ impl Pager {
         if self.inbox.behaviour == Behaviour::CriticalOnly {
             filter.severity_min = Severity::Critical;
         }
-        let forgets = self.inbox.behaviour == Behaviour::Forgetful;
-        Receiver { id: self.id, file_id: self.id, forgets, filter }
+        let copies = match self.inbox.behaviour {
+            Behaviour::Chat => Copies::Shown,
+            Behaviour::CriticalOnly | Behaviour::IgnoresOpen => Copies::Ignored,
+            Behaviour::Forgetful => Copies::Needed,
+        };
+        Receiver { id: self.id, file_id: self.id, copies, filter }
     }
 
     /// Ends the alerts that it forgets.

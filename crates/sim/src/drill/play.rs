@@ -5,15 +5,17 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use canary_core::{Config, Failure, Target};
-use canary_insight::Id;
 use canary_insight::silences::Silence;
+use canary_insight::{Decision, Id, Reason};
 use fastrand::Rng;
 
+use super::Drill;
 use super::company::{Company, STORAGE, Service};
 use super::record::{Fault, Harm, Moment, Record};
 use super::step::{Damage, Part, Step};
 use super::wiring::{Broken, Path, Wiring};
 use crate::bots::{Bots, Condition, FurtherNetwork, Pager};
+use crate::trial::Detail;
 use crate::world::{Clock, Effect, HostId, Impairment, Line, Link, Starvation, World};
 
 // All times are in seconds.
@@ -38,13 +40,15 @@ struct Player<'a> {
     moment: Option<Arc<Moment>>,
     /// The incidents that are open on any bot.
     incidents: BTreeSet<Id>,
+    /// The decisions that any bot has made, in words. `None` if no script is wanted.
+    decisions: Option<BTreeSet<String>>,
     record: Record,
 }
 
-pub(super) fn play(company: &Company, steps: &[Step], seed: u64) -> Record {
-    let mut player = Player::new(company, seed);
+pub(super) fn play(drill: &Drill, detail: Detail) -> Record {
+    let mut player = Player::new(drill, detail);
     player.pass(WARM_UP);
-    for step in steps {
+    for step in &drill.steps {
         player.take(*step);
     }
     player.settle(CALM_AT_END);
@@ -109,10 +113,12 @@ fn impairment(company: &Company, broken: Broken, path: fn(usize, usize) -> Path)
 }
 
 impl<'a> Player<'a> {
-    fn new(company: &'a Company, seed: u64) -> Self {
+    fn new(drill: &'a Drill, detail: Detail) -> Self {
+        let Drill { ref company, seed, is_undiagnosed, .. } = *drill;
         let receivers = company.receivers.iter().zip(0..);
         let pagers = receivers.map(|(of, number)| Pager::new(seed << 8 | number, of.behaviour));
         let mut bots = Bots::new(pagers.collect());
+        bots.find_nothing = is_undiagnosed;
         bots.further = company.has_storage.then(|| storage_network(company, seed));
         let mut player = Self {
             company,
@@ -122,6 +128,7 @@ impl<'a> Player<'a> {
             silences: Vec::new(),
             moment: None,
             incidents: BTreeSet::new(),
+            decisions: (detail == Detail::Script).then(BTreeSet::new),
             record: Record::default(),
         };
         for host in company.hosts() {
@@ -179,6 +186,7 @@ impl<'a> Player<'a> {
             self.moment = Some(moment);
             self.bots.run_second(&mut self.world);
             self.note_incidents();
+            self.note_decisions();
         }
     }
 
@@ -195,6 +203,32 @@ impl<'a> Player<'a> {
                 }
             }
         }
+    }
+
+    /// Adds each new reason for a message, or against one, to the script.
+    fn note_decisions(&mut self) {
+        let Some(before) = self.decisions.take() else { return };
+        let mut decisions = BTreeSet::new();
+        for host in self.running() {
+            let receivers = 0..self.company.receivers.len();
+            let Some(monitor) = self.bots.monitor(HostId(host)) else { continue };
+            for receiver in receivers {
+                for Decision { victim, reason } in monitor.decisions(receiver) {
+                    let reason = match reason {
+                        Reason::WaitingUntil(_, wait) => format!("Waiting({wait:?})"),
+                        Reason::Failed(_) => "Failed".to_owned(),
+                        Reason::CoveredBy(alert) => format!("CoveredBy({alert})"),
+                        reason => format!("{reason:?}"),
+                    };
+                    let text = format!("for #{receiver} about {victim}: {reason}");
+                    if decisions.insert(text.clone()) && !before.contains(&text) {
+                        let text = format!("    {} decides {text}", self.company.name(host));
+                        self.record.steps.push((self.record.moments.len(), text));
+                    }
+                }
+            }
+        }
+        self.decisions = Some(decisions);
     }
 
     fn settle(&mut self, calm: usize) {

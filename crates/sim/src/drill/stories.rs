@@ -256,6 +256,7 @@ impl Story {
             seed,
             company: (self.company)(),
             steps: (self.steps)(),
+            is_undiagnosed: false,
         }
     }
 }

@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex};
 
 use canary_api::{Content, read_released_alerts, receiver_settings, released_alerts_file};
 use canary_core::Snapshot;
-use canary_insight::{Monitor, NetworkSetting, Observation, Output};
+use canary_insight::{Monitor, NetworkSetting, Observation, Output, Request};
 use canary_net::clock;
 use canary_node::{Reader, order_search};
 
@@ -55,11 +55,22 @@ impl Driver {
     }
 
     pub(super) fn observe(&self) -> Observation {
+        let further = self.further_snapshots();
+        self.call(|monitor, main| monitor.observe(main, &further))
+    }
+
+    /// See [`Monitor::next_request`].
+    pub(crate) fn next_request(&self, receiver: usize) -> Option<Request> {
+        let further = self.further_snapshots();
+        self.call(|monitor, main| monitor.next_request(receiver, main, &further))
+    }
+
+    fn further_snapshots(&self) -> BTreeMap<String, Arc<Snapshot>> {
         let mut snapshots = BTreeMap::new();
         for Further { network, reader, .. } in &self.further {
             snapshots.extend(reader.as_ref().map(|own| (network.name.clone(), own.snapshot())));
         }
-        self.call(|monitor, main| monitor.observe(main, &snapshots))
+        snapshots
     }
 
     /// Asks the monitor without changing it.

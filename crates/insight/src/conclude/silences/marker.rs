@@ -122,6 +122,43 @@ fn describe(silence: &Silence, now: Now) -> String {
     wording::silence(&silence.reason, &silence.by, until, now.wall)
 }
 
+/// The silences that are active now. Each method returns the description of the one that applies.
+pub(crate) struct ActiveSilences<'a> {
+    silences: Vec<&'a Silence>,
+    snapshot: &'a Snapshot,
+    /// With the clock of the mesh.
+    now: Now,
+}
+
+impl<'a> ActiveSilences<'a> {
+    pub(crate) fn new(all: &'a [Silence], snapshot: &'a Snapshot, now: Now) -> Self {
+        let silences = all.iter().filter(|one| one.is_active(snapshot.now.time)).collect();
+        Self { silences, snapshot, now }
+    }
+
+    pub(crate) fn of_node(&self, node: &Record) -> Option<String> {
+        let found = self.silences.chunks(1).find(|one| self.part(one).has_node(node))?;
+        Some(describe(found[0], self.now))
+    }
+
+    /// That of the check itself, or of the nodes on which its service runs.
+    pub(crate) fn of_check(&self, check: &ServiceCheck, by: &CheckedBy) -> Option<String> {
+        let last = self.silences.last()?;
+        let own = self.silences.chunks(1).find(|one| self.part(one).has_service(check, by));
+        let is_covered = self.part(&self.silences).has_service(check, by);
+        is_covered.then(|| describe(own.map_or(last, |one| one[0]), self.now))
+    }
+
+    /// Whether this bot hears only nodes that are covered. It does not hear the `hidden` ones.
+    pub(crate) fn cover_side(&self, hidden: &[NodeName]) -> bool {
+        SilencedPart { hidden, ..self.part(&self.silences) }.has_side()
+    }
+
+    fn part<'b>(&'b self, silences: &'b [&'b Silence]) -> SilencedPart<'b> {
+        SilencedPart { silences, snapshot: self.snapshot, hidden: &[], was_planned: false }
+    }
+}
+
 /// The part of the mesh that some silences cover together.
 #[derive(Clone, Copy)]
 struct SilencedPart<'a> {
@@ -146,12 +183,17 @@ impl<'a> SilencedPart<'a> {
     }
 
     fn includes(&self, incident: &IncidentState) -> bool {
-        // A bot that hears only covered nodes cannot tell their outage from that of all others.
-        let mut heard = self.snapshot.present().map(|member| &member.record);
         self.has_culprit(&incident.culprit)
             || self.has_entry(EVERYTHING)
-            || self.has_node(&self.snapshot.me) && heard.all(|node| self.has_node(node))
+            || self.has_side()
             || incident.subkind == Some(Subkind::CheckFailed) && self.has_checks(&incident.checks)
+    }
+
+    /// A bot that hears only covered nodes cannot tell their outage from that of all others.
+    fn has_side(&self) -> bool {
+        let present = self.snapshot.present().map(|member| &member.record);
+        let mut heard = present.filter(|node| self.hidden.binary_search(&node.name).is_err());
+        self.has_node(&self.snapshot.me) && heard.all(|node| self.has_node(node))
     }
 
     fn has_culprit(&self, culprit: &Culprit) -> bool {
@@ -177,13 +219,17 @@ impl<'a> SilencedPart<'a> {
         existing.into_iter().all(|check| self.has_check(check, &all[check]))
     }
 
-    /// Whether a check is covered, runs on a covered node, or fails only for such nodes.
-    fn has_check(&self, check: &ServiceCheck, by: &CheckedBy) -> bool {
-        if self.entries().any(|entry| check.is_called(entry)) || self.has_host(check.host()) {
-            return true;
-        }
+    /// Whether a check is covered, or runs on a covered node.
+    fn has_service(&self, check: &ServiceCheck, by: &CheckedBy) -> bool {
         let hosts = by.results.iter().map(|(host, _)| host).chain(&by.others);
-        if hosts.take(RESOLVING_HOSTS_MAX).any(|host| self.resolves_to_covered(host, check)) {
+        self.entries().any(|entry| check.is_called(entry))
+            || self.has_host(check.host())
+            || hosts.take(RESOLVING_HOSTS_MAX).any(|host| self.resolves_to_covered(host, check))
+    }
+
+    /// The same, or whether it fails only for covered nodes.
+    fn has_check(&self, check: &ServiceCheck, by: &CheckedBy) -> bool {
+        if self.has_service(check, by) {
             return true;
         }
         let failed: Vec<_> = by.results.iter().filter(|(_, one)| one.state.is_failed()).collect();

@@ -108,6 +108,12 @@ impl Clusters {
         }
     }
 
+    /// Whether Kubernetes may be removing a node that has been unreachable for this long.
+    pub(crate) fn may_remove(&self, node: &NodeName, time: Duration, snapshot: &Snapshot) -> bool {
+        let is_in_cluster = self.nodes.contains(node) || self.listed(node).is_some();
+        is_in_cluster && !self.is_expected(node, time, snapshot)
+    }
+
     /// Whether the cluster still expects a node that has been unreachable for this long.
     fn is_expected(&self, node: &NodeName, unreachable_for: Duration, snapshot: &Snapshot) -> bool {
         if let Some(phase) = self.phase(node, snapshot) {

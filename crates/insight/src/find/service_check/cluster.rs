@@ -21,7 +21,7 @@ use crate::types::incident::{Culprit, Kind, Severity};
 
 /// Pods of DNS and kube-proxy are replaced, and it takes time until the bots know that. So a fault
 /// that may be such a change must last this long.
-const CHANGE_MAX: Duration = Duration::from_secs(40);
+pub(crate) const POD_CHANGE_MAX: Duration = Duration::from_secs(40);
 
 /// The state of the checks in a cluster.
 #[derive(Debug, Default)]
@@ -68,7 +68,7 @@ impl ClusterChecks {
         if keep_broken_dns_pods(checks, faults) {
             self.dns_explained_at = Some(now);
         }
-        if self.dns_explained_at.is_some_and(|at| now.since(at) < CHANGE_MAX / 2) {
+        if self.dns_explained_at.is_some_and(|at| now.since(at) < POD_CHANGE_MAX / 2) {
             checks.retain(|check, _| !matches!(check.kind(), NameServer | Dns));
             self.is_dns_broken = true;
         }
@@ -111,7 +111,7 @@ impl ClusterChecks {
         let is_of_one_pod =
             [DnsPod, KubeProxy, NodePort].into_iter().any(|kind| has(together, kind));
         let may_be_change = is_of_one_pod || together[0].scope != Scope::Service;
-        if may_be_change && together.iter().all(|one| now.since(one.since) < CHANGE_MAX) {
+        if may_be_change && together.iter().all(|one| now.since(one.since) < POD_CHANGE_MAX) {
             finding.hold(Hold::PodMayBeReplaced);
         }
     }
@@ -171,7 +171,7 @@ fn leave_out_hosts_without_services(checks: &mut CheckResults) {
 
 /// Makes one check of each NodePort. Its results are about the nodes that have the port, and not
 /// about the bots that measure.
-fn join_node_ports(checks: &mut CheckResults, faults: &[Finding], snapshot: &Snapshot) {
+pub(crate) fn join_node_ports(checks: &mut CheckResults, faults: &[Finding], snapshot: &Snapshot) {
     let mut ports = CheckResults::new();
     for (check, by) in checks.iter().filter(|(check, _)| check.kind() == NodePort) {
         if !is_behind_cut(check, faults)

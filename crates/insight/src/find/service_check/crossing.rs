@@ -1,13 +1,15 @@
 //! Checks that only fail because their packets cross a fault of the network. They are evidence of
 //! that fault, and get no finding.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-use canary_core::{CheckKind, Failure, NodeName, Now, ServiceCheck};
+use canary_core::{
+    CheckKind, CheckState, Failure, NodeName, Now, ServiceCheck, Snapshot, Status, Time, Wall,
+};
 
 use super::failing::FailingCheck;
-use super::{CheckInputs, remark};
-use crate::model::limits::CHECKS_MISSING_MAX;
+use super::{CheckInputs, CheckResults, remark};
+use crate::model::limits::{CHECK_ATTEMPT, CHECKS_MISSING_MAX};
 use crate::model::{Layer, MODEL};
 use crate::types::facts::service_check::{CheckRemark, Scope};
 use crate::types::facts::{Hold, Statement};
@@ -32,6 +34,49 @@ pub(super) fn cut_off_hosts(fault: &Finding) -> Option<BTreeSet<NodeName>> {
     Some(hosts.iter().cloned().collect())
 }
 
+/// When each check last worked for each host that has it.
+#[derive(Debug, Default)]
+pub(super) struct Successes(BTreeMap<ServiceCheck, BTreeMap<NodeName, Time>>);
+
+impl Successes {
+    pub(super) fn read(&mut self, checks: &CheckResults) {
+        let mut before = std::mem::take(&mut self.0);
+        for (check, by) in checks {
+            let mut known = before.remove(check).unwrap_or_default();
+            let mut hosts = BTreeMap::new();
+            for (host, result) in &by.results {
+                // A gateway without a round trip may only be remembered.
+                let has_answered = match result.state {
+                    CheckState::Ok(None) => check.kind() != CheckKind::Gateway,
+                    state => !state.is_failed(),
+                };
+                let earlier = known.remove(&host.name);
+                let latest = if has_answered { Some(result.at) } else { earlier };
+                hosts.extend(latest.map(|at| (host.name.clone(), at)));
+            }
+            self.0.insert(check.clone(), hosts);
+        }
+    }
+
+    /// Whether a check began to fail with a fault. An outage explains none that has worked since it
+    /// began, and none that failed long before.
+    fn began_with(&self, check: &FailingCheck<'_>, fault: &Finding, snapshot: &Snapshot) -> bool {
+        let now = snapshot.now;
+        let is_hard = matches!(fault.layer(), None | Some(Layer::Failing));
+        let Some(since) = fault.since.filter(|_| is_hard) else { return true };
+        let hosts = self.0.get(check.check);
+        let worked = check.names().filter_map(|host| hosts?.get(host)).max();
+        // A cut that has grown keeps the time of its first part.
+        let lost = snapshot.nodes().filter(|node| node.status == Status::Dead);
+        let own = lost.filter(|node| fault.pairs.have_node(&node.record.name));
+        let grown_at = own.map(|node| wall(node.evidence_at, now)).fold(since, Wall::max);
+        let has_worked = worked.is_some_and(|at| wall(*at, now).since(grown_at) > CHECK_ATTEMPT);
+        let mut beginnings = check.hosts.iter().map(|host| wall(host.result.since, now));
+        let is_older = beginnings.any(|began| since.since(began) > CHECKS_MISSING_MAX);
+        !has_worked && (!is_older || check.is_impaired())
+    }
+}
+
 /// The checks that faults of the network explain.
 #[derive(Debug, Default)]
 pub(super) struct Crossing {
@@ -44,20 +89,24 @@ pub(super) struct Crossing {
 /// Removes the checks that a fault explains, and adds them to the evidence of that fault.
 pub(super) fn remove_explained(
     failing: &mut Vec<FailingCheck<'_>>,
-    CheckInputs { faults, cut_off, snapshot, .. }: CheckInputs<'_>,
+    successes: &Successes,
+    CheckInputs { faults, snapshot, .. }: CheckInputs<'_>,
     output: &mut SourceOutput,
 ) -> Crossing {
     let mut crossing = Crossing::default();
+    let cut_off: Vec<_> = faults.iter().map(cut_off_hosts).collect();
     for one in std::mem::take(failing) {
         if one.kind() == CheckKind::Gateway {
             name_gateway(&one, faults, output);
         }
-        if cut_off.iter().any(|hosts| one.names().all(|host| hosts.contains(host))) {
+        let mut causes =
+            (0..faults.len()).filter(|at| successes.began_with(&one, &faults[*at], snapshot));
+        let mut cuts = causes.clone().filter_map(|position| cut_off[position].as_ref());
+        if cuts.any(|hosts| one.names().all(|host| hosts.contains(host))) {
             crossing.explained.push(one.check.clone());
             continue;
         }
-        let Some(position) = faults.iter().position(|fault| crosses(&one, fault, snapshot.now))
-        else {
+        let Some(position) = causes.find(|at| crosses(&one, &faults[*at], snapshot.now)) else {
             failing.push(one);
             continue;
         };

@@ -91,7 +91,10 @@ pub(super) fn from_checks(
     let facts = facts(together, checks);
     let since = together.iter().map(|one| one.since).min().unwrap_or(now.time);
     let culprit = culprit(together, &facts.hosts);
-    let is_critical = facts.hosts.len() > 1 && together.iter().any(|one| one.fails_often);
+    let is_critical = together.iter().any(|one| {
+        let is_for_all = one.hosts.len() == one.measured + one.missing;
+        one.fails_often && (facts.hosts.len() > 1 || is_for_all)
+    });
     let failures = together.iter().flat_map(|one| &one.hosts);
     let mut finding = Finding {
         key,

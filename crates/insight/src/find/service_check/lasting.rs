@@ -113,7 +113,7 @@ impl LastingProblems {
 }
 
 /// Blames checks by their names. It is the label of an alert, so many are only counted.
-pub(super) fn culprit_of<'a>(checks: impl IntoIterator<Item = &'a ServiceCheck>) -> Culprit {
+pub(crate) fn culprit_of<'a>(checks: impl IntoIterator<Item = &'a ServiceCheck>) -> Culprit {
     let titles: Vec<_> = checks.into_iter().map(ServiceCheck::title).collect();
     Culprit::Target(match titles.len() {
         ..=CHECKS_LISTED => titles.join(", "),

@@ -135,7 +135,9 @@ impl Repairs {
             let of_services = needed.iter().filter_map(|(_, by)| recovery(by, name)).max();
             // This bot may have started after the fault, or have been on the other side of it.
             let returned = snapshot.member(name).map(|member| member.since);
-            let repaired = of_services.max(returned).max(self.hosts.get(name).copied());
+            // A cut that lasts, and does not explain this check, is no reason to wait.
+            let of_network = self.hosts.get(name).copied().filter(|at| *at < snapshot.now.time);
+            let repaired = of_services.max(returned).max(of_network);
             repaired.is_none_or(|at| host.result.at > at + CHECK_ATTEMPT)
         })
     }

@@ -187,7 +187,7 @@ impl Pairs {
 
     /// Whether a node is on one of the two sides.
     pub(crate) fn have_node(&self, node: &NodeName) -> bool {
-        self.sources.contains(node) || self.targets.contains(node)
+        self.sources.binary_search(node).is_ok() || self.targets.binary_search(node).is_ok()
     }
 
     /// Whether all pairs of `others` are included.

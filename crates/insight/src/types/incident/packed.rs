@@ -4,7 +4,9 @@
 
 mod state;
 
-use canary_core::{NodeName, Reader, put_varint};
+use std::time::Duration;
+
+use canary_core::{NodeName, Reader, Wall, put_varint};
 
 pub(crate) use self::state::{put_state, read_state, shifted};
 use super::{Culprit, Group, Kind, SUBKINDS, Severity, Subkind};
@@ -37,6 +39,15 @@ pub(crate) fn read_optional_text(reader: &mut Reader<'_>) -> Option<Option<Strin
 
 pub(crate) fn read_flag(reader: &mut Reader<'_>) -> Option<bool> {
     Some(reader.byte().ok()? != 0)
+}
+
+/// A time travels as its age, so wrong clocks do not matter.
+pub(crate) fn put_age(out: &mut Vec<u8>, time: Wall, now: Wall) {
+    put_varint(out, now.since(time).as_millis() as u64);
+}
+
+pub(crate) fn read_age(reader: &mut Reader<'_>, packed_at: Wall) -> Option<Wall> {
+    Some(packed_at.back(Duration::from_millis(reader.varint().ok()?)))
 }
 
 pub(crate) fn put_names(out: &mut Vec<u8>, names: &[NodeName]) {

@@ -1,0 +1,245 @@
+//! Collects the facts about each victim that [`decide`](super::decision::decide) needs.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use canary_core::Time;
+
+use super::decision::{Case, Wait};
+use super::down::{Excuse, Failure};
+use super::harm::Harm;
+use super::isolation::{Cut, Isolation};
+use super::ledger::Ledger;
+use super::round::{Copies, Round};
+use super::scope::near_side;
+use super::turn::{lone_turn, long_turn};
+use super::victim::{Victim, VictimId};
+use crate::find::cluster::pod_network_id;
+use crate::model::limits::{ALERT_QUIET_MIN, ALERT_TURN, CHECK_ATTEMPT, CLOSE_AFTER};
+use crate::types::incident::{Id, Severity};
+
+/// How long a message waits for the diagnosis. A repair is known 5 s after the wait, so a message is
+/// at most 20 s late.
+const DIAGNOSIS_WAIT: Duration = Duration::from_secs(15);
+/// A bot that is cut off waits for up to three such steps, so that the best view arrives first.
+const LARGER_SIDE_STEP: Duration = Duration::from_millis(3300);
+
+/// The open alerts to which one incident belongs.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Belonging {
+    /// The most severe one.
+    pub(super) alert: Option<(Option<Severity>, Id)>,
+    /// A warning that is about the same harm.
+    pub(super) warning: Option<Id>,
+}
+
+/// The alert in which a victim is named.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Destination {
+    New,
+    /// That of all bots that are cut off from most others.
+    Shared,
+    /// This open warning, which becomes critical.
+    Raised(Id),
+}
+
+/// A victim, and its place in a message.
+#[derive(Clone, Debug)]
+pub(super) struct Candidate {
+    pub(super) id: VictimId,
+    pub(super) case: Case,
+    /// The position of the incident that describes it.
+    pub(super) harm: Option<usize>,
+    pub(super) destination: Destination,
+    pub(super) isolation: Isolation,
+}
+
+/// The inputs.
+pub(super) struct Facts<'a> {
+    pub(super) harms: &'a [Harm],
+    /// One for each harm.
+    pub(super) belongings: &'a [Belonging],
+    pub(super) ledger: &'a Ledger,
+    pub(super) round: &'a Round<'a>,
+}
+
+impl Facts<'_> {
+    /// The cut that began with the first lost host that needs a message.
+    pub(super) fn cut(&self) -> Option<Cut> {
+        let lost = self.round.down.failures.iter().filter(|(id, failure)| {
+            failure.goes_on()
+                && failure.main_host().is_some()
+                && failure.excuse.is_none()
+                && self.covering_alert(**id).is_none()
+        });
+        let began = lost.map(|(_, failure)| failure.began).min()?;
+        self.round.is_grouping().then(|| self.round.cut_since(began))
+    }
+
+    /// All hosts and checks that fail, and all incidents. The most important comes first.
+    pub(super) fn candidates(&self, cut: Option<&Cut>) -> Vec<Candidate> {
+        let mut words = BTreeMap::new();
+        for (position, harm) in self.harms.iter().enumerate().rev() {
+            if harm.has_words() {
+                words.extend(harm.victims.iter().map(|victim| (*victim, position)));
+            }
+        }
+        let mut candidates = Vec::new();
+        for (id, failure) in &self.round.down.failures {
+            let harm = words.get(id).copied();
+            // A check that fails for one host needs an incident of its own.
+            let is_down = failure.severity() == Severity::Critical;
+            if !failure.is_repaired && (is_down || harm.is_some()) {
+                candidates.push(self.of_failure(*id, failure, harm, cut));
+            }
+        }
+        candidates.extend((0..self.harms.len()).filter_map(|harm| self.of_pairs(harm, cut)));
+        candidates.sort_by_key(|candidate| candidate.harm.unwrap_or(usize::MAX));
+        candidates
+    }
+
+    fn covering_alert(&self, victim: VictimId) -> Option<Id> {
+        let mut open = self.ledger.alerts().filter(|alert| alert.is_open);
+        open.find(|alert| alert.cover.covers(victim)).map(|alert| alert.id)
+    }
+
+    fn of_failure(
+        &self,
+        id: VictimId,
+        failure: &Failure,
+        harm: Option<usize>,
+        cut: Option<&Cut>,
+    ) -> Candidate {
+        // After an excuse, only a new attempt shows that the fault lasts.
+        let mut lasts_at = failure.down.start + self.round.filter.wait;
+        if let Some(at) = failure.excused_at {
+            lasts_at = lasts_at.max(at + CHECK_ATTEMPT);
+        }
+        let has_lasted = failure.down.end.max(failure.down.start) >= lasts_at;
+        // The warning of a check that is down goes with its critical message.
+        let is_minor = harm.is_some_and(|of| self.harms[of].incident.severity > failure.severity());
+        let case = Case {
+            victim: failure.victim.clone(),
+            severity: failure.severity(),
+            covered_by: self.covering_alert(id),
+            excuse: failure.excuse.clone(),
+            lasts_at: (!has_lasted || is_minor).then_some(lasts_at),
+            delay: (if harm.is_some() { Duration::ZERO } else { DIAGNOSIS_WAIT }, Wait::Diagnosis),
+            rank: 0,
+        };
+        self.place(id, case, harm, cut.filter(|cut| is_harm_of(cut, failure)))
+    }
+
+    /// `None` if its victims stand for it, or if it is over.
+    fn of_pairs(&self, position: usize, cut: Option<&Cut>) -> Option<Candidate> {
+        let harm = &self.harms[position];
+        let incident = &harm.incident;
+        let due = harm.severity(self.round);
+        if due.is_none() && (harm.is_of_victims || !incident.is_open() || incident.seems_over) {
+            return None;
+        }
+        let severity = due.unwrap_or(incident.severity);
+        let open = self.belongings[position].alert.filter(|(sent, _)| *sent >= Some(severity));
+        let lasts_at = self.round.now.time + self.round.filter.time_left(incident);
+        let case = Case {
+            victim: Victim::Pairs(incident.id),
+            severity,
+            covered_by: open.map(|(_, id)| id).or_else(|| self.ended_alert(harm)),
+            excuse: incident.silence.clone().map(Excuse::Silence),
+            lasts_at: due.is_none().then_some(lasts_at),
+            delay: (Duration::ZERO, Wait::Turn),
+            rank: 0,
+        };
+        let mut failures = harm.victims.iter().map(|victim| &self.round.down.failures[victim]);
+        let cut = cut.filter(|cut| failures.any(|failure| is_harm_of(cut, failure)));
+        Some(self.place(case.victim.id(), case, Some(position), cut))
+    }
+
+    /// An alert that has just ended, and was about this incident. It needs a new one only if it goes on.
+    fn ended_alert(&self, harm: &Harm) -> Option<Id> {
+        let Harm { incident, scope, .. } = harm;
+        let Round { filter, share, .. } = self.round;
+        let mut ended = self.ledger.alerts().filter(|alert| !alert.is_open);
+        let found = ended.find(|alert| {
+            let outlasts = self.round.latest_sign(incident).since(alert.until);
+            (incident.opened <= alert.sent_at || !incident.is_open())
+                && outlasts < filter.wait.max(ALERT_QUIET_MIN)
+                && (share.key(alert.id) == share.key(incident.id) || scope.resembles(&alert.scope))
+        });
+        found.map(|alert| alert.id)
+    }
+
+    /// Adds the alert of a victim, and the waits that depend on it. It is harm of the `cut`, if any.
+    fn place(
+        &self,
+        id: VictimId,
+        mut case: Case,
+        harm: Option<usize>,
+        cut: Option<&Cut>,
+    ) -> Candidate {
+        let isolation = cut.map_or(Isolation::None, |cut| cut.isolation);
+        let incident = harm.map(|position| &*self.harms[position].incident);
+        let warning = harm.and_then(|position| self.belongings[position].warning);
+        let is_of_pods = incident.is_some_and(|incident| incident.id == pod_network_id());
+        let destination = match warning {
+            Some(alert) if incident.is_some_and(|of| of.severity == Severity::Critical) => {
+                Destination::Raised(alert)
+            }
+            _ if isolation > Isolation::Half && !is_of_pods => Destination::Shared,
+            _ => Destination::New,
+        };
+        let steps = match isolation {
+            Isolation::None => 0,
+            Isolation::Half | Isolation::Minority => 1,
+            Isolation::Alone if self.round.assessment.reach.hidden.is_empty() => 2,
+            Isolation::Alone => 3,
+        };
+        let wait = LARGER_SIDE_STEP * steps;
+        if wait > case.delay.0 {
+            case.delay = (wait, Wait::LargerSide);
+        }
+        if let Destination::Raised(alert) = destination
+            && let Some(alert) = self.ledger.alert(alert).filter(|_| !self.round.is_grouping())
+        {
+            // Released bots tell a raise from the opening only by its time.
+            let age = self.round.now.wall.since(alert.sent_at);
+            let left = (ALERT_TURN + CLOSE_AFTER / 2).checked_sub(age);
+            case.lasts_at = case.lasts_at.or(left.map(|left| self.round.now.time + left));
+        }
+        Candidate { id, case, harm, destination, isolation }
+    }
+
+    /// The place of this bot in the order of senders, and its wait if it cannot hear the others.
+    /// `since` is when the victim became due.
+    pub(super) fn order(&self, candidate: &Candidate, cut: Option<&Cut>, since: Time) -> Order {
+        let Round { peers, snapshot, copies, .. } = self.round;
+        let incident = candidate.harm.map(|position| &*self.harms[position].incident);
+        let id = match candidate.destination {
+            Destination::Raised(alert) => alert,
+            Destination::New | Destination::Shared => incident.map_or(Id(0), |of| of.id),
+        };
+        let victims = incident.map_or(&[][..], |of| near_side(&of.culprit, &of.pairs));
+        let is_alone = candidate.isolation == Isolation::Alone;
+        let mut delay = long_turn(incident, is_alone, snapshot, since, *copies);
+        if let Some(cut) = cut.filter(|_| is_alone && *copies == Copies::Shown && delay.is_zero()) {
+            delay = lone_turn(cut.lost.partition_point(|name| *name < snapshot.me.name));
+        }
+        Order { rank: peers.rank(id, victims), delay }
+    }
+}
+
+/// See [`Facts::order`].
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Order {
+    pub(super) rank: usize,
+    pub(super) delay: Duration,
+}
+
+/// Whether a victim is a host that was lost in a cut, or a check that began to fail with it.
+fn is_harm_of(cut: &Cut, failure: &Failure) -> bool {
+    let is_in_time = match &failure.victim {
+        Victim::Host { network, .. } => network.is_none(),
+        _ => failure.began.since(cut.from) <= ALERT_QUIET_MIN,
+    };
+    failure.goes_on() && failure.began >= cut.from && is_in_time
+}

@@ -1,0 +1,104 @@
+//! Keeps the promise: a host or check that is down for `wait`, and not silenced, is named in an open
+//! alert. [`decide`] is the only place that can hold back a first message.
+
+use std::time::Duration;
+
+use canary_core::Time;
+
+use super::down::{Exception, Excuse};
+use super::turn::Turn;
+use super::victim::Victim;
+use crate::types::incident::{Id, Severity};
+
+/// The result for one victim and one receiver.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Decision {
+    /// The host, check or incident.
+    pub victim: Victim,
+    /// Why this bot sends a message about it, or why it does not.
+    pub reason: Reason,
+}
+
+/// Why a bot sends a message, or why it does not.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Reason {
+    /// It sends one now.
+    Sent,
+    /// It sends one at this time, unless the fault ends or another bot sends it.
+    WaitingUntil(Time, Wait),
+    /// The alert with this id has named the victim.
+    CoveredBy(Id),
+    /// The silence with this description covers it.
+    SilencedBy(String),
+    /// It does not count as down.
+    Excepted(Exception),
+    /// The receiver takes only more severe alerts.
+    BelowSeverity,
+    /// The receiver has not accepted the message. The bot tries again at this time.
+    Failed(Time),
+}
+
+/// What a message waits for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Wait {
+    /// The fault has not lasted for the `wait` of the receiver.
+    Lasting,
+    /// The diagnosis may yet name the cause.
+    Diagnosis,
+    /// This bot is cut off, and the larger side sends first.
+    LargerSide,
+    /// This bot is one of many that cannot tell each other what they have sent.
+    LoneBots,
+    /// Other bots come before this one.
+    Turn,
+}
+
+/// All that decides about one victim.
+#[derive(Clone, Debug)]
+pub(super) struct Case {
+    pub(super) victim: Victim,
+    pub(super) severity: Severity,
+    pub(super) covered_by: Option<Id>,
+    pub(super) excuse: Option<Excuse>,
+    /// When its fault will have lasted for the wait. `None` if it has.
+    pub(super) lasts_at: Option<Time>,
+    /// The longest further wait, and its reason.
+    pub(super) delay: (Duration, Wait),
+    /// How many bots come before this one.
+    pub(super) rank: usize,
+}
+
+/// `turn` began when the fault had lasted.
+pub(super) fn decide(case: &Case, severity_min: Severity, turn: Turn, now: Time) -> Reason {
+    if let Some(alert) = case.covered_by {
+        return Reason::CoveredBy(alert);
+    }
+    match &case.excuse {
+        Some(Excuse::Silence(silence)) => return Reason::SilencedBy(silence.clone()),
+        Some(Excuse::Exception(exception)) => return Reason::Excepted(*exception),
+        None => {}
+    }
+    if case.severity < severity_min {
+        return Reason::BelowSeverity;
+    }
+    if let Some(time) = case.lasts_at {
+        return Reason::WaitingUntil(time, Wait::Lasting);
+    }
+    let (delay, wait) = case.delay;
+    let time = turn.begins_at(case.rank, delay);
+    if now >= time {
+        return Reason::Sent;
+    }
+    if turn.has_failed() {
+        return Reason::Failed(time);
+    }
+    let is_delayed = now < turn.begins_at(0, delay);
+    Reason::WaitingUntil(time, if is_delayed { wait } else { Wait::Turn })
+}
+
+impl Reason {
+    /// Whether the receiver lacks a message, or will if the fault lasts.
+    pub(super) fn is_news(&self) -> bool {
+        matches!(self, Self::Sent | Self::WaitingUntil(..) | Self::Failed(_))
+    }
+}

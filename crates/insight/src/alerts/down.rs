@@ -1,0 +1,287 @@
+//! Follows the hosts and checks that fail, and notes when they have recovered.
+//!
+//! It reads the snapshots themselves. So it goes on while the diagnosis pauses or finds nothing.
+
+mod checks;
+mod hosts;
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+use std::sync::Arc;
+use std::time::Duration;
+
+use canary_core::{NodeName, Snapshot, Time};
+
+use super::victim::{Victim, VictimId};
+use crate::conclude::silences::Silence;
+use crate::model::harm::REPEATS_MIN;
+use crate::model::limits::{
+    ALERT_QUIET_MAX, ALERT_QUIET_MIN, ALERT_TURN, CHECKS_READ, REOPENED_WITHIN,
+};
+use crate::types::assessment::Assessment;
+use crate::types::incident::{Kind, Severity};
+
+/// The pause between two updates for each member. An update reads the checks of all rows.
+const PAUSE_PER_MEMBER: Duration = Duration::from_millis(1);
+
+/// The reasons why a host or check that fails is not down. There are no others.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Exception {
+    /// The node has left or restarts, or the check has no recent result.
+    Gone,
+    /// Kubernetes may be adding, draining or deleting the node.
+    NodeMayBeRemoved,
+    /// Kubernetes may be replacing the pod.
+    PodMayBeReplaced,
+    /// The only way to it leads over a dead host.
+    Hidden,
+    /// This bot was paused, or lacks the CPU time to measure.
+    Unreliable,
+    /// This bot reaches only silenced nodes, so their outage looks like that of all others.
+    SilencedSide,
+    /// This bot is cut off in a further network, and a bot that it hears reports that.
+    OtherSide,
+    /// The check began to fail with a critical incident, whose message names it.
+    Consequence,
+}
+
+/// Why a failure needs no message.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum Excuse {
+    /// With the description of the silence.
+    Silence(String),
+    Exception(Exception),
+}
+
+/// A host or check that has failed, and has not recovered.
+#[derive(Clone, Debug)]
+pub(super) struct Failure {
+    pub(super) victim: Victim,
+    /// Whether it works again.
+    pub(super) is_repaired: bool,
+    /// When its latest outage began.
+    pub(super) began: Time,
+    /// From when until when it is known to have been down without a pause.
+    pub(super) down: Range<Time>,
+    pub(super) excuse: Option<Excuse>,
+    /// When it had an excuse last.
+    pub(super) excused_at: Option<Time>,
+    /// Whether this bot has ever seen it work. Otherwise it may have failed for longer.
+    pub(super) has_worked: bool,
+    /// When its alert may end, unless it fails again.
+    pub(super) quiet_at: Time,
+}
+
+impl Failure {
+    /// Whether it is known to fail now, with or without an excuse.
+    pub(super) fn goes_on(&self) -> bool {
+        !self.is_repaired && !self.has_exception(Exception::Gone)
+    }
+
+    pub(super) fn has_exception(&self, exception: Exception) -> bool {
+        self.excuse == Some(Excuse::Exception(exception))
+    }
+
+    pub(super) fn severity(&self) -> Severity {
+        match self.victim {
+            Victim::Check { severity, .. } => severity,
+            Victim::Host { .. } | Victim::Pairs(_) => Severity::Critical,
+        }
+    }
+
+    /// Its name, if it is a host of the main network.
+    pub(super) fn main_host(&self) -> Option<&NodeName> {
+        match &self.victim {
+            Victim::Host { name, network: None } => Some(name),
+            _ => None,
+        }
+    }
+}
+
+/// The past of a host or check.
+#[derive(Debug, Default)]
+struct Health {
+    seen_at: Time,
+    /// The latest time in which it worked.
+    worked: Option<Range<Time>>,
+    /// The latest moment at which it counted as recovered.
+    recovered_at: Option<Time>,
+    /// Its outages of the last ten minutes.
+    outages: Vec<Range<Time>>,
+}
+
+impl Health {
+    /// For how long it must work to count as recovered, if outages of this length count.
+    fn quiet_time(&self, length_min: Duration) -> Duration {
+        let counted = self.outages.iter().filter(|one| one.end.since(one.start) >= length_min);
+        if counted.count() >= REPEATS_MIN { ALERT_QUIET_MAX } else { ALERT_QUIET_MIN }
+    }
+}
+
+/// All that an update reads.
+#[derive(Clone, Copy)]
+pub(crate) struct Inputs<'a> {
+    pub(crate) main: &'a Snapshot,
+    /// The snapshot of each further network in which this host takes part.
+    pub(crate) further: &'a BTreeMap<String, Arc<Snapshot>>,
+    pub(crate) silences: &'a [Silence],
+    /// It may be old. Only exceptions depend on it.
+    pub(crate) assessment: &'a Assessment,
+}
+
+impl Inputs<'_> {
+    fn is_starved(&self, host: &NodeName) -> bool {
+        let mut open = self.assessment.open.iter();
+        open.any(|one| one.kind == Kind::ObserverUnreliable && one.culprit.nodes().contains(host))
+    }
+}
+
+/// A host or check that fails in the present snapshots.
+struct Sighting {
+    victim: Victim,
+    /// From its first to its latest failed result.
+    failed: Range<Time>,
+    /// Whether nothing of it works, so that an earlier outage may be going on.
+    is_total: bool,
+    excuse: Option<Excuse>,
+}
+
+/// The hosts and checks about which the present snapshots say something.
+#[derive(Default)]
+struct Sightings {
+    working: Vec<VictimId>,
+    failing: Vec<Sighting>,
+}
+
+/// The hosts and checks that fail, as the side of this bot sees them.
+#[derive(Debug, Default)]
+pub(crate) struct Down {
+    pub(super) failures: BTreeMap<VictimId, Failure>,
+    health: BTreeMap<VictimId, Health>,
+    updated_at: Option<Time>,
+    checks_read_at: Option<Time>,
+}
+
+impl Down {
+    /// The latest moment at which a victim had worked for its quiet time.
+    pub(super) fn recovered_at(&self, victim: VictimId) -> Option<Time> {
+        self.health.get(&victim)?.recovered_at
+    }
+
+    /// The hosts that fail now in a network, which is `None` for the main one.
+    pub(super) fn lost_hosts(&self, wanted: Option<&str>) -> Vec<&NodeName> {
+        let mut hosts = Vec::new();
+        for failure in self.failures.values().filter(|failure| failure.goes_on()) {
+            if let Victim::Host { name, network } = &failure.victim
+                && network.as_deref() == wanted
+            {
+                hosts.push(name);
+            }
+        }
+        hosts
+    }
+
+    pub(crate) fn update(&mut self, inputs: Inputs<'_>) {
+        let now = inputs.main.now.time;
+        let pause = self.updated_at.map(|at| now.since(at));
+        if pause.is_some_and(|pause| pause <= PAUSE_PER_MEMBER * inputs.main.members.len() as u32) {
+            return;
+        }
+        self.updated_at = Some(now);
+        let mut sightings = Sightings::default();
+        hosts::read(inputs, &mut sightings);
+        if self.needs_checks(inputs.main) {
+            self.checks_read_at = Some(now);
+            checks::read(inputs, &mut sightings);
+        }
+        for victim in sightings.working {
+            self.note_working(victim, now);
+        }
+        let was_paused = pause.is_some_and(|pause| pause > ALERT_TURN);
+        for mut sighting in sightings.failing {
+            if was_paused {
+                sighting.excuse = Some(Excuse::Exception(Exception::Unreliable));
+            }
+            self.note_failing(sighting, inputs);
+        }
+        self.forget(now);
+    }
+
+    fn needs_checks(&self, main: &Snapshot) -> bool {
+        self.checks_read_at.is_none_or(|at| main.now.time.since(at) >= CHECKS_READ)
+            || self.failures.values().any(|one| matches!(one.victim, Victim::Check { .. }))
+            || main.has_failed_check()
+    }
+
+    fn note_working(&mut self, victim: VictimId, now: Time) {
+        let health = self.health.entry(victim).or_default();
+        health.seen_at = now;
+        let has_failed = self.failures.get(&victim).is_some_and(|failure| !failure.is_repaired);
+        // It may have failed while this bot could not see it.
+        let unbroken =
+            health.worked.take().filter(|of| !has_failed && now.since(of.end) <= ALERT_TURN);
+        let since = unbroken.map_or(now, |worked| worked.start);
+        health.worked = Some(since..now);
+        if now.since(since) >= health.quiet_time(Duration::ZERO) {
+            health.recovered_at = Some(now);
+            health.outages.retain(|outage| now.since(outage.end) < REOPENED_WITHIN);
+            self.failures.remove(&victim);
+        } else if let Some(failure) = self.failures.get_mut(&victim) {
+            failure.is_repaired = true;
+        }
+    }
+
+    fn note_failing(&mut self, sighting: Sighting, inputs: Inputs<'_>) {
+        let now = inputs.main.now.time;
+        let Sighting { victim, failed, is_total, excuse } = sighting;
+        let id = victim.id();
+        let health = self.health.entry(id).or_default();
+        health.seen_at = now;
+        let before = self.failures.remove(&id).filter(|failure| !failure.is_repaired);
+        // A failure shows within some seconds. An earlier one did not make it down.
+        let earliest = health.worked.as_ref().map(|worked| worked.end.back(CHECKS_READ));
+        let began = earliest.map_or(failed.start, |earliest| failed.start.max(earliest));
+        let mut failure = Failure {
+            victim,
+            is_repaired: false,
+            began,
+            down: began..failed.end,
+            excuse,
+            excused_at: None,
+            has_worked: health.worked.is_some(),
+            quiet_at: now,
+        };
+        if let Some(before) = before {
+            failure.began = before.began;
+            failure.down.start =
+                if is_total { before.down.start } else { before.down.start.max(began) };
+            failure.excused_at = before.excused_at;
+            health.outages.pop();
+        }
+        health.outages.retain(|outage| now.since(outage.end) < REOPENED_WITHIN);
+        health.outages.push(failure.began..now);
+        // The alert about shorter outages ends by the rules for its incident.
+        failure.quiet_at = now + health.quiet_time(ALERT_QUIET_MIN);
+        if failure.excuse.is_none() && checks::is_consequence(&failure, inputs.assessment) {
+            failure.excuse = Some(Excuse::Exception(Exception::Consequence));
+        }
+        if failure.excuse.is_some() {
+            failure.excused_at = Some(now);
+        }
+        if failure.has_exception(Exception::Hidden) {
+            failure.down.start = now;
+        }
+        self.failures.insert(id, failure);
+    }
+
+    /// Marks the victims about which nothing is known now, and forgets them some time later.
+    fn forget(&mut self, now: Time) {
+        self.health.retain(|_, health| now.since(health.seen_at) < REOPENED_WITHIN);
+        self.failures.retain(|victim, _| self.health.contains_key(victim));
+        for (victim, failure) in &mut self.failures {
+            if self.health[victim].seen_at != now && !failure.is_repaired {
+                failure.excuse = Some(Excuse::Exception(Exception::Gone));
+            }
+        }
+    }
+}

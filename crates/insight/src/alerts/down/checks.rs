@@ -1,0 +1,191 @@
+//! A check is down if it fails for several hosts, or for all living hosts that have it.
+
+use std::collections::BTreeSet;
+
+use canary_core::limits::NEIGHBOUR_KEPT_MAX;
+use canary_core::{
+    CheckKind, CheckResult, CheckState, CheckedBy, Failure as ProbeFailure, Record, ServiceCheck,
+    Snapshot, Time,
+};
+
+use super::{Exception, Excuse, Failure, Inputs, Sighting, Sightings};
+use crate::alerts::victim::{Victim, VictimId};
+use crate::conclude::silences::ActiveSilences;
+use crate::find::service_check::{POD_CHANGE_MAX, join_node_ports};
+use crate::model::limits::{CHECK_ATTEMPT, CHECKS_MISSING_MAX};
+use crate::types::assessment::Assessment;
+use crate::types::finding::wall;
+use crate::types::incident::{Course, Severity};
+
+/// The latest result of one host.
+#[derive(Clone, Copy)]
+struct HostResult<'a> {
+    host: &'a Record,
+    result: &'a CheckResult,
+}
+
+/// The results of one check.
+struct Results<'a> {
+    check: &'a ServiceCheck,
+    failed: Vec<HostResult<'a>>,
+    good: Vec<HostResult<'a>>,
+    /// Whether a living host has the check, and no result that counts.
+    lacks_any: bool,
+}
+
+/// Adds each check in each zone that has a result.
+pub(super) fn read(inputs: Inputs<'_>, sightings: &mut Sightings) {
+    let Inputs { main, silences, assessment, .. } = inputs;
+    let silences = ActiveSilences::new(silences, main, assessment.now);
+    let mut checks = main.checks();
+    // These only explain faults of the mesh.
+    checks.retain(|check, _| check.kind() != CheckKind::Node);
+    join_node_ports(&mut checks, &[], main);
+    for (check, by) in &checks {
+        let results = Results::new(check, by, inputs);
+        let all = results.failed.iter().chain(&results.good);
+        let zones: BTreeSet<_> = all.map(|one| zone(one.host)).collect();
+        for severity in Severity::ALL {
+            let since = results.failing_since(&results.failed, severity);
+            let excuse = since.and_then(|_| results.excuse(by, severity, &silences, inputs));
+            for zone in &zones {
+                match since.and_then(|since| results.sighting(zone, since, severity)) {
+                    Some(sighting) => {
+                        let excuse = excuse.clone().or(results.silence(zone, &silences));
+                        sightings.failing.push(Sighting { excuse, ..sighting });
+                    }
+                    None if results.good.is_empty() => {}
+                    None => sightings.working.push(VictimId::of_check(check, zone, severity)),
+                }
+            }
+        }
+    }
+}
+
+fn zone(host: &Record) -> &str {
+    host.labels.value("zone").unwrap_or_default()
+}
+
+impl<'a> Results<'a> {
+    fn new(check: &'a ServiceCheck, by: &'a CheckedBy, inputs: Inputs<'_>) -> Self {
+        let lacks_any = !by.others.is_empty();
+        let mut results = Self { check, failed: Vec::new(), good: Vec::new(), lacks_any };
+        for (host, result) in by.results.iter().filter(|(host, _)| !inputs.is_starved(&host.name)) {
+            // An attempt that began while its host was cut off says nothing about the service.
+            let member = inputs.main.member(&host.name);
+            let is_old = member.is_some_and(|member| result.at <= member.since + CHECK_ATTEMPT);
+            if is_old {
+                results.lacks_any = true;
+            } else if result.state.is_failed() {
+                results.failed.push(HostResult { host, result });
+            } else {
+                results.good.push(HostResult { host, result });
+            }
+        }
+        results
+    }
+
+    /// Since when these failed results have been enough for a severity.
+    fn failing_since(&self, failed: &[HostResult<'_>], severity: Severity) -> Option<Time> {
+        if severity == Severity::Warning {
+            return failed.iter().map(|one| one.result.since).min();
+        }
+        let unanswered = failed.iter().filter(|one| !is_impaired(one.result));
+        let mut times: Vec<_> = unanswered.map(|one| one.result.since).collect();
+        times.sort_unstable();
+        let is_for_all = self.good.is_empty() && !self.lacks_any;
+        times.get(1).or(times.first().filter(|_| is_for_all)).copied()
+    }
+
+    /// `None` if it fails for no host of this zone.
+    fn sighting(&self, name: &str, since: Time, severity: Severity) -> Option<Sighting> {
+        let own = self.failed.iter().filter(|one| zone(one.host) == name);
+        let first = own.clone().map(|one| one.result.since).min()?;
+        let latest = own.map(|one| one.result.at).max()?;
+        Some(Sighting {
+            victim: Victim::Check { check: self.check.clone(), zone: name.to_owned(), severity },
+            failed: first.max(since)..latest,
+            is_total: self.good.is_empty(),
+            excuse: None,
+        })
+    }
+
+    /// The excuse of the check in all zones.
+    fn excuse(
+        &self,
+        by: &CheckedBy,
+        severity: Severity,
+        silences: &ActiveSilences<'_>,
+        Inputs { main, assessment, .. }: Inputs<'_>,
+    ) -> Option<Excuse> {
+        if let Some(silence) = silences.of_check(self.check, by) {
+            return Some(Excuse::Silence(silence));
+        }
+        if silences.cover_side(&assessment.reach.hidden) {
+            return Some(Excuse::Exception(Exception::SilencedSide));
+        }
+        let mut unsilenced = self.failed.clone();
+        unsilenced.retain(|one| silences.of_node(one.host).is_none());
+        let Some(since) = self.failing_since(&unsilenced, severity) else {
+            let silence = self.failed.iter().find_map(|one| silences.of_node(one.host));
+            return silence.map(Excuse::Silence);
+        };
+        self.exception_of_pod(since, main).map(Excuse::Exception)
+    }
+
+    fn exception_of_pod(&self, since: Time, main: &Snapshot) -> Option<Exception> {
+        let node = self.check.node().and_then(|node| main.member(&node));
+        if node.is_some_and(|node| !node.status.is_present()) {
+            return Some(Exception::Hidden);
+        }
+        let is_of_pod = matches!(
+            self.check.kind(),
+            CheckKind::DnsPod | CheckKind::KubeProxy | CheckKind::NodePort
+        );
+        let is_new = main.now.time.since(since) < POD_CHANGE_MAX;
+        (is_of_pod && is_new).then_some(Exception::PodMayBeReplaced)
+    }
+
+    /// The silence of the hosts of a zone for which it fails, if all of them have one.
+    fn silence(&self, name: &str, silences: &ActiveSilences<'_>) -> Option<Excuse> {
+        let mut silence = None;
+        for one in self.failed.iter().filter(|one| zone(one.host) == name) {
+            silence = Some(silences.of_node(one.host)?);
+        }
+        silence.map(Excuse::Silence)
+    }
+}
+
+/// Whether a device answers, but loses large packets.
+fn is_impaired(result: &CheckResult) -> bool {
+    result.check.kind() == CheckKind::Ping
+        && result.state == CheckState::Failed(ProbeFailure::Other)
+}
+
+/// Whether a check has no incident of its own, and began to fail with a critical one.
+pub(super) fn is_consequence(failure: &Failure, assessment: &Assessment) -> bool {
+    let Victim::Check { check, .. } = &failure.victim else { return false };
+    if assessment.open.iter().any(|incident| incident.checks.contains(check)) {
+        return false;
+    }
+    // A dead gateway counts as working while the kernel remembers its address.
+    let mut shows_within = CHECKS_MISSING_MAX;
+    if check.kind() == CheckKind::Gateway {
+        shows_within += NEIGHBOUR_KEPT_MAX;
+    }
+    let began = wall(failure.began, assessment.now);
+    for cause in &assessment.open {
+        // One dead host among others breaks no path to a service.
+        let is_one_host = cause.kind.is_down() && cause.pairs.sources.len() > 1;
+        if cause.severity < Severity::Critical || cause.course == Course::Setup || is_one_host {
+            continue;
+        }
+        let start = cause.outages.last().map_or(cause.since, |latest| latest.start);
+        let is_older = cause.since.since(began) > CHECKS_MISSING_MAX;
+        let is_later = failure.has_worked && began.since(start) > shows_within;
+        if !is_older && !is_later {
+            return true;
+        }
+    }
+    false
+}

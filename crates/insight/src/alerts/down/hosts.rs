@@ -1,0 +1,120 @@
+//! A host is down if it is expected, and the side of this bot finds it dead.
+
+use canary_core::{MemberView, NodeName, Snapshot, Status};
+
+use super::{Exception, Excuse, Inputs, Sighting, Sightings};
+use crate::alerts::isolation::Isolation;
+use crate::alerts::victim::{Victim, VictimId};
+use crate::conclude::silences::{ActiveSilences, Silence};
+use crate::find::cluster::Clusters;
+use crate::find::roll::Part;
+use crate::model::limits::{ALERT_TURN, REPAIR_KNOWN_WITHIN};
+use crate::monitor::networks::silences_in;
+
+/// One network of this bot.
+struct Network<'a> {
+    /// `None` for the main one.
+    name: Option<&'a str>,
+    snapshot: &'a Snapshot,
+    silences: &'a [Silence],
+    /// The nodes to which only dead ones lead, sorted.
+    hidden: &'a [NodeName],
+}
+
+/// Adds the hosts of all networks.
+pub(super) fn read(inputs: Inputs<'_>, sightings: &mut Sightings) {
+    let Inputs { main, silences, assessment, .. } = inputs;
+    let hidden = &assessment.reach.hidden;
+    Network { name: None, snapshot: main, silences, hidden }.read(inputs, sightings);
+    for (name, snapshot) in inputs.further {
+        let silences = &silences_in(name, silences);
+        let state = assessment.networks.iter().find(|state| state.name == *name);
+        let hidden = state.map_or(&[][..], |state| &state.hidden);
+        Network { name: Some(name), snapshot, silences, hidden }.read(inputs, sightings);
+    }
+}
+
+impl Network<'_> {
+    fn read(&self, inputs: Inputs<'_>, sightings: &mut Sightings) {
+        let now = self.snapshot.now.time;
+        let mut lost = Vec::new();
+        for node in self.snapshot.nodes().filter(|node| node.expected) {
+            if node.status == Status::Dead || self.is_hidden(node) {
+                lost.push(node);
+            } else if node.status == Status::Alive && now.since(node.evidence_at) <= ALERT_TURN {
+                // A bot that was cut off may not have learned of a death.
+                sightings.working.push(VictimId::of_host(&node.record.name, self.name));
+            }
+        }
+        if lost.is_empty() {
+            return;
+        }
+        let silences = ActiveSilences::new(self.silences, self.snapshot, inputs.assessment.now);
+        let of_all = self.exception_of_all(&lost, &silences, inputs);
+        let mut clusters = Clusters::default();
+        clusters.read(inputs.main);
+        for node in lost {
+            let name = &node.record.name;
+            let since = if node.status == Status::Dead { node.evidence_at } else { now };
+            let is_removed = clusters.may_remove(name, now.since(since), inputs.main);
+            let exception = if self.is_hidden(node) || self.is_lost_on_main(name, inputs.main) {
+                Some(Exception::Hidden)
+            } else if is_removed {
+                Some(Exception::NodeMayBeRemoved)
+            } else {
+                of_all
+            };
+            let silence = silences.of_node(&node.record).map(Excuse::Silence);
+            sightings.failing.push(Sighting {
+                victim: Victim::Host { name: name.clone(), network: self.name.map(str::to_owned) },
+                failed: since..now.back(REPAIR_KNOWN_WITHIN),
+                is_total: true,
+                excuse: exception.map(Excuse::Exception).or(silence),
+            });
+        }
+    }
+
+    fn is_hidden(&self, node: &MemberView) -> bool {
+        self.hidden.binary_search(&node.record.name).is_ok()
+    }
+
+    /// A host that dies fails on all its networks, and is one victim.
+    fn is_lost_on_main(&self, node: &NodeName, main: &Snapshot) -> bool {
+        self.name.is_some() && main.member(node).is_none_or(|member| !member.status.is_present())
+    }
+
+    /// Why the view of this bot does not count.
+    fn exception_of_all(
+        &self,
+        lost: &[&MemberView],
+        silences: &ActiveSilences<'_>,
+        inputs: Inputs<'_>,
+    ) -> Option<Exception> {
+        let is_alone = self.snapshot.present().next().is_none();
+        if silences.cover_side(self.hidden) {
+            Some(Exception::SilencedSide)
+        } else if is_alone && inputs.is_starved(&self.snapshot.me.name) {
+            Some(Exception::Unreliable)
+        } else if self.has_better_witness(lost, inputs.main) {
+            Some(Exception::OtherSide)
+        } else {
+            None
+        }
+    }
+
+    /// The sides of a further network hear each other through the main one. The larger side counts.
+    /// If all bots are alone, the first by name does.
+    fn has_better_witness(&self, lost: &[&MemberView], main: &Snapshot) -> bool {
+        let Some(network) = self.name else { return false };
+        let on_main = lost.iter().filter_map(|node| main.member(&node.record.name));
+        let heard: Vec<_> = on_main.filter(|member| member.status.is_present()).collect();
+        let names = heard.iter().map(|member| &member.record.name);
+        if Isolation::new(names, self.snapshot, self.hidden) == Isolation::None {
+            return false;
+        }
+        heard.iter().any(|member| {
+            let part = Part::of(member, network);
+            part.is_some_and(|part| !part.contact.is_alone() || member.record.name < main.me.name)
+        })
+    }
+}

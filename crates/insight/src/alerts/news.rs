@@ -1,0 +1,263 @@
+//! Makes the messages about the victims that no open alert covers.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use canary_core::{Time, Wall, stable_hash};
+
+use super::alert::Alert;
+use super::cases::{Candidate, Destination, Facts};
+use super::decision::{Decision, Reason, Wait, decide};
+use super::down::Exception;
+use super::harm::Harm;
+use super::isolation::{Cut, Isolation, side};
+use super::labels::AlertLabels;
+use super::message::{DueAlert, MessageKind};
+use super::round::{Round, is_current};
+use super::sender::Outcome;
+use super::turn::Turn;
+use super::undiagnosed;
+use super::victim::{Victim, VictimId};
+use crate::model::limits::{ALERT_QUIET_MIN, ALERT_TURN};
+use crate::types::incident::{Id, Severity};
+
+/// The wait of this bot for the message about one victim.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Pending {
+    pub(super) turn: Turn,
+    pub(super) isolation: Isolation,
+}
+
+/// The victims that need a message.
+#[derive(Debug, Default)]
+pub(super) struct News {
+    /// Those whose fault has lasted.
+    pub(super) pending: BTreeMap<VictimId, Pending>,
+    /// Those of the latest round.
+    pub(super) decisions: BTreeMap<VictimId, Decision>,
+}
+
+impl News {
+    /// Decides about each victim, and returns the messages that this bot has to send now.
+    pub(super) fn due(&mut self, facts: &Facts<'_>) -> Vec<DueAlert> {
+        let cut = facts.cut();
+        let mut news = self.decide_all(facts, cut.as_ref());
+        let mut messages: Vec<DueAlert> = Vec::new();
+        while let Some(first) = self.first_due(&news) {
+            let group = take_group(first, &mut news, facts);
+            let mut message = compose(&group, cut.as_ref(), facts);
+            if message.severity_before.is_none() {
+                let id = free_id(message.incident.id, &messages, facts);
+                Arc::make_mut(&mut message.incident).id = id;
+            }
+            messages.push(message.with_series(facts.round.filter));
+        }
+        messages
+    }
+
+    /// Returns the victims that are news.
+    fn decide_all(&mut self, facts: &Facts<'_>, cut: Option<&Cut>) -> Vec<Candidate> {
+        let Round { filter, now, .. } = facts.round;
+        let before = std::mem::take(self).pending;
+        let mut orders = BTreeMap::new();
+        let mut news = Vec::new();
+        for mut candidate in facts.candidates(cut) {
+            let Candidate { id, isolation, harm, .. } = candidate;
+            let turn = match before.get(&id) {
+                // The nodes come back one after the other, and then say what they have sent.
+                Some(pending) if pending.isolation > isolation => Turn::new(now.time + ALERT_TURN),
+                Some(pending) => pending.turn,
+                None => Turn::new(now.time),
+            };
+            let case = &candidate.case;
+            if case.covered_by.is_none() && case.excuse.is_none() && case.lasts_at.is_none() {
+                // Each order takes time for every bot, so the victims of an incident share one.
+                let order = *orders
+                    .entry((harm, isolation))
+                    .or_insert_with(|| facts.order(&candidate, cut, turn.due_since()));
+                candidate.case.rank = order.rank;
+                if order.delay > candidate.case.delay.0 {
+                    candidate.case.delay = (order.delay, Wait::LoneBots);
+                }
+            }
+            let reason = decide(&candidate.case, filter.severity_min, turn, now.time);
+            let victim = candidate.case.victim.clone();
+            if reason.is_news() {
+                if candidate.case.lasts_at.is_none() {
+                    self.pending.insert(id, Pending { turn, isolation });
+                }
+                news.push(candidate);
+            }
+            self.decisions.insert(id, Decision { victim, reason });
+        }
+        news
+    }
+
+    /// The position of the most severe victim whose message leaves now.
+    fn first_due(&self, news: &[Candidate]) -> Option<usize> {
+        let due = (0..news.len()).filter(|at| self.decisions[&news[*at].id].reason == Reason::Sent);
+        due.rev().max_by_key(|at| news[*at].case.severity)
+    }
+
+    /// Whether a host or check that failed before an alert was sent is about to get its own.
+    pub(super) fn has_rest_of(&self, alert: &Alert, round: &Round<'_>) -> bool {
+        let times = alert.since.back(ALERT_QUIET_MIN)..=alert.sent_at;
+        round.down.failures.iter().any(|(id, failure)| {
+            failure.severity() == Severity::Critical
+                && self.decisions.get(id).is_some_and(|decision| decision.reason.is_news())
+                && times.contains(&round.wall(failure.began))
+        })
+    }
+
+    /// Notes that the receiver did not accept a message. Returns the wait of its first victim.
+    pub(super) fn fail(
+        &mut self,
+        message: &DueAlert,
+        outcome: Outcome,
+        now: Time,
+    ) -> Option<Pending> {
+        let mut first = None;
+        for victim in message.victims() {
+            if let Some(pending) = self.pending.get_mut(&victim) {
+                pending.turn.fail(outcome, now);
+                first.get_or_insert(*pending);
+            }
+        }
+        first
+    }
+}
+
+/// Removes a victim that is due, and all that its message takes along. That victim comes first.
+fn take_group(position: usize, news: &mut Vec<Candidate>, facts: &Facts<'_>) -> Vec<Candidate> {
+    let first = news.remove(position);
+    let mut fault = Alert::new(Id(0), Wall::default());
+    if let Some(harm) = first.harm {
+        DueAlert::new(Arc::clone(&facts.harms[harm].incident), MessageKind::Opened)
+            .describe(&mut fault);
+    }
+    let others = news.extract_if(.., |other| takes_along(&first, other, &fault, facts));
+    let mut group: Vec<_> = others.collect();
+    group.insert(0, first);
+    group
+}
+
+/// `fault` describes the incident of the `first` victim.
+fn takes_along(first: &Candidate, other: &Candidate, fault: &Alert, facts: &Facts<'_>) -> bool {
+    // A failure that may soon be over must not make a warning critical.
+    if other.destination != first.destination || other.case.severity > first.case.severity {
+        return false;
+    }
+    // Under a heavy loss, hosts seem dead now and then.
+    let is_of_loss = !fault.is_outage
+        && other.case.lasts_at.is_some()
+        && fault.scope.has_victim(&other.case.victim, &facts.round.snapshot.me.name);
+    if is_of_loss {
+        return false;
+    }
+    // A pager ignores what is new in an alert that is open, so a raise takes nothing else along.
+    let is_raise = matches!(first.destination, Destination::Raised(_));
+    if other.harm == first.harm || is_raise {
+        return true;
+    }
+    let is_down =
+        other.case.severity == Severity::Critical && !matches!(other.case.victim, Victim::Pairs(_));
+    let harm = other.harm.map(|position| &facts.harms[position]);
+    let is_related = harm.is_some_and(|harm| {
+        is_current(&harm.incident)
+            && (harm.began_with(fault, facts.round) || harm.scope.is_same(&fault.scope))
+    });
+    facts.round.is_grouping() && (is_down || is_related)
+}
+
+/// The message about a group of victims.
+fn compose(group: &[Candidate], cut: Option<&Cut>, facts: &Facts<'_>) -> DueAlert {
+    let Facts { harms, ledger, round, .. } = facts;
+    let first = &group[0];
+    let positions: BTreeSet<_> = group.iter().filter_map(|candidate| candidate.harm).collect();
+    let mut members: Vec<_> = positions.iter().map(|at| Arc::clone(&harms[*at].incident)).collect();
+    let mut unworded: Vec<_> =
+        group.iter().filter(|one| one.harm.is_none()).map(|one| one.id).collect();
+    if first.case.severity == Severity::Critical && round.is_grouping() {
+        unworded.extend(consequences(group, round));
+    }
+    members.extend(undiagnosed::incidents(unworded.into_iter(), round));
+
+    let raised = match first.destination {
+        Destination::Raised(alert) => ledger.alert(alert),
+        Destination::New | Destination::Shared => None,
+    };
+    let mut message = match raised {
+        Some(alert) => DueAlert {
+            severity_before: alert.severity,
+            ..DueAlert::of_alert(alert, members, MessageKind::Opened)
+        },
+        None => DueAlert::about(members, MessageKind::Opened, round.snapshot),
+    };
+    message.severity = first.case.severity;
+    let explained = positions.iter().flat_map(|at| &harms[*at].victims);
+    list_victims(&mut message, group, explained.copied().collect(), facts);
+    if let Some(cut) = cut.filter(|_| first.destination == Destination::Shared) {
+        let side = side(round.snapshot, &round.assessment.reach.hidden);
+        message.describe_cut(&side, cut.lost.len());
+        message.labels = AlertLabels::default();
+        Arc::make_mut(&mut message.incident).id = cut.shared_id;
+    }
+    message.with_rank(first.case.rank)
+}
+
+/// The checks that only follow from the fault of a group. A message names them, and does not list
+/// them, so that one that outlasts its cause is news.
+fn consequences(group: &[Candidate], round: &Round<'_>) -> Vec<VictimId> {
+    let failures = group.iter().filter_map(|candidate| round.down.failures.get(&candidate.id));
+    let Some(began) = failures.map(|failure| failure.began).min() else { return Vec::new() };
+    let found = round.down.failures.iter().filter(|(_, failure)| {
+        failure.has_exception(Exception::Consequence) && failure.began + ALERT_QUIET_MIN >= began
+    });
+    found.map(|(id, _)| *id).collect()
+}
+
+/// Lists the hosts and checks of a group, and those `explained` ones that pause in a series of outages.
+fn list_victims(
+    message: &mut DueAlert,
+    group: &[Candidate],
+    explained: BTreeSet<VictimId>,
+    Facts { harms, ledger, round, .. }: &Facts<'_>,
+) {
+    let failures = &round.down.failures;
+    let mut new = Vec::new();
+    let mut began = message.incident.outages.last().map_or(message.incident.since, |of| of.start);
+    for candidate in group {
+        let Some(failure) = failures.get(&candidate.id) else { continue };
+        message.cover.victims.insert(candidate.id, true);
+        let own = round.wall(failure.began);
+        began = if new.is_empty() { own } else { began.min(own) };
+        new.push(&failure.victim);
+    }
+    let mut has_old = false;
+    for id in explained {
+        let failure = &failures[&id];
+        let is_told = ledger.alerts().any(|alert| alert.is_open && alert.cover.covers(id));
+        has_old |= is_told && failure.goes_on() && failure.severity() == message.severity;
+        let is_paused = failure.is_repaired && failure.excuse.is_none() && !is_told;
+        if is_paused && new.is_empty() && failure.severity() <= message.severity {
+            message.cover.victims.insert(id, true);
+        }
+    }
+    message.cover.began = began;
+    // A bot that does not see the victims of an outage leaves it to others to list them.
+    let mut harms = group.iter().filter_map(|candidate| candidate.harm).map(|at| &harms[at]);
+    message.cover.is_complete = !harms.any(Harm::has_unseen_victims);
+    if has_old && message.severity_before.is_none() {
+        message.describe_new(&new);
+    }
+}
+
+/// A pager ignores an id that is open. All bots find the same other one.
+fn free_id(mut id: Id, others: &[DueAlert], Facts { ledger, round, .. }: &Facts<'_>) -> Id {
+    while ledger.alert(id).is_some_and(|alert| alert.is_open)
+        || others.iter().any(|other| round.share.key(other.incident.id) == round.share.key(id))
+    {
+        id = Id(stable_hash(id.0.to_le_bytes().into_iter()));
+    }
+    id
+}

@@ -1,0 +1,252 @@
+//! The pairs and checks of an open alert that have not been healthy for their quiet time. They
+//! decide which incidents belong to it.
+
+use std::time::Duration;
+
+use canary_core::Wall;
+
+use super::alert::Alert;
+use super::harm::Harm;
+use super::round::{Round, later};
+use super::scope::Scope;
+use crate::model::limits::{ALERT_QUIET_MAX, ALERT_QUIET_MIN, ALERT_REPLACED, OPEN_MAX};
+use crate::types::assessment::WaitingFinding;
+use crate::types::facts::Hold;
+use crate::types::finding::apart;
+use crate::types::incident::{Course, Id, Pairs};
+
+/// How an incident belongs to an alert, the strongest way first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Match {
+    /// It has the id or the pairs of a part, or explains a victim. If both sides of a cut have sent an
+    /// alert, an incident belongs to both.
+    Same,
+    /// It is another explanation, or another symptom, of the fault that the alert began with.
+    Related,
+    /// It lies within a part.
+    Inside,
+}
+
+/// One incident of an alert, in one form.
+#[derive(Clone, Debug)]
+struct Part {
+    id: Id,
+    scope: Scope,
+    since: Wall,
+    /// Whether it stands only for victims that are listed. It may have gained some that no message
+    /// has named.
+    is_of_victims: bool,
+    /// It has recovered at this time, unless there is a further sign.
+    quiet_at: Wall,
+    quiet_time: Duration,
+}
+
+impl Part {
+    fn note_sign(&mut self, sign: Wall) {
+        self.quiet_at = self.quiet_at.max(later(sign, self.quiet_time));
+    }
+
+    fn has_id(&self, harm: &Harm, round: &Round<'_>) -> bool {
+        round.share.key(self.id) == round.share.key(harm.incident.id)
+    }
+}
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Parts(Vec<Part>);
+
+impl Parts {
+    /// Those of the record of an alert, as if they had just failed.
+    pub(super) fn recorded(alert: &Alert, round: &Round<'_>) -> Self {
+        let quiet_time = if round.filter.is_at_once() { Duration::ZERO } else { ALERT_QUIET_MIN };
+        let quiet_at = later(round.now.wall, quiet_time);
+        let parts = alert.scope.split().map(|scope| Part {
+            id: alert.id,
+            scope,
+            since: alert.since,
+            is_of_victims: false,
+            quiet_at,
+            quiet_time,
+        });
+        Self(parts.into())
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// Whether the messages have told exactly the pairs or checks of an incident. The outage of these
+    /// pairs may also be one incident for each host.
+    pub(super) fn have_told(&self, harm: &Harm, round: &Round<'_>) -> bool {
+        let network = &harm.incident.network;
+        let mut told = self.0.iter().filter(|of| !of.is_of_victims && of.scope.network == *network);
+        if told.clone().any(|part| part.scope.is_same(&harm.scope)) {
+            return true;
+        }
+        if harm.victims.is_empty() {
+            return false;
+        }
+        let mut lost = round.down.lost_hosts(network.as_deref());
+        lost.sort_unstable();
+        let Pairs { sources, targets, .. } = &harm.incident.pairs;
+        let (own, living): (Vec<_>, Vec<_>) =
+            sources.iter().chain(targets).partition(|node| lost.binary_search(node).is_ok());
+        told.any(|part| part.scope.lies_between(&lost, &own, &living))
+    }
+
+    /// Whether the messages have told an earlier form of an incident.
+    pub(super) fn have_told_id(&self, harm: &Harm, round: &Round<'_>) -> bool {
+        self.0.iter().any(|part| !part.is_of_victims && part.has_id(harm, round))
+    }
+
+    pub(super) fn find(&self, harm: &Harm, alert: &Alert, round: &Round<'_>) -> Option<Match> {
+        let Harm { incident, scope, .. } = harm;
+        // Only its victims keep an outage in an alert, so that it leaves when they have recovered.
+        let parts = self.0.iter().filter(|part| !part.is_of_victims || !harm.is_of_victims);
+        let mut covered = harm.victims.iter().filter(|victim| alert.cover.covers(**victim));
+        if covered.any(|victim| round.down.failures[victim].severity() >= incident.severity)
+            || parts.clone().any(|part| part.has_id(harm, round))
+        {
+            return Some(Match::Same);
+        }
+        if !round.is_grouping() {
+            return is_successor(harm, alert).then_some(Match::Related);
+        }
+        let is_older = incident.since < alert.since && !harm.began_at(alert.since, round);
+        // Without this, a lasting warning would keep the alert of a pager open without end.
+        if is_older && incident.severity < round.filter.severity_min {
+            return None;
+        }
+        if parts.clone().any(|part| part.scope.is_same(scope)) || self.have_told(harm, round) {
+            return Some(Match::Same);
+        }
+        let is_related = harm.began_with(alert, round)
+            || is_other_culprit(harm, alert)
+            || self.0.iter().any(|part| follows(harm, part, round));
+        if is_related && !harm.is_of_victims {
+            return Some(Match::Related);
+        }
+        let is_lasting = incident.course == Course::Outage && round.filter.has_lasted(incident);
+        let is_inside = self.0.iter().any(|of| of.scope.has_sides() && scope.is_within(&of.scope));
+        (is_inside && !is_older && !is_lasting).then_some(Match::Inside)
+    }
+
+    /// Adds an incident that belongs to the alert, and does not only lie within it.
+    pub(super) fn add(&mut self, harm: &Harm, round: &Round<'_>) {
+        let Harm { incident, scope, is_of_victims, .. } = harm;
+        self.0.retain(|of| {
+            of.id != incident.id || of.scope != *scope || of.is_of_victims != *is_of_victims
+        });
+        if self.0.len() >= OPEN_MAX {
+            self.0.remove(0);
+        }
+        let quiet_time = round.filter.quiet_time(incident);
+        self.0.push(Part {
+            id: incident.id,
+            scope: scope.clone(),
+            since: incident.since,
+            is_of_victims: *is_of_victims,
+            quiet_at: later(round.latest_sign(incident), quiet_time).max(round.now.wall),
+            quiet_time,
+        });
+    }
+
+    /// Whether a finding or a smaller incident shows that a part is not healthy.
+    pub(super) fn have_weak_sign(&self, alert: &Alert, all: &[Harm], round: &Round<'_>) -> bool {
+        self.0.iter().any(|part| {
+            let sign = weak_sign(&part.scope, alert, all, round);
+            sign.is_some_and(|sign| later(sign, part.quiet_time) > round.now.wall)
+        })
+    }
+
+    /// Drops the parts that have recovered. Only a good result shows that.
+    pub(super) fn update(&mut self, alert: &Alert, all: &[Harm], round: &Round<'_>) {
+        let now = round.now.wall;
+        let dead = round.down.lost_hosts(None);
+        for part in &mut self.0 {
+            // The clock may have been set back.
+            part.quiet_at = part.quiet_at.min(later(now, ALERT_QUIET_MAX));
+            if part.is_of_victims {
+                continue;
+            }
+            for harm in all.iter().filter(|harm| hides(harm, &part.scope, alert)) {
+                part.quiet_at = part.quiet_at.max(now);
+                part.quiet_at = part.quiet_at.max(later(
+                    round.latest_sign(&harm.incident),
+                    part.quiet_time.min(ALERT_QUIET_MIN),
+                ));
+            }
+            if round.is_grouping() && part.scope.is_lost_with(&dead) {
+                part.quiet_at = part.quiet_at.max(later(now, ALERT_QUIET_MIN));
+            }
+            let replaced = round.assessment.closed.iter().filter(|one| one.id == part.id);
+            if let Some(at) = replaced.filter(|one| one.is_replaced).find_map(|one| one.closed) {
+                part.quiet_at = part.quiet_at.max(later(at, ALERT_REPLACED));
+            }
+            if let Some(sign) = weak_sign(&part.scope, alert, all, round) {
+                part.note_sign(sign);
+            }
+        }
+        self.0.retain(|part| part.quiet_at >= now);
+    }
+}
+
+/// Without groups, an alert only takes the incident that replaces its own. A fault that began after
+/// the alert is news, even if it hides the old one.
+fn is_successor(Harm { incident, scope, .. }: &Harm, alert: &Alert) -> bool {
+    let was_there = apart(incident.since, alert.since) <= ALERT_REPLACED;
+    (scope.is_same(&alert.scope) || scope.is_nested_with(&alert.scope) && was_there)
+        && alert.severity >= Some(incident.severity)
+}
+
+/// Whether a check began to suffer when the fault of some pairs took this form.
+fn follows(harm: &Harm, part: &Part, round: &Round<'_>) -> bool {
+    let is_of_checks = !harm.scope.has_pairs() && !harm.scope.is_empty();
+    is_of_checks && part.scope.has_pairs() && harm.began_at(part.since, round)
+}
+
+/// The begin and the extent of a loss are estimates, which change as results arrive.
+fn is_other_culprit(Harm { incident, scope, .. }: &Harm, alert: &Alert) -> bool {
+    incident.course == Course::Impairment
+        && !alert.is_outage
+        && (alert.since.back(ALERT_QUIET_MAX)..=alert.sent_at).contains(&incident.since)
+        && scope.resembles(&alert.scope)
+}
+
+/// Whether a later fault that is as bad has all the pairs of a part.
+fn hides(Harm { incident, scope, .. }: &Harm, part: &Scope, alert: &Alert) -> bool {
+    incident.is_open()
+        && Some(incident.severity) >= alert.severity
+        && incident.since >= alert.since.back(ALERT_REPLACED)
+        && part.is_within(scope)
+}
+
+/// The latest sign from a smaller impairment, or from a finding that is no incident yet. Such signs
+/// alone keep an alert open only for some minutes.
+fn weak_sign(part: &Scope, alert: &Alert, all: &[Harm], round: &Round<'_>) -> Option<Wall> {
+    if round.now.wall.since(alert.until) > ALERT_QUIET_MAX {
+        return None;
+    }
+    let mut signs = Vec::new();
+    for Harm { incident, scope, .. } in all {
+        let is_new = incident.course == Course::Impairment && incident.since >= alert.since;
+        if is_new && part.has_sides() && scope.is_within(part) {
+            signs.push(round.latest_sign(incident));
+        }
+    }
+    for finding in round.assessment.waiting.iter().filter(|finding| !is_harmless(finding, alert)) {
+        let scope = Scope::of_pairs(&finding.culprit, &finding.pairs, finding.network.clone());
+        if scope.resembles(part) {
+            signs.push(finding.last_sign);
+        }
+    }
+    signs.into_iter().max()
+}
+
+/// A link may come back with a loss, which at first looks like the rest of its outage.
+fn is_harmless(finding: &WaitingFinding, alert: &Alert) -> bool {
+    finding.holds.iter().any(|hold| match hold {
+        Hold::TooMild | Hold::HostsBusy => true,
+        Hold::MayBeOver | Hold::MayBeRepaired => !alert.is_outage,
+        _ => false,
+    })
+}

@@ -1,0 +1,121 @@
+//! Keeps the list of the victims of an open alert up to date.
+
+use std::collections::BTreeSet;
+
+use super::alert::Alert;
+use super::down::Failure;
+use super::harm::Harm;
+use super::parts::Parts;
+use super::round::{Round, later};
+use super::victim::{Victim, VictimId};
+use crate::model::MODEL;
+use crate::model::limits::{ALERT_QUIET_MIN, ALERT_TURN};
+
+/// Adds the victims that the messages have named without listing them, and releases those that have
+/// recovered. `members` are the incidents of the alert.
+pub(super) fn update(alert: &mut Alert, members: &[&Harm], parts: &Parts, round: &Round<'_>) {
+    for victim in unlisted(alert, members, parts, round) {
+        alert.cover.victims.insert(victim, true);
+        if !alert.is_outage {
+            let began = round.wall(round.down.failures[&victim].began);
+            alert.cover.began = alert.cover.began.max(began);
+            alert.cover.listed_at = round.now.wall;
+        }
+    }
+    let is_victim = own_ids(round).any(|me| alert.cover.lists(me));
+    let is_on_other_side = other_side(alert, round).next().is_some();
+    for victim in Vec::from_iter(alert.cover.covered()) {
+        let failure = round.down.failures.get(&victim);
+        if let Some(failure) = failure.filter(|failure| failure.goes_on()) {
+            alert.until = alert.until.max(round.wall(failure.down.end));
+        }
+        let has_recovered = match failure.map(|failure| &failure.victim) {
+            // The sender has lost this bot, too. If this bot still heard a host then, that host has
+            // another fault.
+            Some(Victim::Host { .. }) if is_victim => {
+                let recovered_at = round.down.recovered_at(victim).map(|at| round.wall(at));
+                recovered_at > Some(later(alert.cover.began, ALERT_TURN))
+            }
+            None if is_on_other_side => false,
+            _ => has_recovered(victim, alert, round),
+        };
+        if has_recovered {
+            alert.cover.victims.insert(victim, false);
+        }
+    }
+}
+
+/// Whether a victim of an alert fails, or may soon do so again.
+pub(super) fn is_pending(alert: &Alert, round: &Round<'_>) -> bool {
+    let own = alert.cover.covered().filter_map(|victim| round.down.failures.get(&victim));
+    own.chain(other_side(alert, round)).any(|failure| {
+        let may_return = !round.filter.is_at_once() && round.now.time < failure.quiet_at;
+        failure.goes_on() || may_return
+    })
+}
+
+/// Whether a victim has worked for its quiet time since an alert was sent.
+fn has_recovered(victim: VictimId, alert: &Alert, round: &Round<'_>) -> bool {
+    let listed_at = alert.cover.listed_at.max(alert.sent_at);
+    let recovered_at = round.down.recovered_at(victim).map(|at| round.wall(at));
+    recovered_at >= Some(later(listed_at, ALERT_QUIET_MIN))
+}
+
+/// The ids of this host on all its networks.
+fn own_ids(round: &Round<'_>) -> impl Iterator<Item = VictimId> {
+    let further = round.assessment.networks.iter().map(|network| Some(network.name.as_str()));
+    further.chain([None]).map(|network| VictimId::of_host(&round.snapshot.me.name, network))
+}
+
+/// If this host is a victim of an alert, the hosts that it has lost with that fault. The other victims
+/// may seem healthy from here.
+fn other_side<'a>(alert: &'a Alert, round: &'a Round<'_>) -> impl Iterator<Item = &'a Failure> {
+    let is_victim = own_ids(round).any(|me| alert.cover.covers(me));
+    let from = alert.cover.began.back(MODEL.together);
+    let failures = round.down.failures.iter().filter(move |(id, failure)| {
+        is_victim
+            && matches!(failure.victim, Victim::Host { .. })
+            && !alert.cover.lists(**id)
+            && round.wall(failure.began) >= from
+    });
+    failures.map(|(_, failure)| failure)
+}
+
+/// The failing victims that the messages of an alert have named without listing them.
+fn unlisted(alert: &Alert, members: &[&Harm], parts: &Parts, round: &Round<'_>) -> Vec<VictimId> {
+    let mut told = BTreeSet::new();
+    for harm in members {
+        let has_id = !alert.cover.is_complete && parts.have_told_id(harm, round);
+        if has_id || parts.have_told(harm, round) {
+            told.extend(harm.victims.iter().copied());
+        }
+    }
+    let is_victim = own_ids(round).any(|me| alert.cover.lists(me));
+    let mut victims = Vec::new();
+    for (id, failure) in &round.down.failures {
+        let is_candidate = failure.goes_on()
+            && failure.excuse.is_none()
+            && !alert.cover.lists(*id)
+            && Some(failure.severity()) <= alert.severity;
+        if !is_candidate {
+            continue;
+        }
+        let is_in_scope = alert.scope.has_victim(&failure.victim, &round.snapshot.me.name);
+        let is_named = if !alert.is_outage && alert.cover.is_complete {
+            // The loss that it is about has turned into an outage.
+            let has_lasted = failure.down.end.since(failure.down.start) >= round.filter.wait;
+            told.contains(id) && is_in_scope && has_lasted && !is_victim
+        } else if alert.is_outage && has_recovered(*id, alert, round) {
+            false
+        } else if !alert.cover.is_complete {
+            told.contains(id) || is_in_scope && alert.is_outage
+        } else {
+            // The result of a further zone has arrived late.
+            told.contains(id) && matches!(failure.victim, Victim::Check { .. })
+        };
+        if is_named {
+            victims.push(*id);
+        }
+    }
+    victims
+}

@@ -1,0 +1,103 @@
+//! Describes the hosts and checks that are down, and that no incident explains.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use canary_core::{NodeName, ServiceCheck, Time};
+
+use super::isolation::side;
+use super::round::Round;
+use super::victim::{Victim, VictimId};
+use crate::find::service_check::culprit_of;
+use crate::model::Layer;
+use crate::types::finding::Key;
+use crate::types::incident::{
+    Confidence, Course, Culprit, IncidentState, Kind, Pairs, Severity, Subkind,
+};
+use crate::wording::alerts::{describe_failing_checks, describe_lost_hosts};
+
+/// Some hosts of one network, or some checks.
+struct Group<T> {
+    members: BTreeSet<T>,
+    since: Time,
+}
+
+impl<T: Ord> Group<T> {
+    fn new(since: Time) -> Self {
+        Self { members: BTreeSet::new(), since }
+    }
+
+    fn add(&mut self, member: T, since: Time) {
+        self.members.insert(member);
+        self.since = self.since.min(since);
+    }
+}
+
+/// An incident for those of these victims that are down: one for each network, and one for all checks.
+/// For one victim, it has the id that the diagnosis would choose.
+pub(super) fn incidents(
+    victims: impl Iterator<Item = VictimId>,
+    round: &Round<'_>,
+) -> Vec<Arc<IncidentState>> {
+    let now = round.now.time;
+    let mut networks = BTreeMap::new();
+    let mut checks = Group::new(now);
+    for failure in victims.filter_map(|victim| round.down.failures.get(&victim)) {
+        match &failure.victim {
+            _ if !failure.goes_on() || failure.severity() < Severity::Critical => {}
+            Victim::Host { name, network } => {
+                let hosts = networks.entry(network.as_deref()).or_insert(Group::new(now));
+                hosts.add(name.clone(), failure.began);
+            }
+            Victim::Check { check, .. } => checks.add(check.clone(), failure.began),
+            Victim::Pairs(_) => {}
+        }
+    }
+    let mut incidents = Vec::new();
+    incidents.extend(networks.into_iter().map(|(network, hosts)| of_hosts(hosts, network, round)));
+    incidents.extend(of_checks(checks, round));
+    incidents.into_iter().map(Arc::new).collect()
+}
+
+fn of_hosts(hosts: Group<NodeName>, network: Option<&str>, round: &Round<'_>) -> IncidentState {
+    let targets = Vec::from_iter(hosts.members);
+    let mut sources = side(round.snapshot, &round.assessment.reach.hidden);
+    sources.retain(|name| targets.binary_search(name).is_err());
+    let culprit = Culprit::from_nodes(targets.clone());
+    let mut incident = IncidentState {
+        kind: Kind::NodeUnreachable,
+        pairs: Pairs { sources, targets, both_ways: true, ..Pairs::default() },
+        ..outage(&Key::pairs(Layer::Failing, &culprit), culprit, hosts.since, round)
+    };
+    if let Some(network) = network {
+        incident.id = incident.id.translate(network);
+        incident.set_network(network);
+    }
+    describe_lost_hosts(&mut incident, round.now.wall);
+    incident
+}
+
+fn of_checks(checks: Group<ServiceCheck>, round: &Round<'_>) -> Option<IncidentState> {
+    let key = Key::checks(checks.members.first()?);
+    let culprit = culprit_of(&checks.members);
+    let mut incident = IncidentState {
+        subkind: Some(Subkind::CheckFailed),
+        checks: Vec::from_iter(checks.members),
+        ..outage(&key, culprit, checks.since, round)
+    };
+    describe_failing_checks(&mut incident, round.now.wall);
+    Some(incident)
+}
+
+fn outage(key: &Key, culprit: Culprit, since: Time, round: &Round<'_>) -> IncidentState {
+    IncidentState {
+        culprit,
+        last_sign: round.now.wall,
+        opened: round.now.wall,
+        course: Course::Outage,
+        severity: Severity::Critical,
+        // The failure is measured, and its cause is not.
+        confidence: Confidence::Medium,
+        ..IncidentState::unknown(key.id(), round.wall(since))
+    }
+}

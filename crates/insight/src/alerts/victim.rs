@@ -1,0 +1,72 @@
+//! The things that an alert can be about.
+
+use std::fmt;
+
+use canary_core::{NodeName, ServiceCheck, stable_hash};
+
+use crate::types::incident::{Id, Severity};
+
+/// Something that suffers from a fault.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Victim {
+    /// A host on one network.
+    Host {
+        /// The name of its node.
+        name: NodeName,
+        /// `None` for the main network.
+        network: Option<String>,
+    },
+    /// A check in one zone. One that is down is two victims, so each severity has its own recovery.
+    Check {
+        /// The check.
+        check: ServiceCheck,
+        /// Empty for the hosts without a zone.
+        zone: String,
+        /// Critical if it is down, and a warning if it fails for any host.
+        severity: Severity,
+    },
+    /// The pairs of an incident, or whatever else it is about.
+    Pairs(Id),
+}
+
+impl Victim {
+    pub(super) fn id(&self) -> VictimId {
+        match self {
+            Self::Host { name, network } => VictimId::of_host(name, network.as_deref()),
+            Self::Check { check, zone, severity } => VictimId::of_check(check, zone, *severity),
+            Self::Pairs(incident) => VictimId::new(&["pairs", &incident.to_string()]),
+        }
+    }
+}
+
+impl fmt::Display for Victim {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Host { name, .. } => write!(f, "{name}"),
+            Self::Check { check, .. } => f.write_str(check.title()),
+            Self::Pairs(incident) => write!(f, "incident {incident}"),
+        }
+    }
+}
+
+/// The hash by which the ledger knows a victim. Rows and files have it, so it must not change.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct VictimId(pub(super) u64);
+
+impl VictimId {
+    /// Two hosts have the same id in one of 100,000 meshes of 5,000 hosts.
+    pub(super) const BITS: u32 = 40;
+
+    pub(super) fn of_host(name: &NodeName, network: Option<&str>) -> Self {
+        Self::new(&["host", name.as_str(), network.unwrap_or_default()])
+    }
+
+    pub(super) fn of_check(check: &ServiceCheck, zone: &str, severity: Severity) -> Self {
+        Self::new(&["check", check.as_str(), zone, severity.as_str()])
+    }
+
+    fn new(words: &[&str]) -> Self {
+        let bytes = words.iter().flat_map(|word| word.bytes().chain([0xff]));
+        Self(stable_hash(bytes) >> (u64::BITS - Self::BITS))
+    }
+}
