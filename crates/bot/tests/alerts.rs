@@ -111,10 +111,10 @@ fn each_receiver_gets_only_the_incidents_that_it_wants() {
     let has =
         |receiver: &Webhook, start| receiver.texts().iter().any(|text| text.starts_with(start));
     eventually!(patience(MINUTE), || has(&all, "Critical") && has(&critical, "Critical"));
-    // A check that fails for only one host is a warning.
-    dead.plan.add(&[&format!("--check=tcp:{}", free_port_at(own_address()))]);
+    // A join target that does not answer is a warning.
+    dead.plan.add(&[&format!("--target={}", free_port_at(own_address()))]);
     let _back = dead.plan.start();
-    let warned = || has(&all, "Warning: A check fails") && has(&critical, "Resolved");
+    let warned = || has(&all, "Warning") && has(&critical, "Resolved");
     eventually!(patience(MINUTE * 2), warned, "{:?}", all.texts());
     assert!(!has(&critical, "Warning"), "{:?}", critical.texts());
     assert_eq!(patient.texts(), [""; 0]);
@@ -316,7 +316,7 @@ fn each_replica_and_each_receiver_gets_the_alert_while_dns_and_another_receiver_
     let all_got = || [&chat, &first, &second].iter().all(|receiver| !receiver.texts().is_empty());
     eventually!(patience(MINUTE), all_got, "{}", bot.logged());
     let text = &chat.texts()[0];
-    assert!(text.starts_with(&format!("**Warning: A check fails: tcp:{dead}**\n")), "{text}");
+    assert!(text.starts_with(&format!("**Critical: A check fails: tcp:{dead}**\n")), "{text}");
     assert!(text.contains(&format!("[Open the page](http://{}/?incident=", bot.api())), "{text}");
     assert_eq!(chat.got.lock().unwrap()[0]["request"], "POST /a?b=1,2 HTTP/1.1");
 }

@@ -19,6 +19,7 @@ mod old_bots;
 mod old_bots_load;
 mod packets;
 mod page;
+mod pager;
 mod past;
 mod places;
 mod proxies;

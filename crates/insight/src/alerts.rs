@@ -58,18 +58,19 @@ use self::alert::Alert;
 pub use self::cover::Cover;
 pub use self::decision::{Decision, Reason, Wait};
 use self::deliveries::DeliveryEntry;
+use self::down::Down;
 pub use self::down::Exception;
-pub(crate) use self::down::{Down, Inputs};
+pub(crate) use self::down::Inputs;
 pub use self::filter::AlertFilter;
 pub use self::labels::AlertLabels;
 use self::ledger::revision;
 pub use self::message::{DueAlert, MessageKind};
 use self::outbox::Outbox;
 pub use self::outbox::Receiver;
-use self::peers::{PackedAlerts, Sign};
+use self::peers::{LISTS_VICTIMS, PackedAlerts, Sign};
 pub use self::round::Copies;
 use self::round::advanced;
-pub(crate) use self::scheduler::AlertScheduler;
+pub use self::scheduler::AlertScheduler;
 pub(crate) use self::sender::Outcome;
 pub use self::sender::{Answer, Request, Undelivered};
 pub use self::share::RECEIVERS_MAX;
@@ -211,8 +212,7 @@ impl Alerts {
             return None;
         }
         let open = all.iter().filter(|(_, entry)| entry.alert.is_open).count();
-        // An empty alert, so that the entry is never empty.
-        let mut packed = PackedAlerts::after(vec![0]);
+        let mut packed = PackedAlerts::after(LISTS_VICTIMS.to_vec());
         // The copies of one alert for several receivers share their list of victims.
         all[..open].sort_by_key(|(_, entry)| entry.alert.id);
         for (position, (scheduler, entry)) in all.iter().enumerate() {

@@ -61,9 +61,9 @@ mod types;
 mod wording;
 
 pub use alerts::{
-    AlertCounts, AlertFilter, AlertLabels, Answer, Copies, Cover, Decision, DueAlert, Exception,
-    MessageKind, RECEIVERS_MAX, Reason, Receiver, ReleasedAlerts, Request, Undelivered, Victim,
-    Wait,
+    AlertCounts, AlertFilter, AlertLabels, AlertScheduler, Answer, Copies, Cover, Decision,
+    DueAlert, Exception, MessageKind, RECEIVERS_MAX, Reason, Receiver, ReleasedAlerts, Request,
+    Undelivered, Victim, Wait,
 };
 pub use conclude::{declared, setup, silences};
 pub use find::{cluster, links, pulse, reach, restarts, roll};

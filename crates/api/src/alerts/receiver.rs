@@ -197,7 +197,7 @@ impl AlertReceiver {
     }
 
     /// The incidents that it wants, by the options `severity` and `wait`.
-    pub(super) fn filter(&self) -> Result<AlertFilter, Copies, String> {
+    pub(super) fn filter(&self) -> Result<AlertFilter, String> {
         let url = &self.url;
         let mut filter = AlertFilter::default();
         if let Some(name) = url.option("severity") {

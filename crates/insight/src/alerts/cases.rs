@@ -6,7 +6,7 @@ use std::time::Duration;
 use canary_core::Time;
 
 use super::decision::{Case, Wait};
-use super::down::{Excuse, Failure};
+use super::down::{Exception, Excuse, Failure, Origin};
 use super::harm::Harm;
 use super::isolation::{Cut, Isolation};
 use super::ledger::Ledger;
@@ -103,6 +103,14 @@ impl Facts<'_> {
         open.find(|alert| alert.cover.covers(victim)).map(|alert| alert.id)
     }
 
+    /// The ledger knows what a bot has seen before its restart. Released bots do not list that.
+    fn earlier_excuse(&self, id: VictimId, failure: &Failure) -> Option<Excuse> {
+        let mut open = self.ledger.alerts().filter(|alert| alert.is_open && alert.is_outage);
+        let was_named = failure.origin == Origin::Unknown
+            && open.any(|alert| !alert.cover.is_complete || alert.cover.lists(id.as_consequence()));
+        was_named.then_some(Excuse::Exception(Exception::Consequence))
+    }
+
     fn of_failure(
         &self,
         id: VictimId,
@@ -122,7 +130,7 @@ impl Facts<'_> {
             victim: failure.victim.clone(),
             severity: failure.severity(),
             covered_by: self.covering_alert(id),
-            excuse: failure.excuse.clone(),
+            excuse: failure.excuse.clone().or_else(|| self.earlier_excuse(id, failure)),
             lasts_at: (!has_lasted || is_minor).then_some(lasts_at),
             delay: (if harm.is_some() { Duration::ZERO } else { DIAGNOSIS_WAIT }, Wait::Diagnosis),
             rank: 0,
@@ -211,7 +219,7 @@ impl Facts<'_> {
 
     /// The place of this bot in the order of senders, and its wait if it cannot hear the others.
     /// `since` is when the victim became due.
-    pub(super) fn order(&self, candidate: &Candidate, cut: Option<&Cut>, since: Time) -> Order {
+    pub(super) fn order(&self, candidate: &Candidate, since: Time) -> Order {
         let Round { peers, snapshot, copies, .. } = self.round;
         let incident = candidate.harm.map(|position| &*self.harms[position].incident);
         let id = match candidate.destination {
@@ -221,8 +229,8 @@ impl Facts<'_> {
         let victims = incident.map_or(&[][..], |of| near_side(&of.culprit, &of.pairs));
         let is_alone = candidate.isolation == Isolation::Alone;
         let mut delay = long_turn(incident, is_alone, snapshot, since, *copies);
-        if let Some(cut) = cut.filter(|_| is_alone && *copies == Copies::Shown && delay.is_zero()) {
-            delay = lone_turn(cut.lost.partition_point(|name| *name < snapshot.me.name));
+        if let Some(rank) = self.round.lone_rank.filter(|_| *copies == Copies::Shown) {
+            delay = if delay.is_zero() { lone_turn(rank) } else { delay };
         }
         Order { rank: peers.rank(id, victims), delay }
     }

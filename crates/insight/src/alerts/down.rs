@@ -53,6 +53,15 @@ pub(super) enum Excuse {
     Exception(Exception),
 }
 
+/// Whether a check fails because of an incident about something else.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Origin {
+    Own,
+    Consequence,
+    /// This bot has started during that incident, and has never seen the check work.
+    Unknown,
+}
+
 /// A host or check that has failed, and has not recovered.
 #[derive(Clone, Debug)]
 pub(super) struct Failure {
@@ -66,8 +75,7 @@ pub(super) struct Failure {
     pub(super) excuse: Option<Excuse>,
     /// When it had an excuse last.
     pub(super) excused_at: Option<Time>,
-    /// Whether this bot has ever seen it work. Otherwise it may have failed for longer.
-    pub(super) has_worked: bool,
+    pub(super) origin: Origin,
     /// When its alert may end, unless it fails again.
     pub(super) quiet_at: Time,
 }
@@ -168,17 +176,10 @@ impl Down {
         self.health.get(&victim)?.recovered_at
     }
 
-    /// The hosts that fail now in a network, which is `None` for the main one.
-    pub(super) fn lost_hosts(&self, wanted: Option<&str>) -> Vec<&NodeName> {
-        let mut hosts = Vec::new();
-        for failure in self.failures.values().filter(|failure| failure.goes_on()) {
-            if let Victim::Host { name, network } = &failure.victim
-                && network.as_deref() == wanted
-            {
-                hosts.push(name);
-            }
-        }
-        hosts
+    /// When the latest outage of a victim ended. `None` while it goes on.
+    pub(super) fn repaired_at(&self, victim: VictimId) -> Option<Time> {
+        let goes_on = self.failures.get(&victim).is_some_and(|failure| !failure.is_repaired);
+        Some(self.health.get(&victim)?.outages.last().filter(|_| !goes_on)?.end)
     }
 
     pub(crate) fn update(&mut self, inputs: Inputs<'_>) {
@@ -248,7 +249,7 @@ impl Down {
             down: began..failed.end,
             excuse,
             excused_at: None,
-            has_worked: health.worked.is_some(),
+            origin: Origin::Own,
             quiet_at: now,
         };
         if let Some(before) = before {
@@ -262,7 +263,8 @@ impl Down {
         health.outages.push(failure.began..now);
         // The alert about shorter outages ends by the rules for its incident.
         failure.quiet_at = now + health.quiet_time(ALERT_QUIET_MIN);
-        if failure.excuse.is_none() && checks::is_consequence(&failure, inputs.assessment) {
+        failure.origin = checks::origin(&failure, health.worked.is_some(), inputs.assessment);
+        if failure.excuse.is_none() && failure.origin == Origin::Consequence {
             failure.excuse = Some(Excuse::Exception(Exception::Consequence));
         }
         if failure.excuse.is_some() {

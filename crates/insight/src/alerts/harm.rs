@@ -12,7 +12,7 @@ use super::alert::Alert;
 use super::down::{Exception, Excuse, Failure};
 use super::labels::label_of;
 use super::round::{Round, is_current};
-use super::scope::Scope;
+use super::scope::{Ends, Scope};
 use super::victim::{Victim, VictimId};
 use crate::model::MODEL;
 use crate::model::limits::ALERT_QUIET_MIN;
@@ -26,6 +26,8 @@ pub(super) struct Harm {
     pub(super) scope: Scope,
     /// The hosts and checks that it explains, also those that work again.
     pub(super) victims: Vec<VictimId>,
+    /// Empty without victims.
+    pub(super) ends: Ends,
     /// Whether it is an outage of these victims, and of nothing else. Then they decide about its alert.
     pub(super) is_of_victims: bool,
 }
@@ -59,7 +61,8 @@ impl Harm {
         let mut failures = victims.iter().map(|victim| &round.down.failures[victim]);
         let is_of_victims = incident.course == Course::Outage
             && failures.any(|failure| stands_for(failure, &incident, round));
-        Self { scope: Scope::of(&incident), incident, victims, is_of_victims }
+        let ends = if victims.is_empty() { Ends::default() } else { round.lost.ends(&incident) };
+        Self { scope: Scope::of(&incident), incident, victims, ends, is_of_victims }
     }
 
     /// The severity of an alert about its pairs. `None` if it is too early or too late for one.

@@ -5,7 +5,7 @@ use std::cmp::Ordering;
 
 use canary_core::{NodeName, Snapshot, Time, stable_hash};
 
-use super::down::Down;
+use super::down::{Down, Failure};
 use crate::model::MODEL;
 use crate::types::incident::Id;
 
@@ -43,6 +43,13 @@ pub(super) fn side(snapshot: &Snapshot, hidden: &[NodeName]) -> Vec<NodeName> {
     side.retain(|name| hidden.binary_search(name).is_err());
     side.insert(side.partition_point(|name| *name < snapshot.me.name), snapshot.me.name.clone());
     side
+}
+
+/// If this bot has lost several nodes and hears none, how many of them come before it by name.
+pub(super) fn lone_rank(down: &Down, main: &Snapshot, hidden: &[NodeName]) -> Option<usize> {
+    let lost = down.failures.values().filter(|of| of.goes_on()).filter_map(Failure::main_host);
+    let is_alone = Isolation::new(lost.clone(), main, hidden) == Isolation::Alone;
+    is_alone.then(|| lost.filter(|name| **name < main.me.name).count())
 }
 
 /// The hosts that this bot has lost since some time.

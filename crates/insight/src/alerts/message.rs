@@ -149,10 +149,10 @@ impl DueAlert {
         self.cover.covered().chain(pairs).collect()
     }
 
-    /// Begins with words that are true on each side of a cut, and if the `lost` nodes are dead.
+    /// Gives it a headline that is true on each side of a cut, and if the `lost` nodes are dead.
     pub(super) fn describe_cut(&mut self, side: &[NodeName], lost: usize) {
         self.is_of_cut = true;
-        self.headline = wording::add_cut(Arc::make_mut(&mut self.incident), side, lost);
+        self.headline = wording::cut_headline(side, lost);
     }
 
     /// Says which victims of its incidents no earlier alert has named.

@@ -74,7 +74,7 @@ impl News {
                 // Each order takes time for every bot, so the victims of an incident share one.
                 let order = *orders
                     .entry((harm, isolation))
-                    .or_insert_with(|| facts.order(&candidate, cut, turn.due_since()));
+                    .or_insert_with(|| facts.order(&candidate, turn.due_since()));
                 candidate.case.rank = order.rank;
                 if order.delay > candidate.case.delay.0 {
                     candidate.case.delay = (order.delay, Wait::LoneBots);
@@ -177,8 +177,12 @@ fn compose(group: &[Candidate], cut: Option<&Cut>, facts: &Facts<'_>) -> DueAler
     let mut members: Vec<_> = positions.iter().map(|at| Arc::clone(&harms[*at].incident)).collect();
     let mut unworded: Vec<_> =
         group.iter().filter(|one| one.harm.is_none()).map(|one| one.id).collect();
-    if first.case.severity == Severity::Critical && round.is_grouping() {
-        unworded.extend(consequences(group, round));
+    let mut following = Vec::new();
+    if first.case.severity == Severity::Critical {
+        following = consequences(group, round);
+    }
+    if round.is_grouping() {
+        unworded.extend(&following);
     }
     members.extend(undiagnosed::incidents(unworded.into_iter(), round));
 
@@ -194,6 +198,7 @@ fn compose(group: &[Candidate], cut: Option<&Cut>, facts: &Facts<'_>) -> DueAler
         None => DueAlert::about(members, MessageKind::Opened, round.snapshot),
     };
     message.severity = first.case.severity;
+    message.cover.victims.extend(following.iter().map(|id| (id.as_consequence(), false)));
     let explained = positions.iter().flat_map(|at| &harms[*at].victims);
     list_victims(&mut message, group, explained.copied().collect(), facts);
     if let Some(cut) = cut.filter(|_| first.destination == Destination::Shared) {
@@ -205,7 +210,7 @@ fn compose(group: &[Candidate], cut: Option<&Cut>, facts: &Facts<'_>) -> DueAler
     message.with_rank(first.case.rank)
 }
 
-/// The checks that only follow from the fault of a group. A message names them, and does not list
+/// The checks that only follow from the fault of a group. A message names them, and does not cover
 /// them, so that one that outlasts its cause is news.
 fn consequences(group: &[Candidate], round: &Round<'_>) -> Vec<VictimId> {
     let failures = group.iter().filter_map(|candidate| round.down.failures.get(&candidate.id));

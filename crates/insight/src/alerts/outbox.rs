@@ -117,7 +117,7 @@ impl Outbox {
         let Self { scheduler, sender, ends, .. } = self;
         let had_waiting = scheduler.waiting() > 0;
         let dropped = scheduler.dropped();
-        let mut messages = scheduler.due(snapshot, assessment, down);
+        let mut messages = scheduler.due_with(snapshot, assessment, down);
         // If the receiver itself was down, another bot has shown that it is back.
         if had_waiting && scheduler.waiting() == 0 && dropped == scheduler.dropped() {
             sender.failure.take_if(|failure| failure.is_outage());

@@ -9,11 +9,12 @@ use super::alert::Alert;
 use super::harm::Harm;
 use super::round::{Round, later};
 use super::scope::Scope;
+use super::victim::VictimId;
 use crate::model::limits::{ALERT_QUIET_MAX, ALERT_QUIET_MIN, ALERT_REPLACED, OPEN_MAX};
 use crate::types::assessment::WaitingFinding;
 use crate::types::facts::Hold;
 use crate::types::finding::apart;
-use crate::types::incident::{Course, Id, Pairs};
+use crate::types::incident::{Course, Id};
 
 /// How an incident belongs to an alert, the strongest way first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -79,18 +80,9 @@ impl Parts {
     pub(super) fn have_told(&self, harm: &Harm, round: &Round<'_>) -> bool {
         let network = &harm.incident.network;
         let mut told = self.0.iter().filter(|of| !of.is_of_victims && of.scope.network == *network);
-        if told.clone().any(|part| part.scope.is_same(&harm.scope)) {
-            return true;
-        }
-        if harm.victims.is_empty() {
-            return false;
-        }
-        let mut lost = round.down.lost_hosts(network.as_deref());
-        lost.sort_unstable();
-        let Pairs { sources, targets, .. } = &harm.incident.pairs;
-        let (own, living): (Vec<_>, Vec<_>) =
-            sources.iter().chain(targets).partition(|node| lost.binary_search(node).is_ok());
-        told.any(|part| part.scope.lies_between(&lost, &own, &living))
+        told.any(|of| {
+            of.scope.is_same(&harm.scope) || of.scope.lies_between(&harm.ends, &round.lost)
+        })
     }
 
     /// Whether the messages have told an earlier form of an incident.
@@ -121,6 +113,7 @@ impl Parts {
         }
         let is_related = harm.began_with(alert, round)
             || is_other_culprit(harm, alert)
+            || is_rest_of_outage(harm, alert, round)
             || self.0.iter().any(|part| follows(harm, part, round));
         if is_related && !harm.is_of_victims {
             return Some(Match::Related);
@@ -161,7 +154,6 @@ impl Parts {
     /// Drops the parts that have recovered. Only a good result shows that.
     pub(super) fn update(&mut self, alert: &Alert, all: &[Harm], round: &Round<'_>) {
         let now = round.now.wall;
-        let dead = round.down.lost_hosts(None);
         for part in &mut self.0 {
             // The clock may have been set back.
             part.quiet_at = part.quiet_at.min(later(now, ALERT_QUIET_MAX));
@@ -175,7 +167,7 @@ impl Parts {
                     part.quiet_time.min(ALERT_QUIET_MIN),
                 ));
             }
-            if round.is_grouping() && part.scope.is_lost_with(&dead) {
+            if round.is_grouping() && part.scope.is_lost(&round.lost, None) {
                 part.quiet_at = part.quiet_at.max(later(now, ALERT_QUIET_MIN));
             }
             let replaced = round.assessment.closed.iter().filter(|one| one.id == part.id);
@@ -202,6 +194,22 @@ fn is_successor(Harm { incident, scope, .. }: &Harm, alert: &Alert) -> bool {
 fn follows(harm: &Harm, part: &Part, round: &Round<'_>) -> bool {
     let is_of_checks = !harm.scope.has_pairs() && !harm.scope.is_empty();
     is_of_checks && part.scope.has_pairs() && harm.began_at(part.since, round)
+}
+
+/// Whether the hosts of an alert have come back with a loss. The sides of a cut have told different
+/// pairs, so only the hosts show that.
+fn is_rest_of_outage(Harm { incident, .. }: &Harm, alert: &Alert, round: &Round<'_>) -> bool {
+    if incident.course != Course::Impairment {
+        return false;
+    }
+    let sides = [&incident.pairs.sources, &incident.pairs.targets].map(|side| {
+        Vec::from_iter(side.iter().map(|name| VictimId::of_host(name, incident.network.as_deref())))
+    });
+    let mut repairs = sides.iter().flatten().filter_map(|host| round.down.repaired_at(*host));
+    let is_listed = sides
+        .iter()
+        .any(|side| !side.is_empty() && side.iter().all(|host| alert.cover.lists(*host)));
+    is_listed && repairs.any(|at| apart(round.wall(at), incident.since) <= ALERT_QUIET_MIN)
 }
 
 /// The begin and the extent of a loss are estimates, which change as results arrive.

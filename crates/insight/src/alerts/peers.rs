@@ -21,6 +21,9 @@ pub(super) enum Sign {
     Lasts,
 }
 
+/// Begins the entry of a bot that lists victims. Released bots skip it as a malformed alert.
+pub(super) const LISTS_VICTIMS: [u8; 2] = [1, 1];
+
 /// The alerts of all receivers in the entry of a row, or those of one in a file.
 #[derive(Debug, Default)]
 pub(super) struct PackedAlerts {
@@ -91,6 +94,8 @@ pub(super) struct Peer<'a> {
     pub(super) lines: Vec<SentAlert>,
     pub(super) delivery: DeliveryEntry,
     is_released: bool,
+    /// Whether it sends a message about each host and check that is down.
+    lists_victims: bool,
 }
 
 impl<'a> Peer<'a> {
@@ -104,7 +109,8 @@ impl<'a> Peer<'a> {
             share.key(key) == key && alerts.iter().all(|(_, alert)| share.key(alert.id) != key)
         });
         let delivery = DeliveryEntry::of(row, now.time).unwrap_or_default();
-        Some(Self { name, alerts, lines, delivery, is_released: entry.is_none() })
+        let lists_victims = bytes.starts_with(&LISTS_VICTIMS);
+        Some(Self { name, alerts, lines, delivery, is_released: entry.is_none(), lists_victims })
     }
 }
 
@@ -159,7 +165,11 @@ impl<'a> Peers<'a> {
     /// are sorted, come last: they may not be able to publish what they have sent.
     pub(super) fn rank(&self, alert: Id, victims: &[NodeName]) -> usize {
         let own = self.priority(self.me, alert, victims);
-        self.others.iter().filter(|peer| self.priority(peer.name, alert, victims) > own).count()
+        let before = self.others.iter().filter(|of| self.priority(of.name, alert, victims) > own);
+        // Bots that list no victims may all lack a message, so together they get one turn.
+        let (counted, others): (Vec<_>, Vec<_>) =
+            before.partition(|peer| peer.lists_victims || peer.is_released);
+        counted.len() + others.len().min(1)
     }
 
     pub(super) fn is_before_me(&self, peer: &NodeName, alert: Id) -> bool {

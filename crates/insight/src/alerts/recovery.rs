@@ -91,6 +91,8 @@ fn unlisted(alert: &Alert, members: &[&Harm], parts: &Parts, round: &Round<'_>) 
         }
     }
     let is_victim = own_ids(round).any(|me| alert.cover.lists(me));
+    // The diagnosis may take a while to tell an outage from the loss before it.
+    let is_lost = alert.scope.is_lost(&round.lost, alert.scope.network.as_deref());
     let mut victims = Vec::new();
     for (id, failure) in &round.down.failures {
         let is_candidate = failure.goes_on()
@@ -104,7 +106,9 @@ fn unlisted(alert: &Alert, members: &[&Harm], parts: &Parts, round: &Round<'_>) 
         let is_named = if !alert.is_outage && alert.cover.is_complete {
             // The loss that it is about has turned into an outage.
             let has_lasted = failure.down.end.since(failure.down.start) >= round.filter.wait;
-            told.contains(id) && is_in_scope && has_lasted && !is_victim
+            let is_whole =
+                told.contains(id) || is_lost && members.iter().all(|of| of.victims.is_empty());
+            is_whole && is_in_scope && has_lasted && !is_victim
         } else if alert.is_outage && has_recovered(*id, alert, round) {
             false
         } else if !alert.cover.is_complete {

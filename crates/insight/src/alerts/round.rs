@@ -8,6 +8,7 @@ use super::down::Down;
 use super::filter::AlertFilter;
 use super::isolation::Cut;
 use super::peers::Peers;
+use super::scope::LostHosts;
 use super::share::Share;
 use crate::model::limits::REPAIR_KNOWN_WITHIN;
 use crate::types::assessment::Assessment;
@@ -37,6 +38,10 @@ pub(super) struct Round<'a> {
     pub(super) share: Share,
     pub(super) filter: AlertFilter,
     pub(super) copies: Copies,
+    /// The hosts that fail now in each network.
+    pub(super) lost: LostHosts,
+    /// If this bot has lost several nodes and hears none, how many of them come before it by name.
+    pub(super) lone_rank: Option<usize>,
 }
 
 impl Round<'_> {

@@ -21,6 +21,7 @@ use super::decision::Decision;
 use super::down::Down;
 use super::filter::AlertFilter;
 use super::harm::Harm;
+use super::isolation::lone_rank;
 use super::late::LateReports;
 use super::ledger::Ledger;
 use super::message::{DueAlert, MessageKind};
@@ -28,6 +29,7 @@ use super::news::News;
 use super::parts::{Match, Parts};
 use super::peers::{PeerAttempts, Peers};
 use super::round::{Copies, Round, advanced};
+use super::scope::LostHosts;
 use super::sender::Outcome;
 use super::share::Share;
 use super::watch::Watch;
@@ -39,7 +41,7 @@ const LEARNING_TIME: Duration = Duration::from_secs(10);
 
 /// Decides which messages this bot sends to one receiver.
 #[derive(Debug)]
-pub(crate) struct AlertScheduler {
+pub struct AlertScheduler {
     pub(crate) share: Share,
     filter: AlertFilter,
     copies: Copies,
@@ -56,8 +58,9 @@ pub(crate) struct AlertScheduler {
 }
 
 impl AlertScheduler {
-    /// Creates one that knows of no alert, for the only receiver of a bot.
-    pub(crate) fn new(receiver: u64, filter: AlertFilter, copies: Copies) -> Self {
+    /// Creates one that knows of no alert. If the receiver `forgets` alerts, open ones are repeated.
+    pub fn new(receiver: u64, filter: AlertFilter, forgets: bool) -> Self {
+        let copies = if forgets { Copies::Needed } else { Copies::Shown };
         Self::with_share(Share::new(0, &[receiver]), filter, copies)
     }
 
@@ -89,7 +92,13 @@ impl AlertScheduler {
     }
 
     /// The messages that this bot has to send now: first about new faults, then about the latest.
-    pub(crate) fn due(
+    /// They are only about the incidents of the assessment.
+    pub fn due(&mut self, snapshot: &Snapshot, assessment: &Assessment) -> Vec<DueAlert> {
+        self.due_with(snapshot, assessment, &Down::default())
+    }
+
+    /// The same, and about the hosts and checks that are `down`.
+    pub(super) fn due_with(
         &mut self,
         snapshot: &Snapshot,
         assessment: &Assessment,
@@ -101,8 +110,21 @@ impl AlertScheduler {
         let peers = Peers::read(snapshot, &assessment.reach.hidden, share, now);
         self.attempts = peers.attempts();
         let started = *self.started.get_or_insert(now.time);
-        let round =
-            Round { snapshot, assessment, down, now, started, peers, share, filter, copies };
+        let lost = LostHosts::new(down);
+        let lone_rank = lone_rank(down, snapshot, &assessment.reach.hidden);
+        let round = Round {
+            snapshot,
+            assessment,
+            down,
+            now,
+            started,
+            peers,
+            share,
+            filter,
+            copies,
+            lost,
+            lone_rank,
+        };
 
         self.ledger.read(&round.peers, now);
         let harms = Harm::all(&round);
@@ -194,6 +216,11 @@ impl AlertScheduler {
                 }
             }
         }
+    }
+
+    /// Notes that the receiver accepted a message of [`Self::due`].
+    pub fn sent(&mut self, message: &DueAlert, now: Time) {
+        self.record(message, Outcome::Accepted, now);
     }
 
     /// Notes what became of a message of [`Self::due`].

@@ -2,8 +2,11 @@
 //!
 //! A scope has no direction and no culprit, so all explanations of one fault have about the same.
 
+use std::collections::BTreeMap;
+
 use canary_core::{NodeName, Reader, ServiceCheck, put_varint, stable_hash};
 
+use super::down::Down;
 use super::victim::Victim;
 use crate::types::incident::{Culprit, IncidentState, Pairs, Subkind, packed};
 
@@ -25,8 +28,7 @@ impl Sample {
     }
 
     /// With all of them, however many they are.
-    fn whole(nodes: &[&NodeName]) -> Self {
-        let mut hashes: Vec<_> = nodes.iter().map(|node| hash(node.as_str())).collect();
+    fn whole(mut hashes: Vec<u32>) -> Self {
         hashes.sort_unstable();
         Self { hashes, is_cut: false }
     }
@@ -94,6 +96,44 @@ impl Sample {
 
 fn hash(name: &str) -> u32 {
     stable_hash(name.bytes()) as u32
+}
+
+/// The hosts that fail now, by the name of their network. That of the main one is empty.
+#[derive(Debug)]
+pub(super) struct LostHosts(BTreeMap<String, Sample>);
+
+impl LostHosts {
+    pub(super) fn new(down: &Down) -> Self {
+        let mut networks: BTreeMap<&str, Vec<u32>> = BTreeMap::new();
+        for failure in down.failures.values().filter(|failure| failure.goes_on()) {
+            if let Victim::Host { name, network } = &failure.victim {
+                let hosts = networks.entry(network.as_deref().unwrap_or_default()).or_default();
+                hosts.push(hash(name.as_str()));
+            }
+        }
+        Self(
+            networks.into_iter().map(|(name, all)| (name.to_owned(), Sample::whole(all))).collect(),
+        )
+    }
+
+    fn of(&self, network: Option<&str>) -> Option<&Sample> {
+        self.0.get(network.unwrap_or_default())
+    }
+
+    /// The ends of the pairs of an incident.
+    pub(super) fn ends(&self, incident: &IncidentState) -> Ends {
+        let Some(lost) = self.of(incident.network.as_deref()) else { return Ends::default() };
+        let nodes = incident.pairs.sources.iter().chain(&incident.pairs.targets);
+        let (own, living) = nodes.map(|node| hash(node.as_str())).partition(|of| lost.has(of));
+        Ends { lost: Sample::whole(own), living: Sample::whole(living) }
+    }
+}
+
+/// The nodes of some pairs.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Ends {
+    lost: Sample,
+    living: Sample,
 }
 
 /// The pairs and checks that suffer. A problem of the set-up, such as a wrong clock, has none.
@@ -199,24 +239,18 @@ impl Scope {
         [Self { network, near, far, ..Self::default() }, Self { checks, hosts, ..Self::default() }]
     }
 
-    /// Whether each of its pairs has an end among these nodes.
-    pub(super) fn is_lost_with(&self, nodes: &[&NodeName]) -> bool {
-        let nodes = Sample::whole(nodes);
-        self.near.is_within(&nodes) || self.far.is_within(&nodes)
+    /// Whether each of its pairs has an end that is lost in a network.
+    pub(super) fn is_lost(&self, lost: &LostHosts, network: Option<&str>) -> bool {
+        lost.of(network).is_some_and(|lost| self.near.is_within(lost) || self.far.is_within(lost))
     }
 
-    /// Whether one of its sides is `lost`, and has one of the `own` nodes of an outage. The other side
-    /// must have all the `living` nodes of that outage.
-    pub(super) fn lies_between(
-        &self,
-        lost: &[&NodeName],
-        own: &[&NodeName],
-        living: &[&NodeName],
-    ) -> bool {
-        let [lost, own, living] = [lost, own, living].map(Sample::whole);
+    /// Whether one of its sides is lost, and has a lost end of an outage. The other side must have all
+    /// its living ends.
+    pub(super) fn lies_between(&self, ends: &Ends, lost: &LostHosts) -> bool {
+        let Some(lost) = lost.of(self.network.as_deref()) else { return false };
         let sides = [(&self.near, &self.far), (&self.far, &self.near)];
         sides.into_iter().any(|(side, other)| {
-            side.is_within(&lost) && side.overlaps(&own) && living.is_within(other)
+            side.is_within(lost) && side.overlaps(&ends.lost) && ends.living.is_within(other)
         })
     }
 

@@ -24,6 +24,7 @@ use crate::{Coverage, Sight};
 
 mod groups;
 mod restarts;
+mod rows;
 mod silences;
 
 const FAULT: Id = Id(7);

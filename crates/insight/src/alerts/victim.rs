@@ -65,6 +65,11 @@ impl VictimId {
         Self::new(&["check", check.as_str(), zone, severity.as_str()])
     }
 
+    /// Marks in the list of an alert that its message has named a victim as a consequence.
+    pub(super) fn as_consequence(self) -> Self {
+        Self::new(&["consequence", &self.0.to_string()])
+    }
+
     fn new(words: &[&str]) -> Self {
         let bytes = words.iter().flat_map(|word| word.bytes().chain([0xff]));
         Self(stable_hash(bytes) >> (u64::BITS - Self::BITS))

@@ -5,9 +5,7 @@ use std::sync::Arc;
 use canary_core::{SentAlerts, Snapshot, Time};
 
 use super::{Incident, Report};
-use crate::alerts::{
-    AlertFilter, AlertScheduler, Copies, Down, DueAlert, MessageKind, Outcome, sent_alerts,
-};
+use crate::alerts::{AlertFilter, AlertScheduler, DueAlert, MessageKind, Outcome, sent_alerts};
 use crate::types::incident::Severity;
 
 /// A message that a receiver needs.
@@ -46,8 +44,7 @@ impl AlertPlanner {
     /// Creates a sender that knows of no alert. `receiver` identifies the receiver. If it `forgets`
     /// alerts, open ones are repeated.
     pub fn new(receiver: u64, forgets: bool) -> Self {
-        let copies = if forgets { Copies::Needed } else { Copies::Shown };
-        Self { receiver, scheduler: AlertScheduler::new(receiver, AlertFilter::AT_ONCE, copies) }
+        Self { receiver, scheduler: AlertScheduler::new(receiver, AlertFilter::AT_ONCE, forgets) }
     }
 
     /// Declares that these bits of each id name one of several receivers.
@@ -60,13 +57,13 @@ impl AlertPlanner {
 
     /// The messages that this bot has to send now, the most severe incidents first.
     pub fn due(&mut self, snapshot: &Snapshot, report: &Report) -> Vec<AlertMessage> {
-        let due = self.scheduler.due(snapshot, &report.to_assessment(), &Down::default());
+        let due = self.scheduler.due(snapshot, &report.to_assessment());
         due.iter().map(AlertMessage::from_inner).collect()
     }
 
     /// Notes that the receiver accepted a message of [`Self::due`].
     pub fn sent(&mut self, message: &AlertMessage, now: Time) {
-        self.scheduler.record(&message.to_inner(), Outcome::Accepted, now);
+        self.scheduler.sent(&message.to_inner(), now);
     }
 
     /// Notes that the receiver did not get a message of [`Self::due`].

@@ -131,13 +131,11 @@ pub(crate) fn describe_failing_checks(incident: &mut IncidentState, now: Wall) {
 
 const NO_CAUSE: &str = "No separate cause is known.";
 
-/// Begins a summary with the loss of most nodes, and returns that as a headline. A bot cannot tell
-/// whether its own `side` is cut off, or the others are dead.
-pub(crate) fn add_cut(incident: &mut IncidentState, side: &[NodeName], lost: usize) -> String {
+/// The headline of a bot that has lost most nodes. It cannot tell whether its own `side` is cut off, or
+/// the others are dead.
+pub(crate) fn cut_headline(side: &[NodeName], lost: usize) -> String {
     let reach = inflect(side.len(), "reaches", "reach");
-    let headline = format!("{} {reach} none of the other {}", list(side), count(lost, "node"));
-    incident.text.summary = format!("{headline}. {}", incident.text.summary);
-    headline
+    format!("{} {reach} none of the other {}", list(side), count(lost, "node"))
 }
 
 /// Names the victims that are new, if an earlier alert has named others of the same incident.

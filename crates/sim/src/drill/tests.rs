@@ -26,6 +26,7 @@ fn dead_host() -> Drill {
         seed: 1,
         company: Company::new(&[5]),
         steps: vec![Step::Break(host, Damage::Total), Step::Wait(140), Step::Repair(host)],
+        is_undiagnosed: false,
     }
 }
 
@@ -106,7 +107,7 @@ fn planted(honest: &Record, mistake: Mistake) -> Record {
 #[test]
 fn each_planted_mistake_is_found_and_nothing_else() {
     let drill = dead_host();
-    let honest = play::play(&drill.company, &drill.steps, drill.seed);
+    let honest = play::play(&drill, Detail::Misses);
     for (number, (expected, mistake)) in MISTAKES.into_iter().enumerate() {
         let found = kinds(&drill, &planted(&honest, mistake));
         assert_eq!(found, expected.iter().copied().collect(), "mistake {number}");
@@ -127,7 +128,7 @@ fn the_far_side_of_a_cut_may_open_one_further_id() {
     let switch = Part::Switch(0);
     let steps = vec![Step::Break(switch, Damage::Total), Step::Wait(140), Step::Repair(switch)];
     let drill = Drill { steps, ..dead_host() };
-    let mut honest = play::play(&drill.company, &drill.steps, drill.seed);
+    let mut honest = play::play(&drill, Detail::Misses);
     let id = honest.messages[0][OPENING].alert.incident.id;
     honest.messages[0].retain(|message| message.alert.incident.id == id);
 
@@ -143,7 +144,7 @@ fn the_far_side_of_a_cut_may_open_one_further_id() {
 #[test]
 fn each_page_that_names_nothing_new_is_counted() {
     let drill = dead_host();
-    let honest = play::play(&drill.company, &drill.steps, drill.seed);
+    let honest = play::play(&drill, Detail::Misses);
     let mistakes: [(u64, Mistake); 3] = [
         (0, |_| {}),
         (1, |messages| messages.push(messages[OPENING].clone())),
@@ -163,7 +164,7 @@ fn an_open_alert_covers_a_second_outage_only_if_its_victim_has_not_recovered() {
         let outage = dead_host().steps;
         let steps = [&outage[..], &[Step::Wait(pause)], &outage[..]].concat();
         let drill = Drill { steps, ..dead_host() };
-        let played = play::play(&drill.company, &drill.steps, drill.seed);
+        let played = play::play(&drill, Detail::Misses);
         assert!(!kinds(&drill, &played).contains(&Kind::Unnamed), "{pause}");
         let one_alert = planted(&played, |messages| drop(messages.drain(1..messages.len() - 1)));
         assert_eq!(!kinds(&drill, &one_alert).contains(&Kind::Unnamed), is_covered, "{pause}");
@@ -176,8 +177,8 @@ fn drills_that_once_broke_a_promise_keep_it() {
     // A receiver is slow to answer several ends. A part of a cut is reported late.
     for seed in [1011, 13, 500_007, 500_056] {
         let (company, steps) = draw::draw(seed);
-        let drill = Drill { origin: Origin::Drawn, seed, company, steps };
-        let (outcome, violations) = drill.judge(&play::play(&drill.company, &drill.steps, seed));
+        let drill = Drill { seed, company, steps, ..dead_host() };
+        let (outcome, violations) = drill.judge(&play::play(&drill, Detail::Misses));
         assert!(violations.is_empty(), "{seed}: {violations:#?}\n{}", outcome.script.join("\n"));
     }
 }

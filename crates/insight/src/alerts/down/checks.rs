@@ -8,7 +8,7 @@ use canary_core::{
     Snapshot, Time,
 };
 
-use super::{Exception, Excuse, Failure, Inputs, Sighting, Sightings};
+use super::{Exception, Excuse, Failure, Inputs, Origin, Sighting, Sightings};
 use crate::alerts::victim::{Victim, VictimId};
 use crate::conclude::silences::ActiveSilences;
 use crate::find::service_check::{POD_CHANGE_MAX, join_node_ports};
@@ -31,6 +31,8 @@ struct Results<'a> {
     good: Vec<HostResult<'a>>,
     /// Whether a living host has the check, and no result that counts.
     lacks_any: bool,
+    /// Whether it works for some hosts, and is a look-up that a failing DNS pod may get.
+    follows_dns_pod: bool,
 }
 
 /// Adds each check in each zone that has a result.
@@ -41,8 +43,13 @@ pub(super) fn read(inputs: Inputs<'_>, sightings: &mut Sightings) {
     // These only explain faults of the mesh.
     checks.retain(|check, _| check.kind() != CheckKind::Node);
     join_node_ports(&mut checks, &[], main);
+    let has_failing_dns_pod = checks.iter().any(|(check, by)| {
+        check.kind() == CheckKind::DnsPod && by.results.iter().any(|(_, of)| of.state.is_failed())
+    });
     for (check, by) in &checks {
-        let results = Results::new(check, by, inputs);
+        let mut results = Results::new(check, by, inputs);
+        let is_look_up = matches!(check.kind(), CheckKind::NameServer | CheckKind::Dns);
+        results.follows_dns_pod = has_failing_dns_pod && is_look_up && !results.good.is_empty();
         let all = results.failed.iter().chain(&results.good);
         let zones: BTreeSet<_> = all.map(|one| zone(one.host)).collect();
         for severity in Severity::ALL {
@@ -69,7 +76,8 @@ fn zone(host: &Record) -> &str {
 impl<'a> Results<'a> {
     fn new(check: &'a ServiceCheck, by: &'a CheckedBy, inputs: Inputs<'_>) -> Self {
         let lacks_any = !by.others.is_empty();
-        let mut results = Self { check, failed: Vec::new(), good: Vec::new(), lacks_any };
+        let mut results =
+            Self { check, failed: Vec::new(), good: Vec::new(), lacks_any, follows_dns_pod: false };
         for (host, result) in by.results.iter().filter(|(host, _)| !inputs.is_starved(&host.name)) {
             // An attempt that began while its host was cut off says nothing about the service.
             let member = inputs.main.member(&host.name);
@@ -143,7 +151,7 @@ impl<'a> Results<'a> {
             CheckKind::DnsPod | CheckKind::KubeProxy | CheckKind::NodePort
         );
         let is_new = main.now.time.since(since) < POD_CHANGE_MAX;
-        (is_of_pod && is_new).then_some(Exception::PodMayBeReplaced)
+        (is_of_pod && is_new || self.follows_dns_pod).then_some(Exception::PodMayBeReplaced)
     }
 
     /// The silence of the hosts of a zone for which it fails, if all of them have one.
@@ -163,10 +171,10 @@ fn is_impaired(result: &CheckResult) -> bool {
 }
 
 /// Whether a check has no incident of its own, and began to fail with a critical one.
-pub(super) fn is_consequence(failure: &Failure, assessment: &Assessment) -> bool {
-    let Victim::Check { check, .. } = &failure.victim else { return false };
+pub(super) fn origin(failure: &Failure, has_worked: bool, assessment: &Assessment) -> Origin {
+    let Victim::Check { check, .. } = &failure.victim else { return Origin::Own };
     if assessment.open.iter().any(|incident| incident.checks.contains(check)) {
-        return false;
+        return Origin::Own;
     }
     // A dead gateway counts as working while the kernel remembers its address.
     let mut shows_within = CHECKS_MISSING_MAX;
@@ -174,6 +182,7 @@ pub(super) fn is_consequence(failure: &Failure, assessment: &Assessment) -> bool
         shows_within += NEIGHBOUR_KEPT_MAX;
     }
     let began = wall(failure.began, assessment.now);
+    let mut origin = Origin::Own;
     for cause in &assessment.open {
         // One dead host among others breaks no path to a service.
         let is_one_host = cause.kind.is_down() && cause.pairs.sources.len() > 1;
@@ -182,10 +191,14 @@ pub(super) fn is_consequence(failure: &Failure, assessment: &Assessment) -> bool
         }
         let start = cause.outages.last().map_or(cause.since, |latest| latest.start);
         let is_older = cause.since.since(began) > CHECKS_MISSING_MAX;
-        let is_later = failure.has_worked && began.since(start) > shows_within;
-        if !is_older && !is_later {
-            return true;
+        let is_later = began.since(start) > shows_within;
+        if is_older || is_later && has_worked {
+            continue;
         }
+        if !is_later || cause.silence.is_some() {
+            return Origin::Consequence;
+        }
+        origin = Origin::Unknown;
     }
-    false
+    origin
 }

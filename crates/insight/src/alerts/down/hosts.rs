@@ -3,13 +3,14 @@
 use canary_core::{MemberView, NodeName, Snapshot, Status};
 
 use super::{Exception, Excuse, Inputs, Sighting, Sightings};
-use crate::alerts::isolation::Isolation;
+use crate::alerts::isolation::{Isolation, side};
 use crate::alerts::victim::{Victim, VictimId};
 use crate::conclude::silences::{ActiveSilences, Silence};
 use crate::find::cluster::Clusters;
 use crate::find::roll::Part;
 use crate::model::limits::{ALERT_TURN, REPAIR_KNOWN_WITHIN};
 use crate::monitor::networks::silences_in;
+use crate::types::incident::Severity;
 
 /// One network of this bot.
 struct Network<'a> {
@@ -38,19 +39,24 @@ impl Network<'_> {
     fn read(&self, inputs: Inputs<'_>, sightings: &mut Sightings) {
         let now = self.snapshot.now.time;
         let mut lost = Vec::new();
+        let mut working = Vec::new();
         for node in self.snapshot.nodes().filter(|node| node.expected) {
             if node.status == Status::Dead || self.is_hidden(node) {
                 lost.push(node);
             } else if node.status == Status::Alive && now.since(node.evidence_at) <= ALERT_TURN {
                 // A bot that was cut off may not have learned of a death.
-                sightings.working.push(VictimId::of_host(&node.record.name, self.name));
+                working.push(VictimId::of_host(&node.record.name, self.name));
             }
         }
         if lost.is_empty() {
-            return;
+            return sightings.working.extend(working);
         }
         let silences = ActiveSilences::new(self.silences, self.snapshot, inputs.assessment.now);
         let of_all = self.exception_of_all(&lost, &silences, inputs);
+        // The hosts of this side may be down for the side that counts.
+        if of_all.is_none() {
+            sightings.working.extend(working);
+        }
         let mut clusters = Clusters::default();
         clusters.read(inputs.main);
         for node in lost {
@@ -95,26 +101,38 @@ impl Network<'_> {
             Some(Exception::SilencedSide)
         } else if is_alone && inputs.is_starved(&self.snapshot.me.name) {
             Some(Exception::Unreliable)
-        } else if self.has_better_witness(lost, inputs.main) {
+        } else if self.has_better_witness(lost, inputs) {
             Some(Exception::OtherSide)
         } else {
             None
         }
     }
 
-    /// The sides of a further network hear each other through the main one. The larger side counts.
-    /// If all bots are alone, the first by name does.
-    fn has_better_witness(&self, lost: &[&MemberView], main: &Snapshot) -> bool {
+    /// The sides of a further network hear each other through the main one, so a smaller side leaves
+    /// the message to the incident. Without one, a side that is not alone sends, the first by name.
+    fn has_better_witness(&self, lost: &[&MemberView], inputs: Inputs<'_>) -> bool {
         let Some(network) = self.name else { return false };
-        let on_main = lost.iter().filter_map(|node| main.member(&node.record.name));
+        let on_main = lost.iter().filter_map(|node| inputs.main.member(&node.record.name));
         let heard: Vec<_> = on_main.filter(|member| member.status.is_present()).collect();
         let names = heard.iter().map(|member| &member.record.name);
         if Isolation::new(names, self.snapshot, self.hidden) == Isolation::None {
             return false;
         }
+        let own_side = side(self.snapshot, self.hidden);
+        let is_alone = own_side.len() == 1;
+        let mut open = inputs.assessment.open.iter();
+        let has_incident = open.any(|incident| {
+            incident.network.as_deref() == self.name
+                && incident.severity == Severity::Critical
+                && incident.pairs.have_node(&own_side[0])
+        });
         heard.iter().any(|member| {
-            let part = Part::of(member, network);
-            part.is_some_and(|part| !part.contact.is_alone() || member.record.name < main.me.name)
+            let is_first = member.record.name < own_side[0];
+            match Part::of(member, network).map(|part| part.contact.is_alone()) {
+                Some(true) => is_alone && is_first,
+                Some(false) => is_alone || is_first || has_incident,
+                None => false,
+            }
         })
     }
 }

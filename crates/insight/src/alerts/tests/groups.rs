@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use super::*;
-use crate::alerts::{AlertFilter, AlertScheduler};
+use crate::alerts::{AlertFilter, AlertScheduler, Outcome};
 use crate::types::incident::{Course, IncidentState};
 
 /// One bot with a receiver that groups incidents.
@@ -12,6 +12,8 @@ struct Pager {
     scheduler: AlertScheduler,
     /// Those of all messages.
     headlines: Vec<String>,
+    /// Whether the receiver accepts messages.
+    works: bool,
 }
 
 impl Pager {
@@ -21,6 +23,7 @@ impl Pager {
             play: Play::new(1, false),
             scheduler: AlertScheduler::new(1, filter, false),
             headlines: Vec::new(),
+            works: true,
         };
         pager.pass(20, &[]);
         pager
@@ -41,19 +44,24 @@ impl Pager {
         }
     }
 
-    /// The id and the kind of each message while these incidents are open.
-    fn pass(&mut self, seconds: u64, open: &[&IncidentState]) -> Vec<(u64, MessageKind)> {
+    /// The id and the kind of each message while a bot has these incidents.
+    fn pass(&mut self, seconds: u64, incidents: &[&IncidentState]) -> Vec<(u64, MessageKind)> {
         let mut sent = Vec::new();
         for _ in 0..seconds {
             self.play.seconds += 1;
             let now = self.play.now();
             let mut assessment = report(now, &[], &[]).to_assessment();
-            for incident in open {
-                assessment
-                    .open
-                    .push(Arc::new(IncidentState { last_sign: now.wall, ..(*incident).clone() }));
+            for incident in incidents {
+                let last_sign = incident.closed.unwrap_or(now.wall);
+                let list =
+                    if incident.is_open() { &mut assessment.open } else { &mut assessment.closed };
+                list.push(Arc::new(IncidentState { last_sign, ..(*incident).clone() }));
             }
             for message in self.scheduler.due(&self.play.snapshot(0), &assessment) {
+                if !self.works {
+                    self.scheduler.record(&message, Outcome::PausedUntil(now.time), now.time);
+                    continue;
+                }
                 self.scheduler.sent(&message, now.time);
                 sent.push((message.incident.id.0, message.kind));
                 self.headlines.push(message.headline);
@@ -64,37 +72,50 @@ impl Pager {
 }
 
 #[test]
-fn hosts_that_fail_together_are_one_alert_and_the_last_one_gets_its_own() {
+fn incidents_that_begin_together_are_one_alert_until_the_last_one_is_over() {
     let mut pager = Pager::new(Severity::Warning);
     let [first, second, third] = [1, 2, 3].map(|id| pager.outage(id, id as usize..id as usize + 1));
     assert_eq!(pager.pass(60, &[&first, &second, &third]), [(1, Opened)]);
     assert_eq!(pager.pass(60, &[&first, &third]), []);
-    assert_eq!(pager.pass(60, &[&first]), [(1, Ended), (1, Opened)]);
+    assert_eq!(pager.pass(60, &[&third]), []);
     assert_eq!(pager.pass(60, &[]), [(1, Ended)]);
     assert_eq!(pager.headlines[0], "bot-1, bot-2, bot-3 are unreachable");
 }
 
 #[test]
-fn the_end_of_an_alert_names_the_part_that_still_fails() {
-    for remaining in [0, 1] {
+fn a_part_that_fails_again_is_news_only_if_it_has_recovered() {
+    for (pause, expected) in [(10, &[][..]), (40, &[(2, Opened)]), (900, &[(2, Opened)])] {
         let mut pager = Pager::new(Severity::Warning);
-        let hosts = [pager.outage(1, 0..1), pager.outage(2, 1..2)];
-        pager.pass(60, &[&hosts[0], &hosts[1]]);
-        assert_eq!(pager.pass(60, &[&hosts[remaining]]).len(), 2);
-        let end =
-            format!("bot-0 and bot-1 were unreachable (not over: bot-{remaining} is unreachable)");
-        assert!(pager.headlines.contains(&end), "{:?}", pager.headlines);
+        let [one, other] = [pager.outage(1, 0..3), pager.outage(2, 3..5)];
+        assert_eq!(pager.pass(60, &[&one, &other]), [(1, Opened)]);
+        assert_eq!(pager.pass(pause, &[&one]), []);
+        let again = pager.outage(2, 3..5);
+        assert_eq!(pager.pass(60, &[&one, &again]), expected, "{pause}");
     }
 }
 
 #[test]
-fn a_part_that_was_repaired_long_ago_and_fails_again_gets_an_alert() {
+fn news_gets_another_id_if_that_of_its_incident_is_open() {
     let mut pager = Pager::new(Severity::Warning);
     let [one, other] = [pager.outage(1, 0..3), pager.outage(2, 3..5)];
     assert_eq!(pager.pass(60, &[&one, &other]), [(1, Opened)]);
-    assert_eq!(pager.pass(900, &[&one]), []);
-    let again = pager.outage(2, 3..5);
-    assert_eq!(pager.pass(60, &[&one, &again]), [(2, Opened)]);
+    assert_eq!(pager.pass(60, &[&other]), []);
+    let again = pager.outage(1, 0..3);
+    let sent = pager.pass(60, &[&again, &other]);
+    assert!(matches!(sent[..], [(id, Opened)] if id != 1), "{sent:?}");
+}
+
+#[test]
+fn a_page_that_the_receiver_never_accepted_counts_as_dropped() {
+    let mut pager = Pager::new(Severity::Critical);
+    pager.works = false;
+    let outage = pager.outage(1, 1..2);
+    pager.pass(60, &[&outage]);
+    assert_eq!((pager.scheduler.waiting(), pager.scheduler.dropped()), (1, 0));
+    pager.works = true;
+    let closed = IncidentState { closed: Some(pager.play.now().wall), ..outage };
+    assert_eq!(pager.pass(60, &[&closed]), []);
+    assert_eq!((pager.scheduler.waiting(), pager.scheduler.dropped()), (0, 1));
 }
 
 #[test]
