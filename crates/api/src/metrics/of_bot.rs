@@ -163,7 +163,7 @@ fn pushed(scrape: &Scrape, out: &mut Exposition) {
 fn alerts(counts: &canary_insight::AlertCounts, out: &mut Exposition) {
     let results = [("sent", counts.sent), ("failed", counts.failed), ("dropped", counts.dropped)];
     let results = results.map(|(result, count)| (vec![("result", result)], count));
-    let help = "Messages of this bot to the receiver of alerts: sent, failed (and tried again) or dropped (because the incident is too old).";
+    let help = "Messages of this bot to the receiver of alerts: sent, failed (and tried again) or dropped (because no attempt worked in time).";
     counters(out, "canary_alert_messages", help, results);
     let waiting = counts.waiting as f64;
     let help = "Messages of this bot that the receiver of alerts has not accepted yet.";

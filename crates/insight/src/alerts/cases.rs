@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use canary_core::Time;
+use canary_core::{NodeName, Snapshot, Time};
 
 use super::decision::{Case, Wait};
 use super::down::{Exception, Excuse, Failure, Origin};
@@ -11,16 +11,18 @@ use super::harm::Harm;
 use super::isolation::{Cut, Isolation};
 use super::ledger::Ledger;
 use super::round::{Copies, Round};
+use super::scheduler::LEARNING_TIME;
 use super::scope::near_side;
 use super::turn::{lone_turn, long_turn};
 use super::victim::{Victim, VictimId};
 use crate::find::cluster::pod_network_id;
+use crate::find::roll::Part;
 use crate::model::limits::{ALERT_QUIET_MIN, ALERT_TURN, CHECK_ATTEMPT, CLOSE_AFTER};
 use crate::types::incident::{Id, Severity};
 
-/// How long a message waits for the diagnosis. A repair is known 5 s after the wait, so a message is
-/// at most 20 s late.
-const DIAGNOSIS_WAIT: Duration = Duration::from_secs(15);
+/// How long after its wait a message waits for the diagnosis. A check may have begun to fail 15 s
+/// after its fault, and its page must still arrive within 30 s.
+const DIAGNOSIS_WAIT: Duration = Duration::from_secs(12);
 /// A bot that is cut off waits for up to three such steps, so that the best view arrives first.
 const LARGER_SIDE_STEP: Duration = Duration::from_millis(3300);
 
@@ -124,6 +126,7 @@ impl Facts<'_> {
             lasts_at = lasts_at.max(at + CHECK_ATTEMPT);
         }
         let has_lasted = failure.down.end.max(failure.down.start) >= lasts_at;
+        let learned_at = self.round.started + LEARNING_TIME;
         // The warning of a check that is down goes with its critical message.
         let is_minor = harm.is_some_and(|of| self.harms[of].incident.severity > failure.severity());
         let case = Case {
@@ -132,7 +135,8 @@ impl Facts<'_> {
             covered_by: self.covering_alert(id),
             excuse: failure.excuse.clone().or_else(|| self.earlier_excuse(id, failure)),
             lasts_at: (!has_lasted || is_minor).then_some(lasts_at),
-            delay: (if harm.is_some() { Duration::ZERO } else { DIAGNOSIS_WAIT }, Wait::Diagnosis),
+            diagnosed_by: harm.is_none().then(|| lasts_at.max(learned_at) + DIAGNOSIS_WAIT),
+            delay: (Duration::ZERO, Wait::Turn),
             rank: 0,
         };
         self.place(id, case, harm, cut.filter(|cut| is_harm_of(cut, failure)))
@@ -155,6 +159,7 @@ impl Facts<'_> {
             covered_by: open.map(|(_, id)| id).or_else(|| self.ended_alert(harm)),
             excuse: incident.silence.clone().map(Excuse::Silence),
             lasts_at: due.is_none().then_some(lasts_at),
+            diagnosed_by: None,
             delay: (Duration::ZERO, Wait::Turn),
             rank: 0,
         };
@@ -202,10 +207,7 @@ impl Facts<'_> {
             Isolation::Alone if self.round.assessment.reach.hidden.is_empty() => 2,
             Isolation::Alone => 3,
         };
-        let wait = LARGER_SIDE_STEP * steps;
-        if wait > case.delay.0 {
-            case.delay = (wait, Wait::LargerSide);
-        }
+        case.delay = (LARGER_SIDE_STEP * steps, Wait::LargerSide);
         if let Destination::Raised(alert) = destination
             && let Some(alert) = self.ledger.alert(alert).filter(|_| !self.round.is_grouping())
         {
@@ -226,13 +228,17 @@ impl Facts<'_> {
             Destination::Raised(alert) => alert,
             Destination::New | Destination::Shared => incident.map_or(Id(0), |of| of.id),
         };
-        let victims = incident.map_or(&[][..], |of| near_side(&of.culprit, &of.pairs));
+        let last = match (incident, &candidate.case.victim) {
+            (Some(incident), _) => near_side(&incident.culprit, &incident.pairs).to_vec(),
+            (None, Victim::Host { network: Some(network), .. }) => blind_in(network, snapshot),
+            (None, _) => Vec::new(),
+        };
         let is_alone = candidate.isolation == Isolation::Alone;
         let mut delay = long_turn(incident, is_alone, snapshot, since, *copies);
         if let Some(rank) = self.round.lone_rank.filter(|_| *copies == Copies::Shown) {
             delay = if delay.is_zero() { lone_turn(rank) } else { delay };
         }
-        Order { rank: peers.rank(id, victims), delay }
+        Order { rank: peers.rank(id, &last), delay }
     }
 }
 
@@ -241,6 +247,15 @@ impl Facts<'_> {
 pub(super) struct Order {
     pub(super) rank: usize,
     pub(super) delay: Duration,
+}
+
+/// The other nodes that reach no peer in a further network, sorted. Without an incident, they know of
+/// no victim there.
+fn blind_in(network: &str, main: &Snapshot) -> Vec<NodeName> {
+    let blind = main
+        .present()
+        .filter(|node| Part::of(node, network).is_none_or(|part| part.contact.is_alone()));
+    blind.map(|node| node.record.name.clone()).collect()
 }
 
 /// Whether a victim is a host that was lost in a cut, or a check that began to fail with it.

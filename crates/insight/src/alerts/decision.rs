@@ -62,7 +62,9 @@ pub(super) struct Case {
     pub(super) excuse: Option<Excuse>,
     /// When its fault will have lasted for the wait. `None` if it has.
     pub(super) lasts_at: Option<Time>,
-    /// The longest further wait, and its reason.
+    /// Until when it waits for the diagnosis. `None` if an incident describes it.
+    pub(super) diagnosed_by: Option<Time>,
+    /// A further wait, and its reason.
     pub(super) delay: (Duration, Wait),
     /// How many bots come before this one.
     pub(super) rank: usize,
@@ -85,15 +87,19 @@ pub(super) fn decide(case: &Case, severity_min: Severity, turn: Turn, now: Time)
         return Reason::WaitingUntil(time, Wait::Lasting);
     }
     let (delay, wait) = case.delay;
-    let time = turn.begins_at(case.rank, delay);
+    let diagnosis = case.diagnosed_by.map_or(Duration::ZERO, |time| time.since(turn.due_since()));
+    let time = turn.begins_at(case.rank, diagnosis + delay);
     if now >= time {
-        return Reason::Sent;
+        Reason::Sent
+    } else if turn.has_failed() {
+        Reason::Failed(time)
+    } else if now < turn.begins_at(0, diagnosis) && !diagnosis.is_zero() {
+        Reason::WaitingUntil(time, Wait::Diagnosis)
+    } else if now < turn.begins_at(0, diagnosis + delay) {
+        Reason::WaitingUntil(time, wait)
+    } else {
+        Reason::WaitingUntil(time, Wait::Turn)
     }
-    if turn.has_failed() {
-        return Reason::Failed(time);
-    }
-    let is_delayed = now < turn.begins_at(0, delay);
-    Reason::WaitingUntil(time, if is_delayed { wait } else { Wait::Turn })
 }
 
 impl Reason {

@@ -4,6 +4,7 @@
 
 mod checks;
 mod hosts;
+mod origin;
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -12,6 +13,8 @@ use std::time::Duration;
 
 use canary_core::{NodeName, Snapshot, Time};
 
+use self::origin::Causes;
+pub(super) use self::origin::Origin;
 use super::victim::{Victim, VictimId};
 use crate::conclude::silences::Silence;
 use crate::model::harm::REPEATS_MIN;
@@ -51,15 +54,6 @@ pub(super) enum Excuse {
     /// With the description of the silence.
     Silence(String),
     Exception(Exception),
-}
-
-/// Whether a check fails because of an incident about something else.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Origin {
-    Own,
-    Consequence,
-    /// This bot has started during that incident, and has never seen the check work.
-    Unknown,
 }
 
 /// A host or check that has failed, and has not recovered.
@@ -199,11 +193,12 @@ impl Down {
             self.note_working(victim, now);
         }
         let was_paused = pause.is_some_and(|pause| pause > ALERT_TURN);
+        let causes = Causes::new(inputs);
         for mut sighting in sightings.failing {
             if was_paused {
                 sighting.excuse = Some(Excuse::Exception(Exception::Unreliable));
             }
-            self.note_failing(sighting, inputs);
+            self.note_failing(sighting, &causes, now);
         }
         self.forget(now);
     }
@@ -232,8 +227,7 @@ impl Down {
         }
     }
 
-    fn note_failing(&mut self, sighting: Sighting, inputs: Inputs<'_>) {
-        let now = inputs.main.now.time;
+    fn note_failing(&mut self, sighting: Sighting, causes: &Causes<'_>, now: Time) {
         let Sighting { victim, failed, is_total, excuse } = sighting;
         let id = victim.id();
         let health = self.health.entry(id).or_default();
@@ -263,7 +257,9 @@ impl Down {
         health.outages.push(failure.began..now);
         // The alert about shorter outages ends by the rules for its incident.
         failure.quiet_at = now + health.quiet_time(ALERT_QUIET_MIN);
-        failure.origin = checks::origin(&failure, health.worked.is_some(), inputs.assessment);
+        if let Victim::Check { check, .. } = &failure.victim {
+            failure.origin = causes.origin(check, failure.began, health.worked.is_some());
+        }
         if failure.excuse.is_none() && failure.origin == Origin::Consequence {
             failure.excuse = Some(Excuse::Exception(Exception::Consequence));
         }

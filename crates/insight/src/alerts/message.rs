@@ -151,7 +151,6 @@ impl DueAlert {
 
     /// Gives it a headline that is true on each side of a cut, and if the `lost` nodes are dead.
     pub(super) fn describe_cut(&mut self, side: &[NodeName], lost: usize) {
-        self.is_of_cut = true;
         self.headline = wording::cut_headline(side, lost);
     }
 

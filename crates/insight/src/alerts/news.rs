@@ -73,7 +73,7 @@ impl News {
             if case.covered_by.is_none() && case.excuse.is_none() && case.lasts_at.is_none() {
                 // Each order takes time for every bot, so the victims of an incident share one.
                 let order = *orders
-                    .entry((harm, isolation))
+                    .entry((harm, isolation, case.victim.network().map(str::to_owned)))
                     .or_insert_with(|| facts.order(&candidate, turn.due_since()));
                 candidate.case.rank = order.rank;
                 if order.delay > candidate.case.delay.0 {
@@ -201,6 +201,7 @@ fn compose(group: &[Candidate], cut: Option<&Cut>, facts: &Facts<'_>) -> DueAler
     message.cover.victims.extend(following.iter().map(|id| (id.as_consequence(), false)));
     let explained = positions.iter().flat_map(|at| &harms[*at].victims);
     list_victims(&mut message, group, explained.copied().collect(), facts);
+    message.is_of_cut = round.lone_rank.is_some() || first.isolation > Isolation::Half;
     if let Some(cut) = cut.filter(|_| first.destination == Destination::Shared) {
         let side = side(round.snapshot, &round.assessment.reach.hidden);
         message.describe_cut(&side, cut.lost.len());

@@ -37,7 +37,7 @@ use crate::types::assessment::Assessment;
 use crate::types::incident::{Id, Severity};
 
 /// A bot that has just started first learns which alerts were sent.
-const LEARNING_TIME: Duration = Duration::from_secs(10);
+pub(super) const LEARNING_TIME: Duration = Duration::from_secs(10);
 
 /// Decides which messages this bot sends to one receiver.
 #[derive(Debug)]

@@ -30,6 +30,14 @@ pub enum Victim {
 }
 
 impl Victim {
+    /// The further network of a host.
+    pub(super) fn network(&self) -> Option<&str> {
+        match self {
+            Self::Host { network, .. } => network.as_deref(),
+            Self::Check { .. } | Self::Pairs(_) => None,
+        }
+    }
+
     pub(super) fn id(&self) -> VictimId {
         match self {
             Self::Host { name, network } => VictimId::of_host(name, network.as_deref()),

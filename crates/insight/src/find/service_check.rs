@@ -28,6 +28,7 @@ use canary_core::{CheckedBy, Failure, NodeName, ServiceCheck, Snapshot, Time};
 use self::cluster::ClusterChecks;
 pub(crate) use self::cluster::{POD_CHANGE_MAX, join_node_ports};
 use self::column::CheckColumn;
+pub(crate) use self::crossing::grown_at;
 use self::crossing::{Crossing, Successes};
 use self::failing::FailingCheck;
 use self::impaired::ImpairedPaths;

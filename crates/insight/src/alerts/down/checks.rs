@@ -2,20 +2,16 @@
 
 use std::collections::BTreeSet;
 
-use canary_core::limits::NEIGHBOUR_KEPT_MAX;
 use canary_core::{
-    CheckKind, CheckResult, CheckState, CheckedBy, Failure as ProbeFailure, Record, ServiceCheck,
-    Snapshot, Time,
+    CheckKind, CheckResult, CheckState, CheckedBy, Failure, Record, ServiceCheck, Snapshot, Time,
 };
 
-use super::{Exception, Excuse, Failure, Inputs, Origin, Sighting, Sightings};
+use super::{Exception, Excuse, Inputs, Sighting, Sightings};
 use crate::alerts::victim::{Victim, VictimId};
 use crate::conclude::silences::ActiveSilences;
 use crate::find::service_check::{POD_CHANGE_MAX, join_node_ports};
-use crate::model::limits::{CHECK_ATTEMPT, CHECKS_MISSING_MAX};
-use crate::types::assessment::Assessment;
-use crate::types::finding::wall;
-use crate::types::incident::{Course, Severity};
+use crate::model::limits::CHECK_ATTEMPT;
+use crate::types::incident::Severity;
 
 /// The latest result of one host.
 #[derive(Clone, Copy)]
@@ -166,39 +162,5 @@ impl<'a> Results<'a> {
 
 /// Whether a device answers, but loses large packets.
 fn is_impaired(result: &CheckResult) -> bool {
-    result.check.kind() == CheckKind::Ping
-        && result.state == CheckState::Failed(ProbeFailure::Other)
-}
-
-/// Whether a check has no incident of its own, and began to fail with a critical one.
-pub(super) fn origin(failure: &Failure, has_worked: bool, assessment: &Assessment) -> Origin {
-    let Victim::Check { check, .. } = &failure.victim else { return Origin::Own };
-    if assessment.open.iter().any(|incident| incident.checks.contains(check)) {
-        return Origin::Own;
-    }
-    // A dead gateway counts as working while the kernel remembers its address.
-    let mut shows_within = CHECKS_MISSING_MAX;
-    if check.kind() == CheckKind::Gateway {
-        shows_within += NEIGHBOUR_KEPT_MAX;
-    }
-    let began = wall(failure.began, assessment.now);
-    let mut origin = Origin::Own;
-    for cause in &assessment.open {
-        // One dead host among others breaks no path to a service.
-        let is_one_host = cause.kind.is_down() && cause.pairs.sources.len() > 1;
-        if cause.severity < Severity::Critical || cause.course == Course::Setup || is_one_host {
-            continue;
-        }
-        let start = cause.outages.last().map_or(cause.since, |latest| latest.start);
-        let is_older = cause.since.since(began) > CHECKS_MISSING_MAX;
-        let is_later = began.since(start) > shows_within;
-        if is_older || is_later && has_worked {
-            continue;
-        }
-        if !is_later || cause.silence.is_some() {
-            return Origin::Consequence;
-        }
-        origin = Origin::Unknown;
-    }
-    origin
+    result.check.kind() == CheckKind::Ping && result.state == CheckState::Failed(Failure::Other)
 }

@@ -14,7 +14,7 @@ use crate::model::{Layer, MODEL};
 use crate::types::facts::service_check::{CheckRemark, Scope};
 use crate::types::facts::{Hold, Statement};
 use crate::types::finding::{Finding, SourceOutput, apart, wall};
-use crate::types::incident::{Culprit, Kind, Subkind};
+use crate::types::incident::{Culprit, Kind, Pairs, Subkind};
 
 /// The hosts whose network a fault breaks. All services must fail for them, too.
 pub(super) fn cut_off_hosts(fault: &Finding) -> Option<BTreeSet<NodeName>> {
@@ -32,6 +32,13 @@ pub(super) fn cut_off_hosts(fault: &Finding) -> Option<BTreeSet<NodeName>> {
         culprit => culprit.nodes(),
     };
     Some(hosts.iter().cloned().collect())
+}
+
+/// When the latest node of an outage was lost. One that has grown keeps the `start` of its first part.
+pub(crate) fn grown_at(pairs: &Pairs, start: Wall, snapshot: &Snapshot, now: Now) -> Wall {
+    let lost = snapshot.nodes().filter(|node| node.status == Status::Dead);
+    let own = lost.filter(|node| pairs.have_node(&node.record.name));
+    own.map(|node| wall(node.evidence_at, now)).fold(start, Wall::max)
 }
 
 /// When each check last worked for each host that has it.
@@ -66,10 +73,7 @@ impl Successes {
         let Some(since) = fault.since.filter(|_| is_hard) else { return true };
         let hosts = self.0.get(check.check);
         let worked = check.names().filter_map(|host| hosts?.get(host)).max();
-        // A cut that has grown keeps the time of its first part.
-        let lost = snapshot.nodes().filter(|node| node.status == Status::Dead);
-        let own = lost.filter(|node| fault.pairs.have_node(&node.record.name));
-        let grown_at = own.map(|node| wall(node.evidence_at, now)).fold(since, Wall::max);
+        let grown_at = grown_at(&fault.pairs, since, snapshot, now);
         let has_worked = worked.is_some_and(|at| wall(*at, now).since(grown_at) > CHECK_ATTEMPT);
         let mut beginnings = check.hosts.iter().map(|host| wall(host.result.since, now));
         let is_older = beginnings.any(|began| since.since(began) > CHECKS_MISSING_MAX);

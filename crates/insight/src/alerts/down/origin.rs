@@ -1,0 +1,86 @@
+//! Decides whether a check only fails because of a critical incident about something else.
+
+use canary_core::limits::NEIGHBOUR_KEPT_MAX;
+use canary_core::{CheckKind, Now, ServiceCheck, Time, Wall};
+
+use super::Inputs;
+use crate::alerts::round::advanced;
+use crate::find::service_check::grown_at;
+use crate::model::limits::CHECKS_MISSING_MAX;
+use crate::types::finding::wall;
+use crate::types::incident::{Course, Severity};
+
+/// Why a check fails.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(in crate::alerts) enum Origin {
+    Own,
+    /// It has no incident of its own, and began to fail with a critical one.
+    Consequence,
+    /// This bot has started during such an incident, and has never seen the check work.
+    Unknown,
+}
+
+/// A critical incident that may break the path to a service.
+struct Cause {
+    since: Wall,
+    /// When its latest outage began or grew.
+    grown_at: Wall,
+    is_silenced: bool,
+}
+
+/// The open incidents.
+pub(super) struct Causes<'a> {
+    causes: Vec<Cause>,
+    /// The checks that have one.
+    diagnosed: Vec<&'a ServiceCheck>,
+    now: Now,
+}
+
+impl<'a> Causes<'a> {
+    pub(super) fn new(Inputs { main, assessment, .. }: Inputs<'a>) -> Self {
+        let now = advanced(assessment.now, main.now.time);
+        let mut causes = Vec::new();
+        for incident in &assessment.open {
+            // One dead host among others breaks no path to a service.
+            let is_one_host = incident.kind.is_down() && incident.pairs.sources.len() > 1;
+            let is_fault =
+                incident.severity == Severity::Critical && incident.course != Course::Setup;
+            if is_fault && !is_one_host {
+                let start = incident.outages.last().map_or(incident.since, |latest| latest.start);
+                causes.push(Cause {
+                    since: incident.since,
+                    grown_at: grown_at(&incident.pairs, start, main, now),
+                    is_silenced: incident.silence.is_some(),
+                });
+            }
+        }
+        let diagnosed = assessment.open.iter().flat_map(|incident| &incident.checks).collect();
+        Self { causes, diagnosed, now }
+    }
+
+    /// That of a check that `began` to fail then. This bot has seen it work if it `has_worked`.
+    pub(super) fn origin(&self, check: &ServiceCheck, began: Time, has_worked: bool) -> Origin {
+        if self.diagnosed.contains(&check) {
+            return Origin::Own;
+        }
+        // A dead gateway counts as working while the kernel remembers its address.
+        let mut shows_within = CHECKS_MISSING_MAX;
+        if check.kind() == CheckKind::Gateway {
+            shows_within += NEIGHBOUR_KEPT_MAX;
+        }
+        let began = wall(began, self.now);
+        let mut origin = Origin::Own;
+        for cause in &self.causes {
+            let is_older = cause.since.since(began) > CHECKS_MISSING_MAX;
+            let is_later = began.since(cause.grown_at) > shows_within;
+            if is_older || is_later && has_worked {
+                continue;
+            }
+            if !is_later || cause.is_silenced {
+                return Origin::Consequence;
+            }
+            origin = Origin::Unknown;
+        }
+        origin
+    }
+}
