@@ -129,6 +129,10 @@ impl Drill {
         for fault in naming.violations.iter().filter_map(|violation| violation.fault) {
             pages.entry(fault).or_default();
         }
+        // A victim that fails beside an open alert needs a page, although its incident has the old ones.
+        violations.retain(|found| {
+            found.kind != Kind::Duplicate || !naming.first_pages.contains(&found.at)
+        });
         violations.extend(naming.violations);
         for (fault, count) in pages {
             tally.add("right", violations.iter().all(|found| found.fault != Some(fault)));

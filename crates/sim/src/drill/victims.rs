@@ -105,6 +105,8 @@ pub(super) struct Naming {
     pub(super) delays: Vec<Option<usize>>,
     pub(super) violations: Vec<Violation>,
     pub(super) pages: usize,
+    /// The seconds in which a page was the first about a victim.
+    pub(super) first_pages: BTreeSet<usize>,
     /// The pages that were the first neither about a victim nor about a fault.
     pub(super) pages_too_many: usize,
 }
@@ -133,6 +135,7 @@ struct Judge<'a> {
     company: &'a Company,
     record: &'a Record,
     receiver: usize,
+    alerts: &'a [Alert<'a>],
     /// In the order of their arrival.
     pages: Vec<Page<'a>>,
 }
@@ -150,12 +153,13 @@ pub(super) fn judge(
         }
     }
     pages.sort_by_key(Page::arrived);
-    let judge = Judge { company, record, receiver, pages };
+    let judge = Judge { company, record, receiver, alerts, pages };
     let mut naming = Naming { pages: judge.pages.len(), ..Naming::default() };
     let mut needed = judge.first_pages_of_faults();
     for outage in judge.lasting_outages() {
         let page = judge.first_page(&outage);
         needed.extend(page);
+        naming.first_pages.extend(page.map(|page| judge.pages[page].arrived()));
         let delay = page.map(|page| judge.pages[page].arrived().saturating_sub(outage.since));
         naming.delays.push(delay);
         naming.violations.extend(judge.violation(&outage, delay));
@@ -295,10 +299,25 @@ impl Judge<'_> {
         failures.first().map_or(outage.since, |first| first.start)
     }
 
+    /// Whether a message named an outage in time, under an id that bots had left open when they lost
+    /// their memory.
+    fn is_ignored_after_memory_loss(&self, outage: &Outage) -> bool {
+        self.alerts.iter().any(|alert| {
+            alert.openings.iter().any(|message| {
+                let page =
+                    Page { message, alert, blamed: blamed_paths(&message.alert, self.company) };
+                (outage.since..=outage.since + NAMED_WITHIN).contains(&page.arrived())
+                    && self.record.has_memory_loss(alert.opened(), page.arrived())
+                    && self.names(&page, outage)
+            })
+        })
+    }
+
     fn violation(&self, outage: &Outage, delay: Option<usize>) -> Option<Violation> {
         let name = outage.victim.describe(self.company);
         let (kind, text) = match delay {
             Some(..=NAMED_WITHIN) => return None,
+            _ if self.is_ignored_after_memory_loss(outage) => (Kind::IdLeftOpen, name),
             Some(delay) => (Kind::NamedLate, format!("{name}, after {delay} s")),
             None => (Kind::Unnamed, name),
         };

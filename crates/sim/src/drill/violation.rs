@@ -23,6 +23,8 @@ pub enum Kind {
     Untold,
     /// The last alert about a fault ended before the repair.
     EarlyEnd,
+    /// A receiver ignores a page, because bots without a data directory have left its id open.
+    IdLeftOpen,
     /// An alert was open long after the repair.
     Stuck,
     /// A page blames nothing that was broken.
@@ -65,6 +67,10 @@ pub(super) fn scores() -> Vec<Score> {
         (Kind::EarlyEnd, "ends that come too early"),
     ];
     let others = [
+        (
+            Kind::IdLeftOpen,
+            "pages that are ignored, because bots without a data directory left their id open",
+        ),
         (Kind::Stuck, "alerts that stay open long after the repair"),
         (Kind::PageWithoutFault, "pages about nothing that was broken"),
         (Kind::PageInSilence, "pages about a silenced fault"),
