@@ -95,7 +95,7 @@ impl Harm {
         let is_alike = (incident.course == Course::Outage) == alert.is_outage
             || !scope.has_pairs()
             || !alert.scope.has_pairs()
-            || scope.resembles(&alert.scope);
+            || scope.has_sides() && alert.scope.has_sides() && scope.resembles(&alert.scope);
         self.began_at(alert.since, round)
             && is_alike
             && !scope.is_empty()

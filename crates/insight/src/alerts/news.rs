@@ -233,7 +233,11 @@ fn list_victims(
     let mut new = Vec::new();
     let mut began = message.incident.outages.last().map_or(message.incident.since, |of| of.start);
     for candidate in group {
-        let Some(failure) = failures.get(&candidate.id) else { continue };
+        let Some(failure) = failures.get(&candidate.id) else {
+            // The parts of an alert say for how long it covers the pairs of an incident.
+            message.cover.victims.insert(candidate.id, false);
+            continue;
+        };
         message.cover.victims.insert(candidate.id, true);
         let own = round.wall(failure.began);
         began = if new.is_empty() { own } else { began.min(own) };

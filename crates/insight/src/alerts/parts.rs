@@ -9,7 +9,7 @@ use super::alert::Alert;
 use super::harm::Harm;
 use super::round::{Round, later};
 use super::scope::Scope;
-use super::victim::VictimId;
+use super::victim::{Victim, VictimId};
 use crate::model::limits::{ALERT_QUIET_MAX, ALERT_QUIET_MIN, ALERT_REPLACED, OPEN_MAX};
 use crate::types::assessment::WaitingFinding;
 use crate::types::facts::Hold;
@@ -22,8 +22,10 @@ pub(super) enum Match {
     /// It has the id or the pairs of a part, or explains a victim. If both sides of a cut have sent an
     /// alert, an incident belongs to both.
     Same,
-    /// It is another explanation, or another symptom, of the fault that the alert began with.
+    /// A message has named it, or it is a symptom or a later form of the fault.
     Related,
+    /// It may be a better explanation of the fault that the alert began with.
+    Successor,
     /// It lies within a part.
     Inside,
 }
@@ -101,7 +103,7 @@ impl Parts {
             return Some(Match::Same);
         }
         if !round.is_grouping() {
-            return is_successor(harm, alert).then_some(Match::Related);
+            return is_successor(harm, alert).then_some(Match::Successor);
         }
         let is_older = incident.since < alert.since && !harm.began_at(alert.since, round);
         // Without this, a lasting warning would keep the alert of a pager open without end.
@@ -111,12 +113,17 @@ impl Parts {
         if parts.clone().any(|part| part.scope.is_same(scope)) || self.have_told(harm, round) {
             return Some(Match::Same);
         }
-        let is_related = harm.began_with(alert, round)
-            || is_other_culprit(harm, alert)
-            || is_rest_of_outage(harm, alert, round)
-            || self.0.iter().any(|part| follows(harm, part, round));
-        if is_related && !harm.is_of_victims {
-            return Some(Match::Related);
+        if !harm.is_of_victims {
+            let began_with = harm.began_with(alert, round);
+            let is_named =
+                !alert.cover.is_complete || alert.cover.lists(Victim::Pairs(incident.id).id());
+            let is_symptom = self.0.iter().any(|part| follows(harm, part, round));
+            if began_with && is_named || is_symptom || is_rest_of_outage(harm, alert, round) {
+                return Some(Match::Related);
+            }
+            if began_with || is_other_culprit(harm, alert) {
+                return Some(Match::Successor);
+            }
         }
         let is_lasting = incident.course == Course::Outage && round.filter.has_lasted(incident);
         let is_inside = self.0.iter().any(|of| of.scope.has_sides() && scope.is_within(&of.scope));

@@ -28,7 +28,7 @@ use super::message::{DueAlert, MessageKind};
 use super::news::News;
 use super::parts::{Match, Parts};
 use super::peers::{PeerAttempts, Peers};
-use super::round::{Copies, Round, advanced};
+use super::round::{Copies, Round, advanced, is_current};
 use super::scope::LostHosts;
 use super::sender::Outcome;
 use super::share::Share;
@@ -150,8 +150,7 @@ impl AlertScheduler {
             parts.insert(*key, watch.parts(&entry.alert, round));
             self.watches.insert(*key, watch);
         }
-        let matches: Vec<_> =
-            harms.iter().map(|harm| self.alerts_of(harm, harms, &parts, round)).collect();
+        let matches = self.matches(harms, &parts, round);
         let mut belongings = vec![Belonging::default(); harms.len()];
         for (key, watch) in &mut self.watches {
             let Some(entry) = self.ledger.entries.get_mut(key) else { continue };
@@ -177,27 +176,32 @@ impl AlertScheduler {
         belongings
     }
 
-    /// The keys of the open alerts that an incident belongs to most strongly.
-    fn alerts_of(
+    /// For each incident, the keys of the open alerts that it belongs to most strongly.
+    fn matches(
         &self,
-        harm: &Harm,
-        all: &[Harm],
+        harms: &[Harm],
         parts: &BTreeMap<Id, Parts>,
         round: &Round<'_>,
-    ) -> BTreeMap<Id, Match> {
-        let mut matches = BTreeMap::new();
+    ) -> Vec<BTreeMap<Id, Match>> {
+        let mut all = vec![BTreeMap::new(); harms.len()];
         for (key, parts) in parts {
-            let found = parts.find(harm, &self.ledger.entries[key].alert, round);
-            // Without groups, an alert has no room for a second incident.
-            let mut ids = all.iter().filter(|of| of.incident.is_open()).map(|of| of.incident.id);
-            let is_taken = !round.is_grouping() && ids.any(|id| self.share.key(id) == *key);
-            if let Some(found) = found.filter(|found| *found == Match::Same || !is_taken) {
-                matches.insert(*key, found);
+            let alert = &self.ledger.entries[key].alert;
+            let found: Vec<_> = harms.iter().map(|harm| parts.find(harm, alert, round)).collect();
+            let is_explained = harms
+                .iter()
+                .zip(&found)
+                .any(|(harm, found)| *found == Some(Match::Same) && is_current(&harm.incident));
+            for (position, found) in found.into_iter().enumerate() {
+                // Beside the incident of an alert, another explanation is another fault.
+                let found = found.filter(|found| *found != Match::Successor || !is_explained);
+                all[position].extend(found.map(|found| (*key, found)));
             }
         }
-        let strongest = matches.values().copied().min();
-        matches.retain(|_, found| Some(*found) == strongest);
-        matches
+        for matches in &mut all {
+            let strongest = matches.values().copied().min();
+            matches.retain(|_, found| Some(*found) == strongest);
+        }
+        all
     }
 
     fn add_ends_and_repeats(&mut self, messages: &mut Vec<DueAlert>, round: &Round<'_>) {
