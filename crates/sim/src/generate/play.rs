@@ -9,7 +9,7 @@ use super::case::{Case, Location};
 use super::observer::{IncidentKey, Observer};
 use super::past::Past;
 use super::script::Script;
-use crate::bots::{Bots, Message};
+use crate::bots::{Behaviour, Bots, Message, Pager};
 use crate::trial::Detail;
 use crate::world::{HostId, World};
 
@@ -36,7 +36,8 @@ impl Played {
         let mut rng = Rng::with_seed(case.seed);
         let mut script = Script::new(case, &mut rng);
         let bystanders = choose_bystanders(case, &mut rng);
-        let mut bots = Bots::with_chat();
+        // Each side is scored by its own messages, so lone bots must not take turns as for a chat.
+        let mut bots = Bots::new(vec![Pager::new(0, Behaviour::IgnoresOpen)]);
         let mut observers = BTreeMap::new();
         let mut replaced = BTreeSet::new();
         let mut past = Past::new(case);
