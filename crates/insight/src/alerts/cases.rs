@@ -13,7 +13,7 @@ use super::ledger::Ledger;
 use super::round::{Copies, Round};
 use super::scheduler::LEARNING_TIME;
 use super::scope::near_side;
-use super::turn::{lone_turn, long_turn};
+use super::turn::long_turn;
 use super::victim::{Victim, VictimId};
 use crate::find::cluster::pod_network_id;
 use crate::find::roll::Part;
@@ -54,6 +54,8 @@ pub(super) struct Candidate {
     pub(super) harm: Option<usize>,
     pub(super) destination: Destination,
     pub(super) isolation: Isolation,
+    /// Whether other bots should send its message before this one.
+    pub(super) is_takeover: bool,
 }
 
 /// The inputs.
@@ -216,7 +218,7 @@ impl Facts<'_> {
             let left = (ALERT_TURN + CLOSE_AFTER / 2).checked_sub(age);
             case.lasts_at = case.lasts_at.or(left.map(|left| self.round.now.time + left));
         }
-        Candidate { id, case, harm, destination, isolation }
+        Candidate { id, case, harm, destination, isolation, is_takeover: false }
     }
 
     /// The place of this bot in the order of senders, and its wait if it cannot hear the others.
@@ -235,10 +237,11 @@ impl Facts<'_> {
         };
         let is_alone = candidate.isolation == Isolation::Alone;
         let mut delay = long_turn(incident, is_alone, snapshot, since, *copies);
-        if let Some(rank) = self.round.lone_rank.filter(|_| *copies == Copies::Shown) {
-            delay = if delay.is_zero() { lone_turn(rank) } else { delay };
+        if *copies == Copies::Shown && delay.is_zero() {
+            delay = self.round.lone_wait.unwrap_or_default();
         }
-        Order { rank: peers.rank(id, &last), delay }
+        let is_takeover = peers.rank(id, &last) > 0;
+        Order { rank: peers.rank_among_connected(id, &last), is_takeover, delay }
     }
 }
 
@@ -246,6 +249,7 @@ impl Facts<'_> {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Order {
     pub(super) rank: usize,
+    pub(super) is_takeover: bool,
     pub(super) delay: Duration,
 }
 

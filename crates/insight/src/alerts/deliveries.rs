@@ -25,6 +25,10 @@ pub(crate) struct DeliveryEntry {
 }
 
 impl DeliveryEntry {
+    pub(super) fn connects(&self) -> bool {
+        self.failure != Some(DeliveryFailure::NoConnection)
+    }
+
     /// The form for a row. It is empty while all is well.
     pub(super) fn pack(&self) -> Option<RowEntry> {
         let mut packed = Vec::new();

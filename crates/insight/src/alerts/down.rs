@@ -252,6 +252,9 @@ impl Down {
                 if is_total { before.down.start } else { before.down.start.max(began) };
             failure.excused_at = before.excused_at;
             health.outages.pop();
+        } else if failure.main_host().is_some() && now.since(began) > ALERT_TURN + CHECKS_READ {
+            // This bot has only just learned of it, perhaps from an old report.
+            failure.excused_at = Some(now);
         }
         health.outages.retain(|outage| now.since(outage.end) < REOPENED_WITHIN);
         health.outages.push(failure.began..now);

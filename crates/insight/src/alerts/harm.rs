@@ -112,11 +112,17 @@ impl Harm {
 }
 
 /// Whether a victim gets the message that an incident would get. One that has worked for a while
-/// does not, and neither does one with an exception.
+/// does not, and neither do most with an exception.
 fn stands_for(failure: &Failure, incident: &IncidentState, round: &Round<'_>) -> bool {
     let outlasts = incident.last_sign.since(round.wall(failure.down.end));
+    let leaves_it = match failure.excuse {
+        // The incident has the same doubtful view as its victims.
+        Some(Excuse::Exception(Exception::SilencedSide | Exception::Unreliable)) => false,
+        Some(Excuse::Exception(_)) => true,
+        Some(Excuse::Silence(_)) | None => false,
+    };
     failure.severity() >= incident.severity
-        && !matches!(failure.excuse, Some(Excuse::Exception(_)))
+        && !leaves_it
         && (failure.goes_on() || outlasts < ALERT_QUIET_MIN)
 }
 

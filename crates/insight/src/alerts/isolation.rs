@@ -2,10 +2,12 @@
 //! sent, so this decides the id of an alert, and who sends first.
 
 use std::cmp::Ordering;
+use std::time::Duration;
 
 use canary_core::{NodeName, Snapshot, Time, stable_hash};
 
 use super::down::{Down, Failure};
+use super::turn::lone_turn;
 use crate::model::MODEL;
 use crate::types::incident::Id;
 
@@ -45,11 +47,12 @@ pub(super) fn side(snapshot: &Snapshot, hidden: &[NodeName]) -> Vec<NodeName> {
     side
 }
 
-/// If this bot has lost several nodes and hears none, how many of them come before it by name.
-pub(super) fn lone_rank(down: &Down, main: &Snapshot, hidden: &[NodeName]) -> Option<usize> {
+/// If this bot has lost several nodes and hears none, how long it waits before it sends to a chat.
+pub(super) fn lone_wait(down: &Down, main: &Snapshot, hidden: &[NodeName]) -> Option<Duration> {
     let lost = down.failures.values().filter(|of| of.goes_on()).filter_map(Failure::main_host);
     let is_alone = Isolation::new(lost.clone(), main, hidden) == Isolation::Alone;
-    is_alone.then(|| lost.filter(|name| **name < main.me.name).count())
+    let rank = lost.clone().filter(|name| **name < main.me.name).count();
+    is_alone.then(|| lone_turn(rank, lost.count()))
 }
 
 /// The hosts that this bot has lost since some time.

@@ -16,7 +16,7 @@ use super::round::Round;
 use super::scope::{Scope, near_side};
 use super::sender::Outcome;
 use super::turn::Turn;
-use crate::model::limits::{ALERT_TURN, CLOSED_KEPT, CLOSED_MAX};
+use crate::model::limits::{ALERT_QUIET_MIN, ALERT_TURN, CLOSED_KEPT, CLOSED_MAX};
 use crate::types::incident::Severity;
 
 /// A first message that the receiver has not accepted.
@@ -134,6 +134,11 @@ impl Unsent {
             None => Some(round.wall(self.seen_at)),
         };
         let Some(closed) = closed else { return Fate::Waits };
+        // The fault may go on in another form, which is then news.
+        if !round.filter.is_at_once() && round.now.wall.since(closed) < ALERT_QUIET_MIN {
+            self.pending.turn.postpone(now);
+            return Fate::Waits;
+        }
         if std::mem::take(&mut self.pending.isolation) > Isolation::Half {
             // The others need one turn to say what they have sent.
             self.pending.turn = Turn::new(now + ALERT_TURN);

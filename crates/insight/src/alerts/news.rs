@@ -76,6 +76,7 @@ impl News {
                     .entry((harm, isolation, case.victim.network().map(str::to_owned)))
                     .or_insert_with(|| facts.order(&candidate, turn.due_since()));
                 candidate.case.rank = order.rank;
+                candidate.is_takeover = order.is_takeover;
                 if order.delay > candidate.case.delay.0 {
                     candidate.case.delay = (order.delay, Wait::LoneBots);
                 }
@@ -201,14 +202,14 @@ fn compose(group: &[Candidate], cut: Option<&Cut>, facts: &Facts<'_>) -> DueAler
     message.cover.victims.extend(following.iter().map(|id| (id.as_consequence(), false)));
     let explained = positions.iter().flat_map(|at| &harms[*at].victims);
     list_victims(&mut message, group, explained.copied().collect(), facts);
-    message.is_of_cut = round.lone_rank.is_some() || first.isolation > Isolation::Half;
+    message.is_of_cut = round.lone_wait.is_some() || first.isolation > Isolation::Half;
     if let Some(cut) = cut.filter(|_| first.destination == Destination::Shared) {
         let side = side(round.snapshot, &round.assessment.reach.hidden);
         message.describe_cut(&side, cut.lost.len());
         message.labels = AlertLabels::default();
         Arc::make_mut(&mut message.incident).id = cut.shared_id;
     }
-    message.with_rank(first.case.rank)
+    DueAlert { is_takeover: first.is_takeover, ..message }
 }
 
 /// The checks that only follow from the fault of a group. A message names them, and does not cover

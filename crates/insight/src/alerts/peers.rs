@@ -6,7 +6,6 @@ use super::alert::Alert;
 use super::cover::{VICTIMS_MAX, VictimList};
 use super::deliveries::DeliveryEntry;
 use super::share::{RECEIVERS_MAX, Share};
-use crate::types::facts::setup::DeliveryFailure;
 use crate::types::incident::{Id, packed};
 
 /// The state of the fault of an open alert, as one bot knows it.
@@ -127,6 +126,8 @@ pub(super) struct PeerAttempts {
 pub(super) struct Peers<'a> {
     me: &'a NodeName,
     share: Share,
+    /// Whether the latest connection of this bot to each receiver has worked.
+    connects: bool,
     pub(super) others: Vec<Peer<'a>>,
     /// Whether one of them is of a release that sends one alert for each incident.
     pub(super) has_released: bool,
@@ -147,7 +148,9 @@ impl<'a> Peers<'a> {
             others.extend(row.and_then(|row| Peer::read(&member.record.name, row, share, now)));
         }
         let has_released = others.iter().any(|peer| peer.is_released);
-        Self { me: &snapshot.me.name, share, others, has_released }
+        let own = snapshot.own_row.as_ref().and_then(|row| DeliveryEntry::of(row, now.time));
+        let connects = own.is_none_or(|own| own.connects());
+        Self { me: &snapshot.me.name, share, connects, others, has_released }
     }
 
     pub(super) fn attempts(&self) -> PeerAttempts {
@@ -156,7 +159,7 @@ impl<'a> Peers<'a> {
             let is_sending = delivery.waiting >> self.share.position & 1 == 1;
             attempts.is_sending |= is_sending;
             attempts.is_sending_before_me |= is_sending && self.is_before_me(name, Id(0));
-            attempts.cannot_connect |= delivery.failure == Some(DeliveryFailure::NoConnection);
+            attempts.cannot_connect |= !delivery.connects();
         }
         attempts
     }
@@ -164,8 +167,24 @@ impl<'a> Peers<'a> {
     /// How many of the others come before this bot for one alert. The `victims` of its fault, which
     /// are sorted, come last: they may not be able to publish what they have sent.
     pub(super) fn rank(&self, alert: Id, victims: &[NodeName]) -> usize {
+        self.count_before(self.others.iter(), alert, victims)
+    }
+
+    /// The same without the bots that cannot connect to a receiver, unless this one cannot either.
+    pub(super) fn rank_among_connected(&self, alert: Id, victims: &[NodeName]) -> usize {
+        let connected =
+            self.others.iter().filter(|peer| !self.connects || peer.delivery.connects());
+        self.count_before(connected, alert, victims)
+    }
+
+    fn count_before<'p>(
+        &self,
+        peers: impl Iterator<Item = &'p Peer<'p>>,
+        alert: Id,
+        victims: &[NodeName],
+    ) -> usize {
         let own = self.priority(self.me, alert, victims);
-        let before = self.others.iter().filter(|of| self.priority(of.name, alert, victims) > own);
+        let before = peers.filter(|peer| self.priority(peer.name, alert, victims) > own);
         // Bots that list no victims may all lack a message, so together they get one turn.
         let (counted, others): (Vec<_>, Vec<_>) =
             before.partition(|peer| peer.lists_victims || peer.is_released);

@@ -40,8 +40,8 @@ pub(super) struct Round<'a> {
     pub(super) copies: Copies,
     /// The hosts that fail now in each network.
     pub(super) lost: LostHosts,
-    /// If this bot has lost several nodes and hears none, how many of them come before it by name.
-    pub(super) lone_rank: Option<usize>,
+    /// If this bot has lost several nodes and hears none, its wait for a chat.
+    pub(super) lone_wait: Option<Duration>,
 }
 
 impl Round<'_> {

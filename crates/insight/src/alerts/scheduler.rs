@@ -21,7 +21,7 @@ use super::decision::Decision;
 use super::down::Down;
 use super::filter::AlertFilter;
 use super::harm::Harm;
-use super::isolation::lone_rank;
+use super::isolation::lone_wait;
 use super::late::LateReports;
 use super::ledger::Ledger;
 use super::message::{DueAlert, MessageKind};
@@ -111,7 +111,7 @@ impl AlertScheduler {
         self.attempts = peers.attempts();
         let started = *self.started.get_or_insert(now.time);
         let lost = LostHosts::new(down);
-        let lone_rank = lone_rank(down, snapshot, &assessment.reach.hidden);
+        let lone_wait = lone_wait(down, snapshot, &assessment.reach.hidden);
         let round = Round {
             snapshot,
             assessment,
@@ -123,7 +123,7 @@ impl AlertScheduler {
             filter,
             copies,
             lost,
-            lone_rank,
+            lone_wait,
         };
 
         self.ledger.read(&round.peers, now);

@@ -18,6 +18,9 @@ const REFUSED_PAUSE_MAX: Duration = Duration::from_secs(600);
 const LONG_TURN: Duration = Duration::from_secs(300);
 /// So many lone bots send to a chat in one long turn.
 const LONE_SENDERS: usize = 5;
+/// A bot that has lost fewer nodes takes no such turns. It may be the only one that reaches the chat,
+/// and a few further messages are the smaller harm.
+const LONE_TURNS_FROM: usize = 16;
 
 /// One message that the receiver lacks.
 #[derive(Clone, Copy, Debug)]
@@ -45,6 +48,11 @@ impl Turn {
         turn.max(self.paused_until.unwrap_or(turn))
     }
 
+    /// Lets the turns begin no sooner than this.
+    pub(super) fn postpone(&mut self, until: Time) {
+        self.since = self.since.max(until);
+    }
+
     pub(super) fn has_failed(&self) -> bool {
         self.paused_until.is_some()
     }
@@ -63,9 +71,10 @@ impl Turn {
     }
 }
 
-/// How long a lone bot waits before it sends to a chat, if so many lost nodes come before it by name.
-pub(super) fn lone_turn(rank: usize) -> Duration {
-    (LONG_TURN + ALERT_TURN) * (rank / LONE_SENDERS) as u32
+/// How long a lone bot waits before it sends to a chat. `rank` of its `lost` nodes come before it by name.
+pub(super) fn lone_turn(rank: usize, lost: usize) -> Duration {
+    let turns = if lost < LONE_TURNS_FROM { 0 } else { rank / LONE_SENDERS };
+    (LONG_TURN + ALERT_TURN) * turns as u32
 }
 
 /// How long this bot leaves a fault to others that see it, too, and cannot tell it what they have

@@ -121,7 +121,7 @@ impl Watch {
         }
         let began = round.now.time.back(round.now.wall.since(alert.since));
         let is_alone = round.is_grouping()
-            && round.lone_rank.is_some()
+            && round.lone_wait.is_some()
             && round.cut_since(began).isolation == Isolation::Alone;
         self.take_members(alert, &members, is_alone, round);
         self.parts.update(alert, all, round);
