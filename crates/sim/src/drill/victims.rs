@@ -36,6 +36,8 @@ const RECOVERED_AFTER: usize = 60;
 const FLAPS_RECOVERED_AFTER: usize = 330;
 const FLAPS_MIN: usize = 3;
 const FLAPS_WITHIN: usize = 600;
+/// The sides of a cut send their common id within this time. Together their messages are one page.
+const COPIES_WITHIN: usize = 10;
 
 /// Something that can be down.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -125,7 +127,11 @@ struct Page<'a> {
     blamed: Paths,
 }
 
-impl Page<'_> {
+impl<'a> Page<'a> {
+    fn new(message: &'a Message, alert: &'a Alert<'a>, company: &Company) -> Self {
+        Self { message, alert, blamed: blamed_paths(&message.alert, company) }
+    }
+
     fn arrived(&self) -> usize {
         second(self.message.arrived)
     }
@@ -149,7 +155,7 @@ pub(super) fn judge(
     let mut pages = Vec::new();
     for alert in alerts {
         for message in alert.openings.iter().filter(|message| message.is_page) {
-            pages.push(Page { message, alert, blamed: blamed_paths(&message.alert, company) });
+            pages.push(Page::new(message, alert, company));
         }
     }
     pages.sort_by_key(Page::arrived);
@@ -237,8 +243,15 @@ impl Judge<'_> {
             (failing_since..over_at + NAMED_WITHIN).contains(&page.arrived())
                 && page.alert.closed() >= outage.since + NEEDS_PAGE
                 && self.wakes(page)
-                && self.names(page, outage)
+                && (self.names(page, outage) || self.has_copy_that_names(page, outage))
         })
+    }
+
+    fn has_copy_that_names(&self, page: &Page<'_>, outage: &Outage) -> bool {
+        let times = page.arrived()..=page.arrived() + COPIES_WITHIN;
+        let mut copies =
+            page.alert.openings.iter().map(|copy| Page::new(copy, page.alert, self.company));
+        copies.any(|copy| times.contains(&copy.arrived()) && self.names(&copy, outage))
     }
 
     /// A receiver that ignores open ids pages for warnings, too.
@@ -304,8 +317,7 @@ impl Judge<'_> {
     fn is_ignored_after_memory_loss(&self, outage: &Outage) -> bool {
         self.alerts.iter().any(|alert| {
             alert.openings.iter().any(|message| {
-                let page =
-                    Page { message, alert, blamed: blamed_paths(&message.alert, self.company) };
+                let page = Page::new(message, alert, self.company);
                 (outage.since..=outage.since + NAMED_WITHIN).contains(&page.arrived())
                     && self.record.has_memory_loss(alert.opened(), page.arrived())
                     && self.names(&page, outage)
