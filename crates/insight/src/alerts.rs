@@ -12,18 +12,18 @@
 //! | `decision` | whether a victim gets a message now, with the reason. Read it first |
 //! | `scheduler` | the steps of one round |
 //! | `victim`, `down`, `harm` | the hosts and checks that fail, and the incidents that explain them |
-//! | `cases`, `isolation`, `news`, `late` | the first message about a victim |
+//! | `cases`, `isolation`, `cut`, `news`, `late` | the first message about a victim |
 //! | `watch`, `recovery`, `parts`, `scope` | what an open alert covers, and when it ends |
 //! | `alert`, `cover`, `ledger`, `peers`, `share` | the record, and its way through the rows |
 //! | `message`, `labels`, `undiagnosed` | the contents of a message |
-//! | `turn`, `sender`, `deliveries` | which bot sends, and its attempts |
+//! | `turn`, `sender` | which bot sends, and its attempts |
 //! | `outbox` | all of this for one receiver, with its file |
 
 mod alert;
 mod cases;
 mod cover;
+mod cut;
 mod decision;
-pub(crate) mod deliveries;
 mod down;
 mod filter;
 mod harm;
@@ -57,26 +57,25 @@ use canary_core::{InnerTopic, Now, SentAlert, SentAlerts, Time};
 use self::alert::Alert;
 pub use self::cover::Cover;
 pub use self::decision::{Decision, Reason, Wait};
-use self::deliveries::DeliveryEntry;
 use self::down::Down;
 pub use self::down::Exception;
 pub(crate) use self::down::Inputs;
-pub use self::filter::AlertFilter;
+pub use self::filter::{AlertFilter, Copies};
 pub use self::labels::AlertLabels;
 use self::ledger::revision;
 pub use self::message::{DueAlert, MessageKind};
 use self::outbox::Outbox;
 pub use self::outbox::Receiver;
 use self::peers::{LISTS_VICTIMS, PackedAlerts, Sign};
-pub use self::round::Copies;
-use self::round::advanced;
 pub use self::scheduler::AlertScheduler;
 pub(crate) use self::sender::Outcome;
 pub use self::sender::{Answer, Request, Undelivered};
 pub use self::share::RECEIVERS_MAX;
 use self::share::Share;
 pub use self::victim::Victim;
+use crate::types::deliveries::DeliveryEntry;
 use crate::types::facts::setup::DeliveryFailure;
+use crate::types::finding::advanced;
 use crate::types::incident::IncidentState;
 use crate::types::output::{Latest, Output};
 

@@ -9,21 +9,19 @@ use canary_insight::{MessageKind, Severity};
 use canary_sim::bots::{Bots, Message};
 use canary_sim::{HostId, Link, World, invariant};
 
-const HOSTS: usize = 300;
-
 struct Mesh {
     world: World,
     bots: Bots,
 }
 
 impl Mesh {
-    /// Only the `senders` have the receiver. A diagnosis on each host would take long.
-    fn start(senders: impl Iterator<Item = usize>) -> Self {
+    /// Only the first `senders` have the receiver. A diagnosis on each host would take long.
+    fn start(hosts: usize, senders: usize) -> Self {
         let mut world = World::new(1, Config::default(), Link::default());
-        world.add_bots(HOSTS);
+        world.add_bots(hosts);
         world.run_until(Duration::from_secs(60), invariant::all_know_all).unwrap();
         let mut bots = Bots::with_chat();
-        senders.for_each(|host| bots.attach(&world, HostId(host)));
+        (0..senders).for_each(|host| bots.attach(&world, HostId(host)));
         let mut mesh = Self { world, bots };
         assert!(mesh.pass(15).is_empty());
         mesh
@@ -44,8 +42,8 @@ fn headlines(messages: &[Message]) -> Vec<&str> {
 
 #[test]
 fn a_third_of_the_hosts_dies_in_one_alert_and_one_that_dies_again_gets_another() {
-    let mut mesh = Mesh::start(0..6);
-    for host in 200..HOSTS {
+    let mut mesh = Mesh::start(300, 6);
+    for host in 200..300 {
         mesh.bots.kill(&mut mesh.world, HostId(host));
     }
     let first = mesh.pass(60);
@@ -67,9 +65,8 @@ fn a_third_of_the_hosts_dies_in_one_alert_and_one_that_dies_again_gets_another()
 
 #[test]
 fn lone_bots_send_five_messages_to_a_chat_in_five_minutes() {
-    let mut by_name: Vec<_> = (0..HOSTS).collect();
-    by_name.sort_by_key(ToString::to_string);
-    let mut mesh = Mesh::start((0..12).chain(by_name[..12].iter().copied()));
+    const HOSTS: usize = 24;
+    let mut mesh = Mesh::start(HOSTS, HOSTS);
     for host in 0..HOSTS {
         mesh.world.put_on_island(HostId(host), host as u32);
     }
@@ -77,8 +74,9 @@ fn lone_bots_send_five_messages_to_a_chat_in_five_minutes() {
     assert_eq!(first.len(), 5, "{:?}", headlines(&first));
     for message in &first {
         let sender = mesh.world.name(message.sender);
-        assert_eq!(message.alert.headline, format!("{sender} reaches none of the other 299 nodes"));
+        assert_eq!(message.alert.headline, format!("{sender} reaches none of the other 23 nodes"));
         assert_eq!(message.alert.incident.id, first[0].alert.incident.id);
     }
     assert_eq!(headlines(&mesh.pass(285)), [""; 0]);
+    assert_eq!(mesh.pass(30).len(), 5);
 }

@@ -5,13 +5,14 @@ use std::time::Duration;
 
 use canary_core::{NodeName, Snapshot, Time};
 
+use super::cut::Cut;
 use super::decision::{Case, Wait};
 use super::down::{Exception, Excuse, Failure, Origin};
+use super::filter::Copies;
 use super::harm::Harm;
-use super::isolation::{Cut, Isolation};
+use super::isolation::Isolation;
 use super::ledger::Ledger;
-use super::round::{Copies, Round};
-use super::scheduler::LEARNING_TIME;
+use super::round::{LEARNING_TIME, Round};
 use super::scope::near_side;
 use super::turn::long_turn;
 use super::victim::{Victim, VictimId};
@@ -64,6 +65,8 @@ pub(super) struct Facts<'a> {
     /// One for each harm.
     pub(super) belongings: &'a [Belonging],
     pub(super) ledger: &'a Ledger,
+    /// When an alert last covered each victim that still fails.
+    pub(super) covered_at: &'a BTreeMap<VictimId, Time>,
     pub(super) round: &'a Round<'a>,
 }
 
@@ -122,9 +125,9 @@ impl Facts<'_> {
         harm: Option<usize>,
         cut: Option<&Cut>,
     ) -> Candidate {
-        // After an excuse, only a new attempt shows that the fault lasts.
+        // After an excuse or the end of its alert, only a new attempt shows that the fault lasts.
         let mut lasts_at = failure.down.start + self.round.filter.wait;
-        if let Some(at) = failure.excused_at {
+        if let Some(at) = failure.excused_at.max(self.covered_at.get(&id).copied()) {
             lasts_at = lasts_at.max(at + CHECK_ATTEMPT);
         }
         let has_lasted = failure.down.end.max(failure.down.start) >= lasts_at;
@@ -221,6 +224,20 @@ impl Facts<'_> {
         Candidate { id, case, harm, destination, isolation, is_takeover: false }
     }
 
+    /// The blamed hosts of all incidents that may need a message. One message may be about several of
+    /// them, so all have one order of senders.
+    fn sufferers(&self) -> Vec<NodeName> {
+        let mut hosts = Vec::new();
+        for (Harm { incident, scope, .. }, belonging) in self.harms.iter().zip(self.belongings) {
+            let has_alert =
+                belonging.alert.is_some_and(|(sent, _)| sent >= Some(incident.severity));
+            if !has_alert && scope.has_sides() {
+                hosts.extend_from_slice(near_side(&incident.culprit, &incident.pairs));
+            }
+        }
+        hosts
+    }
+
     /// The place of this bot in the order of senders, and its wait if it cannot hear the others.
     /// `since` is when the victim became due.
     pub(super) fn order(&self, candidate: &Candidate, since: Time) -> Order {
@@ -230,11 +247,11 @@ impl Facts<'_> {
             Destination::Raised(alert) => alert,
             Destination::New | Destination::Shared => incident.map_or(Id(0), |of| of.id),
         };
-        let last = match (incident, &candidate.case.victim) {
-            (Some(incident), _) => near_side(&incident.culprit, &incident.pairs).to_vec(),
-            (None, Victim::Host { network: Some(network), .. }) => blind_in(network, snapshot),
-            (None, _) => Vec::new(),
-        };
+        let mut last = self.sufferers();
+        if let Some(network) = candidate.case.victim.network().filter(|_| incident.is_none()) {
+            last.extend(blind_in(network, snapshot));
+        }
+        last.sort_unstable();
         let is_alone = candidate.isolation == Isolation::Alone;
         let mut delay = long_turn(incident, is_alone, snapshot, since, *copies);
         if *copies == Copies::Shown && delay.is_zero() {

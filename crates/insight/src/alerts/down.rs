@@ -151,7 +151,8 @@ struct Sighting {
 /// The hosts and checks about which the present snapshots say something.
 #[derive(Default)]
 struct Sightings {
-    working: Vec<VictimId>,
+    /// Each with the time of its latest evidence.
+    working: Vec<(VictimId, Time)>,
     failing: Vec<Sighting>,
 }
 
@@ -189,8 +190,8 @@ impl Down {
             self.checks_read_at = Some(now);
             checks::read(inputs, &mut sightings);
         }
-        for victim in sightings.working {
-            self.note_working(victim, now);
+        for (victim, evidence_at) in sightings.working {
+            self.note_working(victim, evidence_at, now);
         }
         let was_paused = pause.is_some_and(|pause| pause > ALERT_TURN);
         let causes = Causes::new(inputs);
@@ -209,7 +210,7 @@ impl Down {
             || main.has_failed_check()
     }
 
-    fn note_working(&mut self, victim: VictimId, now: Time) {
+    fn note_working(&mut self, victim: VictimId, evidence_at: Time, now: Time) {
         let health = self.health.entry(victim).or_default();
         health.seen_at = now;
         let has_failed = self.failures.get(&victim).is_some_and(|failure| !failure.is_repaired);
@@ -219,7 +220,7 @@ impl Down {
         let since = unbroken.map_or(now, |worked| worked.start);
         health.worked = Some(since..now);
         if now.since(since) >= health.quiet_time(Duration::ZERO) {
-            health.recovered_at = Some(now);
+            health.recovered_at = Some(evidence_at);
             health.outages.retain(|outage| now.since(outage.end) < REOPENED_WITHIN);
             self.failures.remove(&victim);
         } else if let Some(failure) = self.failures.get_mut(&victim) {

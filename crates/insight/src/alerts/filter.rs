@@ -14,6 +14,17 @@ use crate::model::limits::{
 };
 use crate::types::incident::{Course, IncidentState, Severity};
 
+/// How a receiver treats several messages with one id.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Copies {
+    /// It shows each, as a chat does.
+    Shown,
+    /// It wakes a person once, as a pager does.
+    Ignored,
+    /// It merges them, and ends an alert that is not repeated, as Alertmanager does.
+    Needed,
+}
+
 /// The incidents that one receiver wants.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct AlertFilter {

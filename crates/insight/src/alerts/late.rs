@@ -122,7 +122,7 @@ impl Unsent {
         let mut decisions = victims.iter().filter_map(|victim| news.decisions.get(victim));
         let is_settled =
             decisions.any(|of| matches!(of.reason, Reason::CoveredBy(_) | Reason::SilencedBy(_)));
-        let is_reported = ledger.alerts().any(|alert| self.is_told_by(alert, round));
+        let is_reported = ledger.alerts().any(|alert| self.is_reported_by(alert, round));
         if is_settled || is_reported || latest.is_some_and(|latest| latest.is_replaced) {
             return Fate::Needless;
         }
@@ -155,7 +155,7 @@ impl Unsent {
 
     /// A bot that was cut off has seen the fault differently from all others. Any message about pairs
     /// since it began has also told this.
-    fn is_told_by(&self, alert: &Alert, round: &Round<'_>) -> bool {
+    fn is_reported_by(&self, alert: &Alert, round: &Round<'_>) -> bool {
         let first = &self.message.members[0];
         let was_cut_off = self.message.is_of_cut && alert.sent_at >= first.since;
         let is_recent = alert.is_open || alert.sent_at >= round.wall(self.due_since);

@@ -7,10 +7,11 @@ use canary_core::{Time, Wall, stable_hash};
 
 use super::alert::Alert;
 use super::cases::{Candidate, Destination, Facts};
+use super::cut::Cut;
 use super::decision::{Decision, Reason, Wait, decide};
 use super::down::Exception;
 use super::harm::Harm;
-use super::isolation::{Cut, Isolation, side};
+use super::isolation::{Isolation, side};
 use super::labels::AlertLabels;
 use super::message::{DueAlert, MessageKind};
 use super::round::{Round, is_current};
@@ -247,9 +248,9 @@ fn list_victims(
     let mut has_old = false;
     for id in explained {
         let failure = &failures[&id];
-        let is_told = ledger.alerts().any(|alert| alert.is_open && alert.cover.covers(id));
-        has_old |= is_told && failure.goes_on() && failure.severity() == message.severity;
-        let is_paused = failure.is_repaired && failure.excuse.is_none() && !is_told;
+        let is_covered = ledger.alerts().any(|alert| alert.is_open && alert.cover.covers(id));
+        has_old |= is_covered && failure.goes_on() && failure.severity() == message.severity;
+        let is_paused = failure.is_repaired && failure.excuse.is_none() && !is_covered;
         if is_paused && new.is_empty() && failure.severity() <= message.severity {
             message.cover.victims.insert(id, true);
         }

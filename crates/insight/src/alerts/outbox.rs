@@ -9,11 +9,10 @@ use canary_core::{Now, Reader, Snapshot, Time, Wall, put_varint};
 
 use super::alert::Alert;
 use super::down::{Down, Inputs};
-use super::filter::AlertFilter;
+use super::filter::{AlertFilter, Copies};
 use super::ledger::revision;
 use super::message::{DueAlert, MessageKind};
 use super::peers::{PackedAlerts, Sign, read_alerts};
-use super::round::Copies;
 use super::scheduler::AlertScheduler;
 use super::sender::{Answer, Outcome, Request, Sender};
 use super::share::Share;

@@ -7,13 +7,13 @@ use canary_core::Wall;
 
 use super::alert::Alert;
 use super::harm::Harm;
-use super::round::{Round, later};
+use super::round::Round;
 use super::scope::Scope;
 use super::victim::{Victim, VictimId};
 use crate::model::limits::{ALERT_QUIET_MAX, ALERT_QUIET_MIN, ALERT_REPLACED, OPEN_MAX};
 use crate::types::assessment::WaitingFinding;
 use crate::types::facts::Hold;
-use crate::types::finding::apart;
+use crate::types::finding::{apart, later};
 use crate::types::incident::{Course, Id};
 
 /// How an incident belongs to an alert, the strongest way first.
@@ -121,7 +121,8 @@ impl Parts {
             if began_with && is_named || is_symptom || is_rest_of_outage(harm, alert, round) {
                 return Some(Match::Related);
             }
-            if began_with || is_other_culprit(harm, alert) {
+            let is_rest = alert.is_outage && Some(incident.severity) < alert.severity;
+            if began_with && !is_rest || is_other_culprit(harm, alert) {
                 return Some(Match::Successor);
             }
         }
@@ -150,11 +151,12 @@ impl Parts {
         });
     }
 
-    /// Whether a finding or a smaller incident shows that a part is not healthy.
-    pub(super) fn have_weak_sign(&self, alert: &Alert, all: &[Harm], round: &Round<'_>) -> bool {
+    /// Whether a finding or another incident shows that a part is not healthy.
+    pub(super) fn have_sign(&self, alert: &Alert, all: &[Harm], round: &Round<'_>) -> bool {
         self.0.iter().any(|part| {
             let sign = weak_sign(&part.scope, alert, all, round);
             sign.is_some_and(|sign| later(sign, part.quiet_time) > round.now.wall)
+                || all.iter().any(|harm| hides(harm, &part.scope, alert))
         })
     }
 
@@ -164,6 +166,9 @@ impl Parts {
         for part in &mut self.0 {
             // The clock may have been set back.
             part.quiet_at = part.quiet_at.min(later(now, ALERT_QUIET_MAX));
+            if let Some(sign) = weak_sign(&part.scope, alert, all, round) {
+                part.note_sign(sign);
+            }
             if part.is_of_victims {
                 continue;
             }
@@ -180,9 +185,6 @@ impl Parts {
             let replaced = round.assessment.closed.iter().filter(|one| one.id == part.id);
             if let Some(at) = replaced.filter(|one| one.is_replaced).find_map(|one| one.closed) {
                 part.quiet_at = part.quiet_at.max(later(at, ALERT_REPLACED));
-            }
-            if let Some(sign) = weak_sign(&part.scope, alert, all, round) {
-                part.note_sign(sign);
             }
         }
         self.0.retain(|part| part.quiet_at >= now);

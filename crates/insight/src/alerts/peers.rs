@@ -4,8 +4,8 @@ use canary_core::{InnerTopic, NodeName, Now, Reader, Row, SentAlert, Snapshot, W
 
 use super::alert::Alert;
 use super::cover::{VICTIMS_MAX, VictimList};
-use super::deliveries::DeliveryEntry;
 use super::share::{RECEIVERS_MAX, Share};
+use crate::types::deliveries::DeliveryEntry;
 use crate::types::incident::{Id, packed};
 
 /// The state of the fault of an open alert, as one bot knows it.

@@ -6,10 +6,11 @@ use super::alert::Alert;
 use super::down::Failure;
 use super::harm::Harm;
 use super::parts::Parts;
-use super::round::{Round, later};
+use super::round::Round;
 use super::victim::{Victim, VictimId};
 use crate::model::MODEL;
 use crate::model::limits::{ALERT_QUIET_MIN, ALERT_TURN};
+use crate::types::finding::later;
 
 /// Adds the victims that the messages have named without listing them, and releases those that have
 /// recovered. `members` are the incidents of the alert.

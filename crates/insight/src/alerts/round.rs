@@ -4,27 +4,19 @@ use std::time::Duration;
 
 use canary_core::{Now, Snapshot, Time, Wall};
 
+use super::cut::Cut;
 use super::down::Down;
-use super::filter::AlertFilter;
-use super::isolation::Cut;
+use super::filter::{AlertFilter, Copies};
 use super::peers::Peers;
 use super::scope::LostHosts;
 use super::share::Share;
 use crate::model::limits::REPAIR_KNOWN_WITHIN;
 use crate::types::assessment::Assessment;
-use crate::types::finding::wall;
+use crate::types::finding::{later, wall};
 use crate::types::incident::IncidentState;
 
-/// How a receiver treats several messages with one id.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Copies {
-    /// It shows each, as a chat does.
-    Shown,
-    /// It wakes a person once, as a pager does.
-    Ignored,
-    /// It merges them, and ends an alert that is not repeated, as Alertmanager does.
-    Needed,
-}
+/// A bot that has just started first learns which alerts were sent.
+pub(super) const LEARNING_TIME: Duration = Duration::from_secs(10);
 
 pub(super) struct Round<'a> {
     pub(super) snapshot: &'a Snapshot,
@@ -62,15 +54,6 @@ impl Round<'_> {
     pub(super) fn cut_since(&self, began: Time) -> Cut {
         Cut::since(began, self.down, self.snapshot, &self.assessment.reach.hidden)
     }
-}
-
-pub(super) fn later(time: Wall, by: Duration) -> Wall {
-    Wall::from_unix_millis(time.unix_millis().saturating_add(by.as_millis() as u64))
-}
-
-/// The clocks of `now` at a later time.
-pub(super) fn advanced(now: Now, time: Time) -> Now {
-    Now { time: time.max(now.time), wall: later(now.wall, time.since(now.time)) }
 }
 
 /// Whether an incident is open, and does not seem to be over.

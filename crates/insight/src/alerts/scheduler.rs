@@ -11,7 +11,6 @@
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 use canary_core::{Now, Snapshot, Time};
 
@@ -19,25 +18,24 @@ use super::alert::Alert;
 use super::cases::{Belonging, Facts};
 use super::decision::Decision;
 use super::down::Down;
-use super::filter::AlertFilter;
+use super::filter::{AlertFilter, Copies};
 use super::harm::Harm;
-use super::isolation::lone_wait;
 use super::late::LateReports;
 use super::ledger::Ledger;
 use super::message::{DueAlert, MessageKind};
 use super::news::News;
 use super::parts::{Match, Parts};
 use super::peers::{PeerAttempts, Peers};
-use super::round::{Copies, Round, advanced, is_current};
+use super::round::{LEARNING_TIME, Round, is_current};
 use super::scope::LostHosts;
 use super::sender::Outcome;
 use super::share::Share;
+use super::turn::lone_wait;
+use super::victim::VictimId;
 use super::watch::Watch;
 use crate::types::assessment::Assessment;
+use crate::types::finding::advanced;
 use crate::types::incident::{Id, Severity};
-
-/// A bot that has just started first learns which alerts were sent.
-pub(super) const LEARNING_TIME: Duration = Duration::from_secs(10);
 
 /// Decides which messages this bot sends to one receiver.
 #[derive(Debug)]
@@ -48,6 +46,8 @@ pub struct AlertScheduler {
     pub(super) ledger: Ledger,
     /// One for each open alert, with its key.
     watches: BTreeMap<Id, Watch>,
+    /// When an alert last covered each victim that still fails.
+    covered_at: BTreeMap<VictimId, Time>,
     news: News,
     late: LateReports,
     started: Option<Time>,
@@ -72,6 +72,7 @@ impl AlertScheduler {
             copies,
             ledger: Ledger::new(share),
             watches: BTreeMap::new(),
+            covered_at: BTreeMap::new(),
             news: News::default(),
             late: LateReports::default(),
             started: None,
@@ -130,8 +131,10 @@ impl AlertScheduler {
         let harms = Harm::all(&round);
         let belongings = self.follow(&harms, &round);
         self.ledger.choose_published(&round.peers, now);
-        let ledger = &self.ledger;
-        let facts = Facts { harms: &harms, belongings: &belongings, ledger, round: &round };
+        self.note_covered(down);
+        let (ledger, covered_at) = (&self.ledger, &self.covered_at);
+        let facts =
+            Facts { harms: &harms, belongings: &belongings, ledger, covered_at, round: &round };
         let mut messages = self.news.due(&facts);
         messages.extend(self.late.due(&self.news, ledger, &round));
         self.add_ends_and_repeats(&mut messages, &round);
@@ -139,6 +142,13 @@ impl AlertScheduler {
             messages.clear();
         }
         messages
+    }
+
+    fn note_covered(&mut self, down: &Down) {
+        for alert in self.ledger.alerts().filter(|alert| alert.is_open) {
+            self.covered_at.extend(alert.cover.covered().map(|victim| (victim, self.now.time)));
+        }
+        self.covered_at.retain(|victim, _| down.failures.contains_key(victim));
     }
 
     /// Gives each open alert its incidents. Returns the alerts of each incident.
@@ -187,10 +197,11 @@ impl AlertScheduler {
         for (key, parts) in parts {
             let alert = &self.ledger.entries[key].alert;
             let found: Vec<_> = harms.iter().map(|harm| parts.find(harm, alert, round)).collect();
-            let is_explained = harms
-                .iter()
-                .zip(&found)
-                .any(|(harm, found)| *found == Some(Match::Same) && is_current(&harm.incident));
+            let mut own =
+                harms.iter().zip(&found).filter(|(_, found)| **found == Some(Match::Same));
+            let is_explained = own.any(|(Harm { incident, .. }, _)| {
+                if round.is_grouping() { is_current(incident) } else { incident.is_open() }
+            });
             for (position, found) in found.into_iter().enumerate() {
                 // Beside the incident of an alert, another explanation is another fault.
                 let found = found.filter(|found| *found != Match::Successor || !is_explained);
@@ -211,7 +222,7 @@ impl AlertScheduler {
             let entry = &self.ledger.entries[key];
             match messages.iter_mut().find(|message| message.incident.id == entry.alert.id) {
                 Some(raise) if watch.is_repeat_due(entry, round) => {
-                    raise.kind = MessageKind::Repeated
+                    raise.kind = MessageKind::Repeated;
                 }
                 Some(_) => {}
                 None => {

@@ -220,13 +220,13 @@ impl Scope {
             || self.network == other.network && self.near.overlaps(&other.near)
     }
 
-    /// Whether it is known to have a check, or a host on the side opposite to this bot.
+    /// Whether it is known to have a check, or a host on a side without this bot.
     pub(super) fn has_victim(&self, victim: &Victim, me: &NodeName) -> bool {
         match victim {
             Victim::Host { name, network } => {
-                let is_near = self.near.has(&hash(me.as_str()));
-                let side = if is_near { &self.far } else { &self.near };
-                *network == self.network && side.has(&hash(name.as_str()))
+                let mut sides = [&self.near, &self.far].into_iter();
+                let [host, me] = [name, me].map(|name| hash(name.as_str()));
+                *network == self.network && sides.any(|side| side.has(&host) && !side.has(&me))
             }
             Victim::Check { check, .. } => self.checks.has(&hash(check.without_name())),
             Victim::Pairs(_) => false,

@@ -18,8 +18,7 @@ use crate::conclude::silences::Silences;
 use crate::find::cluster::pod_network_id;
 use crate::model::limits::ALERT_TURN;
 use crate::released::{AlertMessage, AlertPlanner, Incident, Planned, Report};
-use crate::types::incident::Id;
-use crate::types::incident::{Confidence, Culprit, Kind, Pairs, Severity, Subkind};
+use crate::types::incident::{Confidence, Culprit, Id, Kind, Pairs, Severity, Subkind};
 use crate::{Coverage, Sight};
 
 mod groups;

@@ -2,9 +2,11 @@
 
 use std::time::Duration;
 
-use canary_core::{Attempt, Failure, Snapshot, Time};
+use canary_core::{Attempt, Failure, NodeName, Snapshot, Time};
 
-use super::round::Copies;
+use super::down::Down;
+use super::filter::Copies;
+use super::isolation::Isolation;
 use super::sender::Outcome;
 use crate::find::cluster::{pod_network_id, rank_among_lost};
 use crate::model::limits::{ALERT_TURN, ALERT_TURNS_MAX};
@@ -71,10 +73,13 @@ impl Turn {
     }
 }
 
-/// How long a lone bot waits before it sends to a chat. `rank` of its `lost` nodes come before it by name.
-pub(super) fn lone_turn(rank: usize, lost: usize) -> Duration {
-    let turns = if lost < LONE_TURNS_FROM { 0 } else { rank / LONE_SENDERS };
-    (LONG_TURN + ALERT_TURN) * turns as u32
+/// If this bot has lost several nodes and hears none, how long it waits before it sends to a chat.
+pub(super) fn lone_wait(down: &Down, main: &Snapshot, hidden: &[NodeName]) -> Option<Duration> {
+    let lost = down.failures.values().filter(|of| of.goes_on()).filter_map(|of| of.main_host());
+    let is_alone = Isolation::new(lost.clone(), main, hidden) == Isolation::Alone;
+    let rank = lost.clone().filter(|name| **name < main.me.name).count();
+    let turns = if lost.count() < LONE_TURNS_FROM { 0 } else { rank / LONE_SENDERS };
+    is_alone.then(|| (LONG_TURN + ALERT_TURN) * turns as u32)
 }
 
 /// How long this bot leaves a fault to others that see it, too, and cannot tell it what they have

@@ -6,6 +6,7 @@ use std::time::Duration;
 use canary_core::Time;
 
 use super::alert::Alert;
+use super::filter::Copies;
 use super::harm::Harm;
 use super::isolation::Isolation;
 use super::ledger::Entry;
@@ -13,7 +14,7 @@ use super::message::{DueAlert, MessageKind};
 use super::parts::{Match, Parts};
 use super::peers::Sign;
 use super::recovery;
-use super::round::{Copies, Round, is_current};
+use super::round::{Round, is_current};
 use super::turn::Turn;
 use super::undiagnosed;
 use crate::model::limits::{ALERT_TURNS_MAX, CLOSE_AFTER, RESUMED_WITHIN};
@@ -116,7 +117,7 @@ impl Watch {
             entry.sign = Sign::Over;
             return;
         }
-        if victims_last || !members.is_empty() || parts.have_weak_sign(alert, all, round) {
+        if victims_last || !members.is_empty() || parts.have_sign(alert, all, round) {
             self.parts = parts;
         }
         let began = round.now.time.back(round.now.wall.since(alert.since));

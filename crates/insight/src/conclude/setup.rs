@@ -10,7 +10,7 @@ use canary_core::{
     NodeName, Reader, Record, Row, RowEntry, Snapshot, Time, Topic, Wall, put_varint,
 };
 
-use crate::alerts::deliveries::DeliveryEntry;
+use crate::types::deliveries::DeliveryEntry;
 pub use crate::types::facts::setup::{DeliveryFailure, ProblemKind, SetupProblem};
 
 /// A row of this age has all entries of its bot.

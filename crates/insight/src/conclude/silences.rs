@@ -9,6 +9,7 @@
 //! end a copy that comes back.
 
 mod marker;
+pub(crate) mod networks;
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};

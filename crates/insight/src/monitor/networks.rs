@@ -7,7 +7,7 @@ use std::sync::Arc;
 use canary_core::{Now, Snapshot, Wall};
 
 use crate::conclude::declared::{self, State};
-use crate::conclude::silences::Silence;
+pub use crate::conclude::silences::networks::{only_in, silences_in};
 use crate::find::networks::{MainNetwork, MeasuredNetwork};
 use crate::find::roll::Part;
 use crate::find::roll::contact::Contact;
@@ -140,19 +140,4 @@ impl Networks {
         }
         views
     }
-}
-
-/// The entry of a silence that holds only for one network. The main mesh has all silences.
-pub fn only_in(network: &str, entry: &str) -> String {
-    format!("{entry}@{network}")
-}
-
-/// The silences of the main mesh as they hold for a further network.
-pub fn silences_in(network: &str, silences: &[Silence]) -> Vec<Silence> {
-    let mut silences = silences.to_vec();
-    let suffix = only_in(network, "");
-    for entry in silences.iter_mut().flat_map(|silence| &mut silence.covers) {
-        entry.truncate(entry.strip_suffix(&suffix).unwrap_or(entry).len());
-    }
-    silences
 }

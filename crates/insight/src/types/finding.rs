@@ -221,6 +221,15 @@ pub(crate) fn wall(at: Time, now: Now) -> Wall {
     now.wall.back(now.time.since(at))
 }
 
+pub(crate) fn later(time: Wall, by: Duration) -> Wall {
+    Wall::from_unix_millis(time.unix_millis().saturating_add(by.as_millis() as u64))
+}
+
+/// The clocks of `now` at a later time.
+pub(crate) fn advanced(now: Now, time: Time) -> Now {
+    Now { time: time.max(now.time), wall: later(now.wall, time.since(now.time)) }
+}
+
 /// The time between two times, in either order.
 pub(crate) fn apart(one: Wall, other: Wall) -> Duration {
     one.since(other).max(other.since(one))

@@ -11,6 +11,7 @@ use super::record::Record;
 use super::step::{Damage, Part, Step};
 use super::{Drill, Kind, Origin, draw, play};
 use crate::bots::Message;
+use crate::trial::Detail;
 use crate::world::HostId;
 
 /// The fault lasts from the second 60 to the second 200.

@@ -58,7 +58,10 @@ pub(super) fn read(inputs: Inputs<'_>, sightings: &mut Sightings) {
                         sightings.failing.push(Sighting { excuse, ..sighting });
                     }
                     None if results.good.is_empty() => {}
-                    None => sightings.working.push(VictimId::of_check(check, zone, severity)),
+                    None => {
+                        let victim = VictimId::of_check(check, zone, severity);
+                        sightings.working.push((victim, main.now.time));
+                    }
                 }
             }
         }

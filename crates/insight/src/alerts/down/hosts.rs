@@ -5,11 +5,11 @@ use canary_core::{MemberView, NodeName, Snapshot, Status};
 use super::{Exception, Excuse, Inputs, Sighting, Sightings};
 use crate::alerts::isolation::{Isolation, side};
 use crate::alerts::victim::{Victim, VictimId};
+use crate::conclude::silences::networks::silences_in;
 use crate::conclude::silences::{ActiveSilences, Silence};
 use crate::find::cluster::Clusters;
 use crate::find::roll::Part;
 use crate::model::limits::{ALERT_TURN, REPAIR_KNOWN_WITHIN};
-use crate::monitor::networks::silences_in;
 use crate::types::incident::Severity;
 
 /// One network of this bot.
@@ -45,7 +45,7 @@ impl Network<'_> {
                 lost.push(node);
             } else if node.status == Status::Alive && now.since(node.evidence_at) <= ALERT_TURN {
                 // A bot that was cut off may not have learned of a death.
-                working.push(VictimId::of_host(&node.record.name, self.name));
+                working.push((VictimId::of_host(&node.record.name, self.name), node.evidence_at));
             }
         }
         if lost.is_empty() {

@@ -4,10 +4,9 @@ use canary_core::limits::NEIGHBOUR_KEPT_MAX;
 use canary_core::{CheckKind, Now, ServiceCheck, Time, Wall};
 
 use super::Inputs;
-use crate::alerts::round::advanced;
 use crate::find::service_check::grown_at;
 use crate::model::limits::CHECKS_MISSING_MAX;
-use crate::types::finding::wall;
+use crate::types::finding::{advanced, wall};
 use crate::types::incident::{Course, Severity};
 
 /// Why a check fails.

@@ -25,12 +25,12 @@ pub(crate) struct DeliveryEntry {
 }
 
 impl DeliveryEntry {
-    pub(super) fn connects(&self) -> bool {
+    pub(crate) fn connects(&self) -> bool {
         self.failure != Some(DeliveryFailure::NoConnection)
     }
 
     /// The form for a row. It is empty while all is well.
-    pub(super) fn pack(&self) -> Option<RowEntry> {
+    pub(crate) fn pack(&self) -> Option<RowEntry> {
         let mut packed = Vec::new();
         if *self != Self::default() {
             put_varint(&mut packed, self.failure.map_or(0, DeliveryFailure::code).into());
