@@ -209,8 +209,9 @@ impl AlertScheduler {
             }
         }
         for matches in &mut all {
-            let strongest = matches.values().copied().min();
-            matches.retain(|_, found| Some(*found) == strongest);
+            // Each side of a cut may have an alert, and its later forms belong to all of them.
+            let strongest = matches.values().copied().min().max(Some(Match::Related));
+            matches.retain(|_, found| Some(*found) <= strongest);
         }
         all
     }
