@@ -117,7 +117,12 @@ fn each_receiver_gets_only_the_incidents_that_it_wants() {
     let warned = || has(&all, "Warning") && has(&critical, "Resolved");
     eventually!(patience(MINUTE * 2), warned, "{:?}", all.texts());
     assert!(!has(&critical, "Warning"), "{:?}", critical.texts());
-    assert_eq!(patient.texts(), [""; 0]);
+    // A wrong setting needs no wait.
+    assert!(
+        patient.texts().iter().all(|text| text.starts_with("Warning")),
+        "{:?}",
+        patient.texts()
+    );
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! Real bots must page about a new fault, whatever else is broken.
 
 use std::collections::BTreeSet;
-use std::net::{SocketAddr, TcpListener};
+use std::net::{IpAddr, SocketAddr, TcpListener};
 use std::time::Duration;
 
 use crate::support::webhook::Webhook;
@@ -22,8 +22,8 @@ struct Service {
 }
 
 impl Service {
-    fn start() -> Self {
-        let mut service = Self { address: free_port_at(own_address()), listener: None };
+    fn start(server: IpAddr) -> Self {
+        let mut service = Self { address: free_port_at(server), listener: None };
         service.repair();
         service
     }
@@ -47,7 +47,9 @@ struct Company {
 
 impl Company {
     fn start(hosts: usize) -> Self {
-        let (database, exporter, pager) = (Service::start(), Service::start(), Webhook::start());
+        let server = own_address();
+        let (database, exporter) = (Service::start(server), Service::start(server));
+        let pager = Webhook::start();
         let flags = [
             &format!("--alert-url=http://{}/hook#severity=critical&wait=10s", pager.address)[..],
             &format!("--check=tcp:{}#name=database", database.address),

@@ -40,6 +40,8 @@ pub struct DueAlert {
     pub members: Vec<Arc<IncidentState>>,
     /// The fault in about ten words.
     pub headline: String,
+    /// The same in the past tense, if its incidents do not give it.
+    pub past_headline: Option<String>,
     /// All messages of an alert have the same ones.
     pub labels: AlertLabels,
     /// The kind of the message.
@@ -113,6 +115,7 @@ impl DueAlert {
         incident.text = fault.text();
         Self {
             headline,
+            past_headline: None,
             members,
             labels: AlertLabels::default(),
             kind,
@@ -138,7 +141,7 @@ impl DueAlert {
             kind: incident.kind,
             subkind: incident.subkind,
             culprit: incident.culprit.clone(),
-            headline: self.fault().headline(Tense::Past).chars().take(HEADLINE_CHARS_MAX).collect(),
+            headline: self.headline_in_past().chars().take(HEADLINE_CHARS_MAX).collect(),
             labels: labels.clone(),
         });
     }
@@ -150,16 +153,23 @@ impl DueAlert {
     }
 
     /// Gives it a headline that is true on each side of a cut, and if the `lost` nodes are dead.
-    pub(super) fn describe_cut(&mut self, side: &[NodeName], lost: usize) {
-        self.headline = wording::cut_headline(side, lost);
+    pub(super) fn describe_cut(&mut self, side: &[NodeName], lost: &[NodeName]) {
+        self.headline = wording::cut_headline(side, lost, Tense::Present);
+        self.past_headline = Some(wording::cut_headline(side, lost, Tense::Past));
     }
 
-    /// Says which victims of its incidents no earlier alert has named.
-    pub(super) fn describe_new(&mut self, victims: &[&Victim]) {
+    /// Says which victims of its incidents it is about, and `since` when they have failed.
+    pub(super) fn describe_new(&mut self, victims: &[&Victim], since: Wall, now: Wall) {
         let names: BTreeSet<_> = victims.iter().map(ToString::to_string).collect();
         if !names.is_empty() {
-            wording::add_new(&mut self.headline, Arc::make_mut(&mut self.incident), &names);
+            let incident = Arc::make_mut(&mut self.incident);
+            incident.since = since;
+            wording::add_new(&mut self.headline, incident, &names, now);
         }
+    }
+
+    fn headline_in_past(&self) -> String {
+        self.past_headline.clone().unwrap_or_else(|| self.fault().headline(Tense::Past))
     }
 
     /// The fault of a message that has members.
@@ -170,7 +180,7 @@ impl DueAlert {
     /// Says that the fault was over at this time, apart from a small `rest`.
     pub(super) fn close(&mut self, at: Wall, rest: &[Arc<IncidentState>]) {
         if !self.members.is_empty() {
-            self.headline = self.fault().headline(Tense::Past);
+            self.headline = self.headline_in_past();
         }
         let incident = Arc::make_mut(&mut self.incident);
         incident.closed = Some(at.max(incident.since));

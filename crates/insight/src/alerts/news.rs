@@ -9,7 +9,7 @@ use super::alert::Alert;
 use super::cases::{Candidate, Destination, Facts};
 use super::cut::Cut;
 use super::decision::{Decision, Reason, Wait, decide};
-use super::down::Exception;
+use super::down::{Exception, Excuse};
 use super::harm::Harm;
 use super::isolation::{Isolation, side};
 use super::labels::AlertLabels;
@@ -206,7 +206,7 @@ fn compose(group: &[Candidate], cut: Option<&Cut>, facts: &Facts<'_>) -> DueAler
     message.is_of_cut = round.lone_wait.is_some() || first.isolation > Isolation::Half;
     if let Some(cut) = cut.filter(|_| first.destination == Destination::Shared) {
         let side = side(round.snapshot, &round.assessment.reach.hidden);
-        message.describe_cut(&side, cut.lost.len());
+        message.describe_cut(&side, &cut.lost);
         message.labels = AlertLabels::default();
         Arc::make_mut(&mut message.incident).id = cut.shared_id;
     }
@@ -249,7 +249,10 @@ fn list_victims(
     for id in explained {
         let failure = &failures[&id];
         let is_covered = ledger.alerts().any(|alert| alert.is_open && alert.cover.covers(id));
-        has_old |= is_covered && failure.goes_on() && failure.severity() == message.severity;
+        let is_silenced = matches!(failure.excuse, Some(Excuse::Silence(_)));
+        has_old |= (is_covered || is_silenced)
+            && failure.goes_on()
+            && failure.severity() == message.severity;
         let is_paused = failure.is_repaired && failure.excuse.is_none() && !is_covered;
         if is_paused && new.is_empty() && failure.severity() <= message.severity {
             message.cover.victims.insert(id, true);
@@ -260,7 +263,7 @@ fn list_victims(
     let mut harms = group.iter().filter_map(|candidate| candidate.harm).map(|at| &harms[at]);
     message.cover.is_complete = !harms.any(Harm::has_unseen_victims);
     if has_old && message.severity_before.is_none() {
-        message.describe_new(&new);
+        message.describe_new(&new, began, round.now.wall);
     }
 }
 

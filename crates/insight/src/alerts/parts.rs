@@ -26,7 +26,7 @@ pub(super) enum Match {
     Related,
     /// It may be a better explanation of the fault that the alert began with.
     Successor,
-    /// It lies within a part.
+    /// It lies within a part, and does not keep the alert open.
     Inside,
 }
 
@@ -97,10 +97,18 @@ impl Parts {
         // Only its victims keep an outage in an alert, so that it leaves when they have recovered.
         let parts = self.0.iter().filter(|part| !part.is_of_victims || !harm.is_of_victims);
         let mut covered = harm.victims.iter().filter(|victim| alert.cover.covers(**victim));
-        if covered.any(|victim| round.down.failures[victim].severity() >= incident.severity)
-            || parts.clone().any(|part| part.has_id(harm, round))
-        {
+        if covered.any(|victim| round.down.failures[victim].severity() >= incident.severity) {
             return Some(Match::Same);
+        }
+        // A message has listed the victims of its outage, so an id or equal pairs say no more.
+        let is_listed = alert.is_outage && alert.cover.is_complete && harm.is_of_victims;
+        let same = if is_listed && round.filter.series(incident).is_none() {
+            Match::Inside
+        } else {
+            Match::Same
+        };
+        if parts.clone().any(|part| part.has_id(harm, round)) {
+            return Some(same);
         }
         if !round.is_grouping() {
             return is_successor(harm, alert).then_some(Match::Successor);
@@ -111,7 +119,7 @@ impl Parts {
             return None;
         }
         if parts.clone().any(|part| part.scope.is_same(scope)) || self.have_told(harm, round) {
-            return Some(Match::Same);
+            return Some(same);
         }
         if !harm.is_of_victims {
             let began_with = harm.began_with(alert, round);

@@ -35,7 +35,7 @@ use super::victim::VictimId;
 use super::watch::Watch;
 use crate::types::assessment::Assessment;
 use crate::types::finding::advanced;
-use crate::types::incident::{Id, Severity};
+use crate::types::incident::{Course, Id, Kind, Severity};
 
 /// Decides which messages this bot sends to one receiver.
 #[derive(Debug)]
@@ -178,7 +178,11 @@ impl AlertScheduler {
                     }
                     false => found < Match::Inside,
                 };
-                if is_same_harm && severity == Some(Severity::Warning) {
+                // A busy host that is lost has another fault.
+                let kind = entry.alert.subject.as_ref().map(|subject| subject.kind);
+                let is_busy = kind == Some(Kind::ObserverUnreliable)
+                    && harm.incident.course == Course::Outage;
+                if is_same_harm && !is_busy && severity == Some(Severity::Warning) {
                     belonging.warning = Some(id);
                 }
             }

@@ -82,7 +82,10 @@ impl Watch {
 
     /// For an alert that this bot has just opened.
     pub(super) fn opened(opening: &DueAlert, now: Time) -> Self {
-        Self { phase: Phase::Over, worst: opening.members.clone(), ..Self::new(now) }
+        // The incident of a bot that is cut off may blame a healthy host.
+        let worst =
+            if opening.past_headline.is_some() { Vec::new() } else { opening.members.clone() };
+        Self { phase: Phase::Over, worst, ..Self::new(now) }
     }
 
     /// The parts that have not recovered. While this bot sees no fault, it must trust the record.

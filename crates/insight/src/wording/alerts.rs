@@ -133,15 +133,21 @@ const NO_CAUSE: &str = "No separate cause is known.";
 
 /// The headline of a bot that has lost most nodes. It cannot tell whether its own `side` is cut off, or
 /// the others are dead.
-pub(crate) fn cut_headline(side: &[NodeName], lost: usize) -> String {
-    let reach = inflect(side.len(), "reaches", "reach");
-    format!("{} {reach} none of the other {}", list(side), count(lost, "node"))
+pub(crate) fn cut_headline(side: &[NodeName], lost: &[NodeName], tense: Tense) -> String {
+    let reach = tense.verb(inflect(side.len(), "reaches", "reach"), "reached");
+    let others = count(lost.len(), "node");
+    format!("{} {reach} none of the other {others} ({})", list(side), list(lost))
 }
 
-/// Names the victims that are new, if an earlier alert has named others of the same incident.
-pub(crate) fn add_new(headline: &mut String, incident: &mut IncidentState, new: &BTreeSet<String>) {
+/// Names the victims that are new, if others of the same incident have an alert or a silence.
+pub(crate) fn add_new(
+    headline: &mut String,
+    incident: &mut IncidentState,
+    new: &BTreeSet<String>,
+    now: Wall,
+) {
     *headline += &format!(" (new: {})", list(new));
-    incident.text.summary += &format!(" New since the earlier alert: {}.", list(new));
+    incident.text.summary += &format!(" New since {}: {}.", clock(incident.since, now), list(new));
 }
 
 /// Describes a fault that this bot has not seen, and returns its headline.
