@@ -98,7 +98,8 @@ pub(super) fn read_alerts<'a>(
 }
 
 /// The fault whose paths are most like those that a message blames. A fault that was over before
-/// the incident began counts only if no other one fits.
+/// the incident began counts only if no other one fits, and so does one that the sender cannot see
+/// in those paths.
 fn fault_of(message: &Message, company: &Company, record: &Record) -> Option<usize> {
     let blamed = blamed_paths(&message.alert, company);
     let sent = second(message.sent);
@@ -107,7 +108,10 @@ fn fault_of(message: &Message, company: &Company, record: &Record) -> Option<usi
     let candidates =
         faults.filter(|(_, fault)| fault.began <= sent && !fault.paths.is_disjoint(&blamed));
     let best = candidates.max_by_key(|(_, fault)| {
-        (began <= fault.repaired + AFTERMATH, likeness_percent(&blamed, fault), fault.repaired)
+        let is_current = began <= fault.repaired + AFTERMATH;
+        let mut common = blamed.intersection(&fault.paths);
+        let is_seen = common.any(|path| record.moment(sent).shows(*path, message.sender.0));
+        (is_current, is_seen, likeness_percent(&blamed, fault), fault.repaired)
     });
     best.map(|(number, _)| number)
 }
