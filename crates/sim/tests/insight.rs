@@ -148,17 +148,11 @@ fn the_side_effects_of_a_fault_are_no_incidents() {
         (92_002, "the same in a WAN that always loses some"),
         (84_400, "some pairs lose large packets in a row at one of several routers"),
         (8_800_217, "late frames make clocks seem behind"),
+        (80_891, "a firewall refuses the only peer and the checks at times"),
     ] {
         let (missed, _, lines) = replay(seed);
         assert!(missed.is_empty(), "{effect}: {missed:?}\n{lines}");
     }
-}
-
-/// A known fault. When it is fixed, add the seed to the list above.
-#[test]
-fn a_firewall_that_refuses_the_only_peer_and_the_checks_at_times_gives_a_second_incident() {
-    let (missed, _, lines) = replay(80_891);
-    assert_eq!(missed, ["incidents: several for one fault"], "{lines}");
 }
 
 #[test]
