@@ -102,9 +102,10 @@ impl Watch {
         round: &Round<'_>,
     ) {
         let alert = &mut entry.alert;
-        let open =
-            own.iter().filter(|(found, harm)| *found < Match::Inside && harm.incident.is_open());
-        let members: Vec<_> = open.map(|(_, harm)| *harm).collect();
+        let related = own.iter().filter(|(found, _)| *found < Match::Inside);
+        // A closed incident is a series of short outages that pauses.
+        let (members, paused): (Vec<_>, Vec<_>) =
+            related.map(|(_, harm)| *harm).partition(|harm| harm.incident.is_open());
         complete_record(alert, &members, round);
         let parts = self.parts(alert, round);
         recovery::update(alert, &members, &parts, round);
@@ -122,6 +123,9 @@ impl Watch {
         }
         if victims_last || !members.is_empty() || parts.have_sign(alert, all, round) {
             self.parts = parts;
+        }
+        for harm in paused {
+            self.parts.add(harm, round);
         }
         let began = round.now.time.back(round.now.wall.since(alert.since));
         let is_alone = round.is_grouping()
