@@ -69,7 +69,7 @@ impl Inbox {
         self.open.is_empty()
     }
 
-    /// The message as the receiver lists it. `None` if it is merged with an earlier one.
+    /// The message as the receiver lists it. `None` if it only repeats an earlier one.
     pub(super) fn take(&mut self, mut message: Message) -> Option<Message> {
         let id = message.alert.incident.id;
         let merges = self.behaviour == Behaviour::Forgetful;
@@ -79,6 +79,7 @@ impl Inbox {
         }
         let before = self.open.get(&id).map(|open| open.alert.severity);
         let is_raised = Some(message.alert.severity) > before;
+        let is_repeated = message.alert.kind == MessageKind::Repeated;
         message.alert.kind = MessageKind::Opened;
         message.is_page = match self.behaviour {
             Behaviour::Chat => true,
@@ -89,7 +90,7 @@ impl Inbox {
         latest.alert.severity =
             before.map_or(latest.alert.severity, |of| of.max(latest.alert.severity));
         self.open.insert(id, latest);
-        (is_raised || !merges).then_some(message)
+        (is_raised || !is_repeated).then_some(message)
     }
 
     /// The ends of the alerts that it forgets now.
