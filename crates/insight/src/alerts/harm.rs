@@ -118,12 +118,14 @@ fn stands_for(failure: &Failure, incident: &IncidentState, round: &Round<'_>) ->
     let leaves_it = match failure.excuse {
         // The incident has the same doubtful view as its victims.
         Some(Excuse::Exception(Exception::SilencedSide | Exception::Unreliable)) => false,
+        // The incident is out of date, or this bot is about to find the victim down.
+        Some(Excuse::Exception(Exception::Gone)) => false,
         Some(Excuse::Exception(_)) => true,
         Some(Excuse::Silence(_)) | None => false,
     };
     failure.severity() >= incident.severity
         && !leaves_it
-        && (failure.goes_on() || outlasts < ALERT_QUIET_MIN)
+        && (!failure.is_repaired || outlasts < ALERT_QUIET_MIN)
 }
 
 /// The hosts on one side of the pairs of an incident, if all of them have failed.
@@ -147,8 +149,7 @@ fn explained_hosts(incident: &IncidentState, round: &Round<'_>) -> Vec<VictimId>
     for side in sides {
         let others = side.iter().filter(|name| **name != round.snapshot.me.name);
         let ids = others.map(|name| VictimId::of_host(name, incident.network.as_deref()));
-        let mut failures = ids.clone().map(|id| round.down.failures.get(&id));
-        if failures.all(|failure| failure.is_some_and(|of| !of.has_exception(Exception::Gone))) {
+        if ids.clone().all(|id| round.down.failures.contains_key(&id)) {
             victims.extend(ids);
         }
     }

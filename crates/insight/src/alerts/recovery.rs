@@ -2,6 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use canary_core::Wall;
+
 use super::alert::Alert;
 use super::down::Failure;
 use super::harm::Harm;
@@ -44,6 +46,41 @@ pub(super) fn update(alert: &mut Alert, members: &[&Harm], parts: &Parts, round:
             alert.cover.victims.insert(victim, false);
         }
     }
+    for host in left_behind(alert, round) {
+        alert.cover.victims.insert(host, false);
+    }
+}
+
+/// The hosts that a repaired cut has left behind. They have a fault of their own, which it has hidden.
+///
+/// A host that returns without a restart was only cut off. The cut is repaired if at least as many
+/// have returned in this way as are still missing.
+fn left_behind(alert: &Alert, round: &Round<'_>) -> Vec<VictimId> {
+    if !alert.is_outage || !round.is_grouping() {
+        return Vec::new();
+    }
+    let mut returned = 0;
+    let mut missing = Vec::new();
+    for node in round.snapshot.nodes() {
+        let host = VictimId::of_host(&node.record.name, None);
+        if !alert.cover.lists(host) {
+            continue;
+        }
+        let started = Wall::from_unix_millis(node.record.incarnation.0);
+        match round.down.failures.get(&host) {
+            None if started < alert.since && !alert.cover.covers(host) => returned += 1,
+            Some(failure) if failure.goes_on() && alert.cover.covers(host) => {
+                missing.push((host, failure));
+            }
+            _ => {}
+        }
+    }
+    if returned < missing.len() {
+        return Vec::new();
+    }
+    // The others would not get an alert of their own.
+    missing.retain(|(_, of)| of.excuse.is_none() && round.wall(of.began) <= alert.sent_at);
+    missing.into_iter().map(|(host, _)| host).collect()
 }
 
 /// Whether a victim of an alert fails, or may soon do so again.

@@ -22,7 +22,7 @@ pub struct Story {
 }
 
 /// All stories.
-pub const STORIES: [Story; 25] = [
+pub const STORIES: [Story; 27] = [
     Story {
         name: "host-outlasts-cut",
         about: "a host loses its cable during a cut, and stays away after the repair",
@@ -32,12 +32,19 @@ pub const STORIES: [Story; 25] = [
             checks_gateways: true,
             ..Company::new(&[3, 2, 2])
         },
-        steps: || {
-            let mut steps = vec![Break(Part::Uplink(0), Total), Wait(70)];
-            steps.extend([Break(Part::Cable(2), Total), Wait(20)]);
-            steps.extend([Repair(Part::Uplink(0)), Wait(150), Repair(Part::Cable(2))]);
-            steps
-        },
+        steps: || outlasts(Part::Uplink(0), Part::Cable(2)),
+    },
+    Story {
+        name: "spoke-outlasts-cut",
+        about: "a spoke dies during a cut, and no other host sees that",
+        company: || Company { design: Design::Hubs, ..out_of_band(&[4, 4]) },
+        steps: || outlasts(Part::Uplink(1), Part::Host(7)),
+    },
+    Story {
+        name: "host-misses-repair",
+        about: "a host loses its cable while the database is down, and returns after its repair",
+        company: || on_call(&[5]),
+        steps: || outlasts(DATABASE, Part::Cable(1)),
     },
     Story {
         name: "hubs-cut",
@@ -222,6 +229,14 @@ fn beside(old: &[Part], age: usize, new: Part) -> Vec<Step> {
     steps.push(Wait(age));
     steps.extend(outage(new, 120));
     steps.extend(old.iter().copied().map(Repair));
+    steps
+}
+
+/// A second part fails shortly before the repair of the first one, and outlasts it.
+fn outlasts(first: Part, second: Part) -> Vec<Step> {
+    let mut steps = vec![Break(first, Total), Wait(70)];
+    steps.extend([Break(second, Total), Wait(20)]);
+    steps.extend([Repair(first), Wait(150), Repair(second)]);
     steps
 }
 
