@@ -140,15 +140,21 @@ excused='n4 is being added, drained or deleted'
 # A page needs no incident, so this looks at the attempts to send one. Nothing listens at the address of the pager.
 # The node that dies at the end shows that an attempt would be seen.
 scene_planned_work_pages_nobody() {
-    local since status=0 attempt='receiver of alerts'
+    local since status=0
     upgrade --set-string 'mesh.MESH_ALERT_URL=http://127.0.0.1:9/hook#severity=critical' || return
     since=$(now)
     drain && life_roll_dns && spot_node || status=1
-    [[ ! $(logged "$since" "$attempt") ]] || { echo "  FAILED: a bot tried to page:"; logged "$since" "$attempt"; status=1; }
+    if tried_to_page "$since"; then
+        echo "  FAILED: a bot tried to page:"
+        logged "$since" "$page_attempt"
+        status=1
+    fi
     since=$(now)
-    cluster off n4 && within 90 eval '[[ $(logged "$since" "$attempt") ]]' || status=1
+    cluster off n4 && within 90 tried_to_page "$since" || status=1
     cluster on n4 && upgrade && return "$status"
 }
+page_attempt='receiver of alerts'
+tried_to_page() { [[ $(logged "$1" "$page_attempt") ]]; }
 
 # An account with rights in one namespace installs the chart with a random user id, under the Pod Security level `restricted`.
 scene_restricted() {
