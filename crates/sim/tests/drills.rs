@@ -1,6 +1,6 @@
 //! Plays the fixed stories with whole bots, and judges what their pager gets.
 
-use canary_sim::drill::{Kind, STORIES};
+use canary_sim::drill::{Drill, Kind, STORIES};
 use canary_sim::trial::{Detail, Outcome, Trial};
 
 #[test]
@@ -11,6 +11,14 @@ fn the_pager_is_right_in_all_stories() {
         let is_right = misses.is_empty() && !tally.numbers("right").is_empty();
         assert!(is_right, "canary-sim {}\n{}\n{misses:#?}", drill.replay(), script.join("\n"));
     }
+}
+
+/// The second host measures the service some seconds after the first, which is the sender.
+#[test]
+fn the_wait_for_a_check_begins_with_the_first_host_that_finds_it_down() {
+    let drill = Drill::draw(1_798_687_992);
+    let Outcome { misses, script, .. } = drill.play(Detail::Script);
+    assert!(misses.is_empty(), "canary-sim {}\n{}\n{misses:#?}", drill.replay(), script.join("\n"));
 }
 
 #[test]

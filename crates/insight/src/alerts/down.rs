@@ -143,6 +143,8 @@ struct Sighting {
     victim: Victim,
     /// From its first to its latest failed result.
     failed: Range<Time>,
+    /// For how long it may seem to work after it went down. An earlier failure did not make it down.
+    shows_within: Duration,
     /// Whether nothing of it works, so that an earlier outage may be going on.
     is_total: bool,
     excuse: Option<Excuse>,
@@ -229,13 +231,12 @@ impl Down {
     }
 
     fn note_failing(&mut self, sighting: Sighting, causes: &Causes<'_>, now: Time) {
-        let Sighting { victim, failed, is_total, excuse } = sighting;
+        let Sighting { victim, failed, shows_within, is_total, excuse } = sighting;
         let id = victim.id();
         let health = self.health.entry(id).or_default();
         health.seen_at = now;
         let before = self.failures.remove(&id).filter(|failure| !failure.is_repaired);
-        // A failure shows within some seconds. An earlier one did not make it down.
-        let earliest = health.worked.as_ref().map(|worked| worked.end.back(CHECKS_READ));
+        let earliest = health.worked.as_ref().map(|worked| worked.end.back(shows_within));
         let began = earliest.map_or(failed.start, |earliest| failed.start.max(earliest));
         let mut failure = Failure {
             victim,

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use canary_core::limits::CHECK_INTERVAL;
 use canary_core::{
     CheckKind, CheckResult, CheckState, CheckedBy, Failure, Record, ServiceCheck, Snapshot, Time,
 };
@@ -10,7 +11,7 @@ use super::{Exception, Excuse, Inputs, Sighting, Sightings};
 use crate::alerts::victim::{Victim, VictimId};
 use crate::conclude::silences::ActiveSilences;
 use crate::find::service_check::{POD_CHANGE_MAX, join_node_ports};
-use crate::model::limits::CHECK_ATTEMPT;
+use crate::model::limits::{CHECK_ATTEMPT, CHECKS_MISSING_MAX, CHECKS_READ};
 use crate::types::incident::Severity;
 
 /// The latest result of one host.
@@ -100,8 +101,15 @@ impl<'a> Results<'a> {
         let unanswered = failed.iter().filter(|one| !is_impaired(one.result));
         let mut times: Vec<_> = unanswered.map(|one| one.result.since).collect();
         times.sort_unstable();
-        let is_for_all = self.good.is_empty() && !self.lacks_any;
-        times.get(1).or(times.first().filter(|_| is_for_all)).copied()
+        match times[..] {
+            // One outage has hit both between two of their measurements.
+            [first, second, ..] if second.since(first) <= CHECK_INTERVAL + CHECK_ATTEMPT => {
+                Some(first)
+            }
+            [_, second, ..] => Some(second),
+            [only] if self.good.is_empty() && !self.lacks_any => Some(only),
+            _ => None,
+        }
     }
 
     /// `None` if it fails for no host of this zone.
@@ -109,9 +117,12 @@ impl<'a> Results<'a> {
         let own = self.failed.iter().filter(|one| zone(one.host) == name);
         let first = own.clone().map(|one| one.result.since).min()?;
         let latest = own.map(|one| one.result.at).max()?;
+        // A single host may have failed long before it became the only one.
+        let shows_within = if self.failed.len() > 1 { CHECKS_MISSING_MAX } else { CHECKS_READ };
         Some(Sighting {
             victim: Victim::Check { check: self.check.clone(), zone: name.to_owned(), severity },
             failed: first.max(since)..latest,
+            shows_within,
             is_total: self.good.is_empty(),
             excuse: None,
         })

@@ -9,7 +9,7 @@ use crate::conclude::silences::networks::silences_in;
 use crate::conclude::silences::{ActiveSilences, Silence};
 use crate::find::cluster::Clusters;
 use crate::find::roll::Part;
-use crate::model::limits::{ALERT_TURN, REPAIR_KNOWN_WITHIN};
+use crate::model::limits::{ALERT_TURN, CHECKS_READ, REPAIR_KNOWN_WITHIN};
 use crate::types::incident::Severity;
 
 /// One network of this bot.
@@ -74,6 +74,7 @@ impl Network<'_> {
             sightings.failing.push(Sighting {
                 victim: Victim::Host { name: name.clone(), network: self.name.map(str::to_owned) },
                 failed: since..now.back(REPAIR_KNOWN_WITHIN),
+                shows_within: CHECKS_READ,
                 is_total: true,
                 excuse: exception.map(Excuse::Exception).or(silence),
             });
