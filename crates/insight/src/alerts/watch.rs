@@ -252,7 +252,11 @@ impl Watch {
     }
 
     fn end(&self, entry: &Entry, round: &Round<'_>) -> DueAlert {
-        let mut end = DueAlert::of_alert(&entry.alert, self.worst.clone(), MessageKind::Ended);
+        // A host that was cut off may have seen only the loss that followed its outage.
+        let has_missed_outage =
+            entry.alert.is_outage && Extent::of(&self.worst).severity < entry.alert.severity;
+        let worst = if has_missed_outage { Vec::new() } else { self.worst.clone() };
+        let mut end = DueAlert::of_alert(&entry.alert, worst, MessageKind::Ended);
         let mut until = entry.alert.until;
         let is_from_file = matches!(self.phase, Phase::Restored | Phase::Outdated);
         if entry.sign.max(entry.sign_of_others) == Sign::Unknown || is_from_file {
