@@ -74,6 +74,8 @@ pub(crate) fn follow(
                 mesh_tokens: Fingerprints::new(&fingerprints(&guards.mesh.tokens.get())),
                 api_tokens: api_tokens(&guards.api.tokens.get(), &mut sole_token, &stored),
             };
+            // A bot without peers may publish no further frame.
+            is_urgent |= needs_restart || would_not_start;
             if published.update(&reader, entry.pack(), is_urgent) {
                 // Only the first entry can wait for the next frame.
                 is_urgent = true;
