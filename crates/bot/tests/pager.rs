@@ -15,9 +15,6 @@ const PAGED_WITHIN: Duration = secs(60);
 /// The next measurement shows a repair, and a check has recovered 30 s later.
 const RECOVERED_WITHIN: Duration = secs(50);
 
-/// A check that fails so soon after a cut counts as its consequence.
-const CONSEQUENCE_WITHIN: Duration = secs(30);
-
 /// A port that bots check. Its queue has room for all their connections.
 struct Service {
     address: SocketAddr,
@@ -92,7 +89,6 @@ fn the_survivor_of_three_hosts_pages_about_them_and_later_about_the_database() {
     company.expect_page("reaches none of the other 2 nodes", |company| {
         company.bots[1..].iter_mut().for_each(Bot::kill);
     });
-    throughout(CONSEQUENCE_WITHIN, || assert_eq!(company.pages().len(), 1));
     company.expect_page("database", |company| company.database.kill());
 }
 

@@ -12,7 +12,7 @@
 //! | `decision` | whether a victim gets a message now, with the reason. Read it first |
 //! | `scheduler` | the steps of one round |
 //! | `victim`, `down`, `harm` | the hosts and checks that fail, and the incidents that explain them |
-//! | `cases`, `isolation`, `cut`, `news`, `late` | the first message about a victim |
+//! | `cases`, `consequences`, `isolation`, `cut`, `news`, `late` | the first message about a victim |
 //! | `watch`, `recovery`, `parts`, `scope` | what an open alert covers, and when it ends |
 //! | `alert`, `cover`, `ledger`, `peers`, `share` | the record, and its way through the rows |
 //! | `message`, `labels`, `undiagnosed` | the contents of a message |
@@ -21,6 +21,7 @@
 
 mod alert;
 mod cases;
+mod consequences;
 mod cover;
 mod cut;
 mod decision;

@@ -5,9 +5,10 @@ use std::time::Duration;
 
 use canary_core::{NodeName, Snapshot, Time};
 
+use super::consequences;
 use super::cut::Cut;
 use super::decision::{Case, Wait};
-use super::down::{Exception, Excuse, Failure, Origin};
+use super::down::{Exception, Excuse, Failure};
 use super::filter::Copies;
 use super::harm::Harm;
 use super::isolation::Isolation;
@@ -65,7 +66,7 @@ pub(super) struct Facts<'a> {
     /// One for each harm.
     pub(super) belongings: &'a [Belonging],
     pub(super) ledger: &'a Ledger,
-    /// When an alert last covered each victim that still fails.
+    /// When an alert last covered or named each victim that still fails.
     pub(super) covered_at: &'a BTreeMap<VictimId, Time>,
     pub(super) round: &'a Round<'a>,
 }
@@ -101,6 +102,7 @@ impl Facts<'_> {
             }
         }
         candidates.extend((0..self.harms.len()).filter_map(|harm| self.of_pairs(harm, cut)));
+        self.excuse_consequences(&mut candidates);
         candidates.sort_by_key(|candidate| candidate.harm.unwrap_or(usize::MAX));
         candidates
     }
@@ -110,12 +112,22 @@ impl Facts<'_> {
         open.find(|alert| alert.cover.covers(victim)).map(|alert| alert.id)
     }
 
-    /// The ledger knows what a bot has seen before its restart. Released bots do not list that.
-    fn earlier_excuse(&self, id: VictimId, failure: &Failure) -> Option<Excuse> {
-        let mut open = self.ledger.alerts().filter(|alert| alert.is_open && alert.is_outage);
-        let was_named = failure.origin == Origin::Unknown
-            && open.any(|alert| !alert.cover.is_complete || alert.cover.lists(id.as_consequence()));
-        was_named.then_some(Excuse::Exception(Exception::Consequence))
+    fn excuse(&self, id: VictimId, failure: &Failure) -> Option<Excuse> {
+        let is_told = consequences::is_told(id, failure, self.ledger, self.round);
+        failure.excuse.clone().or(is_told.then_some(Excuse::Exception(Exception::Consequence)))
+    }
+
+    /// A critical message that is due will name all consequences.
+    fn excuse_consequences(&self, candidates: &mut [Candidate]) {
+        let failures = &self.round.down.failures;
+        let (following, others): (Vec<_>, Vec<_>) = candidates
+            .iter_mut()
+            .partition(|one| failures.get(&one.id).is_some_and(Failure::is_consequence));
+        if others.iter().any(|one| one.case.is_due() && one.case.severity == Severity::Critical) {
+            for candidate in following {
+                candidate.case.excuse = Some(Excuse::Exception(Exception::Consequence));
+            }
+        }
     }
 
     fn of_failure(
@@ -138,7 +150,7 @@ impl Facts<'_> {
             victim: failure.victim.clone(),
             severity: failure.severity(),
             covered_by: self.covering_alert(id),
-            excuse: failure.excuse.clone().or_else(|| self.earlier_excuse(id, failure)),
+            excuse: self.excuse(id, failure),
             lasts_at: (!has_lasted || is_minor).then_some(lasts_at),
             diagnosed_by: harm.is_none().then(|| lasts_at.max(learned_at) + DIAGNOSIS_WAIT),
             delay: (Duration::ZERO, Wait::Turn),

@@ -70,6 +70,13 @@ pub(super) struct Case {
     pub(super) rank: usize,
 }
 
+impl Case {
+    /// Whether its fault has lasted, and neither an alert nor an excuse applies.
+    pub(super) fn is_due(&self) -> bool {
+        self.covered_by.is_none() && self.excuse.is_none() && self.lasts_at.is_none()
+    }
+}
+
 /// `turn` began when the fault had lasted.
 pub(super) fn decide(case: &Case, severity_min: Severity, turn: Turn, now: Time) -> Reason {
     if let Some(alert) = case.covered_by {

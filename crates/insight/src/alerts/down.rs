@@ -13,10 +13,11 @@ use std::time::Duration;
 
 use canary_core::{NodeName, Snapshot, Time};
 
-use self::origin::Causes;
 pub(super) use self::origin::Origin;
+use self::origin::{Causes, Onset};
 use super::victim::{Victim, VictimId};
 use crate::conclude::silences::Silence;
+use crate::find::service_check::Successes;
 use crate::model::harm::REPEATS_MIN;
 use crate::model::limits::{
     ALERT_QUIET_MAX, ALERT_QUIET_MIN, ALERT_TURN, CHECKS_READ, REOPENED_WITHIN,
@@ -44,7 +45,7 @@ pub enum Exception {
     SilencedSide,
     /// This bot is cut off in a further network, and a bot that it hears reports that.
     OtherSide,
-    /// The check began to fail with a critical incident, whose message names it.
+    /// The check began to fail with a critical incident, and a message names it as a consequence.
     Consequence,
 }
 
@@ -89,6 +90,11 @@ impl Failure {
             Victim::Check { severity, .. } => severity,
             Victim::Host { .. } | Victim::Pairs(_) => Severity::Critical,
         }
+    }
+
+    /// Whether it is a check that fails with a critical incident, and has no other excuse.
+    pub(super) fn is_consequence(&self) -> bool {
+        self.origin == Origin::Consequence && self.excuse.is_none() && !self.is_repaired
     }
 
     /// Its name, if it is a host of the main network.
@@ -147,6 +153,8 @@ struct Sighting {
     shows_within: Duration,
     /// Whether nothing of it works, so that an earlier outage may be going on.
     is_total: bool,
+    /// When a check last answered a host for which it fails now.
+    worked_at: Option<Time>,
     excuse: Option<Excuse>,
 }
 
@@ -163,6 +171,7 @@ struct Sightings {
 pub(crate) struct Down {
     pub(super) failures: BTreeMap<VictimId, Failure>,
     health: BTreeMap<VictimId, Health>,
+    successes: Successes,
     updated_at: Option<Time>,
     checks_read_at: Option<Time>,
 }
@@ -190,7 +199,7 @@ impl Down {
         hosts::read(inputs, &mut sightings);
         if self.needs_checks(inputs.main) {
             self.checks_read_at = Some(now);
-            checks::read(inputs, &mut sightings);
+            checks::read(inputs, &mut self.successes, &mut sightings);
         }
         for (victim, evidence_at) in sightings.working {
             self.note_working(victim, evidence_at, now);
@@ -231,7 +240,7 @@ impl Down {
     }
 
     fn note_failing(&mut self, sighting: Sighting, causes: &Causes<'_>, now: Time) {
-        let Sighting { victim, failed, shows_within, is_total, excuse } = sighting;
+        let Sighting { victim, failed, shows_within, is_total, worked_at, excuse } = sighting;
         let id = victim.id();
         let health = self.health.entry(id).or_default();
         health.seen_at = now;
@@ -263,10 +272,12 @@ impl Down {
         // The alert about shorter outages ends by the rules for its incident.
         failure.quiet_at = now + health.quiet_time(ALERT_QUIET_MIN);
         if let Victim::Check { check, .. } = &failure.victim {
-            failure.origin = causes.origin(check, failure.began, health.worked.is_some());
+            let has_worked = health.worked.is_some();
+            let onset = Onset { began: failure.began, worked_at, has_worked };
+            failure.origin = causes.origin(check, onset);
         }
-        if failure.excuse.is_none() && failure.origin == Origin::Consequence {
-            failure.excuse = Some(Excuse::Exception(Exception::Consequence));
+        if let Origin::Silenced(silence) = &failure.origin {
+            failure.excuse.get_or_insert_with(|| Excuse::Silence(silence.clone()));
         }
         if failure.excuse.is_some() {
             failure.excused_at = Some(now);

@@ -7,9 +7,10 @@ use canary_core::{Time, Wall, stable_hash};
 
 use super::alert::Alert;
 use super::cases::{Candidate, Destination, Facts};
+use super::consequences;
 use super::cut::Cut;
 use super::decision::{Decision, Reason, Wait, decide};
-use super::down::{Exception, Excuse};
+use super::down::Excuse;
 use super::harm::Harm;
 use super::isolation::{Isolation, side};
 use super::labels::AlertLabels;
@@ -71,7 +72,7 @@ impl News {
                 None => Turn::new(now.time),
             };
             let case = &candidate.case;
-            if case.covered_by.is_none() && case.excuse.is_none() && case.lasts_at.is_none() {
+            if case.is_due() {
                 // Each order takes time for every bot, so the victims of an incident share one.
                 let order = *orders
                     .entry((harm, isolation, case.victim.network().map(str::to_owned)))
@@ -181,11 +182,9 @@ fn compose(group: &[Candidate], cut: Option<&Cut>, facts: &Facts<'_>) -> DueAler
         group.iter().filter(|one| one.harm.is_none()).map(|one| one.id).collect();
     let mut following = Vec::new();
     if first.case.severity == Severity::Critical {
-        following = consequences(group, round);
+        following = consequences::unnamed(ledger, round);
     }
-    if round.is_grouping() {
-        unworded.extend(&following);
-    }
+    unworded.extend(&following);
     members.extend(undiagnosed::incidents(unworded.into_iter(), round));
 
     let raised = match first.destination {
@@ -211,17 +210,6 @@ fn compose(group: &[Candidate], cut: Option<&Cut>, facts: &Facts<'_>) -> DueAler
         Arc::make_mut(&mut message.incident).id = cut.shared_id;
     }
     DueAlert { is_takeover: first.is_takeover, ..message }
-}
-
-/// The checks that only follow from the fault of a group. A message names them, and does not cover
-/// them, so that one that outlasts its cause is news.
-fn consequences(group: &[Candidate], round: &Round<'_>) -> Vec<VictimId> {
-    let failures = group.iter().filter_map(|candidate| round.down.failures.get(&candidate.id));
-    let Some(began) = failures.map(|failure| failure.began).min() else { return Vec::new() };
-    let found = round.down.failures.iter().filter(|(_, failure)| {
-        failure.has_exception(Exception::Consequence) && failure.began + ALERT_QUIET_MIN >= began
-    });
-    found.map(|(id, _)| *id).collect()
 }
 
 /// Lists the hosts and checks of a group, and those `explained` ones that pause in a series of outages.

@@ -93,7 +93,7 @@ pub(super) fn is_pending(alert: &Alert, round: &Round<'_>) -> bool {
 }
 
 /// Whether a victim has worked for its quiet time since an alert was sent.
-fn has_recovered(victim: VictimId, alert: &Alert, round: &Round<'_>) -> bool {
+pub(super) fn has_recovered(victim: VictimId, alert: &Alert, round: &Round<'_>) -> bool {
     let listed_at = alert.cover.listed_at.max(alert.sent_at);
     let recovered_at = round.down.recovered_at(victim).map(|at| round.wall(at));
     recovered_at >= Some(later(listed_at, ALERT_QUIET_MIN))
@@ -135,6 +135,7 @@ fn unlisted(alert: &Alert, members: &[&Harm], parts: &Parts, round: &Round<'_>) 
     for (id, failure) in &round.down.failures {
         let is_candidate = failure.goes_on()
             && failure.excuse.is_none()
+            && !failure.is_consequence()
             && !alert.cover.lists(*id)
             && Some(failure.severity()) <= alert.severity;
         if !is_candidate {

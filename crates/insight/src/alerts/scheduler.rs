@@ -16,8 +16,8 @@ use canary_core::{Now, Snapshot, Time};
 
 use super::alert::Alert;
 use super::cases::{Belonging, Facts};
-use super::decision::Decision;
-use super::down::Down;
+use super::decision::{Decision, Reason};
+use super::down::{Down, Exception};
 use super::filter::{AlertFilter, Copies};
 use super::harm::Harm;
 use super::late::LateReports;
@@ -46,7 +46,7 @@ pub struct AlertScheduler {
     pub(super) ledger: Ledger,
     /// One for each open alert, with its key.
     watches: BTreeMap<Id, Watch>,
-    /// When an alert last covered each victim that still fails.
+    /// When an alert last covered or named each victim that still fails.
     covered_at: BTreeMap<VictimId, Time>,
     news: News,
     late: LateReports,
@@ -147,6 +147,11 @@ impl AlertScheduler {
     fn note_covered(&mut self, down: &Down) {
         for alert in self.ledger.alerts().filter(|alert| alert.is_open) {
             self.covered_at.extend(alert.cover.covered().map(|victim| (victim, self.now.time)));
+        }
+        for (victim, decision) in &self.news.decisions {
+            if decision.reason == Reason::Excepted(Exception::Consequence) {
+                self.covered_at.insert(*victim, self.now.time);
+            }
         }
         self.covered_at.retain(|victim, _| down.failures.contains_key(victim));
     }

@@ -30,11 +30,13 @@ pub enum Condition {
     Down,
 }
 
-/// A receiver with the default `wait`.
+/// A receiver of alerts.
 #[derive(Debug)]
 pub struct Pager {
     /// It works at first.
     pub condition: Condition,
+    /// The `wait` of the bots that start from now on. At first it is the default.
+    pub wait: Duration,
     /// In the order of their arrival.
     pub messages: Vec<Message>,
     /// The hosts whose connections to it fail at once, because they have no route.
@@ -67,6 +69,7 @@ impl Pager {
     pub fn new(id: u64, behaviour: Behaviour) -> Self {
         Self {
             condition: Condition::Working,
+            wait: AlertFilter::default().wait,
             messages: Vec::new(),
             unrouted: BTreeSet::new(),
             inbox: Inbox::new(behaviour),
@@ -99,7 +102,7 @@ impl Pager {
     }
 
     pub(super) fn receiver(&self) -> Receiver {
-        let mut filter = AlertFilter::default();
+        let mut filter = AlertFilter { wait: self.wait, ..AlertFilter::default() };
         if self.inbox.behaviour == Behaviour::CriticalOnly {
             filter.severity_min = Severity::Critical;
         }

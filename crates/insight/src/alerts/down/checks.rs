@@ -10,7 +10,7 @@ use canary_core::{
 use super::{Exception, Excuse, Inputs, Sighting, Sightings};
 use crate::alerts::victim::{Victim, VictimId};
 use crate::conclude::silences::ActiveSilences;
-use crate::find::service_check::{POD_CHANGE_MAX, join_node_ports};
+use crate::find::service_check::{POD_CHANGE_MAX, Successes, join_node_ports};
 use crate::model::limits::{CHECK_ATTEMPT, CHECKS_MISSING_MAX, CHECKS_READ};
 use crate::types::incident::Severity;
 
@@ -33,13 +33,14 @@ struct Results<'a> {
 }
 
 /// Adds each check in each zone that has a result.
-pub(super) fn read(inputs: Inputs<'_>, sightings: &mut Sightings) {
+pub(super) fn read(inputs: Inputs<'_>, successes: &mut Successes, sightings: &mut Sightings) {
     let Inputs { main, silences, assessment, .. } = inputs;
     let silences = ActiveSilences::new(silences, main, assessment.now);
     let mut checks = main.checks();
     // These only explain faults of the mesh.
     checks.retain(|check, _| check.kind() != CheckKind::Node);
     join_node_ports(&mut checks, &[], main);
+    successes.read(&checks);
     let has_failing_dns_pod = checks.iter().any(|(check, by)| {
         check.kind() == CheckKind::DnsPod && by.results.iter().any(|(_, of)| of.state.is_failed())
     });
@@ -49,6 +50,7 @@ pub(super) fn read(inputs: Inputs<'_>, sightings: &mut Sightings) {
         results.follows_dns_pod = has_failing_dns_pod && is_look_up && !results.good.is_empty();
         let all = results.failed.iter().chain(&results.good);
         let zones: BTreeSet<_> = all.map(|one| zone(one.host)).collect();
+        let worked_at = successes.latest(check, results.failed.iter().map(|one| &one.host.name));
         for severity in Severity::ALL {
             let since = results.failing_since(&results.failed, severity);
             let excuse = since.and_then(|_| results.excuse(by, severity, &silences, inputs));
@@ -56,7 +58,7 @@ pub(super) fn read(inputs: Inputs<'_>, sightings: &mut Sightings) {
                 match since.and_then(|since| results.sighting(zone, since, severity)) {
                     Some(sighting) => {
                         let excuse = excuse.clone().or(results.silence(zone, &silences));
-                        sightings.failing.push(Sighting { excuse, ..sighting });
+                        sightings.failing.push(Sighting { worked_at, excuse, ..sighting });
                     }
                     None if results.good.is_empty() => {}
                     None => {
@@ -124,6 +126,7 @@ impl<'a> Results<'a> {
             failed: first.max(since)..latest,
             shows_within,
             is_total: self.good.is_empty(),
+            worked_at: None,
             excuse: None,
         })
     }

@@ -76,6 +76,7 @@ impl Network<'_> {
                 failed: since..now.back(REPAIR_KNOWN_WITHIN),
                 shows_within: CHECKS_READ,
                 is_total: true,
+                worked_at: None,
                 excuse: exception.map(Excuse::Exception).or(silence),
             });
         }

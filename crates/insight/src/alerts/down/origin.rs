@@ -5,18 +5,30 @@ use canary_core::{CheckKind, Now, ServiceCheck, Time, Wall};
 
 use super::Inputs;
 use crate::find::service_check::grown_at;
-use crate::model::limits::CHECKS_MISSING_MAX;
+use crate::model::limits::{CHECK_ATTEMPT, CHECKS_MISSING_MAX};
 use crate::types::finding::{advanced, wall};
 use crate::types::incident::{Course, Severity};
 
 /// Why a check fails.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(in crate::alerts) enum Origin {
     Own,
     /// It has no incident of its own, and began to fail with a critical one.
     Consequence,
+    /// The same with an incident under this silence.
+    Silenced(String),
     /// This bot has started during such an incident, and has never seen the check work.
     Unknown,
+}
+
+/// How a check began to fail.
+#[derive(Clone, Copy)]
+pub(super) struct Onset {
+    pub(super) began: Time,
+    /// When it last answered a host for which it fails now.
+    pub(super) worked_at: Option<Time>,
+    /// Whether this bot has ever seen it work in this zone.
+    pub(super) has_worked: bool,
 }
 
 /// A critical incident that may break the path to a service.
@@ -24,7 +36,7 @@ struct Cause {
     since: Wall,
     /// When its latest outage began or grew.
     grown_at: Wall,
-    is_silenced: bool,
+    silence: Option<String>,
 }
 
 /// The open incidents.
@@ -49,7 +61,7 @@ impl<'a> Causes<'a> {
                 causes.push(Cause {
                     since: incident.since,
                     grown_at: grown_at(&incident.pairs, start, main, now),
-                    is_silenced: incident.silence.is_some(),
+                    silence: incident.silence.clone(),
                 });
             }
         }
@@ -57,8 +69,8 @@ impl<'a> Causes<'a> {
         Self { causes, diagnosed, now }
     }
 
-    /// That of a check that `began` to fail then. This bot has seen it work if it `has_worked`.
-    pub(super) fn origin(&self, check: &ServiceCheck, began: Time, has_worked: bool) -> Origin {
+    /// A cause explains only what began with it.
+    pub(super) fn origin(&self, check: &ServiceCheck, onset: Onset) -> Origin {
         if self.diagnosed.contains(&check) {
             return Origin::Own;
         }
@@ -67,18 +79,22 @@ impl<'a> Causes<'a> {
         if check.kind() == CheckKind::Gateway {
             shows_within += NEIGHBOUR_KEPT_MAX;
         }
-        let began = wall(began, self.now);
+        let began = wall(onset.began, self.now);
+        let worked_at = onset.worked_at.map(|at| wall(at, self.now)).unwrap_or_default();
         let mut origin = Origin::Own;
         for cause in &self.causes {
             let is_older = cause.since.since(began) > CHECKS_MISSING_MAX;
             let is_later = began.since(cause.grown_at) > shows_within;
-            if is_older || is_later && has_worked {
+            let has_worked_since = worked_at.since(cause.grown_at) > CHECK_ATTEMPT;
+            if is_older || has_worked_since || is_later && onset.has_worked {
                 continue;
             }
-            if !is_later || cause.is_silenced {
-                return Origin::Consequence;
+            match &cause.silence {
+                Some(silence) => origin = Origin::Silenced(silence.clone()),
+                None if !is_later => return Origin::Consequence,
+                None if origin == Origin::Own => origin = Origin::Unknown,
+                None => {}
             }
-            origin = Origin::Unknown;
         }
         origin
     }

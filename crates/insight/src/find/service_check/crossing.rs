@@ -43,10 +43,10 @@ pub(crate) fn grown_at(pairs: &Pairs, start: Wall, snapshot: &Snapshot, now: Now
 
 /// When each check last worked for each host that has it.
 #[derive(Debug, Default)]
-pub(super) struct Successes(BTreeMap<ServiceCheck, BTreeMap<NodeName, Time>>);
+pub(crate) struct Successes(BTreeMap<ServiceCheck, BTreeMap<NodeName, Time>>);
 
 impl Successes {
-    pub(super) fn read(&mut self, checks: &CheckResults) {
+    pub(crate) fn read(&mut self, checks: &CheckResults) {
         let mut before = std::mem::take(&mut self.0);
         for (check, by) in checks {
             let mut known = before.remove(check).unwrap_or_default();
@@ -65,16 +65,25 @@ impl Successes {
         }
     }
 
+    /// When a check last worked for any of these hosts.
+    pub(crate) fn latest<'a>(
+        &self,
+        check: &ServiceCheck,
+        hosts: impl Iterator<Item = &'a NodeName>,
+    ) -> Option<Time> {
+        let known = self.0.get(check)?;
+        hosts.filter_map(|host| known.get(host)).max().copied()
+    }
+
     /// Whether a check began to fail with a fault. An outage explains none that has worked since it
     /// began, and none that failed long before.
     fn began_with(&self, check: &FailingCheck<'_>, fault: &Finding, snapshot: &Snapshot) -> bool {
         let now = snapshot.now;
         let is_hard = matches!(fault.layer(), None | Some(Layer::Failing));
         let Some(since) = fault.since.filter(|_| is_hard) else { return true };
-        let hosts = self.0.get(check.check);
-        let worked = check.names().filter_map(|host| hosts?.get(host)).max();
+        let worked = self.latest(check.check, check.names());
         let grown_at = grown_at(&fault.pairs, since, snapshot, now);
-        let has_worked = worked.is_some_and(|at| wall(*at, now).since(grown_at) > CHECK_ATTEMPT);
+        let has_worked = worked.is_some_and(|at| wall(at, now).since(grown_at) > CHECK_ATTEMPT);
         let mut beginnings = check.hosts.iter().map(|host| wall(host.result.since, now));
         let is_older = beginnings.any(|began| since.since(began) > CHECKS_MISSING_MAX);
         !has_worked && (!is_older || check.is_impaired())
