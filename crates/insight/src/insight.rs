@@ -148,6 +148,7 @@ impl Insight {
     fn read<'a>(&mut self, snapshot: &'a Snapshot) -> Cow<'a, Snapshot> {
         self.clocks.read(snapshot);
         let now = self.clocks.corrected(snapshot.now);
+        self.tracker.follow_clock(now);
         let mut snapshot = Cow::Borrowed(snapshot);
         if now.wall != snapshot.now.wall {
             snapshot.to_mut().now = now;

@@ -28,6 +28,7 @@ use crate::model::{Layer, MODEL};
 use crate::track::same_fault::{FaultFacts, Link, is_same_fault};
 use crate::types::assessment::WaitingFinding;
 use crate::types::cause::Cause;
+use crate::types::clock_step::ClockSteps;
 use crate::types::facts::networks::{NetworkIncident, Origin};
 use crate::types::facts::{Doubt, Hold};
 use crate::types::finding::{Finding, Key};
@@ -71,6 +72,7 @@ pub(crate) struct Tracker {
     restarted_at: Time,
     /// The time of the latest observation.
     updated_at: Time,
+    clock: ClockSteps,
 }
 
 /// The latest finding of an open incident that no source has returned in this observation.
@@ -220,6 +222,18 @@ impl Tracker {
         }
         self.before_restart = open;
         self.restarted_at = now;
+    }
+
+    /// If the clock was set, an open incident keeps its length. A closed one stays where the history
+    /// has it.
+    pub(crate) fn follow_clock(&mut self, now: Now) {
+        let Some(step) = self.clock.read(now) else { return };
+        for tracked in self.tracked.values_mut() {
+            tracked.follow_clock(step);
+        }
+        for closed in &mut self.closed {
+            step.apply([&mut Arc::make_mut(&mut closed.incident).last_sign]);
+        }
     }
 
     /// Takes the findings of one observation. `ask_source` says why the finding of an incident is gone.

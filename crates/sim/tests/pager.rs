@@ -119,3 +119,23 @@ fn the_silence_of_a_site_covers_a_check_only_if_it_has_not_worked_since_the_cut(
         assert_eq!(pages_about_database(&mesh.pass(75)), pages, "after {gap} s");
     }
 }
+
+#[test]
+fn an_alert_keeps_its_length_and_ends_in_time_if_the_clock_is_set() {
+    const HOUR_MILLIS: i64 = 3_600_000;
+    for (hosts, hours) in [("a1", -2), ("a1", 240), ("a1 a2 a3", -2), ("a1 a2 a3", 240)] {
+        let mut mesh = Mesh::start(hosts, pager(30));
+        mesh.set_database(Some(Failure::Refused));
+        assert_eq!(mesh.pass(60).len(), 1);
+        for host in mesh.world.ids() {
+            mesh.world.step_wall_clock(host, hours * HOUR_MILLIS);
+        }
+        assert!(mesh.pass(60).is_empty(), "{hosts}, {hours} h");
+        mesh.set_database(None);
+        let ends = mesh.pass(60);
+        assert_eq!(ends.len(), 1, "{hosts}, {hours} h");
+        let incident = &ends[0].alert.incident;
+        let lasted = incident.closed.unwrap().since(incident.since).as_secs();
+        assert!((100..140).contains(&lasted), "{hosts}, {hours} h: {lasted} s");
+    }
+}

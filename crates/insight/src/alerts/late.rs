@@ -17,6 +17,7 @@ use super::scope::{Scope, near_side};
 use super::sender::Outcome;
 use super::turn::Turn;
 use crate::model::limits::{ALERT_QUIET_MIN, ALERT_TURN, CLOSED_KEPT, CLOSED_MAX};
+use crate::types::clock_step::ClockStep;
 use crate::types::incident::Severity;
 
 /// A first message that the receiver has not accepted.
@@ -50,6 +51,12 @@ pub(super) struct LateReports {
 impl LateReports {
     pub(super) fn waiting(&self) -> usize {
         self.unsent.len()
+    }
+
+    pub(super) fn follow_clock(&mut self, step: ClockStep) {
+        for unsent in &mut self.unsent {
+            step.apply([&mut Arc::make_mut(&mut unsent.message.incident).since]);
+        }
     }
 
     /// Notes that the receiver did not accept a message. It has a `pending` wait if its fault lasts.

@@ -17,6 +17,7 @@ use super::scheduler::AlertScheduler;
 use super::sender::{Answer, Outcome, Request, Sender};
 use super::share::Share;
 use crate::types::assessment::Assessment;
+use crate::types::clock_step::ClockSteps;
 use crate::types::facts::setup::DeliveryFailure;
 use crate::types::incident::{Culprit, IncidentState, Severity};
 use crate::types::output::{Latest, Output};
@@ -51,6 +52,7 @@ pub(super) struct Outbox {
     /// Ends to repeat, and when.
     ends: Vec<(Time, DueAlert)>,
     round_at: Option<Time>,
+    clock: ClockSteps,
     stored: Latest<(Option<DeliveryFailure>, Vec<Alert>)>,
 }
 
@@ -62,6 +64,7 @@ impl Outbox {
             sender: Sender::default(),
             ends: Vec::new(),
             round_at: None,
+            clock: ClockSteps::default(),
             stored: Latest::default(),
         }
     }
@@ -113,6 +116,11 @@ impl Outbox {
 
     fn begin_round(&mut self, snapshot: &Snapshot, assessment: &Assessment, down: &Down) {
         let now = snapshot.now.time;
+        if let Some(step) = self.clock.read(assessment.now) {
+            self.scheduler.follow_clock(step);
+            // The file has a time of the former clock.
+            self.stored = Latest::default();
+        }
         let Self { scheduler, sender, ends, .. } = self;
         let had_waiting = scheduler.waiting() > 0;
         let dropped = scheduler.dropped();

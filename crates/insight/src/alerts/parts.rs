@@ -12,6 +12,7 @@ use super::scope::Scope;
 use super::victim::{Victim, VictimId};
 use crate::model::limits::{ALERT_QUIET_MAX, ALERT_QUIET_MIN, ALERT_REPLACED, OPEN_MAX};
 use crate::types::assessment::WaitingFinding;
+use crate::types::clock_step::ClockStep;
 use crate::types::facts::Hold;
 use crate::types::finding::{apart, later};
 use crate::types::incident::{Course, Id};
@@ -71,6 +72,12 @@ impl Parts {
             quiet_time,
         });
         Self(parts.into())
+    }
+
+    pub(super) fn follow_clock(&mut self, step: ClockStep) {
+        for part in &mut self.0 {
+            step.apply([&mut part.since, &mut part.quiet_at]);
+        }
     }
 
     pub(super) fn is_empty(&self) -> bool {

@@ -34,6 +34,7 @@ use super::turn::lone_wait;
 use super::victim::VictimId;
 use super::watch::Watch;
 use crate::types::assessment::Assessment;
+use crate::types::clock_step::ClockStep;
 use crate::types::finding::advanced;
 use crate::types::incident::{Course, Id, Kind, Severity};
 
@@ -90,6 +91,18 @@ impl AlertScheduler {
             self.watches.insert(self.share.key(alert.id), Watch::restored(now.time));
             self.ledger.merge(alert);
         }
+    }
+
+    /// Keeps all lengths and waits if the clock was set.
+    pub(super) fn follow_clock(&mut self, step: ClockStep) {
+        for entry in self.ledger.entries.values_mut() {
+            let Alert { sent_at, since, until, cover, .. } = &mut entry.alert;
+            step.apply([sent_at, since, until, &mut cover.began, &mut cover.listed_at]);
+        }
+        for watch in self.watches.values_mut() {
+            watch.follow_clock(step);
+        }
+        self.late.follow_clock(step);
     }
 
     /// The messages that this bot has to send now: first about new faults, then about the latest.

@@ -18,6 +18,7 @@ use super::round::{Round, is_current};
 use super::turn::Turn;
 use super::undiagnosed;
 use crate::model::limits::{ALERT_TURNS_MAX, CLOSE_AFTER, RESUMED_WITHIN};
+use crate::types::clock_step::ClockStep;
 use crate::types::incident::{Confidence, Course, IncidentState, Kind, Severity};
 use crate::wording::alerts::add_unknown_end;
 
@@ -86,6 +87,10 @@ impl Watch {
         let worst =
             if opening.past_headline.is_some() { Vec::new() } else { opening.members.clone() };
         Self { phase: Phase::Over, worst, ..Self::new(now) }
+    }
+
+    pub(super) fn follow_clock(&mut self, step: ClockStep) {
+        self.parts.follow_clock(step);
     }
 
     /// The parts that have not recovered. While this bot sees no fault, it must trust the record.

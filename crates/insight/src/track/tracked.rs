@@ -13,6 +13,7 @@ use crate::model::limits::{
 };
 use crate::track::same_fault::FaultFacts;
 use crate::types::assessment::WaitingFinding;
+use crate::types::clock_step::ClockStep;
 use crate::types::facts::Hold;
 use crate::types::facts::networks::NetworkIncident;
 use crate::types::finding::{Finding, wall};
@@ -95,6 +96,19 @@ impl TrackedFinding {
             same_since: now,
             returns,
             change: None,
+        }
+    }
+
+    pub(super) fn follow_clock(&mut self, step: ClockStep) {
+        step.apply([&mut self.since, &mut self.last_sign]);
+        step.apply(self.finding.since.iter_mut().chain(&mut self.finding.last_sign));
+        for outage in &mut self.returns.outages {
+            step.apply([&mut outage.start, &mut outage.end]);
+        }
+        for incident in self.incident.iter_mut().chain(&mut self.worst) {
+            let incident = Arc::make_mut(incident);
+            step.apply([&mut incident.since, &mut incident.last_sign]);
+            incident.outages.clone_from(&self.returns.outages);
         }
     }
 
