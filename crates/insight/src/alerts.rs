@@ -133,13 +133,16 @@ impl Alerts {
     }
 
     pub(crate) fn files(&self) -> impl Iterator<Item = String> {
-        self.outboxes.iter().map(Outbox::file_name)
+        self.outboxes.iter().map(|outbox| outbox.receiver.ledger_file())
     }
 
-    pub(crate) fn restore(&mut self, name: &str, text: &str, now: Now) {
-        for outbox in self.outboxes.iter_mut().filter(|outbox| outbox.file_name() == name) {
-            outbox.restore(text, now);
+    /// Returns false if the file is damaged.
+    pub(crate) fn restore(&mut self, name: &str, text: &str, now: Now) -> bool {
+        let mut is_whole = true;
+        for outbox in self.outboxes.iter_mut().filter(|of| of.receiver.ledger_file() == name) {
+            is_whole &= outbox.restore(text, now).is_some();
         }
+        is_whole
     }
 
     pub(crate) fn restore_released(&mut self, receiver: usize, stored: ReleasedAlerts, now: Now) {

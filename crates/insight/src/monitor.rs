@@ -86,12 +86,13 @@ impl Monitor {
         lists.into_iter().chain(self.alerts.files()).collect()
     }
 
-    /// Continues with a file of the previous run. A damaged file counts as empty.
-    pub fn restore(&mut self, name: &str, text: &str, now: Now) {
+    /// Continues with a file of the previous run. Returns false if it is damaged. Its readable parts
+    /// still count.
+    pub fn restore(&mut self, name: &str, text: &str, now: Now) -> bool {
         match name {
             SILENCES_FILE => self.silences.restore(text, now),
             RESTARTS_FILE => self.restarts.restore(text, now),
-            USUAL_LOSS_FILE => *self.insight.usual_loss() = LossList::restore(text),
+            USUAL_LOSS_FILE => LossList::restore(text, self.insight.usual_loss()),
             _ => self.alerts.restore(name, text, now),
         }
     }

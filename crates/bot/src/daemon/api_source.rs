@@ -122,7 +122,7 @@ pub(crate) async fn serve(
         archive.close().await;
     }
     driver.call(|monitor, main| monitor.stop(main));
-    driver.files.flush().await;
+    driver.files.close().await;
 }
 
 /// The history of a further network has a folder and a size of its own.

@@ -3,11 +3,13 @@
 use std::collections::BTreeMap;
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Condvar, Mutex};
 use std::time::{Duration, Instant};
 
 /// How long a bot that ends waits for its disk.
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
+/// The pause after a failed write. A full disk may have room again at any time.
+const RETRIED_AFTER: Duration = Duration::from_secs(5);
 /// More than the alerts of the largest mesh need.
 const FILE_BYTES_MAX: u64 = 16 << 20;
 
@@ -16,72 +18,131 @@ const FILE_BYTES_MAX: u64 = 16 << 20;
 #[derive(Clone, Debug, Default)]
 pub(crate) struct SmallFiles {
     directory: Option<PathBuf>,
+    writes: Arc<Mutex<Writes>>,
+    /// Ends the pauses after failed writes.
+    closing: Arc<Condvar>,
+}
+
+#[derive(Debug, Default)]
+struct Writes {
     /// The files that a thread is writing, each with its next text.
-    writing: Arc<Mutex<BTreeMap<PathBuf, Option<String>>>>,
+    next: BTreeMap<PathBuf, Option<String>>,
+    /// For a file, the name of an older one that it replaces.
+    predecessors: BTreeMap<PathBuf, String>,
+    /// From then on, no write is repeated. It could replace a file of the next run.
+    is_closed: bool,
 }
 
 impl SmallFiles {
     pub(crate) fn new(directory: Option<&Path>) -> Self {
-        Self { directory: directory.map(Path::to_owned), writing: Arc::default() }
+        Self { directory: directory.map(Path::to_owned), ..Self::default() }
     }
 
     /// The text of a file. It is empty if the file cannot be read. This blocks, so call it only at
     /// the start.
     pub(crate) fn read(&self, name: &str) -> String {
-        let Some(directory) = &self.directory else { return String::new() };
-        let bytes = canary_net::files::read(&directory.join(name), FILE_BYTES_MAX);
-        String::from_utf8(bytes.unwrap_or_default()).unwrap_or_default()
+        self.read_existing(name).unwrap_or_default()
+    }
+
+    /// The same, but `None` if the file cannot be read.
+    pub(crate) fn read_existing(&self, name: &str) -> Option<String> {
+        let path = Some(self.directory.as_ref()?.join(name)).filter(|path| path.exists())?;
+        match canary_net::files::read(&path, FILE_BYTES_MAX) {
+            Ok(bytes) => Some(String::from_utf8_lossy(&bytes).into_owned()),
+            Err(error) => {
+                tracing::warn!(path = %path.display(), %error, "cannot read a file of the previous run; check --data-dir");
+                None
+            }
+        }
+    }
+
+    /// Empties the file `old` once the file `new` has been written.
+    pub(crate) fn supersede(&self, old: String, new: &str) {
+        let Some(directory) = &self.directory else { return };
+        canary_net::lock(&self.writes).predecessors.insert(directory.join(new), old);
     }
 
     /// Replaces a file soon. If several texts wait, only the latest is written.
     pub(crate) fn write(&self, name: &str, text: String) {
         let Some(directory) = &self.directory else { return };
         let path = directory.join(name);
-        if canary_net::lock(&self.writing).insert(path.clone(), Some(text)).is_some() {
+        if canary_net::lock(&self.writes).next.insert(path.clone(), Some(text)).is_some() {
             return;
         }
         let (files, file) = (self.clone(), path.clone());
-        let write = move || {
-            while let Some(text) = files.next_text(&file) {
-                replace(&file, &text);
-            }
-        };
-        if let Err(error) = std::thread::Builder::new().name("files".to_owned()).spawn(write) {
-            canary_net::lock(&self.writing).remove(&path);
+        let thread = std::thread::Builder::new().name("files".to_owned());
+        if let Err(error) = thread.spawn(move || files.write_until_done(&file)) {
+            canary_net::lock(&self.writes).next.remove(&path);
             tracing::warn!(name, %error, "cannot start the thread that writes a file");
         }
     }
 
-    /// Waits until all files are written, unless the disk stalls.
-    pub(crate) async fn flush(&self) {
+    /// Gives each file a last attempt, and waits for that unless the disk stalls.
+    pub(crate) async fn close(&self) {
+        canary_net::lock(&self.writes).is_closed = true;
+        self.closing.notify_all();
         let begun = Instant::now();
-        while !canary_net::lock(&self.writing).is_empty() && begun.elapsed() < FLUSH_TIMEOUT {
+        while !canary_net::lock(&self.writes).next.is_empty() && begun.elapsed() < FLUSH_TIMEOUT {
             tokio::time::sleep(FLUSH_TIMEOUT / 100).await;
+        }
+    }
+
+    fn write_until_done(&self, path: &Path) {
+        let mut has_failed = false;
+        while let Some(text) = self.next_text(path) {
+            if let Err(error) = try_replace(path, &text) {
+                if !std::mem::replace(&mut has_failed, true) {
+                    log_failure(path, &error);
+                }
+                self.retry_later(path, text);
+                continue;
+            }
+            if std::mem::take(&mut has_failed) {
+                tracing::info!(path = %path.display(), "the file can be written again");
+            }
+            let predecessor = canary_net::lock(&self.writes).predecessors.remove(path);
+            if let Some(name) = predecessor {
+                self.write(&name, String::new());
+            }
+        }
+    }
+
+    fn retry_later(&self, path: &Path, text: String) {
+        let mut writes = canary_net::lock(&self.writes);
+        if !writes.is_closed {
+            writes.next.entry(path.to_owned()).or_default().get_or_insert(text);
+            drop(self.closing.wait_timeout(writes, RETRIED_AFTER));
         }
     }
 
     /// `None` ends the thread of this file.
     fn next_text(&self, path: &Path) -> Option<String> {
-        let mut writing = canary_net::lock(&self.writing);
-        let text = writing.get_mut(path)?.take();
+        let mut writes = canary_net::lock(&self.writes);
+        let text = writes.next.get_mut(path)?.take();
         if text.is_none() {
-            writing.remove(path);
+            writes.next.remove(path);
         }
         text
     }
 }
 
-/// Replaces a file, so that a crash leaves the old or the new text.
+/// Makes one attempt to replace a file. This blocks.
 pub(super) fn replace(path: &Path, text: &str) {
-    let write = || -> io::Result<()> {
-        let new = path.with_extension("new");
-        let mut file = std::fs::File::create(&new)?;
-        file.write_all(text.as_bytes())?;
-        file.sync_all()?;
-        std::fs::rename(new, path)
-    };
-    if let Err(error) = write() {
-        let path = path.display();
-        tracing::warn!(%path, %error, "cannot write a file that the next start needs; check --data-dir");
+    if let Err(error) = try_replace(path, text) {
+        log_failure(path, &error);
     }
+}
+
+/// A crash leaves the old or the new text.
+fn try_replace(path: &Path, text: &str) -> io::Result<()> {
+    let new = path.with_extension("new");
+    let mut file = std::fs::File::create(&new)?;
+    file.write_all(text.as_bytes())?;
+    file.sync_all()?;
+    std::fs::rename(new, path)
+}
+
+fn log_failure(path: &Path, error: &io::Error) {
+    let path = path.display();
+    tracing::warn!(%path, %error, "cannot write a file that the next start needs; check --data-dir");
 }

@@ -19,7 +19,7 @@ use super::share::Share;
 use crate::types::assessment::Assessment;
 use crate::types::clock_step::ClockSteps;
 use crate::types::facts::setup::DeliveryFailure;
-use crate::types::incident::{Culprit, IncidentState, Severity};
+use crate::types::incident::{Culprit, IncidentState, Severity, packed};
 use crate::types::output::{Latest, Output};
 
 /// The first byte of the file.
@@ -44,9 +44,16 @@ pub struct Receiver {
     pub filter: AlertFilter,
 }
 
+impl Receiver {
+    /// The name of the file with its alerts. It stays the same if other receivers are added.
+    pub fn ledger_file(&self) -> String {
+        format!("alerts-ledger-{:016x}", self.file_id)
+    }
+}
+
 #[derive(Debug)]
 pub(super) struct Outbox {
-    receiver: Receiver,
+    pub(super) receiver: Receiver,
     pub(super) scheduler: AlertScheduler,
     pub(super) sender: Sender,
     /// Ends to repeat, and when.
@@ -69,21 +76,19 @@ impl Outbox {
         }
     }
 
-    /// It stays the same if other receivers are added or removed.
-    pub(super) fn file_name(&self) -> String {
-        format!("alerts-ledger-{:016x}", self.receiver.file_id)
-    }
-
-    /// A damaged file is ignored.
+    /// `None` if the file is damaged. Its whole alerts still count.
     pub(super) fn restore(&mut self, text: &str, now: Now) -> Option<()> {
         let bytes = STANDARD.decode(text.trim()).ok()?;
         let mut reader = Reader(bytes.strip_prefix(&[FORMAT])?);
         let stored_at = Wall::from_unix_millis(reader.varint().ok()?);
         self.sender.failure = DeliveryFailure::of_code(reader.varint().ok()?.try_into().ok()?);
         let alerts = read_alerts(reader.0, 0, stored_at).into_iter().map(|(_, alert)| alert);
+        for _ in 0..alerts.len() {
+            packed::read_bytes(&mut reader)?;
+        }
         self.scheduler.restore(alerts.collect(), now);
         self.stored.replace(self.contents());
-        Some(())
+        reader.0.is_empty().then_some(())
     }
 
     /// These have the lowest version, so each message that another bot knows is newer.
@@ -181,6 +186,9 @@ impl Outbox {
         for alert in self.scheduler.ledger.alerts() {
             packed.add(0, Sign::Unknown, alert, now, usize::MAX);
         }
-        Some(Output::File { name: self.file_name(), text: STANDARD.encode(packed.bytes) })
+        Some(Output::File {
+            name: self.receiver.ledger_file(),
+            text: STANDARD.encode(packed.bytes),
+        })
     }
 }

@@ -32,9 +32,10 @@ pub(super) struct SilenceList {
 }
 
 impl SilenceList {
-    pub(super) fn restore(&mut self, text: &str, now: Now) {
+    pub(super) fn restore(&mut self, text: &str, now: Now) -> bool {
         self.silences.restore(text, now);
         self.stored.replace(self.silences.all());
+        text.split_once('\n').is_some_and(|(stored_at, _)| stored_at.parse::<u64>().is_ok())
     }
 
     /// Exchanges silences with the other bots.
@@ -75,10 +76,11 @@ pub(super) struct RestartList {
 }
 
 impl RestartList {
-    pub(super) fn restore(&mut self, text: &str, now: Now) {
-        let packed = STANDARD.decode(text.trim()).unwrap_or_default();
+    pub(super) fn restore(&mut self, text: &str, now: Now) -> bool {
+        let Ok(packed) = STANDARD.decode(text.trim()) else { return false };
         self.restarts.restore(&packed, now.time);
         self.is_restored = !packed.is_empty();
+        true
     }
 
     /// Exchanges the list with the other bots, and stores it.
@@ -103,8 +105,10 @@ pub(super) struct LossList {
 }
 
 impl LossList {
-    pub(super) fn restore(text: &str) -> UsualLoss {
-        UsualLoss::unpack(&STANDARD.decode(text.trim()).unwrap_or_default())
+    pub(super) fn restore(text: &str, usual: &mut UsualLoss) -> bool {
+        let Ok(packed) = STANDARD.decode(text.trim()) else { return false };
+        *usual = UsualLoss::unpack(&packed);
+        true
     }
 
     /// Publishes and stores the records whenever the shortest one has grown by a half.

@@ -36,9 +36,13 @@ impl Driver {
         let mut monitor = Monitor::new(further.iter().map(setting).collect(), &receivers);
         let now = clock::now();
         for name in monitor.files() {
-            let text = files.read(&name);
-            if !text.is_empty() {
-                monitor.restore(&name, &text, now);
+            if let Some(text) = files.read_existing(&name)
+                && !monitor.restore(&name, &text, now)
+            {
+                tracing::warn!(
+                    file = name,
+                    "a file of the data directory is damaged; check the disk, and compare `alert list` and `silence list` with what you expect"
+                );
             }
         }
         for (position, receiver) in receivers.iter().enumerate() {
@@ -47,7 +51,7 @@ impl Driver {
             // It is emptied, so it has contents only if that release has run last.
             if !text.is_empty() {
                 monitor.restore_released(position, read_released_alerts(&text, now.wall), now);
-                files.write(&name, String::new());
+                files.supersede(name, &receiver.ledger_file());
             }
         }
         let state = Mutex::new(State { monitor, unpublished: Vec::new() });
