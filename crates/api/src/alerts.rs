@@ -6,6 +6,7 @@
 //! that: each starts its timer when an alert arrives. If their timers differ, one replica reports
 //! the end while another still reports the alert, and people get both a second time.
 
+mod alertmanager;
 mod chat;
 mod delivery;
 mod message;

@@ -16,6 +16,7 @@
 //! | `watch`, `recovery`, `parts`, `scope` | what an open alert covers, and when it ends |
 //! | `alert`, `cover`, `ledger`, `peers`, `share` | the record, and its way through the rows |
 //! | `message`, `labels`, `undiagnosed` | the contents of a message |
+//! | `routing`, `places` | the labels under which an Alertmanager gets it |
 //! | `turn`, `sender` | which bot sends, and its attempts |
 //! | `outbox` | all of this for one receiver, with its file |
 
@@ -37,8 +38,10 @@ mod news;
 mod outbox;
 mod parts;
 mod peers;
+mod places;
 mod recovery;
 mod round;
+mod routing;
 mod scheduler;
 mod scope;
 mod sender;
@@ -64,7 +67,7 @@ pub(crate) use self::down::Inputs;
 pub use self::filter::{AlertFilter, Copies};
 pub use self::labels::AlertLabels;
 use self::ledger::revision;
-pub use self::message::{DueAlert, MessageKind};
+pub use self::message::{DueAlert, MessageKind, RoutedAlert};
 use self::outbox::Outbox;
 pub use self::outbox::Receiver;
 use self::peers::{LISTS_VICTIMS, PackedAlerts, Sign};

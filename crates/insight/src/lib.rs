@@ -63,7 +63,7 @@ mod wording;
 pub use alerts::{
     AlertCounts, AlertFilter, AlertLabels, AlertScheduler, Answer, Copies, Cover, Decision,
     DueAlert, Exception, MessageKind, RECEIVERS_MAX, Reason, Receiver, ReleasedAlerts, Request,
-    Undelivered, Victim, Wait,
+    RoutedAlert, Undelivered, Victim, Wait,
 };
 pub use conclude::{declared, setup, silences};
 pub use find::{cluster, links, pulse, reach, restarts, roll};

@@ -8,8 +8,9 @@ use canary_net::origin::Origin;
 use http::{HeaderMap, HeaderValue, StatusCode};
 use serde_json::Value;
 
+use super::alertmanager;
 use super::chat::Notice;
-use super::message::{self, Reporter};
+use super::message::Reporter;
 use super::receiver::{AlertProtocol, AlertReceiver};
 use crate::outbound::{Delivered, Link, Post, PostError};
 
@@ -53,7 +54,7 @@ impl AlertReceiver {
         let (texts, body) = match self.protocol {
             AlertProtocol::Alertmanager => {
                 let now = from.now();
-                json(message::for_alertmanager(message, from, now, clock_ahead_millis(link, from)))
+                json(alertmanager::body(message, from, now, clock_ahead_millis(link, from)))
             }
             AlertProtocol::Webhook => json(notice.for_webhook()),
             AlertProtocol::Slack => json(notice.for_slack()),

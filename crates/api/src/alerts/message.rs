@@ -1,14 +1,9 @@
-//! The messages to an Alertmanager, and what all messages have in common.
+//! The parts that the messages to all receivers have in common.
 
 use std::sync::Arc;
 
 use canary_core::{MeshName, NodeName, Now, ServiceCheck, Wall};
-use canary_insight::{
-    Confidence, Culprit, DueAlert, Id, IncidentState, IncidentText, MessageKind, Severity,
-};
-use serde_json::{Value, json};
-
-use crate::json::time;
+use canary_insight::{Confidence, Culprit, DueAlert, Id, IncidentState, IncidentText, MessageKind};
 
 pub(super) const RUNBOOK: &str =
     "https://github.com/canary-bot/canary-bot/blob/main/docs/runbooks.md#kinds-of-incidents";
@@ -99,65 +94,6 @@ pub(super) fn cut(mut text: String, bytes_max: usize) -> String {
         text.replace_range(end.unwrap_or_default().., "…");
     }
     text
-}
-
-/// The alert for the API v2 of Alertmanager, whose clock is `ahead_millis` ahead of `now`.
-/// Alertmanager merges alerts with the same labels, so each bot has to give the same ones.
-pub(super) fn for_alertmanager(
-    message: &DueAlert,
-    from: &Reporter<'_>,
-    now: Wall,
-    ahead_millis: i64,
-) -> Value {
-    let incident = &message.incident;
-    let there = |at: Wall| {
-        time(Wall::from_unix_millis(at.unix_millis().saturating_add_signed(ahead_millis)))
-    };
-    let starts = incident.since.min(now);
-    // An alert without an end lasts for the `resolve_timeout` of Alertmanager, by its own clock.
-    let ends = (message.kind == MessageKind::Ended)
-        .then(|| incident.closed.unwrap_or(now).clamp(starts, now));
-    let alert = |severity: Severity, summary: &str, ends: Option<Wall>| {
-        let mut alert = json!({
-            "labels": {
-                "alertname": "CanaryIncident",
-                "severity": severity.as_str(),
-                "incident": incident.id.to_string(),
-            },
-            "annotations": {
-                "summary": from.plain(summary),
-                "description": from.plain(&incident.text.evidence.join("; ")),
-                "kind": incident.kind_name(),
-                "culprit": from.plain(&incident.culprit.to_string()),
-                "runbook_url": RUNBOOK,
-            },
-            "startsAt": there(starts),
-        });
-        if !from.mesh.as_str().is_empty() {
-            alert["labels"]["mesh"] = json!(from.mesh.as_str());
-        }
-        for (name, value) in [("node", &message.labels.node), ("zone", &message.labels.zone)] {
-            if !value.is_empty() {
-                alert["labels"][name] = json!(from.plain(value));
-            }
-        }
-        if let Some(ends) = ends {
-            alert["endsAt"] = json!(there(ends));
-        }
-        if let Some(link) = from.link(message) {
-            alert["generatorURL"] = json!(link);
-        }
-        alert
-    };
-    let mut alerts = vec![alert(message.severity, &incident.text.summary, ends)];
-    // Another severity makes another alert, so that the routes for this severity apply. The former
-    // alert would expire, as if the incident were over.
-    if let Some(before) = message.severity_before {
-        let severity = message.severity.as_str();
-        let summary = format!("Not over, but {severity} now: {}", incident.text.summary);
-        alerts.push(alert(before, &summary, Some(now)));
-    }
-    json!(alerts)
 }
 
 /// A message about an incident that does not exist.

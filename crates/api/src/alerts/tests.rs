@@ -43,7 +43,7 @@ fn two_bots_give_an_alert_the_same_labels_and_its_end_follows_its_start() {
     let alert = |node: &str, now| {
         let node = node.parse().unwrap();
         let from = Reporter::new(&mesh, &node, None);
-        message::for_alertmanager(&message, &from, now, 0)[0].clone()
+        alertmanager::body(&message, &from, now, 0)[0].clone()
     };
     let labels = json!({
         "alertname": "CanaryIncident", "severity": "warning",
@@ -67,7 +67,7 @@ fn an_alert_that_becomes_critical_replaces_the_warning() {
     };
     let mesh = MeshName::default();
     let from = Reporter::new(&mesh, &owl, None);
-    let sent = message::for_alertmanager(&message, &from, now, 0);
+    let sent = alertmanager::body(&message, &from, now, 0);
     let alerts = sent.as_array().unwrap().iter();
     let alerts: Vec<_> =
         alerts.map(|alert| (&alert["labels"]["severity"], &alert["endsAt"])).collect();

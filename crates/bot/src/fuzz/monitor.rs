@@ -170,7 +170,7 @@ impl Driver {
         for receiver in 0..receivers().len() {
             while let Some(request) = self.monitor.next_request(receiver, &main, &further) {
                 if let Request::Send(message) = request {
-                    self.effects.messages.push(message);
+                    self.effects.messages.push(*message);
                 }
                 self.monitor.answer(receiver, self.answer, self.now.time);
             }

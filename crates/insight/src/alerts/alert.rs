@@ -145,9 +145,8 @@ impl Subject {
     fn pack(&self, out: &mut Vec<u8>) {
         packed::put_kind(out, self.kind, self.subkind);
         packed::put_culprit(out, &self.culprit, NAMES_MAX);
-        for text in [&self.headline, &self.labels.node, &self.labels.zone] {
-            packed::put_text(out, text);
-        }
+        packed::put_text(out, &self.headline);
+        self.labels.pack(out);
     }
 
     fn read(reader: &mut Reader<'_>) -> Option<Self> {
@@ -157,10 +156,7 @@ impl Subject {
             subkind,
             culprit: packed::read_culprit(reader)?,
             headline: packed::read_text(reader)?.to_owned(),
-            labels: AlertLabels {
-                node: packed::read_text(reader)?.to_owned(),
-                zone: packed::read_text(reader)?.to_owned(),
-            },
+            labels: AlertLabels::read(reader)?,
         })
     }
 }

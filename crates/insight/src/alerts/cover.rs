@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 
 use canary_core::{Reader, Wall, put_varint};
 
+use super::places::Places;
 use super::victim::VictimId;
 use crate::types::incident::packed;
 
@@ -23,6 +24,8 @@ pub struct Cover {
     pub(super) began: Wall,
     /// When they were listed.
     pub(super) listed_at: Wall,
+    /// Their labels at an Alertmanager.
+    pub(super) places: Places,
 }
 
 /// Whether each victim is still covered.
@@ -57,6 +60,7 @@ impl Cover {
                 self.victims.entry(*victim).or_insert(*is_covered);
             }
         }
+        self.places.merge(&other.places);
         self.began = self.began.max(other.began);
         self.listed_at = self.listed_at.max(other.listed_at);
     }
@@ -66,6 +70,7 @@ impl Cover {
     pub(super) fn pack(&self, out: &mut Vec<u8>, previous: &VictimList, now: Wall) {
         packed::put_age(out, self.began, now);
         packed::put_age(out, self.listed_at, now);
+        self.places.pack(out);
         let is_repeated = self.victims == *previous;
         out.extend([self.is_complete, is_repeated].map(u8::from));
         if is_repeated {
@@ -84,6 +89,7 @@ impl Cover {
         let mut cover = Self {
             began: packed::read_age(reader, at)?,
             listed_at: packed::read_age(reader, at)?,
+            places: Places::read(reader)?,
             is_complete: packed::read_flag(reader)?,
             victims: VictimList::new(),
         };

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use canary_core::{NodeName, Snapshot};
+use canary_core::{NodeName, Reader, Snapshot};
 
-use crate::types::incident::{Culprit, Group};
+use crate::types::incident::{Culprit, Group, packed};
 
 /// The place of a fault, by which Alertmanager routes its alert. With other labels, it would be
 /// another alert.
@@ -32,6 +32,20 @@ impl AlertLabels {
             node: joined(nodes.iter().map(|node| node.as_str()).collect()),
             zone: joined(of_nodes.chain(of_groups).filter(|zone| *zone != "*").collect()),
         }
+    }
+
+    pub(super) fn of_host(name: &NodeName, snapshot: &Snapshot) -> Self {
+        Self::of(&Culprit::Node(name.clone()), snapshot)
+    }
+
+    pub(super) fn pack(&self, out: &mut Vec<u8>) {
+        packed::put_text(out, &self.node);
+        packed::put_text(out, &self.zone);
+    }
+
+    pub(super) fn read(reader: &mut Reader<'_>) -> Option<Self> {
+        let node = packed::read_text(reader)?.to_owned();
+        Some(Self { node, zone: packed::read_text(reader)?.to_owned() })
     }
 }
 

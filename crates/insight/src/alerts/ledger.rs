@@ -218,8 +218,9 @@ impl Entry {
         let is_current = copy.version == self.alert.version && copy.is_open == self.alert.is_open;
         // Released bots list no victims, and a row may have no room for them.
         let victims = &copy.cover.victims;
-        let has_victims =
-            *victims == self.alert.cover.victims || victims.is_empty() && !copy.cover.is_complete;
+        let own = &self.alert.cover;
+        let is_same = *victims == own.victims && copy.cover.places == own.places;
+        let has_victims = is_same || victims.is_empty() && !copy.cover.is_complete;
         let is_equal = is_current && has_victims && (sign >= self.sign || !copy.is_open);
         self.copies.has_older |= !is_current;
         self.copies.has_equal |= is_equal;

@@ -56,6 +56,21 @@ pub struct DueAlert {
     pub is_of_cut: bool,
     /// The hosts and checks that it adds to its alert.
     pub cover: Cover,
+    /// The alerts that an Alertmanager gets. If there are none, it gets one with the `labels`.
+    pub routed: Vec<RoutedAlert>,
+}
+
+/// The part of a message that has one set of labels.
+#[derive(Clone, Debug)]
+pub struct RoutedAlert {
+    /// Those of a dead host, a zone or an incident.
+    pub labels: AlertLabels,
+    /// Describes its fault.
+    pub incident: Arc<IncidentState>,
+    /// Whether no earlier message of the alert had these labels.
+    pub is_new: bool,
+    /// Whether its victims have recovered before the others.
+    pub is_over: bool,
 }
 
 impl DueAlert {
@@ -104,7 +119,7 @@ impl DueAlert {
     }
 
     /// There must be a member.
-    fn of_members(members: Vec<Arc<IncidentState>>, kind: MessageKind) -> Self {
+    pub(super) fn of_members(members: Vec<Arc<IncidentState>>, kind: MessageKind) -> Self {
         let mut incident = IncidentState::clone(&members[0]);
         if let Some(culprit) = common_culprit(&members) {
             incident.culprit = culprit;
@@ -124,8 +139,14 @@ impl DueAlert {
             is_takeover: false,
             is_of_cut: false,
             cover: Cover::default(),
+            routed: Vec::new(),
             incident: Arc::new(incident),
         }
+    }
+
+    /// Whether it opens its alert, or makes it critical.
+    pub fn is_news(&self) -> bool {
+        self.kind == MessageKind::Opened || self.severity_before.is_some()
     }
 
     /// Writes all that an opening says into the record of its alert.

@@ -11,11 +11,13 @@ use super::consequences;
 use super::cut::Cut;
 use super::decision::{Decision, Reason, Wait, decide};
 use super::down::Excuse;
+use super::filter::Copies;
 use super::harm::Harm;
 use super::isolation::{Isolation, side};
 use super::labels::AlertLabels;
 use super::message::{DueAlert, MessageKind};
 use super::round::{Round, is_current};
+use super::routing;
 use super::sender::Outcome;
 use super::turn::Turn;
 use super::undiagnosed;
@@ -203,7 +205,17 @@ fn compose(group: &[Candidate], cut: Option<&Cut>, facts: &Facts<'_>) -> DueAler
     let explained = positions.iter().flat_map(|at| &harms[*at].victims);
     list_victims(&mut message, group, explained.copied().collect(), facts);
     message.is_of_cut = round.lone_wait.is_some() || first.isolation > Isolation::Half;
-    if let Some(cut) = cut.filter(|_| first.destination == Destination::Shared) {
+    let cut = cut.filter(|_| first.destination == Destination::Shared);
+    if round.copies == Copies::Needed && round.peers.are_all_upgraded(round.snapshot) {
+        message.cover.places = match cut {
+            Some(cut) => routing::of_cut(&cut.lost, round),
+            None => routing::of_news(group, &following, harms, round),
+        };
+        if raised.is_some_and(|alert| alert.cover.places.all.is_empty()) {
+            message.cover.places.add(message.labels.clone(), []);
+        }
+    }
+    if let Some(cut) = cut {
         let side = side(round.snapshot, &round.assessment.reach.hidden);
         message.describe_cut(&side, &cut.lost);
         message.labels = AlertLabels::default();

@@ -153,6 +153,18 @@ impl<'a> Peers<'a> {
         Self { me: &snapshot.me.name, share, connects, others, has_released }
     }
 
+    /// Whether no node with this receiver runs release 0.3 or earlier. Such a bot ends an alert only
+    /// by its id and by the labels of its subject. A dead one may return, and do that.
+    pub(super) fn are_all_upgraded(&self, snapshot: &Snapshot) -> bool {
+        let nodes = snapshot.nodes().filter(|node| node.expected || node.status.is_present());
+        let mut rows = nodes.filter_map(|node| node.row.as_deref());
+        rows.all(|row| {
+            let entry = InnerTopic::Alerts.read(row, snapshot.now.time);
+            entry.is_some_and(|(bytes, _)| bytes.starts_with(&LISTS_VICTIMS))
+                || row.sent_alerts().is_none_or(|list| list.receiver != self.share.group)
+        })
+    }
+
     pub(super) fn attempts(&self) -> PeerAttempts {
         let mut attempts = PeerAttempts::default();
         for Peer { name, delivery, .. } in &self.others {

@@ -27,6 +27,7 @@ use super::news::News;
 use super::parts::{Match, Parts};
 use super::peers::{PeerAttempts, Peers};
 use super::round::{LEARNING_TIME, Round, is_current};
+use super::routing;
 use super::scope::LostHosts;
 use super::sender::Outcome;
 use super::share::Share;
@@ -154,6 +155,10 @@ impl AlertScheduler {
         if now.time.since(started) < LEARNING_TIME {
             messages.clear();
         }
+        for message in messages.iter_mut().filter(|_| copies == Copies::Needed) {
+            let open = self.ledger.alert(message.incident.id).filter(|alert| alert.is_open);
+            routing::route(message, open, &round);
+        }
         messages
     }
 
@@ -263,7 +268,7 @@ impl AlertScheduler {
 
     /// Notes what became of a message of [`Self::due`].
     pub(crate) fn record(&mut self, message: &DueAlert, outcome: Outcome, now: Time) {
-        let is_news = message.kind == MessageKind::Opened || message.severity_before.is_some();
+        let is_news = message.is_news();
         let watch = self.watches.get_mut(&self.share.key(message.incident.id));
         if outcome == Outcome::Accepted {
             self.record_accepted(message, is_news, now);
@@ -301,6 +306,7 @@ impl AlertScheduler {
         }
         if message.kind == MessageKind::Ended || message.severity_before.is_some() {
             alert.cover.victims.extend(&message.cover.victims);
+            alert.cover.places.merge(&message.cover.places);
             alert.cover.began = message.cover.began;
             alert.advance(message.kind != MessageKind::Ended, sent_at);
             alert.severity = Some(message.severity);

@@ -32,7 +32,7 @@ const REJOIN_PAUSE: Duration = Duration::from_secs(30);
 #[derive(Clone, Debug)]
 pub enum Request {
     /// Send a message.
-    Send(DueAlert),
+    Send(Box<DueAlert>),
     /// Try to connect, and send nothing.
     Connect,
     /// Resolve the name of the receiver, and read its credentials.
@@ -183,7 +183,7 @@ impl Sender {
         let request = if self.needs_connection_test() {
             Request::Connect
         } else if let Some(message) = self.queue.pop_front() {
-            Request::Send(message)
+            Request::Send(Box::new(message))
         } else if now >= self.prepare_at {
             self.prepare_at = now + PREPARE_INTERVAL;
             Request::Prepare
@@ -206,7 +206,7 @@ impl Sender {
         match request {
             Request::Send(message) => {
                 self.is_slow = now.since(since) >= ANSWER_LATE;
-                self.record_delivery(message, answer, now);
+                self.record_delivery(*message, answer, now);
             }
             Request::Connect => self.record_connection(answer, now),
             Request::Prepare => self.record_preparation(answer),

@@ -15,6 +15,7 @@ use super::parts::{Match, Parts};
 use super::peers::Sign;
 use super::recovery;
 use super::round::{Round, is_current};
+use super::routing;
 use super::turn::Turn;
 use super::undiagnosed;
 use crate::model::limits::{ALERT_TURNS_MAX, CLOSE_AFTER, RESUMED_WITHIN};
@@ -114,6 +115,7 @@ impl Watch {
         complete_record(alert, &members, round);
         let parts = self.parts(alert, round);
         recovery::update(alert, &members, &parts, round);
+        routing::end_recovered(alert, round);
         let victims_last = recovery::is_pending(alert, round);
 
         if self.phase == Phase::Restored && entry.sign_of_others == Sign::Lasts {

@@ -1,0 +1,150 @@
+//! Alertmanager routes and mutes by labels. So it gets an alert once for each *place*: each dead
+//! host, and each other incident.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use canary_core::NodeName;
+
+use super::alert::Alert;
+use super::cases::Candidate;
+use super::cover::Cover;
+use super::down::Failure;
+use super::harm::Harm;
+use super::isolation::Isolation;
+use super::labels::AlertLabels;
+use super::message::{DueAlert, RoutedAlert};
+use super::places::Places;
+use super::recovery::has_recovered;
+use super::round::Round;
+use super::victim::{Victim, VictimId};
+use crate::find::cluster::pod_network_id;
+use crate::types::incident::{IncidentState, Severity};
+
+/// Those of a bot that is cut off. It cannot tell which side suffers, so it blames no host.
+pub(super) fn of_cut(lost: &[NodeName], round: &Round<'_>) -> Places {
+    let mut places = Places::default();
+    for name in lost.iter().chain([&round.snapshot.me.name]) {
+        let zone = AlertLabels::of_host(name, round.snapshot).zone;
+        places.add(AlertLabels { node: String::new(), zone }, []);
+    }
+    places
+}
+
+/// Those of any other news, and of the checks that follow from it.
+pub(super) fn of_news(
+    group: &[Candidate],
+    consequences: &[VictimId],
+    harms: &[Harm],
+    round: &Round<'_>,
+) -> Places {
+    let mut places = Places::default();
+    if !can_blame_hosts(group, harms, round) {
+        return places;
+    }
+    places.names_hosts = true;
+    for Candidate { id, case, harm, .. } in group {
+        let of_incident =
+            harm.map(|at| AlertLabels::of(&harms[at].incident.culprit, round.snapshot));
+        match &case.victim {
+            Victim::Host { name, .. } => {
+                places.add(AlertLabels::of_host(name, round.snapshot), [*id]);
+            }
+            Victim::Check { .. } => places.add(of_incident.unwrap_or_default(), [*id]),
+            Victim::Pairs(_) => places.add(of_incident.unwrap_or_default(), []),
+        }
+    }
+    for id in consequences {
+        places.add(AlertLabels::default(), [*id]);
+    }
+    places
+}
+
+/// A bot that is cut off has lost healthy hosts. Its message keeps the labels of its incident.
+fn can_blame_hosts(group: &[Candidate], harms: &[Harm], round: &Round<'_>) -> bool {
+    let mut incidents = group.iter().filter_map(|one| one.harm).map(|at| &harms[at].incident);
+    let failures = group.iter().filter_map(|one| round.down.failures.get(&one.id));
+    let began = failures.filter(|one| one.main_host().is_some()).map(|one| one.began).min();
+    incidents.all(|incident| incident.id != pod_network_id())
+        && began.is_none_or(|began| round.cut_since(began).isolation <= Isolation::Half)
+}
+
+/// Ends the places whose victims have recovered while others are still down.
+pub(super) fn end_recovered(alert: &mut Alert, round: &Round<'_>) {
+    let mut places = std::mem::take(&mut alert.cover.places);
+    for place in places.all.values_mut().filter(|of| !of.is_over && !of.victims.is_empty()) {
+        let are_well = place.victims.iter().all(|id| match alert.cover.lists(*id) {
+            true => !alert.cover.covers(*id),
+            false => has_recovered(*id, alert, round),
+        });
+        let mut failures = alert.cover.covered().filter_map(|id| round.down.failures.get(&id));
+        place.is_over = are_well && failures.any(Failure::goes_on);
+    }
+    alert.cover.places = places;
+}
+
+/// Lists the places of a message. `open` is the record of its alert, unless the message opens that.
+pub(super) fn route(message: &mut DueAlert, open: Option<&Alert>, round: &Round<'_>) {
+    let mut places = BTreeMap::new();
+    if let Some(alert) = open {
+        places = all_places(&alert.cover, &message.labels, round);
+    }
+    let before = places.clone();
+    if message.is_news() {
+        places.extend(all_places(&message.cover, &message.labels, round));
+    }
+    let has_several = places.len() > 1;
+    let mut routed = Vec::new();
+    for (labels, is_over) in places {
+        let own = own_incident(message, &labels, round).filter(|_| has_several);
+        let incident = own.unwrap_or_else(|| Arc::clone(&message.incident));
+        routed.push(RoutedAlert {
+            is_new: !before.contains_key(&labels),
+            labels,
+            incident,
+            is_over,
+        });
+    }
+    message.routed = routed;
+}
+
+/// The recorded places and those of further hosts, each with whether it is over.
+fn all_places(
+    cover: &Cover,
+    subject: &AlertLabels,
+    round: &Round<'_>,
+) -> BTreeMap<AlertLabels, bool> {
+    let recorded = cover.places.all.iter().map(|(labels, place)| (labels.clone(), place.is_over));
+    let mut all: BTreeMap<_, _> = recorded.collect();
+    if all.is_empty() {
+        all.insert(subject.clone(), false);
+    }
+    if !cover.places.names_hosts {
+        return all;
+    }
+    let named: BTreeSet<_> = cover.places.all.keys().map(|labels| labels.node.as_str()).collect();
+    let further = round.assessment.networks.iter().map(|network| Some(network.name.as_str()));
+    let nodes =
+        round.snapshot.nodes().map(|node| &node.record.name).chain([&round.snapshot.me.name]);
+    for name in nodes.filter(|name| !named.contains(name.as_str())) {
+        let mut ids = further.clone().chain([None]).map(|network| VictimId::of_host(name, network));
+        if ids.clone().any(|id| cover.lists(id)) {
+            all.insert(AlertLabels::of_host(name, round.snapshot), !ids.any(|id| cover.covers(id)));
+        }
+    }
+    all
+}
+
+/// Describes the checks and warnings with these labels. Dead hosts share the text of the message, so
+/// that one notification can show it.
+fn own_incident(
+    message: &DueAlert,
+    labels: &AlertLabels,
+    round: &Round<'_>,
+) -> Option<Arc<IncidentState>> {
+    let mut members = message.members.clone();
+    members.retain(|member| AlertLabels::of(&member.culprit, round.snapshot) == *labels);
+    let first = members.first()?;
+    let is_of_hosts = first.checks.is_empty() && first.severity == Severity::Critical;
+    (!is_of_hosts).then(|| DueAlert::of_members(members, message.kind).incident)
+}
