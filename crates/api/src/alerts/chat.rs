@@ -121,14 +121,17 @@ impl<'a> Notice<'a> {
         json!({ "type": "message", "attachments": [attachment] })
     }
 
+    /// The event for the key of the first raise, or else for that of the alert.
     pub(super) fn for_pagerduty(&self, key: &str) -> Value {
         let Self { message, from, title, summary, links } = self;
         let incident = &message.incident;
         let link = |(text, url): &(_, _)| json!({ "href": url, "text": text });
+        let mut dedup_key = format!("canary-bot/{}/{}", from.mesh.as_str(), incident.id);
+        dedup_key.extend(message.raises.first().map(|raise| format!("/{raise}")));
         json!({
             "routing_key": key,
             "event_action": if message.kind == MessageKind::Ended { "resolve" } else { "trigger" },
-            "dedup_key": format!("canary-bot/{}/{}", from.mesh.as_str(), incident.id),
+            "dedup_key": dedup_key,
             "payload": {
                 "summary": cut(format!("{title}. {summary}"), PAGERDUTY_BYTES_MAX),
                 "source": cut(from.plain(&incident.culprit.to_string()), TITLE_BYTES_MAX),

@@ -3,7 +3,7 @@
 use std::time::{Duration, SystemTime};
 
 use bytes::Bytes;
-use canary_insight::DueAlert;
+use canary_insight::{DueAlert, MessageKind};
 use canary_net::origin::Origin;
 use http::{HeaderMap, HeaderValue, StatusCode};
 use serde_json::Value;
@@ -30,6 +30,9 @@ impl AlertReceiver {
         version: &str,
         link: &mut Link,
     ) -> Result<Delivered, PostError> {
+        if self.protocol == AlertProtocol::PagerDuty && !message.raises.is_empty() {
+            return self.send_raised(message, from, version, link).await;
+        }
         let assumed = clock_ahead_millis(link, from);
         let sent = self.post(message, from, version, link).await;
         // Alertmanager judges the times of an alert by its own clock, which its answer has shown.
@@ -38,6 +41,31 @@ impl AlertReceiver {
             return self.post(message, from, version, link).await;
         }
         sent
+    }
+
+    /// PagerDuty notifies nobody about a key that is open. So an alert that becomes critical gets a new
+    /// key, and that of its warning is resolved.
+    async fn send_raised(
+        &self,
+        message: &DueAlert,
+        from: &Reporter<'_>,
+        version: &str,
+        link: &mut Link,
+    ) -> Result<Delivered, PostError> {
+        let mut rest = message.clone();
+        let mut delivered = self.post(&rest, from, version, link).await?;
+        rest.kind = MessageKind::Ended;
+        while rest.raises.pop_first().is_some() {
+            match self.post(&rest, from, version, link).await {
+                Ok(answer) => delivered = answer,
+                Err(problem) if message.kind == MessageKind::Ended => return Err(problem),
+                // The page has arrived, so the record must get its key.
+                Err(PostError { why, .. }) => {
+                    tracing::warn!(receiver = %self.url, why, "a warning stays open until the end of its critical alert");
+                }
+            }
+        }
+        Ok(delivered)
     }
 
     async fn post(

@@ -1,5 +1,7 @@
 //! One alert, as all bots record it: its harm, its subject, and the latest message about it.
 
+use std::collections::BTreeSet;
+
 use canary_core::{Reader, Wall, put_varint};
 
 use super::cover::{Cover, VictimList};
@@ -11,6 +13,8 @@ use crate::types::incident::{Culprit, Id, IncidentState, Kind, Severity, Subkind
 
 /// The most names of one group of a culprit in a row.
 const NAMES_MAX: usize = 12;
+/// Each side of a cut may raise a warning of its own. More sides than this rarely reach a pager.
+const RAISES_MAX: usize = 8;
 
 /// An alert that a receiver has got. Its times are of the clock of this bot.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -36,6 +40,8 @@ pub(super) struct Alert {
     /// `None` in the same case.
     pub(super) subject: Option<Subject>,
     pub(super) cover: Cover,
+    /// The versions at which it became critical. PagerDuty has a further key for each.
+    pub(super) raises: BTreeSet<u64>,
 }
 
 /// Lets a bot end an alert whose incident it has not seen.
@@ -64,6 +70,7 @@ impl Alert {
             scope: Scope::default(),
             subject: None,
             cover: Cover::default(),
+            raises: BTreeSet::new(),
         }
     }
 
@@ -74,7 +81,12 @@ impl Alert {
         self.is_open = is_open;
         if !is_open {
             self.cover = Cover::default();
+            self.raises.clear();
         }
+    }
+
+    pub(super) fn add_raises(&mut self, raises: &BTreeSet<u64>) {
+        self.raises = self.raises.union(raises).take(RAISES_MAX).copied().collect();
     }
 
     /// Whether this copy records a later message than another one, or the same.
@@ -111,10 +123,13 @@ impl Alert {
         }
         out.extend([self.is_open, self.is_outage].map(u8::from));
         self.scope.pack(out);
-        if let (Some(severity), Some(subject)) = (self.severity, &self.subject) {
-            packed::put_severity(out, severity);
-            subject.pack(out);
-            self.cover.pack(out, previous, now);
+        let Some(subject) = &self.subject else { return };
+        packed::put_severity(out, self.severity.unwrap_or(Severity::Warning));
+        subject.pack(out);
+        self.cover.pack(out, previous, now);
+        out.extend([self.severity.is_none().into(), self.raises.len() as u8]);
+        for version in &self.raises {
+            put_varint(out, *version);
         }
     }
 
@@ -124,7 +139,7 @@ impl Alert {
         previous: &VictimList,
         packed_at: Wall,
     ) -> Option<Self> {
-        Some(Self {
+        let mut alert = Self {
             id: Id(reader.varint().ok()?),
             // A higher one would leave no room for the next message.
             version: reader.varint().ok().filter(|version| *version < u64::MAX / 2)?,
@@ -137,7 +152,13 @@ impl Alert {
             severity: packed::read_severity(reader),
             subject: Subject::read(reader),
             cover: Cover::read(reader, previous, packed_at).unwrap_or_default(),
-        })
+            raises: BTreeSet::new(),
+        };
+        let lacks_severity = packed::read_flag(reader).unwrap_or_default();
+        alert.severity.take_if(|_| lacks_severity);
+        let raises = 0..reader.byte().unwrap_or_default();
+        alert.add_raises(&raises.map_while(|_| reader.varint().ok()).collect());
+        Some(alert)
     }
 }
 

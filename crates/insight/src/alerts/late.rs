@@ -179,6 +179,7 @@ impl Unsent {
         }
         Arc::make_mut(&mut message.incident).severity = message.severity;
         message.cover.victims.clear();
+        message.raises.clear();
         message.close(closed, &[]);
         message
     }

@@ -87,6 +87,10 @@ impl Ledger {
             return self.insert(key, copy);
         };
         let is_same_state = copy.is_open == alert.is_open;
+        if copy.is_open && alert.is_open {
+            alert.add_raises(&copy.raises);
+            copy.raises.clone_from(&alert.raises);
+        }
         if copy.version == alert.version && is_same_state && alert.subject.is_some() {
             alert.scope.add(&copy.scope);
             alert.until = alert.until.max(copy.until);

@@ -56,6 +56,9 @@ pub struct DueAlert {
     pub is_of_cut: bool,
     /// The hosts and checks that it adds to its alert.
     pub cover: Cover,
+    /// A number for each time that its alert became critical, which no other alert with this id has.
+    /// Empty while released bots send.
+    pub raises: BTreeSet<u64>,
     /// The alerts that an Alertmanager gets. If there are none, it gets one with the `labels`.
     pub routed: Vec<RoutedAlert>,
 }
@@ -112,6 +115,7 @@ impl DueAlert {
         // Any other message is about the present form of the fault.
         if kind == MessageKind::Ended {
             incident.since = alert.since;
+            message.raises.clone_from(&alert.raises);
         }
         message.severity = alert.severity.unwrap_or(message.severity);
         message.labels = alert.subject.as_ref().map(|of| of.labels.clone()).unwrap_or_default();
@@ -139,6 +143,7 @@ impl DueAlert {
             is_takeover: false,
             is_of_cut: false,
             cover: Cover::default(),
+            raises: BTreeSet::new(),
             routed: Vec::new(),
             incident: Arc::new(incident),
         }

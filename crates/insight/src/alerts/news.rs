@@ -206,7 +206,9 @@ fn compose(group: &[Candidate], cut: Option<&Cut>, facts: &Facts<'_>) -> DueAler
     list_victims(&mut message, group, explained.copied().collect(), facts);
     message.is_of_cut = round.lone_wait.is_some() || first.isolation > Isolation::Half;
     let cut = cut.filter(|_| first.destination == Destination::Shared);
-    if round.copies == Copies::Needed && round.peers.are_all_upgraded(round.snapshot) {
+    let are_all_upgraded = round.peers.are_all_upgraded(round.snapshot);
+    message.raises.extend(raised.filter(|_| are_all_upgraded).map(|warning| warning.version));
+    if round.copies == Copies::Needed && are_all_upgraded {
         message.cover.places = match cut {
             Some(cut) => routing::of_cut(&cut.lost, round),
             None => routing::of_news(group, &following, harms, round),

@@ -53,7 +53,7 @@ impl PackedAlerts {
             self.bytes.truncate(length);
             return false;
         }
-        if alert.subject.is_some() && alert.severity.is_some() && !alert.cover.victims.is_empty() {
+        if alert.subject.is_some() && !alert.cover.victims.is_empty() {
             self.previous.clone_from(&alert.cover.victims);
         }
         true

@@ -20,8 +20,9 @@ use super::decision::{Decision, Reason};
 use super::down::{Down, Exception};
 use super::filter::{AlertFilter, Copies};
 use super::harm::Harm;
+use super::labels::AlertLabels;
 use super::late::LateReports;
-use super::ledger::Ledger;
+use super::ledger::{Entry, Ledger};
 use super::message::{DueAlert, MessageKind};
 use super::news::News;
 use super::parts::{Match, Parts};
@@ -34,6 +35,7 @@ use super::share::Share;
 use super::turn::lone_wait;
 use super::victim::VictimId;
 use super::watch::Watch;
+use crate::find::cluster::pod_network_id;
 use crate::types::assessment::Assessment;
 use crate::types::clock_step::ClockStep;
 use crate::types::finding::advanced;
@@ -50,6 +52,8 @@ pub struct AlertScheduler {
     watches: BTreeMap<Id, Watch>,
     /// When an alert last covered or named each victim that still fails.
     covered_at: BTreeMap<VictimId, Time>,
+    /// The keys of the alerts from a file of release 0.2, which has no labels.
+    unlabelled: Vec<Id>,
     news: News,
     late: LateReports,
     started: Option<Time>,
@@ -75,6 +79,7 @@ impl AlertScheduler {
             ledger: Ledger::new(share),
             watches: BTreeMap::new(),
             covered_at: BTreeMap::new(),
+            unlabelled: Vec::new(),
             news: News::default(),
             late: LateReports::default(),
             started: None,
@@ -89,6 +94,7 @@ impl AlertScheduler {
         self.watches.clear();
         self.now = now;
         for alert in alerts {
+            self.unlabelled.extend((alert.version == 0).then(|| self.share.key(alert.id)));
             self.watches.insert(self.share.key(alert.id), Watch::restored(now.time));
             self.ledger.merge(alert);
         }
@@ -153,6 +159,7 @@ impl AlertScheduler {
         messages.extend(self.late.due(&self.news, ledger, &round));
         self.add_ends_and_repeats(&mut messages, &round);
         if now.time.since(started) < LEARNING_TIME {
+            self.label_restored(snapshot);
             messages.clear();
         }
         for message in messages.iter_mut().filter(|_| copies == Copies::Needed) {
@@ -160,6 +167,17 @@ impl AlertScheduler {
             routing::route(message, open, &round);
         }
         messages
+    }
+
+    fn label_restored(&mut self, snapshot: &Snapshot) {
+        for key in &self.unlabelled {
+            if let Some(Entry { alert, .. }) = self.ledger.entries.get_mut(key)
+                && let Some(subject) = alert.subject.as_mut().filter(|of| of.labels.zone.is_empty())
+                && alert.id != pod_network_id()
+            {
+                subject.labels = AlertLabels::of(&subject.culprit, snapshot);
+            }
+        }
     }
 
     fn note_covered(&mut self, down: &Down) {
@@ -307,6 +325,7 @@ impl AlertScheduler {
         if message.kind == MessageKind::Ended || message.severity_before.is_some() {
             alert.cover.victims.extend(&message.cover.victims);
             alert.cover.places.merge(&message.cover.places);
+            alert.add_raises(&message.raises);
             alert.cover.began = message.cover.began;
             alert.advance(message.kind != MessageKind::Ended, sent_at);
             alert.severity = Some(message.severity);
