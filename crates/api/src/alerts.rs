@@ -119,6 +119,10 @@ impl Courier<'_> {
         let result = receiver.send(message, &from, api.version, &mut self.link).await;
         let was_failing = std::mem::replace(&mut self.is_failing, result.is_err());
         let answer = result.map_err(|problem| self.log_failure(message, &problem))?;
+        if let Some(effect) = message.effect() {
+            let (effect, severity) = (effect.as_str(), message.severity.as_str());
+            tracing::info!(receiver = %receiver.url, id = %message.incident.id, effect, severity, "alert sent: {}", message.headline);
+        }
         if was_failing {
             tracing::info!(receiver = %receiver.url, "the receiver of alerts accepts them again");
         }

@@ -10,6 +10,7 @@
 
 #![allow(missing_docs, reason = "a comment would become a part of the OpenAPI document")]
 
+mod alerts;
 mod event;
 mod history;
 mod incident;
@@ -29,6 +30,7 @@ use std::time::{Duration, UNIX_EPOCH};
 use canary_core::Wall;
 use serde::{Deserialize, Serialize};
 
+pub use alerts::*;
 pub use event::*;
 pub use history::*;
 pub use incident::*;

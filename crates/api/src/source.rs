@@ -9,7 +9,7 @@ use canary_core::{Detail, MemberView, NoTrace, NodeName, NotRemoved, Route, Snap
 use canary_history::{Minute, Record, StoredEvent, Summary, Wanted};
 use canary_insight::setup::DeliveryFailure;
 use canary_insight::silences::Silence;
-use canary_insight::{AlertCounts, Answer, Assessment, Request};
+use canary_insight::{AlertCounts, AlertOverview, Answer, Assessment, MessageRecord, Request};
 use canary_net::Boxed;
 
 use crate::permit::Permit;
@@ -75,6 +75,16 @@ pub trait Source: Send + Sync + 'static {
     /// The counters of the messages to the receivers of alerts.
     fn alert_counts(&self) -> AlertCounts {
         AlertCounts::default()
+    }
+
+    /// See [`canary_insight::Monitor::alert_overview`].
+    fn alert_overview(&self) -> AlertOverview {
+        AlertOverview::default()
+    }
+
+    /// See [`canary_insight::Monitor::new_messages`].
+    fn new_messages(&self, _cursor: &mut u64) -> Vec<MessageRecord> {
+        Vec::new()
     }
 
     /// Compares the files of this bot with the settings in force.

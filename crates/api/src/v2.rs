@@ -6,6 +6,7 @@
 
 #![cfg_attr(test, allow(unused_qualifications, reason = "generated code names types in full"))]
 
+pub(crate) mod alerts;
 mod events;
 mod export;
 mod headline;
@@ -86,7 +87,7 @@ impl FromRef<HandlerState> for pairs::Lists {
 }
 
 /// Every endpoint.
-fn endpoints() -> [(&'static str, MethodRouter<HandlerState>); 24] {
+fn endpoints() -> [(&'static str, MethodRouter<HandlerState>); 25] {
     [
         ("/api/v2/verdict", get(incidents::verdict)),
         ("/api/v2/incidents", get(incidents::incidents)),
@@ -110,6 +111,7 @@ fn endpoints() -> [(&'static str, MethodRouter<HandlerState>); 24] {
         ("/api/v2/silences", get(silences::silences).post(silences::set)),
         ("/api/v2/silences/{id}", delete(silences::end)),
         ("/api/v2/setup", get(setup::setup)),
+        ("/api/v2/alerts", get(alerts::alerts)),
         ("/api/v2/alerts/test", post(setup::test_alert)),
         ("/api/v2/stream", get(stream::stream)),
     ]

@@ -1,6 +1,7 @@
 //! The command line.
 
 mod acceptance;
+mod alerts;
 pub(crate) mod args;
 pub(crate) mod completion;
 mod help;
@@ -96,7 +97,10 @@ pub fn main() -> ExitCode {
         Some(("silence", matches)) => silences::run(matches),
         Some(("probe", matches)) => probe::run(matches),
         Some(("doctor", matches)) => doctor(matches),
-        Some(("alert", matches)) => self_test::alert(only_subcommand(matches)),
+        Some(("alert", matches)) => match matches.subcommand() {
+            Some(("list", matches)) => alerts::list(matches),
+            _ => self_test::alert(only_subcommand(matches)),
+        },
         Some(("config", matches)) => config(matches),
         Some(("tls", matches)) => tls_dev(only_subcommand(matches)),
         Some(("token", matches)) => tokens::run(matches),

@@ -19,6 +19,7 @@
 //! | `routing`, `places` | the labels under which an Alertmanager gets it |
 //! | `turn`, `sender` | which bot sends, and its attempts |
 //! | `outbox` | all of this for one receiver, with its file |
+//! | `journal`, `reasons`, `overview` | who was told, and why others were not |
 
 mod alert;
 mod cases;
@@ -30,15 +31,18 @@ mod down;
 mod filter;
 mod harm;
 mod isolation;
+mod journal;
 mod labels;
 mod late;
 mod ledger;
 mod message;
 mod news;
 mod outbox;
+mod overview;
 mod parts;
 mod peers;
 mod places;
+mod reasons;
 mod recovery;
 mod round;
 mod routing;
@@ -56,7 +60,7 @@ mod watch;
 use std::cmp::Reverse;
 
 use canary_core::limits::{ENTRY_BYTES_MAX, SENT_ALERTS_MAX};
-use canary_core::{InnerTopic, Now, SentAlert, SentAlerts, Time};
+use canary_core::{InnerTopic, Now, SentAlert, SentAlerts, Snapshot, Time};
 
 use self::alert::Alert;
 pub use self::cover::Cover;
@@ -65,11 +69,13 @@ use self::down::Down;
 pub use self::down::Exception;
 pub(crate) use self::down::Inputs;
 pub use self::filter::{AlertFilter, Copies};
+use self::journal::Journal;
 pub use self::labels::AlertLabels;
 use self::ledger::revision;
 pub use self::message::{DueAlert, MessageKind, RoutedAlert};
 use self::outbox::Outbox;
 pub use self::outbox::Receiver;
+pub use self::overview::{AlertOverview, AlertState, ReceiverState, UnsentFault};
 use self::peers::{LISTS_VICTIMS, PackedAlerts, Sign};
 pub use self::scheduler::AlertScheduler;
 pub(crate) use self::sender::Outcome;
@@ -77,6 +83,7 @@ pub use self::sender::{Answer, Request, Undelivered};
 pub use self::share::RECEIVERS_MAX;
 use self::share::Share;
 pub use self::victim::Victim;
+use crate::types::assessment::Assessment;
 use crate::types::deliveries::DeliveryEntry;
 use crate::types::facts::setup::DeliveryFailure;
 use crate::types::finding::advanced;
@@ -114,6 +121,7 @@ pub struct ReleasedAlerts {
 pub(crate) struct Alerts {
     outboxes: Vec<Outbox>,
     down: Down,
+    pub(crate) journal: Journal,
     published: Latest<Option<Vec<(Sign, Alert)>>>,
     sent_alerts: Option<SentAlerts>,
     deliveries: Latest<DeliveryEntry>,
@@ -124,11 +132,15 @@ impl Alerts {
         let ids: Vec<_> = receivers.iter().take(RECEIVERS_MAX).map(|one| one.id).collect();
         let mut outboxes = Vec::new();
         for (position, receiver) in receivers.iter().take(RECEIVERS_MAX).enumerate() {
-            outboxes.push(Outbox::new(*receiver, Share::new(position, &ids)));
+            // Several services of PagerDuty have one URL.
+            let namesakes = ids[..position].iter().filter(|id| **id == receiver.id).count();
+            let key = receiver.id.wrapping_add(namesakes as u64);
+            outboxes.push(Outbox::new(*receiver, key, Share::new(position, &ids)));
         }
         Self {
             outboxes,
             down: Down::default(),
+            journal: Journal::default(),
             published: Latest::default(),
             sent_alerts: None,
             deliveries: Latest::default(),
@@ -136,11 +148,15 @@ impl Alerts {
     }
 
     pub(crate) fn files(&self) -> impl Iterator<Item = String> {
-        self.outboxes.iter().map(|outbox| outbox.receiver.ledger_file())
+        let ledgers = self.outboxes.iter().map(|outbox| outbox.receiver.ledger_file());
+        ledgers.chain([journal::FILE.to_owned()])
     }
 
     /// Returns false if the file is damaged.
     pub(crate) fn restore(&mut self, name: &str, text: &str, now: Now) -> bool {
+        if name == journal::FILE {
+            return self.journal.restore(text).is_some();
+        }
         let mut is_whole = true;
         for outbox in self.outboxes.iter_mut().filter(|of| of.receiver.ledger_file() == name) {
             is_whole &= outbox.restore(text, now).is_some();
@@ -175,6 +191,25 @@ impl Alerts {
         if let Some(outbox) = self.outboxes.get_mut(receiver) {
             outbox.sender.failure = failure;
         }
+    }
+
+    /// Whether the journal lacks a message of this bot.
+    pub(crate) fn has_new_messages(&self) -> bool {
+        self.outboxes.iter().any(Outbox::has_records)
+    }
+
+    /// Exchanges the latest messages with the other bots. `now` has the clock of most nodes.
+    pub(crate) fn exchange(&mut self, snapshot: &Snapshot, now: Now, outputs: &mut Vec<Output>) {
+        for outbox in &mut self.outboxes {
+            for record in outbox.take_records(&snapshot.me.name) {
+                self.journal.add(record);
+            }
+        }
+        self.journal.exchange(snapshot, now, outputs);
+    }
+
+    pub(crate) fn overview(&self, snapshot: &Snapshot, assessment: &Assessment) -> AlertOverview {
+        AlertOverview::new(&self.outboxes, self.journal.messages(), snapshot, assessment)
     }
 
     pub(crate) fn counts(&self) -> AlertCounts {
@@ -237,6 +272,7 @@ impl Alerts {
         let mut entry = DeliveryEntry::default();
         for Outbox { sender, scheduler, .. } in &self.outboxes {
             entry.failure = entry.failure.or(sender.failure);
+            entry.failures.extend(sender.failure.map(|how| (scheduler.share.position, how)));
             entry.waiting |= u16::from(sender.is_waiting(now)) << scheduler.share.position;
             let alerts = scheduler.ledger.published().into_iter().map(|one| &one.alert);
             let open = alerts.filter(|alert| alert.is_open && self.outboxes.len() > 1);

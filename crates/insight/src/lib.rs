@@ -61,9 +61,9 @@ mod types;
 mod wording;
 
 pub use alerts::{
-    AlertCounts, AlertFilter, AlertLabels, AlertScheduler, Answer, Copies, Cover, Decision,
-    DueAlert, Exception, MessageKind, RECEIVERS_MAX, Reason, Receiver, ReleasedAlerts, Request,
-    RoutedAlert, Undelivered, Victim, Wait,
+    AlertCounts, AlertFilter, AlertLabels, AlertOverview, AlertScheduler, AlertState, Answer,
+    Copies, Cover, Decision, DueAlert, Exception, MessageKind, RECEIVERS_MAX, Reason, Receiver,
+    ReceiverState, ReleasedAlerts, Request, RoutedAlert, Undelivered, UnsentFault, Victim, Wait,
 };
 pub use conclude::{declared, setup, silences};
 pub use find::{cluster, links, pulse, reach, restarts, roll};
@@ -79,5 +79,6 @@ pub use types::incident::{
     Change, Confidence, Course, Culprit, Group, Id, IncidentEvent, IncidentState, IncidentText,
     Kind, Pairs, SUBKINDS, Severity, Subkind, SummaryParts, Way,
 };
+pub use types::messages::{Effect, MessageRecord};
 pub use types::output::Output;
 pub use wording::{Headline, Tense, route_text};

@@ -24,7 +24,7 @@ pub use self::networks::NetworkSetting;
 use self::networks::Networks;
 use self::publisher::{Listing, Publisher};
 use crate::alerts::{
-    AlertCounts, Alerts, Answer, Decision, Inputs, Receiver, ReleasedAlerts, Request,
+    AlertCounts, AlertOverview, Alerts, Answer, Decision, Inputs, Receiver, ReleasedAlerts, Request,
 };
 use crate::conclude::silences::Silence;
 use crate::find::networks::MainNetwork;
@@ -32,7 +32,9 @@ use crate::find::published;
 use crate::insight::{Insight, Surroundings};
 use crate::types::assessment::{Assessment, NetworkView, WaitingFinding};
 use crate::types::facts::setup::DeliveryFailure;
+use crate::types::finding::advanced;
 use crate::types::incident::Id;
+use crate::types::messages::MessageRecord;
 use crate::types::output::Output;
 
 /// The result of one observation.
@@ -146,6 +148,7 @@ impl Monitor {
         let further = self.networks.views(measured, &assessment.networks);
         self.outputs.extend(self.silences.store(assessment.now));
         self.losses.write(self.insight.usual_loss(), main.now.time, &mut self.outputs);
+        self.alerts.exchange(main, assessment.now, &mut self.outputs);
         self.order_searches();
         let assessment = Arc::new(assessment);
         self.latest = Some(with_further_findings(&assessment, &further));
@@ -212,12 +215,27 @@ impl Monitor {
     ) -> Option<Request> {
         let silences = &self.silences();
         let assessment = self.latest.as_ref()?;
+        // The next observation may be far away.
+        if self.alerts.has_new_messages() {
+            self.alerts.exchange(main, advanced(assessment.now, main.now.time), &mut self.outputs);
+        }
         self.alerts.next_request(receiver, Inputs { main, further, silences, assessment })
     }
 
     /// Why this bot sends a message about each victim to a receiver, or why it does not.
     pub fn decisions(&self, receiver: usize) -> impl Iterator<Item = &Decision> {
         self.alerts.decisions(receiver)
+    }
+
+    /// The open alerts of each receiver, the latest messages, and the faults without one.
+    pub fn alert_overview(&self, main: &Snapshot) -> AlertOverview {
+        self.latest.as_ref().map(|latest| self.alerts.overview(main, latest)).unwrap_or_default()
+    }
+
+    /// The messages of all bots that are new since the previous call with the same `cursor`, which
+    /// is 0 at first.
+    pub fn new_messages(&self, cursor: &mut u64) -> Vec<MessageRecord> {
+        self.alerts.journal.news(cursor)
     }
 
     /// The entries and the files that have changed since the previous call.

@@ -97,6 +97,22 @@ impl Receivers {
         Self { all, tests: Semaphore::new(1) }
     }
 
+    /// The name of each by its position. URLs that differ only in their secrets get their numbers in
+    /// the settings.
+    pub(crate) fn names(&self) -> Vec<String> {
+        let Some(all) = &self.all else { return Vec::new() };
+        let mut names = Vec::new();
+        for receiver in all.in_order() {
+            let mut name = receiver.url.to_string();
+            if all.all().filter(|other| other.url.to_string() == name).count() > 1 {
+                let before = all.all().take_while(|other| !std::ptr::eq(*other, receiver)).count();
+                name += &format!(" (receiver {})", before + 1);
+            }
+            names.push(name);
+        }
+        names
+    }
+
     /// Tests all of them. The results have the order of the settings.
     pub(crate) async fn test(&self, api: &Api) -> Vec<ReceiverTest> {
         let Some(all) = &self.all else { return Vec::new() };

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{Break, Incident, Silence};
+use super::{AlertMessage, Break, Incident, Silence};
 
 /// Events, oldest first.
 #[derive(Debug, Deserialize, Serialize)]
@@ -41,6 +41,9 @@ pub struct Event {
     /// The break, in `break`. Then `at` is its begin.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub r#break: Option<Break>,
+    /// The message, in `alert_sent` and `alert_dropped`. Then `node` is its sender.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub alert: Option<AlertMessage>,
 }
 
 /// A change that people made to the network.

@@ -13,6 +13,7 @@ use tower::ServiceExt as _;
 use super::networks::Routers;
 use super::parts::Parts;
 use super::routes::router;
+use crate::alerts::trial::Receivers;
 use crate::config::Config;
 use crate::metrics::push;
 use crate::source::{NetworkSource, Source};
@@ -47,7 +48,13 @@ fn port_limits(proxies: Arc<[IpNet]>) -> Limits {
 }
 
 /// Records events, and sends changes to the watching clients.
-async fn watch(live: Arc<v2::live::Live>, source: Arc<dyn Source>, stop: CancellationToken) {
+async fn watch(
+    live: Arc<v2::live::Live>,
+    source: Arc<dyn Source>,
+    receivers: Arc<Receivers>,
+    stop: CancellationToken,
+) {
+    let mut latest_message = 0;
     let mut alarm = canary_net::Alarm::default();
     let (mut recorded, mut notes) = (0, v2::notes::Notes::default());
     let mut silences = v2::silences::events::SilenceEvents::default();
@@ -63,6 +70,11 @@ async fn watch(live: Arc<v2::live::Live>, source: Arc<dyn Source>, stop: Cancell
         let (breaks, mut events) = pulse.observe(source.pulse(), &snapshot);
         for event in silences.observe(&source.silences(), report.now).into_iter().chain(breaks) {
             live.add(event, snapshot.now.wall);
+        }
+        if report.network.is_none() {
+            for event in v2::alerts::events(&*source, &receivers, &mut latest_message) {
+                live.add(event, snapshot.now.wall);
+            }
         }
         notes.observe(&source, &snapshot, &report);
         events.extend(layout.observe(&snapshot));
@@ -90,12 +102,10 @@ pub async fn serve(
     let mut watching = Vec::new();
     let mut start = |config: Config, source: Arc<dyn Source>| {
         let live = Arc::new(v2::live::Live::default());
-        watching.push(canary_net::spawn(watch(
-            Arc::clone(&live),
-            Arc::clone(&source),
-            stop.clone(),
-        )));
-        Parts::new(config, source, live, Arc::clone(&port))
+        let parts = Parts::new(config, Arc::clone(&source), Arc::clone(&live), Arc::clone(&port));
+        let receivers = Arc::clone(&parts.receivers);
+        watching.push(canary_net::spawn(watch(live, source, receivers, stop.clone())));
+        parts
     };
     let (pushes, networks) = (config.content.pushes.clone(), source.networks());
     // Only the main network sends metrics and alerts.

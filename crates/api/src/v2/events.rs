@@ -36,8 +36,8 @@ pub(super) struct Filter {
     #[serde(default)]
     #[cfg_attr(test, param(required = false, maximum = 9007199254740991i64))]
     after: u64,
-    /// Only events of these topics, separated by commas: `incident`, `node`, `pair`, `mark`.
-    /// Default: all.
+    /// Only events of these topics, separated by commas: `incident`, `node`, `pair`, `mark`,
+    /// `alert`. Default: all.
     topics: Option<String>,
     /// How many entries, from 1 to 10000. Default: 1000.
     #[serde(default)]
@@ -58,7 +58,7 @@ const USUAL_PERIOD: Duration = Duration::from_secs(24 * 3600);
 /// The largest integer that JavaScript represents exactly.
 const AFTER_MAX: u64 = (1 << 53) - 1;
 
-/// Events of nodes, paths and incidents, and marks, oldest first.
+/// Events of nodes, paths, incidents and alerts, and marks, oldest first.
 ///
 /// The bot keeps the latest 1024 events. Sequence numbers grow by one, and by more when the bot
 /// restarts. A gap therefore shows that events are missing. Events of paths are only about paths

@@ -1,5 +1,7 @@
 //! One incident: its route, and a single HTML file for people without access to the mesh.
 
+mod alerts;
+
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -61,7 +63,7 @@ pub(super) struct Filter {
 #[cfg_attr(test, utoipa::path(
     get,
     path = "/api/v2/incidents/{id}/export",
-    params(("id" = String, Path, description = "The id of the incident, or the name of a check for its latest incident."), Filter),
+    params(("id" = String, Path, description = "The id of the incident or of its alert, or the name of a check for its latest incident."), Filter),
     responses(
         (status = 200, body = String, content_type = "text/html", description = "The file."),
         (status = 404, body = Problem, content_type = "application/problem+json", description = "The bot has no record of this incident."),
@@ -88,7 +90,7 @@ async fn file(reading: Reading, id: String, at: Wall) -> Result<Response, Proble
         Some(check) => latest_about(&reading, check, at).await?,
         None => id,
     };
-    let (episode, mut records, namesakes) = find(&reading, &id, at).await?;
+    let (episode, mut records, namesakes) = alerts::find_incident(&reading, &id, at).await?;
     if let Some(network) = &episode.incident.network {
         let detail = format!("this incident is on the network {network}; add --network {network}");
         return Err(Problem::not_found(detail));

@@ -46,11 +46,12 @@ pub(super) enum Topic {
     Node,
     Pair,
     Mark,
+    Alert,
 }
 
 impl Topic {
-    pub(super) const ALL: [Self; 5] =
-        [Self::Verdict, Self::Incident, Self::Node, Self::Pair, Self::Mark];
+    pub(super) const ALL: [Self; 6] =
+        [Self::Verdict, Self::Incident, Self::Node, Self::Pair, Self::Mark, Self::Alert];
 
     pub(super) const fn as_str(self) -> &'static str {
         match self {
@@ -59,6 +60,7 @@ impl Topic {
             Self::Node => "node",
             Self::Pair => "pair",
             Self::Mark => "mark",
+            Self::Alert => "alert",
         }
     }
 
@@ -68,7 +70,7 @@ impl Topic {
         let named = |name: &str| Self::ALL.into_iter().find(|topic| topic.as_str() == name);
         let unknown = || {
             Problem::bad_request(
-                "topics must be some of verdict, incident, node, pair and mark, separated by commas",
+                "topics must be some of verdict, incident, node, pair, mark and alert, separated by commas",
             )
         };
         let names = topics.split(',').map(str::trim).filter(|name| !name.is_empty());
@@ -83,6 +85,7 @@ impl Topic {
             kind if kind.starts_with("incident") => Self::Incident,
             kind if kind.starts_with("path") => Self::Pair,
             kind if kind == "mark" || kind.starts_with("silence") => Self::Mark,
+            kind if kind.starts_with("alert") => Self::Alert,
             _ => Self::Node,
         }
     }
@@ -224,7 +227,7 @@ impl Live {
         self.add_mark(&mut self.journal(), now, event);
     }
 
-    /// Adds an event of a silence or a break.
+    /// Adds an event of a silence, a break or a message.
     pub(crate) fn add(&self, event: Event, now: Wall) {
         self.add_mark(&mut self.journal(), now, |sequence| Event { sequence, ..event });
     }

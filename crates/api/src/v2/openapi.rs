@@ -9,8 +9,8 @@ use utoipa::openapi::{Content, RefOr};
 use super::history::report;
 use super::response::PACKED;
 use super::{
-    events, export, history, incidents, matrix, mesh, nodes, pairs, pulse, reach, removal, route,
-    service_check, setup, silences, stream,
+    alerts, events, export, history, incidents, matrix, mesh, nodes, pairs, pulse, reach, removal,
+    route, service_check, setup, silences, stream,
 };
 
 #[derive(OpenApi)]
@@ -46,6 +46,7 @@ use super::{
         silences::set,
         silences::end,
         setup::setup,
+        alerts::alerts,
         setup::test_alert,
         stream::stream
     ),

@@ -401,7 +401,7 @@ fn entries(mut json: Value, list: &str) -> Vec<Value> {
     json.get_mut(list).and_then(Value::as_array_mut).map(std::mem::take).unwrap_or_default()
 }
 
-fn or_dash(cell: Option<String>) -> String {
+pub(crate) fn or_dash(cell: Option<String>) -> String {
     cell.unwrap_or_else(|| "-".to_owned())
 }
 

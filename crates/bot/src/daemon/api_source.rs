@@ -14,7 +14,9 @@ use canary_insight::networks::silences_in;
 use canary_insight::roll::NETWORKS_MAX;
 use canary_insight::setup::DeliveryFailure;
 use canary_insight::silences::Silence;
-use canary_insight::{AlertCounts, Answer, Assessment, Monitor, Request};
+use canary_insight::{
+    AlertCounts, AlertOverview, Answer, Assessment, MessageRecord, Monitor, Request,
+};
 use canary_net::{Boxed, Guard};
 use canary_node::{Direction, Kind, Reader};
 use tokio::net::TcpListener;
@@ -270,6 +272,14 @@ impl Source for ReaderSource {
 
     fn alert_counts(&self) -> AlertCounts {
         self.explained.driver.read(Monitor::alert_counts)
+    }
+
+    fn alert_overview(&self) -> AlertOverview {
+        self.explained.driver.call(|monitor, main| monitor.alert_overview(main))
+    }
+
+    fn new_messages(&self, cursor: &mut u64) -> Vec<MessageRecord> {
+        self.explained.driver.read(|monitor| monitor.new_messages(cursor))
     }
 
     fn review_files(&self) -> Boxed<FileReview> {

@@ -55,6 +55,7 @@ pub(crate) fn follow(
     let has_named_checks =
         settings.checks.iter().any(|of| !matches!(of.check(), Some(Check::Host)));
     let receivers = canary_api::receivers_digest(settings.alerts.as_ref().map(|(all, _)| all));
+    let lacks_directory = settings.content.history.directory.is_none();
     let stored = SmallFiles::new(settings.content.history.directory.as_deref());
     let task = async move {
         let mut published = Published::default();
@@ -71,6 +72,7 @@ pub(crate) fn follow(
                 needs_restart,
                 would_not_start,
                 has_named_checks,
+                lacks_directory,
                 mesh_tokens: Fingerprints::new(&fingerprints(&guards.mesh.tokens.get())),
                 api_tokens: api_tokens(&guards.api.tokens.get(), &mut sole_token, &stored),
             };

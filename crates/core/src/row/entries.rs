@@ -59,6 +59,8 @@ pub enum InnerTopic {
     Flows,
     /// The latest measurements of the paths to services.
     CheckPaths,
+    /// The messages that receivers of alerts have accepted, or never got.
+    Messages,
 }
 
 impl InnerTopic {

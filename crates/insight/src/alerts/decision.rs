@@ -110,6 +110,19 @@ pub(super) fn decide(case: &Case, severity_min: Severity, turn: Turn, now: Time)
 }
 
 impl Reason {
+    /// The lower-case name, as in the API.
+    pub fn name(&self) -> &'static str {
+        match self {
+            Self::Sent => "sending",
+            Self::WaitingUntil(..) => "waiting",
+            Self::CoveredBy(_) => "covered",
+            Self::SilencedBy(_) => "silenced",
+            Self::Excepted(_) => "excepted",
+            Self::BelowSeverity => "below_severity",
+            Self::Failed(_) => "failed",
+        }
+    }
+
     /// Whether the receiver lacks a message, or will if the fault lasts.
     pub(super) fn is_news(&self) -> bool {
         matches!(self, Self::Sent | Self::WaitingUntil(..) | Self::Failed(_))

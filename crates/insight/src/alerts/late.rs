@@ -46,6 +46,8 @@ pub(super) struct LateReports {
     unsent: Vec<Unsent>,
     /// How many faults were never reported, because no attempt worked in time.
     pub(super) dropped: u64,
+    /// The messages about them that the journal lacks.
+    pub(super) lost: Vec<DueAlert>,
 }
 
 impl LateReports {
@@ -75,7 +77,7 @@ impl LateReports {
         };
         self.remove(message);
         if self.unsent.len() >= CLOSED_MAX {
-            self.unsent.remove(0);
+            self.lost.push(self.unsent.remove(0).message);
             self.dropped += 1;
         }
         let due_since = pending.turn.due_since();
@@ -97,6 +99,7 @@ impl LateReports {
                 Fate::Due(message) => messages.push(*message),
                 Fate::Needless => continue,
                 Fate::Dropped => {
+                    self.lost.push(unsent.message);
                     self.dropped += 1;
                     continue;
                 }

@@ -13,11 +13,9 @@ use super::scope::Scope;
 use super::victim::{Victim, VictimId};
 use crate::find::cluster::pod_network_id;
 use crate::types::incident::{Course, Culprit, IncidentState, Severity};
+use crate::types::messages::{Effect, HEADLINE_CHARS_MAX};
 use crate::wording::Tense;
 use crate::wording::alerts::{self as wording, Fault};
-
-/// The longest headline in the record of an alert.
-const HEADLINE_CHARS_MAX: usize = 200;
 
 /// The kind of a message about an incident.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -54,6 +52,8 @@ pub struct DueAlert {
     pub is_takeover: bool,
     /// Whether its sender is cut off from most nodes.
     pub is_of_cut: bool,
+    /// Whether it repeats an end that the receiver has accepted.
+    pub is_repeated_end: bool,
     /// The hosts and checks that it adds to its alert.
     pub cover: Cover,
     /// A number for each time that its alert became critical, which no other alert with this id has.
@@ -142,6 +142,7 @@ impl DueAlert {
             severity_before: None,
             is_takeover: false,
             is_of_cut: false,
+            is_repeated_end: false,
             cover: Cover::default(),
             raises: BTreeSet::new(),
             routed: Vec::new(),
@@ -152,6 +153,16 @@ impl DueAlert {
     /// Whether it opens its alert, or makes it critical.
     pub fn is_news(&self) -> bool {
         self.kind == MessageKind::Opened || self.severity_before.is_some()
+    }
+
+    /// Its effect if it is accepted. `None` if it only repeats an earlier one.
+    pub fn effect(&self) -> Option<Effect> {
+        match self.kind {
+            _ if self.severity_before.is_some() => Some(Effect::Raised),
+            MessageKind::Opened => Some(Effect::Opened),
+            MessageKind::Ended if !self.is_repeated_end => Some(Effect::Ended),
+            MessageKind::Ended | MessageKind::Repeated => None,
+        }
     }
 
     /// Writes all that an opening says into the record of its alert.

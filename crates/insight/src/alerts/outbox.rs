@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use canary_core::{Now, Reader, Snapshot, Time, Wall, put_varint};
+use canary_core::{NodeName, Now, Reader, Snapshot, Time, Wall, put_varint};
 
 use super::alert::Alert;
 use super::down::{Down, Inputs};
@@ -19,7 +19,9 @@ use super::share::Share;
 use crate::types::assessment::Assessment;
 use crate::types::clock_step::ClockSteps;
 use crate::types::facts::setup::DeliveryFailure;
+use crate::types::finding::{advanced, wall};
 use crate::types::incident::{Culprit, IncidentState, Severity, packed};
+use crate::types::messages::{Effect, HEADLINE_CHARS_MAX, INCIDENTS_MAX, MessageRecord};
 use crate::types::output::{Latest, Output};
 
 /// The first byte of the file.
@@ -54,19 +56,33 @@ impl Receiver {
 #[derive(Debug)]
 pub(super) struct Outbox {
     pub(super) receiver: Receiver,
+    /// See [`MessageRecord::receiver`].
+    pub(super) key: u64,
     pub(super) scheduler: AlertScheduler,
     pub(super) sender: Sender,
     /// Ends to repeat, and when.
     ends: Vec<(Time, DueAlert)>,
+    /// The messages that the journal lacks.
+    finished: Vec<Finished>,
     round_at: Option<Time>,
     clock: ClockSteps,
     stored: Latest<(Option<DeliveryFailure>, Vec<Alert>)>,
 }
 
+/// A message that was accepted or given up.
+#[derive(Debug)]
+struct Finished {
+    message: DueAlert,
+    effect: Effect,
+    at: Time,
+}
+
 impl Outbox {
-    pub(super) fn new(receiver: Receiver, share: Share) -> Self {
+    pub(super) fn new(receiver: Receiver, key: u64, share: Share) -> Self {
         Self {
             receiver,
+            key,
+            finished: Vec::new(),
             scheduler: AlertScheduler::with_share(share, receiver.filter, receiver.copies),
             sender: Sender::default(),
             ends: Vec::new(),
@@ -162,10 +178,42 @@ impl Outbox {
             let has_ended =
                 was_open && outcome == Outcome::Accepted && message.kind == MessageKind::Ended;
             if has_ended && self.receiver.copies == Copies::Needed {
+                let end = DueAlert { is_repeated_end: true, ..message.clone() };
                 let times = (1..=END_REPEATS).map(|times| now + END_REPEATED_AFTER * times);
-                self.ends.extend(times.map(|at| (at, message.clone())));
+                self.ends.extend(times.map(|at| (at, end.clone())));
+            }
+            if let Some(effect) = message.effect().filter(|_| outcome == Outcome::Accepted) {
+                self.finished.push(Finished { message, effect, at: now });
             }
         }
+        for message in self.scheduler.take_lost() {
+            self.finished.push(Finished { message, effect: Effect::Dropped, at: now });
+        }
+    }
+
+    pub(super) fn has_records(&self) -> bool {
+        !self.finished.is_empty()
+    }
+
+    /// The messages of this bot since the previous call.
+    pub(super) fn take_records(&mut self, me: &NodeName) -> Vec<MessageRecord> {
+        let mut records = Vec::new();
+        for Finished { message, effect, at } in self.finished.drain(..) {
+            let at = wall(at, advanced(self.scheduler.now, at));
+            records.push(MessageRecord {
+                sender: me.clone(),
+                serial: at.unix_millis(),
+                receiver: self.key,
+                alert: message.incident.id,
+                effect,
+                severity: message.severity,
+                at,
+                since: message.incident.since,
+                headline: message.headline.chars().take(HEADLINE_CHARS_MAX).collect(),
+                incidents: message.members.iter().take(INCIDENTS_MAX).map(|of| of.id).collect(),
+            });
+        }
+        records
     }
 
     fn contents(&self) -> (Option<DeliveryFailure>, Vec<Alert>) {

@@ -27,6 +27,7 @@ use super::message::{DueAlert, MessageKind};
 use super::news::News;
 use super::parts::{Match, Parts};
 use super::peers::{PeerAttempts, Peers};
+use super::reasons::Reasons;
 use super::round::{LEARNING_TIME, Round, is_current};
 use super::routing;
 use super::scope::LostHosts;
@@ -56,6 +57,7 @@ pub struct AlertScheduler {
     unlabelled: Vec<Id>,
     news: News,
     late: LateReports,
+    pub(super) reasons: Reasons,
     started: Option<Time>,
     /// The time of the latest round.
     pub(super) now: Now,
@@ -82,6 +84,7 @@ impl AlertScheduler {
             unlabelled: Vec::new(),
             news: News::default(),
             late: LateReports::default(),
+            reasons: Reasons::default(),
             started: None,
             attempts: PeerAttempts::default(),
             now: Now { time: Time::ZERO, wall: canary_core::Wall::default() },
@@ -115,6 +118,8 @@ impl AlertScheduler {
     /// The messages that this bot has to send now: first about new faults, then about the latest.
     /// They are only about the incidents of the assessment.
     pub fn due(&mut self, snapshot: &Snapshot, assessment: &Assessment) -> Vec<DueAlert> {
+        // This caller has no journal.
+        self.take_lost();
         self.due_with(snapshot, assessment, &Down::default())
     }
 
@@ -156,6 +161,7 @@ impl AlertScheduler {
         let facts =
             Facts { harms: &harms, belongings: &belongings, ledger, covered_at, round: &round };
         let mut messages = self.news.due(&facts);
+        self.reasons.update(&harms, &self.news.decisions, &round);
         messages.extend(self.late.due(&self.news, ledger, &round));
         self.add_ends_and_repeats(&mut messages, &round);
         if now.time.since(started) < LEARNING_TIME {
@@ -332,6 +338,11 @@ impl AlertScheduler {
             alert.until = message.incident.closed.unwrap_or(alert.until);
             self.ledger.record(alert);
         }
+    }
+
+    /// The messages that were given up since the previous call.
+    pub(super) fn take_lost(&mut self) -> Vec<DueAlert> {
+        std::mem::take(&mut self.late.lost)
     }
 
     /// The decisions of the latest round.

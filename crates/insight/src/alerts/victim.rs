@@ -38,6 +38,15 @@ impl Victim {
         }
     }
 
+    /// Whether it is a host, or a check that is down.
+    pub(super) fn is_down(&self) -> bool {
+        matches!(self, Self::Host { .. } | Self::Check { severity: Severity::Critical, .. })
+    }
+
+    pub(super) fn is_milder_than(&self, other: Severity) -> bool {
+        matches!(self, Self::Check { severity, .. } if *severity < other)
+    }
+
     pub(super) fn id(&self) -> VictimId {
         match self {
             Self::Host { name, network } => VictimId::of_host(name, network.as_deref()),

@@ -29,6 +29,8 @@ pub struct SettingsEntry {
     pub would_not_start: bool,
     /// Whether it has other checks than `host`.
     pub has_named_checks: bool,
+    /// Whether it has no data directory. Released bots do not say that.
+    pub lacks_directory: bool,
     /// The tokens of the mesh that are in force. The bot presents the first one.
     pub mesh_tokens: Option<Fingerprints>,
     /// The tokens of its API.
@@ -77,7 +79,9 @@ impl SettingsEntry {
         put_varint(&mut packed, self.checks.into());
         put_varint(&mut packed, self.receivers.into());
         let files = u8::from(self.needs_restart) | u8::from(self.would_not_start) << 1;
-        packed.push(files | u8::from(self.has_named_checks) << 2);
+        packed.push(
+            files | u8::from(self.has_named_checks) << 2 | u8::from(self.lacks_directory) << 3,
+        );
         Fingerprints::pack(self.mesh_tokens, &mut packed);
         Fingerprints::pack(self.api_tokens, &mut packed);
         RowEntry::new(Topic::Settings, packed)
@@ -94,6 +98,7 @@ impl SettingsEntry {
             needs_restart: flags & 1 != 0,
             would_not_start: flags & 2 != 0,
             has_named_checks: flags & 4 != 0,
+            lacks_directory: flags & 8 != 0,
             mesh_tokens: Fingerprints::read(&mut reader),
             api_tokens: Fingerprints::read(&mut reader),
         })
@@ -167,6 +172,15 @@ pub fn problems(snapshot: &Snapshot) -> Vec<SetupProblem> {
         problems.push(SetupProblem { kind, nodes, failure });
     }
     problems
+}
+
+/// Whether the record of the alerts is only in memory: some bots have a receiver, and none of them has
+/// a data directory. `own` says whether this bot has one, and is `None` if it has no receiver.
+pub fn is_ledger_volatile(snapshot: &Snapshot, own: Option<bool>) -> bool {
+    let rows = snapshot.nodes().filter(|node| node.expected).filter_map(|node| node.row.as_deref());
+    let senders = rows.filter_map(SettingsEntry::of).filter(|entry| entry.receivers != 0);
+    let directories: Vec<_> = senders.map(|entry| !entry.lacks_directory).chain(own).collect();
+    !directories.is_empty() && !directories.contains(&true)
 }
 
 /// The other expected nodes by their mesh tokens. Those of a dead node or a released bot are not

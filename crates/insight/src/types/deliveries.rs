@@ -1,6 +1,6 @@
 //! The state of the deliveries of a bot, as it publishes it in its row.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use canary_core::limits::SENT_ALERTS_MAX;
@@ -22,6 +22,8 @@ pub(crate) struct DeliveryEntry {
     /// The incidents of its open alerts. With several receivers, the list of sent alerts lacks the
     /// last bits of their ids.
     pub(crate) incidents: BTreeSet<Id>,
+    /// The failure of each receiver, by its position. Released bots publish none.
+    pub(crate) failures: BTreeMap<u8, DeliveryFailure>,
 }
 
 impl DeliveryEntry {
@@ -37,6 +39,11 @@ impl DeliveryEntry {
             put_varint(&mut packed, self.waiting.into());
             put_varint(&mut packed, self.incidents.len() as u64);
             self.incidents.iter().for_each(|id| put_varint(&mut packed, id.0));
+            packed.push(self.failures.len() as u8);
+            for (position, failure) in &self.failures {
+                packed.push(*position);
+                put_varint(&mut packed, failure.code().into());
+            }
         }
         RowEntry::new(Topic::Deliveries, packed)
     }
@@ -46,8 +53,18 @@ impl DeliveryEntry {
         let mut reader = Reader(packed);
         let failure = DeliveryFailure::of_code(reader.varint().ok()?.try_into().ok()?);
         let waiting = reader.varint().ok()?.try_into().ok()?;
-        let count = reader.varint().unwrap_or(0).min(SENT_ALERTS_MAX as u64);
-        let incidents = (0..count).map_while(|_| reader.varint().ok()).map(Id).collect();
-        Some(Self { failure, waiting: if age < WAITING_MAX { waiting } else { 0 }, incidents })
+        let count = reader.varint().unwrap_or(0);
+        let ids: Vec<_> = (0..count).map_while(|_| reader.varint().ok()).collect();
+        let incidents = ids.into_iter().take(SENT_ALERTS_MAX).map(Id).collect();
+        let mut failures = BTreeMap::new();
+        for _ in 0..reader.byte().unwrap_or(0) {
+            let position = reader.byte().ok()?;
+            failures.insert(
+                position,
+                DeliveryFailure::of_code(reader.varint().ok()?.try_into().ok()?)?,
+            );
+        }
+        let waiting = if age < WAITING_MAX { waiting } else { 0 };
+        Some(Self { failure, waiting, incidents, failures })
     }
 }

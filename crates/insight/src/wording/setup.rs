@@ -11,9 +11,10 @@ impl SetupProblem {
         let bot = inflect(self.nodes.len(), "bot", "bots");
         match self.kind {
             ProblemKind::DeliveryFails => {
-                let how = self.failure.map(|failure| format!(" ({})", how(failure)));
+                let how = self.failure.map(|failure| format!(" ({})", failure.describe()));
                 format!(
-                    "The delivery of alerts fails on {nodes}{}. Run `canary-bot alert test` there.",
+                    "The delivery of alerts fails on {nodes}{}. Run `canary-bot alert test` there. \
+                     `canary-bot alert list` names the receiver.",
                     how.unwrap_or_default()
                 )
             }
@@ -54,12 +55,15 @@ impl SetupProblem {
     }
 }
 
-fn how(failure: DeliveryFailure) -> String {
-    match failure {
-        DeliveryFailure::NoConnection => "no connection".to_owned(),
-        DeliveryFailure::Credentials => "the token file cannot be read".to_owned(),
-        DeliveryFailure::NoAnswer => "no answer".to_owned(),
-        DeliveryFailure::Refused(200..300) => "the answer reports an error".to_owned(),
-        DeliveryFailure::Refused(status) => format!("status {status}"),
+impl DeliveryFailure {
+    /// The failure in a few words.
+    pub fn describe(self) -> String {
+        match self {
+            Self::NoConnection => "no connection".to_owned(),
+            Self::Credentials => "the token file cannot be read".to_owned(),
+            Self::NoAnswer => "no answer".to_owned(),
+            Self::Refused(200..300) => "the answer reports an error".to_owned(),
+            Self::Refused(status) => format!("status {status}"),
+        }
     }
 }

@@ -32,7 +32,7 @@ const PERIOD_MAX: Duration = Duration::from_secs((31 * 24 + 1) * 3600);
 /// Incidents that were opened up to this time before a period may still have been open in it.
 pub(crate) const OPEN_BEFORE: i64 = 7 * 24 * 60;
 /// An incident is found by its id if it began at most so many minutes earlier.
-const FOUND_WITHIN: i64 = 31 * 24 * 60;
+pub(crate) const FOUND_WITHIN: i64 = 31 * 24 * 60;
 /// An incident is opened some minutes after it began, and most are closed within an hour.
 pub(crate) const FOLLOWED_FOR: i64 = 60;
 /// How many other bots are asked for the incidents of a time at which this bot did not run.

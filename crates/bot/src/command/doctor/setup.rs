@@ -2,7 +2,7 @@
 
 use std::io::{self, Write};
 
-use canary_api::json::{Setup, Verdict};
+use canary_api::json::{Alerts, Setup, Verdict};
 
 use super::{FindingWriter, Severity};
 use crate::client::Server;
@@ -19,6 +19,7 @@ impl<W: Write> FindingWriter<'_, W> {
         if setup.needs_restart && setup.errors.is_empty() {
             self.warn("settings", "they have changed since the bot started", "restart it")?;
         }
+        self.about_alerts(server).await?;
         let Ok(Verdict { setup_problems, .. }) = server.get("/api/v2/verdict").await else {
             return Ok(());
         };
@@ -38,6 +39,16 @@ impl<W: Write> FindingWriter<'_, W> {
                 _ => Severity::Warning,
             };
             self.add(severity, "set-up", problem.summary, None)?;
+        }
+        Ok(())
+    }
+
+    async fn about_alerts(&mut self, server: &Server) -> io::Result<()> {
+        let Ok(alerts) = server.get::<Alerts>(Alerts::PATH).await else { return Ok(()) };
+        if alerts.is_volatile {
+            let found = "no bot with a receiver has a data directory, so a restart of all bots \
+                forgets dead hosts and open alerts";
+            self.warn("alerts", found, "give the bots --data-dir")?;
         }
         Ok(())
     }

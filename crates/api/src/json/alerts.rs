@@ -1,0 +1,99 @@
+//! The messages that the receivers of alerts have got, and the faults without one.
+
+use serde::{Deserialize, Serialize};
+
+/// The alerts of the mesh, as the answering bot knows them.
+#[derive(Clone, Debug, Deserialize, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct Alerts {
+    /// Those of the answering bot, and then those of other bots that have got a message.
+    pub receivers: Vec<ReceiverAlerts>,
+    /// The latest 256 messages of all bots, oldest first. Repetitions for an Alertmanager, tests, and
+    /// messages of release 0.3 or earlier are left out.
+    pub messages: Vec<AlertMessage>,
+    /// Whether no bot with a receiver has a data directory, so that a restart of all loses the record.
+    pub is_volatile: bool,
+}
+
+impl Alerts {
+    pub const PATH: &str = "/api/v2/alerts";
+}
+
+/// The state of one receiver.
+#[derive(Clone, Debug, Deserialize, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct ReceiverAlerts {
+    /// Its URL without the secret parts, and its number in the settings if others look the same.
+    pub receiver: String,
+    /// Whether the answering bot has this receiver. Otherwise `unsent` and `failures` are empty.
+    pub is_own: bool,
+    pub open: Vec<OpenAlert>,
+    /// The faults about which it got no message, also those of the last day that are over.
+    pub unsent: Vec<UnsentAlert>,
+    /// The bots whose latest delivery to it failed.
+    pub failures: Vec<FailedDelivery>,
+    /// How many of the listed messages were due, and never arrived.
+    pub dropped: usize,
+}
+
+/// An alert that is open at a receiver.
+#[derive(Clone, Debug, Deserialize, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct OpenAlert {
+    pub id: String,
+    /// `warning` or `critical`. Null if it is not known.
+    pub severity: Option<String>,
+    pub headline: String,
+    /// When the fault began.
+    pub since: String,
+    /// When the alert was opened, or made critical.
+    pub sent_at: String,
+    /// The bot that did that. Null if it is not known.
+    pub sender: Option<String>,
+}
+
+/// A fault about which a receiver got no message.
+#[derive(Clone, Debug, Deserialize, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct UnsentAlert {
+    /// The id of the incident. Null for a single host or check.
+    pub incident: Option<String>,
+    /// The headline of the incident, or the name of the host or check.
+    pub subject: String,
+    pub severity: String,
+    /// When the incident began.
+    pub since: Option<String>,
+    /// `waiting`, `sending`, `failed`, `covered`, `silenced`, `excepted`, `below_severity` or
+    /// `too_short`.
+    pub reason: String,
+    /// The reason in words.
+    pub detail: String,
+}
+
+#[derive(Clone, Debug, Deserialize, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct FailedDelivery {
+    pub node: String,
+    /// How it failed, such as `status 500`.
+    pub failure: String,
+}
+
+/// A message that a receiver has accepted, or never got.
+#[derive(Clone, Debug, Deserialize, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct AlertMessage {
+    /// The id of its alert.
+    pub id: String,
+    /// `opened`, `raised` to critical, `ended`, or `dropped` if it was due and never arrived.
+    pub effect: String,
+    pub severity: String,
+    pub headline: String,
+    pub receiver: String,
+    pub sender: String,
+    /// When it was accepted or given up.
+    pub at: String,
+    /// When the fault began.
+    pub since: String,
+    /// The ids of up to eight incidents that it is about.
+    pub incidents: Vec<String>,
+}

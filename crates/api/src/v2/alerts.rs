@@ -1,0 +1,111 @@
+//! Says who was told about each fault, and why others were not.
+
+mod reasons;
+
+use std::sync::Arc;
+
+use axum::extract::State;
+use axum::{Extension, Json};
+use canary_insight::setup::is_ledger_volatile;
+use canary_insight::{AlertOverview, AlertState, Effect, MessageRecord};
+
+use crate::alerts::trial::Receivers;
+use crate::json::{AlertMessage, Alerts, Event, FailedDelivery, OpenAlert, ReceiverAlerts, time};
+use crate::source::Source;
+use crate::state::Api;
+
+/// The open alerts of each receiver, the latest messages, and why other faults got none.
+///
+/// Every bot knows the messages of all. The reasons are the decisions of the answering bot.
+#[cfg_attr(test, utoipa::path(get, path = "/api/v2/alerts", responses((status = 200, body = Alerts), super::views::Refusals)))]
+pub(super) async fn alerts(
+    State(api): State<Arc<Api>>,
+    Extension(own): Extension<Arc<Receivers>>,
+) -> Json<Alerts> {
+    let overview = api.source.alert_overview();
+    let snapshot = api.source.snapshot();
+    let names = own.names();
+    let mut receivers = Vec::new();
+    for (position, state) in overview.receivers.iter().enumerate() {
+        let messages = overview.messages.iter().filter(|message| message.receiver == state.key);
+        let failures = state.failures.iter().map(|(node, failure)| FailedDelivery {
+            node: node.to_string(),
+            failure: failure.describe(),
+        });
+        receivers.push(ReceiverAlerts {
+            receiver: receiver_name(state.key, &overview, &names),
+            is_own: position < names.len(),
+            open: state.alerts.iter().filter(|of| of.until.is_none()).map(open_alert).collect(),
+            unsent: state.unsent.iter().map(|of| reasons::unsent(of, snapshot.now.time)).collect(),
+            failures: failures.collect(),
+            dropped: messages.filter(|message| message.effect == Effect::Dropped).count(),
+        });
+    }
+    let has_directory = own.all.as_ref().map(|_| api.source.history().is_on_disk);
+    Json(Alerts {
+        receivers,
+        messages: overview.messages.iter().map(|of| message(of, &overview, &names)).collect(),
+        is_volatile: is_ledger_volatile(&snapshot, has_directory),
+    })
+}
+
+/// The events of the messages that are new since the previous call with the same `cursor`.
+pub(crate) fn events(source: &dyn Source, own: &Receivers, cursor: &mut u64) -> Vec<Event> {
+    let records = source.new_messages(cursor);
+    if records.is_empty() {
+        return Vec::new();
+    }
+    let overview = source.alert_overview();
+    let names = own.names();
+    let mut events = Vec::new();
+    for record in records {
+        let message = message(&record, &overview, &names);
+        let AlertMessage { id, effect, severity, headline, receiver, .. } = &message;
+        let (kind, text) = match record.effect {
+            Effect::Dropped => {
+                ("alert_dropped", format!("{receiver} never got the {severity} alert {id}"))
+            }
+            _ => ("alert_sent", format!("{effect} the {severity} alert {id} at {receiver}")),
+        };
+        events.push(Event {
+            at: message.at.clone(),
+            kind: kind.to_owned(),
+            node: Some(message.sender.clone()),
+            text: Some(format!("{text}: {headline}")),
+            alert: Some(message),
+            ..Event::default()
+        });
+    }
+    events
+}
+
+/// Bots publish no URL, so they know the `names` of only their own receivers.
+fn receiver_name(key: u64, overview: &AlertOverview, names: &[String]) -> String {
+    let own = overview.receivers.iter().zip(names).find(|(state, _)| state.key == key);
+    own.map_or_else(|| format!("another receiver ({:04x})", key as u16), |(_, name)| name.clone())
+}
+
+fn open_alert(alert: &AlertState) -> OpenAlert {
+    OpenAlert {
+        id: alert.id.to_string(),
+        severity: alert.severity.map(|severity| severity.as_str().to_owned()),
+        headline: alert.headline.clone(),
+        since: time(alert.since),
+        sent_at: time(alert.sent_at),
+        sender: alert.sender.as_ref().map(ToString::to_string),
+    }
+}
+
+fn message(record: &MessageRecord, overview: &AlertOverview, names: &[String]) -> AlertMessage {
+    AlertMessage {
+        id: record.alert.to_string(),
+        effect: record.effect.as_str().to_owned(),
+        severity: record.severity.as_str().to_owned(),
+        headline: record.headline.clone(),
+        receiver: receiver_name(record.receiver, overview, names),
+        sender: record.sender.to_string(),
+        at: time(record.at),
+        since: time(record.since),
+        incidents: record.incidents.iter().map(ToString::to_string).collect(),
+    }
+}

@@ -1,0 +1,77 @@
+//! The reasons why a fault got no message, in words.
+
+use canary_core::Time;
+use canary_insight::{Exception, Reason, Severity, UnsentFault, Wait};
+
+use crate::json::{UnsentAlert, time};
+
+pub(super) fn unsent(fault: &UnsentFault, now: Time) -> UnsentAlert {
+    let incident = fault.incident.as_ref();
+    let is_over = incident.is_some_and(|incident| !incident.is_open() || incident.seems_over);
+    let (reason, detail) = match &fault.reason {
+        Reason::WaitingUntil(_, Wait::Lasting) if is_over => {
+            ("too_short", "it ended within the wait of this receiver".to_owned())
+        }
+        Reason::WaitingUntil(..) if is_over => {
+            ("too_short", "it ended before the turn of this bot".to_owned())
+        }
+        Reason::Sent | Reason::Failed(_) if is_over => {
+            ("failed", "this bot could not deliver it while it lasted".to_owned())
+        }
+        reason => (reason.name(), detail(reason, now)),
+    };
+    UnsentAlert {
+        incident: incident.map(|incident| incident.id.to_string()),
+        subject: fault.subject.clone(),
+        severity: incident.map_or(Severity::Critical, |of| of.severity).as_str().to_owned(),
+        since: incident.map(|incident| time(incident.since)),
+        reason: reason.to_owned(),
+        detail,
+    }
+}
+
+fn detail(reason: &Reason, now: Time) -> String {
+    match reason {
+        Reason::Sent => "this bot is sending it".to_owned(),
+        Reason::WaitingUntil(until, wait) => {
+            format!("{}{}", of_wait(*wait), time_left(*until, now))
+        }
+        Reason::CoveredBy(alert) => format!("it belongs to the alert {alert}"),
+        Reason::SilencedBy(silence) => silence.clone(),
+        Reason::Excepted(exception) => of_exception(*exception).to_owned(),
+        Reason::BelowSeverity => "this receiver takes only critical alerts".to_owned(),
+        Reason::Failed(until) => {
+            format!("the delivery failed, and this bot tries again{}", time_left(*until, now))
+        }
+    }
+}
+
+fn time_left(until: Time, now: Time) -> String {
+    match until.since(now).as_secs() {
+        0 => String::new(),
+        seconds => format!(" ({seconds} s left)"),
+    }
+}
+
+fn of_wait(wait: Wait) -> &'static str {
+    match wait {
+        Wait::Lasting => "it has not yet lasted for the wait of this receiver",
+        Wait::Diagnosis => "the diagnosis may yet name its cause",
+        Wait::LargerSide => "this bot is cut off, and the larger side sends first",
+        Wait::LoneBots => "bots that cannot hear each other take turns",
+        Wait::Turn => "other bots send before this one",
+    }
+}
+
+fn of_exception(exception: Exception) -> &'static str {
+    match exception {
+        Exception::Gone => "it has left, restarts, or has no recent result",
+        Exception::NodeMayBeRemoved => "Kubernetes may be adding or removing the node",
+        Exception::PodMayBeReplaced => "Kubernetes may be replacing the pod",
+        Exception::Hidden => "it is hidden behind a dead host",
+        Exception::Unreliable => "this bot was paused, or lacks CPU time",
+        Exception::SilencedSide => "this bot reaches only silenced nodes",
+        Exception::OtherSide => "the other side of the cut reports it",
+        Exception::Consequence => "it follows from another critical fault",
+    }
+}

@@ -1,0 +1,142 @@
+//! The command `alert list`.
+
+use std::io::{self, Write};
+use std::process::ExitCode;
+
+use canary_api::json::{AlertMessage, Alerts, OpenAlert, ReceiverAlerts, UnsentAlert};
+use clap::{ArgMatches, Command};
+
+use super::invocation::{form, print, request, room, server};
+use super::shared_args::{form_args, server_args};
+use crate::client::Reply;
+use crate::client::local_bot::Access;
+use crate::command::error::RunError;
+use crate::command::list::{Form, List, or_dash};
+use crate::text::{escaped, printable};
+
+/// A table has at most so many messages of a receiver, and as many faults without one.
+const SHOWN_MAX: usize = 20;
+
+pub(super) fn list_command() -> Command {
+    Command::new("list")
+        .about("Show the open alerts and the latest messages of each receiver, and why other faults got none")
+        .args(form_args())
+        .args(server_args())
+        .after_help("Exit codes: 0 success, 1 the request to the bot failed, 2 usage error.")
+}
+
+pub(super) fn list(matches: &ArgMatches) -> Result<ExitCode, RunError> {
+    let server = server(matches, Access::Read)?;
+    let Reply { shape, json }: Reply<Alerts> = request(server.reply(Alerts::PATH))?;
+    print(|out| match form(matches) {
+        Form::Json => writeln!(out, "{}", escaped(&format!("{json:#}"))),
+        Form::Plain => write_lines(&shape, out),
+        Form::Table => write_tables(&shape, out),
+    })?;
+    Ok(ExitCode::SUCCESS)
+}
+
+/// One table about a receiver.
+struct Section {
+    /// Begins each line of the plain form.
+    word: &'static str,
+    title: &'static str,
+    columns: &'static [&'static str],
+    rows: Vec<Vec<String>>,
+}
+
+fn sections(receiver: &ReceiverAlerts, alerts: &Alerts) -> [Section; 3] {
+    let messages = alerts.messages.iter().rev().filter(|of| of.receiver == receiver.receiver);
+    [
+        Section {
+            word: "open",
+            title: "Open alerts",
+            columns: &["SENT (UTC)", "ID", "SEVERITY", "BY", "WHAT"],
+            rows: receiver.open.iter().cloned().map(open_row).collect(),
+        },
+        Section {
+            word: "unsent",
+            title: "Not sent",
+            columns: &["BEGAN (UTC)", "INCIDENT", "SEVERITY", "REASON", "WHAT"],
+            rows: receiver.unsent.iter().cloned().map(unsent_row).collect(),
+        },
+        Section {
+            word: "message",
+            title: "Latest messages",
+            columns: &["AT (UTC)", "ID", "SEVERITY", "BY", "WHAT"],
+            rows: messages.cloned().map(message_row).collect(),
+        },
+    ]
+}
+
+fn open_row(OpenAlert { id, severity, headline, sent_at, sender, .. }: OpenAlert) -> Vec<String> {
+    vec![seconds(&sent_at), id, or_dash(severity), or_dash(sender), headline]
+}
+
+fn unsent_row(alert: UnsentAlert) -> Vec<String> {
+    let UnsentAlert { incident, subject, severity, since, reason, detail } = alert;
+    let since = or_dash(since.as_deref().map(seconds));
+    vec![since, or_dash(incident), severity, reason, format!("{subject}; {detail}")]
+}
+
+fn message_row(message: AlertMessage) -> Vec<String> {
+    let AlertMessage { id, effect, severity, headline, sender, at, .. } = message;
+    vec![seconds(&at), id, severity, sender, format!("{effect}: {headline}")]
+}
+
+/// A time of the API without its fraction and its zone.
+fn seconds(time: &str) -> String {
+    time.split('.').next().unwrap_or(time).replace('T', " ")
+}
+
+fn write_lines(alerts: &Alerts, out: &mut impl Write) -> io::Result<()> {
+    for receiver in &alerts.receivers {
+        for Section { word, rows, .. } in sections(receiver, alerts) {
+            for row in rows {
+                let cells = [&receiver.receiver].into_iter().chain(&row).map(|of| printable(of));
+                writeln!(out, "{word}\t{}", Vec::from_iter(cells).join("\t"))?;
+            }
+        }
+    }
+    Ok(())
+}
+
+fn write_tables(alerts: &Alerts, out: &mut impl Write) -> io::Result<()> {
+    if alerts.receivers.iter().all(|receiver| !receiver.is_own) {
+        writeln!(
+            out,
+            "This bot has no --alert-url. Only a bot with one knows why a fault was not sent.\n"
+        )?;
+    }
+    for receiver in &alerts.receivers {
+        writeln!(out, "{}\n", printable(&summary(receiver)))?;
+        for Section { title, columns, rows, .. } in sections(receiver, alerts) {
+            match rows.len() {
+                0 => continue,
+                1..=SHOWN_MAX => writeln!(out, "{title}:")?,
+                all => writeln!(out, "{title} ({SHOWN_MAX} of {all}; --plain shows all):")?,
+            }
+            let table = List::of(columns, rows.into_iter().take(SHOWN_MAX), Vec::new());
+            table.write(Form::Table, room(), out)?;
+            writeln!(out)?;
+        }
+    }
+    Ok(())
+}
+
+fn summary(
+    ReceiverAlerts { receiver, open, unsent, failures, dropped, is_own }: &ReceiverAlerts,
+) -> String {
+    let mut text = format!("== {receiver}: {} open", open.len());
+    if *is_own {
+        text += &format!(", {} not sent", unsent.len());
+    }
+    text += &format!(", {dropped} never arrived");
+    if let [first, others @ ..] = &failures[..] {
+        text += &format!(". The latest delivery failed on {} ({})", first.node, first.failure);
+        if !others.is_empty() {
+            text += &format!(" and on {} more", others.len());
+        }
+    }
+    text
+}
