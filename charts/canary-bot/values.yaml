@@ -20,7 +20,7 @@ nameOverride: ""
 fullnameOverride: ""
 
 # Settings of the bot as MESH_ variables, such as MESH_PROBE_INTERVAL. Every flag has one. MESH_TOKEN, MESH_MESH_TOKEN,
-# MESH_SERVER_KEY and MESH_ALERT_URL go into a Secret, all others into a ConfigMap. Write names and tokens of digits in quotes.
+# MESH_SERVER_KEY, MESH_ALERT_URL and MESH_WATCHDOG_URL go into a Secret, all others into a ConfigMap. Write names and tokens of digits in quotes.
 mesh: {}
 # Further environment variables of the container, as Kubernetes spells them.
 addEnv: []

@@ -289,5 +289,5 @@ annotations: { linkerd.io/inject: disabled }
 
 {{/* Settings of which nobody should read the value in a ConfigMap. */}}
 {{- define "canary-bot.secrets" -}}
-{{- with pick .Values.mesh "MESH_TOKEN" "MESH_MESH_TOKEN" "MESH_SERVER_KEY" "MESH_ALERT_URL" }}{{ toYaml . }}{{ end }}
+{{- with pick .Values.mesh "MESH_TOKEN" "MESH_MESH_TOKEN" "MESH_SERVER_KEY" "MESH_ALERT_URL" "MESH_WATCHDOG_URL" }}{{ toYaml . }}{{ end }}
 {{- end }}

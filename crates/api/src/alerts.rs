@@ -15,6 +15,7 @@ pub(crate) mod released;
 #[cfg(test)]
 mod tests;
 pub(crate) mod trial;
+pub(crate) mod watchdog;
 
 use std::convert::Infallible;
 use std::net::SocketAddr;
@@ -144,7 +145,7 @@ impl Courier<'_> {
             );
         }
         Undelivered {
-            failure: failure_of(problem),
+            failure: problem.failure(),
             is_temporary: problem.is_temporary,
             pause: problem.wait.unwrap_or_default(),
         }
@@ -164,14 +165,5 @@ async fn keep_polling(api: &Api, position: usize) -> Infallible {
     loop {
         tokio::time::sleep(POLL_INTERVAL).await;
         api.source.next_alert_request(position);
-    }
-}
-
-fn failure_of(problem: &PostError) -> DeliveryFailure {
-    match (problem.status, problem.kind.as_str()) {
-        (Some(status), _) => DeliveryFailure::Refused(status.as_u16()),
-        (None, "dial") => DeliveryFailure::NoConnection,
-        (None, "token") => DeliveryFailure::Credentials,
-        (None, _) => DeliveryFailure::NoAnswer,
     }
 }

@@ -6,6 +6,7 @@ use canary_core::NodeName;
 use canary_net::{Guard, Live, Tokens};
 
 use crate::alerts::receiver::AlertReceiver;
+use crate::alerts::watchdog::Watchdog;
 use crate::metrics::config::Metrics;
 use crate::metrics::push::receiver::Push;
 
@@ -68,6 +69,15 @@ pub struct Config {
     pub guard: Guard,
     /// The content of the API port.
     pub content: Content,
+    /// The outside service that the bot calls.
+    pub watchdog: Option<Watchdog>,
     /// The version of the program, for `/version` and the metrics.
     pub version: &'static str,
+}
+
+impl Config {
+    /// One without a watchdog.
+    pub fn new(guard: Guard, content: Content, version: &'static str) -> Self {
+        Self { guard, content, watchdog: None, version }
+    }
 }

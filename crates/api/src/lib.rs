@@ -25,6 +25,7 @@ mod v2;
 
 pub use alerts::released::{read_released_alerts, released_alerts_file};
 pub use alerts::trial::TEST_TIMEOUT;
+pub use alerts::watchdog::Watchdog;
 pub use alerts::{AlertProtocol, AlertReceiver, receiver_settings, receivers_digest};
 pub use config::{Config, Content, HISTORY_MEMORY_BYTES, HistoryConfig};
 pub use metrics::config::{Metrics, MetricsLevel};

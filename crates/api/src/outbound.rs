@@ -6,12 +6,13 @@ use std::net::SocketAddr;
 use std::time::{Duration, Instant, SystemTime};
 
 use bytes::Bytes;
+use canary_insight::setup::DeliveryFailure;
 use canary_net::connect::{ADDRESSES_MAX, connect_first};
 use canary_net::origin::{DialError, Origin};
 use canary_net::outbound::{self, Proxy};
 use canary_net::tls::Set;
 use canary_net::{Live, LogThrottle, Token, Tokens};
-use http::{HeaderMap, HeaderValue, Request, StatusCode, header};
+use http::{HeaderMap, HeaderValue, Method, Request, StatusCode, header};
 use http_body_util::{BodyExt as _, Full, Limited};
 use tokio::task::JoinHandle;
 use tokio::time::{timeout, timeout_at};
@@ -66,6 +67,16 @@ impl PostError {
     pub(crate) fn later(kind: &str, why: String) -> Self {
         let kind = kind.to_owned();
         Self { kind, why, status: None, is_temporary: true, wait: None, may_be_the_way: true }
+    }
+
+    /// The part that bots publish.
+    pub(crate) fn failure(&self) -> DeliveryFailure {
+        match (self.status, self.kind.as_str()) {
+            (Some(status), _) => DeliveryFailure::Refused(status.as_u16()),
+            (None, "dial") => DeliveryFailure::NoConnection,
+            (None, "token") => DeliveryFailure::Credentials,
+            (None, _) => DeliveryFailure::NoAnswer,
+        }
     }
 
     pub(crate) fn late(timeout: Duration) -> Self {
@@ -195,8 +206,9 @@ impl Link {
     }
 }
 
-/// A request with a body.
+/// A request to a receiver.
 pub(crate) struct Post<'a> {
+    pub(crate) method: Method,
     pub(crate) receiver: &'a Origin,
     /// The first token is sent to the receiver.
     pub(crate) credentials: &'a Tokens,
@@ -321,7 +333,8 @@ impl Post<'_> {
     ) -> Result<Delivered, PostError> {
         let receiver = self.receiver;
         let (target, login) = outbound::request_target(receiver, proxy);
-        let mut request = Request::post(target).header(header::HOST, receiver.authority());
+        let request = Request::builder().method(&self.method).uri(target);
+        let mut request = request.header(header::HOST, receiver.authority());
         if let Some(headers) = request.headers_mut() {
             headers.extend(self.headers.clone());
             headers.extend(login.map(|value| (header::PROXY_AUTHORIZATION, value)));

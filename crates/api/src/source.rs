@@ -9,7 +9,9 @@ use canary_core::{Detail, MemberView, NoTrace, NodeName, NotRemoved, Route, Snap
 use canary_history::{Minute, Record, StoredEvent, Summary, Wanted};
 use canary_insight::setup::DeliveryFailure;
 use canary_insight::silences::Silence;
-use canary_insight::{AlertCounts, AlertOverview, Answer, Assessment, MessageRecord, Request};
+use canary_insight::{
+    AlertCounts, AlertOverview, Answer, Assessment, MessageRecord, Request, WatchdogState,
+};
 use canary_net::Boxed;
 
 use crate::permit::Permit;
@@ -85,6 +87,19 @@ pub trait Source: Send + Sync + 'static {
     /// See [`canary_insight::Monitor::new_messages`].
     fn new_messages(&self, _cursor: &mut u64) -> Vec<MessageRecord> {
         Vec::new()
+    }
+
+    /// See [`canary_insight::Monitor::is_watchdog_due`].
+    fn is_watchdog_due(&self, _url: u64) -> bool {
+        false
+    }
+
+    /// See [`canary_insight::Monitor::record_watchdog_call`].
+    fn record_watchdog_call(&self, _failure: Option<DeliveryFailure>) {}
+
+    /// See [`canary_insight::Monitor::watchdog_state`].
+    fn watchdog_state(&self) -> WatchdogState {
+        WatchdogState::default()
     }
 
     /// Compares the files of this bot with the settings in force.

@@ -282,7 +282,7 @@ impl Api {
             tokens: Live::new(Tokens::new([Token::new(TOKEN).unwrap()])),
             ..Guard::default()
         };
-        let config = Config { guard, content, version: "1.2.3" };
+        let config = Config::new(guard, content, "1.2.3");
         let journal = Arc::new(Journal::default());
         let source = Arc::clone(&mesh) as Arc<dyn Source>;
         let parts = Parts::new(config, source, Arc::clone(&journal), Arc::default());

@@ -162,7 +162,8 @@ async fn run_at(
     let hangup = signal(SignalKind::hangup()).map_err(DaemonError::Signal)?;
     let (mode, client_auth) = (settings.tls.mode, settings.tls.client_auth);
     let again = settings.clone();
-    let (secrets, guards, Receivers { pushes, alerts, checks_trusted }) = Secrets::load(&settings)?;
+    let (secrets, guards, Receivers { pushes, alerts, watchdog, checks_trusted }) =
+        Secrets::load(&settings)?;
     let has_mesh_token = !guards.mesh.tokens.get().is_empty();
     let address = settings.api_listen;
     let api = canary_net::bind(address).map_err(|source| DaemonError::Api { address, source })?;
@@ -213,11 +214,11 @@ async fn run_at(
     let stop = CancellationToken::new();
     let (reviews, reviewing) = setup::follow(bot.reader(), &again, guards.clone(), files);
     run_apart("settings", stop.clone().run_until_cancelled_owned(reviewing))?;
+    let content = Content { pushes, alerts, operators: guards.operators, ..settings.content };
     let serving = api_source::serve_with_reviews(
         bot.reader(),
         api,
-        guards.api,
-        Content { pushes, alerts, operators: guards.operators, ..settings.content },
+        canary_api::Config { guard: guards.api, content, watchdog, version: crate::VERSION },
         Some(reviews),
         further,
         stop.clone(),

@@ -102,6 +102,7 @@ pub(crate) struct Settings {
     pub(crate) destinations: Vec<Destination>,
     /// Where alerts are sent, with the credentials for it.
     pub(crate) alerts: Option<(AlertReceiver, TokenSource)>,
+    pub(crate) watchdog: Option<canary_api::Watchdog>,
     /// Services outside the mesh that this bot measures.
     pub(crate) checks: Vec<CheckSetting>,
     /// Which nodes must reach each other, and which must not.
@@ -227,11 +228,13 @@ impl Settings {
         );
         let content = parser.content();
         let (destinations, alerts) = (parser.destinations(), parser.alerts());
+        let watchdog = parser.watchdog();
         let rules = parser.rules();
         let networks = parser.networks();
         let checks = parser.checks();
         let is_secure = destinations.iter().any(|receiver| receiver.origin.is_secure())
             || checks.iter().filter_map(CheckSetting::check).any(Check::is_secure)
+            || watchdog.as_ref().is_some_and(|watchdog| watchdog.url.is_secure())
             || alerts.iter().flat_map(|(first, _)| first.all()).any(|one| one.url().is_secure());
         let push_trust = parser.push_trust(is_secure);
         let protocol = parser.choice("mesh-protocol", |value| value.parse().ok());
@@ -283,6 +286,7 @@ impl Settings {
                 content,
                 destinations,
                 alerts,
+                watchdog,
                 checks,
                 rules,
                 networks,

@@ -20,6 +20,7 @@
 //! | `turn`, `sender` | which bot sends, and its attempts |
 //! | `outbox` | all of this for one receiver, with its file |
 //! | `journal`, `reasons`, `overview` | who was told, and why others were not |
+//! | `watchdog` | the calls to an outside service, which pages if they stop |
 
 mod alert;
 mod cases;
@@ -56,6 +57,7 @@ mod turn;
 mod undiagnosed;
 mod victim;
 mod watch;
+mod watchdog;
 
 use std::cmp::Reverse;
 
@@ -83,6 +85,8 @@ pub use self::sender::{Answer, Request, Undelivered};
 pub use self::share::RECEIVERS_MAX;
 use self::share::Share;
 pub use self::victim::Victim;
+pub(crate) use self::watchdog::Watchdog;
+pub use self::watchdog::{WatchdogCall, WatchdogState};
 use crate::types::assessment::Assessment;
 use crate::types::deliveries::DeliveryEntry;
 use crate::types::facts::setup::DeliveryFailure;
@@ -212,6 +216,11 @@ impl Alerts {
         AlertOverview::new(&self.outboxes, self.journal.messages(), snapshot, assessment)
     }
 
+    /// Whether any receiver has lacked a critical message for minutes.
+    pub(crate) fn is_overdue(&self, now: Time) -> bool {
+        self.outboxes.iter().any(|outbox| outbox.scheduler.is_overdue(now))
+    }
+
     pub(crate) fn counts(&self) -> AlertCounts {
         let mut counts = AlertCounts::default();
         for Outbox { sender, scheduler, .. } in &self.outboxes {
@@ -269,7 +278,8 @@ impl Alerts {
     }
 
     fn delivery_entry(&self, now: Time) -> DeliveryEntry {
-        let mut entry = DeliveryEntry::default();
+        let mut entry =
+            DeliveryEntry { is_overdue: self.is_overdue(now), ..DeliveryEntry::default() };
         for Outbox { sender, scheduler, .. } in &self.outboxes {
             entry.failure = entry.failure.or(sender.failure);
             entry.failures.extend(sender.failure.map(|how| (scheduler.share.position, how)));

@@ -64,6 +64,7 @@ pub use alerts::{
     AlertCounts, AlertFilter, AlertLabels, AlertOverview, AlertScheduler, AlertState, Answer,
     Copies, Cover, Decision, DueAlert, Exception, MessageKind, RECEIVERS_MAX, Reason, Receiver,
     ReceiverState, ReleasedAlerts, Request, RoutedAlert, Undelivered, UnsentFault, Victim, Wait,
+    WatchdogCall, WatchdogState,
 };
 pub use conclude::{declared, setup, silences};
 pub use find::{cluster, links, pulse, reach, restarts, roll};

@@ -6,7 +6,8 @@
 //! 2. It calls [`Monitor::observe`] about once a second, and shows the result.
 //! 3. Once a second and after each answer, it asks for the [`Monitor::next_request`] of each
 //!    receiver. It carries that out, and passes the result to [`Monitor::answer`].
-//! 4. After each of these calls, it carries out [`Monitor::take_outputs`].
+//! 4. If it has a watchdog, it asks [`Monitor::is_watchdog_due`] every few seconds.
+//! 5. After each of these calls, it carries out [`Monitor::take_outputs`].
 
 mod lists;
 pub mod networks;
@@ -24,7 +25,8 @@ pub use self::networks::NetworkSetting;
 use self::networks::Networks;
 use self::publisher::{Listing, Publisher};
 use crate::alerts::{
-    AlertCounts, AlertOverview, Alerts, Answer, Decision, Inputs, Receiver, ReleasedAlerts, Request,
+    AlertCounts, AlertOverview, Alerts, Answer, Decision, Inputs, Receiver, ReleasedAlerts,
+    Request, Watchdog, WatchdogCall, WatchdogState,
 };
 use crate::conclude::silences::Silence;
 use crate::find::networks::MainNetwork;
@@ -56,6 +58,7 @@ pub struct Monitor {
     restarts: RestartList,
     losses: LossList,
     alerts: Alerts,
+    watchdog: Option<Watchdog>,
     /// The input of the alerts.
     latest: Option<Arc<Assessment>>,
     /// The latest order for each network. `None` stands for the main one.
@@ -76,6 +79,7 @@ impl Monitor {
             restarts: RestartList::default(),
             losses: LossList::default(),
             alerts: Alerts::new(receivers),
+            watchdog: None,
             latest: None,
             searches: BTreeMap::new(),
             outputs: Vec::new(),
@@ -255,6 +259,31 @@ impl Monitor {
     /// The counters of the messages.
     pub fn alert_counts(&self) -> AlertCounts {
         self.alerts.counts()
+    }
+}
+
+/// The watchdog.
+impl Monitor {
+    /// Whether this bot has to call the URL now. `url` identifies it among the bots.
+    pub fn is_watchdog_due(&mut self, url: u64, main: &Snapshot) -> bool {
+        let Some(assessment) = &self.latest else { return false };
+        let now = main.now.time;
+        let watchdog =
+            self.watchdog.get_or_insert_with(|| Watchdog::new(url, now, &mut self.outputs));
+        watchdog.is_due(main, assessment, self.alerts.is_overdue(now))
+    }
+
+    /// Takes the result of that call.
+    pub fn record_watchdog_call(&mut self, failure: Option<DeliveryFailure>, main: &Snapshot) {
+        if let Some(watchdog) = &mut self.watchdog {
+            let call = WatchdogCall { caller: main.me.name.clone(), at: main.now.time, failure };
+            self.outputs.extend(watchdog.record(call));
+        }
+    }
+
+    /// The calls of all bots with the same URL.
+    pub fn watchdog_state(&self) -> WatchdogState {
+        self.watchdog.as_ref().map(|watchdog| watchdog.state.clone()).unwrap_or_default()
     }
 }
 

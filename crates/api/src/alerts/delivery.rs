@@ -106,6 +106,7 @@ impl AlertReceiver {
         }
         let is_alertmanager = self.protocol == AlertProtocol::Alertmanager;
         let post = Post {
+            method: http::Method::POST,
             receiver: &self.request_url(),
             credentials: &tokens,
             tls: &self.tls,
@@ -139,7 +140,7 @@ impl AlertReceiver {
 }
 
 /// Whether the body of an answer with a status 2xx reports an error. Several chat tools answer so.
-fn reports_error(body: &[u8]) -> bool {
+pub(super) fn reports_error(body: &[u8]) -> bool {
     let Ok(Value::Object(fields)) = serde_json::from_slice(body) else {
         // A connector of Teams
         return body.starts_with(b"Webhook message delivery failed");

@@ -9,6 +9,7 @@ use tokio::sync::Semaphore;
 
 use super::message::{self, Reporter};
 use super::receiver::{AlertProtocol, AlertReceiver};
+use super::watchdog::Watchdog;
 use crate::json::ReceiverTest;
 use crate::outbound::{Delivered, Link, PostError};
 use crate::state::Api;
@@ -88,13 +89,14 @@ impl AlertReceiver {
 #[derive(Debug)]
 pub(crate) struct Receivers {
     pub(crate) all: Option<AlertReceiver>,
+    pub(crate) watchdog: Option<Watchdog>,
     /// Allows one test at a time.
     pub(crate) tests: Semaphore,
 }
 
 impl Receivers {
-    pub(crate) fn new(all: Option<AlertReceiver>) -> Self {
-        Self { all, tests: Semaphore::new(1) }
+    pub(crate) fn new(all: Option<AlertReceiver>, watchdog: Option<Watchdog>) -> Self {
+        Self { all, watchdog, tests: Semaphore::new(1) }
     }
 
     /// The name of each by its position. URLs that differ only in their secrets get their numbers in
@@ -132,7 +134,7 @@ async fn test_one(api: &Api, receiver: &AlertReceiver, position: usize) -> Recei
     let sending = receiver.send_tests(&me.mesh, &me.name, api.version);
     let result = tokio::time::timeout(TEST_TIMEOUT, sending).await;
     let result = result.unwrap_or_else(|_| Err(PostError::late(TEST_TIMEOUT)));
-    api.source.record_alert_test(position, result.as_ref().err().map(super::failure_of));
+    api.source.record_alert_test(position, result.as_ref().err().map(PostError::failure));
     ReceiverTest::of(receiver, result.map_err(|problem| problem.why))
 }
 

@@ -13,6 +13,8 @@ pub struct Alerts {
     pub messages: Vec<AlertMessage>,
     /// Whether no bot with a receiver has a data directory, so that a restart of all loses the record.
     pub is_volatile: bool,
+    /// Null if the answering bot has no `--watchdog-url`.
+    pub watchdog: Option<WatchdogCalls>,
 }
 
 impl Alerts {
@@ -96,4 +98,20 @@ pub struct AlertMessage {
     pub since: String,
     /// The ids of up to eight incidents that it is about.
     pub incidents: Vec<String>,
+}
+
+/// The calls of the outside service that pages if they stop.
+#[derive(Clone, Debug, Deserialize, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct WatchdogCalls {
+    /// Its URL without the secret parts.
+    pub url: String,
+    /// `starting`, `ok`, `failing`, or `stopped` because a critical message is overdue.
+    pub state: String,
+    /// The state in words.
+    pub summary: String,
+    /// The bot that made the latest call.
+    pub caller: Option<String>,
+    /// When it did that.
+    pub called_at: Option<String>,
 }

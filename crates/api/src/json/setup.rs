@@ -23,6 +23,8 @@ pub struct Setup {
     pub node: String,
     /// A digest of its receivers of alerts, with their options. 0 if it has none.
     pub receivers_digest: u32,
+    /// A digest of its `--watchdog-url`. Null if it has none.
+    pub watchdog_digest: Option<u32>,
     /// Its configuration file. Null if it has none.
     pub config_file: Option<String>,
     /// Whether its files have other settings than those in force.
@@ -54,6 +56,8 @@ impl Setup {
 pub struct AlertTest {
     /// One result for each receiver of the answering bot.
     pub receivers: Vec<ReceiverTest>,
+    /// The result of one call of its `--watchdog-url`. Null if it has none.
+    pub watchdog: Option<ReceiverTest>,
 }
 
 #[derive(Debug, Deserialize, Serialize)]

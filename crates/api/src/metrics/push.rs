@@ -267,6 +267,7 @@ async fn send(
 ) -> Result<u64, PostError> {
     let Push { receiver, credentials, tls, protocol, .. } = push;
     let mut post = Post {
+        method: http::Method::POST,
         receiver,
         credentials: &credentials.get(),
         tls,

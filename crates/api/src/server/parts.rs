@@ -28,7 +28,7 @@ impl Parts {
         live: Arc<Live>,
         port: Arc<Stats>,
     ) -> Self {
-        let Config { guard, content, version } = config;
+        let Config { guard, content, watchdog, version } = config;
         let Content { metrics, operators, page: has_page, pins, pushes, alerts, history: _ } =
             content;
         let requests = Requests::default();
@@ -41,6 +41,6 @@ impl Parts {
             pushes: pushes.iter().map(|push| Arc::new(Counts::new(push.protocol))).collect(),
             sends_alerts: alerts.is_some(),
         });
-        Self { api, exporter, live, receivers: Arc::new(Receivers::new(alerts)) }
+        Self { api, exporter, live, receivers: Arc::new(Receivers::new(alerts, watchdog)) }
     }
 }

@@ -111,6 +111,7 @@ pub async fn serve(
     // Only the main network sends metrics and alerts.
     let mut silent = config.clone();
     (silent.content.pushes, silent.content.alerts) = (Vec::new(), None);
+    silent.watchdog = None;
     let parts = start(config, source);
     let mut pushing = tokio::task::JoinSet::new();
     for (push, counts) in pushes.into_iter().zip(parts.exporter.pushes.iter()) {
@@ -130,6 +131,10 @@ pub async fn serve(
             stop.clone(),
         ));
         pushing.spawn(alerts);
+    }
+    if let Some(watchdog) = parts.receivers.watchdog.clone() {
+        let calls: Boxed<_> = Box::pin(watchdog.run(Arc::clone(&parts.api), stop.clone()));
+        pushing.spawn(calls);
     }
     let main = router(parts);
     let routes = |(name, network)| match network {

@@ -6,11 +6,15 @@ use std::sync::Arc;
 
 use axum::extract::State;
 use axum::{Extension, Json};
+use canary_core::Now;
 use canary_insight::setup::is_ledger_volatile;
-use canary_insight::{AlertOverview, AlertState, Effect, MessageRecord};
+use canary_insight::{AlertOverview, AlertState, Effect, MessageRecord, WatchdogState};
 
 use crate::alerts::trial::Receivers;
-use crate::json::{AlertMessage, Alerts, Event, FailedDelivery, OpenAlert, ReceiverAlerts, time};
+use crate::alerts::watchdog::Watchdog;
+use crate::json::{
+    AlertMessage, Alerts, Event, FailedDelivery, OpenAlert, ReceiverAlerts, WatchdogCalls, time,
+};
 use crate::source::Source;
 use crate::state::Api;
 
@@ -46,6 +50,10 @@ pub(super) async fn alerts(
         receivers,
         messages: overview.messages.iter().map(|of| message(of, &overview, &names)).collect(),
         is_volatile: is_ledger_volatile(&snapshot, has_directory),
+        watchdog: own
+            .watchdog
+            .as_ref()
+            .map(|of| calls(of, api.source.watchdog_state(), snapshot.now)),
     })
 }
 
@@ -107,5 +115,34 @@ fn message(record: &MessageRecord, overview: &AlertOverview, names: &[String]) -
         at: time(record.at),
         since: time(record.since),
         incidents: record.incidents.iter().map(ToString::to_string).collect(),
+    }
+}
+
+fn calls(Watchdog { url, .. }: &Watchdog, calls: WatchdogState, now: Now) -> WatchdogCalls {
+    let (state, summary) = match (&calls.stopped_by, &calls.latest) {
+        (Some(node), _) => (
+            "stopped",
+            format!(
+                "{url} is not called, because {node} has had a critical alert for five minutes that no bot could deliver"
+            ),
+        ),
+        (None, None) => ("starting", format!("no bot has called {url} yet")),
+        (None, Some(call)) => {
+            let text =
+                format!("{} called {url} {} s ago", call.caller, now.time.since(call.at).as_secs());
+            match call.failure {
+                Some(failure) => {
+                    ("failing", format!("{text}, and that failed ({})", failure.describe()))
+                }
+                None => ("ok", text),
+            }
+        }
+    };
+    WatchdogCalls {
+        url: url.to_string(),
+        state: state.to_owned(),
+        summary,
+        caller: calls.latest.as_ref().map(|call| call.caller.to_string()),
+        called_at: calls.latest.map(|call| time(now.wall.back(now.time.since(call.at)))),
     }
 }

@@ -5,11 +5,13 @@ use std::sync::Arc;
 
 use axum::extract::{ConnectInfo, State};
 use axum::{Extension, Json};
+use futures_util::future::OptionFuture;
 use http::{HeaderMap, StatusCode};
 
 use super::Problem;
 use crate::alerts::receivers_digest;
 use crate::alerts::trial::Receivers;
+use crate::alerts::watchdog::Watchdog;
 use crate::json::{AlertTest, Setup, TokenGroup};
 use crate::state::Api;
 use crate::token::is_operator;
@@ -35,6 +37,7 @@ pub(super) async fn setup(
         mesh_tokens,
         node: snapshot.me.name.to_string(),
         receivers_digest: receivers_digest(receivers.all.as_ref()),
+        watchdog_digest: receivers.watchdog.as_ref().map(Watchdog::digest),
         config_file: files.path,
         needs_restart: files.needs_restart,
         errors: files.errors,
@@ -43,6 +46,7 @@ pub(super) async fn setup(
 
 /// Lets the answering bot send a test alert and its end to each of its receivers.
 ///
+/// It also calls its watchdog once.
 /// A request from another host needs a token from `--operator-token-file`. The answer takes up to
 /// 100 seconds.
 #[cfg_attr(test, utoipa::path(
@@ -68,7 +72,9 @@ pub(super) async fn test_alert(
     let Ok(_only_test) = receivers.tests.try_acquire() else {
         return Err(Problem::new(StatusCode::CONFLICT, "another test is running; try again later"));
     };
-    Ok(Json(AlertTest { receivers: receivers.test(&api).await }))
+    let call = OptionFuture::from(receivers.watchdog.as_ref().map(|of| of.test(api.version)));
+    let (receivers, watchdog) = tokio::join!(receivers.test(&api), call);
+    Ok(Json(AlertTest { receivers, watchdog }))
 }
 
 /// Whether the client has an address of this host, and does not say that it is a proxy.

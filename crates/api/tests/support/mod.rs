@@ -67,7 +67,7 @@ pub fn serve(shown: Arc<Shown>) -> SocketAddr {
                 tokens: Live::new(Tokens::new([Token::new(TOKEN).unwrap()])),
                 ..Guard::default()
             };
-            let config = Config { guard, content: Content::default(), version: "0" };
+            let config = Config::new(guard, Content::default(), "0");
             canary_api::serve(listener, config, shown, CancellationToken::new()).await;
         });
     });

@@ -121,7 +121,9 @@ fn write_tables(alerts: &Alerts, out: &mut impl Write) -> io::Result<()> {
             writeln!(out)?;
         }
     }
-    Ok(())
+    let watchdog =
+        alerts.watchdog.as_ref().map_or("this bot has no --watchdog-url", |of| &of.summary);
+    writeln!(out, "Watchdog: {}.", printable(watchdog))
 }
 
 fn summary(

@@ -117,14 +117,14 @@ fn doctor() -> Command {
 fn alerting() -> Command {
     group("alert", "Show who was told about each fault, or test the receivers").subcommand(super::alerts::list_command()).subcommand(
         Command::new("test")
-            .about("Let the running bot send a test alert and its end to each of its receivers")
+            .about("Let the running bot send a test alert and its end to each of its receivers, and call its watchdog")
             .arg(
                 option("server", "URL", "API of the bot that sends the test [default: the bot on this host]")
                     .env("CANARY_SERVER"),
             )
             .args(settings())
             .after_help(
-                "With --alert-url, or if no bot runs here, this command sends the test itself. \
+                "With --alert-url or --watchdog-url, or if no bot runs here, this command sends the test itself. \
                  It reads the same flags, variables and files as the bot.\n\
                      Exit codes: 0 the receivers accepted the alert, 1 one did not or the bot needs a restart, \
                      2 usage or configuration error.",

@@ -6,7 +6,7 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use canary_api::json::{AlertTest, ReceiverTest, Setup};
-use canary_api::{AlertReceiver, TEST_TIMEOUT, receivers_digest};
+use canary_api::{AlertReceiver, TEST_TIMEOUT, Watchdog, receivers_digest};
 use clap::ArgMatches;
 
 use super::invocation::{FAILED, chosen, drive, print, refuse, request, server};
@@ -22,7 +22,8 @@ use crate::settings::sources::{Given, Origin, SettingError, Sources};
 use crate::text::printable;
 
 /// A test with one of these flags is not about the running bot.
-const RECEIVER_SETTINGS: [&str; 3] = ["alert-url", "alert-token-file", "push-ca-cert-path"];
+const RECEIVER_SETTINGS: [&str; 4] =
+    ["alert-url", "watchdog-url", "alert-token-file", "push-ca-cert-path"];
 /// The bot gives up a test before this command does.
 const ANSWER_TIMEOUT: Duration = TEST_TIMEOUT.saturating_add(Duration::from_secs(10));
 
@@ -68,7 +69,14 @@ fn is_for_another_bot(sources: &Sources, settings: Option<&Settings>, setup: &Se
     let has_other_file = sources.get("config").is_some() && !is_file_of(sources, setup);
     let has_other_variable = sources.get("alert-url").is_some_and(of_shell)
         && receivers_digest(here) != setup.receivers_digest;
-    has_other_file || has_other_variable
+    let tries_watchdog =
+        sources.get("watchdog-url").is_some_and(of_shell) && has_other_watchdog(settings, setup);
+    has_other_file || has_other_variable || tries_watchdog
+}
+
+fn has_other_watchdog(settings: Option<&Settings>, setup: &Setup) -> bool {
+    let here = settings.and_then(|settings| settings.watchdog.as_ref()).map(Watchdog::digest);
+    here.is_some() && here != setup.watchdog_digest
 }
 
 /// Whether a bot was started with the file of these settings.
@@ -87,7 +95,8 @@ fn test_at(
 ) -> Result<ExitCode, RunError> {
     let node = printable(&setup.node);
     let here = settings.and_then(|settings| settings.alerts.as_ref()).map(|(all, _)| all);
-    let differs = here.is_some() && receivers_digest(here) != setup.receivers_digest;
+    let has_other_receivers = here.is_some() && receivers_digest(here) != setup.receivers_digest;
+    let differs = has_other_receivers || has_other_watchdog(settings, setup);
     let problem = match (&setup.errors[..], differs, setup.needs_restart) {
         ([first, ..], ..) => Some(format!(
             "the settings of {node} have changed, and its bot would not start with them: {}",
@@ -101,7 +110,7 @@ fn test_at(
         )),
         _ => None,
     };
-    if setup.receivers_digest == 0 {
+    if setup.receivers_digest == 0 && setup.watchdog_digest.is_none() {
         let Some(problem) = problem else {
             let words = format!("the bot {node} has no receiver of alerts; give it --alert-url");
             return Ok(refuse(&[SettingError(words)]));
@@ -110,8 +119,8 @@ fn test_at(
         return Ok(ExitCode::from(FAILED));
     }
     let server = server.with_timeout(ANSWER_TIMEOUT);
-    let AlertTest { receivers } = request(server.post("/api/v2/alerts/test"))?;
-    let has_all_accepted = show(&receivers)?;
+    let tests = request(server.post("/api/v2/alerts/test"))?;
+    let has_all_accepted = show(&tests)?;
     log::say(format!("canary-bot: the running bot {node} has sent the test"));
     if let Some(problem) = &problem {
         log::say(format!("canary-bot: {problem}"));
@@ -124,10 +133,12 @@ fn test_at(
 }
 
 fn has_secret_file(settings: &Settings) -> bool {
-    settings.alerts.as_ref().is_some_and(|(receivers, token)| {
-        let mut urls = receivers.all().map(AlertReceiver::url);
-        token.file.is_some() || urls.any(|url| url.option("token-file").is_some())
-    })
+    let watchdog = settings.watchdog.as_ref().and_then(|of| of.url.option("token-file"));
+    watchdog.is_some()
+        || settings.alerts.as_ref().is_some_and(|(receivers, token)| {
+            let mut urls = receivers.all().map(AlertReceiver::url);
+            token.file.is_some() || urls.any(|url| url.option("token-file").is_some())
+        })
 }
 
 /// Sends the test from this process, and says `why`.
@@ -140,15 +151,18 @@ fn test_here(
         Err(problems) => return Ok(refuse(&problems)),
     };
     let (.., receivers) = Secrets::load(&settings)?;
-    let Some(receivers) = receivers.alerts else {
+    if receivers.alerts.is_none() && receivers.watchdog.is_none() {
         let words = format!("{why}, and the settings have no receiver of alerts; give --alert-url");
         return Ok(refuse(&[SettingError(words)]));
-    };
+    }
     let (mesh, name) = (&settings.config.mesh_name, &settings.name);
-    let mut tests = Vec::new();
-    for receiver in receivers.all() {
+    let mut tests = AlertTest { receivers: Vec::new(), watchdog: None };
+    for receiver in receivers.alerts.iter().flat_map(AlertReceiver::all) {
         let result = drive(async { Ok(receiver.test(mesh, name, crate::VERSION).await) })?;
-        tests.push(ReceiverTest::of(receiver, result));
+        tests.receivers.push(ReceiverTest::of(receiver, result));
+    }
+    if let Some(watchdog) = &receivers.watchdog {
+        tests.watchdog = Some(drive(async { Ok(watchdog.test(crate::VERSION).await) })?);
     }
     let has_all_accepted = show(&tests)?;
     log::say(format!(
@@ -158,7 +172,7 @@ fn test_here(
 }
 
 /// Prints the answers, and returns whether all receivers have accepted the test.
-fn show(tests: &[ReceiverTest]) -> Result<bool, RunError> {
+fn show(AlertTest { receivers: tests, watchdog }: &AlertTest) -> Result<bool, RunError> {
     for (ReceiverTest { receiver, answers, problem }, number) in tests.iter().zip(1..) {
         let mut url = printable(receiver);
         // The path of a URL may be a secret, and is not shown.
@@ -175,7 +189,18 @@ fn show(tests: &[ReceiverTest]) -> Result<bool, RunError> {
             ));
         }
     }
-    Ok(tests.iter().all(|test| test.problem.is_none()))
+    if let Some(ReceiverTest { receiver, answers, problem }) = watchdog {
+        let name = format!("the watchdog {}", printable(receiver));
+        match problem {
+            Some(why) => {
+                log::say(format!("canary-bot: {name} did not accept a call: {}", printable(why)));
+            }
+            None => print(|out| {
+                writeln!(out, "{name} accepted a call: {}", printable(&answers.concat()))
+            })?,
+        }
+    }
+    Ok(tests.iter().chain(watchdog).all(|test| test.problem.is_none()))
 }
 
 /// Ends the check of valid settings. If it `asks` the running bot, that one may still refuse them.

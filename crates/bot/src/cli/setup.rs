@@ -23,9 +23,10 @@ use crate::text::{rule_flag, shell_quoted};
 
 /// The settings that differ between hosts, that a host needs in order to join, or that all hosts
 /// should share.
-const SETTINGS: [&str; 19] = [
+const SETTINGS: [&str; 20] = [
     "alert-url",
     "alert-token-file",
+    "watchdog-url",
     "remote-write-url",
     "remote-write-token-file",
     "otlp-url",

@@ -74,6 +74,8 @@ fn shown(flag: &Flag, given: &Given) -> String {
         // The path of a webhook is a secret.
         _ if flag.name == "alert-url" => AlertReceiver::new(value)
             .map_or_else(|_| HIDDEN.to_owned(), |receiver| receiver.url().to_string()),
+        _ if flag.name == "watchdog-url" => canary_api::Watchdog::new(value)
+            .map_or_else(|_| HIDDEN.to_owned(), |watchdog| watchdog.url.to_string()),
         // Without a scheme this is no URL, but it may still contain a password.
         "URL" if !value.contains("://") => HIDDEN.to_owned(),
         _ => without_password(value),

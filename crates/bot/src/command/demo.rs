@@ -169,8 +169,7 @@ async fn start(
         bot.reader(),
         explained.clone(),
         api,
-        guard,
-        content,
+        canary_api::Config::new(guard, content, crate::VERSION),
         None,
         stop.clone(),
     ));

@@ -5,8 +5,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use canary_api::{
-    Content, DetailFuture, FileReview, HistoryConfig, HistoryState, Messages, NetworkSource,
-    PeerMark, Recalled, Recalling, Removing, Routing, Source, Summarizing, Transport,
+    Config, Content, DetailFuture, FileReview, HistoryConfig, HistoryState, Messages,
+    NetworkSource, PeerMark, Recalled, Recalling, Removing, Routing, Source, Summarizing,
+    Transport,
 };
 use canary_core::{MemberView, NodeName, NotRemoved, Snapshot};
 use canary_history::{Minute, StoredEvent, Summary, Wanted};
@@ -15,7 +16,7 @@ use canary_insight::roll::NETWORKS_MAX;
 use canary_insight::setup::DeliveryFailure;
 use canary_insight::silences::Silence;
 use canary_insight::{
-    AlertCounts, AlertOverview, Answer, Assessment, MessageRecord, Monitor, Request,
+    AlertCounts, AlertOverview, Answer, Assessment, MessageRecord, Monitor, Request, WatchdogState,
 };
 use canary_net::{Boxed, Guard};
 use canary_node::{Direction, Kind, Reader};
@@ -39,15 +40,15 @@ pub async fn serve_api(
     content: Content,
     stop: CancellationToken,
 ) {
-    serve_with_reviews(reader, listener, guard, content, None, Vec::new(), stop).await;
+    let config = Config::new(guard, content, crate::VERSION);
+    serve_with_reviews(reader, listener, config, None, Vec::new(), stop).await;
 }
 
 /// Like [`serve_api`], for a bot that may have configuration files and further networks.
 pub(crate) async fn serve_with_reviews(
     reader: Reader,
     listener: std::net::TcpListener,
-    guard: Guard,
-    content: Content,
+    config: Config,
     reviews: Option<Reviews>,
     further: Vec<Further>,
     stop: CancellationToken,
@@ -62,8 +63,8 @@ pub(crate) async fn serve_with_reviews(
                 return;
             }
         };
-    let (explained, explaining) = explain(reader.clone(), further, &content, stop.clone());
-    let serving = serve(reader, explained, listener, guard, content, reviews, stop.clone());
+    let (explained, explaining) = explain(reader.clone(), further, &config.content, stop.clone());
+    let serving = serve(reader, explained, listener, config, reviews, stop.clone());
     tokio::pin!(serving);
     tokio::select! {
         () = &mut serving => return,
@@ -84,11 +85,11 @@ pub(crate) async fn serve(
     reader: Reader,
     explained: Explained,
     listener: TcpListener,
-    guard: Guard,
-    content: Content,
+    config: Config,
     reviews: Option<Reviews>,
     stop: CancellationToken,
 ) {
+    let Config { guard, content, .. } = &config;
     let driver = Arc::clone(&explained.driver);
     let facts = kept::follow(reader.clone(), guard.tls.clone(), driver.files.clone());
     let mut source = ReaderSource::new(reader, explained, &content.history);
@@ -113,7 +114,6 @@ pub(crate) async fn serve(
         tasks.spawn(Arc::clone(archive).complete_copies());
         tasks.spawn(Arc::clone(archive).restore());
     }
-    let config = canary_api::Config { guard, content, version: crate::VERSION };
     tokio::select! {
         () = canary_api::serve(listener, config, Arc::new(source), stop) => {}
         // None of them ends unless it fails.
@@ -280,6 +280,18 @@ impl Source for ReaderSource {
 
     fn new_messages(&self, cursor: &mut u64) -> Vec<MessageRecord> {
         self.explained.driver.read(|monitor| monitor.new_messages(cursor))
+    }
+
+    fn is_watchdog_due(&self, url: u64) -> bool {
+        self.explained.driver.call(|monitor, main| monitor.is_watchdog_due(url, main))
+    }
+
+    fn record_watchdog_call(&self, failure: Option<DeliveryFailure>) {
+        self.explained.driver.call(|monitor, main| monitor.record_watchdog_call(failure, main));
+    }
+
+    fn watchdog_state(&self) -> WatchdogState {
+        self.explained.driver.read(Monitor::watchdog_state)
     }
 
     fn review_files(&self) -> Boxed<FileReview> {

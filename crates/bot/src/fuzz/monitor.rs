@@ -167,6 +167,10 @@ impl Driver {
             further.insert(FURTHER_NETWORK.to_owned(), Arc::new(network.publish(self.now)));
         }
         self.effects.observations.push(self.monitor.observe(&main, &further));
+        if self.monitor.is_watchdog_due(1, &main) {
+            self.monitor.record_watchdog_call(self.answer.err().map(|of| of.failure), &main);
+        }
+        self.monitor.alert_overview(&main);
         for receiver in 0..receivers().len() {
             while let Some(request) = self.monitor.next_request(receiver, &main, &further) {
                 if let Request::Send(message) = request {

@@ -259,6 +259,13 @@ pub(crate) const FLAGS: &[Flag] = &[
         "File with the credentials for the first --alert-url: a bearer token, or USER:PASSWORD",
     ),
     one(
+        "watchdog-url",
+        "URL",
+        "none",
+        "URL of an outside service that pages if it is not called, such as Healthchecks.io, Uptime Kuma or Better Stack. One bot calls it \
+         every minute. Let the service allow five minutes without a call. The URL is a secret: prefer the variable or the file",
+    ),
+    one(
         "tls",
         "MODE",
         "depends on the certificates given",

@@ -4,6 +4,7 @@ use std::ops::RangeInclusive;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use canary_api::Watchdog;
 use canary_net::origin::{Origin, OriginError};
 use canary_net::tls::{Material, Materials, Mode};
 
@@ -130,6 +131,21 @@ impl Parser<'_> {
             Err(why) => self.problem(&given, why),
         }
         Some((receiver, credentials))
+    }
+
+    pub(super) fn watchdog(&mut self) -> Option<Watchdog> {
+        let (given, value) = self.given("watchdog-url")?;
+        let watchdog = Watchdog::new(&value).map_err(|error| match error {
+            OriginError::UserInfo => {
+                format!("{error}; put them into a file, and add #token-file=PATH")
+            }
+            OriginError::Form => format!("it does not work: {}", parse::why_no_url(&value, &error)),
+        });
+        match watchdog.clone().and_then(|watchdog| watchdog.review()) {
+            Ok(warnings) => self.warnings.extend(warnings),
+            Err(why) => self.problem(&given, why),
+        }
+        watchdog.ok()
     }
 
     /// The credentials in `file` for the server at the setting `url`.

@@ -9,7 +9,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::sync::mpsc::{Receiver, TryRecvError, sync_channel};
 use std::time::{Duration, Instant, SystemTime};
 
-use canary_api::{AlertReceiver, Push};
+use canary_api::{AlertReceiver, Push, Watchdog};
 use canary_net::tls::{Materials, PlainText, Set, TlsError};
 use canary_net::{Alarm, Guard, Live, Reloads, Tokens};
 use canary_node::{Check, CheckSetting};
@@ -49,6 +49,7 @@ pub(crate) struct Guards {
 pub(crate) struct Receivers {
     pub(crate) pushes: Vec<Push>,
     pub(crate) alerts: Option<AlertReceiver>,
+    pub(crate) watchdog: Option<Watchdog>,
     /// The authorities to trust at checked URLs.
     pub(crate) checks_trusted: Live<Set>,
 }
@@ -212,7 +213,8 @@ impl Secrets {
         let what = "authorities for checked URLs";
         let checks_trusted = secrets.add_set(what, checks_trust, Materials::load_with_system)?;
 
-        let mut receivers = Receivers { pushes: Vec::new(), alerts: None, checks_trusted };
+        let mut receivers =
+            Receivers { pushes: Vec::new(), alerts: None, watchdog: None, checks_trusted };
         for Destination { protocol, origin, interval, credentials } in &settings.destinations {
             receivers.pushes.push(Push {
                 protocol: *protocol,
@@ -222,14 +224,17 @@ impl Secrets {
                 tls: trusted.clone(),
             });
         }
+        // An authority for an internal server must not stop alerts to a public chat tool.
+        let (what, trust) = ("authorities for receivers of alerts", &settings.push_trust);
+        let is_used = settings.alerts.is_some() || settings.watchdog.is_some();
+        let trusted = match is_used && !trust.ca.is_empty() {
+            true => secrets.add_set(what, trust, Materials::load_with_system)?,
+            false => trusted,
+        };
+        receivers.watchdog =
+            settings.watchdog.clone().map(|of| Watchdog { tls: trusted.clone(), ..of });
         if let Some((receiver, credentials)) = &settings.alerts {
             let tokens = secrets.add_tokens("tokens for the receiver of alerts", credentials)?;
-            // An authority for an internal server must not stop alerts to a public chat tool.
-            let (what, trust) = ("authorities for receivers of alerts", &settings.push_trust);
-            let trusted = match trust.ca.is_empty() {
-                true => trusted,
-                false => secrets.add_set(what, trust, Materials::load_with_system)?,
-            };
             receivers.alerts = Some(receiver.clone().secured(tokens, trusted));
         }
         Ok((secrets, guards, receivers))

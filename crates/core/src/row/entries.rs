@@ -61,6 +61,8 @@ pub enum InnerTopic {
     CheckPaths,
     /// The messages that receivers of alerts have accepted, or never got.
     Messages,
+    /// The latest call of the source to the URL of the watchdog.
+    Watchdog,
 }
 
 impl InnerTopic {

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::time::Duration;
 
 use canary_core::{Time, Wall, stable_hash};
 
@@ -25,11 +26,15 @@ use super::victim::{Victim, VictimId};
 use crate::model::limits::{ALERT_QUIET_MIN, ALERT_TURN};
 use crate::types::incident::{Id, Severity};
 
+/// By then several bots have tried a message, and a receiver has had the time for a restart.
+const OVERDUE_AFTER: Duration = Duration::from_secs(300);
+
 /// The wait of this bot for the message about one victim.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Pending {
     pub(super) turn: Turn,
     pub(super) isolation: Isolation,
+    severity: Severity,
 }
 
 /// The victims that need a message.
@@ -89,7 +94,8 @@ impl News {
             let victim = candidate.case.victim.clone();
             if reason.is_news() {
                 if candidate.case.lasts_at.is_none() {
-                    self.pending.insert(id, Pending { turn, isolation });
+                    let severity = candidate.case.severity;
+                    self.pending.insert(id, Pending { turn, isolation, severity });
                 }
                 news.push(candidate);
             }
@@ -102,6 +108,15 @@ impl News {
     fn first_due(&self, news: &[Candidate]) -> Option<usize> {
         let due = (0..news.len()).filter(|at| self.decisions[&news[*at].id].reason == Reason::Sent);
         due.rev().max_by_key(|at| news[*at].case.severity)
+    }
+
+    /// Whether this bot has tried a critical message that no bot has delivered for minutes.
+    pub(super) fn is_overdue(&self, now: Time) -> bool {
+        self.pending.values().any(|Pending { turn, severity, .. }| {
+            *severity == Severity::Critical
+                && turn.has_failed()
+                && now.since(turn.due_since()) >= OVERDUE_AFTER
+        })
     }
 
     /// Whether a host or check that failed before an alert was sent is about to get its own.

@@ -345,6 +345,10 @@ impl AlertScheduler {
         std::mem::take(&mut self.late.lost)
     }
 
+    pub(super) fn is_overdue(&self, now: Time) -> bool {
+        self.news.is_overdue(now)
+    }
+
     /// The decisions of the latest round.
     pub(super) fn decisions(&self) -> impl Iterator<Item = &Decision> {
         self.news.decisions.values()

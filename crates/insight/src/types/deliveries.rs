@@ -24,6 +24,8 @@ pub(crate) struct DeliveryEntry {
     pub(crate) incidents: BTreeSet<Id>,
     /// The failure of each receiver, by its position. Released bots publish none.
     pub(crate) failures: BTreeMap<u8, DeliveryFailure>,
+    /// Whether a receiver has lacked a critical message for so long that the watchdog must page.
+    pub(crate) is_overdue: bool,
 }
 
 impl DeliveryEntry {
@@ -44,6 +46,7 @@ impl DeliveryEntry {
                 packed.push(*position);
                 put_varint(&mut packed, failure.code().into());
             }
+            packed.push(self.is_overdue.into());
         }
         RowEntry::new(Topic::Deliveries, packed)
     }
@@ -65,6 +68,7 @@ impl DeliveryEntry {
             );
         }
         let waiting = if age < WAITING_MAX { waiting } else { 0 };
-        Some(Self { failure, waiting, incidents, failures })
+        let is_overdue = reader.byte().is_ok_and(|flag| flag != 0);
+        Some(Self { failure, waiting, incidents, failures, is_overdue })
     }
 }

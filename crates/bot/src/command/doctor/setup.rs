@@ -2,7 +2,7 @@
 
 use std::io::{self, Write};
 
-use canary_api::json::{Alerts, Setup, Verdict};
+use canary_api::json::{Alerts, Setup, Verdict, WatchdogCalls};
 
 use super::{FindingWriter, Severity};
 use crate::client::Server;
@@ -50,6 +50,11 @@ impl<W: Write> FindingWriter<'_, W> {
                 forgets dead hosts and open alerts";
             self.warn("alerts", found, "give the bots --data-dir")?;
         }
-        Ok(())
+        let Some(WatchdogCalls { state, summary, .. }) = alerts.watchdog else { return Ok(()) };
+        match state.as_str() {
+            "ok" => self.ok("watchdog", summary),
+            "starting" => self.add(Severity::Note, "watchdog", summary, None),
+            _ => self.warn("watchdog", summary, "run canary-bot alert test on that host"),
+        }
     }
 }

@@ -1,0 +1,123 @@
+//! Calls the URL of an outside service that pages if the calls stop.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use canary_core::stable_hash;
+use canary_net::origin::{Origin, OriginError};
+use canary_net::tls::Set;
+use canary_net::{Alarm, Live, Tokens, outbound};
+use http::{HeaderMap, HeaderValue, Method, StatusCode, header};
+use tokio_util::sync::CancellationToken;
+
+use super::delivery::reports_error;
+use crate::json::ReceiverTest;
+use crate::outbound::{FailureThrottle, Link, Post, PostError};
+use crate::state::Api;
+
+/// Each look reads the rows of all bots.
+const POLL_INTERVAL: Duration = Duration::from_secs(2);
+/// The next bot waits for the result.
+const TIMEOUT: Duration = Duration::from_secs(10);
+
+/// A dead man's switch, such as a check of Healthchecks.io.
+#[derive(Clone, Debug)]
+pub struct Watchdog {
+    /// Its text omits the path, which is a secret.
+    pub url: Origin,
+    /// The settings for `https`.
+    pub tls: Live<Set>,
+}
+
+impl Watchdog {
+    /// Reads a URL, which may end with `#token-file=PATH`.
+    ///
+    /// # Errors
+    ///
+    /// If the text is no URL of an HTTP server.
+    pub fn new(url: &str) -> Result<Self, OriginError> {
+        Ok(Self { url: url.parse::<Origin>()?.with_secret_path(), tls: Live::default() })
+    }
+
+    /// Verifies the options, and returns warnings.
+    ///
+    /// # Errors
+    ///
+    /// If the token file cannot be read.
+    pub fn review(&self) -> Result<Vec<String>, String> {
+        outbound::token(&self.url)?;
+        Ok(outbound::warnings(&self.url, &["token-file"]))
+    }
+
+    /// Identifies the URL without showing it.
+    pub fn digest(&self) -> u32 {
+        stable_hash(self.url.authority().bytes().chain(self.url.path().bytes())) as u32
+    }
+
+    /// Makes one call.
+    pub async fn test(&self, version: &str) -> ReceiverTest {
+        let result = self.call(version, &mut Link::default()).await;
+        ReceiverTest {
+            receiver: self.url.to_string(),
+            answers: result.iter().map(ToString::to_string).collect(),
+            problem: result.err().map(|problem| problem.why),
+        }
+    }
+
+    /// Makes the calls of this bot until `stop`.
+    pub(crate) async fn run(self, api: Arc<Api>, stop: CancellationToken) {
+        stop.run_until_cancelled(self.call_in_turn(&api)).await;
+    }
+
+    async fn call_in_turn(&self, api: &Api) {
+        let mut link = Link::default();
+        let mut alarm = Alarm::default();
+        let mut throttle = FailureThrottle::default();
+        // This bot may have to take over while DNS fails.
+        link.prepare(&self.url).await;
+        loop {
+            if api.source.is_watchdog_due(self.digest().into()) {
+                let problem = self.call(api.version, &mut link).await.err();
+                link.close();
+                api.source.record_watchdog_call(problem.as_ref().map(PostError::failure));
+                if let Some(PostError { why, .. }) = problem {
+                    tracing::warn!(watchdog = %self.url, why, "the call of the watchdog failed; this bot and others try again");
+                }
+            } else if let Some(node) = api.source.watchdog_state().stopped_by
+                && throttle.allows("stopped").is_some()
+            {
+                tracing::warn!(%node, "the watchdog is not called, because a critical alert is overdue; run `canary-bot alert list`");
+            }
+            alarm.tick(POLL_INTERVAL).await;
+        }
+    }
+
+    /// All three known services accept `GET`, and Uptime Kuma 1 nothing else.
+    async fn call(&self, version: &str, link: &mut Link) -> Result<StatusCode, PostError> {
+        let token =
+            link.read_token(&self.url).await.map_err(|why| PostError::later("token", why))?;
+        let request = Post {
+            method: Method::GET,
+            receiver: &self.url,
+            credentials: &Tokens::new(token),
+            tls: &self.tls,
+            version,
+            // A proxy must not answer from its cache.
+            headers: HeaderMap::from_iter([(
+                header::CACHE_CONTROL,
+                HeaderValue::from_static("no-cache"),
+            )]),
+            body: Bytes::new(),
+            timeout: TIMEOUT,
+            is_temporary: &|_| true,
+            is_for_all: false,
+        };
+        let answer = request.send(link).await?;
+        // Healthchecks.io answers so, with status 200, about a check that it does not know.
+        if reports_error(&answer.body) || answer.body.starts_with(b"OK (not found)") {
+            return Err(PostError::in_body(&self.url, &answer));
+        }
+        Ok(answer.status)
+    }
+}
