@@ -37,7 +37,8 @@ never: []
 networks: []
 # Measure both IPv4 and IPv6 in a cluster that has both. The family of the pod's first address is the main network.
 dualStack: false
-# Address family to listen on: IPv4 or IPv6 (which listens on both where the node does).
+# Address family to listen on: IPv4 or IPv6 (which listens on both where the node does). With hostNetwork,
+# IPv4 stands for the primary address of the node, of either family.
 ipFamily: IPv4
 # Label every bot with the zone and the region of its node. It needs permission to read nodes. If it is off, the bots
 # read nothing from the API server, and expectNodes has no effect.

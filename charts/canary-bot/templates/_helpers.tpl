@@ -291,3 +291,8 @@ annotations: { linkerd.io/inject: disabled }
 {{- define "canary-bot.secrets" -}}
 {{- with pick .Values.mesh "MESH_TOKEN" "MESH_MESH_TOKEN" "MESH_SERVER_KEY" "MESH_ALERT_URL" "MESH_WATCHDOG_URL" }}{{ toYaml . }}{{ end }}
 {{- end }}
+
+{{/* Whether the bots listen only at the primary address of their node. That address may be of either family. */}}
+{{- define "canary-bot.listensAtNode" -}}
+{{- if and .Values.hostNetwork (ne .Values.ipFamily "IPv6") }}true{{ end }}
+{{- end }}

@@ -69,7 +69,7 @@ spec:
               fieldPath: status.hostIP
         {{- end }}
         {{- /* Other programs of the node have the same ports at other addresses, such as its DNS cache. */}}
-        {{- if and .Values.hostNetwork (not (contains "\"MESH_LISTEN_ADDRESS\"" (toJson (list .Values.mesh .Values.addEnv)))) }}
+        {{- if and (include "canary-bot.listensAtNode" .) (not (contains "\"MESH_LISTEN_ADDRESS\"" (toJson (list .Values.mesh .Values.addEnv)))) }}
         - name: MESH_LISTEN_ADDRESS
           valueFrom:
             fieldRef:

@@ -31,7 +31,7 @@
 {{- with include "canary-bot.nodePortService" . }}{{ $_ := set $public "CANARY_NODE_PORT_SERVICE" . }}{{ end }}
 {{- $_ := set $public "CANARY_DNS_SERVICE" (default "none" (include "canary-bot.clusterDns" .)) }}
 {{- end }}
-{{- if not (or .Values.hostNetwork (hasKey $public "MESH_LISTEN_ADDRESS")) }}
+{{- if not (or (include "canary-bot.listensAtNode" .) (hasKey $public "MESH_LISTEN_ADDRESS")) }}
 {{- $_ := set $public "MESH_LISTEN_ADDRESS" (ternary "::" "0.0.0.0" (eq .Values.ipFamily "IPv6")) }}
 {{- end }}
 {{- if include "canary-bot.tlsSecret" . }}

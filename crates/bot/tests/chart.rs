@@ -561,3 +561,25 @@ fn the_schema_knows_every_variable_of_the_bot_and_no_other() {
         words.filter(|word| word.starts_with("MESH_")).map(str::to_owned).chain(spelled).collect();
     assert!(done && known == ours, "{:?}", known.symmetric_difference(&ours).collect::<Vec<_>>());
 }
+
+#[test]
+fn the_family_ipv6_listens_on_both_families_also_in_the_network_of_the_node() {
+    if helm().is_none() {
+        return;
+    }
+    let (done, manifests) = render(&["--set", "hostNetwork=true,ipFamily=IPv6"]);
+    assert!(done && manifests.contains("MESH_LISTEN_ADDRESS: \"::\""), "{manifests}");
+    assert!(!manifests.contains("name: MESH_LISTEN_ADDRESS"), "{manifests}");
+}
+
+#[test]
+fn the_url_of_the_watchdog_goes_into_a_secret() {
+    if helm().is_none() || python().is_none() {
+        return;
+    }
+    let (done, manifests) = render(&["--set", "mesh.MESH_WATCHDOG_URL=https://ping.example/key"]);
+    assert!(done, "{manifests}");
+    let mut holders = parsed(&manifests);
+    holders.retain(|manifest| manifest.to_string().contains("MESH_WATCHDOG_URL"));
+    assert!(!of_kind(&holders, "Secret").is_empty() && of_kind(&holders, "ConfigMap").is_empty());
+}
