@@ -6,6 +6,7 @@ mod directory;
 mod further;
 mod inbox;
 mod pager;
+mod watchdog;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -18,6 +19,7 @@ use self::directory::DataDirectory;
 pub use self::further::FurtherNetwork;
 pub use self::inbox::{Behaviour, Message};
 pub use self::pager::{Condition, Pager};
+pub use self::watchdog::Watchdog;
 use crate::world::{HostId, World};
 
 /// The timers of real bots are not in step. A bot learns of a message that another one has sent a
@@ -29,6 +31,8 @@ const PHASES: usize = 4;
 pub struct Bots {
     /// Each bot sends to all of them.
     pub pagers: Vec<Pager>,
+    /// `None` if the bots call none.
+    pub watchdog: Option<Watchdog>,
     /// `None` if the hosts have only the main network.
     pub further: Option<FurtherNetwork>,
     /// Whether the search of each bot that starts returns nothing.
@@ -126,6 +130,9 @@ impl Bots {
         self.pagers.iter_mut().for_each(|pager| pager.forget(world.elapsed()));
         self.running.retain(|host, bot| bot.run == world.run_of(*host));
         for (host, bot) in self.running.iter_mut().filter(|(host, _)| is_due(**host)) {
+            if let Some(watchdog) = &mut self.watchdog {
+                watchdog.serve(*host, &mut bot.monitor, world);
+            }
             let directory = self.directories.get_mut(host);
             bot.work(world, self.further.as_mut(), &mut self.pagers, directory);
         }

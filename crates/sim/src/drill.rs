@@ -1,12 +1,13 @@
 //! Tests the whole way from a fault to the pager. A drill breaks the network of a small company,
 //! whose bots all send alerts, and judges the messages that each receiver gets.
 //!
-//! Four invariants must hold:
+//! Five invariants must hold:
 //!
 //! 1. A page names each host and check that is down and not silenced, within `wait` and 30 s.
 //! 2. Each opening gets one end, with the same id and labels.
 //! 3. No two open alerts of one side of a cut cover the same harm.
 //! 4. Lasting harm that is not silenced has an open alert.
+//! 5. Each bot lists every accepted message whose sender it has heard since, and no other.
 //!
 //! They hold once a receiver answers, and while some bot or file keeps the record. [`Kind`] lists
 //! their violations, and the other mistakes that are counted.
@@ -15,6 +16,7 @@ mod alert;
 mod company;
 mod draw;
 mod judge;
+mod listing;
 mod nights;
 mod play;
 mod record;
@@ -134,6 +136,7 @@ impl Drill {
             found.kind != Kind::Duplicate || !naming.first_pages.contains(&found.at)
         });
         violations.extend(naming.violations);
+        violations.extend(listing::judge(&self.company, record, receiver));
         for (fault, count) in pages {
             tally.add("right", violations.iter().all(|found| found.fault != Some(fault)));
             tally.add("alerts", count as u64);

@@ -2,11 +2,13 @@
 
 #![allow(clippy::unwrap_used)]
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use canary_core::{Config, Failure, Labels, ServiceCheck};
-use canary_insight::silences::Silence;
-use canary_sim::bots::{Behaviour, Bots, Message, Pager};
+use canary_insight::silences::{EVERYTHING, Silence};
+use canary_insight::{AlertOverview, Effect, MessageKind};
+use canary_sim::bots::{Behaviour, Bots, Condition, Message, Pager, Watchdog};
 use canary_sim::{HostId, Link, World};
 
 /// Bots that check a database, and have one receiver.
@@ -60,6 +62,46 @@ impl Mesh {
             self.bots.kill(&mut self.world, host);
             self.world.put_on_island(host, 1);
         }
+    }
+
+    fn repair(&mut self, names: &str) {
+        for name in names.split(' ') {
+            let host = self.host(name);
+            self.world.put_on_island(host, 0);
+            self.bots.start(&mut self.world, host, &[HostId(0)]);
+        }
+    }
+
+    /// All bots that run crash, and start again with their files.
+    fn restart(&mut self) {
+        let hosts = Vec::from_iter(self.world.running());
+        for host in &hosts {
+            self.bots.kill(&mut self.world, *host);
+        }
+        for host in hosts {
+            self.bots.start(&mut self.world, host, &[HostId(0)]);
+        }
+    }
+
+    fn overview(&mut self, name: &str) -> AlertOverview {
+        let host = self.host(name);
+        self.bots.monitor(host).unwrap().alert_overview(&self.world.snapshot(host).unwrap())
+    }
+
+    /// The reasons of the faults that a bot lists as not sent.
+    fn reasons(&mut self, name: &str) -> Vec<&'static str> {
+        self.overview(name).receivers[0].unsent.iter().map(|fault| fault.reason.name()).collect()
+    }
+
+    fn watchdog(&mut self) -> &mut Watchdog {
+        self.bots.watchdog.get_or_insert_default()
+    }
+
+    /// The callers of the watchdog in the next seconds.
+    fn callers(&mut self, seconds: u64) -> Vec<HostId> {
+        let before = self.watchdog().calls.len();
+        self.pass(seconds);
+        self.watchdog().calls[before..].iter().map(|(_, host)| *host).collect()
     }
 
     fn set_database(&mut self, failure: Option<Failure>) {
@@ -137,5 +179,143 @@ fn an_alert_keeps_its_length_and_ends_in_time_if_the_clock_is_set() {
         let incident = &ends[0].alert.incident;
         let lasted = incident.closed.unwrap().since(incident.since).as_secs();
         assert!((100..140).contains(&lasted), "{hosts}, {hours} h: {lasted} s");
+    }
+}
+
+fn alertmanager() -> Bots {
+    Bots::new(vec![Pager::new(0, Behaviour::Forgetful)])
+}
+
+/// The labels `node/zone` of each alert of a message. Those that have ended early have a `-` in front.
+fn places(message: &Message) -> String {
+    let all = message.alert.routed.iter().map(|routed| {
+        let sign = if routed.is_over { "-" } else { "" };
+        format!("{sign}{}/{}", routed.labels.node, routed.labels.zone)
+    });
+    Vec::from_iter(all).join(" ")
+}
+
+#[test]
+fn an_alertmanager_gets_each_victim_under_its_own_labels_until_the_end() {
+    for (hosts, dead, failure, expected) in [
+        ("a1 a2 a3", "a3", None, "a3/a"),
+        ("a1 a2 a3", "a3", Some(Failure::Timeout), "/ a3/a"),
+        ("a1 a2 a3 b1 c1", "b1 c1", None, "b1/b c1/c"),
+        ("a1 a2 a3 b1 b2", "b1 b2", Some(Failure::Timeout), "/ b1/b b2/b"),
+        // The survivor cannot tell which side suffers.
+        ("a1 b1 b2 c1", "b1 b2 c1", None, "/a /b /c"),
+    ] {
+        let mut mesh = Mesh::start(hosts, alertmanager());
+        mesh.kill(dead);
+        mesh.pass(3);
+        mesh.set_database(failure);
+        assert_eq!(Vec::from_iter(mesh.pass(90).iter().map(places)), [expected], "{dead}");
+        mesh.restart();
+        assert!(mesh.pass(400).is_empty(), "{dead}");
+        mesh.repair(dead);
+        mesh.set_database(None);
+        assert_eq!(Vec::from_iter(mesh.pass(120).iter().map(places)), [expected], "{dead}");
+    }
+}
+
+#[test]
+fn the_labels_of_a_victim_that_recovers_before_the_others_end_first() {
+    let mut mesh = Mesh::start("a1 a2 a3 b1 c1", alertmanager());
+    mesh.kill("b1 c1");
+    mesh.set_database(Some(Failure::Refused));
+    mesh.pass(90);
+    mesh.repair("b1");
+    mesh.set_database(None);
+    assert!(mesh.pass(120).is_empty());
+    assert_eq!(places(mesh.bots.pagers[0].confirmed.last().unwrap()), "-/ -b1/b c1/c");
+}
+
+#[test]
+fn each_raise_of_a_warning_has_a_new_number_which_its_end_has_too() {
+    let mut mesh = Mesh::start("a1 a2 a3", Bots::new(vec![Pager::new(0, Behaviour::IgnoresOpen)]));
+    let mut numbers = BTreeSet::new();
+    for _ in 0..2 {
+        mesh.world.fail_service(HostId(1), &database(), Some(Failure::Timeout));
+        let warning = mesh.pass(90).remove(0).alert;
+        mesh.set_database(Some(Failure::Timeout));
+        let raise = mesh.pass(90).remove(0).alert;
+        assert!(warning.raises.is_empty() && raise.incident.id == warning.incident.id);
+        mesh.restart();
+        mesh.pass(60);
+        mesh.set_database(None);
+        let end = mesh.pass(700).remove(0).alert;
+        assert_eq!((end.kind, &end.raises), (MessageKind::Ended, &raise.raises));
+        numbers.extend(raise.raises);
+    }
+    assert_eq!(numbers.len(), 2);
+}
+
+#[test]
+fn a_fault_without_a_message_keeps_its_reason_after_the_repair() {
+    type Fault = fn(&mut Mesh);
+    let cases: [(&[&str], u64, Fault); 5] = [
+        (&[], 90, |mesh| mesh.set_database(Some(Failure::Refused))),
+        (&["waiting"], 20, |mesh| mesh.set_database(Some(Failure::Refused))),
+        (&["below_severity"], 90, |mesh| {
+            mesh.world.fail_service(HostId(1), &database(), Some(Failure::Timeout));
+        }),
+        (&["silenced"], 90, |mesh| {
+            mesh.silence(EVERYTHING);
+            mesh.set_database(Some(Failure::Refused));
+        }),
+        (&["failed"], 120, |mesh| {
+            mesh.bots.pagers[0].condition = Condition::Failing;
+            mesh.set_database(Some(Failure::Refused));
+        }),
+    ];
+    for (reasons, seconds, fault) in cases {
+        let mut mesh = Mesh::start("a1 a2 a3", pager(30));
+        fault(&mut mesh);
+        mesh.pass(seconds);
+        assert_eq!(mesh.reasons("a1"), reasons);
+        mesh.set_database(None);
+        mesh.pass(300);
+        for name in ["a1", "a2", "a3"] {
+            assert_eq!(mesh.reasons(name), reasons, "{name}");
+            let messages = mesh.overview(name).messages;
+            let dropped = messages.iter().filter(|message| message.effect == Effect::Dropped);
+            assert_eq!(dropped.count(), usize::from(reasons == ["failed"]), "{name}");
+        }
+    }
+}
+
+#[test]
+fn one_bot_calls_the_watchdog_and_the_next_takes_over_within_two_minutes() {
+    let mut mesh = Mesh::start("a1 a2 a3 a4 a5 a6", pager(30));
+    mesh.silence(EVERYTHING);
+    let faults: [fn(&mut Mesh, HostId); 4] = [
+        |mesh, caller| mesh.bots.kill(&mut mesh.world, caller),
+        |mesh, caller| mesh.watchdog().unrouted.extend([caller]),
+        |mesh, caller| mesh.world.pause(caller),
+        |mesh, _| mesh.restart(),
+    ];
+    for fault in faults {
+        let callers = mesh.callers(300);
+        assert!((4..=5).contains(&callers.len()), "{callers:?}");
+        assert!(callers.iter().all(|caller| *caller == callers[0]), "{callers:?}");
+        fault(&mut mesh, callers[0]);
+    }
+    assert!(mesh.callers(300).len() >= 4);
+    let calls = &mesh.watchdog().calls;
+    assert!(calls.windows(2).all(|two| (two[1].0 - two[0].0).as_secs() < 120), "{calls:?}");
+}
+
+#[test]
+fn the_calls_of_the_watchdog_stop_only_while_no_bot_can_deliver_a_page() {
+    for condition in [Condition::Failing, Condition::Down, Condition::Working] {
+        let mut mesh = Mesh::start("a1 a2 a3 a4", pager(30));
+        mesh.bots.pagers[0].condition = condition;
+        mesh.bots.pagers[0].unrouted.extend([HostId(0), HostId(1)]);
+        assert_eq!(mesh.callers(600).len(), 10, "{condition:?}");
+        mesh.kill("a4");
+        assert!(mesh.callers(345).len() >= 5, "{condition:?}");
+        assert_eq!(mesh.callers(900).is_empty(), condition != Condition::Working, "{condition:?}");
+        mesh.bots.pagers[0].condition = Condition::Working;
+        assert!(!mesh.callers(120).is_empty(), "{condition:?}");
     }
 }

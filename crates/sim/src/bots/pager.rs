@@ -41,6 +41,8 @@ pub struct Pager {
     pub messages: Vec<Message>,
     /// The hosts whose connections to it fail at once, because they have no route.
     pub unrouted: BTreeSet<HostId>,
+    /// The messages whose senders have learned that they were accepted, with the time of that.
+    pub confirmed: Vec<Message>,
     inbox: Inbox,
     id: u64,
     losses: BTreeMap<HostId, f64>,
@@ -62,6 +64,11 @@ impl Call {
     pub(super) fn new(request: Request, sender: HostId, world: &World) -> Self {
         Self { request, sender, began: world.elapsed(), wall: world.wall(), answered_at: None }
     }
+
+    fn message(&self, alert: &DueAlert, arrived: Duration) -> Message {
+        let Self { sender, began: sent, wall, .. } = *self;
+        Message { sender, sent, wall, arrived, alert: alert.clone(), is_page: false }
+    }
 }
 
 impl Pager {
@@ -72,6 +79,7 @@ impl Pager {
             wait: AlertFilter::default().wait,
             messages: Vec::new(),
             unrouted: BTreeSet::new(),
+            confirmed: Vec::new(),
             inbox: Inbox::new(behaviour),
             id,
             losses: BTreeMap::new(),
@@ -101,7 +109,7 @@ impl Pager {
         self.losses.get(&host).copied().unwrap_or_default()
     }
 
-    pub(super) fn receiver(&self) -> Receiver {
+    pub(crate) fn receiver(&self) -> Receiver {
         let mut filter = AlertFilter { wait: self.wait, ..AlertFilter::default() };
         if self.inbox.behaviour == Behaviour::CriticalOnly {
             filter.severity_min = Severity::Critical;
@@ -121,6 +129,14 @@ impl Pager {
 
     /// Lets a call go on. Returns its answer if it has ended.
     pub(super) fn serve(&mut self, call: &mut Call, now: Duration) -> Option<Answer> {
+        let answer = self.answer(call, now)?;
+        if let (Ok(()), Request::Send(alert)) = (answer, &call.request) {
+            self.confirmed.push(call.message(alert, now));
+        }
+        Some(answer)
+    }
+
+    fn answer(&mut self, call: &mut Call, now: Duration) -> Option<Answer> {
         if let Some(answered_at) = call.answered_at {
             return (now >= answered_at).then_some(Ok(()));
         }
@@ -154,14 +170,6 @@ impl Pager {
     }
 
     fn accept(&mut self, alert: &DueAlert, call: &Call, now: Duration) {
-        let message = Message {
-            sender: call.sender,
-            sent: call.began,
-            wall: call.wall,
-            arrived: now,
-            alert: alert.clone(),
-            is_page: false,
-        };
-        self.messages.extend(self.inbox.take(message));
+        self.messages.extend(self.inbox.take(call.message(alert, now)));
     }
 }

@@ -11,7 +11,7 @@ use fastrand::Rng;
 
 use super::Drill;
 use super::company::{Company, STORAGE, Service};
-use super::record::{Fault, Harm, Moment, Record};
+use super::record::{Fault, Harm, Listing, Moment, Record};
 use super::step::{Damage, Part, Step};
 use super::wiring::{Broken, Path, Wiring};
 use crate::bots::{Bots, Condition, FurtherNetwork, Pager};
@@ -49,10 +49,15 @@ pub(super) fn play(drill: &Drill, detail: Detail) -> Record {
     let mut player = Player::new(drill, detail);
     player.pass(WARM_UP);
     for step in &drill.steps {
+        player.note_listings();
         player.take(*step);
     }
     player.settle(CALM_AT_END);
-    player.record.messages = player.bots.pagers.into_iter().map(|pager| pager.messages).collect();
+    player.note_listings();
+    for pager in player.bots.pagers {
+        player.record.messages.push(pager.messages);
+        player.record.confirmed.push(pager.confirmed);
+    }
     player.record
 }
 
@@ -231,6 +236,23 @@ impl<'a> Player<'a> {
         self.decisions = Some(decisions);
     }
 
+    fn note_listings(&mut self) {
+        let at = self.now();
+        let mut hosts = self.running();
+        // A real bot serves its API only after its first observation.
+        hosts.retain(|host| self.bots.assessment(HostId(*host)).is_some());
+        for host in hosts {
+            let Some(snapshot) = self.world.snapshot(HostId(host)) else { continue };
+            let Some(monitor) = self.bots.monitor(HostId(host)) else { continue };
+            let all = monitor.alert_overview(&snapshot).messages;
+            for (receiver, pager) in self.bots.pagers.iter().enumerate() {
+                let mut messages = all.clone();
+                messages.retain(|message| message.receiver == pager.receiver().id);
+                self.record.listings.push(Listing { at, host, receiver, messages });
+            }
+        }
+    }
+
     fn settle(&mut self, calm: usize) {
         let mut calm_for = 0;
         let limit = self.now() + SETTLING_MAX;
@@ -380,6 +402,8 @@ impl<'a> Player<'a> {
     /// Without files, only the other bots keep what a bot knows. In a cut it may reach none of them,
     /// or none of its join targets.
     fn note_stop(&mut self, hosts: &[usize]) {
+        let now = self.now();
+        self.record.stops.extend(hosts.iter().map(|host| (now, *host)));
         let running = self.running();
         let sides = self.wiring().sides();
         let is_cut = running.iter().any(|host| sides[*host] != sides[running[0]]);

@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use canary_insight::MessageRecord;
+
 use super::step::{Damage, Part};
 use super::wiring::{Path, Paths};
 use crate::bots::Message;
@@ -16,8 +18,23 @@ pub(super) struct Record {
     pub(super) memory_losses: Vec<usize>,
     /// For each receiver, in the order of their arrival.
     pub(super) messages: Vec<Vec<Message>>,
+    /// The same with the messages whose senders have got the answer.
+    pub(super) confirmed: Vec<Vec<Message>>,
+    /// Those of all bots, before each step and at the end.
+    pub(super) listings: Vec<Listing>,
+    /// The second and the host of each stop of a bot.
+    pub(super) stops: Vec<(usize, usize)>,
     /// Each step and each new incident in words, with its second.
     pub(super) steps: Vec<(usize, String)>,
+}
+
+/// The messages to one receiver that one bot has listed.
+#[derive(Clone, Debug)]
+pub(super) struct Listing {
+    pub(super) at: usize,
+    pub(super) host: usize,
+    pub(super) receiver: usize,
+    pub(super) messages: Vec<MessageRecord>,
 }
 
 /// One broken part, from its first damage to its repair.

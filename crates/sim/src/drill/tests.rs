@@ -199,3 +199,15 @@ fn a_drawn_drill_repairs_all_that_it_breaks() {
         assert!(broken.is_empty() && (1..=12).contains(&drill.company.hosts().len()), "{drill:?}");
     }
 }
+
+#[test]
+fn a_list_with_a_message_too_few_or_too_many_is_found() {
+    let drill = dead_host();
+    let honest = play::play(&drill, Detail::Misses);
+    let mut incomplete = honest.clone();
+    incomplete.listings.last_mut().unwrap().messages.remove(OPENING);
+    assert_eq!(kinds(&drill, &incomplete), [Kind::NotListed].into());
+    let mut invented = honest;
+    invented.confirmed[0].remove(END);
+    assert_eq!(kinds(&drill, &invented), [Kind::ListedUnsent].into());
+}

@@ -4,7 +4,7 @@ use std::fmt;
 
 use crate::trial::{Form, Score};
 
-/// A kind of violation. The first eight break an invariant.
+/// A kind of violation. The first ten break an invariant.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Kind {
     /// A host or check is down, and no page names it.
@@ -23,6 +23,10 @@ pub enum Kind {
     Untold,
     /// The last alert about a fault ended before the repair.
     EarlyEnd,
+    /// A bot does not list an accepted message, although it has heard its sender since.
+    NotListed,
+    /// A bot lists a message that was not sent, or lists one twice.
+    ListedUnsent,
     /// A receiver ignores a page, because bots without a data directory have left its id open.
     IdLeftOpen,
     /// An alert was open long after the repair.
@@ -65,6 +69,8 @@ pub(super) fn scores() -> Vec<Score> {
         (Kind::Duplicate, "second alerts about the same harm"),
         (Kind::Untold, "lasting harm without an open alert"),
         (Kind::EarlyEnd, "ends that come too early"),
+        (Kind::NotListed, "accepted messages that a bot does not list"),
+        (Kind::ListedUnsent, "listed messages that were not sent"),
     ];
     let others = [
         (
