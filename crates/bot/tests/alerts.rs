@@ -26,7 +26,7 @@ fn alerting(count: usize, url: &str) -> Vec<Bot> {
 }
 
 /// Lets an Alertmanager listen at an address and notify a webhook. Returns its address and port.
-fn configure(
+pub(crate) fn configure(
     alertmanager: &mut Command,
     address: IpAddr,
     directory: &Directory,
@@ -34,7 +34,7 @@ fn configure(
 ) -> SocketAddr {
     let server = free_port_at(address);
     let config = format!(
-        "route: {{ receiver: all, group_by: [incident], group_wait: 1s, group_interval: 1s }}\n\
+        "route: {{ receiver: all, group_by: [alertname, mesh, incident], group_wait: 1s, group_interval: 1s }}\n\
          receivers: [{{ name: all, webhook_configs: [{{ url: 'http://{}/' }}] }}]\n",
         notified.address
     );
@@ -48,14 +48,16 @@ fn configure(
     server
 }
 
-/// The culprits of the critical alerts that an Alertmanager shows, sorted. A busy machine may cause
-/// warnings.
+/// The culprits of the critical alerts that an Alertmanager shows, sorted, once for each id. A busy
+/// machine may cause warnings.
 fn shown(server: SocketAddr) -> Option<Vec<String>> {
     let answer = get_with(server, "/api/v2/alerts", "").ok()?;
-    let alerts: Vec<Value> = serde_json::from_str(&answer.body).ok()?;
+    let mut alerts: Vec<Value> = serde_json::from_str(&answer.body).ok()?;
+    alerts.retain(|alert| alert["labels"]["severity"] == "critical");
+    let mut ids = BTreeSet::new();
+    alerts.retain(|alert| ids.insert(alert["labels"]["incident"].to_string()));
     let culprit = |alert: &Value| Some(alert["annotations"]["culprit"].as_str()?.to_owned());
-    let is_critical = |alert: &&Value| alert["labels"]["severity"] == "critical";
-    let mut culprits: Vec<_> = alerts.iter().filter(is_critical).filter_map(culprit).collect();
+    let mut culprits: Vec<_> = alerts.iter().filter_map(culprit).collect();
     culprits.sort();
     Some(culprits)
 }

@@ -4,10 +4,15 @@ use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr, TcpListener};
 use std::time::Duration;
 
+use serde_json::Value;
+
+use crate::support::lab::{Lab, inside};
+use crate::support::pki::Directory;
+use crate::support::tools::{said, skip};
 use crate::support::webhook::Webhook;
 use crate::support::{
-    Bot, beside_others, eventually, free_port_at, mesh_of, own_address, patience, plans_with, secs,
-    throughout,
+    Bot, TOKEN, assert_contains, beside_others, bot_command, eventually, free_port_at, mesh_of,
+    own_address, patience, plans_with, secs, throughout,
 };
 
 /// With a `wait` of 10 s, this leaves room for the turns of two bots.
@@ -101,4 +106,112 @@ fn an_open_alert_about_one_port_hides_neither_another_nor_its_second_failure() {
     company.database.repair();
     throughout(RECOVERED_WITHIN, || assert_eq!(company.pages().len(), 2));
     company.expect_page("new: database", |company| company.database.kill());
+}
+
+#[test]
+fn every_bot_says_who_was_told_and_exports_the_alert_of_a_cut() {
+    let _turn = beside_others();
+    let mut company = Company::start(3);
+    company.expect_page("reaches none", |company| company.bots[1..].iter_mut().for_each(Bot::kill));
+    let id = company.pager.got.lock().unwrap()[0]["incident"]["id"].as_str().unwrap().to_owned();
+    // It was off while the message was sent.
+    company.bots[1] = company.bots[1].plan.start();
+    for bot in &company.bots[..2] {
+        let listed = || bot.ask(&["alert", "list", "--plain"]).1;
+        let line = format!("\t{id}\tcritical\tbot-00\t");
+        let is_open = || listed().lines().any(|one| one.starts_with("open") && one.contains(&line));
+        eventually!(patience(PAGED_WITHIN), is_open, "{}", listed());
+        let event =
+            format!("bot-00: opened the critical alert {id} at http://{}:", company.pager.address);
+        eventually!(patience(PAGED_WITHIN), || bot.ask(&["events", "--plain"]).1.contains(&event));
+        assert!(!listed().contains("/hook"), "{}", listed());
+        let (_, file) = bot.ask(&["export", &id]);
+        assert_contains(&file, &["<h1>", "bot-0"]);
+    }
+    let (_, findings) = said(
+        bot_command().env("MESH_TOKEN", TOKEN).arg("doctor").args(company.bots[0].plan.flags()),
+    );
+    assert_contains(&findings, &["no bot with a receiver has a data directory"]);
+}
+
+#[test]
+fn a_host_that_dies_after_a_warning_triggers_a_new_key_at_pagerduty() {
+    let _turn = beside_others();
+    let Some(lab) = Lab::build(4) else { return };
+    let (pager, directory) = (Webhook::start_at(lab.address(254), None), Directory::new());
+    let key = directory.write("key", "an-integration-key\n");
+    let url = format!(
+        "--alert-url=http://{}/v2/enqueue#format=pagerduty&token-file={key}",
+        pager.address
+    );
+    let _bots = crate::alerts::in_zones(&lab, 4, |_| vec![url.clone()]);
+    let loss = "iptables -w -A INPUT ! -i lo -m statistic --mode random --probability 0.1 -j DROP";
+    if !inside(&lab.hosts[3], loss) {
+        return skip("this needs iptables");
+    }
+    // A busy machine may cause further warnings.
+    let warning = || {
+        let got = pager.got.lock().unwrap();
+        let is_of_loss = |event: &&Value| {
+            event["payload"]["source"] == "host-4" && event["payload"]["class"] == "node_lossy"
+        };
+        Some(got.iter().find(is_of_loss)?["dedup_key"].as_str()?.to_owned())
+    };
+    eventually!(patience(secs(240)), || warning().is_some(), "{:?}", pager.got);
+    let old = warning().unwrap();
+    let events = || {
+        let mut events = Vec::new();
+        for event in pager.got.lock().unwrap().iter() {
+            let Some(suffix) = event["dedup_key"].as_str().unwrap().strip_prefix(&old) else {
+                continue;
+            };
+            let key = if suffix.is_empty() { "old" } else { "new" };
+            events.push(format!("{} {key}", event["event_action"].as_str().unwrap()));
+        }
+        events
+    };
+    assert!(inside(&lab.hosts[3], "iptables -w -I INPUT -j DROP"));
+    eventually!(patience(secs(120)), || events().len() >= 3, "{:?}", pager.got);
+    assert!(inside(&lab.hosts[3], "iptables -w -F INPUT"));
+    eventually!(patience(secs(400)), || events().len() >= 5, "{:?}", events());
+    assert_eq!(
+        events(),
+        ["trigger old", "trigger new", "resolve old", "resolve new", "resolve old"]
+    );
+}
+
+#[test]
+fn the_record_is_written_once_the_disk_works_again_and_its_damage_is_logged() {
+    let _turn = beside_others();
+    let (pager, directory) = (Webhook::start(), Directory::new());
+    let mut database = Service::start(own_address());
+    let (data, away) = (directory.path("data"), directory.path("away"));
+    let url = format!("--alert-url=http://{}/hook#wait=0s&severity=critical", pager.address);
+    let check = format!("--check=tcp:{}", database.address);
+    let mut bot = mesh_of(&plans_with(1, &[&url, &check, "--data-dir", &data])).remove(0);
+    eventually!(patience(PAGED_WITHIN), || std::fs::rename(&data, &away).is_ok());
+    std::fs::write(&data, "no directory").unwrap();
+    database.kill();
+    bot.wait_for_log(patience(PAGED_WITHIN), "alerts-ledger-");
+
+    std::fs::remove_file(&data).unwrap();
+    std::fs::create_dir_all(&data).unwrap();
+    let ledger = || {
+        let mut files = std::fs::read_dir(&data).unwrap().flatten().map(|file| file.path());
+        files.find(|path| {
+            path.extension().is_none() && path.to_string_lossy().contains("alerts-ledger-")
+        })
+    };
+    eventually!(patience(PAGED_WITHIN), || ledger().is_some(), "{}", bot.logged());
+    bot.kill();
+    database.repair();
+    bot = bot.plan.start();
+    let has_ended = || pager.texts().iter().any(|text| text.starts_with("Resolved"));
+    eventually!(patience(PAGED_WITHIN * 2), has_ended, "{}", bot.logged());
+    assert!(!bot.logged().contains("data directory is damaged"), "{}", bot.logged());
+
+    bot.kill();
+    let text = std::fs::read_to_string(ledger().unwrap()).unwrap();
+    std::fs::write(ledger().unwrap(), &text[..32]).unwrap();
+    bot.plan.start().wait_for_log(patience(PAGED_WITHIN), "data directory is damaged");
 }

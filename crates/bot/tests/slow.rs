@@ -4,6 +4,7 @@
 
 #![allow(clippy::unwrap_used, clippy::print_stdout, clippy::print_stderr)]
 
+mod alertmanager;
 mod alerts;
 mod checks;
 mod clients;
@@ -34,3 +35,4 @@ mod stories;
 mod support;
 mod tls;
 mod tls_clients;
+mod watchdog;

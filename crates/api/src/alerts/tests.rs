@@ -410,3 +410,27 @@ fn receivers_have_one_order_on_all_bots_and_keep_their_secrets() {
     let has_token: Vec<_> = all.all().map(has_token).collect();
     assert_eq!(has_token, [true, false]);
 }
+
+#[tokio::test]
+async fn pagerduty_gets_a_new_key_for_a_raise_and_an_end_for_both() {
+    let (mesh, node) = (MeshName::default(), "owl".parse().unwrap());
+    for (kind, raises, expected) in [
+        (MessageKind::Opened, None, &["trigger "][..]),
+        (MessageKind::Opened, Some(7), &["trigger /7", "resolve "]),
+        (MessageKind::Ended, Some(7), &["resolve /7", "resolve "]),
+    ] {
+        let (address, got) = mock(|_| "202 Accepted".to_owned()).await;
+        let mut message = message::test(kind, &node, Wall::default());
+        message.raises.extend(raises);
+        let receiver = with_token(&format!("http://{address}/v2/enqueue#format=pagerduty"));
+        let from = Reporter::new(&mesh, &node, None);
+        receiver.send(&message, &from, "1", &mut Link::default()).await.unwrap();
+        let mut events = Vec::new();
+        for event in got.lock().unwrap().iter().map(Got::json) {
+            let key = event["dedup_key"].as_str().unwrap();
+            let suffix = key.strip_prefix("canary-bot//0000000000000000").unwrap();
+            events.push(format!("{} {suffix}", event["event_action"].as_str().unwrap()));
+        }
+        assert_eq!(events, expected);
+    }
+}

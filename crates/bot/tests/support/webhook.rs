@@ -98,7 +98,8 @@ fn receive(
     }
     let mut body = vec![0; length];
     reader.read_exact(&mut body).ok()?;
-    let mut message: Value = serde_json::from_slice(&body).ok()?;
+    let mut message: Value =
+        serde_json::from_slice(if length == 0 { b"{}" } else { &body }).ok()?;
     if message.is_object() {
         message["credentials"] = credentials.into();
         message["request"] = first.trim().into();

@@ -64,3 +64,12 @@ fn an_alert_whose_victims_do_not_fit_is_published_without_them() {
         assert!(copy.is_open && !copy.cover.is_complete && copy.cover.victims.is_empty());
     }
 }
+
+#[test]
+fn an_alert_of_unknown_severity_keeps_its_subject() {
+    let now = Play::new(1, false).now();
+    let alert = Alert { severity: None, ..outage(1, now) };
+    for copy in published(&alert, now) {
+        assert_eq!((copy.severity, &copy.subject), (None, &alert.subject));
+    }
+}

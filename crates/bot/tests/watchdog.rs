@@ -1,0 +1,106 @@
+//! Real bots must call the watchdog exactly while they could page.
+
+use std::time::Duration;
+
+use crate::support::pki::Directory;
+use crate::support::tools::said;
+use crate::support::webhook::{Answer, Webhook};
+use crate::support::{
+    Bot, assert_contains, beside_others, bot_command, eventually, free_port_at, mesh_of,
+    own_address, patience, plans_with, secs, settle, throughout, wait_at_rest,
+};
+
+const TAKEN_OVER_WITHIN: Duration = secs(120);
+/// Longer than the pause between two calls.
+const STOPPED_FOR: Duration = secs(70);
+
+fn flag(watchdog: &Webhook) -> String {
+    format!("--watchdog-url=http://{}/ping/a-secret?status=up", watchdog.address)
+}
+
+fn await_call(watchdog: &Webhook) {
+    let before = watchdog.texts().len();
+    eventually!(TAKEN_OVER_WITHIN, || watchdog.texts().len() > before);
+}
+
+fn assert_no_call(watchdog: &Webhook) {
+    let before = watchdog.texts().len();
+    throughout(STOPPED_FOR, || assert_eq!(watchdog.texts().len(), before));
+}
+
+fn listed(bot: &Bot) -> String {
+    bot.ask(&["alert", "list"]).1
+}
+
+#[test]
+fn the_calls_outlast_a_silence_the_caller_and_a_rolling_restart_but_not_a_pause_of_all() {
+    let _turn = beside_others();
+    let (watchdog, directory) = (Webhook::start(), Directory::new());
+    let operators = directory.write("operators", "a-token-of-an-operator\n");
+    let mut bots =
+        mesh_of(&plans_with(4, &[&flag(&watchdog), "--operator-token-file", &operators]));
+    let server = ["--server", &bots[0].api().to_string(), "--token-file", &operators];
+    assert!(said(bot_command().args(["silence", "--all", "--for=1h", "work"]).args(server)).0);
+    eventually!(TAKEN_OVER_WITHIN, || !watchdog.texts().is_empty());
+    assert_eq!(watchdog.got.lock().unwrap()[0]["request"], "GET /ping/a-secret?status=up HTTP/1.1");
+
+    for number in 0..bots.len() {
+        bots[number].signal("TERM");
+        assert!(bots[number].ended(secs(60)).is_some());
+        bots[number] = bots[number].plan.start();
+        settle(&bots);
+    }
+    await_call(&watchdog);
+
+    let caller = || {
+        let list = listed(&bots[0]);
+        bots.iter().position(|bot| list.contains(&format!("{} called", bot.name())))
+    };
+    eventually!(patience(secs(30)), || caller().is_some());
+    bots.remove(caller().unwrap()).kill();
+    await_call(&watchdog);
+
+    bots.iter().for_each(|bot| bot.signal("STOP"));
+    assert_no_call(&watchdog);
+    assert!(bots.iter().all(|bot| !bot.logged().contains("a-secret")));
+}
+
+#[test]
+fn the_calls_stop_if_the_pager_refuses_a_page_for_five_minutes() {
+    let _turn = beside_others();
+    let (watchdog, chat) = (Webhook::start(), Webhook::start());
+    let refusal = Answer { status: "403 Forbidden", ..Answer::OK };
+    let pager = Webhook::answering(free_port_at(own_address()), None, refusal);
+    let urls = format!(
+        "--alert-url=http://{}/hook#severity=critical&wait=5s http://{}/hook",
+        pager.address, chat.address
+    );
+    let mut bots = mesh_of(&plans_with(3, &[&flag(&watchdog), &urls]));
+    bots.pop().unwrap().kill();
+    for _ in 0..4 {
+        await_call(&watchdog);
+    }
+    let has_stopped = || bots.iter().all(|bot| listed(bot).contains("is not called"));
+    assert!(wait_at_rest(patience(secs(180)), 3, has_stopped).is_some(), "{}", listed(&bots[0]));
+    assert_no_call(&watchdog);
+    let [pager, chat] = [format!("{}: 0 open", pager.address), format!("{}: 1 open", chat.address)];
+    assert_contains(&listed(&bots[1]), &[&pager, &chat, "(status 403)"]);
+}
+
+#[test]
+fn a_test_fails_if_the_watchdog_does_not_know_its_url() {
+    for (status, body, is_accepted) in [
+        ("200 OK", "OK", true),
+        ("200 OK", "OK (not found)", false),
+        ("404 Not Found", "no /ping/a-secret here", false),
+    ] {
+        let answer = Answer { status, body, ..Answer::OK };
+        let watchdog = Webhook::answering(free_port_at(own_address()), None, answer);
+        let (works, text) =
+            said(bot_command().args(["alert", "test", "--name=owl", &flag(&watchdog)]));
+        assert!(
+            works == is_accepted && text.contains("the watchdog") && !text.contains("a-secret"),
+            "{text}"
+        );
+    }
+}
