@@ -25,8 +25,8 @@ use crate::state::Api;
 #[cfg_attr(test, into_params(parameter_in = Query))]
 #[serde(deny_unknown_fields)]
 pub(super) struct Filter {
-    /// Topics to watch, separated by commas: `verdict`, `incident`, `node`, `pair`, `mark`.
-    /// Default: all.
+    /// Topics to watch, separated by commas: `verdict`, `incident`, `node`, `pair`, `mark`,
+    /// `alert`. Default: all.
     topics: Option<String>,
 }
 
@@ -71,7 +71,7 @@ impl Watcher {
 ///
 /// The first message is the verdict. With `Last-Event-ID`, the stream then repeats the later events
 /// that the bot still has. The events are `verdict`, `incident`, `node`, `pair` (a pair changed its
-/// state) and `mark`. The stream sends `tick` every 5 s. It sends `reload` once at the start, and
+/// state), `mark` and `alert`. The stream sends `tick` every 5 s. It sends `reload` once at the start, and
 /// whenever changes may be missing. After a `reload`, read the other resources again.
 #[cfg_attr(test, utoipa::path(
     get,

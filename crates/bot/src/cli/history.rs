@@ -75,7 +75,7 @@ fn report() -> Command {
 }
 
 fn export() -> Command {
-    let id = "The id of the incident, as status, history and report show it, or the name of a check for its latest one";
+    let id = "The id of the incident, as status, history and report show it, or of an alert, or the name of a check for its latest one";
     Command::new("export")
         .about("Write one incident as an HTML file to send to a provider")
         .arg(Arg::new("id").required(true).value_name("INCIDENT").help(id))
