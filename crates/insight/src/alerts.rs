@@ -269,8 +269,13 @@ impl Alerts {
             let now = advanced(scheduler.now, now);
             let receiver = scheduler.share.position;
             let room = ENTRY_BYTES_MAX - ROOM_PER_ALERT * (open.saturating_sub(position + 1));
-            if !packed.add(receiver, entry.sign, &entry.alert, now, room) {
-                let bare = Alert { cover: Cover::default(), ..entry.alert.clone() };
+            if packed.add(receiver, entry.sign, &entry.alert, now, room) {
+                continue;
+            }
+            let mut bare = Alert { cover: Cover::default(), ..entry.alert.clone() };
+            bare.cover.places.clone_from(&entry.alert.cover.places);
+            if !packed.add(receiver, entry.sign, &bare, now, room) {
+                bare.cover = Cover::default();
                 packed.add(receiver, entry.sign, &bare, now, ENTRY_BYTES_MAX);
             }
         }

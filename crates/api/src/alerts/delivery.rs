@@ -18,6 +18,8 @@ use crate::outbound::{Delivered, Link, Post, PostError};
 const TIMEOUT: Duration = Duration::from_secs(60);
 /// An Alertmanager merges copies, and a replica that hangs must not delay the others.
 const ALERTMANAGER_TIMEOUT: Duration = Duration::from_secs(10);
+/// The most places in one request. By default, nginx refuses a body of more than 1 MB.
+const BATCH_MAX: usize = 100;
 /// A smaller difference between two clocks may come from the `Date` header, which has whole seconds,
 /// or from the time of the request.
 const CLOCK_ERROR_MILLIS: u64 = 5000;
@@ -30,22 +32,42 @@ impl AlertReceiver {
         version: &str,
         link: &mut Link,
     ) -> Result<Delivered, PostError> {
-        if self.protocol == AlertProtocol::PagerDuty && !message.raises.is_empty() {
-            return self.send_raised(message, from, version, link).await;
+        match self.protocol {
+            AlertProtocol::PagerDuty => self.send_to_pagerduty(message, from, version, link).await,
+            AlertProtocol::Alertmanager => {
+                self.send_to_alertmanager(message, from, version, link).await
+            }
+            _ => self.post(message, from, version, link).await,
         }
+    }
+
+    async fn send_to_alertmanager(
+        &self,
+        message: &DueAlert,
+        from: &Reporter<'_>,
+        version: &str,
+        link: &mut Link,
+    ) -> Result<Delivered, PostError> {
+        let mut batches = message.routed.chunks(BATCH_MAX);
+        let mut part =
+            DueAlert { routed: batches.next().unwrap_or_default().to_vec(), ..message.clone() };
         let assumed = clock_ahead_millis(link, from);
-        let sent = self.post(message, from, version, link).await;
+        let mut sent = self.post(&part, from, version, link).await;
         // Alertmanager judges the times of an alert by its own clock, which its answer has shown.
-        let was_wrong = assumed.abs_diff(clock_ahead_millis(link, from)) > CLOCK_ERROR_MILLIS;
-        if self.protocol == AlertProtocol::Alertmanager && was_wrong {
-            return self.post(message, from, version, link).await;
+        if assumed.abs_diff(clock_ahead_millis(link, from)) > CLOCK_ERROR_MILLIS {
+            sent = self.post(&part, from, version, link).await;
         }
-        sent
+        let mut delivered = sent?;
+        for batch in batches {
+            part.routed = batch.to_vec();
+            delivered = self.post(&part, from, version, link).await?;
+        }
+        Ok(delivered)
     }
 
     /// PagerDuty notifies nobody about a key that is open. So an alert that becomes critical gets a new
     /// key, and that of its warning is resolved.
-    async fn send_raised(
+    async fn send_to_pagerduty(
         &self,
         message: &DueAlert,
         from: &Reporter<'_>,

@@ -6,6 +6,7 @@ use canary_core::{Reader, Wall, put_varint};
 
 use super::cover::{Cover, VictimList};
 use super::labels::AlertLabels;
+use super::places::Places;
 use super::scope::Scope;
 use crate::model::limits::ALERT_TURN;
 use crate::types::finding::apart;
@@ -131,6 +132,7 @@ impl Alert {
         for version in &self.raises {
             put_varint(out, *version);
         }
+        self.cover.places.pack(out);
     }
 
     /// Reads an alert that was packed at `packed_at`. `None` if it is malformed.
@@ -158,6 +160,7 @@ impl Alert {
         alert.severity.take_if(|_| lacks_severity);
         let raises = 0..reader.byte().unwrap_or_default();
         alert.add_raises(&raises.map_while(|_| reader.varint().ok()).collect());
+        alert.cover.places = Places::read(reader).unwrap_or_default();
         Some(alert)
     }
 }

@@ -24,7 +24,7 @@ pub struct Cover {
     pub(super) began: Wall,
     /// When they were listed.
     pub(super) listed_at: Wall,
-    /// Their labels at an Alertmanager.
+    /// Their labels at an Alertmanager. The alert packs them.
     pub(super) places: Places,
 }
 
@@ -70,7 +70,6 @@ impl Cover {
     pub(super) fn pack(&self, out: &mut Vec<u8>, previous: &VictimList, now: Wall) {
         packed::put_age(out, self.began, now);
         packed::put_age(out, self.listed_at, now);
-        self.places.pack(out);
         let is_repeated = self.victims == *previous;
         out.extend([self.is_complete, is_repeated].map(u8::from));
         if is_repeated {
@@ -89,7 +88,7 @@ impl Cover {
         let mut cover = Self {
             began: packed::read_age(reader, at)?,
             listed_at: packed::read_age(reader, at)?,
-            places: Places::read(reader)?,
+            places: Places::default(),
             is_complete: packed::read_flag(reader)?,
             victims: VictimList::new(),
         };

@@ -8,8 +8,8 @@ use super::labels::AlertLabels;
 use super::victim::VictimId;
 use crate::types::incident::packed;
 
-/// The most places of one alert. The labels of further hosts follow from its victims.
-const PLACES_MAX: usize = 64;
+/// The most places of one alert. So many zones take about a quarter of a row's entry.
+const PLACES_MAX: usize = 256;
 /// A place with more victims lasts until its alert ends. Rows have no room for longer lists.
 const VICTIMS_MAX: usize = 16;
 

@@ -14,12 +14,15 @@ use super::harm::Harm;
 use super::isolation::Isolation;
 use super::labels::AlertLabels;
 use super::message::{DueAlert, RoutedAlert};
-use super::places::Places;
+use super::places::{Place, Places};
 use super::recovery::has_recovered;
 use super::round::Round;
 use super::victim::{Victim, VictimId};
 use crate::find::cluster::pod_network_id;
 use crate::types::incident::{IncidentState, Severity};
+
+/// The labels of further hosts follow from the victims of their alert, so they take no room in rows.
+const HOSTS_RECORDED_MAX: usize = 16;
 
 /// Those of a bot that is cut off. It cannot tell which side suffers, so it blames no host.
 pub(super) fn of_cut(lost: &[NodeName], round: &Round<'_>) -> Places {
@@ -47,6 +50,7 @@ pub(super) fn of_news(
         let of_incident =
             harm.map(|at| AlertLabels::of(&harms[at].incident.culprit, round.snapshot));
         match &case.victim {
+            Victim::Host { .. } if places.all.len() >= HOSTS_RECORDED_MAX => {}
             Victim::Host { name, .. } => {
                 places.add(AlertLabels::of_host(name, round.snapshot), [*id]);
             }
@@ -71,6 +75,7 @@ fn can_blame_hosts(group: &[Candidate], harms: &[Harm], round: &Round<'_>) -> bo
 
 /// Ends the places whose victims have recovered while others are still down.
 pub(super) fn end_recovered(alert: &mut Alert, round: &Round<'_>) {
+    place_late_checks(&mut alert.cover, round);
     let mut places = std::mem::take(&mut alert.cover.places);
     for place in places.all.values_mut().filter(|of| !of.is_over && !of.victims.is_empty()) {
         let are_well = place.victims.iter().all(|id| match alert.cover.lists(*id) {
@@ -81,6 +86,24 @@ pub(super) fn end_recovered(alert: &mut Alert, round: &Round<'_>) {
         place.is_over = are_well && failures.any(Failure::goes_on);
     }
     alert.cover.places = places;
+}
+
+/// An alert also covers a check whose result in a further zone has arrived after its message. Some
+/// place must stay open for it.
+fn place_late_checks(cover: &mut Cover, round: &Round<'_>) {
+    let places = cover.places.all.values();
+    if !cover.places.names_hosts || places.clone().any(|place| place.victims.is_empty()) {
+        return;
+    }
+    let placed: BTreeSet<_> = places.flat_map(|place| &place.victims).copied().collect();
+    for (id, failure) in &round.down.failures {
+        if matches!(failure.victim, Victim::Check { .. })
+            && cover.covers(*id)
+            && !placed.contains(id)
+        {
+            cover.places.add(AlertLabels::default(), [*id]);
+        }
+    }
 }
 
 /// Lists the places of a message. `open` is the record of its alert, unless the message opens that.
@@ -114,8 +137,12 @@ fn all_places(
     subject: &AlertLabels,
     round: &Round<'_>,
 ) -> BTreeMap<AlertLabels, bool> {
-    let recorded = cover.places.all.iter().map(|(labels, place)| (labels.clone(), place.is_over));
-    let mut all: BTreeMap<_, _> = recorded.collect();
+    let mut all = BTreeMap::new();
+    for (labels, Place { victims, is_over }) in &cover.places.all {
+        // It may have got a further victim since its end.
+        let is_needed = victims.is_empty() || victims.iter().any(|id| cover.covers(*id));
+        all.insert(labels.clone(), *is_over && !is_needed);
+    }
     if all.is_empty() {
         all.insert(subject.clone(), false);
     }
