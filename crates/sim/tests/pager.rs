@@ -319,3 +319,14 @@ fn the_calls_of_the_watchdog_stop_only_while_no_bot_can_deliver_a_page() {
         assert!(!mesh.callers(120).is_empty(), "{condition:?}");
     }
 }
+
+#[test]
+fn the_only_bot_with_a_way_out_calls_the_watchdog_again_after_one_failure() {
+    let names = Vec::from_iter((0..20).map(|number| format!("a{number}")));
+    let mut mesh = Mesh::start(&names.join(" "), pager(30));
+    let caller = mesh.callers(20)[0];
+    mesh.watchdog().unrouted = mesh.world.ids().collect();
+    assert_eq!(mesh.callers(60), []);
+    mesh.watchdog().unrouted.remove(&caller);
+    assert_eq!(mesh.callers(60), [caller]);
+}

@@ -3,6 +3,7 @@
 mod reasons;
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use axum::extract::State;
 use axum::{Extension, Json};
@@ -17,6 +18,9 @@ use crate::json::{
 };
 use crate::source::Source;
 use crate::state::Api;
+
+/// By then another bot should have taken over the calls of the watchdog.
+const CALL_LATE: Duration = Duration::from_secs(180);
 
 /// The open alerts of each receiver, the latest messages, and why other faults got none.
 ///
@@ -134,6 +138,7 @@ fn calls(Watchdog { url, .. }: &Watchdog, calls: WatchdogState, now: Now) -> Wat
                 Some(failure) => {
                     ("failing", format!("{text}, and that failed ({})", failure.describe()))
                 }
+                None if now.time.since(call.at) > CALL_LATE => ("failing", text),
                 None => ("ok", text),
             }
         }

@@ -83,6 +83,8 @@ pub(crate) struct Watchdog {
     /// Identifies the URL among the bots.
     url: u64,
     own: Option<WatchdogCall>,
+    /// Whether any call of this run has worked.
+    has_worked: bool,
     /// The turns count from this time. It outlasts the death of the latest caller.
     due_at: Time,
     pub(crate) state: WatchdogState,
@@ -90,9 +92,14 @@ pub(crate) struct Watchdog {
 
 impl Watchdog {
     pub(crate) fn new(url: u64, now: Time, outputs: &mut Vec<Output>) -> Self {
-        let new =
-            Self { url, own: None, due_at: now + LEARNING_TIME, state: WatchdogState::default() };
-        outputs.extend(new.entry(false));
+        let new = Self {
+            url,
+            own: None,
+            has_worked: false,
+            due_at: now + LEARNING_TIME,
+            state: WatchdogState::default(),
+        };
+        outputs.extend(new.entry());
         new
     }
 
@@ -125,7 +132,10 @@ impl Watchdog {
             return false;
         }
         let has_paused = self.own.as_ref().is_none_or(|own| now.since(own.at) >= INTERVAL);
-        has_paused && now >= self.due_at + TURN * rank
+        // This bot may be the only one with a way out, so it does not wait until all others have tried.
+        let is_failing = self.state.latest.as_ref().is_some_and(|call| call.failure.is_some());
+        let retries = self.has_worked && is_failing;
+        has_paused && (retries || now >= self.due_at + TURN * rank)
     }
 
     fn note(&mut self, call: WatchdogCall) {
@@ -139,17 +149,18 @@ impl Watchdog {
     /// Notes a call of this bot, and returns the entry about it.
     pub(crate) fn record(&mut self, call: WatchdogCall) -> Option<Output> {
         self.note(call.clone());
+        self.has_worked |= call.failure.is_none();
         self.own = Some(call);
-        self.entry(true)
+        self.entry()
     }
 
     /// Its age is that of the latest call. Later releases may append to it.
-    fn entry(&self, is_urgent: bool) -> Option<Output> {
+    fn entry(&self) -> Option<Output> {
         let mut bytes = Vec::new();
         put_varint(&mut bytes, self.url);
         bytes.push(self.own.is_some().into());
         let failure = self.own.as_ref().and_then(|call| call.failure);
         put_varint(&mut bytes, failure.map_or(0, DeliveryFailure::code).into());
-        Output::entry(InnerTopic::Watchdog.entry(bytes), is_urgent)
+        Output::entry(InnerTopic::Watchdog.entry(bytes), true)
     }
 }
