@@ -232,17 +232,19 @@ fn the_labels_of_a_victim_that_recovers_before_the_others_end_first() {
 
 #[test]
 fn each_raise_of_a_warning_has_a_new_number_which_its_end_has_too() {
-    let mut mesh = Mesh::start("a1 a2 a3", Bots::new(vec![Pager::new(0, Behaviour::IgnoresOpen)]));
+    let mut mesh =
+        Mesh::start("a1 a2 a3 a4", Bots::new(vec![Pager::new(0, Behaviour::IgnoresOpen)]));
     let mut numbers = BTreeSet::new();
     for _ in 0..2 {
-        mesh.world.fail_service(HostId(1), &database(), Some(Failure::Timeout));
-        let warning = mesh.pass(90).remove(0).alert;
-        mesh.set_database(Some(Failure::Timeout));
+        mesh.world.set_way_of(HostId(3), Some(Link { loss: 0.1, ..Link::default() }));
+        let warning = mesh.pass(180).remove(0).alert;
+        mesh.kill("a4");
         let raise = mesh.pass(90).remove(0).alert;
         assert!(warning.raises.is_empty() && raise.incident.id == warning.incident.id);
         mesh.restart();
         mesh.pass(60);
-        mesh.set_database(None);
+        mesh.world.set_way_of(HostId(3), None);
+        mesh.repair("a4");
         let end = mesh.pass(700).remove(0).alert;
         assert_eq!((end.kind, &end.raises), (MessageKind::Ended, &raise.raises));
         numbers.extend(raise.raises);

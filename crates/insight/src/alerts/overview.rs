@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use canary_core::{NodeName, Snapshot, Wall};
+use canary_core::{NodeName, Snapshot, Time, Wall};
 
 use super::alert::Alert;
 use super::decision::Reason;
@@ -15,7 +15,7 @@ use crate::types::assessment::Assessment;
 use crate::types::facts::setup::DeliveryFailure;
 use crate::types::finding::apart;
 use crate::types::incident::{Id, IncidentState, Severity};
-use crate::types::messages::MessageRecord;
+use crate::types::messages::{Effect, MessageRecord};
 use crate::wording::Tense;
 
 /// All that one bot knows about the messages of the mesh.
@@ -160,8 +160,13 @@ fn unsent(
         }
     }
     for incident in assessment.incidents() {
-        let Some(reason) = reasons.of(incident) else { continue };
-        let was_sent = messages.iter().any(|message| has_named(message, incident));
+        let Some(mut reason) = reasons.of(incident) else { continue };
+        let mut own = messages.iter().filter(|message| has_named(message, incident));
+        let was_sent = own.clone().any(|message| message.effect.is_news());
+        // The fault may have ended before the turn of this bot.
+        if !incident.is_open() && own.any(|message| message.effect == Effect::Dropped) {
+            reason = &Reason::Failed(Time::ZERO);
+        }
         let is_told = match reason {
             Reason::CoveredBy(alert) => was_sent || *alert == incident.id,
             // An open one may have become more severe since.
@@ -182,8 +187,7 @@ fn unsent(
 
 /// An incident that comes back has the same id.
 fn has_named(message: &MessageRecord, incident: &IncidentState) -> bool {
-    message.effect.is_news()
-        && message.incidents.contains(&incident.id)
+    message.incidents.contains(&incident.id)
         && message.at >= incident.since
         && incident.closed.is_none_or(|closed| message.since <= closed)
 }

@@ -51,7 +51,11 @@ impl Reasons {
                     rest.remove(id);
                 }
             }
-            self.of_incidents.insert((incident.id, incident.opened), reason.clone());
+            let reason = match (reason, &incident.silence) {
+                (Reason::Excepted(_), Some(silence)) => Reason::SilencedBy(silence.clone()),
+                _ => reason.clone(),
+            };
+            self.of_incidents.insert((incident.id, incident.opened), reason);
         }
         let rest = rest
             .into_values()

@@ -16,7 +16,7 @@ pub(super) fn unsent(fault: &UnsentFault, now: Time) -> UnsentAlert {
             ("too_short", "it ended before the turn of this bot".to_owned())
         }
         Reason::Sent | Reason::Failed(_) if is_over => {
-            ("failed", "this bot could not deliver it while it lasted".to_owned())
+            ("failed", "the delivery failed while it lasted".to_owned())
         }
         reason => (reason.name(), detail(reason, now)),
     };

@@ -43,7 +43,9 @@ pub(super) async fn find_incident(
     let named = episodes.iter().find(|episode| fault.incidents.contains(&episode.incident.id));
     // The sender may have been on the other side of a cut, where the incident has another id.
     let simultaneous = episodes.iter().find(|episode| {
-        episode.since >= fault.since.back(SAME_BEGIN) && episode.incident.severity == fault.severity
+        !episode.incident.pairs.sources.is_empty()
+            && episode.since >= fault.since.back(SAME_BEGIN)
+            && episode.incident.severity == fault.severity
     });
     match named.or(simultaneous) {
         Some(episode) => find(reading, &episode.incident.id, episode.since).await,
