@@ -29,8 +29,8 @@ fn pager(wait: u64) -> Bots {
 
 impl Mesh {
     /// The first letter of each name is its zone.
-    fn start(names: &str, mut bots: Bots) -> Self {
-        let mut world = World::new(1, Config::default(), Link::default());
+    fn boot(names: &str, mut bots: Bots, seed: u64) -> Self {
+        let mut world = World::new(seed, Config::default(), Link::default());
         for name in names.split(' ') {
             let labels = Labels::new([("zone".to_owned(), name[..1].to_owned())]).unwrap();
             let host = world.add_stopped(name, labels);
@@ -38,7 +38,12 @@ impl Mesh {
             bots.give_directory(host);
             bots.start(&mut world, host, &[HostId(0)]);
         }
-        let mut mesh = Self { world, bots };
+        Self { world, bots }
+    }
+
+    /// The same after a healthy minute.
+    fn start(names: &str, bots: Bots) -> Self {
+        let mut mesh = Self::boot(names, bots, 1);
         assert!(mesh.pass(60).is_empty());
         mesh
     }
@@ -331,4 +336,45 @@ fn the_only_bot_with_a_way_out_calls_the_watchdog_again_after_one_failure() {
     assert_eq!(mesh.callers(60), []);
     mesh.watchdog().unrouted.remove(&caller);
     assert_eq!(mesh.callers(60), [caller]);
+}
+
+/// The first results of the other bots count for the diagnosis before they make the check down.
+#[test]
+fn a_check_that_fails_from_the_start_gets_one_page() {
+    for (hosts, wait) in [("a1 a2", 5), ("a1 a2", 10), ("a1 b1", 10), ("a1 b1 c1", 5)] {
+        for seed in 0..10 {
+            let mut mesh = Mesh::boot(hosts, pager(wait), seed);
+            mesh.set_database(Some(Failure::Refused));
+            let pages = mesh.pass(90);
+            let sent =
+                Vec::from_iter(pages.iter().map(|of| (of.sent, of.sender, &of.alert.headline)));
+            assert_eq!(pages.len(), 1, "{hosts}, a wait of {wait} s, seed {seed}: {sent:?}");
+        }
+    }
+}
+
+#[test]
+fn faults_that_come_and_go_beside_a_refused_page_are_counted_and_do_not_reset_the_watchdog() {
+    let mut mesh = Mesh::start("a1 a2 a3 a4", pager(30));
+    mesh.bots.pagers[0].condition = Condition::Failing;
+    mesh.kill("a2");
+    mesh.callers(60);
+    mesh.set_database(Some(Failure::Refused));
+    mesh.pass(120);
+    mesh.set_database(None);
+    mesh.pass(60);
+    // For a moment, the others are one half of a cut.
+    mesh.kill("a1");
+    mesh.pass(15);
+    mesh.repair("a1");
+    mesh.pass(90);
+    assert_eq!(mesh.callers(120), []);
+    mesh.bots.pagers[0].condition = Condition::Working;
+    assert_eq!(mesh.pass(120).len(), 1);
+    let messages = mesh.overview("a3").messages;
+    let listed = Vec::from_iter(messages.iter().map(|of| (of.effect, of.headline.as_str())));
+    assert_eq!(
+        listed,
+        [(Effect::Dropped, "database was down"), (Effect::Opened, "a2 is unreachable")]
+    );
 }

@@ -83,6 +83,21 @@ impl Harm {
             && !self.is_of_victims
     }
 
+    /// The victims that its checks are about to become. The diagnosis may find an outage critical
+    /// before the results that make it down have arrived.
+    pub(super) fn checks_not_yet_down(&self, round: &Round<'_>) -> Vec<VictimId> {
+        let mut victims = Vec::new();
+        if self.is_of_victims || self.incident.course != Course::Outage {
+            return victims;
+        }
+        for id in &self.victims {
+            if let Victim::Check { check, zone, .. } = &round.down.failures[id].victim {
+                victims.push(VictimId::of_check(check, zone, Severity::Critical));
+            }
+        }
+        victims
+    }
+
     /// Whether a message can describe its victims with it.
     pub(super) fn has_words(&self) -> bool {
         is_current(&self.incident) && self.incident.silence.is_none()

@@ -1,6 +1,7 @@
 //! Reports a fault that ended before the receiver accepted its message. People may otherwise never
 //! learn of a fault that has cut off the receiver.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -8,17 +9,20 @@ use canary_core::{Time, Wall};
 
 use super::alert::Alert;
 use super::decision::Reason;
+use super::down::Failure;
 use super::isolation::Isolation;
 use super::ledger::Ledger;
-use super::message::DueAlert;
+use super::message::{DueAlert, MessageKind};
 use super::news::{News, Pending};
 use super::round::Round;
 use super::scope::{Scope, near_side};
 use super::sender::Outcome;
 use super::turn::Turn;
+use super::victim::VictimId;
 use crate::model::limits::{ALERT_QUIET_MIN, ALERT_TURN, CLOSED_KEPT, CLOSED_MAX};
 use crate::types::clock_step::ClockStep;
-use crate::types::incident::Severity;
+use crate::types::incident::{Id, IncidentState, Severity};
+use crate::wording::alerts::missed_headline;
 
 /// A first message that the receiver has not accepted.
 #[derive(Debug)]
@@ -44,6 +48,8 @@ enum Fate {
 #[derive(Debug, Default)]
 pub(super) struct LateReports {
     unsent: Vec<Unsent>,
+    /// The hosts and checks whose page has failed. Each attempt names only those that are still down.
+    undelivered: BTreeMap<VictimId, Failure>,
     /// How many faults were never reported, because no attempt worked in time.
     pub(super) dropped: u64,
     /// The messages about them that the journal lacks.
@@ -94,7 +100,14 @@ impl LateReports {
     pub(super) fn due(&mut self, news: &News, ledger: &Ledger, round: &Round<'_>) -> Vec<DueAlert> {
         let mut messages = Vec::new();
         for mut unsent in std::mem::take(&mut self.unsent) {
-            match unsent.fate(news, ledger, round) {
+            let fate = unsent.fate(news, ledger, round);
+            let named = &unsent.message.cover;
+            if !matches!(fate, Fate::Waits)
+                && named.covered().all(|id| !news.decisions.contains_key(&id))
+            {
+                self.undelivered.retain(|id, _| !named.covers(*id));
+            }
+            match fate {
                 Fate::Waits => {}
                 Fate::Due(message) => messages.push(*message),
                 Fate::Needless => continue,
@@ -106,7 +119,45 @@ impl LateReports {
             }
             self.unsent.push(unsent);
         }
+        self.drop_left_out(news, ledger, round);
         messages
+    }
+
+    /// Gives up the victims that have recovered while the message about others was still under way.
+    fn drop_left_out(&mut self, news: &News, ledger: &Ledger, round: &Round<'_>) {
+        let mut left_out = Vec::new();
+        for (id, failure) in std::mem::take(&mut self.undelivered) {
+            let began = round.wall(failure.began);
+            let is_named = ledger.alerts().any(|of| of.cover.lists(id) && of.sent_at >= began);
+            if is_named || news.decisions.contains_key(&id) {
+                continue;
+            }
+            if self.unsent.iter().any(|unsent| unsent.message.cover.covers(id)) {
+                self.undelivered.insert(id, failure);
+            } else {
+                left_out.push(failure);
+            }
+        }
+        for (id, pending) in &news.pending {
+            // The other side of a cut may have sent the page.
+            if pending.turn.has_failed()
+                && pending.isolation == Isolation::None
+                && round.lone_wait.is_none()
+            {
+                let failure = round.down.failures.get(id).filter(|of| of.victim.is_down());
+                self.undelivered.extend(failure.map(|failure| (*id, failure.clone())));
+            }
+        }
+        let Some(first) = left_out.first() else { return };
+        let incident = IncidentState::unknown(Id(first.victim.id().0), round.wall(first.began));
+        let names: BTreeSet<_> =
+            left_out.iter().map(|failure| failure.victim.to_string()).collect();
+        self.dropped += 1;
+        self.lost.push(DueAlert {
+            headline: missed_headline(&names),
+            severity: Severity::Critical,
+            ..DueAlert::new(Arc::new(incident), MessageKind::Opened)
+        });
     }
 }
 

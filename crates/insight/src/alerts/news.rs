@@ -34,7 +34,8 @@ const OVERDUE_AFTER: Duration = Duration::from_secs(300);
 pub(super) struct Pending {
     pub(super) turn: Turn,
     pub(super) isolation: Isolation,
-    severity: Severity,
+    /// If it is critical and this bot has tried it, since when it has been due. A turn may begin again.
+    undelivered_since: Option<Time>,
 }
 
 /// The victims that need a message.
@@ -94,8 +95,11 @@ impl News {
             let victim = candidate.case.victim.clone();
             if reason.is_news() {
                 if candidate.case.lasts_at.is_none() {
-                    let severity = candidate.case.severity;
-                    self.pending.insert(id, Pending { turn, isolation, severity });
+                    let has_failed =
+                        turn.has_failed() && candidate.case.severity == Severity::Critical;
+                    let earlier = before.get(&id).and_then(|pending| pending.undelivered_since);
+                    let undelivered_since = earlier.or(has_failed.then(|| turn.due_since()));
+                    self.pending.insert(id, Pending { turn, isolation, undelivered_since });
                 }
                 news.push(candidate);
             }
@@ -112,11 +116,8 @@ impl News {
 
     /// Whether this bot has tried a critical message that no bot has delivered for minutes.
     pub(super) fn is_overdue(&self, now: Time) -> bool {
-        self.pending.values().any(|Pending { turn, severity, .. }| {
-            *severity == Severity::Critical
-                && turn.has_failed()
-                && now.since(turn.due_since()) >= OVERDUE_AFTER
-        })
+        let mut times = self.pending.values().filter_map(|pending| pending.undelivered_since);
+        times.any(|since| now.since(since) >= OVERDUE_AFTER)
     }
 
     /// Whether a host or check that failed before an alert was sent is about to get its own.
@@ -255,6 +256,9 @@ fn list_victims(
         let Some(failure) = failures.get(&candidate.id) else {
             // The parts of an alert say for how long it covers the pairs of an incident.
             message.cover.victims.insert(candidate.id, false);
+            let harm = candidate.harm.filter(|_| candidate.case.severity == Severity::Critical);
+            let early = harm.map(|at| harms[at].checks_not_yet_down(round)).unwrap_or_default();
+            message.cover.victims.extend(early.into_iter().map(|id| (id, true)));
             continue;
         };
         message.cover.victims.insert(candidate.id, true);

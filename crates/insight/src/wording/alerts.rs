@@ -139,6 +139,11 @@ pub(crate) fn cut_headline(side: &[NodeName], lost: &[NodeName], tense: Tense) -
     format!("{} {reach} none of the other {others} ({})", list(side), list(lost))
 }
 
+/// The headline about hosts and checks that no message has named while they were down.
+pub(crate) fn missed_headline(names: &BTreeSet<String>) -> String {
+    format!("{} {} down", list(names), inflect(names.len(), "was", "were"))
+}
+
 /// Names the victims that are new, if others of the same incident have an alert or a silence.
 pub(crate) fn add_new(
     headline: &mut String,
