@@ -109,7 +109,7 @@ fn an_open_alert_about_one_port_hides_neither_another_nor_its_second_failure() {
 }
 
 #[test]
-fn every_bot_says_who_was_told_and_exports_the_alert_of_a_cut() {
+fn every_bot_says_who_was_notified_and_exports_the_alert_of_a_cut() {
     let _turn = beside_others();
     let mut company = Company::start(3);
     company.expect_page("reaches none", |company| company.bots[1..].iter_mut().for_each(Bot::kill));

@@ -19,7 +19,7 @@
 //! | `routing`, `places` | the labels under which an Alertmanager gets it |
 //! | `turn`, `sender` | which bot sends, and its attempts |
 //! | `outbox` | all of this for one receiver, with its file |
-//! | `journal`, `reasons`, `overview` | who was told, and why others were not |
+//! | `journal`, `reasons`, `overview` | who was notified, and why others were not |
 //! | `watchdog` | the calls to an outside service, which pages if they stop |
 
 mod alert;

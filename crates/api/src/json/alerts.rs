@@ -27,8 +27,9 @@ impl Alerts {
 pub struct ReceiverAlerts {
     /// Its URL without the secret parts, and its number in the settings if others look the same.
     pub receiver: String,
-    /// Whether the answering bot has this receiver. Otherwise `unsent` and `failures` are empty.
-    pub is_own: bool,
+    /// Its `severity` and `wait`, as in a URL. Null if the answering bot does not have this receiver.
+    /// Then `unsent` and `failures` are empty.
+    pub options: Option<String>,
     pub open: Vec<OpenAlert>,
     /// The faults about which it got no message, also those of the last day that are over.
     pub unsent: Vec<UnsentAlert>,

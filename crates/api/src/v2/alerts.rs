@@ -1,4 +1,4 @@
-//! Says who was told about each fault, and why others were not.
+//! Says who was notified about each fault, and why others were not.
 
 mod reasons;
 
@@ -34,7 +34,7 @@ pub(super) async fn alerts(
     let snapshot = api.source.snapshot();
     let names = own.names();
     let mut receivers = Vec::new();
-    for (position, state) in overview.receivers.iter().enumerate() {
+    for state in &overview.receivers {
         let messages = overview.messages.iter().filter(|message| message.receiver == state.key);
         let failures = state.failures.iter().map(|(node, failure)| FailedDelivery {
             node: node.to_string(),
@@ -42,13 +42,16 @@ pub(super) async fn alerts(
         });
         receivers.push(ReceiverAlerts {
             receiver: receiver_name(state.key, &overview, &names),
-            is_own: position < names.len(),
+            options: state.filter.map(|filter| {
+                format!("severity={}&wait={}s", filter.severity_min.as_str(), filter.wait.as_secs())
+            }),
             open: state.alerts.iter().filter(|of| of.until.is_none()).map(open_alert).collect(),
             unsent: state.unsent.iter().map(|of| reasons::unsent(of, snapshot.now.time)).collect(),
             failures: failures.collect(),
             dropped: messages.filter(|message| message.effect == Effect::Dropped).count(),
         });
     }
+    receivers.sort_by_key(|of| (of.options.is_none(), of.receiver.clone()));
     let has_directory = own.all.as_ref().map(|_| api.source.history().is_on_disk);
     Json(Alerts {
         receivers,

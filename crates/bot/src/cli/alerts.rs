@@ -102,14 +102,14 @@ fn write_lines(alerts: &Alerts, out: &mut impl Write) -> io::Result<()> {
 }
 
 fn write_tables(alerts: &Alerts, out: &mut impl Write) -> io::Result<()> {
-    if alerts.receivers.iter().all(|receiver| !receiver.is_own) {
+    if alerts.receivers.iter().all(|receiver| receiver.options.is_none()) {
         writeln!(
             out,
             "This bot has no --alert-url. Only a bot with one knows why a fault was not sent.\n"
         )?;
     }
     for receiver in &alerts.receivers {
-        writeln!(out, "{}\n", printable(&summary(receiver)))?;
+        write_heading(receiver, out)?;
         for Section { title, columns, rows, .. } in sections(receiver, alerts) {
             match rows.len() {
                 0 => continue,
@@ -126,19 +126,30 @@ fn write_tables(alerts: &Alerts, out: &mut impl Write) -> io::Result<()> {
     writeln!(out, "Watchdog: {}.", printable(watchdog))
 }
 
-fn summary(
-    ReceiverAlerts { receiver, open, unsent, failures, dropped, is_own }: &ReceiverAlerts,
-) -> String {
+fn write_heading(receiver: &ReceiverAlerts, out: &mut impl Write) -> io::Result<()> {
+    let ReceiverAlerts { receiver, options, open, unsent, failures, dropped } = receiver;
     let mut text = format!("== {receiver}: {} open", open.len());
-    if *is_own {
+    if options.is_some() {
         text += &format!(", {} not sent", unsent.len());
     }
-    text += &format!(", {dropped} never arrived");
-    if let [first, others @ ..] = &failures[..] {
-        text += &format!(". The latest delivery failed on {} ({})", first.node, first.failure);
-        if !others.is_empty() {
-            text += &format!(" and on {} more", others.len());
-        }
+    if *dropped > 0 {
+        text += &format!(", {dropped} never arrived");
     }
-    text
+    let mut lines = vec![text];
+    lines.extend(options.as_ref().map(|options| format!("Options: {options}")));
+    if let [first, others @ ..] = &failures[..] {
+        let more = if others.is_empty() {
+            String::new()
+        } else {
+            format!(" and on {} more", others.len())
+        };
+        lines.push(format!(
+            "The latest delivery failed on {} ({}){more}.",
+            first.node, first.failure
+        ));
+    }
+    for line in lines {
+        writeln!(out, "{}", printable(&line))?;
+    }
+    writeln!(out)
 }

@@ -113,8 +113,8 @@ impl Facts<'_> {
     }
 
     fn excuse(&self, id: VictimId, failure: &Failure) -> Option<Excuse> {
-        let is_told = consequences::is_told(id, failure, self.ledger, self.round);
-        failure.excuse.clone().or(is_told.then_some(Excuse::Exception(Exception::Consequence)))
+        let is_reported = consequences::is_reported(id, failure, self.ledger, self.round);
+        failure.excuse.clone().or(is_reported.then_some(Excuse::Exception(Exception::Consequence)))
     }
 
     /// A critical message that is due will name all consequences.

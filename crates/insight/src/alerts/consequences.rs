@@ -19,7 +19,12 @@ pub(super) fn unnamed(ledger: &Ledger, round: &Round<'_>) -> Vec<VictimId> {
 }
 
 /// Whether a failing check needs no message of its own.
-pub(super) fn is_told(id: VictimId, failure: &Failure, ledger: &Ledger, round: &Round<'_>) -> bool {
+pub(super) fn is_reported(
+    id: VictimId,
+    failure: &Failure,
+    ledger: &Ledger,
+    round: &Round<'_>,
+) -> bool {
     let Victim::Check { check, .. } = &failure.victim else { return false };
     match failure.origin {
         Origin::Own | Origin::Silenced(_) => false,

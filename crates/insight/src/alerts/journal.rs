@@ -1,4 +1,4 @@
-//! The latest messages of all bots, so that any bot can say who was told. No decision reads it.
+//! The latest messages of all bots, so that any bot can say who was notified. No decision reads it.
 //!
 //! A bot publishes its messages for some minutes. It does so again whenever a node joins or returns.
 //! Then the bots that have run longest also publish those of the others, whose senders may be gone.

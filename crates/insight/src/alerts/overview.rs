@@ -7,6 +7,7 @@ use canary_core::{NodeName, Snapshot, Time, Wall};
 
 use super::alert::Alert;
 use super::decision::Reason;
+use super::filter::AlertFilter;
 use super::outbox::Outbox;
 use super::peers::Peers;
 use super::share::RECEIVERS_MAX;
@@ -32,6 +33,8 @@ pub struct AlertOverview {
 pub struct ReceiverState {
     /// See [`MessageRecord::receiver`].
     pub key: u64,
+    /// The incidents that it wants. `None` if only other bots have it.
+    pub filter: Option<AlertFilter>,
     /// Its open alerts, and those that have ended lately.
     pub alerts: Vec<AlertState>,
     /// The faults about which it got no message.
@@ -87,6 +90,7 @@ impl AlertOverview {
             let alerts = outbox.scheduler.ledger.alerts();
             receivers.push(ReceiverState {
                 key: outbox.key,
+                filter: Some(outbox.receiver.filter),
                 alerts: alerts.map(|alert| AlertState::of_record(alert, &own)).collect(),
                 unsent: unsent(outbox, &own, assessment),
                 failures: failures(outbox, snapshot),
@@ -167,12 +171,12 @@ fn unsent(
         if !incident.is_open() && own.any(|message| message.effect == Effect::Dropped) {
             reason = &Reason::Failed(Time::ZERO);
         }
-        let is_told = match reason {
+        let is_reported = match reason {
             Reason::CoveredBy(alert) => was_sent || *alert == incident.id,
             // An open one may have become more severe since.
             _ => was_sent && !incident.is_open(),
         };
-        if !is_told && !incident.is_replaced {
+        if !is_reported && !incident.is_replaced {
             let tense = if incident.is_open() { Tense::Present } else { Tense::Past };
             let subject = incident.headline(tense);
             faults.push(UnsentFault {

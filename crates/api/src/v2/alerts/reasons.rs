@@ -55,7 +55,7 @@ fn time_left(until: Time, now: Time) -> String {
 
 fn of_wait(wait: Wait) -> &'static str {
     match wait {
-        Wait::Lasting => "it has not yet lasted for the wait of this receiver",
+        Wait::Lasting => "this bot has not yet seen it last for the wait of this receiver",
         Wait::Diagnosis => "the diagnosis may yet name its cause",
         Wait::LargerSide => "this bot is cut off, and the larger side sends first",
         Wait::LoneBots => "bots that cannot hear each other take turns",
