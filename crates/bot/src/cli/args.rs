@@ -115,7 +115,7 @@ fn doctor() -> Command {
 }
 
 fn alerting() -> Command {
-    group("alert", "Show who was notified about each fault, or test the receivers").subcommand(super::alerts::list_command()).subcommand(
+    group("alert", "List sent alerts or test their receivers").subcommand(super::alerts::list_command()).subcommand(
         Command::new("test")
             .about("Let the running bot send a test alert and its end to each of its receivers, and call its watchdog")
             .arg(

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use canary_core::{InnerTopic, Instance, Now, Reader, Snapshot, Version, Wall, put_varint};
+use canary_core::{InnerTopic, Instance, Now, Reader, Snapshot, Time, Version, Wall, put_varint};
 
 use crate::model::limits::{ALERT_KEEPERS, ALERT_QUIET_MIN};
 use crate::types::clock_step::ClockSteps;
@@ -44,6 +44,10 @@ pub(crate) struct Journal {
     restored: u64,
     /// The frames that were read.
     frames: BTreeMap<Instance, Version>,
+    /// The runs that were present at the previous look, in the order of their names.
+    present: Vec<Instance>,
+    /// When a further one came.
+    joined_at: Option<Time>,
     clock: ClockSteps,
     published: Latest<Vec<u64>>,
     stored: Latest<Vec<u64>>,
@@ -136,10 +140,23 @@ impl Journal {
         }
     }
 
+    /// Returns whether a node has joined or returned lately. A suspicion does not count: rows must stay
+    /// small under a loss.
+    fn note_present(&mut self, snapshot: &Snapshot) -> bool {
+        let now = snapshot.now.time;
+        let present: Vec<_> = snapshot.present().map(|node| node.record.instance).collect();
+        if present != self.present {
+            let before = BTreeSet::from_iter(std::mem::replace(&mut self.present, present));
+            if self.present.iter().any(|run| !before.contains(run)) {
+                self.joined_at = Some(now);
+            }
+        }
+        self.joined_at.is_some_and(|at| now.since(at) < PUBLISHED_FOR)
+    }
+
     fn entry(&mut self, snapshot: &Snapshot, now: Now) -> Option<Output> {
         let me = &snapshot.me;
-        let has_newcomer =
-            snapshot.present().any(|node| now.time.since(node.since) < PUBLISHED_FOR);
+        let has_newcomer = self.note_present(snapshot);
         let is_keeper = has_newcomer && is_keeper(snapshot);
         let mut bytes = Vec::new();
         let mut numbers = Vec::new();
