@@ -378,3 +378,21 @@ fn faults_that_come_and_go_beside_a_refused_page_are_counted_and_do_not_reset_th
         [(Effect::Dropped, "database was down"), (Effect::Opened, "a2 is unreachable")]
     );
 }
+
+#[test]
+fn the_silence_of_a_site_covers_no_check_that_failed_before_the_cut_began_or_grew() {
+    for (earlier, later) in [(None, "b1 b2 b3"), (Some("b1 b2"), "b3")] {
+        for gap in [20, 30, 60] {
+            let mut mesh = Mesh::start("a1 a2 a3 a4 b1 b2 b3", pager(120));
+            mesh.silence("zone=b");
+            if let Some(hosts) = earlier {
+                mesh.kill(hosts);
+                mesh.pass(100);
+            }
+            mesh.set_database(Some(Failure::Timeout));
+            mesh.pass(gap);
+            mesh.kill(later);
+            assert_eq!(pages_about_database(&mesh.pass(165 - gap)), 1, "{later} after {gap} s");
+        }
+    }
+}

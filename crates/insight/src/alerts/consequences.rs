@@ -4,12 +4,10 @@
 use canary_core::CheckKind;
 
 use super::down::{Failure, Origin};
-use super::isolation::Isolation;
 use super::ledger::Ledger;
 use super::recovery::has_recovered;
 use super::round::Round;
 use super::victim::{Victim, VictimId};
-use crate::model::limits::CHECKS_MISSING_MAX;
 use crate::types::incident::Severity;
 
 /// Those that the next critical message names.
@@ -30,17 +28,17 @@ pub(super) fn is_reported(
         Origin::Own | Origin::Silenced(_) => false,
         // A gateway is a part of the cut, and fails up to a minute after the page about it.
         Origin::Consequence if check.kind() == CheckKind::Gateway => true,
-        Origin::Consequence if is_behind_named_link(failure, ledger, round) => true,
+        Origin::Consequence if is_behind_named_link(ledger, round) => true,
         Origin::Consequence | Origin::Unknown => is_named(id, ledger, round),
     }
 }
 
 /// Whether this bot is cut off by a link whose loss has a critical alert. That outage gets no message,
 /// and the larger side judges the service itself.
-fn is_behind_named_link(failure: &Failure, ledger: &Ledger, round: &Round<'_>) -> bool {
+fn is_behind_named_link(ledger: &Ledger, round: &Round<'_>) -> bool {
     let mut losses = ledger.alerts().filter(|alert| alert.is_open && !alert.is_outage);
-    losses.any(|of| of.severity == Some(Severity::Critical) && of.scope.is_lost(&round.lost, None))
-        && round.cut_since(failure.began.back(CHECKS_MISSING_MAX)).isolation > Isolation::Half
+    let me = &round.snapshot.me.name;
+    losses.any(|of| of.severity == Some(Severity::Critical) && of.scope.cuts_off(me, &round.lost))
 }
 
 /// Whether an open alert has named the present outage of a check. Released bots do not list that.

@@ -29,7 +29,7 @@ use self::cluster::ClusterChecks;
 pub(crate) use self::cluster::{POD_CHANGE_MAX, join_node_ports};
 use self::column::CheckColumn;
 use self::crossing::Crossing;
-pub(crate) use self::crossing::{Successes, grown_at};
+pub(crate) use self::crossing::{Successes, grown_at, loss_times};
 use self::failing::FailingCheck;
 use self::impaired::ImpairedPaths;
 pub(crate) use self::lasting::culprit_of;

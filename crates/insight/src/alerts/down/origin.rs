@@ -4,7 +4,7 @@ use canary_core::limits::NEIGHBOUR_KEPT_MAX;
 use canary_core::{CheckKind, Now, ServiceCheck, Time, Wall};
 
 use super::Inputs;
-use crate::find::service_check::grown_at;
+use crate::find::service_check::{grown_at, loss_times};
 use crate::model::limits::{CHECK_ATTEMPT, CHECKS_MISSING_MAX};
 use crate::types::finding::{advanced, wall};
 use crate::types::incident::{Course, Severity};
@@ -34,8 +34,10 @@ pub(super) struct Onset {
 /// A critical incident that may break the path to a service.
 struct Cause {
     since: Wall,
-    /// When its latest outage began or grew.
-    grown_at: Wall,
+    /// It explains no failure that began before this.
+    earliest: Wall,
+    /// When its outages began or grew.
+    growths: Vec<Wall>,
     silence: Option<String>,
 }
 
@@ -57,10 +59,17 @@ impl<'a> Causes<'a> {
             let is_fault =
                 incident.severity == Severity::Critical && incident.course != Course::Setup;
             if is_fault && !is_one_host {
-                let start = incident.outages.last().map_or(incident.since, |latest| latest.start);
+                let mut growths = loss_times(&incident.pairs, main, now);
+                // The last sign of a host dates a cut. The begin of any other fault is less exact.
+                let earliest = match growths.iter().min() {
+                    Some(first) => incident.since.min(*first).back(CHECK_ATTEMPT),
+                    None => incident.since.back(CHECKS_MISSING_MAX),
+                };
+                growths.extend(incident.outages.iter().map(|outage| outage.start));
                 causes.push(Cause {
                     since: incident.since,
-                    grown_at: grown_at(&incident.pairs, start, main, now),
+                    earliest,
+                    growths,
                     silence: incident.silence.clone(),
                 });
             }
@@ -83,9 +92,10 @@ impl<'a> Causes<'a> {
         let worked_at = onset.worked_at.map(|at| wall(at, self.now)).unwrap_or_default();
         let mut origin = Origin::Own;
         for cause in &self.causes {
-            let is_older = cause.since.since(began) > CHECKS_MISSING_MAX;
-            let is_later = began.since(cause.grown_at) > shows_within;
-            let has_worked_since = worked_at.since(cause.grown_at) > CHECK_ATTEMPT;
+            let grown_at = grown_at(&cause.growths, cause.since, began);
+            let is_older = began < cause.earliest;
+            let is_later = began.since(grown_at) > shows_within;
+            let has_worked_since = worked_at.since(grown_at) > CHECK_ATTEMPT;
             if is_older || has_worked_since || is_later && onset.has_worked {
                 continue;
             }

@@ -34,11 +34,17 @@ pub(super) fn cut_off_hosts(fault: &Finding) -> Option<BTreeSet<NodeName>> {
     Some(hosts.iter().cloned().collect())
 }
 
-/// When the latest node of an outage was lost. One that has grown keeps the `start` of its first part.
-pub(crate) fn grown_at(pairs: &Pairs, start: Wall, snapshot: &Snapshot, now: Now) -> Wall {
+/// When each dead node of an outage was lost.
+pub(crate) fn loss_times(pairs: &Pairs, snapshot: &Snapshot, now: Now) -> Vec<Wall> {
     let lost = snapshot.nodes().filter(|node| node.status == Status::Dead);
     let own = lost.filter(|node| pairs.have_node(&node.record.name));
-    own.map(|node| wall(node.evidence_at, now)).fold(start, Wall::max)
+    own.map(|node| wall(node.evidence_at, now)).collect()
+}
+
+/// The latest of the `times` at which an outage has grown since its `start`, and before a check
+/// `began` to fail.
+pub(crate) fn grown_at(times: &[Wall], start: Wall, began: Wall) -> Wall {
+    times.iter().copied().filter(|time| time.since(began) <= CHECK_ATTEMPT).fold(start, Wall::max)
 }
 
 /// When each check last worked for each host that has it.
@@ -82,9 +88,10 @@ impl Successes {
         let is_hard = matches!(fault.layer(), None | Some(Layer::Failing));
         let Some(since) = fault.since.filter(|_| is_hard) else { return true };
         let worked = self.latest(check.check, check.names());
-        let grown_at = grown_at(&fault.pairs, since, snapshot, now);
-        let has_worked = worked.is_some_and(|at| wall(at, now).since(grown_at) > CHECK_ATTEMPT);
         let mut beginnings = check.hosts.iter().map(|host| wall(host.result.since, now));
+        let latest = beginnings.clone().max().unwrap_or(since);
+        let grown_at = grown_at(&loss_times(&fault.pairs, snapshot, now), since, latest);
+        let has_worked = worked.is_some_and(|at| wall(at, now).since(grown_at) > CHECK_ATTEMPT);
         let is_older = beginnings.any(|began| since.since(began) > CHECKS_MISSING_MAX);
         !has_worked && (!is_older || check.is_impaired())
     }
