@@ -102,9 +102,12 @@ impl LateReports {
         for mut unsent in std::mem::take(&mut self.unsent) {
             let fate = unsent.fate(news, ledger, round);
             let named = &unsent.message.cover;
-            if !matches!(fate, Fate::Waits)
-                && named.covered().all(|id| !news.decisions.contains_key(&id))
-            {
+            let is_accounted = match fate {
+                Fate::Waits => false,
+                Fate::Due(_) | Fate::Dropped => true,
+                Fate::Needless => unsent.has_later_message(ledger, round),
+            };
+            if is_accounted && named.covered().all(|id| !news.decisions.contains_key(&id)) {
                 self.undelivered.retain(|id, _| !named.covers(*id));
             }
             match fate {
@@ -148,6 +151,9 @@ impl LateReports {
                 self.undelivered.extend(failure.map(|failure| (*id, failure.clone())));
             }
         }
+        // The zones of one check recover one after the other.
+        let rest: BTreeSet<_> = self.undelivered.values().map(|of| of.victim.to_string()).collect();
+        left_out.retain(|failure| !rest.contains(&failure.victim.to_string()));
         let Some(first) = left_out.first() else { return };
         let incident = IncidentState::unknown(Id(first.victim.id().0), round.wall(first.began));
         let names: BTreeSet<_> =
@@ -223,6 +229,12 @@ impl Unsent {
         let is_same = round.share.key(alert.id) == round.share.key(self.message.incident.id)
             || Scope::of(first).resembles(&alert.scope);
         was_cut_off && alert.scope.has_pairs() || is_recent && is_same
+    }
+
+    /// An alert that was open before this message became due has not named its victims.
+    fn has_later_message(&self, ledger: &Ledger, round: &Round<'_>) -> bool {
+        let due_since = round.wall(self.due_since).back(ALERT_TURN);
+        ledger.alerts().any(|alert| alert.sent_at >= due_since && self.is_reported_by(alert, round))
     }
 
     fn report(&self, closed: Wall, round: &Round<'_>) -> DueAlert {

@@ -9,6 +9,7 @@ use canary_core::NodeName;
 use super::alert::Alert;
 use super::cases::Candidate;
 use super::cover::Cover;
+use super::cut::Cut;
 use super::down::Failure;
 use super::harm::Harm;
 use super::isolation::Isolation;
@@ -16,10 +17,10 @@ use super::labels::AlertLabels;
 use super::message::{DueAlert, RoutedAlert};
 use super::places::{Place, Places};
 use super::recovery::has_recovered;
-use super::round::Round;
+use super::round::{Round, is_current};
 use super::victim::{Victim, VictimId};
 use crate::find::cluster::pod_network_id;
-use crate::types::incident::{IncidentState, Severity};
+use crate::types::incident::{Course, IncidentState, Severity};
 
 /// The labels of further hosts follow from the victims of their alert, so they take no room in rows.
 const HOSTS_RECORDED_MAX: usize = 16;
@@ -42,7 +43,16 @@ pub(super) fn of_news(
     round: &Round<'_>,
 ) -> Places {
     let mut places = Places::default();
-    if !can_blame_hosts(group, harms, round) {
+    let incidents = group.iter().filter_map(|one| one.harm).map(|at| &harms[at].incident);
+    // All bots must give this one the same labels.
+    if incidents.clone().any(|incident| incident.id == pod_network_id()) {
+        return places;
+    }
+    if let Some(cut) = own_cut(group, round) {
+        places = of_cut(&cut.lost, round);
+        for incident in incidents {
+            places.add(AlertLabels::of(&incident.culprit, round.snapshot), []);
+        }
         return places;
     }
     places.names_hosts = true;
@@ -64,17 +74,16 @@ pub(super) fn of_news(
     places
 }
 
-/// A bot that is cut off has lost healthy hosts. Its message keeps the labels of its incident.
-fn can_blame_hosts(group: &[Candidate], harms: &[Harm], round: &Round<'_>) -> bool {
-    let mut incidents = group.iter().filter_map(|one| one.harm).map(|at| &harms[at].incident);
+/// The cut in which this bot has lost the hosts of a group, if it is on the smaller side. Raises, and
+/// messages without a wait, are not sent under the shared id.
+fn own_cut(group: &[Candidate], round: &Round<'_>) -> Option<Cut> {
     let failures = group.iter().filter_map(|one| round.down.failures.get(&one.id));
-    let began = failures.filter(|one| one.main_host().is_some()).map(|one| one.began).min();
-    incidents.all(|incident| incident.id != pod_network_id())
-        && began.is_none_or(|began| round.cut_since(began).isolation <= Isolation::Half)
+    let began = failures.filter(|one| one.main_host().is_some()).map(|one| one.began).min()?;
+    Some(round.cut_since(began)).filter(|cut| cut.isolation > Isolation::Half)
 }
 
 /// Ends the places whose victims have recovered while others are still down.
-pub(super) fn end_recovered(alert: &mut Alert, round: &Round<'_>) {
+pub(super) fn end_recovered(alert: &mut Alert, members: &[&Harm], round: &Round<'_>) {
     place_late_checks(&mut alert.cover, round);
     let mut places = std::mem::take(&mut alert.cover.places);
     for place in places.all.values_mut().filter(|of| !of.is_over && !of.victims.is_empty()) {
@@ -84,6 +93,14 @@ pub(super) fn end_recovered(alert: &mut Alert, round: &Round<'_>) {
         });
         let mut failures = alert.cover.covered().filter_map(|id| round.down.failures.get(&id));
         place.is_over = are_well && failures.any(Failure::goes_on);
+    }
+    // A victim may have returned with a loss, which gets no alert of its own.
+    if places.all.values().any(|place| place.is_over) {
+        for Harm { incident, .. } in members.iter().copied() {
+            if is_current(incident) && incident.course == Course::Impairment {
+                places.add(AlertLabels::of(&incident.culprit, round.snapshot), []);
+            }
+        }
     }
     alert.cover.places = places;
 }

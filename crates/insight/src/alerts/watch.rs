@@ -115,7 +115,7 @@ impl Watch {
         complete_record(alert, &members, round);
         let parts = self.parts(alert, round);
         recovery::update(alert, &members, &parts, round);
-        routing::end_recovered(alert, round);
+        routing::end_recovered(alert, &members, round);
         let victims_last = recovery::is_pending(alert, round);
 
         if self.phase == Phase::Restored && entry.sign_of_others == Sign::Lasts {
@@ -264,6 +264,11 @@ impl Watch {
             entry.alert.is_outage && Extent::of(&self.worst).severity < entry.alert.severity;
         let worst = if has_missed_outage { Vec::new() } else { self.worst.clone() };
         let mut end = DueAlert::of_alert(&entry.alert, worst, MessageKind::Ended);
+        let was_worse = Extent::of(&self.worst).severity > entry.alert.severity;
+        if was_worse && round.peers.are_all_upgraded(round.snapshot) {
+            // A raise may have arrived although its sender got no answer.
+            end.raises.insert(entry.alert.version);
+        }
         let mut until = entry.alert.until;
         let is_from_file = matches!(self.phase, Phase::Restored | Phase::Outdated);
         if entry.sign.max(entry.sign_of_others) == Sign::Unknown || is_from_file {
