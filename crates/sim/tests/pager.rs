@@ -396,3 +396,20 @@ fn the_silence_of_a_site_covers_no_check_that_failed_before_the_cut_began_or_gre
         }
     }
 }
+
+#[test]
+fn late_packets_of_a_host_that_never_answers_do_not_begin_its_wait_again() {
+    for second in 25..33 {
+        let mut mesh = Mesh::start("a1 a2 a3 a4", pager(30));
+        let host = HostId(3);
+        mesh.bots.pagers[0].unrouted.insert(host);
+        mesh.world.deny_inbound(host, Some(Failure::Timeout));
+        mesh.world.put_on_island(host, 1);
+        let mut pages = mesh.pass(second);
+        mesh.world.put_on_island(host, 0);
+        pages.extend(mesh.pass(2));
+        mesh.world.put_on_island(host, 1);
+        pages.extend(mesh.pass(58 - second));
+        assert_eq!(pages.len(), 1, "after {second} s");
+    }
+}

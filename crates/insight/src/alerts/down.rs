@@ -155,6 +155,8 @@ struct Sighting {
     is_total: bool,
     /// When a check last answered a host for which it fails now.
     worked_at: Option<Time>,
+    /// Since when all attempts of this bot to reach a host have failed.
+    unanswered_since: Option<Time>,
     excuse: Option<Excuse>,
 }
 
@@ -240,11 +242,22 @@ impl Down {
     }
 
     fn note_failing(&mut self, sighting: Sighting, causes: &Causes<'_>, now: Time) {
-        let Sighting { victim, failed, shows_within, is_total, worked_at, excuse } = sighting;
+        let Sighting {
+            victim,
+            failed,
+            shows_within,
+            is_total,
+            worked_at,
+            unanswered_since,
+            excuse,
+        } = sighting;
         let id = victim.id();
         let health = self.health.entry(id).or_default();
         health.seen_at = now;
-        let before = self.failures.remove(&id).filter(|failure| !failure.is_repaired);
+        // A late packet lets a host seem alive for a moment. Only an answer shows a repair.
+        let before = self.failures.remove(&id).filter(|failure| {
+            !failure.is_repaired || unanswered_since.is_some_and(|since| since <= failure.down.end)
+        });
         let earliest = health.worked.as_ref().map(|worked| worked.end.back(shows_within));
         let began = earliest.map_or(failed.start, |earliest| failed.start.max(earliest));
         let mut failure = Failure {

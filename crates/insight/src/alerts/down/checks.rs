@@ -127,6 +127,7 @@ impl<'a> Results<'a> {
             shows_within,
             is_total: self.good.is_empty(),
             worked_at: None,
+            unanswered_since: None,
             excuse: None,
         })
     }

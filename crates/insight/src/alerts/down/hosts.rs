@@ -77,6 +77,7 @@ impl Network<'_> {
                 shows_within: CHECKS_READ,
                 is_total: true,
                 worked_at: None,
+                unanswered_since: node.pair.failing_since(),
                 excuse: exception.map(Excuse::Exception).or(silence),
             });
         }
