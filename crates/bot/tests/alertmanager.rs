@@ -16,6 +16,9 @@ use crate::support::{
 
 const NOTIFIED_WITHIN: Duration = secs(90);
 
+/// The default of Alertmanager.
+const GROUP_WAIT: &str = "30s";
+
 struct Alertmanager {
     address: SocketAddr,
     notified: Webhook,
@@ -27,7 +30,7 @@ impl Alertmanager {
     fn start() -> Option<Self> {
         let mut command = program("prometheus-alertmanager")?;
         let (directory, notified) = (Directory::new(), Webhook::start());
-        let address = configure(&mut command, own_address(), &directory, &notified);
+        let address = configure(&mut command, own_address(), &directory, &notified, GROUP_WAIT);
         let process = Running::start(&mut command);
         eventually!(patience(secs(60)), || get_with(address, "/-/ready", "").is_ok());
         Some(Self { address, notified, _process: process, _directory: directory })

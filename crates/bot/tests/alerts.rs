@@ -31,10 +31,11 @@ pub(crate) fn configure(
     address: IpAddr,
     directory: &Directory,
     notified: &Webhook,
+    group_wait: &str,
 ) -> SocketAddr {
     let server = free_port_at(address);
     let config = format!(
-        "route: {{ receiver: all, group_by: [alertname, mesh, incident], group_wait: 1s, group_interval: 1s }}\n\
+        "route: {{ receiver: all, group_by: [alertname, mesh, incident], group_wait: {group_wait}, group_interval: 1s }}\n\
          receivers: [{{ name: all, webhook_configs: [{{ url: 'http://{}/' }}] }}]\n",
         notified.address
     );
@@ -67,7 +68,7 @@ fn alertmanager_shows_one_alert_for_a_fault_also_if_its_sender_dies_and_reports_
     let _turn = beside_others();
     let Some(mut alertmanager) = program("prometheus-alertmanager") else { return };
     let (directory, notified) = (Directory::new(), Webhook::start());
-    let server = configure(&mut alertmanager, own_address(), &directory, &notified);
+    let server = configure(&mut alertmanager, own_address(), &directory, &notified, "1s");
     let mut bots = alerting(5, &format!("http://{server}"));
     let mut dead = vec![bots.pop().unwrap()];
     dead[0].kill();
@@ -472,7 +473,7 @@ fn broken_promise(seed: u64) -> Option<String> {
     let mut rng = fastrand::Rng::with_seed(seed);
     let (mut alertmanager, lab) = (program("prometheus-alertmanager")?, Lab::build(6)?);
     let (directory, notified) = (Directory::new(), Webhook::start());
-    let server = configure(&mut alertmanager, lab.address(254), &directory, &notified);
+    let server = configure(&mut alertmanager, lab.address(254), &directory, &notified, "1s");
     let _alertmanager = Running::start(&mut alertmanager);
     eventually!(patience(MINUTE), || shown(server).is_some());
     let mut bots = in_zones(&lab, 3, |_| vec![format!("--alert-url=http://{server}#wait=0s")]);

@@ -6,8 +6,8 @@ use crate::support::pki::Directory;
 use crate::support::tools::said;
 use crate::support::webhook::{Answer, Webhook};
 use crate::support::{
-    Bot, assert_contains, beside_others, bot_command, eventually, free_port_at, mesh_of,
-    own_address, patience, plans_with, secs, settle, throughout, wait_at_rest,
+    Bot, assert_contains, beside_others, bot_command, eventually, mesh_of, own_address, patience,
+    plans_with, secs, settle, throughout, wait_at_rest,
 };
 
 const TAKEN_OVER_WITHIN: Duration = secs(120);
@@ -70,7 +70,7 @@ fn the_calls_stop_if_the_pager_refuses_a_page_for_five_minutes() {
     let _turn = beside_others();
     let (watchdog, chat) = (Webhook::start(), Webhook::start());
     let refusal = Answer { status: "403 Forbidden", ..Answer::OK };
-    let pager = Webhook::answering(free_port_at(own_address()), None, refusal);
+    let pager = Webhook::answering((own_address(), 0).into(), None, refusal);
     let urls = format!(
         "--alert-url=http://{}/hook#severity=critical&wait=5s http://{}/hook",
         pager.address, chat.address
@@ -95,7 +95,7 @@ fn a_test_fails_if_the_watchdog_does_not_know_its_url() {
         ("404 Not Found", "no /ping/a-secret here", false),
     ] {
         let answer = Answer { status, body, ..Answer::OK };
-        let watchdog = Webhook::answering(free_port_at(own_address()), None, answer);
+        let watchdog = Webhook::answering((own_address(), 0).into(), None, answer);
         let (works, text) =
             said(bot_command().args(["alert", "test", "--name=owl", &flag(&watchdog)]));
         assert!(

@@ -1,5 +1,6 @@
 //! Brings one message to one receiver.
 
+use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
 use bytes::Bytes;
@@ -41,7 +42,24 @@ impl AlertReceiver {
         }
     }
 
+    /// Alertmanager notifies at once about an alert that began before its `group_wait`, perhaps before
+    /// it has grouped the rest of the request. So it first gets all of them as if they began now.
     async fn send_to_alertmanager(
+        &self,
+        message: &DueAlert,
+        from: &Reporter<'_>,
+        version: &str,
+        link: &mut Link,
+    ) -> Result<Delivered, PostError> {
+        if message.is_news() && message.routed.len() > 1 {
+            let mut fresh = message.clone();
+            Arc::make_mut(&mut fresh.incident).since = from.now();
+            self.send_batches(&fresh, from, version, link).await?;
+        }
+        self.send_batches(message, from, version, link).await
+    }
+
+    async fn send_batches(
         &self,
         message: &DueAlert,
         from: &Reporter<'_>,

@@ -6,7 +6,7 @@ use std::sync::Mutex;
 use std::sync::atomic::Ordering::Relaxed;
 
 use canary_core::{MeshName, NodeName, Wall};
-use canary_insight::{AlertLabels, MessageKind};
+use canary_insight::{AlertLabels, MessageKind, RoutedAlert};
 use futures_util::FutureExt as _;
 use serde_json::{Value, json};
 use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader};
@@ -433,4 +433,25 @@ async fn pagerduty_gets_a_new_key_for_a_raise_and_an_end_for_both() {
         }
         assert_eq!(events, expected);
     }
+}
+
+#[tokio::test]
+async fn an_alertmanager_has_all_hosts_of_a_message_before_it_learns_when_they_died() {
+    let (mesh, node) = (MeshName::default(), "owl".parse().unwrap());
+    let (address, got) = mock(|_| "200 OK".to_owned()).await;
+    let mut message = message::test(MessageKind::Opened, &node, Wall::default());
+    for host in 0..150 {
+        let labels = AlertLabels { node: format!("host-{host}"), zone: String::new() };
+        let incident = Arc::clone(&message.incident);
+        message.routed.push(RoutedAlert { labels, incident, is_new: true, is_over: false });
+    }
+    let receiver = AlertReceiver::new(&format!("http://{address}")).unwrap();
+    let from = Reporter::new(&mesh, &node, None);
+    receiver.send(&message, &from, "1", &mut Link::default()).await.unwrap();
+    let mut requests = Vec::new();
+    for alerts in got.lock().unwrap().iter().map(Got::json) {
+        let is_dated = alerts[0]["startsAt"].as_str().unwrap().starts_with("1970");
+        requests.push((alerts.as_array().unwrap().len(), is_dated));
+    }
+    assert_eq!(requests, [(100, false), (50, false), (100, true), (50, true)]);
 }
