@@ -65,7 +65,10 @@ fn must_list(listing: &Listing, message: &Message, company: &Company, record: &R
         .iter()
         .any(|(at, host)| *host == sender && (accepted..=accepted + PUBLISHED_WITHIN).contains(at));
     let may_be_lost = has_stopped && !company.has_data_directories;
-    has_heard && !may_be_lost && !record.has_memory_loss(accepted, listing.at)
+    has_heard
+        && !listing.strangers.contains(&sender)
+        && !may_be_lost
+        && !record.has_memory_loss(accepted, listing.at)
 }
 
 fn is_alike(listed: &MessageRecord, message: &Message, company: &Company) -> bool {

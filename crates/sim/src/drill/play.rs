@@ -245,10 +245,13 @@ impl<'a> Player<'a> {
             let Some(snapshot) = self.world.snapshot(HostId(host)) else { continue };
             let Some(monitor) = self.bots.monitor(HostId(host)) else { continue };
             let all = monitor.alert_overview(&snapshot).messages;
+            let mut strangers = Vec::from_iter(self.company.hosts().filter(|other| *other != host));
+            strangers.retain(|other| snapshot.member(self.world.name(HostId(*other))).is_none());
             for (receiver, pager) in self.bots.pagers.iter().enumerate() {
                 let mut messages = all.clone();
                 messages.retain(|message| message.receiver == pager.receiver().id);
-                self.record.listings.push(Listing { at, host, receiver, messages });
+                let strangers = strangers.clone();
+                self.record.listings.push(Listing { at, host, receiver, messages, strangers });
             }
         }
     }

@@ -35,6 +35,8 @@ pub(super) struct Listing {
     pub(super) host: usize,
     pub(super) receiver: usize,
     pub(super) messages: Vec<MessageRecord>,
+    /// The hosts that the bot knows nothing of, as after a restart without its files and its targets.
+    pub(super) strangers: Vec<usize>,
 }
 
 /// One broken part, from its first damage to its repair.
