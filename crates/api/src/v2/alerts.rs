@@ -22,7 +22,7 @@ use crate::state::Api;
 /// By then another bot should have taken over the calls of the watchdog.
 const CALL_LATE: Duration = Duration::from_secs(180);
 
-/// The open alerts of each receiver, the latest messages, and why other faults got none.
+/// The open alerts, the latest messages, and why other faults got none.
 ///
 /// Every bot knows the messages of all. The reasons are the decisions of the answering bot.
 #[cfg_attr(test, utoipa::path(get, path = "/api/v2/alerts", responses((status = 200, body = Alerts), super::views::Refusals)))]
