@@ -129,8 +129,12 @@ impl Block {
     /// The same block without a node; `None` if a side would be empty.
     pub(crate) fn without(&self, node: Index) -> Option<Self> {
         let mut rest = self.clone();
-        rest.from.set(node, false);
-        rest.to.set(node, false);
+        for side in [&mut rest.from, &mut rest.to] {
+            // The set of one side may be too short for a node of the other.
+            if side.contains(node) {
+                side.set(node, false);
+            }
+        }
         if rest.from.is_clear() || rest.to.is_clear() {
             return None;
         }
@@ -267,4 +271,16 @@ impl Block {
 fn count_in_all(a: &FixedBitSet, b: &FixedBitSet, c: &FixedBitSet) -> usize {
     let words = a.as_slice().iter().zip(b.as_slice()).zip(c.as_slice());
     words.map(|((a, b), c)| (a & b & c).count_ones() as usize).sum()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_node_can_leave_a_block_whose_sets_have_different_lengths() {
+        let block = Block::between((0..2).collect(), (2..5).collect());
+        let rest = block.without(4).expect("both sides keep nodes");
+        assert_eq!(rest.from.union(&rest.to).collect::<Vec<_>>(), [0, 1, 2, 3]);
+    }
 }
