@@ -54,6 +54,14 @@ impl Alert<'_> {
         self.ends.first().map_or(usize::MAX, |end| second(end.arrived))
     }
 
+    /// Whether all its openings say that their fault was over before this second.
+    pub(super) fn is_about_time_before(&self, at: usize) -> bool {
+        self.openings.iter().all(|opening| {
+            let age = opening.alert.incident.closed.map(|closed| opening.wall.since(closed));
+            age.is_some_and(|age| second(opening.sent.saturating_sub(age)) < at)
+        })
+    }
+
     pub(super) fn title(&self, company: &Company) -> String {
         describe(self.first(), company)
     }

@@ -244,7 +244,9 @@ impl Judge<'_> {
         let Some(end) = alert.ends.first() else { return };
         let moment = self.record.moment(second(end.sent));
         let at = alert.closed();
-        let mut lasting = faults.iter().filter_map(|number| moment.harm_of(*number));
+        let own =
+            faults.iter().filter(|of| !alert.is_about_time_before(self.record.faults[**of].began));
+        let mut lasting = own.filter_map(|number| moment.harm_of(*number));
         let are_covered = lasting.all(|harm| {
             let mut others = self.covering(&harm.paths);
             others.any(|other| other.opened() <= at + HANDOVER && at < other.closed())
