@@ -38,4 +38,10 @@ impl Cut {
         let isolation = Isolation::new(lost.iter(), main, hidden);
         Self { isolation, from, lost, shared_id: Id(stable_hash(text.bytes())) }
     }
+
+    /// The same for a series of short cuts. Its message does not wait, so under the shared id it would
+    /// hide that of a larger side which has lost more.
+    pub(super) fn series_id(&self) -> Id {
+        Id(stable_hash(format!("series of {}", self.shared_id).bytes()))
+    }
 }

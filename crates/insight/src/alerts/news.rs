@@ -11,7 +11,7 @@ use super::cases::{Candidate, Destination, Facts};
 use super::consequences;
 use super::cut::Cut;
 use super::decision::{Decision, Reason, Wait, decide};
-use super::down::Excuse;
+use super::down::{Excuse, Origin};
 use super::filter::Copies;
 use super::harm::Harm;
 use super::isolation::{Isolation, side};
@@ -220,7 +220,7 @@ fn compose(group: &[Candidate], cut: Option<&Cut>, facts: &Facts<'_>) -> DueAler
     message.cover.victims.extend(following.iter().map(|id| (id.as_consequence(), false)));
     let explained = positions.iter().flat_map(|at| &harms[*at].victims);
     list_victims(&mut message, group, explained.copied().collect(), facts);
-    message.is_of_cut = round.lone_wait.is_some() || first.isolation > Isolation::Half;
+    message.is_of_cut = is_of_cut(first, round);
     let cut = cut.filter(|_| first.destination == Destination::Shared);
     let are_all_upgraded = round.peers.are_all_upgraded(round.snapshot);
     message.raises.extend(raised.filter(|_| are_all_upgraded).map(|warning| warning.version));
@@ -237,9 +237,29 @@ fn compose(group: &[Candidate], cut: Option<&Cut>, facts: &Facts<'_>) -> DueAler
         let side = side(round.snapshot, &round.assessment.reach.hidden);
         message.describe_cut(&side, &cut.lost);
         message.labels = AlertLabels::default();
-        Arc::make_mut(&mut message.incident).id = cut.shared_id;
+        let has_lasted = group.iter().any(|candidate| has_lasted(candidate, facts));
+        let id = if has_lasted { cut.shared_id } else { cut.series_id() };
+        Arc::make_mut(&mut message.incident).id = id;
     }
     DueAlert { is_takeover: first.is_takeover, ..message }
+}
+
+/// Whether a victim is due because its fault has lasted, and not only because it repeats.
+fn has_lasted(candidate: &Candidate, facts: &Facts<'_>) -> bool {
+    match (&candidate.case.victim, candidate.harm) {
+        (Victim::Pairs(_), Some(at)) => facts.round.filter.has_lasted(&facts.harms[at].incident),
+        _ => candidate.case.lasts_at.is_none(),
+    }
+}
+
+/// Whether a victim may only fail because this bot is cut off from most nodes.
+fn is_of_cut(candidate: &Candidate, round: &Round<'_>) -> bool {
+    let failure = round.down.failures.get(&candidate.id);
+    let isolation = match failure.map(|failure| &failure.origin) {
+        Some(Origin::Unknown) => round.cut_since(Time::default()).isolation,
+        _ => candidate.isolation,
+    };
+    round.lone_wait.is_some() || isolation > Isolation::Half
 }
 
 /// Lists the hosts and checks of a group, and those `explained` ones that pause in a series of outages.

@@ -102,7 +102,9 @@ impl Parts {
     pub(super) fn find(&self, harm: &Harm, alert: &Alert, round: &Round<'_>) -> Option<Match> {
         let Harm { incident, scope, .. } = harm;
         // Only its victims keep an outage in an alert, so that it leaves when they have recovered.
-        let parts = self.0.iter().filter(|part| !part.is_of_victims || !harm.is_of_victims);
+        // A series that pauses has no victim that could be news.
+        let has_victims = harm.is_of_victims && incident.is_open();
+        let parts = self.0.iter().filter(|part| !part.is_of_victims || !has_victims);
         let mut covered = harm.victims.iter().filter(|victim| alert.cover.covers(**victim));
         if covered.any(|victim| round.down.failures[victim].severity() >= incident.severity) {
             return Some(Match::Same);
