@@ -60,10 +60,12 @@ fn must_list(listing: &Listing, message: &Message, company: &Company, record: &R
             && [listing.host, sender].iter().all(|host| moment.free_bots.contains(host))
             && moment.harms.iter().all(|harm| !matches!(harm.damage, Damage::Loss(_)))
     });
-    let has_stopped = record
+    let stop = record
         .stops
         .iter()
-        .any(|(at, host)| *host == sender && (accepted..=accepted + PUBLISHED_WITHIN).contains(at));
+        .find(|stop| stop.host == sender && (accepted..=listing.at).contains(&stop.at));
+    let has_stopped =
+        stop.is_some_and(|stop| stop.at <= accepted + PUBLISHED_WITHIN || stop.heard_at < accepted);
     let may_be_lost = has_stopped && !company.has_data_directories;
     has_heard
         && !listing.strangers.contains(&sender)

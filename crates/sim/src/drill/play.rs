@@ -11,7 +11,7 @@ use fastrand::Rng;
 
 use super::Drill;
 use super::company::{Company, STORAGE, Service};
-use super::record::{Fault, Harm, Listing, Moment, Record};
+use super::record::{Fault, Harm, Listing, Moment, Record, Stop};
 use super::step::{Damage, Part, Step};
 use super::wiring::{Broken, Path, Wiring};
 use crate::bots::{Bots, Condition, FurtherNetwork, Pager};
@@ -405,14 +405,25 @@ impl<'a> Player<'a> {
     /// Without files, only the other bots keep what a bot knows. In a cut it may reach none of them,
     /// or none of its join targets.
     fn note_stop(&mut self, hosts: &[usize]) {
-        let now = self.now();
-        self.record.stops.extend(hosts.iter().map(|host| (now, *host)));
+        for &host in hosts {
+            let stop = Stop { host, at: self.now(), heard_at: self.heard_at(host) };
+            self.record.stops.push(stop);
+        }
         let running = self.running();
         let sides = self.wiring().sides();
         let is_cut = running.iter().any(|host| sides[*host] != sides[running[0]]);
         if !self.company.has_data_directories && (is_cut || hosts.len() == running.len()) {
             self.record.memory_losses.push(self.now());
         }
+    }
+
+    fn heard_at(&self, host: usize) -> usize {
+        let ages = self.running().into_iter().filter(|other| *other != host).filter_map(|other| {
+            let snapshot = self.world.snapshot(HostId(other))?;
+            let row = snapshot.member(self.world.name(HostId(host)))?.row.as_ref()?;
+            Some(row.frame_age(snapshot.now.time).as_secs() as usize)
+        });
+        ages.min().map_or(0, |age| self.now().saturating_sub(age))
     }
 
     fn silence(&mut self, part: Part, seconds: usize) {

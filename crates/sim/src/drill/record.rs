@@ -22,8 +22,7 @@ pub(super) struct Record {
     pub(super) confirmed: Vec<Vec<Message>>,
     /// Those of all bots, before each step and at the end.
     pub(super) listings: Vec<Listing>,
-    /// The second and the host of each stop of a bot.
-    pub(super) stops: Vec<(usize, usize)>,
+    pub(super) stops: Vec<Stop>,
     /// Each step and each new incident in words, with its second.
     pub(super) steps: Vec<(usize, String)>,
 }
@@ -147,4 +146,13 @@ impl Record {
     pub(super) fn has_memory_loss(&self, from: usize, until: usize) -> bool {
         self.memory_losses.iter().any(|second| (from..=until).contains(second))
     }
+}
+
+/// The end of a run of a bot. Its times are seconds.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Stop {
+    pub(super) host: usize,
+    pub(super) at: usize,
+    /// When it published the latest row that another running bot has.
+    pub(super) heard_at: usize,
 }
