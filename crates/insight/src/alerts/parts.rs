@@ -151,9 +151,12 @@ impl Parts {
     /// Adds an incident that belongs to the alert, and does not only lie within it.
     pub(super) fn add(&mut self, harm: &Harm, round: &Round<'_>) {
         let Harm { incident, scope, is_of_victims, .. } = harm;
-        self.0.retain(|of| {
-            of.id != incident.id || of.scope != *scope || of.is_of_victims != *is_of_victims
+        let before = self.0.extract_if(.., |of| {
+            of.id == incident.id && of.scope == *scope && of.is_of_victims == *is_of_victims
         });
+        // While a series pauses, shorter breaks show that it goes on.
+        let kept = before.map(|of| of.quiet_at).max().filter(|_| !incident.is_open());
+        let earliest = kept.unwrap_or_default().max(round.now.wall);
         if self.0.len() >= OPEN_MAX {
             self.0.remove(0);
         }
@@ -163,7 +166,7 @@ impl Parts {
             scope: scope.clone(),
             since: incident.since,
             is_of_victims: *is_of_victims,
-            quiet_at: later(round.latest_sign(incident), quiet_time).max(round.now.wall),
+            quiet_at: later(round.latest_sign(incident), quiet_time).max(earliest),
             quiet_time,
         });
     }
