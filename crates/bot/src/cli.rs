@@ -157,7 +157,7 @@ fn pairs(matches: &ArgMatches) -> Result<ExitCode, RunError> {
 
 fn checks(matches: &ArgMatches) -> Result<ExitCode, RunError> {
     let server = server(matches, Access::Read)?;
-    put(&request(List::checks(&server))?, form(matches))
+    put(&request(List::checks(&server, form(matches)))?, form(matches))
 }
 
 fn matrix(matches: &ArgMatches) -> Result<ExitCode, RunError> {

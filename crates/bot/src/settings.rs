@@ -453,6 +453,7 @@ impl Parser<'_> {
             if let Err(error) = CheckSetting::verify_all(&all) {
                 self.problem_of(name, error);
             }
+            self.warnings.extend(checks.iter().filter_map(canary_node::ignored_limit));
             for check in checks.iter().filter_map(CheckSetting::check) {
                 match check.review() {
                     Ok(warnings) => self.warnings.extend(warnings),

@@ -378,3 +378,31 @@ fn a_device_answers_ping_if_any_address_of_its_name_does() {
     let works = || states(&bot).values().any(|state| state == "ok 1");
     eventually!(patience(MINUTE), works, "{}", bot.ask(&["checks"]).1);
 }
+
+#[test]
+fn a_slow_service_has_one_state_in_all_views_and_shows_its_phases() {
+    let _turn = beside_others();
+    let Some(lab) = Lab::build(1) else { return };
+    let _server = NameServer::start(&lab, |_| vec![254]);
+    let _file = ResolverFile::write(&lab, &lab.hosts[0], "");
+    serve(SocketAddr::new(lab.address(254), 8000), None, &Arc::new(AtomicU16::new(200)));
+    let bot = lab.start_with(
+        1,
+        &["--check=http://shop.example:8000/#every=2s&rtt=0.001ms&name=shop".to_owned()],
+    );
+    let check = || get_json(bot.api(), "/api/v2/checks").unwrap_or_default()["checks"][0].clone();
+    let is_slow = || check()["impairment"] == "slow";
+    eventually!(patience(MINUTE * 3), is_slow, "{}", check());
+    assert_eq!(check()["state"], "ok");
+    assert_eq!(check()["results"][0]["address"], lab.address(254).to_string());
+    for (command, words) in [
+        (&["checks"][..], " slow "),
+        (&["checks", "--plain"], "\tok\t"),
+        (&["status"], "0 ok, 1 slow, 0 failed"),
+    ] {
+        let said = bot.ask(command).1;
+        assert!(said.contains(words), "{said}");
+    }
+    let phases = || bot.series("canary_check_phase_seconds").len() == 3;
+    eventually!(patience(MINUTE), phases, "{}", check());
+}

@@ -94,7 +94,7 @@ pub use route::ecmp::flows::{FlowTable, TraceTurn};
 pub use route::ecmp::search::SearchOrder;
 pub use row::addresses;
 pub use row::cell::{Cell, Failure, PackError, Reader, State, put_varint};
-pub use row::check_path;
+pub use row::check_path::{self, CheckReport};
 pub use row::entries::{InnerTopic, RowEntry, Topic};
 pub use row::latency_code::{JitterCode, LatencyCode};
 pub use row::notes::CheckNote;
@@ -121,7 +121,7 @@ pub use row::service_check::{
 };
 pub use row::site::Site;
 pub use row::{CellNews, CellView, Frame, Merge, Patch, Row, Version};
-pub use service_check::schedule::{CheckReport, PlannedCheck};
+pub use service_check::schedule::PlannedCheck;
 pub use util::hash::{rendezvous, stable_hash};
 pub use util::histogram::{BUCKETS_SECONDS, Histogram, NATIVE_SCHEMA, Native, Summary};
 pub use util::joiners;

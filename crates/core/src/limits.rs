@@ -561,8 +561,13 @@ pub const PING_INTERVAL_MAX: Duration = Duration::from_secs(25);
 pub const CHECK_INTERVAL_LOSSY: Duration = Duration::from_secs(2);
 /// The time over which the published loss of a check is counted.
 pub const CHECK_LOSS_WINDOW: Duration = Duration::from_secs(120);
-/// The measurements of one check in a row. With those of all checks, they fit into one entry.
-pub const CHECK_ATTEMPTS_MAX: usize = 5;
+/// The measurements of one check in a row: those of four minutes at the fastest rate.
+pub const CHECK_ATTEMPTS_MAX: usize = 120;
+/// The intervals that a check may set. With a longer one, most outages would pass unseen.
+pub const CHECK_INTERVALS: RangeInclusive<Duration> =
+    CHECK_INTERVAL_LOSSY..=Duration::from_secs(300);
+/// A request that has waited for a lost packet takes at least this much longer.
+pub const CHECK_STALL_MIN: Duration = Duration::from_millis(200);
 /// Pause after a first failure. A second one confirms it.
 pub const CHECK_REPEAT: Duration = Duration::from_secs(1);
 /// Failures in a row after which a service check counts as failed. One may be a lost packet.

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::support::{Mock, admit, answer_of, at, deliver, record, well, with_frame};
-use canary_core::check_path::PathReport;
+use canary_core::check_path::Measurement;
 use canary_core::{
     Cell, CheckReport, CheckResult, CheckState, Config, Core, Exchange, Failure, Frame, HostChecks,
     Output, PlannedCheck, Roster, RowEntry, ServiceCheck, Wall, addresses,
@@ -19,12 +19,17 @@ fn planned(texts: &[&str], is_implied: bool) -> Vec<PlannedCheck> {
     texts.iter().map(|text| PlannedCheck { check: check(text), is_implied }).collect()
 }
 
-const NO_PATH: PathReport = PathReport { round_trip: None, answer: None, lost: 0 };
-const WORKS: Option<CheckReport> =
-    Some(CheckReport { outcome: Ok(None), status: None, expires: None, path: NO_PATH });
+fn works() -> Option<CheckReport> {
+    Some(CheckReport {
+        outcome: Ok(None),
+        status: None,
+        expires: None,
+        measurement: Measurement::default(),
+    })
+}
 
 fn fails(failure: Failure) -> Option<CheckReport> {
-    Some(CheckReport { outcome: Err(failure), status: None, expires: None, path: NO_PATH })
+    Some(CheckReport { outcome: Err(failure), ..works()? })
 }
 
 /// The checks of a bot that measures one service, which fails.
@@ -115,9 +120,9 @@ fn the_answer_of_a_kubernetes_node_is_published_at_once() {
     const NODE: &str = "node:10.0.0.3/swan";
     for begun in [60_000, 63_000, 66_000] {
         let mut core = member_of_all("owl");
-        run(&mut core, (0, begun), |_| WORKS);
+        run(&mut core, (0, begun), |_| works());
         core.handle_planned_checks(planned(&[NODE], true), at(begun));
-        run(&mut core, (begun, begun + 3500), |_| WORKS);
+        run(&mut core, (begun, begun + 3500), |_| works());
         assert_eq!(state(&core, NODE, begun + 3500), Some(CheckState::Ok(None)), "{begun}");
     }
 }
@@ -134,13 +139,13 @@ fn three_bots_measure_a_service_that_works_and_all_measure_one_that_fails() {
     for name in NAMES {
         let mut core = member_of_all(name);
         core.handle_planned_checks(planned(&texts, false), at(0));
-        let first = run(&mut core, (0, 5_000), |_| WORKS);
+        let first = run(&mut core, (0, 5_000), |_| works());
         assert_eq!(first.len(), texts.len(), "each bot measures each service once");
         for other in NAMES.iter().filter(|other| **other != name) {
             publish(&mut core, other, 1, &others, 5_000);
         }
-        run(&mut core, (5_000, 60_000), |_| WORKS);
-        let mine = run(&mut core, (60_000, 100_000), |_| WORKS);
+        run(&mut core, (5_000, 60_000), |_| works());
+        let mine = run(&mut core, (60_000, 100_000), |_| works());
         assert!(mine.values().all(|times| (3..=5).contains(times)), "{mine:?}");
         for check in mine.keys() {
             *shares.entry(check.clone()).or_default() += 1;
@@ -148,7 +153,7 @@ fn three_bots_measure_a_service_that_works_and_all_measure_one_that_fails() {
         let other = if name == "owl" { "duck" } else { "owl" };
         let failing = failing(texts[7], 100_000);
         publish(&mut core, other, 2, &failing, 100_000);
-        let measured = run(&mut core, (100_000, 103_500), |_| WORKS);
+        let measured = run(&mut core, (100_000, 103_500), |_| works());
         assert!(mine.contains_key(&check(texts[7])) || measured.contains_key(&check(texts[7])));
         let published = state(&core, texts[7], 103_500);
         assert_eq!(published, Some(CheckState::Ok(None)), "the others need this result soon");
@@ -182,8 +187,8 @@ fn a_private_address_is_measured_in_each_site_and_a_public_one_by_three_bots() {
             for (host, other) in (0..).zip(NAMES).filter(|(_, other)| *other != name) {
                 publish_with(&mut core, other, 1, &others, entry(host), 0);
             }
-            run(&mut core, (0, 20_000), |_| WORKS);
-            let measured = run(&mut core, (20_000, 40_000), |_| WORKS);
+            run(&mut core, (0, 20_000), |_| works());
+            let measured = run(&mut core, (20_000, 40_000), |_| works());
             for (count, text) in measuring.iter_mut().zip(texts) {
                 *count += usize::from(measured.contains_key(&check(text)));
             }
@@ -194,18 +199,20 @@ fn a_private_address_is_measured_in_each_site_and_a_public_one_by_three_bots() {
 
 #[test]
 fn pings_have_a_low_rate_for_each_device_and_bot_and_a_loss_lowers_it() {
-    let lossy =
-        WORKS.map(|report| CheckReport { path: PathReport { lost: 1, ..NO_PATH }, ..report });
+    let lossy = works().map(|report| CheckReport {
+        measurement: Measurement { lost: 1, ..Measurement::default() },
+        ..report
+    });
     // The devices, their results, and the pings of this bot in 100 s.
     for (devices, report, expected) in
-        [(1, WORKS, 20..=26), (1, lossy, 10..=13), (250, WORKS, 1_500..=2_000)]
+        [(1, works(), 20..=26), (1, lossy, 10..=13), (250, works(), 1_500..=2_000)]
     {
         let texts: Vec<_> = (1..=devices).map(|number| format!("ping:10.9.0.{number}")).collect();
         let texts: Vec<_> = texts.iter().map(String::as_str).collect();
         let mut core = member_of_all("owl");
         core.handle_planned_checks(planned(&texts, false), at(0));
-        run(&mut core, (0, 20_000), |_| report);
-        let pings: usize = run(&mut core, (20_000, 120_000), |_| report).values().sum();
+        run(&mut core, (0, 20_000), |_| report.clone());
+        let pings: usize = run(&mut core, (20_000, 120_000), |_| report.clone()).values().sum();
         assert!(expected.contains(&pings), "{devices}: {pings}");
     }
 }
@@ -214,12 +221,12 @@ fn pings_have_a_low_rate_for_each_device_and_bot_and_a_loss_lowers_it() {
 fn only_a_repeated_failure_is_published_and_an_old_result_shows_nothing() {
     let (db, mut core) = ("tcp:db:5432", member_of_all("owl"));
     core.handle_planned_checks(planned(&[db], false), at(0));
-    run(&mut core, (0, 20_000), |_| WORKS);
+    run(&mut core, (0, 20_000), |_| works());
     assert_eq!(state(&core, db, 20_000), Some(CheckState::Ok(None)));
     let mut lost = 0;
     run(&mut core, (20_000, 40_000), |_| {
         lost += 1;
-        if lost == 1 { fails(Failure::Timeout) } else { WORKS }
+        if lost == 1 { fails(Failure::Timeout) } else { works() }
     });
     assert_eq!(state(&core, db, 40_000), Some(CheckState::Ok(None)));
     run(&mut core, (40_000, 55_000), |_| fails(Failure::Refused));
@@ -235,7 +242,7 @@ fn a_service_that_no_person_named_is_left_out_until_it_works() {
     core.handle_planned_checks(planned(&[gateway], true), at(0));
     run(&mut core, (0, 70_000), |_| fails(Failure::Timeout));
     assert_eq!(state(&core, gateway, 70_000), None);
-    run(&mut core, (70_000, 150_000), |_| WORKS);
+    run(&mut core, (70_000, 150_000), |_| works());
     assert_eq!(state(&core, gateway, 150_000), Some(CheckState::Ok(None)));
     run(&mut core, (150_000, 170_000), |_| fails(Failure::Timeout));
     assert_eq!(state(&core, gateway, 170_000), Some(CheckState::Failed(Failure::Timeout)));
@@ -256,8 +263,8 @@ fn each_host_measures_its_own_name_server_although_others_have_the_same() {
         for other in NAMES.iter().filter(|other| **other != name) {
             publish(&mut core, other, 1, &others, 0);
         }
-        run(&mut core, (0, 20_000), |_| WORKS);
-        let measured = run(&mut core, (20_000, 60_000), |_| WORKS);
+        run(&mut core, (0, 20_000), |_| works());
+        let measured = run(&mut core, (20_000, 60_000), |_| works());
         assert!(measured[&check(server)] >= 3, "{measured:?}");
         measure_api += usize::from(measured.contains_key(&check(api)));
     }
@@ -280,13 +287,13 @@ fn a_service_that_fails_gets_twenty_requests_per_second_of_all_bots_together() {
     const BOTS: u64 = 400;
     let (db, mut core) = ("tcp:db:5432", member_of_all("owl"));
     core.handle_planned_checks(planned(&[db], false), at(0));
-    run(&mut core, (0, 1_000), |_| WORKS);
+    run(&mut core, (0, 1_000), |_| works());
     for other in 1..BOTS {
         let name = format!("bot-{other}");
         admit(&mut core, &record(&name), at(1_000));
         publish(&mut core, &name, 1, &failing(db, 1_000), 1_000);
     }
-    let measured = run(&mut core, (1_000, 201_000), |_| WORKS);
+    let measured = run(&mut core, (1_000, 201_000), |_| works());
     let expected = 200 * 20 / BOTS as usize;
     assert!((expected - 1..=expected + 2).contains(&measured[&check(db)]), "{measured:?}");
     assert_eq!(state(&core, db, 201_000), Some(CheckState::Ok(None)), "it is still recent");
@@ -296,7 +303,7 @@ fn a_service_that_fails_gets_twenty_requests_per_second_of_all_bots_together() {
 fn after_the_last_check_was_removed_no_result_is_published() {
     let (server, mut core) = ("name-server:10.0.0.2", member_of_all("owl"));
     core.handle_planned_checks(planned(&[server], true), at(0));
-    run(&mut core, (0, 20_000), |_| WORKS);
+    run(&mut core, (0, 20_000), |_| works());
     assert_eq!(state(&core, server, 20_000), Some(CheckState::Ok(None)));
     core.handle_planned_checks(Vec::new(), at(20_000));
     run(&mut core, (20_000, 60_000), |_| panic!("it is not planned any more"));
@@ -307,7 +314,7 @@ fn after_the_last_check_was_removed_no_result_is_published() {
 fn a_bot_without_peers_shows_the_results_of_its_checks() {
     let mut core = crate::support::core_of("owl", Config::default(), 1);
     core.handle_planned_checks(planned(&["tcp:db:1"], false), at(0));
-    run(&mut core, (0, 15_000), |_| WORKS);
+    run(&mut core, (0, 15_000), |_| works());
     assert_eq!(state(&core, "tcp:db:1", 15_000), Some(CheckState::Ok(None)));
     assert!(!core.snapshot(at(15_000)).has_failed_check());
     run(&mut core, (15_000, 35_000), |_| fails(Failure::Refused));

@@ -121,7 +121,6 @@ pub fn answer(
             None => (Answer::NotNetwork, case.acquittal(noticeable)),
         },
     };
-    let latencies = samples().filter_map(|sample| sample.latency);
     let recorded = samples().filter_map(|sample| sample.usual).min();
     let recorded = recorded.filter(|recorded| usual.is_none_or(|usual| is_slow(usual, *recorded)));
     let failed_at = fault.into_iter().chain(&faults).find_map(|fault| fault.at);
@@ -135,7 +134,7 @@ pub fn answer(
         failing: breaks::failing(period, there),
         losses: sum(|sample| sample.losses),
         median: there.median(minutes).map(LatencyCode::decode),
-        worst: latencies.map(|latency| latency.worst).max().map(LatencyCode::decode),
+        worst: there.worst(minutes).map(LatencyCode::decode),
         usual: recorded.or(*usual).map(LatencyCode::decode),
         noticeable,
     }

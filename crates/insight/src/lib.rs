@@ -76,6 +76,7 @@ pub use released::{AlertMessage, AlertPlanner, Event, Incident, Report};
 pub use types::assessment::{Assessment, NetworkState, NetworkView, WaitingFinding};
 pub use types::facts::Hold;
 pub use types::facts::coverage::{Coverage, Sight};
+pub use types::incident::Impairment;
 pub use types::incident::{
     Change, Confidence, Course, Culprit, Group, Id, IncidentEvent, IncidentState, IncidentText,
     Kind, Pairs, SUBKINDS, Severity, Subkind, SummaryParts, Way,

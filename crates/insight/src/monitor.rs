@@ -9,6 +9,7 @@
 //! 4. If it has a watchdog, it asks [`Monitor::is_watchdog_due`] every few seconds.
 //! 5. After each of these calls, it carries out [`Monitor::take_outputs`].
 
+mod baselines;
 mod lists;
 pub mod networks;
 mod publisher;
@@ -18,6 +19,7 @@ use std::sync::Arc;
 
 use canary_core::{NodeName, Now, SearchOrder, Snapshot, Time, Wall};
 
+use self::baselines::{BASELINES_FILE, BaselineFile};
 use self::lists::{
     LossList, RESTARTS_FILE, RestartList, SILENCES_FILE, SilenceList, USUAL_LOSS_FILE,
 };
@@ -57,6 +59,7 @@ pub struct Monitor {
     silences: SilenceList,
     restarts: RestartList,
     losses: LossList,
+    baselines: BaselineFile,
     alerts: Alerts,
     watchdog: Option<Watchdog>,
     /// The input of the alerts.
@@ -78,6 +81,7 @@ impl Monitor {
             silences: SilenceList::default(),
             restarts: RestartList::default(),
             losses: LossList::default(),
+            baselines: BaselineFile::default(),
             alerts: Alerts::new(receivers),
             watchdog: None,
             latest: None,
@@ -88,7 +92,8 @@ impl Monitor {
 
     /// The names of the files that it stores.
     pub fn files(&self) -> Vec<String> {
-        let lists = [SILENCES_FILE, RESTARTS_FILE, USUAL_LOSS_FILE].map(str::to_owned);
+        let lists =
+            [SILENCES_FILE, RESTARTS_FILE, USUAL_LOSS_FILE, BASELINES_FILE].map(str::to_owned);
         lists.into_iter().chain(self.alerts.files()).collect()
     }
 
@@ -99,6 +104,7 @@ impl Monitor {
             SILENCES_FILE => self.silences.restore(text, now),
             RESTARTS_FILE => self.restarts.restore(text, now),
             USUAL_LOSS_FILE => LossList::restore(text, self.insight.usual_loss()),
+            BASELINES_FILE => self.baselines.restore(text, &mut self.outputs),
             _ => self.alerts.restore(name, text, now),
         }
     }
@@ -152,6 +158,7 @@ impl Monitor {
         let further = self.networks.views(measured, &assessment.networks);
         self.outputs.extend(self.silences.store(assessment.now));
         self.losses.write(self.insight.usual_loss(), main.now.time, &mut self.outputs);
+        self.outputs.extend(self.baselines.update(main));
         self.alerts.exchange(main, assessment.now, &mut self.outputs);
         self.order_searches();
         let assessment = Arc::new(assessment);
@@ -183,6 +190,7 @@ impl Monitor {
 
     /// Reads the last snapshot before the bot stops. All hosts may be rebooting together.
     pub fn stop(&mut self, main: &Snapshot) {
+        self.outputs.extend(self.baselines.write(main));
         self.restarts.exchange(main, &mut self.outputs);
     }
 

@@ -38,6 +38,8 @@ pub(crate) enum Command {
     Search(Option<canary_core::SearchOrder>),
     /// The services outside the mesh that this bot measures.
     PlannedChecks(Vec<PlannedCheck>),
+    /// Their baselines from the previous run.
+    Baselines(canary_core::check_path::StoredBaselines),
     /// Leave the mesh.
     Leave,
 }

@@ -29,7 +29,23 @@ pub(crate) const SMALL_SEGMENT: u16 = 536;
 /// Connection Attempt Delay (section 5).
 const HEAD_START: Duration = Duration::from_millis(250);
 
-type Attempt = Pin<Box<dyn Future<Output = io::Result<(TcpStream, Duration)>> + Send>>;
+type Connecting = Pin<Box<dyn Future<Output = io::Result<(TcpStream, Duration)>> + Send>>;
+
+/// An attempt that is under way.
+pub(crate) struct Attempt {
+    pub(crate) address: SocketAddr,
+    pub(crate) connecting: Connecting,
+}
+
+/// The attempt that has connected first, and what became of the others.
+pub(crate) struct Winner {
+    pub(crate) address: SocketAddr,
+    pub(crate) stream: TcpStream,
+    pub(crate) took: Duration,
+    /// The attempts that began before it, in their order.
+    pub(crate) overtaken: Vec<Attempt>,
+    pub(crate) failed: Vec<(SocketAddr, io::Error)>,
+}
 
 /// The ports and the address of the latest attempt to connect. Clones share them, so they are known
 /// even if the attempt is abandoned.
@@ -50,12 +66,8 @@ impl LatestFlow {
 
 /// Connects to the first address that answers, and returns how long this one attempt took. If none
 /// answers, returns the first failure. The caller limits the time.
-pub(crate) async fn connect_any(addresses: &[SocketAddr]) -> io::Result<(TcpStream, Duration)> {
-    connect_with(addresses, None, None, &LatestFlow::default()).await
-}
-
-/// The same, with a limit for the bytes of a TCP segment in both directions. It notes each attempt
-/// in `flow`.
+///
+/// `segment_max` limits the bytes of a TCP segment in both directions. Each attempt is noted in `flow`.
 pub(crate) async fn connect_with(
     addresses: &[SocketAddr],
     segment_max: Option<u16>,
@@ -65,36 +77,50 @@ pub(crate) async fn connect_with(
     if let [address] = addresses {
         return connect(*address, segment_max, via, flow.clone()).await;
     }
+    let Winner { stream, took, .. } = race(addresses, segment_max, via, flow).await?;
+    Ok((stream, took))
+}
+
+/// The same with the other attempts.
+pub(crate) async fn race(
+    addresses: &[SocketAddr],
+    segment_max: Option<u16>,
+    via: Option<Via>,
+    flow: &LatestFlow,
+) -> io::Result<Winner> {
     let mut waiting = by_turns(addresses).into_iter();
     let mut attempts: Vec<Attempt> = Vec::new();
-    let mut first_failure = None;
+    let mut failed: Vec<(SocketAddr, io::Error)> = Vec::new();
     loop {
         match waiting.next() {
             Some(address) => {
-                attempts.push(Box::pin(connect(address, segment_max, via, flow.clone())));
+                let connecting = Box::pin(connect(address, segment_max, via, flow.clone()));
+                attempts.push(Attempt { address, connecting });
             }
             None if attempts.is_empty() => {
-                return Err(first_failure.unwrap_or_else(|| io::ErrorKind::NotFound.into()));
+                let first = failed.into_iter().next().map(|(_, error)| error);
+                return Err(first.unwrap_or_else(|| io::ErrorKind::NotFound.into()));
             }
             None => {}
         }
         let ended = std::future::poll_fn(|cx| {
-            let ended = attempts.iter_mut().enumerate().find_map(|(index, attempt)| match attempt
-                .as_mut()
-                .poll(cx)
-            {
-                Poll::Ready(result) => Some((index, result)),
-                Poll::Pending => None,
-            });
+            let ended =
+                attempts.iter_mut().enumerate().find_map(|(index, attempt)| {
+                    match attempt.connecting.as_mut().poll(cx) {
+                        Poll::Ready(result) => Some((index, result)),
+                        Poll::Pending => None,
+                    }
+                });
             ended.map_or(Poll::Pending, Poll::Ready)
         });
         let pause = if waiting.len() == 0 { Duration::MAX } else { HEAD_START };
         match tokio::time::timeout(pause, ended).await {
-            Ok((_, Ok(connected))) => return Ok(connected),
-            Ok((index, Err(error))) => {
-                drop(attempts.swap_remove(index));
-                first_failure.get_or_insert(error);
+            Ok((index, Ok((stream, took)))) => {
+                let address = attempts[index].address;
+                attempts.truncate(index);
+                return Ok(Winner { address, stream, took, overtaken: attempts, failed });
             }
+            Ok((index, Err(error))) => failed.push((attempts.remove(index).address, error)),
             Err(_) => {}
         }
     }
@@ -236,6 +262,10 @@ fn refine_error(error: io::Error, address: SocketAddr) -> io::Error {
 mod tests {
     #![allow(clippy::unwrap_used)]
     use super::*;
+
+    async fn connect_any(addresses: &[SocketAddr]) -> io::Result<(TcpStream, Duration)> {
+        connect_with(addresses, None, None, &LatestFlow::default()).await
+    }
 
     /// No process listens there: the kernel picks ports far above.
     fn closed(port: u16) -> SocketAddr {

@@ -28,7 +28,7 @@ mod query;
 mod service_check;
 mod transport;
 
-pub use bot::{Bot, Builder, Reader, StartError, WayBack, order_search};
+pub use bot::{Bot, Builder, Reader, StartError, WayBack, order_search, resume_baselines};
 pub use channels::End;
 pub use cluster::{Part, Platform};
 #[doc(hidden)]
@@ -42,5 +42,7 @@ pub use prober::{Once, PacketSizes, Prober, TraceError, Unmeasured};
 pub use query::history::RecallError;
 pub use query::pair_details::{DescribeError, Described};
 pub use service_check::address_policy::Forbidden;
-pub use service_check::setting::{Check, CheckError, CheckSetting, CheckSettingError, ChecksError};
+pub use service_check::setting::{
+    Check, CheckError, CheckSetting, CheckSettingError, ChecksError, ignored_limit,
+};
 pub use transport::traffic::{Direction, Kind, Traffic};

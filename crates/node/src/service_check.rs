@@ -8,12 +8,14 @@ pub(crate) mod address_policy;
 mod blocking;
 pub(crate) mod closed;
 mod cluster;
+mod connection;
 mod dns;
 mod host;
 mod ping;
 mod problem;
 mod route;
 pub(crate) mod setting;
+mod spares;
 mod url;
 
 use std::collections::BTreeMap;
@@ -22,19 +24,20 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::{Duration, Instant};
 
+use canary_core::check_path::Measurement;
 use canary_core::limits::{NEIGHBOUR_KEPT_MAX, SERVICE_CHECKS_MAX};
 use canary_core::{CheckNote, CheckReport, Failure, PlannedCheck, RowEntry, ServiceCheck, Target};
 use canary_net::origin::Origin;
 use canary_net::outbound::Proxy;
 use canary_net::tls::Set;
 use canary_net::{Live, LogThrottle};
+use futures_util::future::join;
 use tokio::io::AsyncReadExt as _;
 use tokio::net::{TcpStream, UdpSocket};
 use tokio::sync::{mpsc, watch};
 
 use crate::channels::Command;
 use crate::cluster::{Part, Platform};
-use crate::connect::connect_any;
 use crate::connect::resolve::Resolver;
 use crate::netlink;
 use address_policy::{Purpose, allow};
@@ -42,8 +45,9 @@ use blocking::Blocking;
 use closed::is_closed;
 use host::{Gateway, HostConfig, ResolverConfig};
 use ping::{Pacer, Ping};
-use problem::{MeasureError, addresses, allowed, echoes, fails, handshake, works};
+use problem::{MeasureError, addresses, echoes, fails, look_up, until, works};
 use setting::{Check, CheckSetting, Checked, MYSQL_WARNING, text_of};
+use spares::Spares;
 use url::Request;
 
 /// How long a connection to a port may take.
@@ -95,6 +99,15 @@ impl Service {
         }
     }
 
+    /// The port that each of its addresses must serve.
+    fn port(&self) -> Option<u16> {
+        match self {
+            Self::Given(Check::Tcp(target)) => Some(target.port()),
+            Self::Given(Check::Http(url)) => Some(url.port()),
+            _ => None,
+        }
+    }
+
     /// Whether this host had it, and now has no such service at all.
     fn is_lost(&self, host: &HostConfig) -> bool {
         match self {
@@ -128,6 +141,7 @@ pub(crate) struct Checker {
     /// When the latest route was traced.
     traced_at: Mutex<Option<Instant>>,
     blocking: Blocking,
+    spares: Spares,
     commands: OnceLock<mpsc::Sender<Command>>,
 }
 
@@ -136,7 +150,7 @@ pub(crate) struct Checker {
 struct Details {
     /// See [`CheckNote`].
     lifetime: Option<Duration>,
-    addresses: Vec<IpAddr>,
+    measurement: Measurement,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -165,6 +179,7 @@ impl Checker {
             notes,
             traced_at: Mutex::default(),
             blocking: Blocking::default(),
+            spares: Spares::default(),
             commands,
         }
     }
@@ -274,7 +289,22 @@ impl Checker {
             }
             _ => None,
         };
-        self.note(check, reason, details);
+        self.note(check, reason, &details);
+        let report = self.report(check, measured)?;
+        let mut measurement = details.measurement;
+        measurement.phases.failed.take_if(|_| report.outcome.is_ok());
+        if let Some(port) = service.port().filter(|_| report.outcome.is_ok()) {
+            self.spares.test(check, port, &mut measurement).await;
+        }
+        Some(CheckReport { measurement, ..report })
+    }
+
+    /// The result of a measurement. It logs the errors that need an explanation.
+    fn report(
+        &self,
+        check: &ServiceCheck,
+        measured: Result<CheckReport, MeasureError>,
+    ) -> Option<CheckReport> {
         match measured {
             Ok(report) => Some(report),
             Err(MeasureError::Failed(failure)) => Some(fails(failure)),
@@ -298,12 +328,13 @@ impl Checker {
     }
 
     /// Publishes more about a measurement than its result can hold.
-    fn note(&self, check: &ServiceCheck, reason: Option<&str>, details: Details) {
+    fn note(&self, check: &ServiceCheck, reason: Option<&str>, details: &Details) {
         let mut notes = canary_net::lock(&self.notes);
         let before = notes.remove(check).unwrap_or_default();
-        let mut own = match details.addresses.is_empty() && !before.is_empty() {
+        let found = &details.measurement.found;
+        let mut own = match found.is_empty() && !before.is_empty() {
             true => before.clone(),
-            false => canary_core::addresses::notes(details.addresses),
+            false => canary_core::addresses::notes(found.clone()),
         };
         // The row keeps the end of the certificate until a failure is confirmed.
         own[0].lifetime = details.lifetime.or(before.first().and_then(|note| note.lifetime));
@@ -333,21 +364,24 @@ impl Checker {
         resolver: &ResolverConfig,
         details: &mut Details,
     ) -> Result<CheckReport, MeasureError> {
+        let measurement = &mut details.measurement;
         match service {
-            Service::Gateway(gateway) => self.gateway(check, *gateway).await,
-            Service::NameServer(server) => dns::serves(*server, resolver).await,
+            Service::Gateway(gateway) => self.gateway(check, *gateway, measurement).await,
+            Service::NameServer(server) => dns::serves(*server, resolver, measurement).await,
             Service::Cluster(part) => self.cluster.measure(part, &self.resolver, resolver).await,
             Service::ApiServer(address) => {
                 let account = canary_net::lock(&self.platform).account.clone();
                 if let Some((trust, token)) = account {
                     let request = self.request(check, cluster::readiness(address, &token)?).await?;
-                    return request.measure(None, &self.resolver, &trust.get()).await;
+                    let requested = request.measure(None, &self.resolver, &trust.get()).await;
+                    *details = requested.details;
+                    return requested.result;
                 }
-                Ok(self.connect(address, details).await?.1)
+                Ok(self.connect(address, measurement).await?.1)
             }
-            Service::Given(Check::Dns(name)) => dns::resolves(name, resolver).await,
+            Service::Given(Check::Dns(name)) => dns::resolves(name, resolver, measurement).await,
             Service::Given(Check::Tcp(target)) => {
-                let (stream, report) = self.connect(target, details).await?;
+                let (stream, report) = self.connect(target, measurement).await?;
                 if is_mysql(stream).await && self.note_answer(check).is_none() {
                     self.warn(check, "a check may lock this host out", MYSQL_WARNING.to_owned());
                 }
@@ -360,14 +394,13 @@ impl Checker {
             }
             Service::Given(Check::Http(url)) => {
                 let request = self.request(check, Origin::clone(url)).await?;
-                let measured =
+                let requested =
                     request.measure(Proxy::of(url), &self.resolver, &self.trust.get()).await;
-                details.lifetime = request.lifetime.into_inner();
-                details.addresses = request.addresses.into_inner().unwrap_or_default();
-                measured
+                *details = requested.details;
+                requested.result
             }
             Service::Given(Check::Host) => Err(MeasureError::NotTried),
-            Service::Device(ping) => self.ping(ping, details).await,
+            Service::Device(ping) => self.ping(ping, measurement).await,
         }
     }
 
@@ -376,14 +409,17 @@ impl Checker {
         canary_net::lock(&self.answered).insert(check.clone(), Instant::now())
     }
 
-    async fn ping(&self, ping: &Ping, details: &mut Details) -> Result<CheckReport, MeasureError> {
-        let (host, target) = (ping.target.host(), &ping.target);
-        let found = addresses(&self.resolver, target, LOOK_UP_TIMEOUT).await?;
+    async fn ping(
+        &self,
+        ping: &Ping,
+        measurement: &mut Measurement,
+    ) -> Result<CheckReport, MeasureError> {
+        let found = look_up(&self.resolver, &ping.target, LOOK_UP_TIMEOUT, measurement).await?;
         // A row need not repeat an address that the text of the check has.
-        if host.parse::<IpAddr>().is_err() {
-            details.addresses = found.iter().map(SocketAddr::ip).collect();
+        if ping.target.host().parse::<IpAddr>().is_ok() {
+            measurement.found.clear();
         }
-        ping.measure(&allowed(&found, host)?, &self.pacer).await
+        ping.measure(&found, &self.pacer, measurement).await
     }
 
     /// The request of a URL. Its files may be on a mount that hangs.
@@ -396,18 +432,15 @@ impl Checker {
     async fn connect(
         &self,
         target: &Target,
-        details: &mut Details,
+        measurement: &mut Measurement,
     ) -> Result<(TcpStream, CheckReport), MeasureError> {
-        let connecting = async {
-            let found = addresses(&self.resolver, target, LOOK_UP_TIMEOUT).await?;
-            details.addresses = found.iter().map(SocketAddr::ip).collect();
-            let connected = connect_any(&allowed(&found, target.host())?).await;
-            let (stream, took) = connected.map_err(|error| MeasureError::of_connect(&error))?;
-            let report = CheckReport { path: handshake(&stream, took), ..works(Some(took)) };
-            Ok((stream, report))
-        };
-        let connected = tokio::time::timeout(TIMEOUT, connecting).await;
-        connected.unwrap_or(Err(MeasureError::Failed(Failure::Timeout)))
+        let deadline = Instant::now() + TIMEOUT;
+        let found = look_up(&self.resolver, target, LOOK_UP_TIMEOUT, measurement).await?;
+        let (connection, overtaken) =
+            until(deadline, connection::open(&found, measurement)).await?;
+        let ((), late) = join(connection.record(measurement), overtaken.wait()).await;
+        late.record(measurement);
+        Ok((connection.stream, works(Some(connection.took))))
     }
 
     /// Checks that a gateway is there. Many gateways answer no connection, but each must answer
@@ -416,13 +449,14 @@ impl Checker {
         &self,
         check: &ServiceCheck,
         gateway: Gateway,
+        measurement: &mut Measurement,
     ) -> Result<CheckReport, MeasureError> {
         let Gateway { address, interface, .. } = gateway;
         let to = host::on_link(address, DISCARD_PORT, interface);
         allow(to, Purpose::Gateway)?;
         if let Some(took) = ping::answers(to).await {
             self.note_answer(check);
-            return Ok(echoes(took));
+            return Ok(echoes(took, measurement));
         }
         let begun = Instant::now();
         let sent = async {
@@ -441,7 +475,7 @@ impl Checker {
             answer.map(|sent| sent.map_err(|error| error.kind()))
         {
             self.note_answer(check);
-            return Ok(echoes(begun.elapsed()));
+            return Ok(echoes(begun.elapsed(), measurement));
         }
         let asked =
             self.blocking.run(check, move || netlink::neighbour_answers(address, interface));

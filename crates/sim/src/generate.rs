@@ -13,6 +13,7 @@ mod past;
 mod play;
 mod script;
 mod shape;
+pub mod target;
 mod transcript;
 mod truth;
 

@@ -33,6 +33,7 @@ pub mod stage;
 pub mod table;
 pub mod trial;
 
+pub use world::server::Server;
 pub use world::{
     Clock, Effect, HostId, Impairment, Line, Link, OldBot, OneWay, PARALLEL_LINKS, REORDERED_BY,
     Release, Router, Routers, SPIKES_SHARE, Starvation, Traffic, Wire, World, target_of,

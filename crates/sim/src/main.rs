@@ -10,6 +10,7 @@ use canary_sim::figures::{Figures, SUITES, Suite};
 use canary_sim::fingerprint;
 use canary_sim::generate::brief::{self, ShortFaults};
 use canary_sim::generate::fabric::{self, Fabric};
+use canary_sim::generate::target::{self, Target};
 use canary_sim::generate::{self, Case};
 use canary_sim::hunt::hunt;
 use canary_sim::large::hubs::{Hubs, SPOKES_MIN};
@@ -97,6 +98,9 @@ struct Args {
     /// With --generate: draws fabrics with a lossy link or router, and tests the judge of links without bots
     #[arg(long, requires = "generate", conflicts_with_all = ["brief", "transcript", "messages", "healthy", "shapes", "nodes_max", "pager"])]
     fabrics: bool,
+    /// With --generate: draws services with several addresses, errors and two latencies
+    #[arg(long, requires = "generate", conflicts_with_all = ["brief", "transcript", "messages", "healthy", "shapes", "nodes_max", "pager", "fabrics", "services", "mild_loss"])]
+    targets: bool,
     /// Plays a fixed story, or all, and judges what the pager gets; may be repeated
     #[arg(long, value_name = "NAME", conflicts_with_all = ["scenario", "hunt", "detector", "insight", "generate"])]
     story: Vec<String>,
@@ -300,6 +304,9 @@ fn generated(args: &Args, count: u64) -> Sample {
     let seeds = (0..count).map(|number| args.seed.wrapping_add(number));
     if args.pager {
         return drills(seeds.map(Drill::draw), args);
+    }
+    if args.targets {
+        return Sample::new(seeds.map(Target::draw), target::scores());
     }
     if args.fabrics {
         return Sample::new(seeds.map(Fabric::draw), fabric::scores());

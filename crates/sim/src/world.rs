@@ -13,6 +13,7 @@ mod pulse;
 mod reach;
 mod release;
 mod route;
+pub(crate) mod server;
 mod service_check;
 mod traffic;
 mod uplink;

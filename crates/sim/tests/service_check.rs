@@ -9,13 +9,16 @@ use std::time::Duration;
 use canary_core::{Config, Failure, Labels, ServiceCheck, Wall};
 use canary_history::{Answer, CheckHistory, Finding, Record, Recorder};
 use canary_insight::{Culprit, Id, Insight, Severity};
-use canary_sim::{Effect, HostId, Impairment, Link, World};
+use canary_sim::generate::target::{Event, Habit, Target};
+use canary_sim::trial::{Detail, Trial as _};
+use canary_sim::{Effect, HostId, Impairment, Link, Server, World};
 
 /// The first three are in zone a. The next index stands for the services.
 const HOSTS: usize = 6;
 const ALL: Range<usize> = 0..HOSTS;
 const DB: &str = "tcp:10.0.0.9:5432#name=db";
 const SHOP: &str = "http://10.0.0.9/#name=shop";
+const NAMED: &str = "http://shop.example/#name=shop";
 const LOSS: Effect = Effect::Drop(0.1);
 const DELAY: Effect = Effect::Delay(Duration::from_millis(40));
 
@@ -36,8 +39,12 @@ struct Mesh {
 impl Mesh {
     /// A mesh that has learned what is usual.
     fn new(checks: &[&str], link: Link) -> Self {
+        Self::with(Config::default(), checks, link)
+    }
+
+    fn with(config: Config, checks: &[&str], link: Link) -> Self {
         let checks: Vec<ServiceCheck> = checks.iter().map(|check| check.parse().unwrap()).collect();
-        let mut world = World::new(7, Config::default(), link);
+        let mut world = World::new(7, config, link);
         for host in ALL {
             let zone = ["a", "b"][host / 3];
             let labels = Labels::new([("zone".to_owned(), zone.to_owned())]).unwrap();
@@ -67,6 +74,10 @@ impl Mesh {
     /// The packets between these hosts and the services suffer.
     fn impair_paths(&mut self, effect: Effect, hosts: Range<usize>) {
         self.impair(effect, |from, to| from.max(to) == HOSTS && hosts.contains(&from.min(to)));
+    }
+
+    fn server(&mut self) -> &mut Server {
+        self.world.server(&self.checks[0])
     }
 
     fn slow_server(&mut self, millis: Option<u64>) {
@@ -238,5 +249,97 @@ fn harmless_changes_and_those_that_an_option_allows_are_no_incidents() {
         mesh.impair_paths(effect, ALL);
         mesh.pass(600);
         assert_eq!(mesh.summaries, BTreeMap::new(), "{check}");
+    }
+}
+
+#[test]
+fn a_service_with_the_habits_of_real_ones_gets_exactly_the_alert_that_it_deserves() {
+    for (habit, event, interval) in [
+        (Habit::Balanced, Event::Loss, None),
+        (Habit::Plain, Event::DeadAddress, None),
+        (Habit::NoIpv6, Event::None, None),
+        (Habit::Plain, Event::Move(0), None),
+        (Habit::Plain, Event::Move(12), None),
+        (Habit::Limited(Failure::Refused), Event::ShortLoss, None),
+        (Habit::Limited(Failure::Timeout), Event::ShortLoss, None),
+        (Habit::Plain, Event::Errors(10, Failure::Protocol), None),
+        (Habit::Plain, Event::Errors(10, Failure::Timeout), None),
+        (Habit::RareErrors, Event::None, None),
+        (Habit::TwoSites, Event::None, None),
+        (Habit::TwoRoutes(50), Event::None, None),
+        (Habit::Plain, Event::SlowServer, None),
+        (Habit::Plain, Event::SlowLookUp, None),
+        (Habit::Plain, Event::SlowServer, Some(60)),
+        (Habit::Plain, Event::Outage(Failure::Refused), Some(300)),
+    ] {
+        for hosts in [1, 3] {
+            let outcome = Target { seed: 1, hosts, interval, habit, event }.play(Detail::Script);
+            assert!(outcome.misses.is_empty(), "{outcome:#?}");
+        }
+    }
+}
+
+#[test]
+fn after_a_refusal_of_the_faster_rate_a_check_stays_below_five_connections_in_30_s() {
+    let mut mesh = Mesh::new(&[DB], Link::default());
+    mesh.server().limit = Some(Failure::Refused);
+    mesh.impair_paths(LOSS, ALL);
+    mesh.pass(600);
+    let times = mesh.world.connections_to(HostId(0), &mesh.checks[0]);
+    let is_within_30_s =
+        |times: &[canary_core::Time]| times[times.len() - 1].since(times[0]).as_secs() < 30;
+    let refused = times.windows(6).position(is_within_30_s).unwrap() + 5;
+    assert!(!times[refused - 3..].windows(5).any(is_within_30_s));
+    let history = CheckHistory::of(&mesh.records, mesh.world.name(HostId(0)), &mesh.checks[0]);
+    assert!(history.network.changes.iter().all(|change| change.failure != Some(Failure::Refused)));
+    mesh.assert_one(&["have been lost"]);
+}
+
+#[test]
+fn a_repeat_does_not_raise_the_availability() {
+    let mut mesh = Mesh::new(&[SHOP], Link::default());
+    mesh.server().errors = Some((0.25, Failure::Protocol));
+    let period = mesh.pass(1200);
+    mesh.pass(70);
+    let down: Duration = ALL.map(|host| mesh.past(host, period.clone()).failing).sum();
+    let share = down.as_secs_f64() / (1200 * HOSTS) as f64;
+    assert!((0.2..0.3).contains(&share), "{share}");
+}
+
+#[test]
+fn the_history_clears_the_network_only_by_evidence() {
+    type Change = fn(&mut Server);
+    let table: [(Change, &str); 4] = [
+        (|server| server.addresses[0].1 = None, "an address of shop did not work"),
+        (|server| server.look_up = Duration::from_secs(3), "the look-up of shop was slow"),
+        (|server| server.hangs = true, "accepted the connections"),
+        (|server| server.large_loss = 0.4, "large packets from shop came late"),
+    ];
+    for (change, words) in table {
+        let mut mesh = Mesh::new(&[NAMED], Link::default());
+        mesh.server().addresses =
+            [1, 2].map(|number| ([10, 0, 0, number].into(), Some(Duration::ZERO))).into();
+        mesh.pass(90);
+        change(mesh.server());
+        let period = mesh.pass(180);
+        mesh.pass(70);
+        let Finding { cause, sentence, .. } = mesh.past(0, period);
+        assert!(cause == Answer::Unknown && sentence.contains(words), "{sentence}");
+    }
+}
+
+#[test]
+fn the_history_has_each_measurement_and_no_gap_with_rare_frames_or_a_long_interval() {
+    for (frame_seconds, check, expected) in
+        [(100, DB, 100..=130), (10, "tcp:10.0.0.9:1#every=120s", 9..=11)]
+    {
+        let config =
+            Config { publish_interval: Duration::from_secs(frame_seconds), ..Config::default() };
+        let mut mesh = Mesh::with(config, &[check], Link::default());
+        let period = mesh.pass(1200);
+        mesh.pass(180);
+        let Finding { attempts, gaps, .. } = mesh.past(0, period);
+        assert!(expected.contains(&attempts) && gaps.is_empty(), "{check}: {attempts}, {gaps:?}");
+        assert_eq!(mesh.summaries, BTreeMap::new());
     }
 }

@@ -4,7 +4,7 @@ import { CardView, element } from "./dom.js";
 import { titleOf } from "./service.js";
 import { date, duration, list, millis } from "./words.js";
 
-const ORDER = ["failed", "not_measured", "ok"];
+const ORDER = ["failed", "impaired", "not_measured", "ok"];
 /** The table of hosts has at most so many rows and columns. Each host may have its own gateway. */
 const ROWS_MAX = 200;
 const COLUMNS_MAX = 32;
@@ -21,11 +21,22 @@ function failure({ kind }, { status, failure, reason }) {
   return kind === "closed" ? "open" : failure;
 }
 
+/** What has lately gone wrong with a service that works. */
+function flaws({ results, loss_ratio: loss, error_ratio: errors }) {
+  const dead = results.find((result) => result.dead_address)?.dead_address;
+  return [
+    loss >= 0.005 && `loses ${Math.round(loss * 100)} %`,
+    errors >= 0.005 && `${Math.round(errors * 100)} % failed`,
+    dead && `${dead} does not work`,
+  ].filter(Boolean);
+}
+
 /** The state of a service in words, and the class of its colour. */
 function words(check) {
-  const { state, results, loss_ratio: loss } = check;
-  if (state === "ok" && loss >= 0.005) return [`works, loses ${Math.round(loss * 100)} %`, "dim"];
-  if (state === "ok") return ["works", "dim"];
+  const { state, results, impairment } = check;
+  if (state === "ok") {
+    return [[impairment ?? "works", ...flaws(check)].join(", "), impairment ? "warn" : "dim"];
+  }
   if (state !== "failed") return ["not measured", "warn"];
   const failed = results.filter(isFailed);
   const all = failed.length === results.length && failed.length > 1 ? "all" : null;
@@ -54,7 +65,7 @@ export class ChecksView extends CardView {
   render() {
     const { checks } = this.page.shown;
     if (!checks?.length) return this.clear();
-    const rank = ({ state }) => ORDER.indexOf(state);
+    const rank = ({ state, impairment }) => ORDER.indexOf(impairment ? "impaired" : state);
     const sorted = [...checks].sort((a, b) => rank(a) - rank(b));
     const toggle = element("button", {
       type: "button",
@@ -87,7 +98,7 @@ export class ChecksView extends CardView {
       {},
       this.#showsHosts && element("td", { class: "number dim", text: `[${column + 1}]` }),
       element("td", { class: "address", title }, this.#opener(check)),
-      element("td", { class: "number", text: duration(check.rtt_seconds) }),
+      element("td", { class: "number", text: duration(check.total_seconds ?? check.rtt_seconds) }),
       element("td", { class: type, text }),
     );
   }
@@ -112,7 +123,7 @@ export class ChecksView extends CardView {
     const cell = (check, result) => {
       if (isFailed(result)) return { class: "number bad", text: failure(check, result) };
       if (!result) return { class: "number dim", text: "·" };
-      const { rtt_seconds: rtt } = result;
+      const rtt = result.total_seconds ?? result.rtt_seconds;
       return { class: "number", text: rtt === null ? "ok" : millis(rtt) };
     };
     const line = ([node, results]) =>

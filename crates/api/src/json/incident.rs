@@ -115,6 +115,10 @@ pub struct IncidentParts {
     /// Whether the nodes on one side of a cut may be down instead.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub side_may_be_down: bool,
+    /// The fault of a service that works: `loss`, `slow_path`, `slow_answer`, `slow_look_up`, `errors`
+    /// or `dead_address`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub service_fault: Option<String>,
     /// The part of `advice` that stays true after the repair: the router or gateway at which packets
     /// ended, or the reason for a refusal.
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -1,5 +1,7 @@
 //! The checks of services outside the mesh.
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 
 /// The checks of services outside the mesh, such as name servers.
@@ -26,6 +28,10 @@ pub struct Check {
     /// `ok`, `failed` if the service fails for any node, or `not_measured` if no node has a recent
     /// result.
     pub state: String,
+    /// `slow`, `lossy` or `degraded` while the state is `ok` and an incident about the service is
+    /// open. `degraded` means that some requests or one address fail. Later releases add values.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub impairment: Option<String>,
     /// Nodes for which the service works.
     pub ok: usize,
     /// Nodes for which it fails.
@@ -36,8 +42,14 @@ pub struct Check {
     /// Why one of these nodes cannot measure it. Absent if none gives a reason.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub not_measured_reason: Option<String>,
-    /// The median time until the answer. Null if there was none.
+    /// The median time until the answer, without the look-up. Null if there was none.
     pub rtt_seconds: Option<f64>,
+    /// The median of `total_seconds` in the results. Absent if they have none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub total_seconds: Option<f64>,
+    /// The mean of `error_ratio` in the results. Absent if they have none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub error_ratio: Option<f64>,
     /// The mean of `loss_ratio` in the results. Absent if they have none.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub loss_ratio: Option<f64>,
@@ -69,8 +81,26 @@ pub struct CheckOnNode {
     pub failure: Option<String>,
     /// The status of the HTTP response. Null if there was none.
     pub status: Option<u16>,
-    /// The time until the answer. Null if there was none.
+    /// The time until the answer, without the look-up. Null if there was none.
     pub rtt_seconds: Option<f64>,
+    /// The time of all phases of the latest measurement. Absent if it failed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub total_seconds: Option<f64>,
+    /// The time of each phase that it completed: `look_up`, `connection`, `tls` and `answer`.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub phase_seconds: BTreeMap<String, f64>,
+    /// The phase in which it failed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub failed_phase: Option<String>,
+    /// The address that answered it, or else the first one that it tried.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub address: Option<String>,
+    /// An address that has lately failed while another one worked.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub dead_address: Option<String>,
+    /// The share of the measurements of the last two minutes that failed, without repeats.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub error_ratio: Option<f64>,
     /// The share of the round trips of the last two minutes that lost a packet. Absent if the kind
     /// of the check does not show that.
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -122,6 +122,9 @@ pub struct Network {
 pub struct CheckCounts {
     /// Services that work for all nodes that measure them.
     pub ok: usize,
+    /// Those of them with an open incident, by their `impairment`. Absent if there are none.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub impaired: BTreeMap<String, usize>,
     /// Services that fail for some nodes or for all.
     pub failed: usize,
     /// Services that no node has measured recently.

@@ -3,6 +3,7 @@
 
 use std::time::UNIX_EPOCH;
 
+use canary_core::check_path::{self, Phase};
 use canary_core::{BUCKETS_SECONDS, CheckResult, CheckState, Snapshot, ping_loss};
 use canary_insight::pulse::{BreakKind, FactKind};
 use canary_net::Guard;
@@ -105,6 +106,28 @@ fn checks(snapshot: &Snapshot, out: &mut Exposition) {
     });
     let help = "Share of the round trips of a check that lost a packet in the last two minutes.";
     gauges(out, "canary_check_loss", help, Some("ratio"), loss);
+    check_paths(&checks.results, snapshot, out);
+}
+
+fn check_paths(results: &[CheckResult], snapshot: &Snapshot, out: &mut Exposition) {
+    let paths = snapshot.own_row.as_ref().map(|row| check_path::of_row(row, snapshot.now.time));
+    let paths = paths.unwrap_or_default();
+    let mut errors = Vec::new();
+    let mut times = Vec::new();
+    for CheckResult { check, .. } in results.iter().filter(|of| of.state != CheckState::Unmeasured)
+    {
+        let Some(path) = paths.get(&check.id()) else { continue };
+        errors.extend(path.error_ratio().map(|ratio| (check_labels(check), ratio)));
+        for phase in Phase::ALL {
+            let mut labels = check_labels(check);
+            labels.push(("phase", phase.as_str()));
+            times.extend(path.phases.time(phase).map(|time| (labels, time.as_secs_f64())));
+        }
+    }
+    let help = "Share of the measurements of a check that failed in the last two minutes, without repeats.";
+    gauges(out, "canary_check_error", help, Some("ratio"), errors);
+    let help = "Time of each phase of the latest measurement of a check: look_up, connection, tls and answer.";
+    gauges(out, "canary_check_phase", help, Some("seconds"), times);
 }
 
 fn history(history: &HistoryState, out: &mut Exposition) {

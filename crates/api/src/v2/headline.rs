@@ -4,7 +4,7 @@ use canary_core::NodeName;
 use canary_history::when;
 use canary_insight::released::sentences;
 use canary_insight::{
-    Headline, Id, IncidentState, SUBKINDS, Severity, Subkind, SummaryParts, Tense,
+    Headline, Id, Impairment, IncidentState, SUBKINDS, Severity, Subkind, SummaryParts, Tense,
 };
 
 use crate::json::{Culprit, Group, Incident, OrNewer};
@@ -26,6 +26,9 @@ impl Incident {
             latency: parts.latency,
             sides: parts.sides,
             side_may_be_down: parts.side_may_be_down,
+            impairment: Impairment::ALL
+                .into_iter()
+                .find(|one| parts.service_fault.as_deref() == Some(one.as_str())),
             found: parts.found,
             summary_without_silence: parts.summary_without_silence,
             network: self.network.clone(),

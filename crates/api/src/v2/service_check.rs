@@ -5,13 +5,15 @@ use std::time::Duration;
 
 use axum::extract::State;
 use axum::response::Response;
+use canary_core::check_path::{self, Phase};
 use canary_core::{
     CheckResult, CheckState, CheckedBy, Failure, Record, Row, ServiceCheck, Snapshot, ping_loss,
 };
+use canary_insight::Assessment;
 use http::HeaderMap;
 
 use super::response::answer;
-use super::views::time;
+use super::views::{impairment, time};
 use crate::json::{Check, CheckOnNode, Checks};
 use crate::state::Api;
 
@@ -30,7 +32,18 @@ impl CheckOnNode {
         let is_impaired =
             loss_ratio.is_some() && result.state == CheckState::Failed(Failure::Other);
         let note = row.filter(|_| is_impaired).and_then(|row| row.check_note(&result.check));
+        let path = row.and_then(|row| check_path::of_check(row, &result.check, now.time));
+        let path = path.unwrap_or_default();
+        let phases = Phase::ALL.into_iter().filter_map(|phase| {
+            Some((phase.as_str().to_owned(), path.phases.time(phase)?.as_secs_f64()))
+        });
         Self {
+            total_seconds: path.phases.total().map(|total| total.as_secs_f64()),
+            phase_seconds: phases.collect(),
+            failed_phase: path.phases.failed.map(|phase| phase.as_str().to_owned()),
+            address: path.address.map(|address| address.to_string()),
+            dead_address: path.dead_address.map(|address| address.to_string()),
+            error_ratio: path.error_ratio(),
             loss_ratio,
             reason: note.and_then(|note| note.reason),
             node: record.name.to_string(),
@@ -58,12 +71,21 @@ fn rtt(result: &CheckResult) -> Option<Duration> {
     }
 }
 
+fn median(values: impl Iterator<Item = f64>) -> Option<f64> {
+    let mut values: Vec<_> = values.collect();
+    values.sort_by(f64::total_cmp);
+    values.get(values.len() / 2).copied()
+}
+
+fn mean(values: impl Iterator<Item = f64>) -> Option<f64> {
+    let values: Vec<_> = values.collect();
+    (!values.is_empty()).then(|| values.iter().sum::<f64>() / values.len() as f64)
+}
+
 impl Check {
-    fn of(check: &ServiceCheck, by: &CheckedBy, snapshot: &Snapshot) -> Self {
+    fn of(check: &ServiceCheck, by: &CheckedBy, report: &Assessment, snapshot: &Snapshot) -> Self {
         let failed = by.results.iter().filter(|(_, result)| result.state.is_failed()).count();
         let ok = by.results.len() - failed;
-        let mut rtts: Vec<_> = by.results.iter().filter_map(|(_, result)| rtt(result)).collect();
-        rtts.sort_unstable();
         let expires = by.results.iter().filter_map(|(_, result)| result.expires).min();
         let mut results: Vec<_> = by
             .results
@@ -71,7 +93,6 @@ impl Check {
             .map(|(record, result)| CheckOnNode::of(record, result, snapshot))
             .collect();
         results.sort_by_key(|result| result.failure.is_none());
-        let losses: Vec<_> = results.iter().filter_map(|result| result.loss_ratio).collect();
         let reason = |node: &Arc<Record>| {
             let reason = row_of(node, snapshot)?.check_note(check)?.reason?;
             Some(format!("{}: {reason}", node.name))
@@ -80,8 +101,9 @@ impl Check {
             not_measured_reason: by.others.iter().take(REASONS_READ_MAX).find_map(reason),
             check: check.without_name().to_owned(),
             name: check.name().map(str::to_owned),
-            loss_ratio: (!losses.is_empty())
-                .then(|| losses.iter().sum::<f64>() / losses.len() as f64),
+            loss_ratio: mean(results.iter().filter_map(|result| result.loss_ratio)),
+            error_ratio: mean(results.iter().filter_map(|result| result.error_ratio)),
+            impairment: impairment(check, by, report).map(str::to_owned),
             kind: check.kind().as_str().to_owned(),
             state: match (failed, ok) {
                 (0, 0) => "not_measured",
@@ -92,7 +114,8 @@ impl Check {
             ok,
             failed,
             not_measured: by.others.len(),
-            rtt_seconds: rtts.get(rtts.len() / 2).map(Duration::as_secs_f64),
+            rtt_seconds: median(results.iter().filter_map(|result| result.rtt_seconds)),
+            total_seconds: median(results.iter().filter_map(|result| result.total_seconds)),
             certificate_expires_at: expires.map(time),
             results,
         }
@@ -110,7 +133,9 @@ impl Check {
 ))]
 pub(super) async fn checks(State(api): State<Arc<Api>>, headers: HeaderMap) -> Response {
     let snapshot = api.source.snapshot();
+    let report = api.source.report();
     let checks = snapshot.checks();
-    let checks = checks.iter().map(|(check, by)| Check::of(check, by, &snapshot)).collect();
+    let checks =
+        checks.iter().map(|(check, by)| Check::of(check, by, &report, &snapshot)).collect();
     answer(&headers, &Checks { checks })
 }

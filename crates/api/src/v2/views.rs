@@ -12,8 +12,8 @@ use canary_insight::declared;
 use canary_insight::reach::ReachState;
 use canary_insight::setup::{self, ProblemKind};
 use canary_insight::{
-    Assessment, Change, Culprit as Blamed, Group as Nodes, Kind, NetworkState, Severity, Subkind,
-    SummaryParts,
+    Assessment, Change, Course, Culprit as Blamed, Group as Nodes, Impairment, Kind, NetworkState,
+    Severity, Subkind, SummaryParts,
 };
 #[cfg(test)]
 use utoipa::IntoResponses;
@@ -34,10 +34,30 @@ use crate::pair_matrix::{Cell, MeasuredTime};
 const GONE_FOR: Duration = Duration::from_secs(24 * 3600);
 const GONE_MAX: usize = 16;
 
+/// The word for a service that works now, and has an open incident.
+pub(super) fn impairment(
+    check: &ServiceCheck,
+    by: &CheckedBy,
+    report: &Assessment,
+) -> Option<&'static str> {
+    let works = !by.results.is_empty() && by.results.iter().all(|(_, of)| !of.state.is_failed());
+    let open = report
+        .open
+        .iter()
+        .filter(|of| works && of.course == Course::Impairment && of.checks.contains(check));
+    // A service that fails at times has the incident of an outage.
+    open.map(|of| of.text.parts.impairment.unwrap_or(Impairment::Errors))
+        .min()
+        .map(Impairment::state)
+}
+
 impl CheckCounts {
-    fn of(checks: &BTreeMap<ServiceCheck, CheckedBy>) -> Option<Self> {
+    fn of(checks: &BTreeMap<ServiceCheck, CheckedBy>, report: &Assessment) -> Option<Self> {
         let mut counts = Self::default();
-        for by in checks.values() {
+        for (check, by) in checks {
+            if let Some(word) = impairment(check, by, report) {
+                *counts.impaired.entry(word.to_owned()).or_default() += 1;
+            }
             let fails = by.results.iter().any(|(_, result)| result.state.is_failed());
             match by.results.is_empty() {
                 true => counts.not_measured += 1,
@@ -163,7 +183,7 @@ impl Verdict {
             incidents: IncidentCounts { critical, warning },
             left: Some(Gone::all(snapshot)),
             history_problem: None,
-            checks: CheckCounts::of(&checks),
+            checks: CheckCounts::of(&checks, report),
             reach: Some(&*report.reach)
                 .filter(|reach| **reach != ReachState::default())
                 .map(RulesState::of),
@@ -344,6 +364,7 @@ impl IncidentParts {
             latency: parts.latency.clone(),
             sides: parts.sides.clone(),
             side_may_be_down: parts.side_may_be_down,
+            service_fault: parts.impairment.map(|impairment| impairment.as_str().to_owned()),
             found: parts.found.clone(),
             summary_without_silence: parts.summary_without_silence.clone(),
             breaks: parts.breaks.iter().copied().map(time).collect(),

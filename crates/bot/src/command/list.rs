@@ -47,6 +47,8 @@ const NAME_MIN: usize = 12;
 const TEXT_MIN: usize = 16;
 /// A longer word of a text may be split.
 const WORD_MAX: usize = 32;
+/// People do not feel a look-up of fewer seconds.
+const LOOK_UP_SHOWN_FROM: f64 = 0.2;
 /// The spaces between two columns.
 const GAP: usize = 2;
 /// The column with the direction of delay and of lost packets. Only a table has it, and only if a
@@ -129,7 +131,7 @@ impl List {
     }
 
     /// The checks of services outside the mesh.
-    pub(crate) async fn checks(server: &Server) -> Result<Self, AskError> {
+    pub(crate) async fn checks(server: &Server, form: Form) -> Result<Self, AskError> {
         let Reply { shape: Checks { checks }, json } = server.reply("/api/v2/checks").await?;
         let row = |check: &Check| {
             let Check { ok, failed, .. } = check;
@@ -144,14 +146,19 @@ impl List {
             };
             let failed = check.results.iter().filter(|result| result.state == "failed");
             let mut what = failed.map(failure).collect::<Vec<_>>().join(", ");
-            if let Some(loss) = check.loss_ratio.filter(|loss| *loss > 0.0 && what.is_empty()) {
-                what = format!("{:.1} % of the round trips lose a packet", loss * 100.0);
-            }
             if what.is_empty() {
-                what = check.not_measured_reason.clone().unwrap_or_default();
+                what = flaws(check).join("; ");
             }
-            let total = or_dash(check.rtt_seconds.map(duration));
-            vec![check.label(), check.state.replace('_', " "), hosts, total, what]
+            let mut state = check.state.replace('_', " ");
+            let mut total = check.rtt_seconds;
+            // Scripts rely on the released values of these columns.
+            if form == Form::Table {
+                state = check.impairment.clone().unwrap_or(state);
+                total = check.total_seconds.or(total);
+            } else if let Some(word) = &check.impairment {
+                what = if what.is_empty() { word.clone() } else { format!("{what}; {word}") };
+            }
+            vec![check.label(), state, hosts, or_dash(total.map(duration)), what]
         };
         let columns = &["CHECK", "STATE", "WORKS FOR", "TOTAL", "WHAT"];
         Ok(Self::of(columns, checks.iter().map(row), entries(json, "checks")))
@@ -342,6 +349,26 @@ pub(crate) async fn node_names(server: &Server) -> Result<Vec<String>, AskError>
 /// The names and addresses of all nodes that a bot knows, this bot included.
 pub(crate) async fn node_targets(server: &Server) -> Result<Vec<(String, String)>, AskError> {
     Ok(nodes(server, None).await?.0.into_iter().map(|node| (node.name, node.target)).collect())
+}
+
+/// What has lately gone wrong with a check that fails for no host.
+fn flaws(check: &Check) -> Vec<String> {
+    let mut flaws = Vec::new();
+    if let Some(loss) = check.loss_ratio.filter(|loss| *loss > 0.0) {
+        flaws.push(format!("{:.1} % of the round trips lose a packet", loss * 100.0));
+    }
+    if let Some(errors) = check.error_ratio.filter(|errors| *errors > 0.0) {
+        flaws.push(format!("{:.0} % of the recent requests failed", errors * 100.0));
+    }
+    let dead = check.results.iter().find_map(|result| result.dead_address.as_ref());
+    flaws.extend(dead.map(|address| format!("{address} does not work")));
+    let look_ups = check.results.iter().filter_map(|result| result.phase_seconds.get("look_up"));
+    let slow = look_ups.copied().reduce(f64::min).filter(|seconds| *seconds >= LOOK_UP_SHOWN_FROM);
+    flaws.extend(slow.map(|seconds| format!("the look-up takes {}", duration(seconds))));
+    if flaws.is_empty() {
+        flaws.extend(check.not_measured_reason.clone());
+    }
+    flaws
 }
 
 /// The nodes to which the latest probe of a bot has worked.

@@ -177,10 +177,17 @@ impl Report {
         }
         if let Some((median, worst)) = report.median_seconds.zip(report.worst_seconds) {
             lines.push(format!(
-                "latency     {} median, {} worst",
+                "latency     {} median, {} worst{}",
                 duration(median),
-                duration(worst)
+                duration(worst),
+                if report.server.is_some() { " for a round trip" } else { "" }
             ));
+        }
+        for (label, time) in [("look-up", &report.look_up), ("server", &report.server)] {
+            if let Some(time) = time {
+                let [median, worst] = [time.median_seconds, time.worst_seconds].map(duration);
+                lines.push(format!("{label:<11} {median} median, {worst} worst"));
+            }
         }
         for way @ ReportDirection { source, target, lost_packets, .. } in &report.directions {
             let of = if report.check.is_some() { " of the round trips" } else { "" };

@@ -5,8 +5,7 @@ use std::io::{self, Write};
 use std::time::Duration;
 
 use canary_api::json::{
-    Break, CheckCounts, Gone, Incident, Incidents, NodeCounts, PairCounts, Pulse, RuleState,
-    Verdict,
+    Break, Gone, Incident, Incidents, NodeCounts, PairCounts, Pulse, RuleState, Verdict,
 };
 use ratatui::crossterm::style::{Color, Stylize as _};
 use serde_json::Value;
@@ -222,8 +221,8 @@ impl Status {
         if let Some(older) = Older::of_verdict(verdict) {
             writeln!(out, "unknown    {older}")?;
         }
-        if let Some(CheckCounts { ok, failed, not_measured }) = verdict.checks {
-            writeln!(out, "checks     {ok} ok, {failed} failed, {not_measured} not measured")?;
+        if let Some(counts) = &verdict.checks {
+            writeln!(out, "checks     {}", crate::render::service_check::counts(counts))?;
         }
         if let Some(left) = verdict.left.as_ref().filter(|left| !left.is_empty()) {
             let one = |gone: &Gone| format!("{} at {} UTC", printable(&gone.name), time(&gone.at));

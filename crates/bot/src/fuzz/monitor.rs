@@ -186,7 +186,7 @@ impl Driver {
                     self.directory.insert(name.clone(), text.clone());
                     self.effects.files.insert(name, text);
                 }
-                Output::SentAlerts(_) | Output::Search { .. } => {}
+                Output::SentAlerts(_) | Output::Search { .. } | Output::Baselines(_) => {}
             }
         }
     }

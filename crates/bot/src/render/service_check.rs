@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use canary_api::json::{Checks, Verdict};
+use canary_api::json::{CheckCounts, Checks, Verdict};
 
 use crate::client::{AskError, Server};
 use crate::render::matrix::{Cell, Grid};
@@ -16,6 +16,17 @@ const NAME_MAX: usize = 16;
 /// The most lines on a terminal, so that a large mesh does not push the matrix far out of sight.
 const LINES_MAX: usize = 40;
 const CORNER: &str = "from \\ check";
+
+/// How many services are in each state.
+pub(crate) fn counts(CheckCounts { ok, impaired, failed, not_measured }: &CheckCounts) -> String {
+    let mut well = *ok;
+    let mut others = String::new();
+    for (word, count) in impaired {
+        well = well.saturating_sub(*count);
+        others += &format!("{count} {}, ", printable(word));
+    }
+    format!("{well} ok, {others}{failed} failed, {not_measured} not measured")
+}
 
 /// The latest results of all checks.
 #[derive(Clone, Debug, Default)]
@@ -44,7 +55,7 @@ impl Services {
                 let row = rows.entry(printable(&result.node));
                 row.or_insert_with(|| vec![Cell::Unknown; checks.len()])[column] =
                     match (result.state == "ok", result.status) {
-                        (true, _) => Cell::Ok(result.rtt_seconds),
+                        (true, _) => Cell::Ok(result.total_seconds.or(result.rtt_seconds)),
                         (false, Some(status)) => Cell::Failed(format!("HTTP{status}")),
                         _ if check.kind == "closed" => Cell::Failed("open".to_owned()),
                         _ if result.reason.is_some() => Cell::Failed("loss".to_owned()),

@@ -211,7 +211,7 @@ pub(crate) const FLAGS: &[Flag] = &[
         "none",
         "Service outside the mesh to measure: host (the name servers and the default gateways of this host and, in Kubernetes, the API server), \
          dns:NAME, ping:HOST, tcp:HOST:PORT, a URL with http or https, or closed:HOST:PORT for a port that must not accept connections. Options \
-         follow a #: #name=printer-2 for any of these, #rtt=50ms&loss=10% for own limits, #judge=up for no warnings about loss and latency, #size=1472 for a ping, and for a URL #status=401&timeout=10s&token-file=PATH&header-file=PATH",
+         follow a #: #name=printer-2 and #every=30s for all but host, #rtt=50ms&loss=10% for own limits, #judge=up to report only outages, #size=1472 for a ping, and for a URL #status=401&timeout=10s&token-file=PATH&header-file=PATH",
     ),
     one(
         "remote-write-url",

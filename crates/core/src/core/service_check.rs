@@ -8,10 +8,11 @@ use crate::context::PartnerRows;
 use crate::context::members::ME;
 use crate::identity::Record;
 use crate::limits::SERVICE_CHECKS_LISTED_MAX;
+use crate::row::check_path::{CheckReport, StoredBaselines};
 use crate::row::service_check::{
     CheckId, CheckKind, CheckResult, CheckState, PackedCheck, ServiceCheck, entries,
 };
-use crate::service_check::schedule::{CheckReport, PlannedCheck};
+use crate::service_check::schedule::PlannedCheck;
 use crate::util::time::Now;
 
 /// The results of one check on all hosts that have it.
@@ -81,6 +82,11 @@ impl Core {
         self.service_checks.plan(checks, self.cx.now.time);
     }
 
+    /// Continues with the baselines that the checks had in the previous run.
+    pub fn handle_baselines(&mut self, stored: StoredBaselines) {
+        self.service_checks.resume(stored);
+    }
+
     /// Handles the result of a measurement that [`Output::Check`](crate::Output::Check) ordered.
     /// `None` if this host could not carry it out.
     pub fn handle_check(&mut self, check: &ServiceCheck, report: Option<CheckReport>, now: Now) {
@@ -91,7 +97,9 @@ impl Core {
     /// Orders the measurements that are due, and publishes the latest results.
     pub(super) fn poll_service_checks(&mut self, rows: &PartnerRows) {
         let own_row = self.gossip.rows.row(ME).cloned();
-        if let Some(to_publish) = self.service_checks.poll(rows, own_row.as_deref(), &mut self.cx) {
+        let interval = self.publish_interval().max(self.gossip.relay_time(&self.cx));
+        let polled = self.service_checks.poll(rows, own_row.as_deref(), interval, &mut self.cx);
+        if let Some(to_publish) = polled {
             for entry in to_publish.entries {
                 self.publisher.publish_entry(entry, false, &mut self.cx);
             }

@@ -63,6 +63,8 @@ pub enum InnerTopic {
     Messages,
     /// The latest call of the source to the URL of the watchdog.
     Watchdog,
+    /// The rest of [`Self::CheckPaths`], which released bots do not read.
+    CheckDetails,
 }
 
 impl InnerTopic {

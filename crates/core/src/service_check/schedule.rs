@@ -4,7 +4,8 @@
 //! fails for any bot, all bots measure it. Then the results show where the fault is. Each bot itself
 //! measures the gateway and the name servers of its host.
 //!
-//! Devices and firewalls limit the rate of pings. So a fault adds few, and a loss halves them.
+//! Devices and firewalls limit the rate of pings. So a fault adds few, and a loss halves them. A loss
+//! speeds up all other checks, until a refusal follows (`throttle.rs`).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -13,6 +14,7 @@ use std::time::Duration;
 use fastrand::Rng;
 
 use super::path::Path;
+use super::throttle::Throttle;
 use crate::context::output::Output;
 use crate::context::{Context, PartnerRows};
 use crate::identity::NodeName;
@@ -24,7 +26,7 @@ use crate::limits::{
 use crate::pair::FailuresInARow;
 use crate::row::Row;
 use crate::row::cell::Failure;
-use crate::row::check_path::{self, PathReport};
+use crate::row::check_path::{self, CheckReport, Measurement, StoredBaselines};
 use crate::row::entries::RowEntry;
 use crate::row::ping_loss::{self, PingLoss};
 use crate::row::service_check::{
@@ -32,7 +34,7 @@ use crate::row::service_check::{
 };
 use crate::row::site::Site;
 use crate::util::hash::stable_hash;
-use crate::util::time::{Time, Wall};
+use crate::util::time::Time;
 
 /// The label that names the zone of a node.
 const ZONE: &str = "zone";
@@ -40,6 +42,12 @@ const ZONE: &str = "zone";
 /// round trips. A working line loses fewer.
 const LOSSY_FROM: u32 = 2;
 const LOSSY_RATIO: f64 = 0.03;
+/// The status with which nginx answers a client that exceeds its rate.
+const UNAVAILABLE: u16 = 503;
+/// With any interval, an outage is measured this often. A page needs a failure after its wait.
+const OUTAGE_INTERVAL_MAX: Duration = Duration::from_secs(30);
+/// Polls are a second apart. One that comes this much too early must not miss a measurement.
+const POLL_ERROR: Duration = Duration::from_millis(250);
 
 /// A check that this bot has.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -51,19 +59,6 @@ pub struct PlannedCheck {
     pub is_implied: bool,
 }
 
-/// The result of one measurement.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct CheckReport {
-    /// The time until the answer if there was one, or how it failed.
-    pub outcome: Result<Option<Duration>, Failure>,
-    /// The status of the HTTP response, if there was one.
-    pub status: Option<u16>,
-    /// When the certificate of the service expires, if it has one.
-    pub expires: Option<Wall>,
-    /// The times and the lost packets of its path.
-    pub path: PathReport,
-}
-
 /// The checks of this bot.
 #[derive(Debug, Default)]
 pub(crate) struct ServiceChecks {
@@ -72,6 +67,8 @@ pub(crate) struct ServiceChecks {
     is_listed: bool,
     /// The urgent results in the latest publication.
     published: UrgentResults,
+    /// Those of the previous run, until their checks are planned.
+    stored: StoredBaselines,
 }
 
 /// The checks whose results other bots need soon.
@@ -91,6 +88,11 @@ struct OwnCheck {
     ordered_at: Option<Time>,
     /// When the next measurement is due.
     due: Time,
+    /// The interval that the check sets.
+    interval: Option<Duration>,
+    /// Whether the next measurement comes early because of a loss.
+    is_hurried: bool,
+    throttle: Throttle,
     /// Whether this bot is one of those that measure it.
     is_mine: bool,
     /// How many bots have this check.
@@ -158,12 +160,17 @@ impl ServiceChecks {
         }
     }
 
+    pub(crate) fn resume(&mut self, stored: StoredBaselines) {
+        self.stored = stored;
+    }
+
     /// Orders the measurements that are due. Returns the state to publish, or `None` if this bot
     /// has no checks and its row has none.
     pub(crate) fn poll(
         &mut self,
         rows: &PartnerRows,
         own_row: Option<&Row>,
+        publish_interval: Duration,
         cx: &mut Context,
     ) -> Option<ChecksToPublish> {
         // After the last check was removed, the row is published once without any.
@@ -174,13 +181,17 @@ impl ServiceChecks {
         let now = cx.now.time;
         self.share(rows, own_row, cx);
         for own in &mut self.checks {
+            if let Some(baselines) = self.stored.0.remove(&own.id) {
+                own.path.resume(baselines);
+            }
+            own.path.expire(publish_interval, now);
             own.expire(now);
             if own.is_due(now) {
                 own.ordered_at = Some(now);
                 cx.outbox.push(Output::Check(own.planned.check.clone()));
             }
         }
-        Some(self.publication(now))
+        Some(self.publication(publish_interval, now))
     }
 
     /// Handles the result of a measurement. `report` is `None` if this host could not carry it out.
@@ -194,16 +205,27 @@ impl ServiceChecks {
         let own = self.checks.iter_mut().find(|own| own.planned.check == *check);
         let Some(own) = own else { return };
         let Some(ordered_at) = own.ordered_at.take() else { return };
-        if let Some(mut report) = report
-            && is_evidence(check, report, cx)
-        {
+        let mut pause_from = now;
+        if own.meets_limit(report.as_ref(), ordered_at) {
+            own.back_off(report.and_then(|report| report.outcome.err()), ordered_at, now);
+        } else if let Some(mut report) = report.filter(|report| is_evidence(check, report, cx)) {
             if cx.local_health.is_starved(now) {
                 // The answer may have waited on this host.
-                report.path = PathReport { lost: report.path.lost, ..PathReport::default() };
+                report.measurement =
+                    Measurement { lost: report.measurement.lost, ..Measurement::default() };
             }
-            own.record(report, ordered_at, now);
+            pause_from = own.pause_from(&report, ordered_at).map_or(now, |from| from.min(now));
+            own.record(&report, ordered_at, now);
         }
-        own.due = now + own.pause().mul_f64(0.9 + 0.2 * cx.rng.f64());
+        own.throttle.count(ordered_at);
+        own.is_hurried = own.needs_hurry(now);
+        if own.is_hurried {
+            own.throttle.hurry(now);
+        }
+        // A given interval may just keep a limit, so it is never shortened.
+        let random = cx.rng.f64();
+        let factor = if own.interval.is_some() { 1.02 + 0.03 * random } else { 0.9 + 0.2 * random };
+        own.due = pause_from + own.pause().mul_f64(factor);
     }
 
     /// Reads in the rows of other bots which of them have the same checks, and which checks fail.
@@ -248,7 +270,7 @@ impl ServiceChecks {
         }
     }
 
-    fn publication(&mut self, now: Time) -> ChecksToPublish {
+    fn publication(&mut self, publish_interval: Duration, now: Time) -> ChecksToPublish {
         let mut checks = HostChecks::default();
         let mut urgent = UrgentResults::default();
         for own in self.checks.iter().filter(|own| !own.is_left_out()) {
@@ -266,19 +288,20 @@ impl ServiceChecks {
         let is_urgent = urgent.failing != self.published.failing
             || !urgent.working.is_subset(&self.published.working);
         self.published = urgent;
-        ChecksToPublish { checks, entries: self.entries(now), is_urgent }
+        ChecksToPublish { checks, entries: self.entries(publish_interval, now), is_urgent }
     }
 
-    fn entries(&self, now: Time) -> Vec<RowEntry> {
+    fn entries(&self, publish_interval: Duration, now: Time) -> Vec<RowEntry> {
         let listed = self.checks.iter().filter(|own| !own.is_left_out());
-        let paths = listed.clone().map(|own| (own.id, own.path.published(now)));
-        let losses = listed.map(|own| (&own.planned.check, own.own_loss()));
-        check_path::entry(paths, now).into_iter().chain(ping_loss::entry(losses)).collect()
+        let paths: Vec<_> =
+            listed.clone().map(|own| (own.id, own.path.published(publish_interval, now))).collect();
+        let losses = listed.map(|own| (&own.planned.check, own.path.loss(now)));
+        check_path::entries(&paths, now).into_iter().chain(ping_loss::entry(losses)).collect()
     }
 }
 
 /// Whether a report is about the service, and not about a problem of this host.
-fn is_evidence(check: &ServiceCheck, report: CheckReport, cx: &Context) -> bool {
+fn is_evidence(check: &ServiceCheck, report: &CheckReport, cx: &Context) -> bool {
     match report.outcome {
         // On a host that is cut off, every port seems to be closed.
         Ok(_) => !(cx.local_health.is_isolated() && check.kind() == CheckKind::Closed),
@@ -306,14 +329,17 @@ impl OwnCheck {
         };
         Self {
             id: planned.check.id(),
+            interval: check_path::interval(&planned.check),
+            path: Path::new(&planned.check),
             planned,
+            is_hurried: false,
+            throttle: Throttle::default(),
             ordered_at: None,
             due: now,
             is_mine: true,
             bots: 1,
             ping_pause: PING_INTERVAL,
             loss: PingLoss::default(),
-            path: Path::default(),
             failing_somewhere_since: None,
             failing: None,
             working_since: None,
@@ -346,17 +372,14 @@ impl OwnCheck {
         self.result.check.kind() == CheckKind::Ping
     }
 
-    fn own_loss(&self) -> PingLoss {
-        self.path.loss(check_path::round_trips(&self.planned.check))
-    }
-
     /// Adapts to what the other bots publish.
     fn follow(&mut self, others: OtherBots, now: Time, rng: &mut Rng) {
         self.bots = others.bots + 1;
         // Bots without a loss publish no counts. They measure about as often as this one.
         let clean_bots = others.measuring.saturating_sub(others.lossy);
-        let clean = PingLoss { lost: 0, sent: self.own_loss().sent.saturating_mul(clean_bots) };
-        self.loss = [others.loss, clean, self.own_loss()].into_iter().sum();
+        let own = self.path.loss(now);
+        let clean = PingLoss { lost: 0, sent: own.sent.saturating_mul(clean_bots) };
+        self.loss = [others.loss, clean, own].into_iter().sum();
         self.is_mine = !self.is_shared() || others.ahead < SERVICE_CHECKERS;
         // Bots of another cluster may report the API server at the same address.
         let is_same_service = self.planned.check.kind() != CheckKind::ApiServer;
@@ -370,13 +393,16 @@ impl OwnCheck {
         if fails && self.failing_somewhere_since.is_none() {
             // The results of all bots are needed soon. All at once would be too much for a service
             // that is overloaded.
-            let turn = now + self.pause_of_all().mul_f64(rng.f64());
+            let spread =
+                if self.interval.is_some() { self.pause_min() } else { self.pause_of_all() };
+            let turn = now + spread.mul_f64(rng.f64());
             self.due = if self.measures() { self.due.min(turn) } else { turn };
             self.failing_somewhere_since = Some(now);
         } else if !fails && self.failing_somewhere_since.is_some() {
             self.failing_somewhere_since = None;
             // The pause was longer while it failed.
-            self.due = self.due.min(now + CHECK_INTERVAL.mul_f64(rng.f64()));
+            let pause = self.interval.unwrap_or(CHECK_INTERVAL.mul_f64(rng.f64()));
+            self.due = self.due.min(now + pause);
         }
     }
 
@@ -389,6 +415,10 @@ impl OwnCheck {
     /// Whether this bot measures it now. Each bot does so once after its start, so that it knows
     /// whether the service can be reached from here at all.
     fn measures(&self) -> bool {
+        if self.interval.is_some() {
+            // The service may allow no more than this rate from three bots.
+            return self.is_mine;
+        }
         self.is_mine
             || self.is_ping() && self.failing.is_some()
             // One ping of each host shows who has lost a device. More could exceed its limit.
@@ -400,7 +430,8 @@ impl OwnCheck {
     /// Whether to order a measurement now. One whose result is missing for too long is repeated.
     fn is_due(&self, now: Time) -> bool {
         let is_under_way = self.ordered_at.is_some_and(|at| now.since(at) < CHECK_RESULT_MAX);
-        self.measures() && now >= self.due && !is_under_way
+        let is_allowed = !self.throttle.is_limited(now) || self.throttle.has_room(now);
+        self.measures() && now >= self.due && !is_under_way && is_allowed
     }
 
     /// Whether other bots need to learn soon that it works for this bot.
@@ -427,27 +458,91 @@ impl OwnCheck {
             return CHECK_INTERVAL_UNSEEN;
         }
         let fails_somewhere = self.failing_somewhere_since.is_some();
+        if let Some(interval) = self.interval {
+            let pause =
+                if self.failing.is_some() { interval.min(OUTAGE_INTERVAL_MAX) } else { interval };
+            return pause.max(self.pause_min());
+        }
         if self.is_ping() {
             // The pings may have caused the loss. If it goes on at a slower rate, they did not.
             let is_lossy = self.loss.lost > 0 && !fails_somewhere;
             return (self.ping_pause * if is_lossy { 2 } else { 1 }).min(PING_INTERVAL_MAX);
         }
-        let is_lossy = self.loss.lost >= LOSSY_FROM && self.loss.ratio() > LOSSY_RATIO;
-        if is_lossy && !fails_somewhere && check_path::limits(&self.planned.check).is_some() {
-            return CHECK_INTERVAL_LOSSY.max(self.pause_of_all()).min(self.usual_pause(false));
+        let usual = CHECK_INTERVAL.max(self.pause_min());
+        if self.is_hurried {
+            CHECK_INTERVAL_LOSSY.max(self.pause_of_all()).min(usual)
+        } else {
+            usual
         }
-        self.usual_pause(fails_somewhere)
     }
 
-    fn usual_pause(&self, fails_somewhere: bool) -> Duration {
-        let all_measure =
-            self.is_of_cluster() || (fails_somewhere && !self.planned.check.is_of_one_host());
-        if all_measure { CHECK_INTERVAL.max(self.pause_of_all()) } else { CHECK_INTERVAL }
+    /// The pause that protects the target from all bots together.
+    fn pause_min(&self) -> Duration {
+        let is_shared_fault = self.failing_somewhere_since.is_some() && self.interval.is_none();
+        if self.is_ping() {
+            self.ping_pause.min(PING_INTERVAL_MAX)
+        } else if self.is_of_cluster() || is_shared_fault && !self.planned.check.is_of_one_host() {
+            self.pause_of_all()
+        } else {
+            Duration::ZERO
+        }
     }
 
-    fn record(&mut self, report: CheckReport, ordered_at: Time, now: Time) {
+    /// When the next pause begins, if not at the end of this measurement. A good repeat does not shift
+    /// the schedule, and neither does the wait for late answers. A given interval includes the measurement.
+    fn pause_from(&self, report: &CheckReport, ordered_at: Time) -> Option<Time> {
+        let Measurement { phases, lost, given_up, .. } = &report.measurement;
+        let answered_at = ordered_at + phases.total()?;
+        if self.failing.is_some_and(|failing| failing.count < CHECK_FAILURES_MIN) {
+            return Some(ordered_at.back(CHECK_REPEAT));
+        }
+        if self.interval.is_some() {
+            return Some(ordered_at.back(POLL_ERROR));
+        }
+        (!self.is_ping() && (*lost > 0 || !given_up.is_empty())).then_some(answered_at)
+    }
+
+    /// Whether more measurements should show soon if a loss is more than chance.
+    fn needs_hurry(&self, now: Time) -> bool {
+        let is_lossy = self.loss.lost >= LOSSY_FROM && self.loss.ratio() > LOSSY_RATIO;
+        let has_own_rate =
+            self.interval.is_some() || self.is_ping() || self.throttle.is_limited(now);
+        let fails = self.failing.is_some() || self.failing_somewhere_since.is_some();
+        is_lossy && !has_own_rate && !fails && check_path::limits(&self.planned.check).is_some()
+    }
+
+    /// Whether the faster rate may have caused this result. Status 429 gives no report.
+    fn meets_limit(&self, report: Option<&CheckReport>, ordered_at: Time) -> bool {
+        if self.failing.is_some() || !self.throttle.is_exceeded(ordered_at) {
+            return false;
+        }
+        let Some(CheckReport { outcome, status, measurement, .. }) = report else { return true };
+        match outcome {
+            Err(Failure::Refused | Failure::Reset) => true,
+            Err(Failure::Protocol) => status.is_none_or(|status| status == UNAVAILABLE),
+            // Some firewalls drop instead. Later on, the loss is the more probable cause.
+            Err(Failure::Timeout | Failure::Unreachable) => {
+                self.throttle.has_just_sped_up(ordered_at)
+                    && !measurement.phases.has_failed_after_connection()
+            }
+            _ => false,
+        }
+    }
+
+    /// The refusal only counts if the next measurement fails, too. Then it is the begin of that outage.
+    fn back_off(&mut self, failure: Option<Failure>, ordered_at: Time, now: Time) {
+        self.throttle.limit(now);
+        self.failing = failure.map(|_| FailuresInARow { since: ordered_at, count: 1 });
+        if failure == Some(Failure::Timeout) {
+            // The firewall has counted each repeated packet. Until the next one, nothing is known.
+            self.throttle.fill(now);
+            self.result_expires_at = now;
+        }
+    }
+
+    fn record(&mut self, report: &CheckReport, ordered_at: Time, now: Time) {
         if check_path::has_path(&self.planned.check) {
-            self.path.add(ordered_at, report.outcome.err(), report.path);
+            self.path.add(ordered_at, report);
         }
         match report.outcome {
             Ok(took) => {
@@ -471,7 +566,8 @@ impl OwnCheck {
             }
         }
         self.has_had_result = true;
-        self.result_expires_at = now + CHECK_RESULT_MAX.max(self.pause() * 3);
+        self.result_expires_at =
+            now + check_path::result_max(&self.planned.check).max(self.pause() * 3);
         self.result.at = now;
         self.result.status = report.status;
         self.result.expires = report.expires;
@@ -480,9 +576,10 @@ impl OwnCheck {
 
     /// Drops an old result, because it shows nothing about the present.
     fn expire(&mut self, now: Time) {
-        self.path.expire(now);
+        let is_handed_over = self.interval.is_some() && !self.is_mine;
+        self.failing.take_if(|_| is_handed_over);
         let result = &mut self.result;
-        if result.is_measured() && now >= self.result_expires_at {
+        if result.is_measured() && (now >= self.result_expires_at || is_handed_over) {
             result.state = CheckState::Unmeasured;
             result.since = result.at;
             result.status = None;

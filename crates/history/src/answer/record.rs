@@ -128,6 +128,12 @@ impl History {
         medians.get(medians.len() / 4).copied()
     }
 
+    /// The largest latency.
+    pub fn worst(&self, minutes: &RangeInclusive<Minute>) -> Option<LatencyCode> {
+        let samples = self.samples.range(minutes.clone());
+        samples.filter_map(|(_, sample)| Some(sample.latency?.worst)).max()
+    }
+
     /// The median of the minutes' medians.
     pub fn median(&self, minutes: &RangeInclusive<Minute>) -> Option<LatencyCode> {
         let latencies =

@@ -4,8 +4,8 @@
 use std::ops::Range;
 use std::time::Duration;
 
-use canary_core::check_path::{server_name, target_name};
-use canary_core::{CheckKind, Failure, LatencyCode, NodeName, ServiceCheck, Wall};
+use canary_core::check_path::{self, look_up_name, server_name, target_name};
+use canary_core::{CheckKind, Failure, LatencyCode, NodeName, ServiceCheck, Wall, is_slow};
 use canary_insight::recorded::is_slow_answer;
 
 use super::record::Fault;
@@ -24,8 +24,11 @@ pub struct CheckHistory {
     pub check: ServiceCheck,
     /// Its failures and losses, and the round trips of the network if they can be told apart.
     pub network: History,
-    /// The rest of the time until the answer.
+    /// The rest of the time until the answer. Its `losses` are the answers whose large packets came
+    /// late or out of order.
     pub server: History,
+    /// The times of its look-ups. Its `losses` are the measurements that gave up an address.
+    pub look_up: History,
 }
 
 impl CheckHistory {
@@ -36,6 +39,9 @@ impl CheckHistory {
             check: check.clone(),
             network: History::of(records, source, &target_name(check)),
             server: History::of(records, source, &server_name(check)),
+            look_up: look_up_name(check)
+                .map(|name| History::of(records, source, &name))
+                .unwrap_or_default(),
         }
     }
 
@@ -52,10 +58,8 @@ impl CheckHistory {
         let question = Question { usual, ..Question::new(&self.source, &target, period) };
         let mut finding = answer(&question, &self.network, &History::default(), &[]);
         if finding.median.is_none() {
-            let latencies =
-                self.server.samples.range(span.clone()).filter_map(|(_, of)| of.latency);
             finding.median = self.server.median(&span).map(LatencyCode::decode);
-            finding.worst = latencies.map(|latency| latency.worst.decode()).max();
+            finding.worst = self.server.worst(&span).map(LatencyCode::decode);
             finding.usual = self.server.usual(&span).map(LatencyCode::decode);
         }
         let incidents: Vec<_> =
@@ -64,6 +68,9 @@ impl CheckHistory {
             self.losses(&question, &finding, &incidents),
             self.failures(&question, &finding),
             self.slow_path(&question, &incidents),
+            self.dead_address(&question),
+            self.late_large_packets(&question),
+            self.slow_look_up(&question),
             self.slow_server(&question),
         ];
         let faults: Vec<_> = faults.into_iter().flatten().collect();
@@ -113,8 +120,11 @@ impl CheckHistory {
             )
         });
         let tested = self.tested();
+        let has_large =
+            self.check.as_str().starts_with("https:") || self.check.as_str().contains("#size=");
+        let large = if has_large { "" } else { ", large packets" };
         let sentence = format!(
-            "Not the network{cause} {tested}. {missed}other ports and throughput were not tested. A check shows no direction."
+            "Not the network{cause} {tested}. {missed}other ports{large} and throughput were not tested. A check shows no direction."
         );
         (Answer::NotNetwork, sentence)
     }
@@ -137,13 +147,37 @@ impl CheckHistory {
         }
         let Question { source, target, period, .. } = question;
         let span = minutes(period);
-        let changes = self.network.changes_in(&span).iter().filter_map(|change| change.failure);
-        let samples = self.network.samples.range(span).filter_map(|(_, sample)| sample.failure);
-        let failure = changes.chain(samples).min_by_key(|failure| !is_silence(*failure));
-        let length = when::length(finding.failing);
+        let changes = self
+            .network
+            .changes_in(&span)
+            .iter()
+            .filter_map(|of| Some((of.failure?, of.is_accepted)));
+        let samples = self
+            .network
+            .samples
+            .range(span)
+            .filter_map(|(_, of)| Some((of.failure?, of.is_accepted)));
+        let worst = changes
+            .chain(samples)
+            .min_by_key(|(failure, is_accepted)| (!is_silence(*failure), *is_accepted));
+        let (failure, is_accepted) = worst.unzip();
+        let mut length = when::length(finding.failing);
+        // Each failure stands for a whole interval.
+        if check_path::stretch(&self.check) > 1 {
+            length = format!(
+                "about {length}, in {} of {} measurements",
+                finding.failures, finding.attempts
+            );
+        }
         Some(match failure {
             Some(Failure::Dns) => {
                 let words = format!("the name of {target} was not resolved for {length}");
+                Fault::counted(words, Answer::Unknown)
+            }
+            Some(Failure::Timeout) if is_accepted == Some(true) => {
+                let words = format!(
+                    "{target} accepted the connections of {source}, but did not answer for {length}. Probably the server hung; a path that drops only large packets looks the same"
+                );
                 Fault::counted(words, Answer::Unknown)
             }
             Some(failure) if is_silence(failure) => {
@@ -198,8 +232,9 @@ impl CheckHistory {
 
     fn slow_path(&self, question: &Question<'_>, incidents: &[&Incident]) -> Option<Fault> {
         // A gateway answers when it has nothing else to do.
-        let counted = counts::slowness(question, &self.network)
-            .filter(|_| self.check.kind() != CheckKind::Gateway)?;
+        let counted = counts::slowness(question, &self.network).filter(|_| {
+            self.check.kind() != CheckKind::Gateway && !self.has_two_round_trips(question)
+        })?;
         if counted.cause != Answer::Network && incidents.is_empty() {
             return Some(counted);
         }
@@ -209,14 +244,53 @@ impl CheckHistory {
         Some(Fault::counted(words, Answer::Network))
     }
 
+    /// Whether the source found no minute slow, and many of the fast minutes have had round trips as
+    /// long as those of the others.
+    fn has_two_round_trips(&self, question: &Question<'_>) -> bool {
+        let span = minutes(&question.period);
+        let samples = self.network.samples.range(span.clone()).map(|(_, sample)| sample);
+        let Some(longest) = samples.clone().filter_map(|of| of.latency).map(|of| of.median).max()
+        else {
+            return false;
+        };
+        let all = self.network.before(&span).chain(samples.clone()).filter_map(|of| of.latency);
+        let fast = all.filter(|latency| is_slow(longest, latency.median));
+        let (mixed, pure): (Vec<_>, Vec<_>) = fast.partition(|of| !is_slow(longest, of.worst));
+        mixed.len() > pure.len() && samples.into_iter().all(|sample| sample.usual.is_none())
+    }
+
+    fn dead_address(&self, question: &Question<'_>) -> Option<Fault> {
+        let Question { source, target, .. } = question;
+        let count = marked(question, &self.look_up)?;
+        let words = format!(
+            "an address of {target} did not work for {source} in {count}, which may be its server or the network to it"
+        );
+        Some(Fault::counted(words, Answer::Unknown))
+    }
+
+    fn late_large_packets(&self, question: &Question<'_>) -> Option<Fault> {
+        counts::losses(question, &self.server)?;
+        let count = marked(question, &self.server)?;
+        let words = format!(
+            "large packets from {} came late in {count}, which may be the server or their loss",
+            question.target
+        );
+        Some(Fault::counted(words, Answer::Unknown))
+    }
+
+    fn slow_look_up(&self, question: &Question<'_>) -> Option<Fault> {
+        let slowness = slowness(question, &self.look_up)?;
+        let words = format!(
+            "the look-up of {} was slow {slowness}, which may be a name server or the network to it",
+            question.target
+        );
+        Some(Fault::counted(words, Answer::Unknown))
+    }
+
     fn slow_server(&self, question: &Question<'_>) -> Option<Fault> {
         let span = minutes(&question.period);
-        let samples = self.server.samples.range(span.clone());
-        let mut slow: Vec<_> = samples.filter_map(|(_, sample)| slow_answer(sample)).collect();
-        slow.sort_unstable();
-        let millis = slow.get(slow.len() / 2)?.as_millis();
         let words =
-            format!("{} was slow to answer ({millis} ms) for {} min", question.target, slow.len());
+            format!("{} was slow to answer {}", question.target, slowness(question, &self.server)?);
         match self.network.median(&span) {
             Some(_) => Some(Fault::counted(words, Answer::NotNetwork)),
             None => {
@@ -229,6 +303,22 @@ impl CheckHistory {
 
 fn is_silence(failure: Failure) -> bool {
     matches!(failure, Failure::Timeout | Failure::Unreachable)
+}
+
+/// The measurements of a period that a record has as `losses`, in words. `None` if there are none.
+fn marked(question: &Question<'_>, history: &History) -> Option<String> {
+    let samples = history.samples.range(minutes(&question.period)).map(|(_, sample)| sample);
+    let marked: u64 = samples.clone().map(|sample| u64::from(sample.losses)).sum();
+    let all: u64 = samples.map(|sample| u64::from(sample.attempts)).sum();
+    (marked > 0).then(|| format!("{marked} of {all} measurements"))
+}
+
+/// The time and the number of the slow minutes of a period, in words. `None` if there are none.
+fn slowness(question: &Question<'_>, history: &History) -> Option<String> {
+    let samples = history.samples.range(minutes(&question.period));
+    let mut slow: Vec<_> = samples.filter_map(|(_, sample)| slow_answer(sample)).collect();
+    slow.sort_unstable();
+    Some(format!("({} ms) for {} min", slow.get(slow.len() / 2)?.as_millis(), slow.len()))
 }
 
 /// The median time of the answers of a minute, if people feel it.

@@ -2,9 +2,9 @@
 //! stored, copied and requested like a pair.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use canary_core::check_path::{self, PathAttempt, Timed};
-use canary_core::limits::CHECK_RESULT_MAX;
 use canary_core::{
     CheckId, Instance, NodeName, Record as Node, Row as Published, ServiceCheck, Snapshot, Version,
     Wall,
@@ -31,10 +31,11 @@ struct PathTrack {
     read: Option<u8>,
     /// Whether the latest frame has the path.
     is_published: bool,
-    /// Its failures, losses and round trips.
+    result_max: Duration,
+    /// See [`CheckHistory`](crate::CheckHistory).
     network: Target,
-    /// The times of its server.
     server: Target,
+    look_up: Option<Target>,
 }
 
 #[derive(Debug)]
@@ -44,6 +45,14 @@ struct Target {
 }
 
 impl Target {
+    fn new(name: NodeName) -> Self {
+        Self { name, track: Track::default() }
+    }
+
+    fn add_losses(&mut self, count: u8) {
+        self.track.sample.losses = self.track.sample.losses.saturating_add(count.into());
+    }
+
     /// Returns whether its state changed.
     fn add(
         &mut self,
@@ -52,13 +61,13 @@ impl Target {
         pace: Pace,
         clock: Clock,
     ) -> bool {
-        let PathAttempt { at, failure, .. } = *attempt;
+        let PathAttempt { at, failure, is_accepted, .. } = *attempt;
         let sample = &mut self.track.sample;
         sample.attempts = sample.attempts.saturating_add(1);
         sample.failures = sample.failures.saturating_add(failure.is_some().into());
         sample.usual = timed.and_then(|timed| timed.exceeded).or(sample.usual);
         let latency = timed.map(|timed| timed.took);
-        self.track.add(Known { failure, is_accepted: false, latency, at }, pace, clock)
+        self.track.add(Known { failure, is_accepted, latency, at }, pace, clock)
     }
 }
 
@@ -67,28 +76,34 @@ impl PathTrack {
         Self {
             read: None,
             is_published: true,
-            network: Target { name: check_path::target_name(check), track: Track::default() },
-            server: Target { name: check_path::server_name(check), track: Track::default() },
+            result_max: check_path::result_max(check),
+            network: Target::new(check_path::target_name(check)),
+            server: Target::new(check_path::server_name(check)),
+            look_up: check_path::look_up_name(check).map(Target::new),
         }
+    }
+
+    /// Attempts arrive with the next frame, also those of this bot.
+    fn pace(&self, snapshot: &Snapshot) -> Pace {
+        let valid = self.result_max.saturating_add(snapshot.publish_interval);
+        Pace { interval: valid, valid }
     }
 
     /// Returns whether the state of the path changed.
     fn add(&mut self, attempt: &PathAttempt, pace: Pace, clock: Clock) -> bool {
-        if attempt.answer.is_some() {
+        if attempt.answer.is_some() || attempt.may_hide_loss {
             self.server.add(attempt, attempt.answer, pace, clock);
+            self.server.add_losses(attempt.may_hide_loss.into());
+        }
+        if let Some(look_up) = self.look_up.as_mut().filter(|_| attempt.look_up.is_some()) {
+            look_up.add(attempt, attempt.look_up, pace, clock);
+            look_up.add_losses(attempt.has_dead_address.into());
         }
         if attempt.failure.is_none() {
-            let losses = &mut self.network.track.sample.losses;
-            *losses = losses.saturating_add(attempt.lost.into());
+            self.network.add_losses(attempt.lost);
         }
         self.network.add(attempt, attempt.round_trip, pace, clock)
     }
-}
-
-/// Attempts arrive with the next frame, also those of this bot.
-fn pace(snapshot: &Snapshot) -> Pace {
-    let valid = CHECK_RESULT_MAX.saturating_add(snapshot.publish_interval);
-    Pace { interval: valid, valid }
 }
 
 impl CheckTracks {
@@ -111,7 +126,7 @@ impl CheckTracks {
             };
             let source = self.0.entry(node.name.clone()).or_insert(new);
             if source.instance != node.instance || source.version != row.frame().version() {
-                source.read(node, row, pace(snapshot), clock, changes);
+                source.read(node, row, snapshot, clock, changes);
             }
         }
     }
@@ -131,9 +146,13 @@ impl CheckTracks {
         for source in sources {
             let paths = self.0.get(&source).into_iter().flat_map(|source| source.paths.values());
             let mut samples = Vec::new();
-            for Target { name, track } in paths.flat_map(|path| [&path.network, &path.server]) {
-                let sample = track.sample(pace(snapshot), clock, until);
-                samples.extend(sample.map(|sample| (name.clone(), sample)));
+            for path in paths {
+                for Target { name, track } in
+                    [&path.network, &path.server].into_iter().chain(&path.look_up)
+                {
+                    let sample = track.sample(path.pace(snapshot), clock, until);
+                    samples.extend(sample.map(|sample| (name.clone(), sample)));
+                }
             }
             samples.sort_by(|(one, _), (other, _)| one.cmp(other));
             if !samples.is_empty() {
@@ -150,6 +169,7 @@ impl CheckTracks {
             for path in source.paths.values_mut() {
                 path.network.track.clear();
                 path.server.track.clear();
+                path.look_up.iter_mut().for_each(|look_up| look_up.track.clear());
             }
         }
     }
@@ -160,7 +180,7 @@ impl Source {
         &mut self,
         node: &Node,
         row: &Published,
-        pace: Pace,
+        snapshot: &Snapshot,
         clock: Clock,
         changes: &mut Vec<Change>,
     ) {
@@ -182,7 +202,15 @@ impl Source {
         }
         for (id, path) in published {
             let Some(track) = self.paths.get_mut(&id) else { continue };
-            for attempt in path.since(track.read.replace(path.count)) {
+            let pace = track.pace(snapshot);
+            let read = track.read.replace(path.count);
+            if read.is_some_and(|read| path.has_gap_since(read))
+                && !track.network.track.has_failed()
+            {
+                track.network.track.open = None;
+            }
+            // A failure holds until the next regular attempt, as a success does.
+            for attempt in path.since(read).iter().filter(|attempt| !attempt.is_repeat()) {
                 let has_failed = track.network.track.has_failed();
                 if track.add(attempt, pace, clock) {
                     changes.push(Change {
@@ -190,7 +218,7 @@ impl Source {
                         source: node.name.clone(),
                         target: track.network.name.clone(),
                         failure: attempt.failure,
-                        is_accepted: false,
+                        is_accepted: attempt.is_accepted,
                         failed_before: has_failed && attempt.failure.is_some(),
                     });
                 }

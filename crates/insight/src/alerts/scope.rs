@@ -228,9 +228,13 @@ impl Scope {
                 let [host, me] = [name, me].map(|name| hash(name.as_str()));
                 *network == self.network && sides.any(|side| side.has(&host) && !side.has(&me))
             }
-            Victim::Check { check, .. } => self.checks.has(&hash(check.without_name())),
+            Victim::Check { check, .. } => self.has_check(check),
             Victim::Pairs(_) => false,
         }
+    }
+
+    pub(super) fn has_check(&self, check: &ServiceCheck) -> bool {
+        self.checks.has(&hash(check.without_name()))
     }
 
     /// Its pairs, and its checks.

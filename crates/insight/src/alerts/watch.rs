@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use canary_core::Time;
+use canary_core::{Time, check_path};
 
 use super::alert::Alert;
 use super::filter::Copies;
@@ -18,6 +18,7 @@ use super::round::{Round, is_current};
 use super::routing;
 use super::turn::Turn;
 use super::undiagnosed;
+use crate::model::MODEL;
 use crate::model::limits::{ALERT_TURNS_MAX, CLOSE_AFTER, RESUMED_WITHIN};
 use crate::types::clock_step::ClockStep;
 use crate::types::incident::{Confidence, Course, IncidentState, Kind, Severity};
@@ -197,7 +198,9 @@ impl Watch {
         match entry.sign.max(entry.sign_of_others) {
             Sign::Lasts => false,
             Sign::Over => true,
-            Sign::Unknown => round.now.time.since(self.known_at) >= UNKNOWN_MAX,
+            Sign::Unknown => {
+                round.now.time.since(self.known_at) >= unknown_max(&entry.alert, round)
+            }
         }
     }
 
@@ -278,6 +281,16 @@ impl Watch {
         end.close(until, &rest(&entry.alert, round));
         end
     }
+}
+
+/// Restarted bots need many measurements to find that a service still loses packets or fails at times.
+fn unknown_max(alert: &Alert, round: &Round<'_>) -> Duration {
+    let is_impairment = !alert.is_outage && alert.severity == Some(Severity::Warning);
+    if !is_impairment || alert.scope.has_pairs() {
+        return UNKNOWN_MAX;
+    }
+    let own = round.snapshot.checks().into_keys().filter(|check| alert.scope.has_check(check));
+    own.map(|check| MODEL.window * check_path::stretch(&check)).max().unwrap_or(UNKNOWN_MAX)
 }
 
 /// The list of released bots does not say how severe an alert is, or what it is about.

@@ -10,6 +10,7 @@
 mod cluster;
 mod column;
 mod crossing;
+mod evidence;
 mod failing;
 mod finding;
 mod gateways;
@@ -121,7 +122,7 @@ impl ServiceFaults {
         let flaky = before.iter().filter(|(_, column)| column.is_flaky());
         let flaky_servers: BTreeSet<_> = flaky.map(|(check, _)| check.host().to_owned()).collect();
         for (check, by) in checks {
-            let column = before.remove(check).unwrap_or_default();
+            let column = before.remove(check).unwrap_or_else(|| CheckColumn::new(check));
             if let Some(column) = column.read(by, flaky_servers.contains(check.host()), snapshot) {
                 self.columns.insert(check.clone(), column);
             }
@@ -158,14 +159,20 @@ impl ServiceFaults {
         for one in &failing {
             // A check that was known to fail while its gateway worked keeps its incident.
             let follows_gateway = !were_due.contains(one.check) && one.lacks_gateway(&lacking);
+            let is_sporadic = failing::is_sporadic(&checks[one.check]);
             let follows_loss = !were_due.contains(one.check)
                 && one.may_be_loss(&checks[one.check])
-                && one.names().any(|host| self.impaired.explains_timeouts(one.check, host));
+                && one
+                    .names()
+                    .any(|host| self.impaired.explains_timeouts(one.check, host, is_sporadic));
+            let is_error = !were_due.contains(one.check)
+                && is_sporadic
+                && self.impaired.explains_failures(one.check);
             if follows_gateway || one.follows_from_other(&lacking, &failing) {
                 explained.push(one.check.clone());
             } else if follows_loss {
                 self.impaired.add_failures(one);
-            } else if !without_results.contains(one.check) {
+            } else if !is_error && !without_results.contains(one.check) {
                 let leader = self.groups.leader(one.check);
                 causes.entry(finding::key(one, leader, &servers)).or_default().push(one);
             }

@@ -45,6 +45,7 @@ pub fn summary_parts(subkind: Option<Subkind>, summary: &str, advice: &str) -> S
         loss: loss(summary),
         latency: latency.map(str::to_owned),
         sides: None,
+        impairment: None,
         side_may_be_down: advice.contains(" are down"),
         found: found.map(str::to_owned),
         summary_without_silence: summary.split_once(" Planned: ").map(|(own, _)| own.to_owned()),

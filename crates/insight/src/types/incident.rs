@@ -1,6 +1,7 @@
 //! Incidents, and the events of their life.
 
 mod culprit;
+mod impairment;
 mod kind;
 pub(crate) mod packed;
 
@@ -11,6 +12,7 @@ use std::sync::Arc;
 use canary_core::{ServiceCheck, Wall, stable_hash};
 
 pub use self::culprit::{Culprit, Group, Pairs, Way};
+pub use self::impairment::Impairment;
 pub use self::kind::{Confidence, Kind, SUBKINDS, Severity, Subkind};
 
 /// An incident at one time. Code reads its fields, and only people read its `text`.
@@ -140,6 +142,8 @@ pub struct SummaryParts {
     pub sides: Option<String>,
     /// Whether the nodes on one side of a cut may be down instead.
     pub side_may_be_down: bool,
+    /// How its services are bad, if they work.
+    pub impairment: Option<Impairment>,
     /// The part of the advice that stays true after the repair: the router or gateway at which
     /// packets ended, or the reason for a refusal.
     pub found: Option<String>,

@@ -1,5 +1,6 @@
 //! The data that a bot has to publish or to store.
 
+use canary_core::check_path::StoredBaselines;
 use canary_core::{RowEntry, SearchOrder, SentAlerts};
 
 /// Something that the driver of a [`crate::Monitor`] has to carry out.
@@ -21,6 +22,8 @@ pub enum Output {
         /// `None` ends it.
         order: Option<SearchOrder>,
     },
+    /// Let the checks continue with the baselines of the previous run.
+    Baselines(StoredBaselines),
     /// Replace a file of the data directory, if there is one.
     File {
         /// Its name.

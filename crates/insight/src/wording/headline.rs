@@ -1,7 +1,9 @@
 //! An incident in about ten words.
 
 use super::phrase::{capitalized, count, list};
-use crate::types::incident::{Culprit, Group, IncidentState, Kind, Subkind, SummaryParts};
+use crate::types::incident::{
+    Culprit, Group, Impairment, IncidentState, Kind, Subkind, SummaryParts,
+};
 
 /// Whether a headline describes the present or the past.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -157,7 +159,15 @@ impl Headline<'_> {
             Subkind::CheckFailed if self.parts.latency.is_some() => {
                 format!("{who} {} slow", if who.contains(", ") { are } else { is })
             }
-            Subkind::CheckFailed => format!("A check {}: {who}", tense.verb("fails", "failed")),
+            Subkind::CheckFailed => match self.parts.impairment {
+                Some(Impairment::Errors) => {
+                    format!("Some requests to {who} {}", tense.verb("fail", "failed"))
+                }
+                Some(Impairment::DeadAddress) => {
+                    format!("An address of {who} {} not work", tense.verb("does", "did"))
+                }
+                _ => format!("A check {}: {who}", tense.verb("fails", "failed")),
+            },
         }
     }
 }

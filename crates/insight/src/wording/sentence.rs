@@ -3,7 +3,7 @@
 use canary_core::Wall;
 
 use super::phrase::clock;
-use crate::types::incident::{IncidentText, SummaryParts};
+use crate::types::incident::{Impairment, IncidentText, SummaryParts};
 
 /// The text of an incident while remarks are added to it.
 #[derive(Debug)]
@@ -22,6 +22,7 @@ pub(super) struct Draft {
     /// See [`SummaryParts`].
     pub(super) loss: Option<String>,
     pub(super) latency: Option<String>,
+    pub(super) impairment: Option<Impairment>,
     pub(super) sides: Option<String>,
     pub(super) breaks: Vec<Wall>,
     pub(super) loss_search: Option<String>,
@@ -62,6 +63,7 @@ impl Draft {
             evidence: Vec::new(),
             loss: None,
             latency: None,
+            impairment: None,
             sides: None,
             breaks: Vec::new(),
             loss_search: None,
@@ -121,6 +123,7 @@ impl Draft {
         let mut parts = SummaryParts {
             loss: self.loss,
             latency: self.latency,
+            impairment: self.impairment,
             sides: self.sides,
             breaks: self.breaks,
             loss_search: self.loss_search,

@@ -9,7 +9,8 @@ use super::reported::certificate_expires;
 use super::sentence::{Clause, Draft};
 use crate::model::limits::CHECKS_LISTED;
 use crate::types::facts::service_check::{
-    CheckFailure, CheckProblem, CheckRemark, ClusterPart, FailingChecks, RecentResults, Scope,
+    CheckFailure, CheckProblem, CheckRemark, ClusterPart, FailingChecks, RecentResults,
+    RequestError, Scope,
 };
 use crate::types::incident::Culprit;
 
@@ -146,13 +147,20 @@ fn hosts(checks: &FailingChecks) -> String {
 
 /// How a check fails.
 fn detail(one: &CheckFailure) -> String {
-    if let Some(status) = one.status {
+    let reason = one.reason.clone().filter(|_| one.error.status.is_none());
+    let detail = reason.unwrap_or_else(|| error_text(&one.check, one.error));
+    match one.new_address {
+        Some(address) => format!("{detail}, at its new address {address}"),
+        None => detail,
+    }
+}
+
+fn error_text(check: &ServiceCheck, error: RequestError) -> String {
+    if let Some(status) = error.status {
         return format!("status {status}");
     }
-    if let Some(reason) = &one.reason {
-        return reason.clone();
-    }
-    let detail = match (one.check.kind(), one.failure) {
+    let detail = match (check.kind(), error.failure) {
+        (_, Failure::Timeout) if error.is_accepted => "timeout after it accepted the connection",
         (CheckKind::Closed, Failure::Other) => "it is open, and should be closed",
         (CheckKind::NameServer, Failure::Dns) => "it answers that it failed",
         (_, Failure::Dns) => "name not resolved",
@@ -190,7 +198,7 @@ fn site_advice(hosts: &[NodeName]) -> String {
 
 /// The advice if the service itself is the cause.
 fn service_advice(one: &CheckFailure) -> &'static str {
-    match (one.check.kind(), one.failure) {
+    match (one.check.kind(), one.error.failure) {
         (CheckKind::Closed, _) => "look at the firewall in front of it",
         (CheckKind::NameServer, Failure::Dns) => "look at the servers that it asks",
         _ if one.check.is_of_one_host() => {

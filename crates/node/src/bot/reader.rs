@@ -38,6 +38,11 @@ pub fn order_search(reader: &Reader, order: Option<SearchOrder>) -> bool {
     reader.commands.try_send(Command::Search(order)).is_ok()
 }
 
+/// Gives a bot the baselines of its checks from the previous run, in the same way.
+pub fn resume_baselines(reader: &Reader, stored: canary_core::check_path::StoredBaselines) -> bool {
+    reader.commands.try_send(Command::Baselines(stored)).is_ok()
+}
+
 impl Reader {
     /// The latest snapshot.
     pub fn snapshot(&self) -> Arc<Snapshot> {

@@ -14,17 +14,40 @@ pub(crate) fn timing(socket: &impl std::os::fd::AsRawFd) -> Option<KernelTiming>
     })
 }
 
-/// The retransmitted segments that the other side has not reported as duplicates. A kernel also
-/// repeats its last segment if the acknowledgement is only delayed (RFC 8985).
-#[cfg(target_os = "linux")]
-pub(crate) fn lost(socket: &impl std::os::fd::AsRawFd) -> u32 {
-    info(socket).map_or(0, |info| info.tcpi_total_retrans.saturating_sub(info.tcpi_dsack_dups))
+/// The signs of lost packets on a connection so far.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Progress {
+    /// The retransmitted segments that the other side has not reported as duplicates. A kernel also
+    /// repeats its last segment if the acknowledgement is only delayed (RFC 8985).
+    pub(crate) repeated: u32,
+    /// Whether a segment of the other side came before an earlier one. Linux counts that since 5.4.
+    pub(crate) is_reordered: bool,
+    /// The shortest round trip. `None` if only repeated segments without timestamps were answered.
+    pub(crate) round_trip: Option<std::time::Duration>,
+    pub(crate) received_bytes: u64,
+    pub(crate) has_sent_data: bool,
 }
 
-/// Zero: the system does not provide this.
+/// It is empty if the system does not provide this.
+#[cfg(target_os = "linux")]
+pub(crate) fn progress(socket: &impl std::os::fd::AsRawFd) -> Progress {
+    let Some(info) = info(socket) else { return Progress::default() };
+    // Linux has had the minimum since 4.6.
+    let samples = [info.tcpi_rtt, info.tcpi_min_rtt].into_iter();
+    let micros = samples.filter(|micros| (1..u32::MAX).contains(micros)).min();
+    Progress {
+        repeated: info.tcpi_total_retrans.saturating_sub(info.tcpi_dsack_dups),
+        is_reordered: info.tcpi_rcv_ooopack > 0,
+        round_trip: micros.map(|micros| std::time::Duration::from_micros(micros.into())),
+        received_bytes: info.tcpi_bytes_received,
+        has_sent_data: info.tcpi_data_segs_out > 0,
+    }
+}
+
+/// It is empty: the system does not provide this.
 #[cfg(not(target_os = "linux"))]
-pub(crate) fn lost<S>(_socket: &S) -> u32 {
-    0
+pub(crate) fn progress<S>(_socket: &S) -> Progress {
+    Progress::default()
 }
 
 /// The bytes and packets of a connection so far, in both directions.

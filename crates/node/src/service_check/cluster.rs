@@ -115,7 +115,8 @@ pub(super) fn readiness(address: &Target, token: &Path) -> Result<Origin, Measur
 
 async fn get(url: &str, resolver: &Resolver, trust: &Set) -> Result<CheckReport, MeasureError> {
     let url: Origin = url.parse().map_err(|_| MeasureError::NotTried)?;
-    Request::of(&url).map_err(MeasureError::Misconfigured)?.measure(None, resolver, trust).await
+    let request = Request::of(&url).map_err(MeasureError::Misconfigured)?;
+    request.measure(None, resolver, trust).await.result
 }
 
 async fn connect(address: SocketAddr) -> Result<CheckReport, MeasureError> {

@@ -5,21 +5,24 @@ use std::io;
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::time::{Duration, Instant};
 
-use canary_core::check_path::PathReport;
+use canary_core::check_path::{Measurement, Phase};
 use canary_core::{CheckReport, Failure};
-use futures_util::StreamExt as _;
 use futures_util::stream::FuturesOrdered;
+use futures_util::{StreamExt as _, TryFutureExt as _};
 use simple_dns::{CLASS, Name, Packet, PacketFlag, Question, RCODE, TYPE, header_buffer};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpStream, UdpSocket};
+use tokio::time::{timeout, timeout_at};
 
 use super::address_policy::{Purpose, allow};
 use super::host::ResolverConfig;
-use super::problem::{MeasureError, works};
+use super::problem::{MeasureError, until, works};
 
 /// A question is sent again after this time, and at most this often. One packet may be lost.
 const REPEAT: Duration = Duration::from_secs(1);
 const ATTEMPTS: u8 = 3;
+/// After the answer to a repeat, those to earlier questions may take so long.
+const LATE_ANSWER_MAX: Duration = Duration::from_secs(2);
 /// The longest answer by UDP that is read. Some servers exceed the 512 bytes of RFC 1035.
 const ANSWER_BYTES_MAX: usize = 4096;
 /// For this long, all hosts ask their name servers for the same new name. So a shared cache passes on
@@ -45,28 +48,29 @@ enum Answer {
     Truncated,
 }
 
-/// An answer, and how many questions were sent before the one that it belongs to.
+/// The first answer to a question or to its repeats.
 #[derive(Clone, Copy, Debug)]
 struct Reply {
     answer: Answer,
+    server: SocketAddr,
+    at: Instant,
+    /// How many questions were sent before the first one that got an answer.
     lost: u8,
 }
 
 impl Reply {
     /// Its time cannot be divided between the network and the server.
-    fn report(self, begun: Instant) -> CheckReport {
-        let took = begun.elapsed();
-        let answer = (self.lost == 0).then_some(took);
-        CheckReport {
-            path: PathReport { round_trip: None, answer, lost: self.lost },
-            ..works(Some(took))
-        }
+    fn report(self, begun: Instant, measurement: &mut Measurement) -> CheckReport {
+        let took = self.at - begun;
+        measurement.address = Some(self.server.ip());
+        measurement.phases.add(Phase::Answer, took);
+        measurement.lost = self.lost;
+        works(Some(took))
     }
 
-    /// The same for a name that must have an address.
-    fn found(self, begun: Instant) -> Result<CheckReport, MeasureError> {
-        let is_found = self.answer == Answer::Found;
-        is_found.then(|| self.report(begun)).ok_or(MeasureError::Failed(Failure::Dns))
+    /// Fails if the name has no address.
+    fn found(self) -> Result<Self, MeasureError> {
+        (self.answer == Answer::Found).then_some(self).ok_or(MeasureError::Failed(Failure::Dns))
     }
 }
 
@@ -74,11 +78,14 @@ impl Reply {
 pub(super) async fn serves(
     server: SocketAddr,
     config: &ResolverConfig,
+    measurement: &mut Measurement,
 ) -> Result<CheckReport, MeasureError> {
+    measurement.address = Some(server.ip());
+    measurement.phases.failed = Some(Phase::Answer);
     let number = canary_net::clock::wall().unix_millis() / NAME_MILLIS;
     let name = format!("canary-bot-{number}.{}", config.domain.as_deref().unwrap_or(SPARE_DOMAIN));
     let begun = Instant::now();
-    Ok(ask(server, &name, TYPE::A, config).await?.report(begun))
+    Ok(ask(server, &name, TYPE::A, config).await?.report(begun, measurement))
 }
 
 /// Whether a program gets an address for a name. The first server that knows an answer decides. All
@@ -86,7 +93,9 @@ pub(super) async fn serves(
 pub(super) async fn resolves(
     name: &str,
     config: &ResolverConfig,
+    measurement: &mut Measurement,
 ) -> Result<CheckReport, MeasureError> {
+    measurement.phases.failed = Some(Phase::Answer);
     let begun = Instant::now();
     let mut answers = FuturesOrdered::new();
     for server in &config.servers {
@@ -95,11 +104,11 @@ pub(super) async fn resolves(
     let mut problem = MeasureError::NotTried;
     while let Some(answer) = answers.next().await {
         match answer {
-            Ok(reply) if matches!(problem, MeasureError::NotTried) => return reply.found(begun),
-            // The wait for an earlier server is a fault of that one, and no slow answer.
-            Ok(reply) => {
-                return Ok(CheckReport { path: PathReport::default(), ..reply.found(begun)? });
+            Ok(reply) if matches!(problem, MeasureError::NotTried) => {
+                return Ok(reply.found()?.report(begun, measurement));
             }
+            // The wait for an earlier server is a fault of that one, and no slow answer.
+            Ok(reply) => return reply.found().map(|_| works(Some(begun.elapsed()))),
             Err(error) => problem = error,
         }
     }
@@ -113,7 +122,8 @@ pub(super) async fn knows(
     config: &ResolverConfig,
 ) -> Result<CheckReport, MeasureError> {
     let begun = Instant::now();
-    look_up(server, name, config).await?.found(begun)
+    let reply = look_up(server, name, config).await?.found()?;
+    Ok(works(Some(reply.at - begun)))
 }
 
 async fn look_up(
@@ -122,7 +132,10 @@ async fn look_up(
     config: &ResolverConfig,
 ) -> Result<Reply, MeasureError> {
     match ask(server, name, TYPE::A, config).await? {
-        Reply { answer: Answer::Empty, .. } => ask(server, name, TYPE::AAAA, config).await,
+        Reply { answer: Answer::Empty, lost, .. } => {
+            let reply = ask(server, name, TYPE::AAAA, config).await?;
+            Ok(Reply { lost: reply.lost.max(lost), ..reply })
+        }
         reply => Ok(reply),
     }
 }
@@ -142,18 +155,17 @@ async fn ask(
     let questions: Vec<_> = (0..ATTEMPTS)
         .map(|attempt| question(id.wrapping_add(attempt.into()), name, kind))
         .collect();
+    let deadline = Instant::now() + config.timeout();
     let asking = async {
         if !config.uses_tcp {
-            let reply = by_udp(server, &questions).await?;
+            let reply = by_udp(server, &questions, deadline).await?;
             if reply.answer != Answer::Truncated {
                 return Ok(reply);
             }
         }
         by_tcp(server, &questions[0]).await
     };
-    let reply = tokio::time::timeout(config.timeout(), asking).await;
-    let reply = reply.map_err(|_| MeasureError::Failed(Failure::Timeout))?;
-    let reply = reply.map_err(|error| MeasureError::of_connect(&error))?;
+    let reply = until(deadline, asking.map_err(|error| MeasureError::of_connect(&error))).await?;
     match reply.answer {
         Answer::Failed | Answer::Truncated => Err(MeasureError::Failed(Failure::Dns)),
         Answer::Refused => Err(MeasureError::Explained(
@@ -201,32 +213,45 @@ fn answer(question: &Packet<'_>, bytes: &[u8]) -> Option<Answer> {
     })
 }
 
-async fn by_udp(server: SocketAddr, questions: &[Packet<'_>]) -> io::Result<Reply> {
+async fn by_udp(
+    server: SocketAddr,
+    questions: &[Packet<'_>],
+    deadline: Instant,
+) -> io::Result<Reply> {
     let any = match server {
         SocketAddr::V4(_) => SocketAddr::from((Ipv4Addr::UNSPECIFIED, 0)),
         SocketAddr::V6(_) => SocketAddr::from((Ipv6Addr::UNSPECIFIED, 0)),
     };
     let socket = UdpSocket::bind(any).await?;
     socket.connect(server).await?;
-    let mut packet = vec![0; ANSWER_BYTES_MAX];
     for (attempt, question) in (1..).zip(questions) {
         socket.send(&question.build_bytes_vec().map_err(io::Error::other)?).await?;
-        let answered = async {
-            loop {
-                let len = socket.recv(&mut packet).await?;
-                for (lost, question) in (0..).zip(questions) {
-                    if let Some(answer) = answer(question, &packet[..len]) {
-                        return Ok(Reply { answer, lost });
-                    }
-                }
-            }
-        };
         let wait = if attempt < ATTEMPTS { REPEAT } else { Duration::MAX };
-        if let Ok(answered) = tokio::time::timeout(wait, answered).await {
-            return answered;
+        let Ok(reply) = timeout(wait, receive(&socket, questions)).await else { continue };
+        let mut reply = reply?;
+        // Unbound answers the latest question first. The wait leaves time for a second one by TCP.
+        let end = reply.at + LATE_ANSWER_MAX.min((deadline - reply.at) / 2);
+        while reply.lost > 0
+            && let Ok(Ok(late)) = timeout_at(end.into(), receive(&socket, questions)).await
+        {
+            reply.lost = reply.lost.min(late.lost);
         }
+        return Ok(reply);
     }
     Err(io::ErrorKind::TimedOut.into())
+}
+
+/// Waits for an answer to any of the questions.
+async fn receive(socket: &UdpSocket, questions: &[Packet<'_>]) -> io::Result<Reply> {
+    let mut packet = vec![0; ANSWER_BYTES_MAX];
+    loop {
+        let (len, server) = socket.recv_from(&mut packet).await?;
+        for (lost, question) in (0..).zip(questions) {
+            if let Some(answer) = answer(question, &packet[..len]) {
+                return Ok(Reply { answer, server, at: Instant::now(), lost });
+            }
+        }
+    }
 }
 
 async fn by_tcp(server: SocketAddr, question: &Packet<'_>) -> io::Result<Reply> {
@@ -235,7 +260,8 @@ async fn by_tcp(server: SocketAddr, question: &Packet<'_>) -> io::Result<Reply> 
     stream.write_all(&[&(bytes.len() as u16).to_be_bytes(), &bytes[..]].concat()).await?;
     let mut packet = vec![0; stream.read_u16().await?.into()];
     stream.read_exact(&mut packet).await?;
-    Ok(Reply { answer: answer(question, &packet).unwrap_or(Answer::Failed), lost: 0 })
+    let answer = answer(question, &packet).unwrap_or(Answer::Failed);
+    Ok(Reply { answer, server, at: Instant::now(), lost: 0 })
 }
 
 #[cfg(test)]
@@ -250,6 +276,27 @@ mod tests {
     fn reply(question: &[u8], flags: u16, records: &[&[u8]]) -> Vec<u8> {
         let counts = [0, 1, 0, records.len() as u8, 0, 0, 0, 0];
         [&question[..2], &flags.to_be_bytes(), &counts, &question[12..], &records.concat()].concat()
+    }
+
+    #[tokio::test]
+    async fn a_question_is_only_lost_if_its_answer_never_comes() {
+        for (order, lost) in [(&[1, 0][..], 0), (&[0], 0), (&[1], 1)] {
+            let server = UdpSocket::bind("127.0.0.1:0").await.unwrap();
+            let questions = [7, 8, 9].map(|id| question(id, "db.example", TYPE::A));
+            let serving = async {
+                server.recv_from(&mut [0; 64]).await.unwrap();
+                let (_, client) = server.recv_from(&mut [0; 64]).await.unwrap();
+                for number in order {
+                    let question: &Packet<'_> = &questions[*number];
+                    let answer = reply(&question.build_bytes_vec().unwrap(), 0x8180, &[A]);
+                    server.send_to(&answer, client).await.unwrap();
+                }
+            };
+            let asking =
+                by_udp(server.local_addr().unwrap(), &questions, Instant::now() + REPEAT * 10);
+            let (reply, ()) = futures_util::future::join(asking, serving).await;
+            assert_eq!(reply.unwrap().lost, lost, "{order:?}");
+        }
     }
 
     #[test]

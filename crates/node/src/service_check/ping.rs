@@ -7,6 +7,7 @@ use std::pin::pin;
 use std::sync::Mutex;
 use std::time::Duration;
 
+use canary_core::check_path::{Measurement, Phase};
 use canary_core::{CheckReport, Failure, Target};
 use futures_util::future::join_all;
 use socket2::{Domain, Protocol, Socket, Type};
@@ -77,6 +78,7 @@ impl Ping {
         &self,
         addresses: &[SocketAddr],
         pacer: &Pacer,
+        measurement: &mut Measurement,
     ) -> Result<CheckReport, MeasureError> {
         let addresses = by_turns(addresses);
         let (&first, others) = addresses.split_first().ok_or(MeasureError::NotTried)?;
@@ -86,13 +88,15 @@ impl Ping {
             && let Some(other) = answering(others, pacer).await
         {
             address = other;
+            measurement.given_up.push(first.ip());
             echo = exchange(other, self.size, REQUESTS, ANSWER_TIMEOUT, pacer).await;
         }
+        measurement.address = Some(address.ip());
+        measurement.phases.failed = Some(Phase::Answer);
         let failure = match echo.map_err(|error| self.problem(&error)) {
             Ok(Some(Echo { round_trip, lost })) => {
-                let mut report = echoes(round_trip);
-                report.path.lost = lost;
-                return Ok(report);
+                measurement.lost = lost;
+                return Ok(echoes(round_trip, measurement));
             }
             Ok(None) if self.size.is_some() && answers(address).await.is_some() => {
                 return Err(self.too_large());
@@ -101,9 +105,8 @@ impl Ping {
             Err(MeasureError::Failed(failure)) => failure,
             Err(error) => return Err(error),
         };
-        let mut report = fails(failure);
-        report.path.lost = REQUESTS;
-        Ok(report)
+        measurement.lost = REQUESTS;
+        Ok(fails(failure))
     }
 
     fn problem(&self, error: &PingError) -> MeasureError {

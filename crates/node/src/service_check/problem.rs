@@ -1,20 +1,15 @@
 //! How a measurement ends, and how it finds the addresses of a service.
 
 use std::io;
-use std::net::SocketAddr;
-use std::time::Duration;
+use std::net::{IpAddr, SocketAddr};
+use std::time::{Duration, Instant};
 
-use canary_core::check_path::PathReport;
+use canary_core::check_path::{Measurement, Phase};
 use canary_core::{CheckReport, Failure, Target};
-use tokio::net::TcpStream;
 
 use super::address_policy::{Forbidden, Purpose, allow};
 use crate::connect::failure::{ErrorSource, connect_error_source};
 use crate::connect::resolve::Resolver;
-use crate::connect::tcp_info;
-
-/// Kernels repeat the first packets of a connection after this time (RFC 6298).
-const SYN_REPEAT: Duration = Duration::from_secs(1);
 
 /// Why there is no result.
 #[derive(Debug, PartialEq, Eq)]
@@ -47,7 +42,12 @@ impl From<Forbidden> for MeasureError {
 }
 
 pub(super) fn works(took: Option<Duration>) -> CheckReport {
-    CheckReport { outcome: Ok(took), status: None, expires: None, path: PathReport::default() }
+    CheckReport {
+        outcome: Ok(took),
+        status: None,
+        expires: None,
+        measurement: Measurement::default(),
+    }
 }
 
 pub(super) fn fails(failure: Failure) -> CheckReport {
@@ -55,24 +55,49 @@ pub(super) fn fails(failure: Failure) -> CheckReport {
 }
 
 /// A device has answered after one round trip.
-pub(super) fn echoes(took: Duration) -> CheckReport {
-    let path = PathReport { round_trip: Some(took), ..PathReport::default() };
-    CheckReport { path, ..works(Some(took)) }
+pub(super) fn echoes(took: Duration, measurement: &mut Measurement) -> CheckReport {
+    measurement.round_trip = Some(took);
+    measurement.phases.add(Phase::Answer, took);
+    works(Some(took))
 }
 
-/// The path of a connection that has just been opened in this time. The kernel's round trip lacks
-/// the delays of this process.
-pub(super) fn handshake(stream: &TcpStream, took: Duration) -> PathReport {
-    let timing = tcp_info::timing(stream);
-    let round_trip = timing.map(|timing| timing.rtt).filter(|rtt| !rtt.is_zero()).unwrap_or(took);
-    // If the server has repeated its packet first, this kernel has not counted the loss.
-    let has_waited = round_trip >= SYN_REPEAT;
-    let lost = timing.map_or(0, |timing| timing.retransmissions).max(has_waited.into());
-    PathReport {
-        round_trip: (lost == 0).then_some(round_trip),
-        answer: None,
-        lost: lost.try_into().unwrap_or(u8::MAX),
-    }
+/// Carries out one phase. It counts as the one that failed until the next one begins, or the whole
+/// measurement succeeds.
+pub(super) async fn timed<T, E>(
+    phase: Phase,
+    measurement: &mut Measurement,
+    work: impl Future<Output = Result<T, E>>,
+) -> Result<T, E> {
+    measurement.phases.failed = Some(phase);
+    let begun = Instant::now();
+    let result = work.await?;
+    measurement.phases.add(phase, begun.elapsed());
+    Ok(result)
+}
+
+/// Carries out some work, which fails if it is not done by the `deadline`.
+pub(super) async fn until<T>(
+    deadline: Instant,
+    work: impl Future<Output = Result<T, MeasureError>>,
+) -> Result<T, MeasureError> {
+    let done = tokio::time::timeout_at(deadline.into(), work).await;
+    done.unwrap_or(Err(MeasureError::Failed(Failure::Timeout)))
+}
+
+/// The first phase of a measurement. Returns the addresses that are [`allowed`].
+pub(super) async fn look_up(
+    resolver: &Resolver,
+    target: &Target,
+    timeout: Duration,
+    measurement: &mut Measurement,
+) -> Result<Vec<SocketAddr>, MeasureError> {
+    let resolving = addresses(resolver, target, timeout);
+    let found = match target.host().parse::<IpAddr>() {
+        Ok(_) => resolving.await?,
+        Err(_) => timed(Phase::LookUp, measurement, resolving).await?,
+    };
+    measurement.found = found.iter().map(SocketAddr::ip).collect();
+    allowed(&found, target.host())
 }
 
 /// The addresses of a service that checks may connect to.

@@ -6,7 +6,7 @@ use std::net::IpAddr;
 use std::str::FromStr;
 
 use canary_core::check_path::UP_ONLY;
-use canary_core::limits::SERVICE_CHECKS_MAX;
+use canary_core::limits::{CHECK_INTERVALS, SERVICE_CHECKS_MAX};
 use canary_core::reach::read_limits;
 use canary_core::{ServiceCheck, Target, TargetError};
 use canary_net::origin::{Origin, OriginError};
@@ -157,7 +157,7 @@ pub(super) fn text_of(check: &Check) -> String {
 pub struct CheckSetting {
     pub(super) checked: Checked,
     name: Option<String>,
-    /// The options that say how its path is judged, by their keys.
+    /// The options that say how often it is measured and how it is judged, by their keys.
     judging: BTreeMap<String, String>,
 }
 
@@ -187,7 +187,7 @@ pub enum CheckSettingError {
     Name,
     /// This kind of check does not have an option.
     #[error(
-        "it has an unknown option or value; write name=NAME, rtt=20ms (at most 60s), loss=1% (below 100%) or judge=up, or size=1472 for ping:; closed: has only name, and host has none"
+        "it has an unknown option or value; write name=NAME, every=30s (2s to 5m), rtt=20ms (at most 60s), loss=1% (below 100%) or judge=up, or size=1472 for ping:; closed: has only name and every, and host has none"
     )]
     Option,
 }
@@ -252,6 +252,15 @@ impl fmt::Display for CheckSetting {
     }
 }
 
+/// The warning about a check with a limit that has no effect. It is no method, because the library
+/// exports all methods of [`CheckSetting`].
+pub fn ignored_limit(setting: &CheckSetting) -> Option<String> {
+    let limit = ["rtt", "loss"].into_iter().find(|key| setting.judging.contains_key(*key))?;
+    let is_ignored = setting.judging.contains_key("judge");
+    is_ignored
+        .then(|| format!("{setting}: {limit} has no effect with {UP_ONLY}; remove one of them"))
+}
+
 impl CheckSetting {
     fn set(&mut self, option: &str) -> Result<(), CheckSettingError> {
         let (key, value) = option.split_once('=').unwrap_or((option, ""));
@@ -265,6 +274,13 @@ impl CheckSetting {
                     return Err(CheckSettingError::Name);
                 }
                 self.name = Some(value.to_owned());
+            }
+            ("every", _) => {
+                let interval = humantime::parse_duration(value).ok();
+                let interval = interval.filter(|interval| CHECK_INTERVALS.contains(interval));
+                // All spellings of a time must give one check.
+                let seconds = interval.ok_or(CheckSettingError::Option)?.as_secs_f64().ceil();
+                self.judging.insert(key.to_owned(), format!("{seconds}s"));
             }
             ("size", Checked::Device(ping)) => {
                 let size = value.parse().ok().filter(|size| *size <= PING_BYTES_MAX);

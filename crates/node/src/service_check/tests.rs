@@ -1,5 +1,6 @@
 //! Tests of the settings of checks, and of their measurements.
 #![allow(clippy::unwrap_used)]
+use super::problem::allowed;
 use super::setting::ChecksError;
 use super::*;
 use tokio::io::AsyncWriteExt as _;
@@ -41,6 +42,7 @@ fn a_setting_may_be_a_ping_and_have_a_name() {
         ("ping:[FD00:0::1]#name=a#size=1452", "ping:fd00::1#size=1452&name=a", "a", "fd00::1"),
         ("tcp:[fd00::1]:22#name=Büro", "tcp:[fd00::1]:22#name=Büro", "Büro", "fd00::1"),
         ("tcp:a:1#name=b&rtt=5ms&loss=2%", "tcp:a:1#loss=2%&rtt=5ms&name=b", "b", "a"),
+        ("closed:a:1#name=b&every=1m30s", "closed:a:1#every=90s&name=b", "b", "a"),
         ("https://a/#judge=up&name=b", "https://a/#judge=up&name=b", "b", "a"),
         ("https://a/b?key=1#name=pay&status=401", "https://a/b#name=pay", "pay", "a"),
     ] {
@@ -59,6 +61,8 @@ fn a_setting_may_be_a_ping_and_have_a_name() {
         ("ping:a#loss=100%", "loss=1%"),
         ("https://a/#judge=no", "judge=up"),
         ("closed:a:1#rtt=5ms", "unknown option"),
+        ("tcp:a:1#every=1s", "2s to 5m"),
+        ("https://a/#every=30", "every=30s"),
         ("host#name=a", "unknown option"),
     ] {
         let error = text.parse::<CheckSetting>().unwrap_err().to_string();
@@ -184,4 +188,11 @@ async fn connections_to_services_are_measured() {
     assert_eq!(outcome("closed", open).await, Err(Failure::Other));
     assert_eq!(outcome("tcp", closed).await, Err(Failure::Refused));
     assert_eq!(outcome("closed", closed).await, Ok(None));
+}
+
+#[test]
+fn a_limit_without_an_effect_gets_a_warning() {
+    let warning = |text: &str| setting::ignored_limit(&text.parse().unwrap());
+    assert!(warning("tcp:a:1#judge=up&rtt=5ms").unwrap().contains("rtt has no effect"));
+    assert_eq!(warning("tcp:a:1#judge=up&every=1m").or(warning("tcp:a:1#loss=1%")), None);
 }

@@ -1,32 +1,36 @@
 //! Requests a URL as curl would. Redirects count as an answer, and are not followed.
 
 use std::io;
-use std::net::{IpAddr, SocketAddr};
 use std::ops::RangeInclusive;
-use std::os::fd::AsRawFd as _;
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 use std::time::{Duration, Instant, SystemTime};
 
-use canary_core::check_path::PathReport;
+use canary_core::check_path::{Measurement, Phase};
+use canary_core::limits::CHECK_STALL_MIN;
 use canary_core::{CheckReport, Failure, Target, Wall};
+use canary_net::Tokens;
 use canary_net::origin::Origin;
 use canary_net::outbound::{self, Proxy};
 use canary_net::tls::{Facts, Set};
-use canary_net::{Stream, Tokens};
+use futures_util::FutureExt as _;
+use futures_util::future::try_join;
 use http::{HeaderMap, HeaderName, HeaderValue, header};
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::{AlertDescription, CertificateError, ClientConfig};
-use tokio::io::AsyncWriteExt as _;
+use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt as _};
+use tokio::net::TcpStream;
 
+use super::Details;
 use super::address_policy::{Forbidden, Purpose, allow, is_metadata_name};
-use super::problem::{MeasureError, addresses, allowed, handshake};
+use super::connection::{self, Connection};
+use super::problem::{MeasureError, addresses, fails, look_up, timed, until, works};
 use crate::connect::failure::{ErrorSource, error_source};
 use crate::connect::resolve::Resolver;
-use crate::connect::{connect_any, tcp_info};
+use crate::connect::{SMALL_SEGMENT, tcp_info};
 
 /// The options that a URL may have.
-pub(super) const OPTIONS: [&str; 8] =
-    ["name", "rtt", "loss", "judge", "status", "timeout", "token-file", "header-file"];
+pub(super) const OPTIONS: [&str; 9] =
+    ["name", "every", "rtt", "loss", "judge", "status", "timeout", "token-file", "header-file"];
 /// The default timeout, and the longest one. The next result must come before the last one is too old.
 const TIMEOUTS: (Duration, Duration) = (Duration::from_secs(5), Duration::from_secs(20));
 /// After this time without an answer through the proxy, a direct connection is tried as well.
@@ -36,9 +40,8 @@ const PROXY_HEAD_START: Duration = Duration::from_secs(2);
 const GUARD_TIMEOUT: Duration = Duration::from_secs(1);
 /// Most certificates of a server whose ends are tested. No valid chain is longer.
 const CHAIN_MAX: usize = 10;
-/// A request that has waited for a lost packet takes at least this long. A faster one may have its
-/// answer before the server reports a needless retransmission.
-const STALL_MIN: Duration = Duration::from_millis(200);
+/// So much data about fills a packet of Ethernet.
+const FULL_PACKET_BYTES: u64 = 1400;
 const TOO_MANY_REQUESTS: u16 = 429;
 
 /// A request, and what its answer must be.
@@ -48,10 +51,25 @@ pub(super) struct Request {
     statuses: Vec<RangeInclusive<u16>>,
     timeout: Duration,
     headers: HeaderMap,
-    /// The whole validity of the certificate that expires first, once it is known.
-    pub(super) lifetime: OnceLock<Duration>,
-    /// The addresses of the server, if this host has resolved its name.
-    pub(super) addresses: OnceLock<Vec<IpAddr>>,
+}
+
+/// The end of a request.
+pub(super) struct Requested {
+    pub(super) result: Result<CheckReport, MeasureError>,
+    pub(super) details: Details,
+}
+
+impl Requested {
+    fn is_good(&self) -> bool {
+        self.result.as_ref().is_ok_and(|report| report.outcome.is_ok())
+    }
+}
+
+struct Answer {
+    status: u16,
+    at: Instant,
+    /// The one that expires first.
+    certificate: Option<Facts>,
 }
 
 impl Request {
@@ -89,14 +107,7 @@ impl Request {
         headers.extend(
             given.ok_or_else(|| format!("{url}: write each line of header-file as NAME: VALUE"))?,
         );
-        Ok(Self {
-            url: url.clone(),
-            statuses,
-            timeout,
-            headers,
-            lifetime: OnceLock::new(),
-            addresses: OnceLock::new(),
-        })
+        Ok(Self { url: url.clone(), statuses, timeout, headers })
     }
 
     /// Measures the URL. If that fails through a proxy, the URL also works if it is reached directly.
@@ -105,30 +116,26 @@ impl Request {
         proxy: Option<Proxy>,
         resolver: &Resolver,
         trust: &Set,
-    ) -> Result<CheckReport, MeasureError> {
-        let within = async |proxy: Option<&Proxy>| {
-            let answered =
-                tokio::time::timeout(self.timeout, self.ask(proxy, resolver, trust)).await;
-            answered.unwrap_or(Err(MeasureError::Failed(Failure::Timeout)))
-        };
-        let Some(proxy) = proxy else { return within(None).await };
-        self.guard(resolver).await?;
-        let is_good = |result: &Result<CheckReport, _>| {
-            result.as_ref().is_ok_and(|report| report.outcome.is_ok())
-        };
-        let (mut proxied, mut direct) = (Box::pin(within(Some(&proxy))), Box::pin(within(None)));
+    ) -> Requested {
+        let Some(proxy) = proxy else { return self.request(None, resolver, trust).await };
+        if let Err(error) = self.guard(resolver).await {
+            return Requested { result: Err(error), details: Details::default() };
+        }
+        let mut proxied = Box::pin(self.request(Some(&proxy), resolver, trust));
+        let mut direct = Box::pin(self.request(None, resolver, trust));
         let proxied = match tokio::time::timeout(PROXY_HEAD_START, &mut proxied).await {
-            Ok(result) => result,
+            Ok(requested) => requested,
             Err(_) => tokio::select! {
-                result = &mut proxied => result,
-                result = &mut direct => return if is_good(&result) { result } else { proxied.await },
+                requested = &mut proxied => requested,
+                direct = &mut direct => return if direct.is_good() { direct } else { proxied.await },
             },
         };
-        if is_good(&proxied) {
+        if proxied.is_good() {
             return proxied;
         }
         // An answer of the service says more than a failure of the proxy.
-        direct.await.or(proxied)
+        let direct = direct.await;
+        if direct.result.is_ok() { direct } else { proxied }
     }
 
     /// The proxy chooses the address, so none that this host knows for the name may be forbidden.
@@ -142,73 +149,101 @@ impl Request {
         Ok(found.into_iter().try_for_each(|address| allow(address, Purpose::Service { host }))?)
     }
 
+    async fn request(&self, proxy: Option<&Proxy>, resolver: &Resolver, trust: &Set) -> Requested {
+        let mut details = Details::default();
+        let result = self.ask(proxy, resolver, trust, &mut details).await;
+        if proxy.is_some() {
+            // The addresses are those of the proxy, and the way behind it cannot be told from the server.
+            details.measurement.found.clear();
+            details.measurement.round_trip = None;
+        }
+        Requested { result, details }
+    }
+
     async fn ask(
         &self,
         proxy: Option<&Proxy>,
         resolver: &Resolver,
         trust: &Set,
+        Details { measurement, lifetime }: &mut Details,
     ) -> Result<CheckReport, MeasureError> {
-        let server = proxy.map_or(&self.url, Proxy::server);
+        let deadline = Instant::now() + self.timeout;
+        let server = target(proxy.map_or(&self.url, Proxy::server))?;
         // The look-up ends first, so that a silent name server does not look like a silent service.
-        let found = addresses(resolver, &target(server)?, self.timeout * 4 / 5).await?;
-        let found = allowed(&found, server.host())?;
-        if proxy.is_none() {
-            self.addresses.get_or_init(|| found.iter().map(SocketAddr::ip).collect());
-        }
+        let found = look_up(resolver, &server, self.timeout * 4 / 5, measurement).await?;
         let begun = Instant::now();
-        let (mut stream, connected_in) =
-            connect_any(&found).await.map_err(|error| MeasureError::of_connect(&error))?;
-        let mut path = handshake(&stream, connected_in);
-        // The stream stays open until its counters are read.
-        let socket = stream.as_raw_fd();
+        let (mut connection, overtaken) =
+            until(deadline, connection::open(&found, measurement)).await?;
+        let answering =
+            until(deadline, self.converse(&mut connection.stream, proxy, trust, measurement));
+        let (answer, late) = try_join(answering, overtaken.wait().map(Ok)).await?;
+        let is_well = self.statuses.iter().any(|range| range.contains(&answer.status));
+        if is_well {
+            connection.record(measurement).await;
+            late.record(measurement);
+            record_stall(&connection, measurement);
+        } else if answer.status == TOO_MANY_REQUESTS {
+            return Err(MeasureError::NotTried);
+        }
+        *lifetime = answer.certificate.as_ref().map(Facts::lifetime);
+        let expires = answer.certificate.map(|first| first.expires_unix().saturating_mul(1000));
+        let report =
+            if is_well { works(Some(answer.at - begun)) } else { fails(Failure::Protocol) };
+        Ok(CheckReport {
+            status: Some(answer.status),
+            expires: expires.map(Wall::from_unix_millis),
+            ..report
+        })
+    }
+
+    /// Carries out the phases that follow the handshake of TCP.
+    async fn converse(
+        &self,
+        stream: &mut TcpStream,
+        proxy: Option<&Proxy>,
+        trust: &Set,
+        measurement: &mut Measurement,
+    ) -> Result<Answer, MeasureError> {
         if let Some(proxy) = proxy {
-            // The way behind the proxy cannot be told from the server.
-            path.round_trip = None;
-            let opened = proxy.tunnel(&mut stream, &self.url).await;
+            let opened =
+                timed(Phase::Connection, measurement, proxy.tunnel(stream, &self.url)).await;
             opened.map_err(|error| {
                 MeasureError::Explained(Failure::Unreachable, error.to_string())
             })?;
         }
-        let (mut stream, chain): (Box<dyn Stream>, _) = if self.url.is_secure() {
-            let mut config =
-                ClientConfig::clone(trust.client.as_ref().ok_or(MeasureError::NotTried)?);
-            config.alpn_protocols = vec![b"http/1.1".to_vec()];
-            // A resumed session would show the certificates of an earlier one.
-            config.resumption = rustls::client::Resumption::disabled();
-            let name = ServerName::try_from(self.url.host().to_owned())
-                .map_err(|_| MeasureError::NotTried)?;
-            let connector = tokio_rustls::TlsConnector::from(Arc::new(config));
-            let stream = connector.connect(name.clone(), stream).await.map_err(problem)?;
-            let chain = stream.get_ref().1.peer_certificates().map(<[_]>::to_vec);
-            (Box::new(stream), chain.map(|chain| (chain, name)))
-        } else {
-            (Box::new(stream), None)
-        };
+        if !self.url.is_secure() {
+            let answer = timed(Phase::Answer, measurement, self.exchange(stream, proxy)).await?;
+            note_large(Phase::Answer, stream, 0, measurement);
+            return Ok(answer);
+        }
+        let mut config = ClientConfig::clone(trust.client.as_ref().ok_or(MeasureError::NotTried)?);
+        config.alpn_protocols = vec![b"http/1.1".to_vec()];
+        // A resumed session would show the certificates of an earlier one.
+        config.resumption = rustls::client::Resumption::disabled();
+        let name =
+            ServerName::try_from(self.url.host().to_owned()).map_err(|_| MeasureError::NotTried)?;
+        let connector = tokio_rustls::TlsConnector::from(Arc::new(config));
+        let securing = async { connector.connect(name.clone(), stream).await };
+        let mut secured = timed(Phase::Tls, measurement, securing).await.map_err(problem)?;
+        let of_tls = note_large(Phase::Tls, secured.get_ref().0, 0, measurement);
+        let answer = timed(Phase::Answer, measurement, self.exchange(&mut secured, proxy)).await?;
+        // Otherwise the handshake has shown how full packets fare.
+        if of_tls < FULL_PACKET_BYTES {
+            note_large(Phase::Answer, secured.get_ref().0, of_tls, measurement);
+        }
+        let chain = secured.get_ref().1.peer_certificates().unwrap_or_default();
+        Ok(Answer { certificate: first_to_expire(chain, &name, trust), ..answer })
+    }
+
+    async fn exchange(
+        &self,
+        stream: &mut (impl AsyncRead + AsyncWrite + Unpin),
+        proxy: Option<&Proxy>,
+    ) -> Result<Answer, MeasureError> {
         stream.write_all(&self.head(proxy)).await.map_err(problem)?;
         stream.flush().await.map_err(problem)?;
-        let status = outbound::read_status(&mut stream).await.map_err(problem)?;
-        let took = begun.elapsed();
-        if took >= connected_in + STALL_MIN {
-            path.lost = path.lost.max(tcp_info::lost(&socket).try_into().unwrap_or(u8::MAX));
-        }
-        let round_trips = if self.url.is_secure() { 3 } else { 2 };
-        let of_network = path.round_trip.unwrap_or_default() * round_trips;
-        path.answer = (path.lost == 0).then(|| took.saturating_sub(of_network));
-        let is_well = self.statuses.iter().any(|range| range.contains(&status));
-        if !is_well && status == TOO_MANY_REQUESTS {
-            return Err(MeasureError::NotTried);
-        }
-        let first = chain.and_then(|(chain, name)| first_to_expire(&chain, &name, trust));
-        if let Some(first) = &first {
-            self.lifetime.get_or_init(|| first.lifetime());
-        }
-        Ok(CheckReport {
-            outcome: if is_well { Ok(Some(took)) } else { Err(Failure::Protocol) },
-            status: Some(status),
-            path: if is_well { path } else { PathReport::default() },
-            expires: first
-                .map(|first| Wall::from_unix_millis(first.expires_unix().saturating_mul(1000))),
-        })
+        let status = outbound::read_status(stream).await.map_err(problem)?;
+        Ok(Answer { status, at: Instant::now(), certificate: None })
     }
 
     fn head(&self, proxy: Option<&Proxy>) -> Vec<u8> {
@@ -220,6 +255,30 @@ impl Request {
         }
         head.extend(b"\r\n");
         head
+    }
+}
+
+/// Notes a phase if it has had larger packets than the one `before`, and has taken longer. Returns the
+/// bytes that it has received.
+fn note_large(phase: Phase, stream: &TcpStream, before: u64, measurement: &mut Measurement) -> u64 {
+    let bytes = tcp_info::progress(stream).received_bytes.saturating_sub(before);
+    let longest = measurement.large_phase.and_then(|other| measurement.phases.time(other));
+    if bytes > before.max(SMALL_SEGMENT.into()) && measurement.phases.time(phase) > longest {
+        measurement.large_phase = Some(phase);
+    }
+    bytes
+}
+
+/// Adds the packets for which a request has waited after its handshake. Without a wait, a repeat may
+/// have been needless.
+fn record_stall(connection: &Connection, measurement: &mut Measurement) {
+    let progress = tcp_info::progress(&connection.stream);
+    measurement.is_reordered = progress.is_reordered;
+    let mut times =
+        [Phase::Tls, Phase::Answer].into_iter().filter_map(|of| measurement.phases.time(of));
+    if times.any(|time| time >= progress.round_trip.unwrap_or_default() + CHECK_STALL_MIN) {
+        let lost = progress.repeated.saturating_sub(connection.opened.repeated);
+        measurement.lost = measurement.lost.saturating_add(lost.try_into().unwrap_or(u8::MAX));
     }
 }
 

@@ -150,6 +150,9 @@ impl Bot {
                 Output::Search { network: None, order } => {
                     world.tell(self.host, |core, now| core.handle_search(order.as_ref(), now));
                 }
+                Output::Baselines(stored) => {
+                    world.tell(self.host, |core, _| core.handle_baselines(stored));
+                }
                 // Further networks have no routers here.
                 Output::Search { network: Some(_), .. } => {}
                 Output::File { name, text } => {

@@ -3,6 +3,7 @@
 use crate::drill::{self, Drill, STORIES};
 use crate::generate::brief::{self, ShortFaults};
 use crate::generate::fabric::{self, Fabric};
+use crate::generate::target::{self, Target};
 use crate::generate::{self, Case};
 use crate::large::{hubs, zones};
 use crate::score::{self, NamedFault};
@@ -26,7 +27,7 @@ pub struct Suite {
 }
 
 /// All suites. Those that are fast come first.
-pub const SUITES: [Suite; 12] = [
+pub const SUITES: [Suite; 13] = [
     Suite {
         name: "stories",
         seed: 1,
@@ -65,6 +66,13 @@ pub const SUITES: [Suite; 12] = [
         is_drawn: true,
         checked: 10,
         cases: |seed| generated(seed, 30, Case::with_impaired_services),
+    },
+    Suite {
+        name: "targets",
+        seed: 660_000,
+        is_drawn: true,
+        checked: 30,
+        cases: |seed| Sample::new((seed..seed + 150).map(Target::draw), target::scores()),
     },
     Suite {
         name: "mild-loss",

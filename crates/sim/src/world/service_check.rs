@@ -7,11 +7,12 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::time::Duration;
 
-use canary_core::check_path::{self, PathReport};
-use canary_core::{CheckKind, CheckReport, Failure, PlannedCheck, ServiceCheck, stable_hash};
+use canary_core::check_path::{self, Measurement, Phase};
+use canary_core::{CheckKind, CheckReport, Failure, PlannedCheck, ServiceCheck, Time, stable_hash};
 use fastrand::Rng;
 
 use super::input::{Checked, Input};
+use super::server::Server;
 use super::{HostId, World, set_or_remove};
 
 /// How long a service takes to answer.
@@ -20,6 +21,11 @@ const ANSWER_TIME: Duration = Duration::from_millis(2);
 const TIMEOUT: Duration = Duration::from_secs(5);
 const LOOK_UP_TIMEOUT: Duration = Duration::from_secs(4);
 const GATEWAY_TIMEOUT: Duration = Duration::from_secs(1);
+/// A lost packet is sent again after this time.
+const PACKET_REPEAT: Duration = Duration::from_secs(1);
+/// See [`Server::limit`].
+const LIMIT_WINDOW: Duration = Duration::from_secs(30);
+const BAD_GATEWAY: u16 = 502;
 
 /// The checks of all hosts, and the faults of their services.
 #[derive(Debug, Default)]
@@ -28,6 +34,9 @@ pub(super) struct Services {
     faults: BTreeMap<(HostId, ServiceCheck), Failure>,
     /// The servers that take another time than [`ANSWER_TIME`].
     answer_times: BTreeMap<ServiceCheck, Duration>,
+    servers: BTreeMap<ServiceCheck, Server>,
+    /// When each host has connected to those.
+    connections: BTreeMap<(HostId, ServiceCheck), Vec<Time>>,
 }
 
 impl World {
@@ -45,6 +54,16 @@ impl World {
     /// A server takes this long for each answer, or its usual time again.
     pub fn slow_service(&mut self, check: &ServiceCheck, answer_time: Option<Duration>) {
         set_or_remove(&mut self.services.answer_times, check.clone(), answer_time);
+    }
+
+    /// The habits of a service, which the caller may change.
+    pub fn server(&mut self, check: &ServiceCheck) -> &mut Server {
+        self.services.servers.entry(check.clone()).or_default()
+    }
+
+    /// When a host has connected to such a [`Self::server`].
+    pub fn connections_to(&self, id: HostId, check: &ServiceCheck) -> &[Time] {
+        self.services.connections.get(&(id, check.clone())).map_or(&[], Vec::as_slice)
     }
 
     /// All services work again for all hosts.
@@ -68,7 +87,10 @@ impl World {
 
     /// Measures a service for a host.
     pub(super) fn check(&mut self, id: HostId, check: ServiceCheck) {
-        let failure = self.service_failure(id, &check);
+        let mut measurement = Measurement::default();
+        let failure = self
+            .service_failure(id, &check)
+            .or_else(|| self.request_service(id, &check, &mut measurement).err());
         let taken = match (failure, check.kind()) {
             (Some(_), CheckKind::Gateway) => GATEWAY_TIMEOUT,
             (Some(Failure::Timeout), _) => TIMEOUT,
@@ -83,15 +105,20 @@ impl World {
             (_, Some(failure)) => Some(Err(failure)),
             (_, None) => Some(Ok(Some(taken))),
         };
-        let path =
-            if failure.is_none() { self.service_path(id, &check) } else { PathReport::default() };
+        let status = (failure == Some(Failure::Protocol) && check.kind() == CheckKind::Http)
+            .then_some(BAD_GATEWAY);
         let report =
-            outcome.map(|outcome| CheckReport { outcome, status: None, expires: None, path });
+            outcome.map(|outcome| CheckReport { outcome, status, expires: None, measurement });
         self.schedule(self.now + taken, id, Input::Checked(Box::new(Checked { check, report })));
     }
 
-    /// One measurement of the path to a service that works.
-    fn service_path(&self, id: HostId, check: &ServiceCheck) -> PathReport {
+    /// One request to a service that can be reached.
+    fn request_service(
+        &mut self,
+        id: HostId,
+        check: &ServiceCheck,
+        measurement: &mut Measurement,
+    ) -> Result<(), Failure> {
         let [there, back] = self.service_links(id);
         let loss = 1.0 - (1.0 - there.loss) * (1.0 - back.loss);
         // These numbers are not those of the world, so that they change no other event.
@@ -99,18 +126,26 @@ impl World {
         let mut rng = Rng::with_seed(self.now.micros() ^ salt);
         let lost = (0..check_path::round_trips(check)).filter(|_| rng.f64() < loss).count() as u8;
         let round_trip = [there, back].map(|link| link.delay + link.jitter.mul_f64(rng.f64()));
-        let round_trip = round_trip.into_iter().sum();
-        let answer = self.services.answer_times.get(check).copied().unwrap_or(ANSWER_TIME);
-        match check.kind() {
-            _ if lost > 0 => PathReport { lost, ..PathReport::default() },
-            CheckKind::Dns | CheckKind::NameServer => {
-                PathReport { round_trip: None, answer: Some(round_trip + answer), lost }
-            }
-            CheckKind::Http => {
-                PathReport { round_trip: Some(round_trip), answer: Some(answer), lost }
-            }
-            _ => PathReport { round_trip: Some(round_trip), answer: None, lost },
+        let mut round_trip: Duration = round_trip.into_iter().sum();
+        if let Some(server) = self.services.servers.get(check) {
+            let times = self.services.connections.entry((id, check.clone())).or_default();
+            times.push(self.now);
+            let recent = times.iter().rev().take_while(|at| self.now.since(**at) < LIMIT_WINDOW);
+            round_trip += server.connect(recent.count(), measurement, &mut rng)?;
         }
+        measurement.lost = lost;
+        let first = round_trip + PACKET_REPEAT * lost.into();
+        let answer = self.services.answer_times.get(check).copied().unwrap_or(ANSWER_TIME);
+        if matches!(check.kind(), CheckKind::Dns | CheckKind::NameServer) {
+            measurement.phases.add(Phase::Answer, first + answer);
+            return Ok(());
+        }
+        measurement.round_trip = (lost == 0).then_some(round_trip);
+        measurement.phases.add(Phase::Connection, first);
+        if check.kind() == CheckKind::Http {
+            measurement.phases.add(Phase::Answer, round_trip + answer);
+        }
+        Ok(())
     }
 
     /// How a check fails, by a fault of its own or of a service that it needs.

@@ -40,6 +40,12 @@ pub struct NetworkReport {
     /// The median of the hourly medians of all pairs.
     pub median_seconds: Option<f64>,
     pub worst_seconds: Option<f64>,
+    /// The time of the look-ups of a service. Absent if it needs none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub look_up: Option<ReportTime>,
+    /// The time of its server, without the round trips. Absent if they cannot be told apart.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub server: Option<ReportTime>,
     /// Both directions. There is only one entry if both sides are the same.
     pub directions: Vec<ReportDirection>,
     /// The incidents that concern these pairs, each at its worst. The most severe come first.
@@ -194,4 +200,12 @@ fn text_cell(name: &str) -> String {
     let is_plain =
         name.starts_with(char::is_alphabetic) && !["true", "false"].contains(&&*lower) && !is_date;
     format!("\"{}{}\"", if is_plain { "" } else { "'" }, name.replace('"', "\"\""))
+}
+
+/// A part of the time of the requests to a service.
+#[derive(Debug, Default, Deserialize, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct ReportTime {
+    pub median_seconds: f64,
+    pub worst_seconds: f64,
 }

@@ -286,6 +286,8 @@ async fn make(
     let of_each = |seconds: f64| seconds / pairs.max(1) as f64;
     let available = up as f64 - broken.as_secs_f64();
     let mut report = NetworkReport {
+        look_up: None,
+        server: None,
         directions: directions(&quality, &figures, &sides),
         source: sides[0].name.clone(),
         target: sides[1].name.clone(),

@@ -108,8 +108,8 @@ async fn recall(
 ) -> CheckHistory {
     // Attempts are recorded with the next frame, which may be in the next minute.
     let last = Minute::of(period.end).plus(1).min(Minute::of(reading.source.snapshot().now.wall));
-    let has_server = !matches!(check.kind(), CheckKind::Ping | CheckKind::Tcp | CheckKind::Gateway);
-    let targets = [Some(target_name(check)), has_server.then(|| server_name(check))];
+    let server = check_path::has_server(check).then(|| server_name(check));
+    let targets = [Some(target_name(check)), server, check_path::look_up_name(check)];
     let mut records: Vec<Record> = Vec::new();
     for target in targets.into_iter().flatten() {
         let wanted = Wanted {

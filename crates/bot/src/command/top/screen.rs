@@ -4,7 +4,7 @@
 use std::collections::VecDeque;
 use std::time::SystemTime;
 
-use canary_api::json::{CheckCounts, Incident, NodeCounts, Verdict};
+use canary_api::json::{Incident, NodeCounts, Verdict};
 use canary_core::Wall;
 use canary_history::when;
 use ratatui::Frame;
@@ -17,7 +17,7 @@ use ratatui::widgets::{Paragraph, Sparkline};
 use crate::client::AskError;
 use crate::client::older::Older;
 use crate::render::matrix::{Cell, CellCounts, Grid, METRICS};
-use crate::render::service_check::Services;
+use crate::render::service_check::{self, Services};
 use crate::render::short_names::{Names, at_left, at_right, folded};
 use crate::text::{printable, summary_beside};
 
@@ -98,11 +98,9 @@ impl Loaded {
             Some(format!("{}: {}", printable(level), summary_beside(it, verdict)?))
         });
         let zones = grid.failing_zones().filter(|_| grid.names.len() > IN_SIGHT);
-        let checks = match verdict.checks {
+        let checks = match &verdict.checks {
             None => String::new(),
-            Some(CheckCounts { ok, failed, not_measured }) => {
-                format!("; checks: {ok} ok, {failed} failed, {not_measured} not measured")
-            }
+            Some(counts) => format!("; checks: {}", service_check::counts(counts)),
         };
         let past = grid.past.as_ref().and(when::parse(&verdict.as_of, Wall::default()).ok());
         let NodeCounts { known, visible } = verdict.nodes;

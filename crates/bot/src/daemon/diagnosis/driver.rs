@@ -7,7 +7,7 @@ use canary_api::{Content, read_released_alerts, receiver_settings, released_aler
 use canary_core::Snapshot;
 use canary_insight::{Monitor, NetworkSetting, Observation, Output, Request};
 use canary_net::clock;
-use canary_node::{Reader, order_search};
+use canary_node::{Reader, order_search, resume_baselines};
 
 use crate::daemon::networks::Further;
 use crate::daemon::small_files::SmallFiles;
@@ -108,6 +108,7 @@ impl Driver {
                 let reader = further.and_then(|further| further.reader.as_ref());
                 reader.is_none_or(|reader| order_search(reader, order))
             }
+            Output::Baselines(stored) => resume_baselines(&self.reader, stored),
             Output::File { .. } => true,
         }
     }

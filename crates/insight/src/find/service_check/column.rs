@@ -3,7 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use canary_core::{CheckResult, CheckState, CheckedBy, Failure, NodeName, Record, Snapshot, Time};
+use canary_core::{
+    CheckResult, CheckState, CheckedBy, Failure, NodeName, Record, ServiceCheck, Snapshot, Time,
+    check_path,
+};
 
 use super::search::{HostResult, HostSearch, Prior};
 use crate::find::search::fit::Fit;
@@ -22,7 +25,7 @@ struct MeasuringHost {
 }
 
 /// The results of a check that has failed lately, and their best cause.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(super) struct CheckColumn {
     hosts: BTreeMap<NodeName, MeasuringHost>,
     pub(super) search: HostSearch,
@@ -33,6 +36,11 @@ pub(super) struct CheckColumn {
 }
 
 impl CheckColumn {
+    pub(super) fn new(check: &ServiceCheck) -> Self {
+        let search = HostSearch::new(check_path::stretch(check));
+        Self { hosts: BTreeMap::new(), search, began: None, comes_and_goes: false }
+    }
+
     /// Adds the new results, and tests the causes again. `None` if no fault is left.
     /// `is_server_flaky` is whether any check of the same server fails at times.
     pub(super) fn read(
@@ -46,7 +54,7 @@ impl CheckColumn {
         if !fails_now && !self.search.results().iter().any(HostResult::is_bad) {
             return None;
         }
-        self.hosts.retain(|_, host| now.since(host.measured) < MODEL.window);
+        self.hosts.retain(|_, host| now.since(host.measured) < self.search.window());
         for (record, result) in &by.results {
             self.add(record, result, snapshot);
         }

@@ -147,12 +147,13 @@ impl<'a> FailingCheck<'a> {
         is_clear || !column.comes_and_goes && now.since(self.since) >= MODEL.undecided_max
     }
 
-    /// Whether a loss of packets can be the cause: it times out, and no host waits long for an answer.
+    /// Whether a loss of packets can be the cause: it times out, and most hosts soon get an answer.
     pub(super) fn may_be_loss(&self, by: &CheckedBy) -> bool {
-        let mut results = self.hosts.iter().map(|host| host.result);
+        let lengths = self.hosts.iter().map(|host| host.result.at.since(host.result.since));
+        let lasting = lengths.filter(|length| *length >= MODEL.undecided_max).count();
         self.failure == Failure::Timeout
-            && !is_down(by)
-            && results.all(|result| result.at.since(result.since) < MODEL.undecided_max)
+            && (!is_down(by) || self.is_recovering)
+            && 2 * lasting < self.hosts.len()
     }
 
     /// Whether the server itself has answered. One host that differs does not change this.
@@ -206,6 +207,14 @@ fn is_down(by: &CheckedBy) -> bool {
     let failing = by.results.iter().filter(|(_, result)| result.state.is_failed());
     let lasting = failing.filter(|(_, result)| result.at.since(result.since) >= CHECKS_MISSING_MAX);
     2 * lasting.count() > by.results.len()
+}
+
+/// Whether a check fails neither for long, nor for all of several hosts at once. Errors and lost
+/// packets cause such failures by chance.
+pub(super) fn is_sporadic(by: &CheckedBy) -> bool {
+    let mut failing = by.results.iter().filter(|(_, result)| result.state.is_failed());
+    let is_short = failing.all(|(_, result)| result.at.since(result.since) < CHECKS_MISSING_MAX);
+    is_short && (works(by) || by.results.len() == 1)
 }
 
 /// The limits of the paths to a target, by the time that its good results take.

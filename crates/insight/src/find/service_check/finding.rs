@@ -3,16 +3,17 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
+use canary_core::check_path::{self, CheckPath};
 use canary_core::{CheckKind, NodeName, ServiceCheck, Snapshot};
 
 use super::CheckResults;
 use super::failing::FailingCheck;
-use super::lasting::{culprit_of, note};
+use super::lasting::{culprit_of, note, row};
 use super::together::{self, Leader};
 use crate::model::MODEL;
 use crate::model::limits::{LASTS_MIN, RESOLVING_HOSTS_MAX};
 use crate::types::facts::service_check::{
-    CheckFailure, CheckProblem, FailingChecks, RecentResults, Scope,
+    CheckFailure, CheckProblem, FailingChecks, RecentResults, RequestError, Scope,
 };
 use crate::types::facts::{Doubt, Hold, Statement};
 use crate::types::finding::{Finding, Key, wall};
@@ -88,7 +89,7 @@ pub(super) fn from_checks(
     snapshot: &Snapshot,
 ) -> Finding {
     let now = snapshot.now;
-    let facts = facts(together, checks);
+    let facts = facts(together, checks, snapshot);
     let since = together.iter().map(|one| one.since).min().unwrap_or(now.time);
     let culprit = culprit(together, &facts.hosts);
     let is_critical = together.iter().any(|one| {
@@ -163,17 +164,14 @@ fn culprit(together: &[&FailingCheck<'_>], hosts: &[NodeName]) -> Culprit {
     }
 }
 
-fn facts(together: &[&FailingCheck<'_>], checks: &CheckResults) -> FailingChecks {
+fn facts(
+    together: &[&FailingCheck<'_>],
+    checks: &CheckResults,
+    snapshot: &Snapshot,
+) -> FailingChecks {
     let first = together[0];
     let hosts: BTreeSet<_> = together.iter().flat_map(|one| one.names()).cloned().collect();
-    let all = together.iter().map(|one| CheckFailure {
-        check: one.check.clone(),
-        failing: one.hosts.len(),
-        measured: one.measured,
-        failure: one.failure,
-        status: one.status,
-        reason: one.reason.clone(),
-    });
+    let all = together.iter().map(|one| failure(one, snapshot));
     let recent =
         RecentResults { failed: first.column.search.fit.bad, all: first.column.search.fit.all };
     FailingChecks {
@@ -183,5 +181,21 @@ fn facts(together: &[&FailingCheck<'_>], checks: &CheckResults) -> FailingChecks
         is_of_site: first.is_of_site,
         at_times: first.column.comes_and_goes.then_some(recent),
         results: together.iter().map(|one| checks[one.check].results.len()).sum(),
+    }
+}
+
+fn failure(one: &FailingCheck<'_>, snapshot: &Snapshot) -> CheckFailure {
+    let rows = one.hosts.iter().take(RESOLVING_HOSTS_MAX).filter_map(|of| row(of.record, snapshot));
+    let paths: Vec<_> =
+        rows.filter_map(|row| check_path::of_check(row, one.check, snapshot.now.time)).collect();
+    let is_accepted =
+        !paths.is_empty() && paths.iter().all(|path| path.phases.has_failed_after_connection());
+    CheckFailure {
+        check: one.check.clone(),
+        failing: one.hosts.len(),
+        measured: one.measured,
+        error: RequestError { failure: one.failure, status: one.status, is_accepted },
+        new_address: paths.iter().find_map(CheckPath::new_address),
+        reason: one.reason.clone(),
     }
 }

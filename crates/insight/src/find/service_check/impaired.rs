@@ -1,4 +1,4 @@
-//! The findings about services that work, but lose packets or are slow.
+//! The findings about services that work, but lose packets, are slow, or fail at times.
 //!
 //! An impairment gets no finding if a fault of the mesh explains it, or a worse one of the same
 //! check. Those that began together have one cause, such as a link in front of many devices.
@@ -7,21 +7,21 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use canary_core::check_path::{self, CheckPath};
-use canary_core::{CheckId, CheckKind, NodeName, ServiceCheck, Snapshot, Time};
+use canary_core::{CheckId, CheckKind, Failure, NodeName, ServiceCheck, Snapshot, Time};
 
 use super::failing::{FailingCheck, is_of_site};
 use super::lasting::{culprit_of, row};
-use super::paths::{Cause, IMPAIRMENTS, Paths};
-use super::{CheckInputs, remark};
+use super::paths::{Cause, Paths};
+use super::{CheckInputs, CheckResults, remark};
 use crate::model::limits::LASTS_MIN;
 use crate::model::{Layer, MODEL};
 use crate::track::Tracker;
 use crate::types::facts::service_check::{
-    CheckProblem, CheckRemark, FailingChecks, ImpairedCheck, ImpairedChecks, Impairment, Scope,
+    CheckProblem, CheckRemark, FailingChecks, ImpairedChecks, Scope,
 };
 use crate::types::facts::{Doubt, Hold, Statement};
 use crate::types::finding::{Finding, Key, SourceOutput, wall};
-use crate::types::incident::{Culprit, Kind, Severity, Subkind};
+use crate::types::incident::{Culprit, Impairment, Kind, Severity, Subkind};
 
 /// The paths behind one lossy link lose their first packets within this time of each other.
 const TOGETHER: Duration = Duration::from_secs(120);
@@ -61,9 +61,21 @@ impl ImpairedPaths {
     }
 
     /// Whether a loss on the path from a host to the server of a check explains its timeouts.
-    pub(super) fn explains_timeouts(&self, check: &ServiceCheck, host: &NodeName) -> bool {
+    pub(super) fn explains_timeouts(
+        &self,
+        check: &ServiceCheck,
+        host: &NodeName,
+        are_sporadic: bool,
+    ) -> bool {
         let mut of_server = self.paths.values().filter(|paths| paths.check.host() == check.host());
-        of_server.any(|paths| paths.explains_timeouts(host, self.read_at))
+        of_server.any(|paths| {
+            paths.has_loss(host) && (are_sporadic || paths.has_heavy_loss(self.read_at))
+        })
+    }
+
+    /// See [`Paths::explains_failures`].
+    pub(super) fn explains_failures(&self, check: &ServiceCheck) -> bool {
+        self.paths.get(check).is_some_and(|paths| paths.explains_failures(self.read_at))
     }
 
     /// Takes the failures of a check that follow from a loss.
@@ -92,19 +104,25 @@ impl ImpairedPaths {
         let critical = std::mem::take(&mut self.critical);
         let mut findings = Vec::new();
         let mut worse = Vec::new();
-        for impairment in IMPAIRMENTS {
+        for impairment in Impairment::ALL {
             let mut causes = Vec::new();
             for (check, paths) in &mut self.paths {
                 let Some(mut cause) = paths.cause(impairment, now) else { continue };
-                let fault =
-                    inputs.faults.iter().find(|of| explains(of, impairment, &cause, snapshot));
+                let is_open = self
+                    .members
+                    .values()
+                    .any(|of| of.impairment == impairment && of.checks.contains(check));
+                // A suspicion about the mesh must not end an incident.
+                let mut faults = inputs.faults.iter().filter(|of| !is_open || of.has_no_hold());
+                let fault = faults.find(|of| explains(of, impairment, &cause, snapshot));
                 self.explained.extend(
                     fault.map(|of| Explained { check: check.clone(), fault: of.key.clone() }),
                 );
-                if fault.is_some()
-                    || failing.iter().any(|failing| fails_too(failing, &cause))
-                    || worse.iter().any(|worse| follows_from(worse, &cause.facts))
-                {
+                if failing.iter().any(|failing| fails_too(failing, &cause, is_open, checks)) {
+                    paths.note_failure(impairment, now);
+                    continue;
+                }
+                if fault.is_some() || worse.iter().any(|worse| follows_from(worse, &cause)) {
                     paths.clear(impairment);
                     continue;
                 }
@@ -113,8 +131,7 @@ impl ImpairedPaths {
                     is_of_site(check, &checks[check], |host| hosts.contains(host), snapshot);
                 causes.push(cause);
             }
-            let harmful = causes.iter().filter(|cause| cause.hold.is_none());
-            worse.extend(harmful.map(|cause| cause.facts.clone()));
+            worse.extend(causes.iter().cloned());
             for (key, together) in self.group(impairment, causes) {
                 let is_critical = impairment == Impairment::Loss
                     && together.iter().any(|cause| critical.contains(cause.facts.check.host()));
@@ -181,7 +198,7 @@ impl ImpairedPaths {
         // The first check by its text gives the key, so that all bots choose the same one.
         for cause in causes {
             let earlier = groups.iter().find(|(_, group)| {
-                group.first().is_some_and(|first| have_one_cause(impairment, first, &cause))
+                group.first().is_some_and(|first| have_one_cause(first, &cause))
             });
             let key = match earlier {
                 Some((key, _)) => key.clone(),
@@ -203,30 +220,82 @@ impl ImpairedPaths {
     }
 }
 
-/// Whether a check fails for one of the hosts that show an impairment.
-fn fails_too(failing: &FailingChecks, cause: &Cause) -> bool {
-    failing.all.iter().any(|one| one.check == cause.facts.check)
+/// Whether a check fails for one of the hosts that show an impairment. Unless that has an incident, a
+/// service that it needs counts, too.
+fn fails_too(failing: &FailingChecks, cause: &Cause, is_open: bool, checks: &CheckResults) -> bool {
+    let mut all = failing.all.iter().map(|one| &one.check);
+    all.any(|check| *check == cause.facts.check || !is_open && suffers_from(cause, check, checks))
         && cause.witnesses.iter().any(|host| failing.hosts.contains(&host.name))
+}
+
+/// Whether an impairment follows from a check that fails. A dead name server explains no look-up that
+/// has been well since. A dead DNS pod gets only some of the questions.
+fn suffers_from(cause: &Cause, failing: &ServiceCheck, checks: &CheckResults) -> bool {
+    let results = checks.get(failing).into_iter().flat_map(|by| &by.results);
+    let since = results.filter(|(_, of)| of.state.is_failed()).map(|(_, of)| of.since).min();
+    needs(cause, failing) && (cause.worked_at <= since || failing.kind() == CheckKind::DnsPod)
+}
+
+/// Whether an impairment is one of look-ups, and another check measures those.
+fn needs(Cause { impairment, facts: own, .. }: &Cause, other: &ServiceCheck) -> bool {
+    let is_of_look_up = match impairment {
+        Impairment::SlowLookUp => true,
+        Impairment::Errors => {
+            resolves(&own.check)
+                || own.signs.error.is_some_and(|error| error.failure == Failure::Dns)
+        }
+        _ => false,
+    };
+    let measures_it = match other.kind() {
+        CheckKind::Dns => other.host() == own.check.host(),
+        CheckKind::NameServer => own.check.kind() != CheckKind::NameServer,
+        kind => kind == CheckKind::DnsPod,
+    };
+    is_of_look_up && measures_it
+}
+
+fn resolves(check: &ServiceCheck) -> bool {
+    matches!(check.kind(), CheckKind::Dns | CheckKind::NameServer)
+}
+
+/// Whether lost packets can have this effect.
+fn may_be_loss(Cause { impairment, facts, .. }: &Cause) -> bool {
+    match impairment {
+        Impairment::Errors => facts.signs.error.is_none_or(|error| !error.failure.is_answer()),
+        _ => !impairment.is_delay(),
+    }
 }
 
 /// A full queue loses packets and delays them, and long round trips delay the answer. If a check cannot
 /// time the network, another one shows it.
-fn follows_from(worse: &ImpairedCheck, later: &ImpairedCheck) -> bool {
-    let may_share_path = worse.delay.is_some() && !later.has_round_trip;
-    (worse.check == later.check || may_share_path)
-        && later.hosts.iter().any(|host| worse.hosts.contains(host))
+fn follows_from(worse: &Cause, later: &Cause) -> bool {
+    let is_same = worse.facts.check == later.facts.check;
+    let is_effect = match later.impairment {
+        Impairment::Errors | Impairment::DeadAddress => {
+            is_same && worse.impairment == Impairment::Loss && may_be_loss(later)
+        }
+        _ => is_same || worse.facts.delay.is_some() && !later.facts.has_round_trip,
+    };
+    // The warning about a name server may need a little longer than that about a look-up.
+    let is_needed = worse.hold != Some(Hold::TooMild) && needs(later, &worse.facts.check);
+    (is_effect && worse.hold.is_none() || is_needed) && shares_host(worse, later)
+}
+
+fn shares_host(one: &Cause, other: &Cause) -> bool {
+    one.facts.hosts.iter().any(|host| other.facts.hosts.contains(host))
 }
 
 /// Paths may share a link. Servers share nothing, unless they have one address or resolve names.
-fn have_one_cause(impairment: Impairment, one: &Cause, other: &Cause) -> bool {
+fn have_one_cause(one: &Cause, other: &Cause) -> bool {
     let checks = [&one.facts.check, &other.facts.check];
-    let is_one_server = checks[0].host() == checks[1].host()
-        || checks
-            .iter()
-            .all(|check| matches!(check.kind(), CheckKind::Dns | CheckKind::NameServer));
+    let is_one_server = checks[0].host() == checks[1].host() || checks.into_iter().all(resolves);
+    let may_share_link = match one.impairment {
+        Impairment::SlowAnswer => false,
+        Impairment::Errors => may_be_loss(one) && may_be_loss(other),
+        _ => true,
+    };
     let apart = one.since.since(other.since).max(other.since.since(one.since));
-    let shares_host = one.facts.hosts.iter().any(|host| other.facts.hosts.contains(host));
-    apart <= TOGETHER && (is_one_server || impairment != Impairment::SlowAnswer && shares_host)
+    apart <= TOGETHER && (is_one_server || may_share_link && shares_host(one, other))
 }
 
 /// Whether a fault of the mesh lies on the paths of most attempts that went wrong.
@@ -236,9 +305,9 @@ fn explains(fault: &Finding, impairment: Impairment, cause: &Cause, snapshot: &S
         (_, Impairment::SlowAnswer) if cause.facts.has_round_trip => {
             fault.layer() == Some(Layer::Slow)
         }
-        (Some(Layer::Failing | Layer::Lossy), Impairment::Loss) => true,
-        (Some(Layer::Slow), Impairment::SlowPath | Impairment::SlowAnswer) => true,
-        _ => fault.kind == Kind::ObserverUnreliable && impairment != Impairment::Loss,
+        (Some(Layer::Failing | Layer::Lossy), _) if may_be_loss(cause) => true,
+        (Some(Layer::Slow), _) if impairment.is_delay() => true,
+        _ => fault.kind == Kind::ObserverUnreliable && impairment.is_delay(),
     };
     let sides = match &fault.culprit {
         _ if !is_alike => return false,
@@ -274,7 +343,7 @@ fn finding(
     // The first check describes all. It must suffer for certain, and should show for which hosts.
     together.sort_by_key(|cause| (cause.hold.is_some(), cause.lead < MODEL.lead));
     let first = together.first()?;
-    let is_open = tracker.is_open(&key);
+    let is_open = tracker.is_open(&key) || tracker.is_resumed(&key);
     let since = together.iter().map(|cause| cause.since).min()?;
     let facts =
         ImpairedChecks { impairment, all: together.iter().map(|of| of.facts.clone()).collect() };

@@ -4,7 +4,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use canary_core::{CheckKind, CheckNote, CheckedBy, Record, Row, ServiceCheck, Snapshot, Time};
+use canary_core::{
+    CheckKind, CheckNote, CheckedBy, Record, Row, ServiceCheck, Snapshot, Time, check_path,
+};
 
 use super::CheckResults;
 use crate::model::expiry;
@@ -64,7 +66,11 @@ impl LastingProblems {
                 let since = before.unmeasured_since.remove(check).unwrap_or(now);
                 self.unmeasured_since.insert(check.clone(), since);
                 let reason = by.others.iter().find_map(|host| note(host, check, snapshot)?.reason);
-                let limit = if reason.is_some() { UNMEASURABLE_MAX } else { UNMEASURED_MAX };
+                let limit = if reason.is_some() {
+                    UNMEASURABLE_MAX
+                } else {
+                    UNMEASURED_MAX * check_path::stretch(check)
+                };
                 if now.since(since) >= limit {
                     self.unmeasured.entry(reason).or_default().push(check.clone());
                 }

@@ -5,20 +5,21 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use canary_core::check_path::{self, CheckPath, PathAttempt, Timed};
-use canary_core::reach::Limits;
-use canary_core::{Instance, LatencyCode, NodeName, Record, ServiceCheck, Time};
+use canary_core::check_path::{self, CheckPath};
+use canary_core::{LatencyCode, NodeName, Record, ServiceCheck, Time};
 
+use super::evidence::Standard;
 use super::failing::common_label;
 use super::search::{HostResult, HostSearch, Prior};
 use crate::model::MODEL;
 use crate::model::harm::{self, Harm, Tolerance};
 use crate::model::limits::{CHECKS_MISSING_MAX, EXCESS_LASTS_MIN};
 use crate::types::facts::Hold;
-use crate::types::facts::service_check::{Delay, ImpairedCheck, Impairment, RecentResults, Scope};
+use crate::types::facts::service_check::{
+    Delay, ImpairedCheck, PathSigns, RecentResults, RequestError, Scope,
+};
+use crate::types::incident::Impairment;
 
-pub(super) const IMPAIRMENTS: [Impairment; 3] =
-    [Impairment::Loss, Impairment::SlowPath, Impairment::SlowAnswer];
 /// A round trip can lose the request or the answer.
 const PACKETS: i32 = 2;
 /// A check has failed after two measurements, each of which sends its first packet three times.
@@ -26,30 +27,51 @@ const TRIES_OF_FAILURE: i32 = 6;
 /// A host measures a service seldom, so one break of a second spoils a large share of its attempts.
 /// A cause must show at so many times that are further apart than a measurement takes.
 const SIGNS_MIN: usize = 4;
+/// A young baseline needs so many slow round trips. If every other one goes to a far server, one path
+/// in a thousand begins like that.
+const YOUNG_SIGNS_MIN: usize = 10;
+/// Errors do not raise the rate of a check, which could cause more. So they count for so many windows,
+/// in which a single host makes enough requests.
+const ERRORS_STRETCH: u32 = 4;
+/// The share of the requests that a working service fails.
+const ERRORS_BY_CHANCE: f64 = 0.005;
+/// The share that is a warning. A service that fails a tenth rarely shows less.
+const ERRORS_HARMFUL: f64 = 0.06;
+/// With more errors than this, they are outages that come and go.
+const ERRORS_MAX: f64 = 0.3;
 
 /// The recent attempts of all hosts for a check that has had a flaw.
 #[derive(Debug)]
 pub(super) struct Paths {
     pub(super) check: ServiceCheck,
-    limits: Limits,
+    standard: Standard,
     sources: BTreeMap<NodeName, Source>,
     searches: BTreeMap<Impairment, HostSearch>,
     has_round_trip: bool,
+    /// When the incident of a failure last stood for its errors.
+    failed_at: Time,
 }
 
 /// The latest path of one host.
 #[derive(Debug)]
 struct Source {
-    instance: Instance,
+    host: Arc<Record>,
     count: u8,
     usual: Option<Duration>,
+    /// Its second usual round trip.
+    second: Option<LatencyCode>,
+    is_young: bool,
+    signs: PathSigns,
 }
 
 /// The best cause of one impairment of one check.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Cause {
+    pub(super) impairment: Impairment,
     pub(super) facts: ImpairedCheck,
     pub(super) since: Time,
+    /// The latest good result of its hosts before that.
+    pub(super) worked_at: Option<Time>,
     pub(super) last_sign: Time,
     pub(super) nats: f64,
     /// By how many nats it is better than one of other hosts.
@@ -67,78 +89,94 @@ impl Paths {
     pub(super) fn new(check: &ServiceCheck) -> Option<Self> {
         Some(Self {
             check: check.clone(),
-            limits: check_path::limits(check)?,
+            standard: Standard::of(check)?,
             sources: BTreeMap::new(),
             searches: BTreeMap::new(),
             has_round_trip: false,
+            failed_at: Time::ZERO,
         })
     }
 
     /// Whether an attempt of a path went wrong.
     pub(super) fn finds_flaw(&self, host: &Arc<Record>, path: &CheckPath) -> bool {
         path.attempts.iter().any(|attempt| {
-            let mut results = IMPAIRMENTS.iter().filter_map(|of| self.result(*of, host, attempt));
+            let mut results =
+                Impairment::ALL.iter().filter_map(|of| self.standard.result(*of, host, attempt));
             results.any(|result| result.is_bad())
         })
     }
 
     /// Adds the new attempts of a host that began `after` a time.
     pub(super) fn add(&mut self, host: &Arc<Record>, path: &CheckPath, after: Time) {
-        let usual = path.usual.map(LatencyCode::decode);
-        let source = Source { instance: host.instance, count: path.count, usual };
-        let before = self.sources.insert(host.name.clone(), source);
-        let read = before.filter(|before| before.instance == host.instance).map(|of| of.count);
-        for attempt in path.since(read).iter().filter(|attempt| attempt.at > after) {
+        let before = self.sources.remove(&host.name).filter(|of| of.host.instance == host.instance);
+        let attempts = path.since(before.as_ref().map(|before| before.count));
+        let signs = latest_signs(path, before.map(|before| before.signs).unwrap_or_default());
+        for attempt in attempts.iter().filter(|attempt| attempt.at > after) {
             self.has_round_trip |= attempt.round_trip.is_some();
-            for impairment in IMPAIRMENTS {
-                let Some(result) = self.result(impairment, host, attempt) else { continue };
-                let search = self.searches.entry(impairment).or_default();
-                search.add_host(host, attempt.at);
-                search.add(result);
+            let mut attempt = *attempt;
+            if let Some(timed) = attempt.round_trip.as_mut().filter(|_| path.is_young) {
+                timed.exceeded = timed.exceeded.filter(|_| !self.is_usual_nearby(host, timed.took));
             }
+            for impairment in Impairment::ALL {
+                if self.can_judge(impairment, path)
+                    && let Some(result) = self.standard.result(impairment, host, &attempt)
+                {
+                    let search = self.search(impairment);
+                    search.add_host(host, attempt.at);
+                    search.add(result);
+                }
+            }
+        }
+        let source = Source {
+            host: Arc::clone(host),
+            count: path.count,
+            usual: path.usual.map(LatencyCode::decode),
+            second: path.baselines.round_trip.second,
+            is_young: path.is_young,
+            signs,
+        };
+        self.sources.insert(host.name.clone(), source);
+    }
+
+    /// Whether a path would show an impairment. Otherwise its attempts would look like a repair.
+    fn can_judge(&self, impairment: Impairment, path: &CheckPath) -> bool {
+        match impairment {
+            Impairment::Loss => true,
+            // Released bots count no requests.
+            Impairment::Errors | Impairment::DeadAddress => path.requests > 0,
+            _ => path.usual.is_some() || self.standard.has_limit(impairment),
         }
     }
 
-    /// An attempt as evidence about one impairment. `None` if it shows nothing about that.
-    fn result(
-        &self,
-        impairment: Impairment,
-        host: &Arc<Record>,
-        attempt: &PathAttempt,
-    ) -> Option<HostResult> {
-        if attempt.failure.is_some() {
-            return None;
-        }
-        let good = HostResult::new(host, attempt.at, false);
-        let round_trips = check_path::round_trips(&self.check);
-        let slow = match (impairment, self.limits.rtt) {
-            (Impairment::Loss, _) => {
-                let bad = attempt.lost.min(round_trips).into();
-                return Some(HostResult { bad, all: round_trips.into(), ..good });
-            }
-            (Impairment::SlowPath, Some(limit)) => {
-                let took = total(attempt, round_trips)?;
-                (took > limit).then_some(Delay { took, usual: limit })
-            }
-            (Impairment::SlowPath, None) => delay(attempt.round_trip?),
-            (Impairment::SlowAnswer, Some(_)) => return None,
-            (Impairment::SlowAnswer, None) => delay(attempt.answer?)
-                .filter(|delay| harm::answer_slowness(delay.took, delay.usual) >= 1.0),
-        };
-        Some(HostResult { bad: slow.is_some().into(), slow, ..good })
+    fn search(&mut self, impairment: Impairment) -> &mut HostSearch {
+        let stretch = if impairment == Impairment::Errors { ERRORS_STRETCH } else { 1 };
+        self.searches
+            .entry(impairment)
+            .or_insert_with(|| HostSearch::new(stretch * check_path::stretch(&self.check)))
+    }
+
+    /// Whether a host of the same zone knows a round trip as its second usual one.
+    fn is_usual_nearby(&self, host: &Record, round_trip: LatencyCode) -> bool {
+        let zone = host.labels.value("zone");
+        let near = self.sources.values().filter(|other| other.host.labels.value("zone") == zone);
+        let mut seconds = near.filter_map(|other| other.second);
+        seconds.any(|second| check_path::times_like(second).contains(&round_trip))
     }
 
     /// Tests the causes again. Returns whether any flaw is left.
     pub(super) fn update(&mut self, now: Time) -> bool {
-        let limit = self.limits.loss();
+        let limit = self.standard.limits.loss();
         for (impairment, search) in &mut self.searches {
             search.forget_old(now);
             let chance = match (impairment, limit) {
                 (Impairment::Loss, Some(limit)) => stalled_share(limit).max(MODEL.lossy_min),
+                (Impairment::Errors, _) => ERRORS_BY_CHANCE,
                 _ => MODEL.healthy_min,
             };
             if has_signs(search) {
-                search.update(suspects(search), Prior::Neither, chance, now);
+                let prior =
+                    if *impairment == Impairment::Errors { Prior::Service } else { Prior::Neither };
+                search.update(suspects(search), prior, chance, now);
             }
             if search.has_ended() {
                 search.clear();
@@ -155,17 +193,38 @@ impl Paths {
         self.searches.values().any(|search| has_signs(search) && !search.fit.is_over())
     }
 
-    /// Whether this host suffers from a loss that makes more results fail than chance does. Only recent
-    /// attempts count, because none is answered in an outage.
-    pub(super) fn explains_timeouts(&self, host: &NodeName, now: Time) -> bool {
+    /// Whether this host has lately lost packets.
+    pub(super) fn has_loss(&self, host: &NodeName) -> bool {
+        let search = self.searches.get(&Impairment::Loss);
+        search.is_some_and(|search| search.fit.nats >= MODEL.opens && search.blames(host))
+    }
+
+    /// Whether the loss makes more results fail than chance does. Only recent attempts count, because
+    /// none is answered in an outage.
+    pub(super) fn has_heavy_loss(&self, now: Time) -> bool {
         let Some(search) = self.searches.get(&Impairment::Loss) else { return false };
-        let recent = search.blamed_results().filter(|one| now.since(one.at) <= CHECKS_MISSING_MAX);
-        let lost: f64 = recent.clone().map(|result| result.bad).sum();
-        let all: f64 = recent.map(|result| result.all).sum();
-        let failing = (lost / all.max(1.0)).powi(TRIES_OF_FAILURE);
-        search.fit.nats >= MODEL.opens
-            && search.blames(host)
-            && failing >= MODEL.fails_by_chance_min
+        // The loss may just have grown.
+        let recent = [CHECKS_MISSING_MAX, CHECKS_MISSING_MAX / 2]
+            .map(|time| results_since(search, now.back(time)));
+        let shares = recent.map(|results| results.failed / results.all.max(1.0));
+        shares[0].max(shares[1]).powi(TRIES_OF_FAILURE) >= MODEL.fails_by_chance_min
+    }
+
+    /// Whether so many requests fail that several in a row do by chance.
+    pub(super) fn explains_failures(&self, now: Time) -> bool {
+        let Some(search) = self.searches.get(&Impairment::Errors) else { return false };
+        let recent = now.back(search.window() / ERRORS_STRETCH);
+        let RecentResults { failed, all } = results_since(search, recent);
+        let has_single = search.blamed_results().any(|one| one.at >= recent && one.bad == 1.0);
+        has_single && failed < ERRORS_MAX * all
+    }
+
+    /// Notes that the check has the incident of a failure. Its errors count again if they outlast that.
+    pub(super) fn note_failure(&mut self, impairment: Impairment, now: Time) {
+        match impairment {
+            Impairment::Errors => self.failed_at = now,
+            _ => self.clear(impairment),
+        }
     }
 
     /// Forgets the attempts, because another fault explains them.
@@ -196,17 +255,21 @@ impl Paths {
             measured: blamed.len() + spared.len(),
             scope: scope(&blamed, &spared),
             is_of_site: false,
-            results: RecentResults { failed: fit.bad, all: fit.all },
-            delay: delays.get(delays.len() / 2).copied(),
-            has_limit: match impairment {
-                Impairment::Loss => self.limits.loss().is_some(),
-                _ => self.limits.rtt.is_some(),
+            results: match impairment {
+                Impairment::Errors => results_since(search, since),
+                _ => RecentResults { failed: fit.bad, all: fit.all },
             },
+            delay: delays.get(delays.len() / 2).copied(),
+            has_limit: self.standard.has_limit(impairment),
+            signs: self.sources.get(&bad.last()?.host.name)?.signs,
             has_round_trip: self.has_round_trip,
         };
+        let good = search.blamed_results().filter(|result| !result.is_bad() && result.at < since);
         let mut cause = Cause {
+            impairment,
             facts,
             since,
+            worked_at: good.map(|result| result.at).max(),
             last_sign,
             nats: fit.nats,
             lead: search.lead,
@@ -215,14 +278,35 @@ impl Paths {
             has_faded: false,
         };
         self.weigh(impairment, search, &delays, &mut cause);
-        let steps = bad.chunk_by(|one, next| next.at.since(one.at) < MODEL.step / 2).count();
-        let is_spread = steps >= SIGNS_MIN || bad.len() >= SIGNS_MIN * cause.facts.measured;
+        let is_spread = self.is_spread(impairment, &bad, &cause.facts);
         if fit.nats < MODEL.opens || !is_spread || last_sign.since(since) < CHECKS_MISSING_MAX {
             cause.hold = Some(Hold::MayBeChance);
-        } else if !fit.goes_on() {
+        } else if !fit.goes_on() || last_sign < self.failed_at {
             cause.hold = Some(Hold::MayBeOver);
         }
         Some(cause)
+    }
+
+    /// Whether bad results are too many, and too far apart, for one or two short events.
+    fn is_spread(
+        &self,
+        impairment: Impairment,
+        bad: &[&HostResult],
+        facts: &ImpairedCheck,
+    ) -> bool {
+        if impairment == Impairment::Errors {
+            // Within one step, all hosts meet the same short outage.
+            let step = self.searches[&impairment].length_of(1);
+            let mut times: Vec<_> = bad.iter().map(|result| result.at).collect();
+            times.dedup_by(|next, first| next.since(*first) < step);
+            return times.len() >= SIGNS_MIN;
+        }
+        let is_young =
+            facts.hosts.iter().filter_map(|host| self.sources.get(host)).all(|of| of.is_young);
+        let needs_more = is_young && impairment == Impairment::SlowPath && !facts.has_limit;
+        let steps = bad.chunk_by(|one, next| next.at.since(one.at) < MODEL.step / 2).count();
+        (steps >= SIGNS_MIN || bad.len() >= SIGNS_MIN * facts.measured)
+            && (!needs_more || bad.len() >= YOUNG_SIGNS_MIN)
     }
 
     /// Adds to a cause whether applications feel it.
@@ -234,20 +318,25 @@ impl Paths {
         cause: &mut Cause,
     ) {
         let fit = &search.fit;
-        // A service or a device that is slow now and then still works.
-        let share = if impairment == Impairment::Loss { 1.0 } else { fit.bad / fit.all };
-        if share < MODEL.most {
+        let share = cause.facts.results.failed / cause.facts.results.all;
+        let share_min = match impairment {
+            Impairment::Loss => 0.0,
+            Impairment::Errors | Impairment::DeadAddress => ERRORS_HARMFUL,
+            // A service or a device that is slow now and then still works.
+            Impairment::SlowPath | Impairment::SlowAnswer | Impairment::SlowLookUp => MODEL.most,
+        };
+        if share < share_min {
             cause.hold = Some(Hold::TooMild);
-            cause.has_faded = share < MODEL.most / 2.0;
+            cause.has_faded = share < share_min / 2.0;
             return;
         }
         let has_limit = cause.facts.has_limit;
-        if has_limit || impairment == Impairment::SlowAnswer {
+        if has_limit || !matches!(impairment, Impairment::Loss | Impairment::SlowPath) {
             let lasts_min = match cause.facts.delay.filter(|_| !has_limit) {
                 Some(Delay { took, usual }) => harm::answer_lasting(took, usual),
                 None => EXCESS_LASTS_MIN,
             };
-            let lasted = MODEL.step * fit.latest_episode().len() as u32;
+            let lasted = search.length_of(fit.latest_episode().len());
             cause.hold = (lasted < lasts_min).then_some(Hold::NotLasting);
             return;
         }
@@ -263,6 +352,20 @@ impl Paths {
         let tolerance = Tolerance::new(blamed.filter_map(|(_, source)| source.usual));
         cause.hold = Hold::for_harm(&harm, tolerance);
         cause.has_faded = harm.has_faded(tolerance);
+    }
+}
+
+/// The signs of a path. Those that its attempts lack stay as they were `before`.
+fn latest_signs(path: &CheckPath, before: PathSigns) -> PathSigns {
+    let error = path.attempts.iter().rev().find_map(|attempt| {
+        let is_accepted = attempt.is_accepted;
+        Some(RequestError { failure: attempt.failure?, status: path.error_status, is_accepted })
+    });
+    PathSigns {
+        error: error.or(before.error),
+        dead_address: path.dead_address.or(before.dead_address),
+        new_address: path.new_address(),
+        may_hide_loss: path.attempts.iter().any(|attempt| attempt.may_hide_loss),
     }
 }
 
@@ -293,16 +396,13 @@ fn scope(blamed: &[&Record], spared: &[&Record]) -> Scope {
     common_label(&blamed, &spared).map_or(Scope::Way, Scope::Label)
 }
 
-fn delay(timed: Timed) -> Option<Delay> {
-    Some(Delay { took: timed.took.decode(), usual: timed.exceeded?.decode() })
-}
-
-/// The time until the answer. `None` if the attempt waited for a lost packet.
-fn total(attempt: &PathAttempt, round_trips: u8) -> Option<Duration> {
-    let of_network = attempt.round_trip.map(|timed| timed.took.decode() * round_trips.into());
-    let of_server = attempt.answer.map(|timed| timed.took.decode());
-    let parts = of_network.into_iter().chain(of_server);
-    parts.reduce(|one, other| one + other).filter(|_| attempt.lost == 0)
+/// The share of bad results since a time, also those between the episodes of a cause.
+fn results_since(search: &HostSearch, since: Time) -> RecentResults {
+    let results = search.blamed_results().filter(|result| result.at >= since);
+    RecentResults {
+        failed: results.clone().map(|one| one.bad).sum(),
+        all: results.map(|one| one.all).sum(),
+    }
 }
 
 /// The share of the round trips that suffer from this share of lost packets.

@@ -8,6 +8,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::Arc;
+use std::time::Duration;
 
 use canary_core::{NodeName, Record, Time};
 
@@ -99,6 +100,8 @@ struct RatedHosts {
 /// The recent results of all hosts for one check, and their best cause.
 #[derive(Debug, Default)]
 pub(super) struct HostSearch {
+    /// Its window and its steps are so many times as long as those of pairs. At least 1.
+    stretch: u32,
     hosts: BTreeMap<NodeName, KnownHost>,
     /// The oldest comes first.
     results: Vec<HostResult>,
@@ -114,6 +117,20 @@ pub(super) struct HostSearch {
 }
 
 impl HostSearch {
+    pub(super) fn new(stretch: u32) -> Self {
+        Self { stretch, ..Self::default() }
+    }
+
+    /// How far back results count.
+    pub(super) fn window(&self) -> Duration {
+        MODEL.window * self.stretch
+    }
+
+    /// The length of so many steps of its fit.
+    pub(super) fn length_of(&self, steps: usize) -> Duration {
+        MODEL.step * self.stretch * steps as u32
+    }
+
     /// Notes that a host measures the check, even if its result does not count.
     pub(super) fn add_host(&mut self, record: &Arc<Record>, measured: Time) {
         self.hosts.insert(record.name.clone(), KnownHost { record: Arc::clone(record), measured });
@@ -125,9 +142,10 @@ impl HostSearch {
 
     /// Sorts the results, and forgets those outside the window.
     pub(super) fn forget_old(&mut self, now: Time) {
-        self.hosts.retain(|_, host| now.since(host.measured) < MODEL.window);
+        let window = self.window();
+        self.hosts.retain(|_, host| now.since(host.measured) < window);
         self.results.sort_by_key(|result| result.at);
-        let old = self.results.partition_point(|result| now.since(result.at) >= MODEL.window);
+        let old = self.results.partition_point(|result| now.since(result.at) >= window);
         let excess = self.results.len().saturating_sub(CHECK_RESULTS_MAX);
         self.results.drain(..old.max(excess));
     }
@@ -152,7 +170,7 @@ impl HostSearch {
 
     /// Forgets the results, because another fault explains them.
     pub(super) fn clear(&mut self) {
-        *self = Self { hosts: std::mem::take(&mut self.hosts), ..Self::default() };
+        *self = Self { hosts: std::mem::take(&mut self.hosts), ..Self::new(self.stretch) };
     }
 
     /// Whether a fault is over. Its evidence must not choose the culprit of the next one.
@@ -187,7 +205,7 @@ impl HostSearch {
 
     /// The first bad result of the blamed hosts since the step in which their cause began.
     pub(super) fn first_bad(&self, now: Time) -> Option<Time> {
-        let start = now.back(MODEL.window - MODEL.step * self.fit.steps().start as u32);
+        let start = now.back(self.window() - self.length_of(self.fit.steps().start));
         Some(self.blamed_results().find(|one| one.is_bad() && one.at >= start)?.at)
     }
 
@@ -326,9 +344,17 @@ impl HostSearch {
     /// Tests the selected results in a range.
     fn test(&self, selected: &[bool], range: Range<usize>, now: Time) -> Fit {
         let results = range.filter(|index| selected[*index]).map(|index| &self.results[index]);
-        let attempts =
-            results.map(|result| TimedCount { at: result.at, bad: result.bad, all: result.all });
-        Fit::from_counts(attempts, self.chance, CHECKS_MISSING_MAX, now)
+        let attempts = results.map(|result| TimedCount {
+            at: self.shrink(result.at),
+            bad: result.bad,
+            all: result.all,
+        });
+        Fit::from_counts(attempts, self.chance, CHECKS_MISSING_MAX, self.shrink(now))
+    }
+
+    /// A time on the clock of the test, which runs more slowly.
+    fn shrink(&self, time: Time) -> Time {
+        Time::ZERO + time.since(Time::ZERO) / self.stretch
     }
 }
 

@@ -1,8 +1,11 @@
 //! Facts about services outside the mesh.
 
+use std::net::IpAddr;
 use std::time::Duration;
 
 use canary_core::{Failure, NodeName, ServiceCheck, Wall};
+
+use crate::types::incident::Impairment;
 
 /// A problem of services outside the mesh.
 #[derive(Clone, Debug)]
@@ -45,17 +48,6 @@ pub(crate) struct FailingChecks {
     pub(crate) results: usize,
 }
 
-/// A way in which a service that works can be bad.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Impairment {
-    /// Packets on its path are lost.
-    Loss,
-    /// The round trip of its path is longer than usual.
-    SlowPath,
-    /// The server takes longer than usual.
-    SlowAnswer,
-}
-
 /// Checks that are impaired by one cause.
 #[derive(Clone, Debug)]
 pub(crate) struct ImpairedChecks {
@@ -75,7 +67,7 @@ pub(crate) struct ImpairedCheck {
     pub(crate) scope: Scope,
     /// See [`FailingChecks::is_of_site`].
     pub(crate) is_of_site: bool,
-    /// The round trips that lost a packet, or the measurements that were slow.
+    /// The round trips that lost a packet, or the measurements that went wrong.
     pub(crate) results: RecentResults,
     /// The median of the slow ones.
     pub(crate) delay: Option<Delay>,
@@ -83,6 +75,28 @@ pub(crate) struct ImpairedCheck {
     pub(crate) has_limit: bool,
     /// Whether its measurements show the time of the network apart from that of the server.
     pub(crate) has_round_trip: bool,
+    pub(crate) signs: PathSigns,
+}
+
+/// The latest signs of a cause on the path of one host.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct PathSigns {
+    pub(crate) error: Option<RequestError>,
+    pub(crate) dead_address: Option<IpAddr>,
+    /// The address in use, if the name has got it lately.
+    pub(crate) new_address: Option<IpAddr>,
+    /// Whether a slow answer may have waited for large packets.
+    pub(crate) may_hide_loss: bool,
+}
+
+/// How a request has failed.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct RequestError {
+    pub(crate) failure: Failure,
+    /// The HTTP status.
+    pub(crate) status: Option<u16>,
+    /// Whether its connection was accepted.
+    pub(crate) is_accepted: bool,
 }
 
 /// A time that was too long.
@@ -102,9 +116,9 @@ pub(crate) struct CheckFailure {
     /// How many hosts have measured it since it began to fail.
     pub(crate) measured: usize,
     /// The most frequent failure.
-    pub(crate) failure: Failure,
-    /// The HTTP status.
-    pub(crate) status: Option<u16>,
+    pub(crate) error: RequestError,
+    /// See [`PathSigns`].
+    pub(crate) new_address: Option<IpAddr>,
     /// Why it fails, if the kind of failure does not show that.
     pub(crate) reason: Option<String>,
 }

@@ -9,8 +9,7 @@ use canary_core::reach::RuleId;
 use canary_core::{NodeName, Release, ServiceCheck, stable_hash};
 
 use crate::model::Layer;
-use crate::types::facts::service_check::Impairment;
-use crate::types::incident::{Culprit, Id, Kind, Subkind};
+use crate::types::incident::{Culprit, Id, Impairment, Kind, Subkind};
 
 /// Names a culprit and its problem. It stays the same when the kind of the incident changes.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -106,6 +105,9 @@ impl Key {
             Impairment::Loss => "lossy",
             Impairment::SlowPath => "slow",
             Impairment::SlowAnswer => "late",
+            Impairment::SlowLookUp => "slowly resolved",
+            Impairment::Errors => "unreliable",
+            Impairment::DeadAddress => "partly dead",
         };
         Self::new(format!("{impairment} checks {check}"))
     }

@@ -1,12 +1,13 @@
-//! The sentences about services that work, but lose packets or are slow.
+//! The sentences about services that work, but lose packets, are slow, or fail at times.
 
-use canary_core::CheckKind;
+use canary_core::{CheckKind, Failure};
 
-use super::{service, site_advice};
+use super::{error_text, service, site_advice};
 use crate::model::limits::CHECKS_LISTED;
 use crate::types::facts::service_check::{
-    Delay, ImpairedCheck, ImpairedChecks, Impairment, RecentResults, Scope,
+    Delay, ImpairedCheck, ImpairedChecks, RecentResults, Scope,
 };
+use crate::types::incident::Impairment;
 use crate::wording::phrase::{count, inflect, list, rounded_latency};
 use crate::wording::rates::loss_percent;
 use crate::wording::sentence::Draft;
@@ -19,12 +20,27 @@ pub(super) fn describe(ImpairedChecks { impairment, all }: &ImpairedChecks) -> D
         many => (format!("{many} services ({titles})"), format!("{many} services")),
     };
     let hosts = hosts(first);
-    let advice = advice(*impairment, first, all.len());
+    let mut advice = advice(*impairment, first, all.len());
+    if let Some(address) = first.signs.new_address {
+        advice = format!("{} has the new address {address}; {advice}", first.check.host());
+    }
+    let bad: f64 = all.iter().map(|one| one.results.failed).sum();
+    let share = bad / all.iter().map(|one| one.results.all).sum::<f64>();
     let mut draft = match first.delay {
+        None if *impairment == Impairment::Errors => {
+            let percent = loss_percent(share, 1.0);
+            let head =
+                format!("about {percent} % of the requests of {hosts} to {subject} have failed");
+            let mut draft = Draft::new(head, advice);
+            draft.detail.extend(first.signs.error.map(|error| error_text(&first.check, error)));
+            draft
+        }
+        None if *impairment == Impairment::DeadAddress => Draft::new(
+            format!("{} of {subject} has not worked for {hosts}", dead_address(first)),
+            advice,
+        ),
         None => {
-            let lost: f64 = all.iter().map(|one| one.results.failed).sum();
-            let round_trips: f64 = all.iter().map(|one| one.results.all).sum();
-            let share = format!("{} % of the packets", loss_percent(lost / round_trips, 2.0));
+            let share = format!("{} % of the packets", loss_percent(share, 2.0));
             let head = format!("about {share} between {hosts} and {subject} have been lost");
             let mut draft = Draft::new(head, advice);
             draft.loss = Some(format!("{share} between {hosts} and {title}"));
@@ -38,6 +54,8 @@ pub(super) fn describe(ImpairedChecks { impairment, all }: &ImpairedChecks) -> D
                 format!(
                     "the network between {hosts} and {subject} has been slow, {latency} for a round trip,"
                 )
+            } else if *impairment == Impairment::SlowLookUp {
+                format!("the look-up of {subject} has been slow for {hosts}, {latency},")
             } else {
                 format!("{subject} {has} been slow to answer {hosts}, {latency},")
             };
@@ -46,7 +64,8 @@ pub(super) fn describe(ImpairedChecks { impairment, all }: &ImpairedChecks) -> D
             draft
         }
     };
-    draft.evidence.extend(all.iter().take(CHECKS_LISTED).map(evidence));
+    draft.impairment = Some(*impairment);
+    draft.evidence.extend(all.iter().take(CHECKS_LISTED).map(|one| evidence(*impairment, one)));
     if all.len() > CHECKS_LISTED {
         draft.evidence.push(format!("{} alike", count(all.len() - CHECKS_LISTED, "more check")));
     }
@@ -56,6 +75,12 @@ pub(super) fn describe(ImpairedChecks { impairment, all }: &ImpairedChecks) -> D
 fn latency(Delay { took, usual }: Delay, has_limit: bool) -> String {
     let at_most = if has_limit { "at most " } else { "" };
     format!("about {} instead of {at_most}{}", rounded_latency(took), rounded_latency(usual))
+}
+
+fn dead_address(one: &ImpairedCheck) -> String {
+    one.signs
+        .dead_address
+        .map_or("an address".to_owned(), |address| format!("the address {address}"))
 }
 
 /// The hosts that suffer.
@@ -69,10 +94,14 @@ fn hosts(one: &ImpairedCheck) -> String {
 }
 
 /// Each line begins with its check, as readers of stored incidents expect.
-fn evidence(one: &ImpairedCheck) -> String {
+fn evidence(impairment: Impairment, one: &ImpairedCheck) -> String {
     let RecentResults { failed, all } = one.results;
     let flaw = match one.delay {
         Some(delay) => format!("measurements took {}", latency(delay, one.has_limit)),
+        None if impairment == Impairment::Errors => "requests failed".to_owned(),
+        None if impairment == Impairment::DeadAddress => {
+            format!("measurements gave up {}", dead_address(one))
+        }
         None => "round trips lost a packet".to_owned(),
     };
     let hosts = format!("{} of {} hosts", one.hosts.len(), one.measured);
@@ -85,6 +114,19 @@ fn advice(impairment: Impairment, first: &ImpairedCheck, checks: usize) -> Strin
     let is_of_path = impairment != Impairment::SlowAnswer;
     let advice = match impairment {
         _ if first.is_of_site => return site_advice(&first.hosts),
+        Impairment::SlowLookUp => "look at the name servers",
+        Impairment::DeadAddress => {
+            "another address works, but clients may wait or fail; look at that server and the path to it, or remove the address from the name"
+        }
+        Impairment::Errors if first.signs.error.is_some_and(|of| of.failure == Failure::Dns) => {
+            "look at the name servers"
+        }
+        Impairment::Errors if first.signs.error.is_some_and(|of| of.failure.is_answer()) => {
+            "look at the server, and at each backend behind it"
+        }
+        Impairment::SlowAnswer if first.has_round_trip && first.signs.may_hide_loss => {
+            "small packets pass in time; look at the server; a link that drops its large packets looks the same"
+        }
         Impairment::SlowAnswer if first.has_round_trip => {
             "the network to it is fine; look at the server, and at the services behind it"
         }
@@ -95,7 +137,7 @@ fn advice(impairment: Impairment, first: &ImpairedCheck, checks: usize) -> Strin
         Impairment::Loss => match kind {
             CheckKind::Ping => "look at the links to it, and at its limit for pings",
             CheckKind::Dns | CheckKind::NameServer => {
-                "look at the links to the name server, and at whether it drops questions"
+                "look at the links to the name server, and at whether it drops questions; a slow one that answers only the repeat looks the same"
             }
             _ if first.has_round_trip => {
                 "look at the links to it; a full accept queue of the server, or of a proxy in front of it, looks the same"

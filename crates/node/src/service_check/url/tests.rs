@@ -1,8 +1,9 @@
 //! Tests of checks of URLs, with servers and proxies on loopback.
 #![allow(clippy::unwrap_used)]
 
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 
+use canary_net::Stream;
 use canary_net::tls::{Material, Materials, Mode};
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair};
 use tokio::io::AsyncReadExt as _;
@@ -46,7 +47,7 @@ async fn measure(
     let any: Origin = "http://a.example".parse().unwrap();
     let proxy = Proxy::chosen(&any, |name| proxy.clone().filter(|_| name == "http_proxy")).unwrap();
     let url = url.parse().unwrap();
-    Request::of(&url).unwrap().measure(proxy, &Resolver::for_checks(), trust).await
+    Request::of(&url).unwrap().measure(proxy, &Resolver::for_checks(), trust).await.result
 }
 
 #[tokio::test]
@@ -227,4 +228,29 @@ async fn a_url_is_requested_through_the_proxy_or_directly_if_that_fails() {
     let report = measure(&format!("http://{server}/a"), Some(proxy.to_string()), &trust).await;
     assert_eq!(report.unwrap().status, Some(200));
     assert!(request.await.unwrap().starts_with(&format!("GET http://{server}/a HTTP/1.1\r\n")));
+}
+
+#[tokio::test]
+async fn a_request_records_the_phases_that_it_completes_and_the_one_that_fails() {
+    use Phase::{Answer, Connection, LookUp, Tls};
+    let root = issue("root", None, (-900, 900));
+    let secure = serve_tls(&[&issue("127.0.0.1", Some(&root), (-1, 90))]).await;
+    let (plain, _) = serve(OK).await;
+    let (_hanging, silent) = listen().await;
+    for (url, completed, failed) in [
+        (format!("https://{secure}"), &[Connection, Tls, Answer][..], None),
+        (format!("http://localhost:{}", plain.port()), &[LookUp, Connection, Answer], None),
+        (format!("http://{silent}#timeout=1s"), &[Connection], Some(Answer)),
+        (format!("https://{silent}#timeout=1s"), &[Connection], Some(Tls)),
+    ] {
+        let request = Request::of(&url.parse().unwrap()).unwrap();
+        let requested = request.measure(None, &Resolver::for_checks(), &trusting(&root)).await;
+        let phases = requested.details.measurement.phases;
+        let timed = Vec::from_iter(Phase::ALL.into_iter().filter(|of| phases.time(*of).is_some()));
+        assert_eq!(
+            (&timed[..], phases.failed.filter(|_| !requested.is_good())),
+            (completed, failed),
+            "{url}"
+        );
+    }
 }

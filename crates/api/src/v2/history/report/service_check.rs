@@ -1,11 +1,13 @@
 //! How good the paths from some nodes to a service were.
 
+use std::ops::Range;
 use std::time::Duration;
 
 use canary_core::{ServiceCheck, Wall, check_path};
+use canary_history::{History, Minute};
 
 use super::{ALL, Side, brief};
-use crate::json::{NetworkReport, ReportDirection};
+use crate::json::{NetworkReport, ReportDirection, ReportTime};
 use crate::v2::history::past::away;
 use crate::v2::history::questions::Reading;
 use crate::v2::history::service_check::{
@@ -13,7 +15,7 @@ use crate::v2::history::service_check::{
 };
 use crate::v2::views::time;
 
-const COUNTING: &str = "A service is down for a node from a measurement that fails until the next one that works, for any reason and also during a silence. \
+const COUNTING: &str = "A service is down for a node from a measurement that fails until the next regular one that works, for any reason and also during a silence. \
     Availability is the share of the measured seconds in which it was not down, for the nodes that were chosen to measure it. \
     The loss is that of round trips, because a check shows no direction.";
 
@@ -52,6 +54,8 @@ pub(super) async fn make(
             loss * 100.0
         );
     }
+    let mut samples = records.iter().flat_map(|history| history.network.samples.values());
+    let has_round_trip = samples.any(|sample| sample.latency.is_some());
     let incidents = incidents_about(reading, check, (from, to)).await;
     NetworkReport {
         source: hosts.name.clone(),
@@ -67,6 +71,9 @@ pub(super) async fn make(
         measured_ratio: 1.0 - lacking.div_duration_f64(period.end.since(period.start)),
         median_seconds: medians.get(medians.len() / 2).map(Duration::as_secs_f64),
         worst_seconds: findings.iter().filter_map(|of| of.worst).max().map(|of| of.as_secs_f64()),
+        look_up: time_of(records.iter().map(|history| &history.look_up), &period),
+        server: time_of(records.iter().map(|history| &history.server), &period)
+            .filter(|_| has_round_trip),
         directions: vec![ReportDirection {
             source: hosts.name.clone(),
             target: check.title().to_owned(),
@@ -82,4 +89,19 @@ pub(super) async fn make(
         note: Some(notes.trim().to_owned()).filter(|note| !note.is_empty()),
         ..NetworkReport::default()
     }
+}
+
+/// One time of the requests of all hosts.
+fn time_of<'a>(
+    records: impl Iterator<Item = &'a History> + Clone,
+    period: &Range<Wall>,
+) -> Option<ReportTime> {
+    let last = period.end.back(Duration::from_millis(1)).max(period.start);
+    let minutes = Minute::of(period.start)..=Minute::of(last);
+    let mut medians: Vec<_> = records.clone().filter_map(|of| of.median(&minutes)).collect();
+    medians.sort_unstable();
+    Some(ReportTime {
+        median_seconds: medians.get(medians.len() / 2)?.decode().as_secs_f64(),
+        worst_seconds: records.filter_map(|of| of.worst(&minutes)).max()?.decode().as_secs_f64(),
+    })
 }

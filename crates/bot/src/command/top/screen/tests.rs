@@ -169,10 +169,7 @@ fn a_key_shows_the_checks_as_columns_if_there_are_any() {
     let mut screen = Screen::new(loaded(false), false);
     press(&mut screen, &[KeyCode::Char('c')]);
     assert_drawn(&screen, "from \\ to");
-    screen.load(Loaded {
-        services: crate::render::service_check::tests::services(),
-        ..loaded(false)
-    });
+    screen.load(Loaded { services: service_check::tests::services(), ..loaded(false) });
     assert!(drawn(&screen).ends_with(HELP_WITH_CHECKS), "{}", drawn(&screen));
     press(&mut screen, &[KeyCode::Char('c')]);
     assert_drawn(&screen, "swan            open HTTP503");
