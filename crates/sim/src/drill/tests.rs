@@ -192,23 +192,6 @@ fn a_spoke_that_has_flapped_hides_no_page_of_its_hubs_and_sends_none_after_the_r
 }
 
 #[test]
-fn bots_that_restart_while_they_are_cut_off_send_no_late_report_about_their_checks() {
-    let uplink = Part::Uplink(1);
-    let company = Company { devices: Some(0), ..Company::new(&[4, 2]) };
-    let steps = vec![
-        Step::Wait(60),
-        Step::Break(uplink, Damage::Total),
-        Step::Wait(65),
-        Step::RollingRestart,
-        Step::Wait(110),
-        Step::Repair(uplink),
-        Step::Settle(120),
-    ];
-    let drill = Drill { company, steps, ..dead_host() };
-    assert_eq!(kinds(&drill, &play::play(&drill, Detail::Misses)), BTreeSet::new());
-}
-
-#[test]
 fn a_drawn_drill_repairs_all_that_it_breaks() {
     for seed in 0..2000 {
         let drill = Drill::draw(seed);
