@@ -300,18 +300,22 @@ fn have_one_cause(one: &Cause, other: &Cause) -> bool {
 
 /// Whether a fault of the mesh lies on the paths of most attempts that went wrong.
 fn explains(fault: &Finding, impairment: Impairment, cause: &Cause, snapshot: &Snapshot) -> bool {
+    // A firewall on the path may refuse connections, too.
+    let is_refusal = impairment == Impairment::Errors
+        && cause.facts.signs.error.is_some_and(|error| error.failure == Failure::Refused);
     let is_alike = match (fault.layer(), impairment) {
         _ if fault.holds.contains(&Hold::TooMild) => false,
         (_, Impairment::SlowAnswer) if cause.facts.has_round_trip => {
             fault.layer() == Some(Layer::Slow)
         }
-        (Some(Layer::Failing | Layer::Lossy), _) if may_be_loss(cause) => true,
+        (Some(Layer::Failing | Layer::Lossy), _) if may_be_loss(cause) || is_refusal => true,
         (Some(Layer::Slow), _) if impairment.is_delay() => true,
         _ => fault.kind == Kind::ObserverUnreliable && impairment.is_delay(),
     };
     let sides = match &fault.culprit {
         _ if !is_alike => return false,
         culprit if culprit.is_shared() => return true,
+        _ if impairment == Impairment::Errors && interrupts(fault, cause, snapshot) => return true,
         Culprit::Node(node) if serves(node, &cause.facts.check, snapshot) => return true,
         // The only path of a mesh stands for the links of both hosts.
         Culprit::Path { .. } => return snapshot.nodes().count() == 1,
@@ -322,6 +326,15 @@ fn explains(fault: &Finding, impairment: Impairment, cause: &Cause, snapshot: &S
         let on_side = cause.witnesses.iter().filter(|host| side.contains(&host.name)).count();
         on_side as f64 >= MODEL.most * cause.witnesses.len() as f64
     })
+}
+
+/// Whether an outage of the mesh may have caused some errors. Both sides of a cut can lose a service,
+/// and the sides of a short one are not known well.
+fn interrupts(fault: &Finding, cause: &Cause, snapshot: &Snapshot) -> bool {
+    let is_only_path = snapshot.nodes().count() == 1;
+    let is_one_host = matches!(fault.culprit, Culprit::Node(_));
+    let earliest = wall(cause.since, snapshot.now).back(TOGETHER);
+    is_only_path || !is_one_host && fault.since.is_some_and(|since| since >= earliest)
 }
 
 /// Whether a service has the address of a node.
