@@ -351,7 +351,7 @@ pub(crate) async fn node_targets(server: &Server) -> Result<Vec<(String, String)
     Ok(nodes(server, None).await?.0.into_iter().map(|node| (node.name, node.target)).collect())
 }
 
-/// What has lately gone wrong with a check that fails for no host.
+/// The recent flaws of a check that fails for no host.
 fn flaws(check: &Check) -> Vec<String> {
     let mut flaws = Vec::new();
     if let Some(loss) = check.loss_ratio.filter(|loss| *loss > 0.0) {

@@ -1,5 +1,5 @@
 //! Stores the baselines of the checks of this bot. Without them, its next run would learn a fault as
-//! what is usual.
+//! the usual state.
 
 use std::time::Duration;
 

@@ -40,7 +40,7 @@ pub enum Habit {
     Limited(Failure),
 }
 
-/// What happens to it.
+/// A change of the service, or of the path to it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Event {
     /// Nothing.
