@@ -214,7 +214,7 @@ impl ServiceChecks {
                 report.measurement =
                     Measurement { lost: report.measurement.lost, ..Measurement::default() };
             }
-            pause_from = own.pause_from(&report, ordered_at).map_or(now, |from| from.min(now));
+            pause_from = own.pause_from(&report, ordered_at, now);
             own.record(&report, ordered_at, now);
         }
         own.throttle.count(ordered_at);
@@ -488,18 +488,21 @@ impl OwnCheck {
         }
     }
 
-    /// When the next pause begins, if not at the end of this measurement. A good repeat does not shift
-    /// the schedule, and neither does the wait for late answers. A given interval includes the measurement.
-    fn pause_from(&self, report: &CheckReport, ordered_at: Time) -> Option<Time> {
+    /// When the next pause begins. A good repeat does not shift the schedule, and neither does the wait
+    /// for late answers. A given interval includes the measurement.
+    fn pause_from(&self, report: &CheckReport, ordered_at: Time, now: Time) -> Time {
         let Measurement { phases, lost, given_up, .. } = &report.measurement;
-        let answered_at = ordered_at + phases.total()?;
-        if self.failing.is_some_and(|failing| failing.count < CHECK_FAILURES_MIN) {
-            return Some(ordered_at.back(CHECK_REPEAT));
-        }
+        let repeated = self.failing.filter(|failing| failing.count < CHECK_FAILURES_MIN);
         if self.interval.is_some() {
-            return Some(ordered_at.back(POLL_ERROR));
+            let start = repeated.map_or(ordered_at, |failing| failing.since);
+            return if report.outcome.is_ok() { start } else { now }.back(POLL_ERROR);
         }
-        (!self.is_ping() && (*lost > 0 || !given_up.is_empty())).then_some(answered_at)
+        let Some(took) = phases.total() else { return now };
+        if repeated.is_some() {
+            return ordered_at.back(CHECK_REPEAT);
+        }
+        let has_waited = !self.is_ping() && (*lost > 0 || !given_up.is_empty());
+        if has_waited { now.min(ordered_at + took) } else { now }
     }
 
     /// Whether more measurements should show soon if a loss is more than chance.
