@@ -199,6 +199,18 @@ fn a_fault_of_the_mesh_explains_the_paths_that_cross_it() {
 }
 
 #[test]
+fn a_lossy_host_hides_no_loss_of_a_service() {
+    let mut mesh = Mesh::new(&[DB], Link::default());
+    mesh.impair(LOSS, |from, to| from != to && (from == 4 || to == 4));
+    mesh.pass(240);
+    mesh.impair(LOSS, |from, to| from != to && (from == 4 || to == 4 || from.max(to) == HOSTS));
+    mesh.pass(300);
+    let summaries: Vec<_> = mesh.summaries.values().collect();
+    let is_found = summaries.iter().any(|one| one.contains("between all hosts and db"));
+    assert!(is_found && summaries.len() == 2, "{summaries:#?}");
+}
+
+#[test]
 fn a_slow_server_and_a_lossy_path_differ_in_incidents_and_in_the_history() {
     let mut mesh = Mesh::new(&[SHOP], Link::default());
     let healthy = mesh.pass(120);
@@ -296,14 +308,16 @@ fn after_a_refusal_of_the_faster_rate_a_check_stays_below_five_connections_in_30
 }
 
 #[test]
-fn a_repeat_does_not_raise_the_availability() {
-    let mut mesh = Mesh::new(&[SHOP], Link::default());
-    mesh.server().errors = Some((0.25, Failure::Protocol));
-    let period = mesh.pass(1200);
-    mesh.pass(70);
-    let down: Duration = ALL.map(|host| mesh.past(host, period.clone()).failing).sum();
-    let share = down.as_secs_f64() / (1200 * HOSTS) as f64;
-    assert!((0.2..0.3).contains(&share), "{share}");
+fn a_repeat_does_not_change_the_availability() {
+    for check in [SHOP, "http://10.0.0.9/#every=2s"] {
+        let mut mesh = Mesh::new(&[check], Link::default());
+        mesh.server().errors = Some((0.25, Failure::Protocol));
+        let period = mesh.pass(1200);
+        mesh.pass(70);
+        let down: Duration = ALL.map(|host| mesh.past(host, period.clone()).failing).sum();
+        let share = down.as_secs_f64() / (1200 * HOSTS) as f64;
+        assert!((0.2..0.3).contains(&share), "{check}: {share}");
+    }
 }
 
 #[test]

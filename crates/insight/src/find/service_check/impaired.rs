@@ -114,7 +114,7 @@ impl ImpairedPaths {
                     .any(|of| of.impairment == impairment && of.checks.contains(check));
                 // A suspicion about the mesh must not end an incident.
                 let mut faults = inputs.faults.iter().filter(|of| !is_open || of.has_no_hold());
-                let fault = faults.find(|of| explains(of, impairment, &cause, snapshot));
+                let fault = faults.find(|of| explains(of, &cause, snapshot));
                 self.explained.extend(
                     fault.map(|of| Explained { check: check.clone(), fault: of.key.clone() }),
                 );
@@ -125,6 +125,9 @@ impl ImpairedPaths {
                 if fault.is_some() || worse.iter().any(|worse| follows_from(worse, &cause)) {
                     paths.clear(impairment);
                     continue;
+                }
+                for host in inputs.faults.iter().filter_map(|fault| unfit_host(fault, &cause)) {
+                    paths.forget_host(impairment, host);
                 }
                 let hosts = &cause.facts.hosts;
                 cause.facts.is_of_site =
@@ -298,12 +301,13 @@ fn have_one_cause(one: &Cause, other: &Cause) -> bool {
     apart <= TOGETHER && (is_one_server || may_share_link && shares_host(one, other))
 }
 
-/// Whether a fault of the mesh lies on the paths of most attempts that went wrong.
-fn explains(fault: &Finding, impairment: Impairment, cause: &Cause, snapshot: &Snapshot) -> bool {
+/// Whether a fault of the mesh has this effect on the paths that cross it.
+fn is_alike(fault: &Finding, cause: &Cause) -> bool {
+    let impairment = cause.impairment;
     // A firewall on the path may refuse connections, too.
     let is_refusal = impairment == Impairment::Errors
         && cause.facts.signs.error.is_some_and(|error| error.failure == Failure::Refused);
-    let is_alike = match (fault.layer(), impairment) {
+    match (fault.layer(), impairment) {
         _ if fault.holds.contains(&Hold::TooMild) => false,
         (_, Impairment::SlowAnswer) if cause.facts.has_round_trip => {
             fault.layer() == Some(Layer::Slow)
@@ -311,11 +315,23 @@ fn explains(fault: &Finding, impairment: Impairment, cause: &Cause, snapshot: &S
         (Some(Layer::Failing | Layer::Lossy), _) if may_be_loss(cause) || is_refusal => true,
         (Some(Layer::Slow), _) if impairment.is_delay() => true,
         _ => fault.kind == Kind::ObserverUnreliable && impairment.is_delay(),
-    };
+    }
+}
+
+/// The host whose attempts show its own fault, and nothing about the service.
+fn unfit_host<'a>(fault: &'a Finding, cause: &Cause) -> Option<&'a NodeName> {
+    let Culprit::Node(host) = &fault.culprit else { return None };
+    (fault.has_no_hold() && is_alike(fault, cause)).then_some(host)
+}
+
+/// Whether a fault of the mesh lies on the paths of most attempts that went wrong.
+fn explains(fault: &Finding, cause: &Cause, snapshot: &Snapshot) -> bool {
     let sides = match &fault.culprit {
-        _ if !is_alike => return false,
+        _ if !is_alike(fault, cause) => return false,
         culprit if culprit.is_shared() => return true,
-        _ if impairment == Impairment::Errors && interrupts(fault, cause, snapshot) => return true,
+        _ if cause.impairment == Impairment::Errors && interrupts(fault, cause, snapshot) => {
+            return true;
+        }
         Culprit::Node(node) if serves(node, &cause.facts.check, snapshot) => return true,
         // The only path of a mesh stands for the links of both hosts.
         Culprit::Path { .. } => return snapshot.nodes().count() == 1,
@@ -332,9 +348,12 @@ fn explains(fault: &Finding, impairment: Impairment, cause: &Cause, snapshot: &S
 /// and the sides of a short one are not known well.
 fn interrupts(fault: &Finding, cause: &Cause, snapshot: &Snapshot) -> bool {
     let is_only_path = snapshot.nodes().count() == 1;
-    let is_one_host = matches!(fault.culprit, Culprit::Node(_));
+    if is_only_path && fault.layer() == Some(Layer::Lossy) {
+        return true;
+    }
+    let may_be_cut = is_only_path || !matches!(fault.culprit, Culprit::Node(_));
     let earliest = wall(cause.since, snapshot.now).back(TOGETHER);
-    is_only_path || !is_one_host && fault.since.is_some_and(|since| since >= earliest)
+    may_be_cut && fault.since.is_some_and(|since| since >= earliest)
 }
 
 /// Whether a service has the address of a node.

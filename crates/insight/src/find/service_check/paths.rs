@@ -232,6 +232,11 @@ impl Paths {
         self.searches.entry(impairment).and_modify(HostSearch::clear);
     }
 
+    /// The same for the attempts of one host.
+    pub(super) fn forget_host(&mut self, impairment: Impairment, host: &NodeName) {
+        self.searches.entry(impairment).and_modify(|search| search.forget_host(host));
+    }
+
     /// `None` if chance explains the attempts, or their cause is over.
     pub(super) fn cause(&self, impairment: Impairment, now: Time) -> Option<Cause> {
         let search = self.searches.get(&impairment).filter(|search| has_signs(search))?;

@@ -173,6 +173,11 @@ impl HostSearch {
         *self = Self { hosts: std::mem::take(&mut self.hosts), ..Self::new(self.stretch) };
     }
 
+    /// The same for the results of one host.
+    pub(super) fn forget_host(&mut self, host: &NodeName) {
+        self.results.retain(|result| result.host.name != *host);
+    }
+
     /// Whether a fault is over. Its evidence must not choose the culprit of the next one.
     pub(super) fn has_ended(&self) -> bool {
         self.fit.nats >= MODEL.opens
