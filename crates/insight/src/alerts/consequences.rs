@@ -1,7 +1,7 @@
 //! The checks that only fail because of another critical fault. A message names them and does not
 //! cover them, so one that outlasts its cause is news. So is one that no message has named.
 
-use canary_core::CheckKind;
+use canary_core::{CheckKind, Status};
 
 use super::down::{Failure, Origin};
 use super::ledger::Ledger;
@@ -38,7 +38,11 @@ pub(super) fn is_reported(
 fn is_behind_named_link(ledger: &Ledger, round: &Round<'_>) -> bool {
     let mut losses = ledger.alerts().filter(|alert| alert.is_open && !alert.is_outage);
     let me = &round.snapshot.me.name;
-    losses.any(|of| of.severity == Some(Severity::Critical) && of.scope.cuts_off(me, &round.lost))
+    let mut dead = round.snapshot.nodes().filter(|node| node.status == Status::Dead);
+    let is_behind = dead.all(|node| !round.snapshot.dials(&node.record));
+    losses.any(|of| {
+        of.severity == Some(Severity::Critical) && of.scope.cuts_off(me, is_behind, &round.lost)
+    })
 }
 
 /// Whether an open alert has named the present outage of a check. Released bots do not list that.

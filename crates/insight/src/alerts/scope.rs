@@ -249,12 +249,13 @@ impl Scope {
     }
 
     /// Whether it is of the main network, a host is on one of its sides, and the other side is lost.
-    /// That side must be the larger one.
-    pub(super) fn cuts_off(&self, host: &NodeName, lost: &LostHosts) -> bool {
+    /// That side must be the larger one. A host that `is_behind` the living side has no pair across it.
+    pub(super) fn cuts_off(&self, host: &NodeName, is_behind: bool, lost: &LostHosts) -> bool {
         let Some(lost) = lost.of(None).filter(|_| self.network.is_none()) else { return false };
         let sides = [(&self.near, &self.far), (&self.far, &self.near)];
         sides.iter().any(|(own, other)| {
-            own.has(&hash(host.as_str()))
+            let is_living = !own.hashes.is_empty() && !own.overlaps(lost);
+            (own.has(&hash(host.as_str())) || is_behind && is_living)
                 && own.hashes.len() < other.hashes.len()
                 && other.is_within(lost)
         })

@@ -6,12 +6,12 @@ use std::time::Duration;
 
 use canary_insight::{Culprit, Id, IncidentState, Severity};
 
-use super::company::Company;
+use super::company::{Attachment, Company, Design, Receiver};
 use super::record::Record;
 use super::step::{Damage, Part, Step};
 use super::{Drill, Kind, Origin, draw, play};
 use crate::bots::Message;
-use crate::trial::Detail;
+use crate::trial::{Detail, Trial as _};
 use crate::world::HostId;
 
 /// The fault lasts from the second 60 to the second 200.
@@ -189,6 +189,28 @@ fn a_spoke_that_has_flapped_hides_no_page_of_its_hubs_and_sends_none_after_the_r
     let drill = Drill::draw(1_798_706_791);
     let found = kinds(&drill, &play::play(&drill, Detail::Misses));
     assert!(found.is_disjoint(&[Kind::Unnamed, Kind::PageAfterRepair].into()), "{found:?}");
+}
+
+#[test]
+fn a_tier_behind_a_lossy_link_that_dies_sends_no_page_about_its_checks() {
+    let uplink = Part::Uplink(0);
+    let company = Company {
+        design: Design::Tiers,
+        devices: Some(0),
+        receivers: vec![Receiver::chat(Attachment::OutOfBand)],
+        ..Company::new(&[5, 2, 2])
+    };
+    let steps = vec![
+        Step::Break(uplink, Damage::Loss(30)),
+        Step::Wait(80),
+        Step::Break(uplink, Damage::Total),
+        Step::Wait(70),
+        Step::Repair(uplink),
+    ];
+    let script = Drill { company, steps, ..dead_host() }.play(Detail::Misses).script;
+    let mut pages = script.iter().filter(|line| line.contains("#0") && line.contains("critical"));
+    assert!(pages.next().is_some(), "{script:#?}");
+    assert!(pages.all(|line| !line.contains(": A check fails")), "{script:#?}");
 }
 
 #[test]
