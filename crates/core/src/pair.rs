@@ -366,6 +366,8 @@ impl Pair {
             Attempt::Failed(kind) => Some(Flaw::Failed(kind)),
             Attempt::Ok(_) if packets.are_large() => None,
             Attempt::Ok(timing) if self.has_stalled(&timing) => Some(Flaw::Retransmitted),
+            // It may have waited for a tail loss probe, so its time is not that of the path.
+            Attempt::Ok(timing) if timing.has_retransmissions() => None,
             Attempt::Ok(timing) => {
                 let usual = self.usual.exceeded(timing.total())?;
                 Some(Flaw::Slow { total: LatencyCode::encode(timing.total()), usual })

@@ -49,11 +49,16 @@ impl Standard {
         }
         let mut result = HostResult::new(host, attempt.at, false);
         match (impairment, self.limits.rtt) {
+            // The packets that it has lost belong to the outage before it.
+            (Impairment::Loss | Impairment::Errors, _)
+                if attempt.failed_before >= OUTAGE_FAILURES =>
+            {
+                return None;
+            }
             (Impairment::Loss, _) => {
                 result.bad = attempt.lost.min(self.round_trips).into();
                 result.all = self.round_trips.into();
             }
-            (Impairment::Errors, _) if attempt.failed_before >= OUTAGE_FAILURES => return None,
             (Impairment::Errors, _) => {
                 result.bad = attempt.failed_before.into();
                 result.all += result.bad;
