@@ -128,6 +128,28 @@ fn a_lost_packet_of_a_trace_is_no_further_router() {
 }
 
 #[test]
+fn routers_that_share_an_address_are_a_loop_only_if_packets_expire() {
+    let _turn = beside_others();
+    let Some(lab) = Routers::build(false) else { return };
+    let bots = ["swan", "duck", "owl"].map(|host| lab.start(host));
+    settle(&bots);
+    let shared = lab.towards("r1", "duck").to_string();
+    let rules = format!(
+        "nft add table ip same; add chain ip same out {{ type filter hook postrouting priority 300; }}; \
+        add rule ip same out icmp type time-exceeded ip saddr set {shared}"
+    );
+    if !lab.run("r1", &rules) {
+        return skip("this needs nftables");
+    }
+    let trace = || route(&bots[0])["there"]["now"].clone();
+    eventually!(patience(secs(30)), || routers(&trace()) == [&*shared; 3], "{}", trace());
+    assert_eq!(trace()["end"], "reached");
+    let (owl, back) = (lab.address("owl"), lab.towards("r1", "r2"));
+    assert!(lab.run("r2", &format!("ip route replace {owl}/32 via {back}")));
+    eventually!(patience(secs(60)), || trace()["end"] == "loop", "{}", trace());
+}
+
+#[test]
 fn a_trace_names_the_router_behind_which_packets_end() {
     let _turn = beside_others();
     trace_faults(false);

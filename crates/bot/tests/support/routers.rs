@@ -161,7 +161,12 @@ impl Routers {
     pub fn rule(&self, router: &str, is_added: bool, rule: &str) -> bool {
         let program = if self.is_ipv6 { "ip6tables" } else { "iptables" };
         let act = if is_added { "-I" } else { "-D" };
-        inside(&self.namespace(router), &format!("{program} {act} {rule}"))
+        self.run(router, &format!("{program} {act} {rule}"))
+    }
+
+    /// Runs a command on a router. Returns whether it worked.
+    pub fn run(&self, router: &str, command: &str) -> bool {
+        inside(&self.namespace(router), command)
     }
 }
 

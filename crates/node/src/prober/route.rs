@@ -116,7 +116,7 @@ mod system {
 
     /// After this many routers in a row that did not answer, one last packet goes the whole way.
     const SILENT_MAX: usize = 3;
-    /// How often a router has to be in a route until the route is a loop. Some routers answer for
+    /// How often a router has to be in a route until a packet tests for a loop. Some routers answer for
     /// the next hop as well.
     const LOOP_VISITS: usize = 3;
     /// The usual number of hops of a packet.
@@ -154,6 +154,7 @@ mod system {
                 prober.finish(stream, peer, FINISH_TIMEOUT).await;
             }
         };
+        let mut has_way_out = false;
         let end = loop {
             let sent_at = Instant::now();
             let is_late = begun.elapsed() > time_for_hops;
@@ -191,9 +192,20 @@ mod system {
                     let rtt = sent_at.elapsed();
                     hops.push(router.map(|address| Hop { address, rtt }));
                     silent = 0;
-                    if is_loop(&hops, flow.target.ip()) {
-                        break TraceEnd::Loop;
+                    let has_time = begun.elapsed() + patience + FINISH_TIMEOUT < time_for_hops;
+                    if has_way_out || !has_time || !may_be_loop(&hops, target.ip()) {
+                        continue;
                     }
+                    // Other ports keep those of the trace free.
+                    match send(&mut Flow { source_port: 0, target }, peer.via, TTL, patience)
+                        .await?
+                    {
+                        Reply::Expired(_) => break TraceEnd::Loop,
+                        Reply::Silent => continue,
+                        Reply::Connected(stream) => finish(stream).await,
+                        Reply::End(_) => {}
+                    }
+                    has_way_out = true;
                 }
             }
         };
@@ -216,8 +228,8 @@ mod system {
         Ok(Trace { flow, is_of_failure: false, others_work: false, hops, end })
     }
 
-    /// Whether the last router was in the route too often.
-    fn is_loop(hops: &[Option<Hop>], target: IpAddr) -> bool {
+    /// Whether the last address was in the route often. Different routers may share one.
+    fn may_be_loop(hops: &[Option<Hop>], target: IpAddr) -> bool {
         let Some(Some(last)) = hops.last() else { return false };
         let visits = hops.iter().flatten().filter(|hop| hop.address == last.address);
         // If a gateway translates the address of the target, all routers behind it seem to have it.
@@ -353,7 +365,7 @@ mod system {
         use super::*;
 
         #[test]
-        fn a_router_that_returns_is_a_loop_unless_it_has_the_address_of_the_target() {
+        fn a_router_that_returns_may_be_a_loop_unless_it_has_the_address_of_the_target() {
             let address = |address: &str| address.parse::<IpAddr>().unwrap();
             let hop = |at: &&str| Some(Hop { address: address(at), rtt: Duration::ZERO });
             let table = [
@@ -363,7 +375,7 @@ mod system {
             ];
             for (hops, expected) in table {
                 let hops: Vec<_> = hops.iter().map(hop).collect();
-                assert_eq!(is_loop(&hops, address("10.9.9.9")), expected, "{hops:?}");
+                assert_eq!(may_be_loop(&hops, address("10.9.9.9")), expected, "{hops:?}");
             }
         }
 
