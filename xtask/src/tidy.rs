@@ -22,7 +22,10 @@ const ARROWS: &[(&str, &[&str])] = &[
         "canary-api",
         &["canary-core", "canary-history", "canary-insight", "canary-net", "canary-rpc"],
     ),
-    ("canary-sim", &["canary-core", "canary-old-bots", "canary-insight", "canary-history"]),
+    (
+        "canary-sim",
+        &["canary-api", "canary-core", "canary-old-bots", "canary-insight", "canary-history"],
+    ),
     (
         "canary-bot",
         &[

@@ -13,6 +13,7 @@ mod metrics;
 mod outbound;
 mod page;
 mod pair_matrix;
+pub mod past;
 mod permit;
 mod server;
 mod source;

@@ -10,6 +10,7 @@ mod refusals;
 mod reports;
 mod route;
 mod service_check;
+mod service_past;
 mod v1;
 mod v2;
 mod web;

@@ -16,13 +16,14 @@ pub(crate) mod live;
 mod matrix;
 mod mesh;
 mod nodes;
-pub(crate) mod notes;
+mod notes;
 #[cfg(test)]
 mod openapi;
 mod paging;
 mod pairs;
 mod pulse;
 mod reach;
+pub(crate) mod recorder;
 mod removal;
 mod response;
 mod route;

@@ -34,7 +34,7 @@ const EFFECTS: &[(&str, Effect)] = &[
     ("alerts-in-file", ends_the_alert_about_swan),
     ("alerts-in-row", ends_the_alert_about_swan),
     ("cluster", |effects| blames(effects, "node-7")),
-    ("flows", |effects| incidents(effects).any(|incident| incident.has_lossy_part)),
+    ("flows", |effects| incidents(effects).any(|incident| incident.lossy_part.is_some())),
     ("goodbye-for-restart", |effects| has_subkind(effects, Subkind::NodeNotBack)),
     ("paths-of-check", |effects| has_subkind(effects, Subkind::CheckFailed)),
     ("published-incident", |effects| incidents(effects).any(|incident| incident.network.is_some())),

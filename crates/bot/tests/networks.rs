@@ -110,6 +110,16 @@ fn a_lost_address_is_a_fault_of_its_network_even_after_a_restart() {
     }
     let (is_healthy, text) = bots[3].ask(&["status"]);
     assert!(!is_healthy && text.contains(summary), "{text}");
+    let question = ["history", "host-1", "host-3", "--from", "-5s"];
+    let (is_acquitted, text) = bots[0].ask(&question);
+    assert!(!is_acquitted && text.starts_with("It was the network"), "{text}");
+    assert!(text.contains("That is the network storage"), "{text}");
+    let (_, text) = bots[0].ask(&[&question[..], &["--network", "main"]].concat());
+    assert!(!text.contains("storage"), "{text}");
+    let past =
+        get_json(bots[3].api(), "/api/v2/history?source=host-1&target=host-3&from=-5s").unwrap();
+    assert_ne!(past["cause"], "not_network");
+    assert!(past["networks"][0]["answer"].as_str().unwrap().ends_with("ask host-1."), "{past}");
 
     bots[2].signal("TERM");
     assert!(bots[2].ended(LIMIT).is_some());

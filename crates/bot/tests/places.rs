@@ -1,7 +1,7 @@
 //! Incidents name the way, the link and the hop of a fault, with real routers in network namespaces.
 //!
 //! This needs root, iproute2 and iptables. Otherwise the test is skipped. `CANARY_TEST_RUNS=40` tests
-//! each fault so many times.
+//! each fault so many times, and `CANARY_TEST_FAULT` only those with this text in their names.
 
 #![cfg(target_os = "linux")]
 
@@ -24,8 +24,6 @@ struct Fault {
     cause: fn(&Zones, usize) -> Expected,
     /// The kind of its incident.
     kind: &'static str,
-    /// Further flags of the bots.
-    flags: &'static [&'static str],
 }
 
 /// The words of the right incident.
@@ -59,8 +57,6 @@ const FAULTS: &[Fault] = &[
     Fault {
         name: "one lossy link of four",
         kind: "group_lossy",
-        // A held connection that happens to take the link stalls, which is an incident of its own.
-        flags: &["--pulse", "off"],
         cause: |zones, run| {
             let link = run as u8 % LINKS;
             let drop = "-m statistic --mode random --probability 0.25 -j DROP";
@@ -68,13 +64,14 @@ const FAULTS: &[Fault] = &[
                 rule(router, &format!("PREROUTING -t raw -i l{link} {drop}"));
             }
             let never = (0..LINKS).filter(|other| *other != link).map(between).collect();
+            // Held connections that take the link stall, which must be no further incident.
+            let never = [never, vec!["stalled".to_owned()]].concat();
             Expected { says: vec![vec![between(link)]], never }
         },
     },
     Fault {
         name: "a lossy direction",
         kind: "group_lossy",
-        flags: &[],
         cause: |zones, run| {
             let (from, to) = if run % 2 == 0 { ("a", "b") } else { ("b", "a") };
             let source = zones.network(run % 2);
@@ -89,7 +86,6 @@ const FAULTS: &[Fault] = &[
     Fault {
         name: "lost first packets of one zone",
         kind: "group_lossy",
-        flags: &[],
         cause: |zones, _| {
             let source = zones.network(0);
             // A fifth would be close to the tolerated loss, where the time to an incident is chance.
@@ -104,7 +100,6 @@ const FAULTS: &[Fault] = &[
     Fault {
         name: "one broken link of four",
         kind: "group_lossy",
-        flags: &[],
         cause: |zones, run| {
             let link = run as u8 % LINKS;
             for router in &zones.routers()[..2] {
@@ -121,7 +116,6 @@ const FAULTS: &[Fault] = &[
     Fault {
         name: "a dead hop",
         kind: "partition",
-        flags: &[],
         cause: |zones, _| {
             rule(zones.routers()[1], "PREROUTING -t raw -j DROP");
             Expected {
@@ -133,13 +127,11 @@ const FAULTS: &[Fault] = &[
     Fault {
         name: "a rejecting firewall",
         kind: "partition",
-        flags: &[],
         cause: |zones, _| reject(zones, "FORWARD -j REJECT --reject-with icmp-admin-prohibited"),
     },
     Fault {
         name: "a firewall that refuses one direction",
         kind: "one_way",
-        flags: &[],
         cause: |zones, _| {
             let source = zones.network(0);
             reject(zones, &format!("FORWARD -s {source} -p tcp --syn -j REJECT"))
@@ -164,7 +156,7 @@ fn text(incident: &Value) -> String {
 
 /// Causes a fault in a new mesh. Returns how long it took until every bot named it, or what was wrong.
 fn run(zones: &Zones, fault: &Fault, number: usize) -> Result<Duration, String> {
-    let bots = zones.start(fault.flags);
+    let bots = zones.start(&[]);
     settle(&bots);
     let is_green = |bot: &Bot| bot.verdict()["green"] == true;
     wait_at_rest(patience(secs(60)), REST, || bots.iter().all(is_green));
@@ -205,6 +197,8 @@ fn incidents_name_the_direction_the_link_and_the_hop_of_a_fault() {
     let _turn = alone();
     let runs = std::env::var("CANARY_TEST_RUNS").map_or(2, |runs| runs.parse().unwrap());
     let waiting = (0..runs).flat_map(|number| FAULTS.iter().map(move |fault| (fault, number)));
+    let wanted = std::env::var("CANARY_TEST_FAULT").unwrap_or_default();
+    let waiting = waiting.filter(|(fault, _)| fault.name.contains(&wanted));
     let (waiting, results) = (Mutex::new(waiting), Mutex::new(Vec::new()));
     // Each mesh takes a network that is free, so they are built one after the other.
     let next = || waiting.lock().map(|mut all| Some((all.next()?, Zones::build()?))).unwrap();

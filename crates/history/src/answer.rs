@@ -6,7 +6,9 @@
 //! neither shows a fault. It also says how small a fault may have been without being noticed.
 
 mod breaks;
+mod check_record;
 mod counts;
+mod fill;
 mod record;
 mod service_check;
 
@@ -16,14 +18,14 @@ use std::time::Duration;
 use canary_core::{LatencyCode, Wall, is_slow};
 
 pub(crate) use self::breaks::PAUSE_MARGIN;
+pub use self::check_record::CheckHistory;
 pub use self::counts::Noticeable;
 use self::record::Fault;
 pub use self::record::{
     Answer, History, Incident, IncidentKind, Question, USUAL_MINUTES, first_record, state_at,
 };
-pub use self::service_check::CheckHistory;
 use crate::minute::Minute;
-use crate::sample::Sample;
+use crate::sample::{PACKETS, Sample};
 use crate::seconds;
 use crate::spans::Spans;
 
@@ -72,10 +74,9 @@ pub fn answer(
     back: &History,
     incidents: &[Incident],
 ) -> Finding {
-    let Question { source, target, period, usual, .. } = question;
+    let Question { source, target, period, .. } = question;
     let minutes = &seconds::minutes(period);
-    let samples = || there.samples.range(minutes.clone()).map(|(_, sample)| sample);
-    let sum = |part: fn(&Sample) -> u16| samples().map(|sample| u64::from(part(sample))).sum();
+    let measured = Finding::measured(question, there, PACKETS);
     let turned =
         Question { source: target, target: source, usual: back.usual(minutes), ..question.clone() };
     let ways = [(question, there, back), (&turned, back, there)];
@@ -99,44 +100,58 @@ pub fn answer(
     let with = |cause: Answer| faults.iter().find(|fault| fault.cause == cause);
     let fault = with(Answer::Network).or(with(Answer::Unknown)).or(faults.first());
     let is_degraded = ways.iter().any(|(asked, own, _)| counts::has_flaw(asked, own));
-    let gaps = there.gaps(period);
     let back_gaps = if back.samples.is_empty() { Vec::new() } else { back.gaps(period) };
     // A bot that is down or hangs measures nothing. The other direction shows that this is the cause.
     let of_hosts = faults.iter().filter(|fault| fault.cause == Answer::NotNetwork);
     let of_hosts = Spans::new(of_hosts.flat_map(|fault| fault.spans.clone()), CRASH_LOSES);
-    let unexplained = [(&gaps, back), (&back_gaps, there)].map(|(gaps, other)| {
+    let unexplained = [(&measured.gaps, back), (&back_gaps, there)].map(|(gaps, other)| {
         let is_open = |gap: &&Range<Wall>| !of_hosts.cover(gap) || !other.has_probes(gap);
         gaps.iter().filter(is_open).cloned().collect::<Vec<_>>()
     });
     let reasons = ways.iter().zip(&unexplained).filter(|(_, gaps)| !gaps.is_empty());
     let reasons = reasons.map(|((asked, own, _), gaps)| unmeasured(asked, own, gaps));
     let unmeasured = reasons.min_by_key(|(is_stopped, _)| !is_stopped).map(|(_, words)| words);
-    let noticeable = Noticeable::of(minutes, there);
     let all_gaps = Spans::new(unexplained.into_iter().flatten(), Duration::ZERO);
     let case = Case { question, there, back, incidents, gaps: all_gaps, unmeasured, fault };
     let (cause, sentence) = match case.blame(is_degraded) {
         Some(sentence) => (Answer::Network, sentence),
         None => match case.doubt() {
             Some(doubt) => (Answer::Unknown, format!("Unknown: {doubt}")),
-            None => (Answer::NotNetwork, case.acquittal(noticeable)),
+            None => (Answer::NotNetwork, case.acquittal(measured.noticeable)),
         },
     };
-    let recorded = samples().filter_map(|sample| sample.usual).min();
-    let recorded = recorded.filter(|recorded| usual.is_none_or(|usual| is_slow(usual, *recorded)));
     let failed_at = fault.into_iter().chain(&faults).find_map(|fault| fault.at);
-    Finding {
-        cause,
-        sentence,
-        failed_at: failed_at.map(|at| at.min(period.end.back(Duration::from_millis(1)))),
-        gaps,
-        attempts: sum(|sample| sample.attempts),
-        failures: sum(|sample| sample.failures),
-        failing: breaks::failing(period, there),
-        losses: sum(|sample| sample.losses),
-        median: there.median(minutes).map(LatencyCode::decode),
-        worst: there.worst(minutes).map(LatencyCode::decode),
-        usual: recorded.or(*usual).map(LatencyCode::decode),
-        noticeable,
+    let failed_at = failed_at.map(|at| at.min(period.end.back(Duration::from_millis(1))));
+    Finding { cause, sentence, failed_at, ..measured }
+}
+
+impl Finding {
+    /// The numbers of one direction, without an answer. See [`Noticeable::of`] for the `packets`.
+    fn measured(
+        Question { period, usual, .. }: &Question<'_>,
+        there: &History,
+        packets: f64,
+    ) -> Self {
+        let minutes = &seconds::minutes(period);
+        let samples = there.samples.range(minutes.clone()).map(|(_, sample)| sample);
+        let sum = |part: fn(&Sample) -> u16| samples.clone().map(|of| u64::from(part(of))).sum();
+        let recorded = samples.clone().filter_map(|sample| sample.usual).min();
+        let recorded =
+            recorded.filter(|recorded| usual.is_none_or(|usual| is_slow(usual, *recorded)));
+        Self {
+            cause: Answer::Unknown,
+            sentence: String::new(),
+            failed_at: None,
+            gaps: there.gaps(period),
+            attempts: sum(|sample| sample.attempts),
+            failures: sum(|sample| sample.failures),
+            failing: breaks::failing(period, there).length(),
+            losses: sum(|sample| sample.losses),
+            median: there.median(minutes).map(LatencyCode::decode),
+            worst: there.worst(minutes).map(LatencyCode::decode),
+            usual: recorded.or(*usual).map(LatencyCode::decode),
+            noticeable: Noticeable::of(minutes, there, packets),
+        }
     }
 }
 
@@ -181,7 +196,7 @@ impl Case<'_> {
             // No node probes a host that only dials out, so the gap is all that shows its silence.
             NodeUnreachable if self.question.is_one_way && is_unmeasured(incident) => !was_cut_off,
             NodeUnreachable => fault.is_some() && !was_cut_off,
-            BotDown | Host | Busy | HostCutOff | Check | Other => false,
+            BotDown | Host | Busy | HostCutOff | Check | SlowCheck | Other => false,
             Break | PartialBreak | LowLoss | Paused => false,
         };
         let mut causes = self.incidents.iter().filter(is_cause);
@@ -231,20 +246,14 @@ impl Case<'_> {
         if let Some(fault) = self.fault.filter(|fault| fault.cause == Answer::Unknown) {
             return Some(format!("{}.", fault.words));
         }
-        // The times of an incident are those of all its pairs. Those of this pair are exact.
-        let has_own_times = |incident: &Incident| {
-            [self.there, self.back].iter().any(|History { changes, .. }| {
-                let next = changes.partition_point(|change| change.at < incident.since);
-                changes
-                    .get(next)
-                    .is_some_and(|next| incident.until.is_none_or(|end| next.at <= end))
-            })
-        };
         let is_open = |incident: &&&Incident| match incident.kind {
-            Degraded | Check | PartialBreak => true,
+            Degraded | Check | SlowCheck | PartialBreak => true,
             LowLoss => self.fault.is_none(),
             PathsFailing | NodeFailing | NodeUnreachable | HostCutOff => {
-                self.fault.is_none() && !has_own_times(incident)
+                // The times of an incident are those of all its pairs. Those of this pair are exact.
+                let has_own_times =
+                    self.there.has_changed_in(incident) || self.back.has_changed_in(incident);
+                self.fault.is_none() && !has_own_times
             }
             LargeLost | Break | Paused | BotDown | Host | Busy | Other => false,
         };

@@ -1,13 +1,15 @@
-//! Judges the past of a pair: which directions count, what each incident means for it, and the
-//! complete answer.
+//! Judges the past of a pair, or of the path from a node to a service: which directions count, the
+//! meaning of each incident, and the complete answer.
 
+use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::ops::{Range, RangeInclusive};
 
+use canary_core::check_path::target_name;
 use canary_core::{CheckKind, NodeName, ServiceCheck, Target, Wall};
-use canary_insight::{Kind, Subkind};
+use canary_insight::{Impairment, Kind, Subkind};
 
-use crate::answer::{Answer, Finding, History, Incident, IncidentKind, Question};
+use crate::answer::{Answer, CheckHistory, Finding, History, Incident, IncidentKind, Question};
 use crate::answer::{answer, first_record};
 use crate::minute::Minute;
 use crate::needs::Needs;
@@ -40,6 +42,16 @@ pub struct Concern {
     pub is_scattered: bool,
     /// The checks that failed in it.
     pub checks: Vec<ServiceCheck>,
+    /// The hosts for which they did. `None` if the record does not say.
+    pub hosts: Option<BTreeSet<NodeName>>,
+    /// How they were bad, if they worked.
+    pub impairment: Option<Impairment>,
+}
+
+impl Concern {
+    fn has_host(&self, host: &NodeName) -> bool {
+        self.hosts.as_ref().is_none_or(|hosts| hosts.contains(host))
+    }
 }
 
 /// The directions of a pair that the rules require.
@@ -67,6 +79,8 @@ pub struct Inquiry {
     pub incidents: Vec<Incident>,
     /// For both nodes, the times in which the pulse would have found a short break.
     pub watched: [Vec<Range<Wall>>; 2],
+    /// The record of the path, if the target is a service. It takes the place of `there`.
+    pub service: Option<CheckHistory>,
     required: Required,
     /// Whether the period was shortened to the begin of the record.
     is_shortened: bool,
@@ -93,9 +107,27 @@ impl Inquiry {
             back: History::default(),
             incidents: Vec::new(),
             watched: Default::default(),
+            service: None,
             required,
             is_shortened: false,
         }
+    }
+
+    /// An inquiry about the path to a service.
+    pub fn about_service(source: Party, path: CheckHistory, period: Range<Wall>) -> Self {
+        let name = path.check.title().parse().unwrap_or_else(|_| target_name(&path.check));
+        let target = Party { name, address: None };
+        Self { service: Some(path), ..Self::new(source, target, period, &Needs::default()) }
+    }
+
+    /// The record from the source to the node or the service.
+    pub fn forward(&self) -> &History {
+        self.service.as_ref().map_or(&self.there, |path| &path.network)
+    }
+
+    /// Whether the rules require any direction.
+    pub fn is_required(&self) -> bool {
+        self.required != Required::Neither
     }
 
     /// The source and the target.
@@ -121,8 +153,10 @@ impl Inquiry {
     /// A node that the bot does not know, if the pair has no record either.
     pub fn unknown_node(&self) -> Option<&NodeName> {
         let last = *self.minutes().end();
-        let mut samples = self.there.samples.range(..=last).chain(self.back.samples.range(..=last));
-        let unknown = [&self.source, &self.target].into_iter().find(|of| of.address.is_none())?;
+        let mut samples =
+            self.forward().samples.range(..=last).chain(self.back.samples.range(..=last));
+        let target = self.service.is_none().then_some(&self.target);
+        let unknown = [&self.source].into_iter().chain(target).find(|of| of.address.is_none())?;
         samples.next().is_none().then_some(&unknown.name)
     }
 
@@ -131,7 +165,7 @@ impl Inquiry {
     pub fn begin_with_record(&mut self) {
         let Range { start, end } = self.period;
         let middle = end.back(end.since(start) / 2);
-        let first = first_record(&self.there, &self.back);
+        let first = first_record(self.forward(), &self.back);
         if let Some(first) = first.filter(|first| start < *first && *first <= middle) {
             self.period.start = first;
             self.is_shortened = true;
@@ -142,6 +176,9 @@ impl Inquiry {
     pub fn meaning(&self, concern: &Concern) -> Option<IncidentKind> {
         if self.required == Required::Neither {
             return None;
+        }
+        if let Some(path) = &self.service {
+            return meaning_for_service(path, concern);
         }
         if concern.subkind == Some(Subkind::CheckFailed) {
             return self.meaning_of_checks(concern);
@@ -185,13 +222,16 @@ impl Inquiry {
         let period = seconds::period(self.period.start, self.period.end);
         let question = Question {
             watched: self.watched.clone(),
-            usual: self.there.usual(&self.minutes()),
+            usual: self.forward().usual(&self.minutes()),
             port: self.target.address.as_ref().map(Target::port),
             is_one_way: self.required == Required::OneWay,
             reached,
             ..Question::new(&self.source.name, &self.target.name, period)
         };
-        answer(&question, &self.there, &self.back, &self.incidents)
+        match &self.service {
+            Some(path) => path.answer(&question, &self.incidents),
+            None => answer(&question, &self.there, &self.back, &self.incidents),
+        }
     }
 
     /// Adds to a finding which directions and which time it is about.
@@ -207,6 +247,9 @@ impl Inquiry {
             finding.sentence +=
                 &format!(" Only connections from {source} to {target} are required and measured.");
         }
+        for sentence in self.service.iter().flat_map(CheckHistory::origins) {
+            finding.sentence += &format!(" {sentence}");
+        }
         let Range { start, end } = self.period;
         if self.is_shortened {
             let begin = when::clock(start, Minute::of(start).start() != start);
@@ -215,6 +258,24 @@ impl Inquiry {
             finding.sentence += &format!(" The period begins on {}.", when::date(start));
         }
     }
+}
+
+/// An incident concerns a path if it has its check and a node whose measurements the record has, or if
+/// all paths of the source lose packets.
+fn meaning_for_service(path: &CheckHistory, concern: &Concern) -> Option<IncidentKind> {
+    if concern.kind == Some(Kind::NodeLossy) && concern.subkind.is_none() {
+        return concern.blames_party.then_some(IncidentKind::Degraded);
+    }
+    let own: Vec<_> = path.former.iter().chain([&path.check]).map(target_name).collect();
+    let has_check = concern.checks.iter().any(|check| own.contains(&target_name(check)));
+    let has_host = path.stand_ins.iter().chain([&path.source]).any(|host| concern.has_host(host));
+    (has_check && has_host).then_some(match concern.impairment {
+        Some(Impairment::Loss) => IncidentKind::Degraded,
+        Some(Impairment::SlowPath) => IncidentKind::SlowCheck,
+        Some(_) => IncidentKind::Check,
+        None if concern.blames_party => IncidentKind::NodeFailing,
+        None => IncidentKind::PathsFailing,
+    })
 }
 
 impl Party {

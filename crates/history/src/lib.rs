@@ -11,7 +11,7 @@
 //!   the same format.
 //! * [`answer`] decides for one pair whether the network was the cause of a problem. An [`Inquiry`]
 //!   applies the rules and the recorded incidents to that question.
-//! * [`CheckHistory`] answers the same question about the path to a service.
+//! * [`CheckHistory`] is the record of the path to a service. It gets the same inquiry and sums.
 //! * [`Quality`] sums up how good the network was, from a [`Summary`] of each source and day. A pair
 //!   counts during the [`stays`] of both of its nodes.
 //!
@@ -24,8 +24,10 @@ mod keepers;
 mod members;
 mod minute;
 mod needs;
+mod networks;
 mod pack;
 mod partial_minutes;
+mod planned;
 mod quality;
 mod recorder;
 mod sample;
@@ -48,9 +50,11 @@ pub use keepers::{Candidate, candidates, is_keeper, keepers, zone};
 pub use members::Members;
 pub use minute::Minute;
 pub use needs::Needs;
+pub use networks::{NetworkAnswer, weigh_networks};
+pub use planned::{Maintenance, Outage, Planned};
 pub use quality::{Breaks, Figures, Quality, Source};
 pub use recorder::{NODES_EVERY, Recorder};
-pub use sample::{Latency, Sample, lost_share};
+pub use sample::{Latency, Sample, lost_share, round_trip_loss};
 pub use seconds::{Seconds, gaps, minutes, period};
 pub use segment::{
     Change, FormatError, MAGIC, Nodes, Record, Row, StoredEvent, StoredRow, Visitor, Wanted,

@@ -28,23 +28,28 @@ impl PartialMinutes {
         if sample.unmeasured == Seconds::NONE {
             return;
         }
-        let Some(first) = (!sample.unmeasured).periods(minute).next() else { return };
+        // A run that stops as a minute begins may have a result in it, but no second.
+        let first = (!sample.unmeasured).periods(minute).next().map(|first| first.start);
         let begins = self.0.entry(minute).or_default();
         match sample.failure {
-            Some(_) => begins.failing = begins.failing.into_iter().chain([first.start]).min(),
-            None => begins.working = begins.working.max(Some(first.start)),
+            Some(_) => {
+                begins.failing =
+                    begins.failing.into_iter().chain([first.unwrap_or(minute.start())]).min()
+            }
+            None => begins.working = begins.working.max(first),
         }
     }
 
     /// Adds the missing recoveries to the changes of the pair, and sorts them.
     pub(crate) fn complete(&self, source: &NodeName, target: &NodeName, changes: &mut Vec<Change>) {
         changes.sort_unstable();
-        for begins in self.0.values() {
+        for (minute, begins) in &self.0 {
             let Some((failing, at)) = begins.failing.zip(begins.working) else { continue };
             let next = changes.partition_point(|change| change.at < at);
             let is_recorded =
                 changes.get(next).is_some_and(|of| of.failure.is_none() || of.failed_before);
-            if failing < at && !is_recorded {
+            let fails_later = changes.get(next).is_some_and(|of| Minute::of(of.at) == *minute);
+            if (failing < at || failing == at && !fails_later) && !is_recorded {
                 let recovery = Change {
                     at,
                     source: source.clone(),

@@ -5,6 +5,8 @@
 //! All other seconds are not measured. Availability is up ÷ (up + down), over all pairs. Short
 //! breaks between two probes do not count as available.
 //!
+//! The path from a node to a service is a pair with one direction, which is down in any failure.
+//!
 //! A pair counts while both of its nodes are on their sides. The work grows with the pairs that
 //! existed, however many nodes came and went.
 
@@ -14,9 +16,10 @@ use std::time::Duration;
 
 use canary_core::{LatencyCode, NodeName, Wall};
 
-use crate::answer::PAUSE_MARGIN;
+use crate::answer::{CheckHistory, PAUSE_MARGIN};
 use crate::minute::Minute;
 use crate::needs::Needs;
+use crate::planned::Planned;
 use crate::sample::lost_share;
 use crate::seconds::{Seconds, minutes};
 use crate::spans::{Spans, Times, later, overlap};
@@ -66,8 +69,7 @@ pub struct Quality {
     sides: [Times; 2],
     period: Range<Wall>,
     needs: Needs,
-    /// When planned maintenance covers a node.
-    planned: Times,
+    planned: Planned,
     /// When a node may not have answered, because its machine was paused.
     paused: Times,
     /// The first probe of a new pair is due within this time.
@@ -134,7 +136,7 @@ impl Quality {
             day: Minute::of(period.start),
             period,
             needs,
-            planned: Times::new(),
+            planned: Planned::default(),
             paused: Times::new(),
             first_probe: Duration::ZERO,
             breaks: Breaks::default(),
@@ -146,9 +148,9 @@ impl Quality {
         }
     }
 
-    /// Counts a pair apart while it is down, and one of its nodes is in these times.
+    /// Counts planned downtime apart.
     #[must_use]
-    pub fn with_planned(self, planned: Times) -> Self {
+    pub fn with_planned(self, planned: Planned) -> Self {
         Self { planned, ..self }
     }
 
@@ -267,6 +269,18 @@ impl Quality {
         backs.iter().for_each(|(other, back)| self.count([source, other], back, &[]));
     }
 
+    /// Adds all days of the paths to a service, which is the second side under its `target_name`.
+    pub fn add_paths(&mut self, paths: &[CheckHistory]) {
+        for minutes in self.days() {
+            for path in paths {
+                let source =
+                    Source { name: path.source.clone(), target: None, minutes: minutes.clone() };
+                self.add(&source, Summary::of_service(&minutes, path));
+            }
+            self.end_day();
+        }
+    }
+
     /// Ends a day, after the summaries of all sources.
     pub fn end_day(&mut self) {
         for (target, sources) in std::mem::take(&mut self.waiting) {
@@ -281,7 +295,8 @@ impl Quality {
     fn count(&mut self, pair: [&NodeName; 2], there: &[(u32, States)], back: &[(u32, States)]) {
         let time = self.time_of(pair);
         let due: Spans = time.periods().map(|period| self.due(period)).collect();
-        let planned = time_of_either(&self.planned, pair);
+        let mut silences = self.planned.begin(pair);
+        let planned = silences.time();
         let paused = time_of_either(&self.paused, pair);
         let breaks = self.breaks.of(pair);
         let before = self.figures;
@@ -307,11 +322,13 @@ impl Quality {
             let ran = |of: States| !(!of.known()).widened(1).widened(-1).widened(-1);
             let refused = one.refused & ran(other) | other.refused & ran(one);
             let failing = (one.silent | other.silent | refused) & asked;
-            let length = runs[0].0.min(runs[1].0).min(whole).max(1);
             let up = (one.works | other.works) & asked & !failing;
+            // In equal minutes with both states, each outage has its own begin.
+            let is_mixed = up != Seconds::NONE && failing != Seconds::NONE;
+            let length = if is_mixed { 1 } else { runs[0].0.min(runs[1].0).min(whole).max(1) };
             let failing = failing & !paused.seconds(minute);
-            let unplanned = asked & !planned.seconds(minute);
-            let down = failing & unplanned;
+            let unplanned = asked & !silences.for_breaks(minute);
+            let down = failing & !silences.downtime(minute, up, failing);
             let early = (up | failing) & !due.seconds(minute);
             self.figures.seconds += early.count() * u64::from(length);
             self.figures.planned_down += (failing & !down).count() * u64::from(length);
@@ -329,6 +346,7 @@ impl Quality {
             runs.iter_mut().for_each(|run| run.0 -= length);
             minute = minute.plus(length.into());
         }
+        self.planned.end(pair, &silences);
         let down = Duration::from_secs(self.figures.down - before.down);
         let broken = self.figures.broken.saturating_sub(before.broken);
         self.worst_pairs.add(pair, Trouble { down, broken, ..Trouble::default() });

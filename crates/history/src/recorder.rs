@@ -1,6 +1,7 @@
 //! Turns the snapshots of a bot into records: a row for each source and minute, and each change of
 //! state with its time.
 
+mod presence;
 mod service_check;
 
 use std::collections::BTreeMap;
@@ -12,6 +13,7 @@ use canary_core::{
     NodeName, Now, Pair, Row as Published, Snapshot, State, Status, Time, Version, Wall, is_slow,
 };
 
+use self::presence::{has_not_left, is_current, is_silent, others};
 use self::service_check::CheckTracks;
 use crate::keepers::{COPIES_ALL_MAX, Candidate, candidates, is_keeper};
 use crate::members::Members;
@@ -363,7 +365,7 @@ impl Recorder {
         for (source, copied) in &self.copies {
             let is_wanted = wanted.is_none_or(|wanted| wanted == source);
             let Some(member) = snapshot.member(source).filter(|_| is_wanted) else { continue };
-            if !member.status.is_present() {
+            if is_silent(member, snapshot) && (copied.is_whole || !member.status.is_present()) {
                 // The node may never return, and its own record with it.
                 let clock = clock.back_to(member.row_holds_at);
                 rows.push(row(source, &copied.pairs, snapshot, clock, clock.now.wall));
@@ -577,15 +579,6 @@ impl Recorder {
     }
 }
 
-fn has_not_left(member: &MemberView) -> bool {
-    member.status != Status::Left
-}
-
-/// The other known nodes that have not left.
-fn others(snapshot: &Snapshot) -> impl Iterator<Item = &MemberView> {
-    snapshot.nodes().filter(|member| has_not_left(member))
-}
-
 /// The row of a source, in which valid results hold up to `until`.
 fn row(
     source: &NodeName,
@@ -600,11 +593,6 @@ fn row(
         Some((target.clone(), track.sample(pace, clock, until)?))
     });
     Row { source: source.clone(), minute: clock.minute, samples: samples.collect() }
-}
-
-/// Whether the results of a node arrive. If not, earlier ones say nothing about the present.
-fn is_current(snapshot: &Snapshot, source: &NodeName) -> bool {
-    snapshot.member(source).is_some_and(|member| snapshot.row_state(member).unmeasured().is_none())
 }
 
 /// Adds the usual latencies of the pairs that are slow in a published row.

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use canary_core::{Failure, LatencyCode, is_slow};
+use canary_core::{Failure, LatencyCode, ServiceCheck, check_path, is_slow};
 
 use crate::seconds::Seconds;
 
@@ -15,6 +15,12 @@ pub(crate) const PACKETS: f64 = 2.0 * 19.0 / 20.0;
 /// because one uses the direction for requests and the other for answers. `None` without a probe.
 pub fn lost_share(lost: u64, answered: f64) -> Option<f64> {
     (answered > 0.0).then(|| lost as f64 / (answered * PACKETS + lost as f64))
+}
+
+/// The share of the round trips of a check that lost a packet. `None` if no measurement shows that.
+pub fn round_trip_loss(check: &ServiceCheck, lost: u64, answered: u64) -> Option<f64> {
+    let good = answered * u64::from(check_path::round_trips(check));
+    (good > 0).then(|| lost as f64 / (good + lost) as f64)
 }
 
 /// The results of one pair in one minute. There is a sample only if the state of the pair was known
@@ -30,6 +36,7 @@ pub struct Sample {
     /// TCP segments that the kernel of the source sent again, because packets were lost.
     pub losses: u16,
     /// Lost packets whose direction is known: on the way to the target, and on the way back.
+    /// For a check, the first are those of failed measurements outside an outage.
     pub lost: [u16; 2],
     /// The latencies of the answered probes. `None` if no probe was answered.
     pub latency: Option<Latency>,

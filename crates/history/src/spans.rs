@@ -46,6 +46,19 @@ impl Spans {
         self.0.iter().flat_map(|period| other.within(period)).collect()
     }
 
+    /// The parts of a period that it lacks.
+    #[must_use]
+    pub fn gaps(&self, period: &Range<Wall>) -> Self {
+        let starts = [period.start].into_iter().chain(self.within(period).map(|part| part.end));
+        let ends = self.within(period).map(|part| part.start).chain([period.end]);
+        starts.zip(ends).map(|(start, end)| start..end).collect()
+    }
+
+    /// The sum of its periods.
+    pub fn length(&self) -> Duration {
+        self.0.iter().map(|period| period.end.since(period.start)).sum()
+    }
+
     /// Its parts within a period.
     pub fn within(&self, period: &Range<Wall>) -> impl Iterator<Item = Range<Wall>> {
         let next = self.0.partition_point(|known| known.end <= period.start);

@@ -2,16 +2,20 @@
 //! minutes in memory nor on the wire.
 
 use std::collections::BTreeMap;
+use std::iter::repeat_n;
 use std::ops::RangeInclusive;
 
+use canary_core::check_path::{is_of_service, target_name};
 use canary_core::{Failure, JitterCode, LatencyCode, NodeName};
 
+use crate::answer::CheckHistory;
 use crate::minute::Minute;
 use crate::pack::{Malformed, Reader, Values as _, put};
 use crate::partial_minutes::PartialMinutes;
 use crate::sample::Sample;
 use crate::seconds::Seconds;
 use crate::segment::{Change, Record, StoredRow, Visitor, Wanted, worst};
+use crate::spans::Spans;
 
 /// The first bytes of a packed summary.
 const MAGIC: &[u8; 8] = b"CANARYS\x01";
@@ -109,6 +113,31 @@ impl Summary {
         tally.finish()
     }
 
+    /// Sums up the path to a service. Each of its failures counts like a missing answer.
+    pub(crate) fn of_service(minutes: &RangeInclusive<Minute>, path: &CheckHistory) -> Self {
+        let mut tally = Tally::new(minutes);
+        let Some(place) = tally.place(&target_name(&path.check)) else { return Self::default() };
+        let read = tally.before..=*minutes.end();
+        for (minute, sample) in path.network.samples.range(read.clone()) {
+            let Some(index) = tally.index(*minute) else { continue };
+            let failure = sample.failure.and(Some(Failure::Timeout));
+            tally.pairs[place].add(
+                index,
+                *minute,
+                &Sample { failure, is_accepted: false, ..*sample },
+            );
+        }
+        for change in path.network.changes_in(&read) {
+            let failure = change.failure.and(Some(Failure::Timeout));
+            tally.pairs[place].changes.push(Change {
+                failure,
+                is_accepted: false,
+                ..change.clone()
+            });
+        }
+        tally.finish()
+    }
+
     /// The number of minutes in which any pair has a record.
     pub fn minutes(&self) -> u32 {
         let mut is_known = [false; SUMMARY_MINUTES as usize];
@@ -123,6 +152,19 @@ impl Summary {
             }
         }
         is_known.into_iter().map(u32::from).sum()
+    }
+
+    /// The time in which any pair of nodes worked. The summary begins with the `first` minute.
+    pub fn working(&self, first: Minute) -> Spans {
+        let mut all = [Seconds::NONE; SUMMARY_MINUTES as usize];
+        for (_, pair) in self.0.iter().filter(|(target, _)| !is_of_service(target)) {
+            let own = pair.runs.iter().flat_map(|(count, of)| repeat_n(of.works, *count as usize));
+            all.iter_mut().zip(own).for_each(|(any, works)| *any = *any | works);
+        }
+        all.into_iter()
+            .zip(0..)
+            .flat_map(|(works, index)| works.periods(first.plus(index)))
+            .collect()
     }
 
     /// The packed form, for another bot.

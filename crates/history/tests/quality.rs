@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use canary_core::{Failure, NodeName, Wall};
 use canary_history::{
-    Breaks, Change, Figures, Minute, Needs, Quality, Record, Row, Sample, Seconds, Source, Spans,
-    Summary, Times,
+    Breaks, Change, Figures, Maintenance, Minute, Needs, Outage, Planned, Quality, Record, Row,
+    Sample, Seconds, Source, Spans, Summary, Times,
 };
 
 /// 2026-11-01 00:00:00 UTC.
@@ -143,13 +143,24 @@ fn each_pair_of_overlapping_groups_counts_once() {
 }
 
 #[test]
-fn planned_maintenance_is_counted_apart() {
-    let records =
-        probed(["a", "b"], 10, std::slice::from_ref(&(60_000..360_000)), Failure::Timeout);
-    for (node, expected) in [("b", (300, 150, 150)), ("c", (300, 300, 0))] {
-        let planned = times(&[node], &(120_000..270_000));
-        let found = sum(quality([&["a"], &["b"]], 0..600_000).with_planned(planned), &records);
-        assert_eq!((found.up, found.down, found.planned_down), expected);
+fn downtime_is_planned_while_a_silence_lasts_that_was_set_before_it_began() {
+    let records = probed(["a", "b"], 10, &[60_000..180_000, 240_000..360_000], Failure::Timeout);
+    // The silenced node, when that was set, the end of the incident, and the begin of the report.
+    for (node, set_at, closed, from, expected) in [
+        ("b", 0, 190_000, 0, (150, 90)),
+        ("c", 0, 190_000, 0, (240, 0)),
+        ("b", 120_000, 190_000, 0, (211, 29)),
+        ("b", 120_000, 370_000, 0, (240, 0)),
+        ("b", 120_000, 190_000, 150_000, (122, 29)),
+        ("b", 0, 190_000, 150_000, (91, 60)),
+    ] {
+        let time = Spans::from_iter([at(120_000)..at(270_000)]);
+        let silences = [(name(node), vec![Maintenance { set_at: at(set_at), time }])];
+        let outage =
+            Outage { time: at(60_000)..at(closed), sides: ["a", "b"].map(|of| [name(of)].into()) };
+        let planned = Planned::new(silences.into(), vec![outage]);
+        let found = sum(quality([&["a"], &["b"]], from..600_000).with_planned(planned), &records);
+        assert_eq!((found.down, found.planned_down), expected, "{node} {set_at} {from}");
     }
 }
 

@@ -1,6 +1,7 @@
 //! Makes whole bots of the cores of a world. Each gets the [`Monitor`] that the daemon has, a data
 //! directory if wanted, and connections to simulated pagers.
 
+mod archive;
 mod bot;
 mod directory;
 mod further;
@@ -9,11 +10,14 @@ mod pager;
 mod watchdog;
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
+use canary_api::Source;
 use canary_core::{Core, MemberList, RowEntry, Topic};
 use canary_insight::{Assessment, Monitor, NetworkSetting, Observation};
 
+use self::archive::Stores;
 use self::bot::Bot;
 use self::directory::DataDirectory;
 pub use self::further::FurtherNetwork;
@@ -37,6 +41,7 @@ pub struct Bots {
     pub further: Option<FurtherNetwork>,
     /// Whether the search of each bot that starts returns nothing.
     pub find_nothing: bool,
+    stores: Option<[Stores; 2]>,
     running: BTreeMap<HostId, Bot>,
     directories: BTreeMap<HostId, DataDirectory>,
 }
@@ -50,6 +55,16 @@ impl Bots {
     /// The same with one receiver that shows each message.
     pub fn with_chat() -> Self {
         Self::new(vec![Pager::new(0, Behaviour::Chat)])
+    }
+
+    /// Lets each bot that starts from now on record its history.
+    pub(crate) fn record_history(&mut self) {
+        self.stores = Some(Default::default());
+    }
+
+    /// Ends the histories of the running bots, and returns them for questions.
+    pub(crate) fn close_histories(&mut self) -> Vec<Arc<dyn Source>> {
+        self.running.values_mut().filter_map(Bot::close_history).collect()
     }
 
     /// Gives a host an empty data directory, in place of the one that it has.
@@ -85,6 +100,7 @@ impl Bots {
         }
         let mut bot = Bot::new(host, monitor, world);
         bot.finds_nothing = self.find_nothing;
+        bot.stores.clone_from(&self.stores);
         self.running.insert(host, bot);
     }
 

@@ -18,6 +18,7 @@ mod draw;
 mod judge;
 mod listing;
 mod nights;
+pub mod past;
 mod play;
 mod record;
 mod step;

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::process::ExitCode;
 use std::time::{Duration, Instant, SystemTime};
 
-use canary_sim::drill::{self, Drill, STORIES, Story};
+use canary_sim::drill::{self, Drill, STORIES, Story, past};
 use canary_sim::figures::{Figures, SUITES, Suite};
 use canary_sim::fingerprint;
 use canary_sim::generate::brief::{self, ShortFaults};
@@ -101,6 +101,9 @@ struct Args {
     /// With --generate: draws services with several addresses, errors and two latencies
     #[arg(long, requires = "generate", conflicts_with_all = ["brief", "transcript", "messages", "healthy", "shapes", "nodes_max", "pager", "fabrics", "services", "mild_loss"])]
     targets: bool,
+    /// With --generate: asks the bots of drills about their past, and judges the answers
+    #[arg(long, requires = "generate", conflicts_with_all = ["brief", "transcript", "messages", "healthy", "shapes", "nodes_max", "pager", "fabrics", "services", "mild_loss", "targets"])]
+    past: bool,
     /// Plays a fixed story, or all, and judges what the pager gets; may be repeated
     #[arg(long, value_name = "NAME", conflicts_with_all = ["scenario", "hunt", "detector", "insight", "generate"])]
     story: Vec<String>,
@@ -304,6 +307,9 @@ fn generated(args: &Args, count: u64) -> Sample {
     let seeds = (0..count).map(|number| args.seed.wrapping_add(number));
     if args.pager {
         return drills(seeds.map(Drill::draw), args);
+    }
+    if args.past {
+        return Sample::new(seeds.map(past::Questions::draw), past::scores());
     }
     if args.targets {
         return Sample::new(seeds.map(Target::draw), target::scores());

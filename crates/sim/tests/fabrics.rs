@@ -20,6 +20,7 @@ fn usual() -> Fabric {
         rack_size: 2,
         has_labels: true,
         answers: Answers::Inbound,
+        hides_spines: false,
         balancing: Balancing::ByFlow,
         silent: BTreeSet::new(),
         usual_loss: 0.0,
@@ -78,6 +79,18 @@ fn no_part_is_named_if_the_flows_do_not_show_it() {
         let outcome = search(&fabric);
         assert!(outcome.named.is_empty(), "{fabric:?}: {outcome:?}");
         assert_eq!(outcome.unplaced, Some(why), "{fabric:?}");
+    }
+}
+
+#[test]
+fn behind_hidden_hops_a_router_is_named_only_for_its_own_loss() {
+    for seed in 1..=10 {
+        for lossy in [vec![UP, DOWN], vec![UP], vec![DOWN], vec![Lossy::Router(LEAF)]] {
+            let is_of_router = matches!(lossy[0], Lossy::Router(_));
+            let fabric = Fabric { seed, leaves: 3, hides_spines: true, lossy, ..usual() };
+            let outcome = search(&fabric);
+            assert_eq!(outcome.named.len(), usize::from(is_of_router), "{fabric:?}: {outcome:?}");
+        }
     }
 }
 

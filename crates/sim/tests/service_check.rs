@@ -7,7 +7,7 @@ use std::ops::Range;
 use std::time::Duration;
 
 use canary_core::{Config, Failure, Labels, ServiceCheck, Wall};
-use canary_history::{Answer, CheckHistory, Finding, Record, Recorder};
+use canary_history::{Answer, CheckHistory, Finding, Inquiry, Party, Record, Recorder};
 use canary_insight::{Culprit, Id, Insight, Severity};
 use canary_sim::generate::target::{Event, Habit, Target};
 use canary_sim::trial::{Detail, Trial as _};
@@ -112,7 +112,9 @@ impl Mesh {
 
     fn past(&self, host: usize, period: Range<Wall>) -> Finding {
         let source = self.world.name(HostId(host));
-        CheckHistory::of(&self.records, source, &self.checks[0]).judge(period, &[])
+        let path = CheckHistory::of(&self.records, source, &self.checks[0]);
+        let source = Party { name: source.clone(), address: None };
+        Inquiry::about_service(source, path, period).judge(Vec::new())
     }
 }
 

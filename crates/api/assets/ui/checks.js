@@ -22,11 +22,11 @@ function failure({ kind }, { status, failure, reason }) {
 }
 
 /** What has lately gone wrong with a service that works. */
-function flaws({ results, loss_ratio: loss, error_ratio: errors }) {
+function flaws({ results, packet_loss_ratio: loss, error_ratio: errors, window_seconds: time }) {
   const dead = results.find((result) => result.dead_address)?.dead_address;
   return [
-    loss >= 0.005 && `loses ${Math.round(loss * 100)} %`,
-    errors >= 0.005 && `${Math.round(errors * 100)} % failed`,
+    loss >= 0.005 && `${Math.round(loss * 100)} % of the packets lost in ${time / 60} min`,
+    errors >= 0.005 && `${Math.round(errors * 100)} % failed in ${time / 60} min`,
     dead && `${dead} does not work`,
   ].filter(Boolean);
 }
@@ -113,7 +113,7 @@ export class ChecksView extends CardView {
       class: "plain",
       text: label(check),
       "data-key": `check ${label(check)}`,
-      onclick: () => this.page.address.openPair(worst.node, titleOf(check)),
+      onclick: () => this.page.address.openPair(worst.node, titleOf(check, this.page)),
     });
   }
 

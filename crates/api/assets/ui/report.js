@@ -17,6 +17,7 @@ import { count, date, duration, lasted, moment } from "./words.js";
  * @property {string} counting
  * @property {number} down_seconds
  * @property {number} planned_down_seconds
+ * @property {string} [check]
  * @property {number} [break_seconds]
  * @property {?{ summary: string }} [worst_pair]
  * @property {?string} [note]
@@ -175,6 +176,9 @@ export class ReportView {
     const any = pairs > 1 ? `; at least one pair for ${length(report.any_down_seconds)}` : "";
     const [median, worst] = [report.median_seconds, report.worst_seconds].map(duration);
     const { worst_pair: worstPair, break_seconds: stalled } = report;
+    // A check counts round trips, each of which has two packets.
+    const lost = (/** @type {number} */ ratio) =>
+      share(report.check ? 1 - Math.sqrt(1 - ratio) : ratio, 3);
     const facts = [
       worstPair && pairs > 1 ? fact("Worst pair", worstPair.summary) : [],
       fact("Available", [share(available, 3), average, report.note ? `. ${report.note}` : ""]),
@@ -188,7 +192,7 @@ export class ReportView {
       ...report.directions.map(({ source, target, failures, lost_packets, loss_ratio: ratio }) =>
         fact("Lost", [
           `${source} → ${target}: `,
-          ratio === null ? "not known" : `${count(lost_packets, "packet")} (${share(ratio, 3)})`,
+          ratio === null ? "not known" : `${count(lost_packets, "packet")} (${lost(ratio)})`,
           `; ${count(failures, "probe")} failed`,
         ]),
       ),

@@ -12,7 +12,8 @@ import { duration, percent } from "./words.js";
  * @property {{ target: string }} address
  * @property {{ known: { checks: Check[] } }} follower
  * @typedef {{ attempts: number, failures: number, retransmissions: number }} Counts
- * @typedef {Counts & { at: string, state: string, median_seconds: number | null }} Point
+ * @typedef {{ packet_loss_ratio?: number }} Loss
+ * @typedef {Loss & { at: string, state: string, median_seconds: number | null }} Point
  * @typedef {object} Past The answer of the history about a check.
  * @property {string} source
  * @property {string} target
@@ -28,21 +29,23 @@ import { duration, percent } from "./words.js";
 /** An earlier time is shown with so much before and after it. */
 const AROUND = 1_800_000;
 const NONE = { value: null, isFailed: false };
-/** The round trips of one measurement, if it has several. */
-const ROUND_TRIPS = new Map(Object.entries({ http: 2, https: 3, "api-server": 3 }));
 
 /**
- * The name by which the API finds a check.
+ * The name by which the API finds a check. Its text stands in for a name that others have, too.
  * @param {Check} check
+ * @param {Page} page
  */
-export const titleOf = ({ check, name }) => name ?? check;
+export function titleOf({ check, name }, { follower }) {
+  const namesakes = follower.known.checks.filter((other) => other.name === name);
+  return name && namesakes.length === 1 ? name : check;
+}
 
 /**
  * Whether the chosen target is a check.
  * @param {Page} page
  */
 export function isService({ address: { target }, follower }) {
-  return follower.known.checks.some((check) => [check.check, titleOf(check)].includes(target));
+  return follower.known.checks.some((check) => [check.check, check.name].includes(target));
 }
 
 export class ServicePanel extends Panel {
@@ -90,7 +93,7 @@ export class ServicePanel extends Panel {
     ];
     this.#charts ??= [
       new Chart(past.source, past.target, "seconds", "Latency", ["round trip", "server"]),
-      new Chart(past.source, past.target, "ratio", "Loss", ["round trips with a loss"]),
+      new Chart(past.source, past.target, "ratio", "Loss", ["lost packets"]),
     ];
     const [latency, loss] = this.#charts;
     // A chart needs a place on the page before it can be drawn.
@@ -98,7 +101,7 @@ export class ServicePanel extends Panel {
       const server = new Map((past.server_points ?? []).map((of) => [of.at, of.median_seconds]));
       const times = points(past, (of) => of.median_seconds, server);
       latency.draw(times, usual);
-      const losses = points(past, (of) => lostShare(of, past.check));
+      const losses = points(past, (of) => of.packet_loss_ratio ?? null);
       loss.draw(losses, null);
     });
     return [
@@ -111,17 +114,6 @@ export class ServicePanel extends Panel {
       loss.holder,
     ];
   }
-}
-
-/**
- * The share of the round trips that lost a packet.
- * @param {Counts} counts
- * @param {string} check
- */
-function lostShare({ attempts, failures, retransmissions: lost }, check) {
-  const roundTrips = ROUND_TRIPS.get(check.split(":")[0]) ?? 1;
-  const all = (attempts - failures) * roundTrips + lost;
-  return all > 0 ? lost / all : null;
 }
 
 /**

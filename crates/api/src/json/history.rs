@@ -26,6 +26,10 @@ pub struct PairHistory {
     pub cause: String,
     /// The same in words.
     pub answer: String,
+    /// The further networks that both nodes share. `cause` and `answer` include them, and all other
+    /// fields do not. Absent if there are none, or if the request names a network.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub networks: Vec<PairOnNetwork>,
     pub measured: PastMeasured,
     /// The usual latency: the median of the day before the period. Null if there is no record.
     pub usual_seconds: Option<f64>,
@@ -65,6 +69,19 @@ pub struct PairHistory {
     pub server_points: Vec<Point>,
     /// Nodes whose measurements are missing in the gaps, and why.
     pub unanswered: Vec<Unanswered>,
+}
+
+/// The past of a pair on one further network.
+#[derive(Debug, Deserialize, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct PairOnNetwork {
+    pub name: String,
+    /// `network`, `not_network` or `unknown`, for this network alone.
+    pub cause: String,
+    /// The same in words.
+    pub answer: String,
+    /// Null if the answering bot has no record of the pair on this network.
+    pub measured: Option<PastMeasured>,
 }
 
 /// The sums over all minutes that the period touches.
@@ -133,6 +150,9 @@ pub struct Point {
     pub attempts: u16,
     pub failures: u16,
     pub retransmissions: u16,
+    /// For a check, the share of the packets that were lost. Absent if it does not show that.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub packet_loss_ratio: Option<f64>,
 }
 
 #[derive(Debug, Deserialize, Serialize)]

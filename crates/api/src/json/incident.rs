@@ -96,6 +96,32 @@ pub struct Incident {
     /// recorded the incident.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub parts: Option<IncidentParts>,
+    /// The checks that it is about. Absent if it has none, or if an earlier release has recorded it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub services: Option<AffectedServices>,
+    /// The link or router that loses its packets. Absent if none is named.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub lossy_part: Option<LossyPart>,
+}
+
+/// The checks that fail or are impaired in an incident.
+#[derive(Clone, Debug, Deserialize, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct AffectedServices {
+    /// Their whole texts.
+    pub checks: Vec<String>,
+    /// The nodes that have measured the fault of any of them.
+    pub nodes: Vec<String>,
+}
+
+/// A part of the network that loses packets.
+#[derive(Clone, Debug, Deserialize, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct LossyPart {
+    /// `link`, `router`, `gateway` or `stretch`. Later releases add kinds.
+    pub kind: String,
+    /// Its addresses in the traces.
+    pub addresses: Vec<String>,
 }
 
 /// Parts of the texts of an incident. Each is absent if the incident has none.

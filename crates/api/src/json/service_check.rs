@@ -53,6 +53,12 @@ pub struct Check {
     /// The mean of `loss_ratio` in the results. Absent if they have none.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub loss_ratio: Option<f64>,
+    /// The same as a share of the packets, which incidents and the option `loss` use.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub packet_loss_ratio: Option<f64>,
+    /// The time that these shares cover. Absent if there are none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub window_seconds: Option<u64>,
     /// When the certificate of the service expires. Null if it has none.
     pub certificate_expires_at: Option<String>,
     /// The results, failures first.

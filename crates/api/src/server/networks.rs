@@ -1,6 +1,7 @@
 //! Passes a request with the parameter `network` to the routes of that network.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use axum::Router;
 use axum::extract::Request;
@@ -9,6 +10,8 @@ use axum::response::{IntoResponse as _, Response};
 use http::{Method, Uri};
 
 use crate::json::Problem;
+use crate::source::Source;
+use crate::v2::history::networks::{OneNetwork, bot_in};
 
 /// Selects the main network.
 const MAIN: &str = "main";
@@ -19,6 +22,8 @@ const NAME_SHOWN_MAX: usize = 40;
 /// The routes of all networks.
 pub(crate) struct Routers {
     pub(crate) main: Router,
+    /// That of the main network.
+    pub(crate) source: Arc<dyn Source>,
     /// `None` if this host takes no part in the network.
     pub(crate) further: BTreeMap<String, Option<Router>>,
 }
@@ -31,6 +36,9 @@ impl Routers {
     /// Removes the parameter from a request, and returns the routes for it.
     pub(crate) fn select(&self, request: &mut Request) -> Router {
         let Some(name) = take_name(request.uri_mut()) else { return self.main.clone() };
+        if !name.is_empty() {
+            request.extensions_mut().insert(OneNetwork);
+        }
         let sets_silence = request.method() == Method::POST && request.uri().path() == SILENCES;
         let why = match self.further.get(&name) {
             _ if name == MAIN && sets_silence && !self.further.is_empty() => {
@@ -39,7 +47,10 @@ impl Routers {
             _ if name.is_empty() || name == MAIN => return self.main.clone(),
             Some(Some(router)) => return router.clone(),
             Some(None) => {
-                format!("this host has no address in the network {name}; ask another bot")
+                let snapshot = self.source.snapshot();
+                let other = bot_in(&name, &[], &snapshot).map(|other| format!(", such as {other}"));
+                let other = other.unwrap_or_default();
+                format!("this host has no address in the network {name}; ask another bot{other}")
             }
             None => {
                 let names = [MAIN].into_iter().chain(self.further.keys().map(String::as_str));

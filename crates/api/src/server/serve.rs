@@ -56,37 +56,20 @@ async fn watch(
 ) {
     let mut latest_message = 0;
     let mut alarm = canary_net::Alarm::default();
-    let (mut recorded, mut notes) = (0, v2::notes::Notes::default());
-    let mut silences = v2::silences::events::SilenceEvents::default();
-    let mut pulse = v2::history::pulse::PulseRecorder::default();
-    let mut layout = v2::history::layout::LayoutRecorder::default();
+    let mut recorder = v2::recorder::EventRecorder::new(live);
     while !stop.is_cancelled() {
-        let snapshot = source.snapshot();
-        for mark in source.peer_marks() {
-            live.receive(mark, snapshot.now.wall);
+        let mut messages = Vec::new();
+        if source.report().network.is_none() {
+            messages.extend(v2::alerts::events(&*source, &receivers, &mut latest_message));
         }
-        let report = source.report();
-        live.update(&snapshot, &report, source.history());
-        let (breaks, mut events) = pulse.observe(source.pulse(), &snapshot);
-        for event in silences.observe(&source.silences(), report.now).into_iter().chain(breaks) {
-            live.add(event, snapshot.now.wall);
-        }
-        if report.network.is_none() {
-            for event in v2::alerts::events(&*source, &receivers, &mut latest_message) {
-                live.add(event, snapshot.now.wall);
-            }
-        }
-        notes.observe(&source, &snapshot, &report);
-        events.extend(layout.observe(&snapshot));
-        events.extend(live.events_after(&mut recorded, snapshot.now.wall));
-        if !events.is_empty() {
-            source.remember(events);
+        for trace in recorder.observe(&source, messages) {
+            canary_net::spawn(trace);
         }
         stop.run_until_cancelled(alarm.tick(v2::live::POLL_INTERVAL)).await;
         // The diagnosis wakes up at the same instant. Let it finish its report first.
         tokio::task::yield_now().await;
     }
-    source.remember(pulse.observe(Arc::default(), &source.snapshot()).1);
+    recorder.finish(&*source);
 }
 
 /// Serves the API on `listener` until `stop`.
@@ -112,7 +95,7 @@ pub async fn serve(
     let mut silent = config.clone();
     (silent.content.pushes, silent.content.alerts) = (Vec::new(), None);
     silent.watchdog = None;
-    let parts = start(config, source);
+    let parts = start(config, Arc::clone(&source));
     let mut pushing = tokio::task::JoinSet::new();
     for (push, counts) in pushes.into_iter().zip(parts.exporter.pushes.iter()) {
         let push: Boxed<_> = Box::pin(push::run(
@@ -142,7 +125,7 @@ pub async fn serve(
         NetworkSource::Main => (name, Some(main.clone())),
         NetworkSource::Absent => (name, None),
     };
-    let routers = Routers { further: networks.into_iter().map(routes).collect(), main };
+    let routers = Routers { further: networks.into_iter().map(routes).collect(), main, source };
     let service = move |mut request: Accepted| {
         let peer = request
             .extensions()

@@ -2,6 +2,7 @@
 
 mod alerts;
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -10,7 +11,7 @@ use axum::extract::{Path, Query, State};
 use axum::response::{IntoResponse, Response};
 use canary_core::check_path::has_path;
 use canary_core::joiners::is_unprintable;
-use canary_core::{ServiceCheck, Snapshot, Wall};
+use canary_core::{Snapshot, Wall};
 use canary_history::{Answer, when};
 use http::{HeaderMap, header};
 use serde::Deserialize;
@@ -18,11 +19,12 @@ use serde::Deserialize;
 use utoipa::IntoParams;
 
 use super::Problem;
-use super::history::Asked;
-use super::history::episodes::{Episode, checks_of};
-use super::history::past::{find, node, time_of};
+use super::history::episodes::Episode;
+use super::history::past::{find, incidents_of, node, time_of};
 use super::history::questions::{DAYS_MIN, Questions, REPORT_DAYS, Reading};
-use super::history::service_check::{check_called, incidents_about, measuring};
+use super::history::service_check::measuring;
+use super::history::service_name::Service;
+use super::history::{Answered, Asked};
 use super::notes::{example, route_of};
 use super::response::answer;
 use super::route::between;
@@ -85,12 +87,20 @@ pub(super) async fn export(
 async fn file(reading: Reading, id: String, at: Wall) -> Result<Response, Problem> {
     let snapshot = reading.source.snapshot();
     let now = snapshot.now.wall;
-    let called = check_called(&id, None, &snapshot);
+    let called = Service::called(&id, &BTreeSet::new(), &snapshot)?;
     let id = match &called {
-        Some(check) => latest_about(&reading, check, at).await?,
+        Some(service) => latest_about(&reading, service, at).await?,
         None => id,
     };
-    let (episode, mut records, namesakes) = alerts::find_incident(&reading, &id, at).await?;
+    let (mut episode, mut records, namesakes) = alerts::find_incident(&reading, &id, at).await?;
+    // A later silence makes no fault planned. The last line of the evidence is about it.
+    if episode.incident.planned.take_if(|_| !episode.began_silenced).is_some() {
+        let incident = &mut episode.incident;
+        incident.evidence.pop();
+        if let Some(summary) = incident.summary_parts().summary_without_silence {
+            incident.summary = summary;
+        }
+    }
     if let Some(network) = &episode.incident.network {
         let detail = format!("this incident is on the network {network}; add --network {network}");
         return Err(Problem::not_found(detail));
@@ -99,9 +109,14 @@ async fn file(reading: Reading, id: String, at: Wall) -> Result<Response, Proble
     let traced = route_of(&records, &episode, now)
         .and_then(|route| Some([route.source.parse().ok()?, route.target.parse().ok()?]));
     let mut pairs = Vec::from_iter(traced.or_else(|| example(&episode.incident, &snapshot)));
-    if let Some(check) = called.or_else(|| checks_of(&episode.incident).into_iter().find(has_path))
-    {
-        let hosts = measuring(&check, &snapshot).into_iter().take(HOSTS_TRIED_MAX);
+    let mut checks = episode.victims.checks.iter().filter(|check| has_path(check));
+    if let Some(check) = checks.find(|check| called.as_ref().is_none_or(|of| of.was(check))) {
+        let mut hosts = measuring(check, &snapshot);
+        if let Some(victims) = &episode.victims.hosts {
+            hosts.retain(|host| victims.contains(host));
+            hosts.extend(victims.iter().cloned());
+        }
+        let hosts = hosts.into_iter().take(HOSTS_TRIED_MAX);
         pairs.extend(hosts.filter_map(|host| Some([host, check.as_str().parse().ok()?])));
     }
     let mut history: Option<PairHistory> = None;
@@ -115,8 +130,8 @@ async fn file(reading: Reading, id: String, at: Wall) -> Result<Response, Proble
         let end = Wall::from_unix_millis(since.unix_millis() + length.as_millis() as u64);
         let period = (since.back(margin).min(now), end.min(now));
         let asked = Asked { source, target, period, step: None, is_whole: true };
-        if let Ok((view, mut of_pair)) = asked.answer(&reading).await {
-            records.append(&mut of_pair);
+        if let Ok(Answered { view, mut events, .. }) = asked.answer(&reading).await {
+            records.append(&mut events);
             history = Some(view);
         }
     }
@@ -138,16 +153,13 @@ async fn file(reading: Reading, id: String, at: Wall) -> Result<Response, Proble
 }
 
 /// The id of the latest incident about a check that had begun at a time.
-async fn latest_about(
-    reading: &Reading,
-    check: &ServiceCheck,
-    at: Wall,
-) -> Result<String, Problem> {
-    let episodes = incidents_about(reading, check, (at.back(LATEST_WITHIN), at)).await;
+async fn latest_about(reading: &Reading, service: &Service, at: Wall) -> Result<String, Problem> {
+    let (mut episodes, _) = incidents_of(reading, (at.back(LATEST_WITHIN), at), &[]).await;
+    episodes.retain(|episode| episode.victims.checks.iter().any(|check| service.was(check)));
     let latest = episodes.into_iter().max_by_key(|episode| episode.since).ok_or_else(|| {
         Problem::not_found(format!(
             "{} had no incident in 31 days; canary-bot report shows its figures",
-            check.title()
+            service.check
         ))
     })?;
     Ok(latest.incident.id)

@@ -1,12 +1,15 @@
 //! The past of one pair, and whether the network was the cause of a problem.
 
+mod concern;
 pub(crate) mod episodes;
 pub(crate) mod layout;
+pub(crate) mod networks;
 pub(crate) mod past;
 pub(crate) mod pulse;
 pub(crate) mod questions;
 pub(crate) mod report;
 pub(crate) mod service_check;
+pub(crate) mod service_name;
 pub(crate) mod silences;
 pub(crate) mod stored_events;
 
@@ -15,13 +18,15 @@ use std::ops::{Range, RangeInclusive};
 use std::sync::Arc;
 use std::time::Duration;
 
+use axum::Extension;
 use axum::extract::rejection::QueryRejection;
 use axum::extract::{Query, State};
 use axum::response::Response;
+use canary_core::check_path::packet_loss;
 use canary_core::{LatencyCode, NodeName, ServiceCheck, Snapshot, Wall};
 use canary_history::{
-    Answer, Concern, Finding, History, Incident as Known, IncidentKind, Inquiry, Minute, Party,
-    Record, Sample, USUAL_MINUTES, Wanted, when,
+    Answer, Finding, History, Incident as Known, Inquiry, Minute, NetworkAnswer, Party, Record,
+    Sample, USUAL_MINUTES, Wanted, round_trip_loss, weigh_networks, when,
 };
 use http::HeaderMap;
 use serde::Deserialize;
@@ -33,15 +38,22 @@ use super::response::answer;
 use super::views::{time, word};
 use crate::Recalled;
 use crate::json::{
-    Culprit, Event, Gap, NoticeableFault, OrNewer, Others, PairChanged, PairHistory, PastMeasured,
+    Event, Gap, NoticeableFault, Others, PairChanged, PairHistory, PairOnNetwork, PastMeasured,
     Point, Unanswered,
 };
 use crate::state::Api;
+use concern::meaning;
 use episodes::{Episode, View};
 use layout::Layout;
-use past::{FOLLOWED_FOR, OPEN_BEFORE, Past, away, followed, minutes, node, period_of, unknown};
+use networks::{Further, OneNetwork};
+use past::{
+    FOLLOWED_FOR, OPEN_BEFORE, Past, away, followed, incidents_of, minutes, node, period_of,
+    unknown,
+};
 use pulse::PastPulse;
 use questions::{Questions, Reading, days};
+use service_check::record_for;
+use service_name::{Service, namesakes};
 
 /// The period if the request names none.
 const USUAL_PERIOD: Duration = Duration::from_secs(3600);
@@ -85,8 +97,9 @@ pub(super) struct Filter {
 /// The bot combines its own records with those of the source, and with copies of other bots if the
 /// source does not answer. `answer` begins with "Not the network", "It was the network" or
 /// "Unknown". If the rules require only the opposite direction, the response is about that one, and
-/// has `source` and `target` swapped. If `target` is a check that the source leaves to others, the
-/// response has a node of its zone as `source`.
+/// has `source` and `target` swapped. If `target` is a check that the source has left to others for the whole
+/// period, the response has a node of its zone as `source`. Without `network`, `cause` and `answer`
+/// include all networks that both nodes share.
 #[cfg_attr(test, utoipa::path(
     get,
     path = "/api/v2/history",
@@ -100,6 +113,7 @@ pub(super) struct Filter {
 pub(super) async fn history(
     State(api): State<Arc<Api>>,
     State(questions): State<Questions>,
+    one_network: Option<Extension<OneNetwork>>,
     headers: HeaderMap,
     filter: Result<Query<Filter>, QueryRejection>,
 ) -> Result<Response, Problem> {
@@ -116,8 +130,10 @@ pub(super) async fn history(
     }
     let asked = Asked { source, target, period, step, is_whole: from.is_some() || to.is_some() };
     let work = |reading| async move {
-        let (view, events) = asked.answer(&reading).await?;
-        drop(events);
+        let view = match one_network {
+            Some(_) => asked.answer(&reading).await?.view,
+            None => asked.answer_for_all(&reading).await?,
+        };
         Ok(answer(&headers, &view))
     };
     questions.ask(days(period), work).await
@@ -128,52 +144,102 @@ fn count(span: &RangeInclusive<Minute>) -> u32 {
 }
 
 /// A question about a pair.
-pub(super) struct Asked {
-    pub(super) source: NodeName,
-    pub(super) target: NodeName,
-    pub(super) period: (Wall, Wall),
+pub(crate) struct Asked {
+    pub(crate) source: NodeName,
+    pub(crate) target: NodeName,
+    pub(crate) period: (Wall, Wall),
     /// The minutes from one point to the next. `None` for the usual number of points.
-    pub(super) step: Option<u32>,
+    pub(crate) step: Option<u32>,
     /// Whether the period stays as it is if the record begins later.
-    pub(super) is_whole: bool,
+    pub(crate) is_whole: bool,
+}
+
+/// The answer of one network.
+pub(super) struct Answered {
+    pub(super) view: PairHistory,
+    /// The events that both nodes and this bot have recorded.
+    pub(super) events: Vec<Record>,
+    cause: Answer,
+    is_required: bool,
+    /// The incidents of the period on other networks.
+    elsewhere: Vec<Episode>,
+}
+
+/// An inquiry with its records.
+struct Read {
+    inquiry: Inquiry,
+    episodes: Vec<Episode>,
+    recalled: Recalled,
 }
 
 impl Asked {
-    /// Returns the answer, and the events that both nodes and this bot have recorded.
-    pub(super) async fn answer(
-        self,
-        reading: &Reading,
-    ) -> Result<(PairHistory, Vec<Record>), Problem> {
-        let snapshot = reading.source.snapshot();
-        for [host, name] in [[&self.source, &self.target], [&self.target, &self.source]] {
-            if let Some(check) = service_check::check_called(name.as_str(), Some(host), &snapshot) {
-                return Ok((self.about_check(host, &check, reading).await?, Vec::new()));
-            }
+    /// Answers for the main network, and for all others that both nodes share.
+    pub(crate) async fn answer_for_all(&self, reading: &Reading) -> Result<PairHistory, Problem> {
+        let Answered { mut view, cause, is_required, elsewhere, .. } = self.answer(reading).await?;
+        if view.check.is_some() {
+            return Ok(view);
         }
+        let pair = [&self.source, &self.target];
+        let mut answers = Vec::new();
+        for Further { name, reading: own, is_shared } in
+            networks::further(reading, pair, &elsewhere)
+        {
+            let answered = match own {
+                Some(own) => self.answer(&own).await.ok(),
+                None => None,
+            };
+            let (answer, measured) = match answered {
+                Some(Answered { view, cause, is_required: true, .. }) => (
+                    NetworkAnswer { network: name, cause, sentence: view.answer },
+                    Some(view.measured),
+                ),
+                None if is_shared && is_required => {
+                    (networks::unrecorded(name, pair, &reading.source.snapshot()), None)
+                }
+                _ => continue,
+            };
+            view.networks.push(PairOnNetwork {
+                name: answer.network.clone(),
+                cause: answer.cause.as_str().to_owned(),
+                answer: answer.sentence.clone(),
+                measured,
+            });
+            answers.push(answer);
+        }
+        let (cause, answer) = weigh_networks(cause, view.answer, &answers);
+        Ok(PairHistory { cause: cause.as_str().to_owned(), answer, ..view })
+    }
+
+    /// Answers for one network.
+    pub(super) async fn answer(&self, reading: &Reading) -> Result<Answered, Problem> {
+        let snapshot = reading.source.snapshot();
         let (from, to) = self.period;
         let last_part = canary_history::period(from.max(to.back(LAYOUT_OF_LAST)), to);
         let layout = Layout::read(reading, last_part).await;
-        let [source, target] = [self.source, self.target].map(|name| Party {
-            address: node(&snapshot, &name).map(|node| node.target.clone()),
-            name,
-        });
-        let mut inquiry = Inquiry::new(source, target, from..to, &layout.needs());
-        let Recalled { mut records, unanswered } = recall(reading, &inquiry, &snapshot).await;
-        inquiry.read(&records);
+        let Read { mut inquiry, mut episodes, recalled } = match self.service(&snapshot)? {
+            Some((host, service)) => self.read_path(host, &service, reading, &layout).await,
+            None => self.read_pair(reading, &layout).await,
+        };
+        let Recalled { records: events, unanswered } = recalled;
         if let Some(name) = inquiry.unknown_node() {
             return Err(unknown(name.as_str()));
         }
         if !self.is_whole {
             inquiry.begin_with_record();
         }
-        let episodes = read_incidents(reading, &mut records, &mut inquiry, &layout).await;
-        records.retain(|record| matches!(record, Record::Event(_)));
-        records.shrink_to_fit();
-        let marks = read_events(&records, &mut inquiry, &snapshot.me.name);
-        let pulse = read_pulse(reading, &records, &mut inquiry, &layout);
+        let elsewhere = episodes.extract_if(.., |of| of.incident.network.is_some()).collect();
+        add_incidents(&mut episodes, &mut inquiry, &layout);
+        let marks = read_events(&events, &mut inquiry, &snapshot.me.name);
+        let pulse = read_pulse(reading, &events, &mut inquiry, &layout);
         let (mut finding, others) = judge(reading, &inquiry).await;
         pulse.remark(&mut finding.sentence);
         inquiry.state_limits(&mut finding, snapshot.now.wall);
+        for note in [&self.source, &self.target]
+            .iter()
+            .filter_map(|name| namesakes(name.as_str(), &snapshot))
+        {
+            finding.sentence += &format!(" {note}");
+        }
 
         let (others, reverse_others) = others.unzip();
         let span = inquiry.minutes();
@@ -181,58 +247,90 @@ impl Asked {
         // Earlier records are only needed for the usual latency.
         let unanswered = unanswered.into_iter().filter(|_| !finding.gaps.is_empty());
         let unanswered = unanswered.map(|(node, why)| Unanswered { node: node.to_string(), why });
-        let view = PairHistory {
+        let check = inquiry.service.as_ref().map(|path| &path.check);
+        let mut view = PairHistory {
+            check: check.map(ToString::to_string),
             others,
             reverse_others,
-            changes: changes([&inquiry.there, &inquiry.back], &inquiry.period),
+            changes: changes([inquiry.forward(), &inquiry.back], &inquiry.period),
             incidents: episodes.into_iter().map(|episode| episode.incident).collect(),
             pulse_facts: pulse.facts(),
             breaks: pulse.breaks.into_iter().map(|(_, found)| found).collect(),
             marks,
             away: away(&snapshot, inquiry.names()),
             step_seconds: u64::from(step) * 60,
-            points: points(&inquiry.there, &span, step),
-            reverse_points: points(&inquiry.back, &span, step),
+            points: points(inquiry.forward(), check, &span, step),
+            reverse_points: points(&inquiry.back, None, &span, step),
             unanswered: unanswered.collect(),
             ..PairHistory::of(inquiry.names().map(NodeName::as_str), &inquiry.period, &finding)
         };
-        Ok((view, records))
-    }
-
-    async fn about_check(
-        &self,
-        host: &NodeName,
-        check: &ServiceCheck,
-        reading: &Reading,
-    ) -> Result<PairHistory, Problem> {
-        let snapshot = reading.source.snapshot();
-        let mut period = canary_history::period(self.period.0, self.period.1);
-        let history = service_check::record_for(reading, host, check, &period).await;
-        if history.network.samples.is_empty() && node(&snapshot, host).is_none() {
-            return Err(unknown(host.as_str()));
+        if let Some(path) = &inquiry.service {
+            view.source = path.measurer().to_string();
+            view.away = away(&snapshot, [path.measurer()]);
+            view.server_points = points(&path.server, None, &span, step);
+            view.changes.iter_mut().for_each(|change| change.target.clone_from(&view.target));
         }
-        if !self.is_whole {
-            period = service_check::from_first_record(&history, period);
-        }
-        let episodes = service_check::incidents_about(reading, check, self.period).await;
-        let incidents: Vec<_> = episodes.iter().map(service_check::known).collect();
-        let mut finding = history.judge(period.clone(), &incidents);
-        finding.sentence += &service_check::substitute(host, &history);
-        let span = canary_history::minutes(&period);
-        let step = self.step.unwrap_or_else(|| count(&span).div_ceil(POINTS));
-        let mut changes = changes([&history.network], &period);
-        changes.iter_mut().for_each(|change| check.title().clone_into(&mut change.target));
-        Ok(PairHistory {
-            check: Some(check.to_string()),
-            changes,
-            incidents: episodes.into_iter().map(|episode| episode.incident).collect(),
-            away: away(&snapshot, [&history.source]),
-            step_seconds: u64::from(step) * 60,
-            points: points(&history.network, &span, step),
-            server_points: points(&history.server, &span, step),
-            ..PairHistory::of([history.source.as_str(), check.title()], &period, &finding)
+        Ok(Answered {
+            view,
+            events,
+            cause: finding.cause,
+            is_required: inquiry.is_required(),
+            elsewhere,
         })
     }
+
+    /// The host and the service, if either name is that of a check.
+    fn service(&self, snapshot: &Snapshot) -> Result<Option<(&NodeName, Service)>, Problem> {
+        for [host, name] in [[&self.source, &self.target], [&self.target, &self.source]] {
+            if let Some(service) = Service::called(name.as_str(), &[host.clone()].into(), snapshot)?
+            {
+                return Ok(Some((host, service)));
+            }
+        }
+        Ok(None)
+    }
+
+    async fn read_pair(&self, reading: &Reading, layout: &Layout) -> Read {
+        let snapshot = reading.source.snapshot();
+        let (from, to) = self.period;
+        let [source, target] = [&self.source, &self.target].map(|name| party(name, &snapshot));
+        let mut inquiry = Inquiry::new(source, target, from..to, &layout.needs());
+        let mut recalled = recall(reading, &inquiry, &snapshot).await;
+        inquiry.read(&recalled.records);
+        let view = View::Of(inquiry.names().map(NodeName::as_str));
+        let episodes = followed(reading, &mut recalled.records, to, view, |episode| {
+            episode.overlaps(self.period)
+                && (episode.incident.network.is_some()
+                    || meaning(episode, &inquiry, layout).is_some())
+        });
+        let episodes = episodes.await;
+        recalled.records.retain(|record| matches!(record, Record::Event(_)));
+        recalled.records.shrink_to_fit();
+        Read { inquiry, episodes, recalled }
+    }
+
+    async fn read_path(
+        &self,
+        host: &NodeName,
+        service: &Service,
+        reading: &Reading,
+        layout: &Layout,
+    ) -> Read {
+        let period = canary_history::period(self.period.0, self.period.1);
+        let (episodes, _) = incidents_of(reading, around(self.period), &[host]).await;
+        let path = record_for(reading, host, service, &period, &episodes, layout).await;
+        let inquiry = Inquiry::about_service(party(host, &reading.source.snapshot()), path, period);
+        Read { inquiry, episodes, recalled: Recalled::default() }
+    }
+}
+
+fn party(name: &NodeName, snapshot: &Snapshot) -> Party {
+    Party { name: name.clone(), address: node(snapshot, name).map(|node| node.target.clone()) }
+}
+
+/// A period with the minute before it and the one after it. Counts have no time within their minute.
+fn around((from, to): (Wall, Wall)) -> (Wall, Wall) {
+    (Minute::of(from).plus(-1).start(), Minute::of(to).plus(2).start())
 }
 
 impl PairHistory {
@@ -286,61 +384,16 @@ async fn recall(reading: &Reading, inquiry: &Inquiry, snapshot: &Snapshot) -> Re
     all
 }
 
-/// Adds the incidents that concern the pair to an inquiry, and returns them.
-async fn read_incidents(
-    reading: &Reading,
-    records: &mut Vec<Record>,
-    inquiry: &mut Inquiry,
-    layout: &Layout,
-) -> Vec<Episode> {
-    let Range { start, end } = inquiry.period;
-    let view = View::Of(inquiry.names().map(NodeName::as_str));
-    let episodes = followed(reading, records, end, view, |episode| {
-        episode.overlaps((start, end)) && meaning(episode, inquiry, layout).is_some()
-    });
-    let episodes = episodes.await;
-    for episode in &episodes {
-        let Some(kind) = meaning(episode, inquiry, layout) else { continue };
+/// Keeps the incidents that concern an inquiry, and adds them to it.
+fn add_incidents(episodes: &mut Vec<Episode>, inquiry: &mut Inquiry, layout: &Layout) {
+    episodes.retain(|episode| episode.overlaps((inquiry.period.start, inquiry.period.end)));
+    episodes.retain(|episode| {
+        let Some(kind) = meaning(episode, inquiry, layout) else { return false };
         let since = episode.included[0].unwrap_or(episode.since);
         let until = episode.included[1].or(episode.until);
         inquiry.incidents.push(Known { kind, since, until, summary: episode.sentence() });
-    }
-    episodes
-}
-
-/// Reads the facts of a recorded incident, from which the inquiry decides its meaning.
-fn meaning(episode: &Episode, inquiry: &Inquiry, layout: &Layout) -> Option<IncidentKind> {
-    let incident = &episode.incident;
-    if incident.network.is_some() {
-        return None;
-    }
-    let pair = inquiry.names().map(NodeName::as_str);
-    let mut concern = Concern {
-        kind: incident.known_kind(),
-        subkind: incident.known_subkind(),
-        blames_party: false,
-        blames_address: matches!(incident.culprit, OrNewer::Known(Culprit::Target { .. })),
-        encloses_pair: episode.concerns(pair[0], pair[1]),
-        is_scattered: episode.scattered().is_some(),
-        checks: episodes::checks_of(incident),
-    };
-    match &incident.culprit {
-        OrNewer::Known(Culprit::Node { node }) => concern.blames_party = pair.contains(&&**node),
-        OrNewer::Known(Culprit::Nodes { group }) => {
-            concern.blames_party = group.nodes.iter().any(|node| pair.contains(&node.as_str()));
-        }
-        // A cause between all groups of a label lists all nodes, and spares the pairs within a group.
-        OrNewer::Known(Culprit::Groups { from, .. }) => {
-            if let Some(key) = from.label.as_deref().and_then(|label| label.strip_suffix("=*")) {
-                let names = inquiry.names();
-                let [one, other] =
-                    names.map(|name| layout.node(name, episode.since)?.labels.value(key));
-                concern.encloses_pair &= one.is_none() || one != other;
-            }
-        }
-        _ => {}
-    }
-    inquiry.meaning(&concern)
+        true
+    });
 }
 
 /// Adds the breaks and facts of the pulse to an inquiry, and returns them.
@@ -350,6 +403,9 @@ fn read_pulse(
     inquiry: &mut Inquiry,
     layout: &Layout,
 ) -> PastPulse {
+    if inquiry.service.is_some() {
+        return PastPulse::default();
+    }
     let sides = inquiry.names().map(|name| [name.clone()].into());
     let period = canary_history::period(inquiry.period.start, inquiry.period.end);
     let pulse =
@@ -357,7 +413,7 @@ fn read_pulse(
     if inquiry.incidents.is_empty() {
         inquiry.incidents.extend(pulse.latency_change());
     }
-    inquiry.incidents.extend(pulse.incidents());
+    inquiry.incidents.extend(pulse.incidents(inquiry.names(), layout));
     inquiry.watched = inquiry.names().map(|name| pulse.watched(name));
     pulse
 }
@@ -437,7 +493,7 @@ fn seconds(time: Option<Duration>) -> Option<f64> {
     time.map(|time| time.as_secs_f64())
 }
 
-fn changes<const N: usize>(ways: [&History; N], period: &Range<Wall>) -> Vec<PairChanged> {
+fn changes(ways: [&History; 2], period: &Range<Wall>) -> Vec<PairChanged> {
     let mut changes: Vec<_> = ways.iter().flat_map(|way| &way.changes).collect();
     changes.retain(|change| (period.start..=period.end).contains(&change.at));
     changes.sort_unstable();
@@ -450,7 +506,12 @@ fn changes<const N: usize>(ways: [&History; N], period: &Range<Wall>) -> Vec<Pai
     changes.collect()
 }
 
-fn points(history: &History, span: &RangeInclusive<Minute>, step: u32) -> Vec<Point> {
+fn points(
+    history: &History,
+    check: Option<&ServiceCheck>,
+    span: &RangeInclusive<Minute>,
+    step: u32,
+) -> Vec<Point> {
     let mut steps: BTreeMap<u32, Vec<Sample>> = BTreeMap::new();
     for (minute, sample) in history.samples.range(span.clone()) {
         steps.entry((minute.0 - span.start().0) / step).or_default().push(*sample);
@@ -469,7 +530,11 @@ fn points(history: &History, span: &RangeInclusive<Minute>, step: u32) -> Vec<Po
         medians.sort_unstable();
         let worst = latencies().map(|latency| latency.worst);
         let sum = |part: fn(&Sample) -> u16| samples.iter().map(part).fold(0, u16::saturating_add);
+        let lost = sum(|sample| sample.losses.saturating_add(sample.lost[0]));
+        let answered = sum(|sample| sample.attempts.saturating_sub(sample.failures));
+        let loss = check.and_then(|check| round_trip_loss(check, lost.into(), answered.into()));
         Point {
+            packet_loss_ratio: loss.map(packet_loss),
             at: time(span.start().plus(i64::from(number * step)).start()),
             state: state.to_owned(),
             failure: samples.iter().rev().find_map(|sample| sample.failure).map(word),

@@ -7,6 +7,7 @@ use std::time::Duration;
 use canary_core::{NodeName, Snapshot, Time, Wall};
 use canary_history::{Record, StoredEvent};
 use canary_insight::{Assessment, Id, IncidentState as Open};
+use canary_net::Boxed;
 
 use super::history::episodes::{Episode, Note, events};
 use super::history::past::node;
@@ -71,12 +72,14 @@ pub(super) fn route_of(records: &[Record], episode: &Episode, now: Wall) -> Opti
 }
 
 impl Notes {
+    /// Returns the tasks that trace and record routes.
     pub(crate) fn observe(
         &mut self,
         source: &Arc<dyn Source>,
         snapshot: &Snapshot,
         report: &Assessment,
-    ) {
+    ) -> Vec<Boxed<()>> {
+        let mut traces: Vec<Boxed<()>> = Vec::new();
         let now = snapshot.now.time;
         self.0.retain(|id, _| report.open.iter().any(|open| open.id == *id));
         for open in &report.open {
@@ -96,7 +99,7 @@ impl Notes {
                 && let Some([from, to]) = traced(open, snapshot)
             {
                 let (source, id) = (Arc::clone(source), open.id);
-                canary_net::spawn(async move {
+                traces.push(Box::pin(async move {
                     let route = between(&*source, &from, &to).await;
                     let report = source.report();
                     if let Some(state) =
@@ -104,9 +107,10 @@ impl Notes {
                     {
                         remember(&*source, state, Some(route));
                     }
-                });
+                }));
             }
         }
+        traces
     }
 }
 
@@ -116,7 +120,8 @@ fn differ(before: &Open, now: &Open) -> bool {
         || (&before.pairs.sources, &before.pairs.targets)
             != (&now.pairs.sources, &now.pairs.targets)
         || before.silence != now.silence
-        || before.has_lossy_part != now.has_lossy_part
+        || before.lossy_part != now.lossy_part
+        || (&before.checks, &before.check_hosts) != (&now.checks, &now.check_hosts)
         || (before.confidence, before.subkind, &before.culprit)
             != (now.confidence, now.subkind, &now.culprit)
 }

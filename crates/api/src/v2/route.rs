@@ -16,7 +16,7 @@ use utoipa::IntoParams;
 
 use super::Problem;
 use super::history::past::{node, unknown};
-use super::history::service_check::check_called;
+use super::history::service_name::Service;
 use super::response::answer;
 use super::views::time;
 use crate::Source;
@@ -100,7 +100,9 @@ pub(super) async fn route(
         name.filter(|name| *name == snapshot.me.name || snapshot.member(name).is_some())
     };
     let source = known(&source).ok_or_else(|| unknown(&source))?;
-    if let Some(check) = check_called(&target, Some(&source), &snapshot) {
+    if let Some(Service { check, .. }) =
+        Service::called(&target, &[source.clone()].into(), &snapshot)?
+    {
         return Ok(answer(&headers, &to_service(&*api.source, &source, &check).await));
     }
     let target = known(&target).ok_or_else(|| unknown(&target))?;

@@ -6,6 +6,7 @@ use std::time::Duration;
 use axum::extract::State;
 use axum::response::Response;
 use canary_core::check_path::{self, Phase};
+use canary_core::limits::CHECK_LOSS_WINDOW;
 use canary_core::{
     CheckResult, CheckState, CheckedBy, Failure, Record, Row, ServiceCheck, Snapshot, ping_loss,
 };
@@ -97,12 +98,17 @@ impl Check {
             let reason = row_of(node, snapshot)?.check_note(check)?.reason?;
             Some(format!("{}: {reason}", node.name))
         };
+        let loss_ratio = mean(results.iter().filter_map(|result| result.loss_ratio));
+        let error_ratio = mean(results.iter().filter_map(|result| result.error_ratio));
+        let window = CHECK_LOSS_WINDOW * check_path::stretch(check);
         Self {
             not_measured_reason: by.others.iter().take(REASONS_READ_MAX).find_map(reason),
             check: check.without_name().to_owned(),
             name: check.name().map(str::to_owned),
-            loss_ratio: mean(results.iter().filter_map(|result| result.loss_ratio)),
-            error_ratio: mean(results.iter().filter_map(|result| result.error_ratio)),
+            loss_ratio,
+            error_ratio,
+            packet_loss_ratio: loss_ratio.map(check_path::packet_loss),
+            window_seconds: loss_ratio.or(error_ratio).and(Some(window.as_secs())),
             impairment: impairment(check, by, report).map(str::to_owned),
             kind: check.kind().as_str().to_owned(),
             state: match (failed, ok) {

@@ -23,9 +23,9 @@ use super::Problem;
 use crate::HistoryState;
 pub(crate) use crate::json::time;
 use crate::json::{
-    CheckCounts, Coverage, Culprit, Declaration, Declared, Event, ExplainedPairs, Gap, Gone, Group,
-    Incident, IncidentCounts, IncidentParts, Measured, Network, NodeCounts, OrNewer, PairCounts,
-    RuleState, RulesState, SetupProblem, Verdict, WaitingFinding,
+    AffectedServices, CheckCounts, Coverage, Culprit, Declaration, Declared, Event, ExplainedPairs,
+    Gap, Gone, Group, Incident, IncidentCounts, IncidentParts, LossyPart, Measured, Network,
+    NodeCounts, OrNewer, PairCounts, RuleState, RulesState, SetupProblem, Verdict, WaitingFinding,
 };
 use crate::pair_matrix::{Cell, MeasuredTime};
 
@@ -342,6 +342,14 @@ impl Incident {
             planned: incident.silence.clone(),
             network,
             parts: Some(IncidentParts::new(&incident.text.parts)),
+            services: (!incident.checks.is_empty()).then(|| AffectedServices {
+                checks: incident.checks.iter().map(ToString::to_string).collect(),
+                nodes: names(&incident.check_hosts),
+            }),
+            lossy_part: incident.lossy_part.as_ref().map(|part| LossyPart {
+                kind: part.kind().to_owned(),
+                addresses: part.addresses().iter().map(ToString::to_string).collect(),
+            }),
         };
         shape.write_headline(false);
         shape

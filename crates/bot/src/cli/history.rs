@@ -116,7 +116,6 @@ fn run_history(matches: &ArgMatches) -> Result<ExitCode, RunError> {
     let past = request(PairPast::of(&server, pair, from, to))?;
     let is_json = matches.get_flag("json");
     print(|out| if is_json { past.write_json(out) } else { past.write(room(), out) })?;
-    name_other_networks(&server);
     Ok(match past.cause() {
         Answer::NotNetwork => ExitCode::SUCCESS,
         Answer::Network => ExitCode::from(UNHEALTHY),

@@ -5,7 +5,7 @@ use std::ffi::OsString;
 use std::io::{self, Write};
 use std::time::Duration;
 
-use canary_api::json::{NoticeableFault, PairHistory};
+use canary_api::json::{NoticeableFault, PairHistory, PairOnNetwork, PastMeasured};
 use canary_core::Wall;
 use canary_history::{Answer, when};
 
@@ -158,6 +158,13 @@ impl PairPast {
         }
         for missing in &past.unanswered {
             lines.push(format!("missing     {}", missing.why));
+        }
+        for PairOnNetwork { name, measured, .. } in &past.networks {
+            let Some(PastMeasured { attempts, failures, .. }) = measured else { continue };
+            let probes = counted(*attempts, "probe");
+            lines.push(format!(
+                "network     {name}: {probes}, {failures} failed. The lines above leave it out; add --network {name}"
+            ));
         }
         lines.extend(past.away.iter().map(|away| format!("copies      {away}")));
         lines.push(format!("page        {}", self.page));

@@ -6,6 +6,8 @@ use std::io::{self, Write};
 use canary_api::json::{
     Check, CheckOnNode, Checks, Event, Events, Measured, Node, Nodes, Pair, Pairs,
 };
+use canary_core::check_path::packet_loss;
+use canary_core::limits::CHECK_LOSS_WINDOW;
 use comfy_table::{CellAlignment, ColumnConstraint, ContentArrangement, Table, presets};
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
@@ -55,7 +57,7 @@ const GAP: usize = 2;
 /// pair has an entry: scripts rely on the number of columns.
 const DIRECTION: &str = "BY DIRECTION";
 /// Columns with numbers, which are aligned to the right.
-const NUMBERS: [&str; 5] = ["TOTAL", "REQUEST", "JITTER", "LOSS", "AGE"];
+const NUMBERS: [&str; 5] = ["TOTAL", "REQUEST", "JITTER", "FAILURES", "AGE"];
 
 impl List {
     /// A list with a row for each entry.
@@ -125,8 +127,9 @@ impl List {
                 by_direction(&measured),
             ]
         };
-        let columns =
-            &["SOURCE", "TARGET", "STATE", "TOTAL", "REQUEST", "JITTER", "LOSS", "AGE", DIRECTION];
+        let columns = &[
+            "SOURCE", "TARGET", "STATE", "TOTAL", "REQUEST", "JITTER", "FAILURES", "AGE", DIRECTION,
+        ];
         Ok(Self { older, ..Self::of(columns, pairs.into_iter().map(row), entries) })
     }
 
@@ -354,11 +357,13 @@ pub(crate) async fn node_targets(server: &Server) -> Result<Vec<(String, String)
 /// The recent flaws of a check that fails for no host.
 fn flaws(check: &Check) -> Vec<String> {
     let mut flaws = Vec::new();
+    let minutes = check.window_seconds.unwrap_or(CHECK_LOSS_WINDOW.as_secs()) / 60;
     if let Some(loss) = check.loss_ratio.filter(|loss| *loss > 0.0) {
-        flaws.push(format!("{:.1} % of the round trips lose a packet", loss * 100.0));
+        let percent = packet_loss(loss) * 100.0;
+        flaws.push(format!("{percent:.1} % of the packets lost in {minutes} min"));
     }
     if let Some(errors) = check.error_ratio.filter(|errors| *errors > 0.0) {
-        flaws.push(format!("{:.0} % of the recent requests failed", errors * 100.0));
+        flaws.push(format!("{:.0} % of the requests failed in {minutes} min", errors * 100.0));
     }
     let dead = check.results.iter().find_map(|result| result.dead_address.as_ref());
     flaws.extend(dead.map(|address| format!("{address} does not work")));
@@ -496,8 +501,8 @@ mod tests {
     fn a_list_is_written_in_three_forms() {
         let entries = vec![json!({ "name": "o\u{202e}wl" })];
         let rows = vec![vec!["owl".to_owned(), "5 %".to_owned()]];
-        let list = List { columns: &["NAME", "LOSS"], rows, entries, ..List::default() };
-        assert_eq!(written(&list, Form::Table, None), "NAME  LOSS\nowl    5 %\n");
+        let list = List { columns: &["NAME", "JITTER"], rows, entries, ..List::default() };
+        assert_eq!(written(&list, Form::Table, None), "NAME  JITTER\nowl      5 %\n");
         assert_eq!(written(&list, Form::Plain, None), "owl\t5 %\n");
         assert!(written(&list, Form::Json, None).contains("o\\u202ewl"));
     }

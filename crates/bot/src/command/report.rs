@@ -4,6 +4,7 @@ use std::io::{self, IsTerminal as _, Write};
 use std::time::Duration;
 
 use canary_api::json::{NetworkReport, ReportDirection, ReportIncident, ReportProgress};
+use canary_core::check_path::packet_loss;
 use canary_history::when;
 use serde::Deserialize as _;
 use serde_json::Value;
@@ -157,7 +158,9 @@ impl Report {
         let (down, any) = (length(report.down_seconds), length(report.any_down_seconds as f64));
         lines.push(match pairs {
             1 => format!("down        {down}"),
-            _ if report.check.is_some() => format!("down        {down} for each node, on average"),
+            _ if report.check.is_some() => {
+                format!("down        {down} for each node, on average; at least one for {any}")
+            }
             _ => {
                 format!("down        {down} for each pair, on average; at least one pair for {any}")
             }
@@ -190,9 +193,13 @@ impl Report {
             }
         }
         for way @ ReportDirection { source, target, lost_packets, .. } in &report.directions {
-            let of = if report.check.is_some() { " of the round trips" } else { "" };
-            let share = way.loss_ratio.map(|ratio| percent(ratio, 3));
-            let lost = share.map(|share| format!("{lost_packets} lost ({share}{of})"));
+            let ratio = if report.check.is_some() {
+                way.loss_ratio.map(packet_loss)
+            } else {
+                way.loss_ratio
+            };
+            let share = ratio.map(|ratio| percent(ratio, 3));
+            let lost = share.map(|share| format!("{lost_packets} lost ({share})"));
             let lost = lost.as_deref().unwrap_or("loss not known");
             let probes = match way.not_required {
                 true => "only answers, because this direction is not required".to_owned(),

@@ -11,7 +11,7 @@ use crate::minute::Minute;
 use crate::sample::Sample;
 use crate::seconds::{minutes, period};
 use crate::segment::Change;
-use crate::spans::{Spans, later};
+use crate::spans::{Spans, later, overlap};
 use crate::when::length;
 
 /// The probes of different pairs begin at different times. This long after one pair failed, the
@@ -73,8 +73,11 @@ fn breaks_of_minutes(minutes: &RangeInclusive<Minute>, history: &History) -> Vec
         let mut has_changed = false;
         while let Some(change) = changes.next_if(|change| Minute::of(change.at) == minute) {
             let how = How::of_change(change);
-            if !is_failing && (how.is_none() || change.failed_before) && breaks.is_empty() {
-                let before = history.samples.get(&minute.plus(-1)).and_then(How::of_sample);
+            let before = history.samples.get(&minute.plus(-1)).and_then(How::of_sample);
+            // A bot that copies a record, or that has restarted, takes an old failure for a new one.
+            let was_failing =
+                change.failed_before || before.is_some() && (earlier == 0 || at_begin.is_some());
+            if !is_failing && (how.is_none() || was_failing) && breaks.is_empty() {
                 breaks.push(Break::new(minute, None, at_begin.or(before).unwrap_or_default()));
                 is_failing = true;
             }
@@ -316,10 +319,18 @@ impl<'a> Witnesses<'a> {
     }
 }
 
-/// For how long one direction failed in a period.
-pub(super) fn failing(period: &Range<Wall>, history: &History) -> Duration {
-    let spans = breaks(period, history).into_iter().map(|known| known.span(history));
-    spans.map(|span| span.end.min(period.end).since(span.start.max(period.start))).sum()
+/// The time in which one direction failed in a period.
+pub(super) fn failing(period: &Range<Wall>, history: &History) -> Spans {
+    breaks(period, history).iter().map(|known| overlap(&known.span(history), period)).collect()
+}
+
+/// Each way in which it failed, and whether connections were accepted then.
+pub(super) fn failures(
+    period: &Range<Wall>,
+    history: &History,
+) -> impl Iterator<Item = (Failure, bool)> {
+    let ways = breaks(period, history).into_iter().flat_map(|known| known.ways);
+    ways.filter_map(|(_, how)| Some((how.failure?, how.is_accepted)))
 }
 
 /// The failures of one direction that weigh most against the network. `back` is the record of the

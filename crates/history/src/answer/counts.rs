@@ -8,7 +8,7 @@ use canary_insight::recorded::{Weight, weigh};
 
 use super::record::{Answer, Fault, History, Question};
 use crate::minute::Minute;
-use crate::sample::{PACKETS, Sample};
+use crate::sample::Sample;
 use crate::seconds::{Seconds, minutes};
 
 /// The share of a normal distribution below this value is 95 %.
@@ -27,7 +27,12 @@ pub struct Noticeable {
 }
 
 impl Noticeable {
-    pub(super) fn of(minutes: &RangeInclusive<Minute>, history: &History) -> Option<Self> {
+    /// Each attempt shows the loss of so many `packets` in each direction.
+    pub(super) fn of(
+        minutes: &RangeInclusive<Minute>,
+        history: &History,
+        packets: f64,
+    ) -> Option<Self> {
         // The first and the last minute may be measured in part.
         let counts = history.samples.range(minutes.clone()).map(|(_, sample)| sample.attempts);
         let counts: Vec<_> = counts.filter(|attempts| *attempts > 0).collect();
@@ -46,7 +51,7 @@ impl Noticeable {
         let usual = usual_loss(minutes, history);
         let is_noticed = |lost: &f64| weigh(*lost, attempts, usual, 1.0) > Weight::Chance;
         let fault = (1..attempts as u32).map(f64::from).find(is_noticed).unwrap_or(attempts);
-        let loss_ratio = expected_for(fault) / (PACKETS * attempts);
+        let loss_ratio = expected_for(fault) / (packets * attempts);
         Some(Self {
             break_of: Duration::from_secs((interval + RETRY).as_secs() + 1),
             // People see a tenth of a percent.

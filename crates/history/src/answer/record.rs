@@ -109,7 +109,13 @@ impl History {
         seconds::gaps(period, unmeasured).is_empty()
     }
 
-    pub(super) fn changes_in(&self, minutes: &RangeInclusive<Minute>) -> &[Change] {
+    /// Whether the pair began or ceased to fail during an incident.
+    pub(super) fn has_changed_in(&self, incident: &Incident) -> bool {
+        let next = self.changes.partition_point(|change| change.at < incident.since);
+        self.changes.get(next).is_some_and(|next| next.at <= incident.span().end)
+    }
+
+    pub(crate) fn changes_in(&self, minutes: &RangeInclusive<Minute>) -> &[Change] {
         let before = |at: Minute| self.changes.partition_point(|change| change.at < at.start());
         &self.changes[before(*minutes.start())..before(minutes.end().plus(1))]
     }
@@ -186,8 +192,11 @@ pub enum IncidentKind {
     LowLoss,
     /// A single pause of a whole machine of the pair.
     Paused,
-    /// One host of the pair does not reach a checked service that may be on the other one.
+    /// One host of the pair does not reach a checked service that may be on the other one. Or the
+    /// service of the question has a fault that may be its own.
     Check,
+    /// The round trips to the service of the question are longer than usual.
+    SlowCheck,
     /// A problem that says nothing about the network between the two nodes.
     Other,
 }

@@ -1,62 +1,28 @@
 //! Answers whether the network between a node and a service was the cause of a problem. The counts
 //! get the tests of a pair. The times of the server are recorded apart, so it can be named instead.
 
-use std::ops::Range;
 use std::time::Duration;
 
-use canary_core::check_path::{self, look_up_name, server_name, target_name};
-use canary_core::{CheckKind, Failure, LatencyCode, NodeName, ServiceCheck, Wall, is_slow};
+use canary_core::check_path;
+use canary_core::limits::CHECK_INTERVAL;
+use canary_core::{CheckKind, Failure, LatencyCode, is_slow};
 use canary_insight::recorded::is_slow_answer;
 
 use super::record::Fault;
-use super::{Answer, Finding, History, Incident, IncidentKind, Question, answer, counts, spell};
+use super::{
+    Answer, CheckHistory, Finding, History, Incident, IncidentKind, Question, breaks, counts, spell,
+};
 use crate::sample::Sample;
 use crate::seconds::minutes;
-use crate::segment::Record;
+use crate::spans::{later, overlap};
 use crate::when;
 
-/// Everything that one node has recorded about one service.
-#[derive(Clone, Debug)]
-pub struct CheckHistory {
-    /// The node that measured.
-    pub source: NodeName,
-    /// The check.
-    pub check: ServiceCheck,
-    /// Its failures and losses, and the round trips of the network if they can be told apart.
-    pub network: History,
-    /// The rest of the time until the answer. Its `losses` are the answers whose large packets came
-    /// late or out of order.
-    pub server: History,
-    /// The times of its look-ups. Its `losses` are the measurements that gave up an address.
-    pub look_up: History,
-}
-
 impl CheckHistory {
-    /// Selects the records of one path.
-    pub fn of(records: &[Record], source: &NodeName, check: &ServiceCheck) -> Self {
-        Self {
-            source: source.clone(),
-            check: check.clone(),
-            network: History::of(records, source, &target_name(check)),
-            server: History::of(records, source, &server_name(check)),
-            look_up: look_up_name(check)
-                .map(|name| History::of(records, source, &name))
-                .unwrap_or_default(),
-        }
-    }
-
-    /// The parts of a period without a record.
-    pub fn gaps(&self, period: &Range<Wall>) -> Vec<Range<Wall>> {
-        self.network.gaps(period)
-    }
-
-    /// Judges a period. The `incidents` are about the check: [`IncidentKind::Degraded`] for a loss.
-    pub fn judge(&self, period: Range<Wall>, incidents: &[Incident]) -> Finding {
-        let span = minutes(&period);
-        let target = self.check.title().parse().unwrap_or_else(|_| target_name(&self.check));
-        let usual = self.network.usual(&span);
-        let question = Question { usual, ..Question::new(&self.source, &target, period) };
-        let mut finding = answer(&question, &self.network, &History::default(), &[]);
+    /// Answers a question about its path.
+    pub(crate) fn answer(&self, question: &Question<'_>, incidents: &[Incident]) -> Finding {
+        let span = minutes(&question.period);
+        let packets = check_path::round_trips(&self.check).into();
+        let mut finding = Finding::measured(question, &self.network, packets);
         if finding.median.is_none() {
             finding.median = self.server.median(&span).map(LatencyCode::decode);
             finding.worst = self.server.worst(&span).map(LatencyCode::decode);
@@ -65,16 +31,16 @@ impl CheckHistory {
         let incidents: Vec<_> =
             incidents.iter().filter(|of| of.overlaps(&question.period)).collect();
         let faults = [
-            self.losses(&question, &finding, &incidents),
-            self.failures(&question, &finding),
-            self.slow_path(&question, &incidents),
-            self.dead_address(&question),
-            self.late_large_packets(&question),
-            self.slow_look_up(&question),
-            self.slow_server(&question),
+            self.lost_packets(question, &finding, &incidents),
+            self.failures(question, &finding, &incidents),
+            self.slow_path(question, &incidents),
+            self.dead_address(question),
+            self.late_large_packets(question),
+            self.slow_look_up(question),
+            self.slow_server(question),
         ];
         let faults: Vec<_> = faults.into_iter().flatten().collect();
-        (finding.cause, finding.sentence) = self.conclude(&question, &finding, &faults, &incidents);
+        (finding.cause, finding.sentence) = self.conclude(question, &finding, &faults, &incidents);
         finding
     }
 
@@ -100,7 +66,9 @@ impl CheckHistory {
                 "{source} did not measure {target} {}",
                 spell(question, &finding.gaps)
             )),
-            None if faults.is_empty() && !incidents.is_empty() => {
+            None if faults.is_empty()
+                && incidents.iter().any(|of| self.may_have_missed(of, question)) =>
+            {
                 Some(format!("the measurements of {source} show no fault"))
             }
             None => None,
@@ -114,6 +82,9 @@ impl CheckHistory {
         };
         let missed = finding.noticeable.map_or_else(String::new, |noticeable| {
             let seconds = noticeable.break_of.as_secs();
+            if noticeable.loss_ratio >= 1.0 {
+                return format!("Breaks under {seconds} s, lost packets, ");
+            }
             format!(
                 "Breaks under {seconds} s, a loss under {:.0} %, ",
                 (noticeable.loss_ratio * 100.0).ceil()
@@ -129,6 +100,23 @@ impl CheckHistory {
         (Answer::NotNetwork, sentence)
     }
 
+    /// The times of an outage are those of all its checks and hosts. Those of this path are exact to an
+    /// interval, unless they may be in another record.
+    fn may_have_missed(&self, incident: &Incident, question: &Question<'_>) -> bool {
+        let period = &question.period;
+        let around = period.start.back(CHECK_INTERVAL)..later(period.end, CHECK_INTERVAL);
+        let is_outage =
+            matches!(incident.kind, IncidentKind::PathsFailing | IncidentKind::NodeFailing);
+        !is_outage
+            || !self.failing(&around).is_empty()
+            || self.is_mixed() && !self.network.has_changed_in(incident)
+    }
+
+    /// Whether other nodes or addresses have filled its gaps.
+    fn is_mixed(&self) -> bool {
+        !self.stand_ins.is_empty() || !self.former.is_empty()
+    }
+
     fn tested(&self) -> String {
         let service = self.check.service();
         match self.check.kind() {
@@ -141,24 +129,17 @@ impl CheckHistory {
     }
 
     /// The failures that weigh most against the network.
-    fn failures(&self, question: &Question<'_>, finding: &Finding) -> Option<Fault> {
+    fn failures(
+        &self,
+        question: &Question<'_>,
+        finding: &Finding,
+        incidents: &[&Incident],
+    ) -> Option<Fault> {
         if finding.failing.is_zero() {
             return None;
         }
         let Question { source, target, period, .. } = question;
-        let span = minutes(period);
-        let changes = self
-            .network
-            .changes_in(&span)
-            .iter()
-            .filter_map(|of| Some((of.failure?, of.is_accepted)));
-        let samples = self
-            .network
-            .samples
-            .range(span)
-            .filter_map(|(_, of)| Some((of.failure?, of.is_accepted)));
-        let worst = changes
-            .chain(samples)
+        let worst = breaks::failures(period, &self.network)
             .min_by_key(|(failure, is_accepted)| (!is_silence(*failure), *is_accepted));
         let (failure, is_accepted) = worst.unzip();
         let mut length = when::length(finding.failing);
@@ -188,6 +169,14 @@ impl CheckHistory {
             Some(Failure::Other) | None => {
                 Fault::counted(format!("{target} failed for {length}"), Answer::Unknown)
             }
+            Some(Failure::Refused | Failure::Reset)
+                if has(incidents, IncidentKind::NodeFailing) =>
+            {
+                let words = format!(
+                    "{target} refused {source} for {length}, but not all hosts, which may be a firewall"
+                );
+                Fault::counted(words, Answer::Unknown)
+            }
             Some(Failure::Refused | Failure::Reset) => {
                 let words = format!(
                     "{target}, or a firewall in front of it, refused {source} for {length}"
@@ -201,8 +190,8 @@ impl CheckHistory {
         })
     }
 
-    /// One host has few measurements. An incident had those of all hosts, so any loss confirms it.
-    fn losses(
+    /// One host has few measurements. An incident had those of all hosts, so any loss during it confirms it.
+    fn lost_packets(
         &self,
         question: &Question<'_>,
         finding: &Finding,
@@ -211,8 +200,9 @@ impl CheckHistory {
         let Question { source, target, .. } = question;
         let Finding { losses, attempts, .. } = finding;
         let counted = counts::losses(question, &self.network);
+        let mut of_loss = incidents.iter().filter(|of| of.kind == IncidentKind::Degraded);
         let has_incident =
-            *losses > 0 && incidents.iter().any(|of| of.kind == IncidentKind::Degraded);
+            of_loss.any(|of| self.losses(&overlap(&of.span(), &question.period)) > 0);
         if !has_incident && counted.as_ref()?.cause != Answer::Network {
             return counted;
         }
@@ -235,7 +225,12 @@ impl CheckHistory {
         let counted = counts::slowness(question, &self.network).filter(|_| {
             self.check.kind() != CheckKind::Gateway && !self.has_two_round_trips(question)
         })?;
-        if counted.cause != Answer::Network && incidents.is_empty() {
+        // Each node and each address has its own usual round trip.
+        let mut samples = self.network.samples.range(minutes(&question.period));
+        if self.is_mixed() && samples.all(|(_, sample)| sample.usual.is_none()) {
+            return None;
+        }
+        if counted.cause != Answer::Network && !has(incidents, IncidentKind::SlowCheck) {
             return Some(counted);
         }
         let Question { source, target, .. } = question;
@@ -299,6 +294,10 @@ impl CheckHistory {
             }
         }
     }
+}
+
+fn has(incidents: &[&Incident], kind: IncidentKind) -> bool {
+    incidents.iter().any(|incident| incident.kind == kind)
 }
 
 fn is_silence(failure: Failure) -> bool {

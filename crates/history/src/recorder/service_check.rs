@@ -4,13 +4,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use canary_core::check_path::{self, PathAttempt, Timed};
+use canary_core::check_path::{self, OUTAGE_FAILURES, PathAttempt, Timed};
 use canary_core::{
     CheckId, Instance, NodeName, Record as Node, Row as Published, ServiceCheck, Snapshot, Version,
     Wall,
 };
 
-use super::{Clock, Known, Pace, Track, wall_of};
+use super::{Clock, Known, Pace, Track, is_silent, wall_of};
 use crate::segment::{Change, Record, Row};
 
 /// The paths of this bot, and those of the nodes whose rows it copies.
@@ -101,6 +101,9 @@ impl PathTrack {
         }
         if attempt.failure.is_none() {
             self.network.add_losses(attempt.lost);
+        } else if attempt.failed_before < OUTAGE_FAILURES {
+            let [unanswered, _] = &mut self.network.track.sample.lost;
+            *unanswered = unanswered.saturating_add(attempt.lost.into());
         }
         self.network.add(attempt, attempt.round_trip, pace, clock)
     }
@@ -145,6 +148,10 @@ impl CheckTracks {
         let sources: BTreeSet<_> = sources.cloned().collect();
         for source in sources {
             let paths = self.0.get(&source).into_iter().flat_map(|source| source.paths.values());
+            // The results of a node hold only for as long as it was heard.
+            let gone = snapshot.member(&source).filter(|member| is_silent(member, snapshot));
+            let clock = gone.map_or(clock, |member| clock.back_to(member.row_holds_at));
+            let until = if gone.is_some() { clock.now.wall } else { until };
             let mut samples = Vec::new();
             for path in paths {
                 for Target { name, track } in

@@ -347,7 +347,7 @@ impl Extent {
     fn of(members: &[Arc<IncidentState>]) -> Self {
         Self {
             severity: members.iter().map(|member| member.severity).max(),
-            has_lossy_part: members.iter().any(|one| one.has_lossy_part),
+            has_lossy_part: members.iter().any(|one| one.lossy_part.is_some()),
             is_in_no_doubt: members.iter().all(|member| member.confidence > Confidence::Low),
             harmed: members.iter().map(|one| one.pairs.explained + one.checks.len()).sum(),
         }

@@ -19,7 +19,7 @@ use canary_core::limits::ENTRY_BYTES_MAX;
 use canary_core::{NodeName, Now, Snapshot, Time, Topic, Wall, is_invisible, joiners, stable_hash};
 
 pub(crate) use self::marker::ActiveSilences;
-pub use self::marker::{EVERYTHING, SilenceMarker, covers_node};
+pub use self::marker::{EVERYTHING, SilenceMarker, covers_node, covers_service};
 
 /// The longest silence. One that is forgotten must not hide faults for long.
 pub const LENGTH_MAX: Duration = Duration::from_secs(7 * 24 * 3600);
@@ -44,7 +44,7 @@ const ENDED_BY_EXPIRY: &str = "its expiry";
 const MICROS_PER_MILLI: i128 = 1000;
 
 /// A period in which a part of the mesh causes no alerts.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Silence {
     /// A random number.
     pub id: u32,

@@ -5,6 +5,7 @@
 //!
 //! | file | does |
 //! |---|---|
+//! | `turns.rs` | chooses the incident |
 //! | `hosts.rs` | chooses the bots |
 //! | `flows.rs` | groups the flows by their ends, and says which ones lose packets |
 //! | `routers.rs` | finds the addresses that belong to one router |
@@ -16,8 +17,10 @@ mod hosts;
 mod judge;
 mod parts;
 mod routers;
+mod turns;
 
 use std::collections::BTreeMap;
+use std::net::Ipv4Addr;
 use std::time::Duration;
 
 use canary_core::limits::SEARCH_HOSTS;
@@ -25,6 +28,7 @@ use canary_core::{InnerTopic, NodeName, Record, SearchCounts, SearchOrder, Snaps
 
 pub use self::hosts::choose_hosts;
 pub use self::judge::locate;
+use self::turns::Turns;
 use crate::track::Tracker;
 use crate::types::facts::links::LossSearch;
 pub use crate::types::facts::links::{LossyPart, Part, Unplaced};
@@ -35,11 +39,15 @@ use crate::types::incident::{Id, Kind, Pairs, Subkind};
 /// How often the counts are compared. Bots publish them about every 10 s.
 const JUDGED_EVERY: Duration = Duration::from_secs(5);
 
+/// All routers without an IPv4 address answer from this one (RFC 7600).
+const UNNUMBERED: Ipv4Addr = Ipv4Addr::new(192, 0, 0, 8);
+
 /// The searches of the open incidents.
 #[derive(Debug, Default)]
 pub(crate) struct Links {
     results: BTreeMap<Id, Result<LossyPart, Unplaced>>,
     order: Option<SearchOrder>,
+    turns: Turns,
     next_at: Time,
 }
 
@@ -76,7 +84,7 @@ impl Links {
         }
     }
 
-    /// There is one search at a time, for the newest incident.
+    /// There is one search at a time.
     fn search(&mut self, tracker: &Tracker, snapshot: &Snapshot) {
         let mut open = tracker.open();
         open.retain(|incident| incident.kind == Kind::GroupLossy);
@@ -85,20 +93,31 @@ impl Links {
             self.results.contains_key(&one.id)
                 || tracker.findings().any(|of| of.key.id() == one.id && is_loss(of))
         });
+        open.sort_by_key(|incident| (incident.since, incident.id));
+        let ids: Vec<_> = open.iter().map(|incident| incident.id).collect();
+        let turn = self.turns.choose(&ids, snapshot.now.time);
+        for id in ids {
+            let result = self.results.entry(id).or_insert(Err(Unplaced::Waiting));
+            if matches!(result, Err(Unplaced::TooFewFlows))
+                && self.turns.is_due(id, snapshot.now.time)
+            {
+                *result = Err(Unplaced::Waiting);
+            }
+        }
         self.order = None;
-        let Some(newest) = open.iter().max_by_key(|incident| (incident.since, incident.id)) else {
-            return;
-        };
-        self.order = order(newest.id, &newest.pairs, snapshot);
-        let result = locate(&published_counts(newest.id, snapshot));
-        let is_news = match (self.results.get(&newest.id), &result) {
+        let Some(chosen) = open.iter().find(|incident| Some(incident.id) == turn) else { return };
+        self.order = order(chosen.id, &chosen.pairs, snapshot);
+        let result = locate(&published_counts(chosen.id, snapshot));
+        let is_news = match (self.results.get(&chosen.id), &result) {
             (Some(Ok(known)), Ok(found)) => known.part != found.part,
             // The result outlasts the repair, after which no flow loses packets.
             (Some(Ok(_)), Err(_)) => false,
+            // The other bots may have begun the next search already.
+            (Some(Err(known)), Err(Unplaced::TooFewFlows)) => *known == Unplaced::Waiting,
             (None | Some(Err(_)), _) => true,
         };
         if is_news {
-            self.results.insert(newest.id, result);
+            self.results.insert(chosen.id, result);
         }
     }
 }
@@ -146,8 +165,13 @@ fn published_counts(id: Id, snapshot: &Snapshot) -> BTreeMap<NodeName, SearchCou
     for (Record { name, .. }, packed) in entries(snapshot) {
         let counts = SearchCounts::unpack(packed);
         // While bots see other members, they choose other hosts.
-        if let Some(counts) = counts.filter(|of| of.search == id.0 && all.len() < 2 * SEARCH_HOSTS)
+        if let Some(mut counts) =
+            counts.filter(|of| of.search == id.0 && all.len() < 2 * SEARCH_HOSTS)
         {
+            let flows = counts.pairs.iter_mut().flat_map(|pair| &mut pair.flows);
+            for hop in flows.flat_map(|flow| &mut flow.hops) {
+                hop.take_if(|address| *address == UNNUMBERED);
+            }
             all.insert(name.clone(), counts);
         }
     }

@@ -106,6 +106,13 @@ impl Part {
     }
 }
 
+/// The further networks in which a node takes part, by its row of the main mesh.
+pub fn networks_in(row: &Row) -> Vec<String> {
+    let packed = row.entry(Topic::Networks, Time::ZERO).map(|(packed, _)| packed);
+    let text = packed.and_then(|packed| std::str::from_utf8(packed).ok()).unwrap_or_default();
+    text.lines().take(NETWORKS_MAX).filter_map(Part::parse).map(|part| part.network).collect()
+}
+
 /// The nodes that run now and take part in a network. `own` is the snapshot of that network.
 pub fn present(network: &str, main: &Snapshot, own: &Snapshot) -> Vec<Arc<Record>> {
     let current = main.present().filter(|member| !member.row_is_of_before);

@@ -73,7 +73,7 @@ struct Extent {
 impl Extent {
     fn new(incident: &IncidentState) -> Self {
         let IncidentState { severity, pairs, checks, .. } = incident;
-        let has_lossy_part = incident.has_lossy_part;
+        let has_lossy_part = incident.lossy_part.is_some();
         Self { severity: *severity, has_lossy_part, pairs: pairs.explained, checks: checks.len() }
     }
 }
@@ -237,8 +237,9 @@ impl TrackedFinding {
             confidence: finding.confidence,
             pairs: finding.pairs.clone(),
             way: finding.way(),
-            has_lossy_part: finding.has_lossy_part(),
+            lossy_part: finding.lossy_part(),
             checks: finding.checks(),
+            check_hosts: finding.check_hosts(),
             reopened: self.returns.reopened,
             silence: None,
             network: None,

@@ -5,7 +5,7 @@ mod key;
 
 use std::time::Duration;
 
-use canary_core::{Failure, Now, ServiceCheck, Time, Wall};
+use canary_core::{Failure, NodeName, Now, ServiceCheck, Time, Wall};
 
 pub(crate) use self::absorb::{Findings, Knowledge, SourceOutput};
 pub(crate) use self::key::Key;
@@ -19,7 +19,7 @@ use crate::types::facts::reported::Reported;
 use crate::types::facts::service_check::CheckProblem;
 use crate::types::facts::{Doubt, Hold, Remark, Statement};
 use crate::types::incident::{
-    Confidence, Course, Culprit, IncidentState, Kind, Pairs, Severity, Subkind, Way,
+    Confidence, Course, Culprit, IncidentState, Kind, Pairs, Part, Severity, Subkind, Way,
 };
 
 /// A problem that one observation found.
@@ -202,9 +202,20 @@ impl Finding {
         }
     }
 
-    /// Whether the link or router that loses its packets is known.
-    pub(crate) fn has_lossy_part(&self) -> bool {
-        self.remarks.iter().any(|remark| matches!(remark, Remark::LossSearch(LossSearch::Found(_))))
+    /// The link or router that loses its packets, if that is known.
+    pub(crate) fn lossy_part(&self) -> Option<Part> {
+        self.remarks.iter().find_map(|remark| match remark {
+            Remark::LossSearch(LossSearch::Found(found)) => Some(found.part.clone()),
+            _ => None,
+        })
+    }
+
+    /// The hosts for which its checks fail or are impaired.
+    pub(crate) fn check_hosts(&self) -> Vec<NodeName> {
+        match &self.statement {
+            Statement::Check(problem) => problem.hosts(),
+            _ => Vec::new(),
+        }
     }
 
     /// The failing checks that it is about.

@@ -4,16 +4,18 @@ mod culprit;
 mod impairment;
 mod kind;
 pub(crate) mod packed;
+mod part;
 
 use std::fmt;
 use std::ops::Range;
 use std::sync::Arc;
 
-use canary_core::{ServiceCheck, Wall, stable_hash};
+use canary_core::{NodeName, ServiceCheck, Wall, stable_hash};
 
 pub use self::culprit::{Culprit, Group, Pairs, Way};
 pub use self::impairment::Impairment;
 pub use self::kind::{Confidence, Kind, SUBKINDS, Severity, Subkind};
+pub use self::part::Part;
 
 /// An incident at one time. Code reads its fields, and only people read its `text`.
 ///
@@ -53,10 +55,12 @@ pub struct IncidentState {
     pub pairs: Pairs,
     /// The one direction in which packets are lost or late, if that is known.
     pub way: Option<Way>,
-    /// Whether the link or router that loses its packets is known.
-    pub has_lossy_part: bool,
+    /// The link or router that loses its packets, if that is known.
+    pub lossy_part: Option<Part>,
     /// The failing checks that it is about.
     pub checks: Vec<ServiceCheck>,
+    /// The hosts for which any of these fails or is impaired, sorted by name.
+    pub check_hosts: Vec<NodeName>,
     /// How often it came back.
     pub reopened: u32,
     /// The reason, the author and the end of the silence that covers it, if there is one.
@@ -87,7 +91,8 @@ impl IncidentState {
             confidence: Confidence::Low,
             pairs: Pairs::default(),
             way: None,
-            has_lossy_part: false,
+            lossy_part: None,
+            check_hosts: Vec::new(),
             checks: Vec::new(),
             reopened: 0,
             silence: None,

@@ -41,6 +41,7 @@ fn percent(loss: f64) -> f64 {
 
 fn reason(why: &Unplaced) -> String {
     let text = match why {
+        Unplaced::Waiting => "the search of a newer incident comes first. Each takes four minutes",
         Unplaced::TooFewFlows => {
             "too few connections are traced. That takes a minute, and earlier releases and bots with --routes off trace none"
         }
@@ -53,7 +54,9 @@ fn reason(why: &Unplaced) -> String {
         Unplaced::NoWayBack => {
             "only one side can connect, as behind a NAT or a firewall, so the way back is not known"
         }
-        Unplaced::SilentRouters => "the lossy connections pass routers that do not answer traces",
+        Unplaced::SilentRouters => {
+            "the lossy connections pass routers that do not answer traces, or that a tunnel hides"
+        }
         Unplaced::OwnNetwork => {
             "all paths of the hosts lose packets, so it may be their own cable, port or switch"
         }

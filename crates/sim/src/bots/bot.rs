@@ -4,10 +4,12 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use canary_api::{NetworkSource, Source};
 use canary_core::{Now, Snapshot};
 use canary_history::Minute;
 use canary_insight::{Monitor, Observation, Output, roll};
 
+use super::archive::{Recording, Stores};
 use super::directory::DataDirectory;
 use super::further::FurtherNetwork;
 use super::pager::{Call, Pager};
@@ -29,6 +31,10 @@ pub(super) struct Bot {
     minute: Minute,
     /// By the position of the receiver.
     calls: BTreeMap<usize, Call>,
+    /// Those of the main network and of the further one. `None` if no history is recorded.
+    pub(super) stores: Option<[Stores; 2]>,
+    /// By the name of the network, which is `None` for the main one.
+    recordings: BTreeMap<Option<String>, Recording>,
 }
 
 impl Bot {
@@ -43,6 +49,8 @@ impl Bot {
             observation_due: Duration::ZERO,
             minute: Minute::of(world.wall()),
             calls: BTreeMap::new(),
+            stores: None,
+            recordings: BTreeMap::new(),
         }
     }
 
@@ -83,6 +91,33 @@ impl Bot {
         {
             self.record(world, further.as_deref(), directory);
         }
+        self.record_history(main, &snapshots);
+    }
+
+    fn record_history(&mut self, main: Snapshot, further: &BTreeMap<String, Arc<Snapshot>>) {
+        let (Some(stores), Some(observation)) = (&self.stores, &self.observation) else { return };
+        let mut networks = vec![(None, Arc::new(main), &observation.main)];
+        for (name, view) in &observation.further {
+            networks
+                .extend(further.get(name).map(|own| (Some(name.clone()), Arc::clone(own), view)));
+        }
+        for (name, snapshot, view) in networks {
+            let stores = stores[usize::from(name.is_some())].clone();
+            let new = || Recording::new(stores, Arc::clone(&snapshot), view.clone());
+            let recording = self.recordings.entry(name).or_insert_with(new);
+            recording.observe(snapshot, view.clone(), self.monitor.silences());
+        }
+    }
+
+    /// Ends its history, and returns it for questions. `None` if it records none.
+    pub(super) fn close_history(&mut self) -> Option<Arc<dyn Source>> {
+        let mut recordings = std::mem::take(&mut self.recordings);
+        recordings.values_mut().for_each(Recording::finish);
+        let mut main = recordings.remove(&None)?.latest;
+        for (name, recording) in recordings {
+            main.networks.push((name?, NetworkSource::Own(Arc::new(recording.latest))));
+        }
+        Some(Arc::new(main))
     }
 
     /// Does the last work before an orderly stop.
@@ -93,6 +128,7 @@ impl Bot {
         mut directory: Option<&mut DataDirectory>,
     ) {
         let Some(main) = world.snapshot(self.host) else { return };
+        self.close_history();
         self.monitor.stop(&main);
         self.carry_out(world, main.now, directory.as_deref_mut());
         if let Some(directory) = directory {

@@ -4,7 +4,8 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use canary_core::{Config, Failure, Target};
+use canary_api::Source;
+use canary_core::{Config, Failure, Target, Wall};
 use canary_insight::silences::Silence;
 use canary_insight::{Decision, Id, Reason};
 use fastrand::Rng;
@@ -45,15 +46,26 @@ struct Player<'a> {
     record: Record,
 }
 
+/// A played drill whose bots have recorded their histories.
+pub(super) struct Recorded {
+    pub(super) record: Record,
+    /// The time of its first second.
+    pub(super) began: Wall,
+    /// One for each host.
+    pub(super) bots: Vec<Arc<dyn Source>>,
+}
+
+pub(super) fn play_with_history(drill: &Drill, detail: Detail) -> Recorded {
+    let mut player = Player::new(drill, detail);
+    let began = player.world.wall();
+    player.bots.record_history();
+    player.run(&drill.steps);
+    Recorded { began, bots: player.bots.close_histories(), record: player.record }
+}
+
 pub(super) fn play(drill: &Drill, detail: Detail) -> Record {
     let mut player = Player::new(drill, detail);
-    player.pass(WARM_UP);
-    for step in &drill.steps {
-        player.note_listings();
-        player.take(*step);
-    }
-    player.settle(CALM_AT_END);
-    player.note_listings();
+    player.run(&drill.steps);
     for pager in player.bots.pagers {
         player.record.messages.push(pager.messages);
         player.record.confirmed.push(pager.confirmed);
@@ -125,7 +137,7 @@ impl<'a> Player<'a> {
         let mut bots = Bots::new(pagers.collect());
         bots.find_nothing = is_undiagnosed;
         bots.further = company.has_storage.then(|| storage_network(company, seed));
-        let mut player = Self {
+        Self {
             company,
             world: main_world(company, seed),
             bots,
@@ -135,14 +147,23 @@ impl<'a> Player<'a> {
             incidents: BTreeSet::new(),
             decisions: (detail == Detail::Script).then(BTreeSet::new),
             record: Record::default(),
-        };
-        for host in company.hosts() {
-            if company.has_data_directories {
-                player.bots.give_directory(HostId(host));
-            }
-            player.start(host);
         }
-        player
+    }
+
+    fn run(&mut self, steps: &[Step]) {
+        for host in self.company.hosts() {
+            if self.company.has_data_directories {
+                self.bots.give_directory(HostId(host));
+            }
+            self.start(host);
+        }
+        self.pass(WARM_UP);
+        for step in steps {
+            self.note_listings();
+            self.take(*step);
+        }
+        self.settle(CALM_AT_END);
+        self.note_listings();
     }
 
     fn now(&self) -> usize {

@@ -1,6 +1,6 @@
 //! The suites of the published figures: their cases, seeds and sizes.
 
-use crate::drill::{self, Drill, STORIES};
+use crate::drill::{self, Drill, STORIES, past};
 use crate::generate::brief::{self, ShortFaults};
 use crate::generate::fabric::{self, Fabric};
 use crate::generate::target::{self, Target};
@@ -27,7 +27,7 @@ pub struct Suite {
 }
 
 /// All suites. Those that are fast come first.
-pub const SUITES: [Suite; 13] = [
+pub const SUITES: [Suite; 14] = [
     Suite {
         name: "stories",
         seed: 1,
@@ -59,6 +59,13 @@ pub const SUITES: [Suite; 13] = [
         is_drawn: true,
         checked: 80,
         cases: |seed| Sample::new((seed..seed + 400).map(Drill::draw), drill::scores()),
+    },
+    Suite {
+        name: "past",
+        seed: 770_000,
+        is_drawn: true,
+        checked: 30,
+        cases: |seed| Sample::new((seed..seed + 200).map(past::Questions::draw), past::scores()),
     },
     Suite {
         name: "services",

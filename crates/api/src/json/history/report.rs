@@ -107,6 +107,7 @@ pub struct ReportDirection {
     /// Packets of answered probes that are known to have been lost in this direction.
     pub lost_packets: u64,
     /// Their share, from 0 to 1. Null if no probe was answered, or no loss has a known direction.
+    /// For a check, it is the share of the round trips that lost a packet.
     pub loss_ratio: Option<f64>,
 }
 
@@ -120,7 +121,7 @@ pub struct ReportIncident {
     pub since: String,
     pub closed_at: Option<String>,
     pub headline: String,
-    /// The silence that covers it. Null if it was not planned.
+    /// The silence that covers it. Null if none was set before it began.
     pub planned: Option<String>,
 }
 

@@ -102,6 +102,6 @@ impl Fault {
             severity,
             ..Incident::of(&state)
         };
-        Episode { since, until, incident, included: [None; 2] }
+        Episode::new(incident, since, until)
     }
 }

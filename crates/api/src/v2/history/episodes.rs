@@ -1,20 +1,25 @@
 //! Joins the recorded states of incidents.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+use std::str::FromStr;
 use std::time::Duration;
 
-use canary_core::{ServiceCheck, Wall};
+use canary_core::{NodeName, ServiceCheck, Wall};
 use canary_history::{Minute, Record, Seconds, StoredEvent, when};
-use canary_insight::{Assessment, Subkind};
+use canary_insight::{Assessment, Impairment, Subkind};
 use serde::{Deserialize, Serialize};
 
-use crate::json::{Event, Incident, NodeRoute};
+use crate::json::{AffectedServices, Culprit, Event, Incident, NodeRoute, OrNewer};
 use crate::v2::views::time;
 
 /// Two bots report the same incident with start times that differ by fewer milliseconds.
 const SAME_INCIDENT: u64 = 60_000;
 /// A pair may have a fault for so long before its incident includes it.
 const INCLUDED_AFTER: Duration = Duration::from_secs(120);
+
+/// An incident goes on if the next run finds it within this time, as its alert does.
+const FOUND_AGAIN_WITHIN: Duration = Duration::from_secs(300);
 
 /// Which state of an incident is wanted.
 #[derive(Clone, Copy, Debug)]
@@ -51,13 +56,32 @@ pub(crate) struct Episode {
     pub(crate) incident: Incident,
     /// When the pair of [`View::Of`] joined the incident and left it, if that was while it was open.
     pub(crate) included: [Option<Wall>; 2],
+    /// Those of all its states.
+    pub(crate) victims: Victims,
+    /// Whether a silence covered its first state.
+    pub(crate) began_silenced: bool,
+    /// Whether its end is only that of the run which recorded it.
+    is_cut_short: bool,
 }
 
 impl Episode {
     pub(crate) fn of(incident: Incident, now: Wall) -> Option<Self> {
         let time = |text: &str| when::parse(text, now).ok();
         let until = incident.closed_at.as_deref().and_then(time);
-        Some(Self { since: time(&incident.since)?, until, incident, included: [None; 2] })
+        let since = time(&incident.since)?;
+        Some(Self::new(incident, since, until))
+    }
+
+    pub(crate) fn new(incident: Incident, since: Wall, until: Option<Wall>) -> Self {
+        Self {
+            since,
+            until,
+            included: [None; 2],
+            victims: Victims::of(&incident),
+            began_silenced: incident.planned.is_some(),
+            is_cut_short: false,
+            incident,
+        }
     }
 
     /// Adds a later state. It has the times, and `replaces` the rest.
@@ -65,6 +89,7 @@ impl Episode {
         let Incident { since, closed_at, state, .. } = &mut later.incident;
         let times = (since.clone(), closed_at.take(), std::mem::take(state));
         (self.since, self.until) = (later.since, later.until);
+        self.victims.add(later.victims);
         if replaces {
             self.incident = later.incident;
         }
@@ -73,12 +98,14 @@ impl Episode {
 
     /// Extends it to the end of an episode that began during it, and keeps the more severe state.
     fn absorb(&mut self, later: &Self) {
+        self.victims.add(later.victims.clone());
         if later.incident.is_critical() && !self.incident.is_critical() {
             let Incident { since, closed_at, state, .. } = self.incident.clone();
             self.incident = Incident { since, closed_at, state, ..later.incident.clone() };
         }
         if self.until.is_some_and(|until| later.until.is_none_or(|end| end > until)) {
             self.until = later.until;
+            self.is_cut_short = later.is_cut_short;
             self.included[1] = later.included[1];
             self.incident.closed_at.clone_from(&later.incident.closed_at);
             self.incident.state.clone_from(&later.incident.state);
@@ -101,6 +128,19 @@ impl Episode {
     /// The silence that its sentence names.
     pub(super) fn quoted_silence(&self) -> Option<String> {
         if self.until.is_some() { None } else { self.incident.planned.clone() }
+    }
+
+    /// Its time, which has no end while it is open.
+    pub(super) fn span(&self) -> Range<Wall> {
+        self.since..self.until.unwrap_or(Wall::from_unix_millis(u64::MAX))
+    }
+
+    /// How its services were bad, if they worked. Released bots store only the loss or the latency.
+    pub(super) fn impairment(&self) -> Option<Impairment> {
+        let parts = self.incident.summary_parts();
+        let of_released =
+            parts.loss.map(|_| Impairment::Loss).or(parts.latency.map(|_| Impairment::SlowPath));
+        parts.impairment.or(of_released)
     }
 
     /// Whether it was open at a time.
@@ -190,8 +230,8 @@ pub(crate) fn episodes(
             _ => {}
         }
         let extent = |of: &Episode| {
-            let harmed = of.incident.pairs.explained + checks_of(&of.incident).len();
-            (includes(of), of.incident.is_critical(), harmed)
+            let harmed = of.incident.pairs.explained + Victims::of(&of.incident).checks.len();
+            (includes(of), of.incident.is_critical(), of.incident.lossy_part.is_some(), harmed)
         };
         let replaces = match view {
             View::At(at) => seen <= at && later.until.is_none(),
@@ -211,6 +251,7 @@ pub(crate) fn episodes(
         let end = ends.range(latest.unix_millis().saturating_add(1)..).next();
         if let Some(end) = end.filter(|_| episode.until.is_none() && *latest < now) {
             episode.until = Some(Wall::from_unix_millis(*end));
+            episode.is_cut_short = true;
             episode.incident.state = "closed".to_owned();
             episode.incident.closed_at = episode.until.map(time);
         }
@@ -228,7 +269,9 @@ pub(crate) fn episodes(
 fn joined(mut episodes: Vec<Episode>) -> Vec<Episode> {
     episodes.sort_by(|a, b| (&a.incident.id, a.since).cmp(&(&b.incident.id, b.since)));
     episodes.dedup_by(|later, earlier| {
-        let overlaps = later.incident.id == earlier.incident.id && earlier.was_open(later.since);
+        let pause = if earlier.is_cut_short { FOUND_AGAIN_WITHIN } else { Duration::ZERO };
+        let overlaps = later.incident.id == earlier.incident.id
+            && earlier.until.is_none_or(|until| until > later.since.back(pause));
         if overlaps {
             earlier.absorb(later);
         }
@@ -242,13 +285,55 @@ struct Sequence {
     sequence: u64,
 }
 
-/// The checks of an incident. Each line of its evidence begins with one.
-pub(crate) fn checks_of(incident: &Incident) -> Vec<ServiceCheck> {
-    if incident.known_subkind() != Some(Subkind::CheckFailed) {
-        return Vec::new();
+/// The checks of an incident, and the hosts for which they were bad.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Victims {
+    pub(crate) checks: BTreeSet<ServiceCheck>,
+    /// `None` if the record does not say.
+    pub(crate) hosts: Option<BTreeSet<NodeName>>,
+}
+
+impl Victims {
+    fn of(incident: &Incident) -> Self {
+        if incident.known_subkind() != Some(Subkind::CheckFailed) {
+            return Self::default();
+        }
+        if let Some(AffectedServices { checks, nodes }) = &incident.services {
+            return Self { checks: parse_all(checks), hosts: Some(parse_all(nodes)) };
+        }
+        // Released bots begin each line of the evidence with a check.
+        let words = incident.evidence.iter().filter_map(|line| line.split(' ').next());
+        let blamed = Some(incident.blamed_nodes()).filter(|nodes| !nodes.is_empty());
+        Self {
+            checks: parse_all(words.filter(|word| word.contains(':'))),
+            hosts: blamed.map(parse_all),
+        }
     }
-    let words = incident.evidence.iter().filter_map(|line| line.split(' ').next());
-    words.filter(|word| word.contains(':')).filter_map(|word| word.parse().ok()).collect()
+
+    fn add(&mut self, other: Self) {
+        self.checks.extend(other.checks);
+        if let Some(hosts) = other.hosts {
+            self.hosts.get_or_insert_default().extend(hosts);
+        }
+    }
+}
+
+/// The valid ones of some stored names.
+pub(super) fn parse_all<T: FromStr + Ord>(
+    texts: impl IntoIterator<Item = impl AsRef<str>>,
+) -> BTreeSet<T> {
+    texts.into_iter().filter_map(|text| text.as_ref().parse().ok()).collect()
+}
+
+impl Incident {
+    /// Empty unless its culprit is one node or several.
+    pub(super) fn blamed_nodes(&self) -> &[String] {
+        match &self.culprit {
+            OrNewer::Known(Culprit::Node { node }) => std::slice::from_ref(node),
+            OrNewer::Known(Culprit::Nodes { group }) => &group.nodes,
+            _ => &[],
+        }
+    }
 }
 
 /// The events and notes among records.

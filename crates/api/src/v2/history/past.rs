@@ -43,7 +43,7 @@ const UNLISTED_MAX: usize = 1_000;
 const GONE_MAX: usize = 256;
 const GONE_AT_ONCE: usize = 8;
 /// The kinds of incidents in which pairs fail, unless a subkind says more.
-const FAILING: [Kind; 8] = [
+pub(super) const FAILING: [Kind; 8] = [
     Kind::BotDown,
     Kind::NodeUnreachable,
     Kind::HostCutOff,

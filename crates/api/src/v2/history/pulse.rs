@@ -63,6 +63,15 @@ impl PulseLocation {
         }
     }
 
+    /// Whether it is certain about both nodes. One without its label may be in any group.
+    fn places(&self, pair: [&NodeName; 2], at: Wall, layout: &Layout) -> bool {
+        let Some(key) = self.label.as_deref().and_then(|label| label.strip_suffix("=*")) else {
+            return true;
+        };
+        pair.iter()
+            .all(|name| layout.node(name, at).is_some_and(|of| of.labels.value(key).is_some()))
+    }
+
     /// Whether it includes a pair with one node on each side.
     fn concerns(&self, sides: [&BTreeSet<NodeName>; 2], at: Wall, layout: &Layout) -> bool {
         let part = |name| self.part(name, at, layout);
@@ -196,6 +205,7 @@ fn incident(kind: IncidentKind, span: Range<Wall>, summary: &str) -> Option<Inci
 }
 
 /// The breaks and facts of some pairs in a period, each with its time.
+#[derive(Default)]
 pub(crate) struct PastPulse {
     pub(crate) breaks: Vec<(Range<Wall>, Break)>,
     facts: Vec<(Range<Wall>, PulseFact)>,
@@ -308,10 +318,14 @@ impl PastPulse {
     }
 
     /// The breaks and losses that affect the answer, the longest first.
-    pub(crate) fn incidents(&self) -> Vec<Incident> {
+    pub(crate) fn incidents(&self, pair: [&NodeName; 2], layout: &Layout) -> Vec<Incident> {
         let breaks = self.breaks.iter().filter_map(|(span, found)| {
             let kind = match found.known_kind() {
-                Some(BreakKind::Stalled | BreakKind::Cut) => IncidentKind::Break,
+                Some(BreakKind::Stalled | BreakKind::Cut)
+                    if found.location.places(pair, span.start, layout) =>
+                {
+                    IncidentKind::Break
+                }
                 Some(BreakKind::MachinePaused) => IncidentKind::Paused,
                 Some(BreakKind::ProcessPaused) => return None,
                 _ => IncidentKind::PartialBreak,

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use axum::response::{IntoResponse, Response};
 use canary_core::Wall;
-use canary_history::{SUMMARY_MINUTES, Wanted};
+use canary_history::{SUMMARY_MINUTES, Summary, Wanted};
 use http::{StatusCode, header};
 use tokio::runtime::Handle;
 use tokio_util::sync::CancellationToken;
@@ -43,6 +43,23 @@ pub(crate) struct Reading {
 }
 
 impl Reading {
+    /// A question that shares its room with no other.
+    pub(crate) fn alone(source: Arc<dyn Source>) -> Self {
+        let permit = Room::new().admit(REPORT_DAYS).expect("an empty room has space for a report");
+        Self { source, permit: Arc::new(permit) }
+    }
+
+    /// Sums up the measurements of a node in at most a day.
+    pub(super) async fn summarize(&self, source: &canary_history::Source) -> Summary {
+        let canary_history::Source { name, target, minutes } = source.clone();
+        if target.is_none() {
+            return self.source.summarize(name, minutes, &self.permit).await;
+        }
+        // The minutes of one pair are cheaper than a summary of all pairs.
+        let wanted = Wanted::for_summary(&name, target, &minutes);
+        Summary::of(&minutes, self.recall(wanted).await.records)
+    }
+
     /// Reads records. It first waits for room if they are more than the question was admitted for.
     pub(crate) async fn recall(&self, wanted: Wanted) -> Recalled {
         let days =

@@ -4,6 +4,7 @@ mod service_check;
 
 use std::collections::BTreeSet;
 use std::convert::Infallible;
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -11,8 +12,8 @@ use axum::body::Body;
 use axum::extract::rejection::QueryRejection;
 use axum::extract::{Query, State};
 use axum::response::{IntoResponse, Response};
-use canary_core::{NodeName, ServiceCheck, Snapshot, Wall};
-use canary_history::{Figures, Quality, Source, Spans, Summary, Times, Trouble, Wanted, when};
+use canary_core::{NodeName, Snapshot, Wall};
+use canary_history::{Figures, Quality, Record, Spans, Times, Trouble, Wanted, when};
 use canary_insight::Subkind;
 use futures_util::{StreamExt as _, stream};
 use http::{HeaderMap, header};
@@ -21,13 +22,13 @@ use tokio::sync::watch;
 #[cfg(test)]
 use utoipa::IntoParams;
 
-use super::episodes::Episode;
+use super::episodes::{Episode, parse_all};
 use super::layout::Layout;
 use super::past::{OPEN_BEFORE, away, events_of, incidents_of, minutes, period_of, unknown};
 use super::pulse::PastPulse;
 use super::questions::{Questions, REPORT_DAYS, Reading, apart};
-use super::service_check::check_called;
-use super::silences::planned;
+use super::service_name::{Service, namesakes};
+use super::silences::{PastSilence, planned};
 use super::{BOTH_VIEWS_MAX, count};
 use crate::json::{NetworkReport, ReportDirection, ReportIncident, ReportPair, ReportProgress};
 use crate::state::Api;
@@ -45,7 +46,7 @@ const REPEATED_AFTER: Duration = Duration::from_secs(2);
 /// The name of a side that has no limit.
 const ALL: &str = "all nodes";
 const COUNTING: &str = "A pair is down in each second in which a probe in either direction got no answer, or was refused while the bot of its target ran. \
-    Availability is the share of the measured seconds of all pairs in which they were not down, less the short breaks that the pulse found between probes. Seconds that were not measured, or down during a silence, count neither way.";
+    Availability is the share of the measured seconds of all pairs in which they were not down, less the short breaks that the pulse found between probes. Seconds that were not measured, or down during a silence that was set before the outage, count neither way.";
 
 #[derive(Debug, Default, Deserialize)]
 #[cfg_attr(test, derive(IntoParams))]
@@ -172,21 +173,20 @@ fn begin(names: &[Option<String>; 2], layout: &Layout) -> ([Side; 2], Quality) {
     (sides, Quality::new(times, layout.period.clone(), layout.needs()))
 }
 
-/// A check that takes the place of one side.
-struct Service<'a> {
-    name: &'a str,
-    check: ServiceCheck,
-    /// The other side.
-    hosts: Option<&'a str>,
-}
-
-fn service<'a>([one, other]: &'a [Option<String>; 2], snapshot: &Snapshot) -> Option<Service<'a>> {
-    [[other, one], [one, other]].into_iter().find_map(|[name, hosts]| {
-        let name = name.as_deref()?;
-        let hosts = hosts.as_deref();
-        let host = hosts.and_then(|host| host.parse().ok());
-        Some(Service { name, check: check_called(name, host.as_ref(), snapshot)?, hosts })
-    })
+/// A check that takes the place of one side, and the other side.
+fn service(
+    [one, other]: &[Option<String>; 2],
+    layout: &Layout,
+    snapshot: &Snapshot,
+) -> Result<Option<(Side, Service)>, Problem> {
+    for [name, hosts] in [[other, one], [one, other]] {
+        let Some(name) = name else { continue };
+        let hosts = Side::of(hosts.as_deref(), layout);
+        if let Some(service) = Service::called(name, &hosts.nodes, snapshot)? {
+            return Ok(Some((hosts, service)));
+        }
+    }
+    Ok(None)
 }
 
 /// Refuses sides that have no pair in a layout.
@@ -196,9 +196,9 @@ async fn check(
     layout: &Layout,
 ) -> Result<(), Problem> {
     let ([one, other], quality) = begin(names, layout);
-    let service = service(names, &reading.source.snapshot());
+    let service = service(names, layout, &reading.source.snapshot())?;
     for Side { name, nodes, is_label, .. } in [&one, &other] {
-        if service.as_ref().is_some_and(|service| service.name == name) {
+        if service.as_ref().is_some_and(|(hosts, _)| hosts.name != *name) {
             continue;
         }
         match nodes.first() {
@@ -235,76 +235,86 @@ async fn has_past(reading: &Reading, node: &NodeName, layout: &Layout) -> bool {
         || !reading.recall(wanted).await.records.is_empty()
 }
 
-async fn make(
+/// `names` have passed [`check`].
+pub(crate) async fn make(
     reading: &Reading,
     names: &[Option<String>; 2],
     period: (Wall, Wall),
     progress: &watch::Sender<String>,
 ) -> NetworkReport {
+    let snapshot = reading.source.snapshot();
     // No silence is longer than this time before the period.
-    let records = events_of(reading, &reading.source.snapshot().me.name, period, OPEN_BEFORE).await;
+    let records = events_of(reading, &snapshot.me.name, period, OPEN_BEFORE).await;
     let layout = Layout::of(reading, &records, period.0..period.1).await;
-    if let Some(Service { check, hosts, .. }) = service(names, &reading.source.snapshot()) {
-        return service_check::make(reading, &Side::of(hosts, &layout), &check, period).await;
+    let silences = PastSilence::all(&records, &layout.period);
+    match service(names, &layout, &snapshot) {
+        Ok(Some((hosts, service))) => {
+            drop(records);
+            service_check::make(reading, &hosts, &service, &silences, &layout).await
+        }
+        Ok(None) => of_pairs(reading, names, records, &silences, &layout, progress).await,
+        // The nodes of that time have more checks of this name than the present ones.
+        Err(problem) => NetworkReport {
+            note: Some(problem.detail),
+            ..NetworkReport::of(&Figures::default(), Vec::new(), &[], &layout.period)
+        },
     }
-    let (sides, quality) = begin(names, &layout);
+}
+
+async fn of_pairs(
+    reading: &Reading,
+    names: &[Option<String>; 2],
+    records: Vec<Record>,
+    silences: &[PastSilence],
+    layout: &Layout,
+    progress: &watch::Sender<String>,
+) -> NetworkReport {
+    let snapshot = reading.source.snapshot();
+    let period = (layout.period.start, layout.period.end);
+    let (sides, quality) = begin(names, layout);
     let nodes = &sides[0].nodes | &sides[1].nodes;
     let of_sides = sides.each_ref().map(|side| &side.nodes);
     let pulse =
-        PastPulse::of((&records, &reading.source.pulse()), of_sides, &layout.period, &layout);
-    let mut quality = quality
-        .with_planned(planned(&records, &nodes, &layout))
-        .with_paused(pulse.pauses())
-        .with_first_probe(reading.source.snapshot().planned_interval);
+        PastPulse::of((&records, &reading.source.pulse()), of_sides, &layout.period, layout);
     drop(records);
+    let (mut incidents, incident_gaps) =
+        incidents_of(reading, period, &witnesses(&sides, period)).await;
+    let mut other_networks = BTreeSet::new();
+    for Episode { incident, .. } in &incidents {
+        let blamed = parse_all(incident.blamed_nodes());
+        if blamed.is_empty() || !blamed.is_disjoint(&nodes) {
+            other_networks.extend(incident.network.clone());
+        }
+    }
+    incidents.retain(|episode| episode.incident.network.is_none() && concerns(episode, &sides));
+    let mut quality = quality
+        .with_planned(planned(silences, &nodes, &[], &incidents, layout, &snapshot))
+        .with_paused(pulse.pauses())
+        .with_first_probe(snapshot.planned_interval);
     let days = quality.days();
     let all = days.iter().map(|day| quality.sources(day).len()).sum();
     let mut done = 0;
     for day in days {
         let whole_day = day.start().start()..day.end().plus(1).start();
-        quality.set_breaks(pulse.stalls(&nodes, &whole_day, &layout));
-        let asking = stream::iter(quality.sources(&day)).map(|source| summarize(reading, source));
+        quality.set_breaks(pulse.stalls(&nodes, &whole_day, layout));
+        let asking = stream::iter(quality.sources(&day))
+            .map(|source| async { (reading.summarize(&source).await, source) });
         let mut asking = asking.buffer_unordered(AT_ONCE);
-        while let Some((source, summary)) = asking.next().await {
+        while let Some((summary, source)) = asking.next().await {
             quality.add(&source, summary);
             done += 1;
             progress.send_replace(spell("progress", None, &ReportProgress { done, all }));
         }
         quality.end_day();
     }
-    let figures @ Figures { pairs, seconds, up, down, planned_down, broken, .. } =
-        quality.figures();
-    let (mut incidents, incident_gaps) =
-        incidents_of(reading, period, &witnesses(&sides, period)).await;
-    incidents.retain(|episode| concerns(episode, &sides));
-    let others = incidents.iter().filter_map(|episode| episode.incident.network.clone());
-    let other_networks: BTreeSet<_> = others.collect();
-    incidents.retain(|episode| episode.incident.network.is_none());
-    if up > 0 && down == 0 && figures.ways.iter().all(|way| way.failures == 0) {
+    let figures = quality.figures();
+    if figures.up > 0 && figures.down == 0 && figures.ways.iter().all(|way| way.failures == 0) {
         incidents.retain(|of| of.scattered().is_none_or(|kind| kind == Subkind::LimitExceeded));
     }
-    let of_each = |seconds: f64| seconds / pairs.max(1) as f64;
-    let available = up as f64 - broken.as_secs_f64();
     let mut report = NetworkReport {
-        look_up: None,
-        server: None,
         directions: directions(&quality, &figures, &sides),
         source: sides[0].name.clone(),
         target: sides[1].name.clone(),
-        check: None,
-        pairs,
-        from: time(period.0),
-        to: time(period.1),
-        availability_ratio: (up + down > 0).then(|| available / (up + down) as f64),
-        counting: COUNTING.to_owned(),
-        down_seconds: of_each(down as f64),
-        break_seconds: of_each(broken.as_secs_f64()),
-        planned_down_seconds: of_each(planned_down as f64),
-        any_down_seconds: figures.any_down,
-        measured_ratio: (up + down + planned_down) as f64 / seconds.max(1) as f64,
-        median_seconds: figures.median.map(|median| median.as_secs_f64()),
-        worst_seconds: figures.worst.map(|worst| worst.as_secs_f64()),
-        incidents: incidents.into_iter().map(brief).collect(),
         notices: pulse.notices(),
         breaks: pulse
             .breaks
@@ -313,29 +323,47 @@ async fn make(
             .filter(|found| !found.is_pause())
             .collect(),
         incident_gaps,
-        away: away(&reading.source.snapshot(), &nodes),
+        away: away(&snapshot, &nodes),
         worst_pair: quality.worst_pair().map(|(nodes, trouble)| pair(nodes, trouble)),
-        note: None,
+        ..NetworkReport::of(&figures, incidents, silences, &layout.period)
     };
     let mut notes = Vec::from_iter(report.explain_availability().map(str::to_owned));
     for name in other_networks {
         notes.push(format!("The network {name} had incidents, and has a report of its own."));
     }
+    notes.extend(sides.iter().filter_map(|side| namesakes(&side.name, &snapshot)));
     report.note = (!notes.is_empty()).then(|| notes.join(" "));
     report
 }
 
-async fn summarize(reading: &Reading, source: Source) -> (Source, Summary) {
-    let Source { name, target, minutes } = source.clone();
-    // The minutes of one pair are cheaper than a summary of all pairs.
-    let summary = match target {
-        None => reading.source.summarize(name, minutes, &reading.permit).await,
-        target => {
-            let wanted = Wanted::for_summary(&name, target, &minutes);
-            Summary::of(&minutes, reading.recall(wanted).await.records)
+impl NetworkReport {
+    /// The parts that pairs and services have in common.
+    fn of(
+        figures: &Figures,
+        incidents: Vec<Episode>,
+        silences: &[PastSilence],
+        period: &Range<Wall>,
+    ) -> Self {
+        let Figures { pairs, seconds, up, down, planned_down, broken, .. } = *figures;
+        let of_each = |seconds: f64| seconds / pairs.max(1) as f64;
+        let available = up as f64 - broken.as_secs_f64();
+        Self {
+            pairs,
+            from: time(period.start),
+            to: time(period.end),
+            availability_ratio: (up + down > 0).then(|| available / (up + down) as f64),
+            counting: COUNTING.to_owned(),
+            down_seconds: of_each(down as f64),
+            break_seconds: of_each(broken.as_secs_f64()),
+            planned_down_seconds: of_each(planned_down as f64),
+            any_down_seconds: figures.any_down,
+            measured_ratio: (up + down + planned_down) as f64 / seconds.max(1) as f64,
+            median_seconds: figures.median.map(|median| median.as_secs_f64()),
+            worst_seconds: figures.worst.map(|worst| worst.as_secs_f64()),
+            incidents: incidents.into_iter().map(|episode| brief(episode, silences)).collect(),
+            ..Self::default()
         }
-    };
-    (source, summary)
+    }
 }
 
 fn pair([one, other]: &[NodeName; 2], trouble: &Trouble) -> ReportPair {
@@ -418,8 +446,10 @@ fn concerns(episode: &Episode, sides: &[Side; 2]) -> bool {
     [&one.name, &other.name] == [ALL; 2] || has_pair(one, other) || has_pair(other, one)
 }
 
-fn brief(Episode { incident, .. }: Episode) -> ReportIncident {
+fn brief(episode: Episode, silences: &[PastSilence]) -> ReportIncident {
+    let is_planned = episode.began_silenced && silences.iter().any(|one| one.precedes(&episode));
     let crate::json::Incident { id, kind, severity, since, closed_at, headline, planned, .. } =
-        incident;
+        episode.incident;
+    let planned = planned.filter(|_| is_planned);
     ReportIncident { id, kind, severity, since, closed_at, headline, planned }
 }

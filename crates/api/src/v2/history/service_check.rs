@@ -1,68 +1,39 @@
-//! The past of the path to a service, whose check takes the place of a node in a question.
+//! Reads the records of the paths to a service.
 
-use std::collections::BTreeSet;
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::time::Duration;
 
 use canary_core::check_path::{self, server_name, target_name};
 use canary_core::{CheckKind, NodeName, ServiceCheck, Site, Snapshot, Wall};
 use canary_history::{
-    CheckHistory, Incident as Known, IncidentKind, Minute, Record, Spans, Times, USUAL_MINUTES,
-    Wanted, first_record, zone,
+    CheckHistory, Minute, Record, SUMMARY_MINUTES, Source, Spans, Times, USUAL_MINUTES, Wanted,
+    zone,
 };
 
-use super::episodes::{Episode, checks_of};
-use super::past::{incidents_of, node};
+use super::concern::times_apart;
+use super::episodes::{Episode, parse_all};
+use super::layout::Layout;
+use super::past::{FOLLOWED_FOR, node};
 use super::questions::Reading;
+use super::service_name::Service;
 use crate::v2::service_check::row_of;
 
 /// One question reads the records of at most so many nodes, and for so many times its period.
 const SOURCES_MAX: usize = 64;
 const PERIODS_MAX: u32 = 12;
+/// It also reads those of so many nodes that incidents blame.
+const VICTIMS_MAX: usize = 6;
 /// In a longer period, a node that does not measure now is only read for a time without a record.
 const SHORT_PERIOD: Duration = Duration::from_secs(24 * 3600);
-
-/// The check that people mean by a name. Of several, one that the `source` has goes first. A check
-/// that no bot has any more is found by its whole text.
-pub(crate) fn check_called(
-    name: &str,
-    source: Option<&NodeName>,
-    snapshot: &Snapshot,
-) -> Option<ServiceCheck> {
-    if name.parse().is_ok_and(|name| node(snapshot, &name).is_some()) {
-        return None;
-    }
-    let called = snapshot.checks().into_iter().filter(|(check, _)| is_called(check, name));
-    let best = called.min_by_key(|(_, by)| {
-        let mut hosts = by.results.iter().map(|(host, _)| host).chain(&by.others);
-        !hosts.any(|host| Some(&host.name) == source)
-    });
-    best.map(|(check, _)| check).or_else(|| name.parse().ok().filter(check_path::has_path))
-}
-
-fn is_called(check: &ServiceCheck, name: &str) -> bool {
-    check_path::has_path(check) && (check.is_called(name) || check.service() == name)
-}
-
-/// The incidents about a check in a period.
-pub(crate) async fn incidents_about(
-    reading: &Reading,
-    check: &ServiceCheck,
-    period: (Wall, Wall),
-) -> Vec<Episode> {
-    let (mut episodes, _) = incidents_of(reading, period, &[]).await;
-    let name = target_name(check);
-    episodes
-        .retain(|episode| checks_of(&episode.incident).iter().any(|of| target_name(of) == name));
-    episodes
-}
-
-/// An incident as the judge of the past takes it.
-pub(super) fn known(episode: &Episode) -> Known {
-    let is_loss = episode.incident.summary_parts().loss.is_some();
-    let kind = if is_loss { IncidentKind::Degraded } else { IncidentKind::Check };
-    Known { kind, since: episode.since, until: episode.until, summary: episode.sentence() }
-}
+/// A shorter gap of a node that measures a service is no sign that it has left this to others.
+const RESTART_MAX: Duration = Duration::from_secs(15);
+/// A name is followed through so many changes of its address. Each is sought in so many gaps.
+const FORMER_MAX: usize = 8;
+const GAPS_SEARCHED: usize = 2;
+/// The minutes that are read on each side of a time. A restart with a new address takes fewer.
+const SEARCHED_AROUND: i64 = 4;
 
 /// The nodes that measure a check now.
 pub(crate) fn measuring(check: &ServiceCheck, snapshot: &Snapshot) -> Vec<NodeName> {
@@ -85,29 +56,16 @@ fn neighbours(source: &NodeName, check: &ServiceCheck, snapshot: &Snapshot) -> B
     near.map(|other| other.name.clone()).collect()
 }
 
-pub(super) fn length(periods: impl IntoIterator<Item = Range<Wall>>) -> Duration {
-    periods.into_iter().map(|period| period.end.since(period.start)).sum()
-}
-
-/// How long the path was measured in a period.
-pub(super) fn measured(history: &CheckHistory, period: &Range<Wall>) -> Duration {
-    period.end.since(period.start).saturating_sub(length(history.gaps(period)))
-}
-
-/// The parts of a period in which none of the paths was measured.
-pub(super) fn unmeasured(records: &[CheckHistory], period: &Range<Wall>) -> Spans {
-    let gaps = records.iter().map(|history| Spans::from_iter(history.gaps(period)));
-    gaps.fold(Spans::from_iter([period.clone()]), |common, own| common.and(&own))
-}
-
 async fn recall(
     reading: &Reading,
     source: &NodeName,
     check: &ServiceCheck,
     period: &Range<Wall>,
 ) -> CheckHistory {
-    // Attempts are recorded with the next frame, which may be in the next minute.
-    let last = Minute::of(period.end).plus(1).min(Minute::of(reading.source.snapshot().now.wall));
+    // Later changes show when the path joined an incident.
+    let last = Minute::of(period.end)
+        .plus(FOLLOWED_FOR)
+        .min(Minute::of(reading.source.snapshot().now.wall));
     let server = check_path::has_server(check).then(|| server_name(check));
     let targets = [Some(target_name(check)), server, check_path::look_up_name(check)];
     let mut records: Vec<Record> = Vec::new();
@@ -124,87 +82,189 @@ async fn recall(
     CheckHistory::of(&records, source, check)
 }
 
-/// The record of one node, with the time that it was in the mesh and the time that it measured.
-struct Candidate {
-    history: CheckHistory,
-    stayed: Duration,
-    measured: Duration,
+/// The same, with the records of the addresses that the service had before.
+async fn recall_by_name(
+    reading: &Reading,
+    source: &NodeName,
+    service: &Service,
+    period: &Range<Wall>,
+    episodes: &[Episode],
+) -> CheckHistory {
+    let mut history = recall(reading, source, &service.check, period).await;
+    let named = episodes.iter().flat_map(|of| &of.victims.checks).filter(|of| service.was(of));
+    let mut named: BTreeMap<_, _> = named.map(|check| (target_name(check), check)).collect();
+    named.remove(&target_name(&service.check));
+    for check in named.into_values().take(FORMER_MAX) {
+        let former = recall(reading, source, check, period).await;
+        if !former.measured(period).is_zero() {
+            history.add_former(&former);
+        }
+    }
+    while service.is_by_name
+        && history.former.len() < FORMER_MAX
+        && let Some(former) = former_check(reading, &history, period).await
+    {
+        history.add_former(&recall(reading, source, &former, period).await);
+    }
+    history
 }
 
-/// The records of those `nodes` that were chosen to measure a check. The others did so only at
-/// their start and during faults, which would distort the figures.
+/// A further check of the same name in the longest gaps of a record. Whole rows are large, so only the
+/// ends and the middle of a gap are read.
+async fn former_check(
+    reading: &Reading,
+    history: &CheckHistory,
+    period: &Range<Wall>,
+) -> Option<ServiceCheck> {
+    let known: Vec<_> = history.former.iter().chain([&history.check]).map(target_name).collect();
+    let mut gaps: Vec<_> = history.gaps(period).periods().collect();
+    gaps.sort_by_key(|gap| Reverse(gap.end.since(gap.start)));
+    for gap in gaps.iter().take(GAPS_SEARCHED) {
+        let (first, last) = canary_history::minutes(gap).into_inner();
+        for minute in BTreeSet::from([first, Minute(first.0.midpoint(last.0)), last]) {
+            let minutes =
+                minute.plus(-SEARCHED_AROUND).max(first)..=minute.plus(SEARCHED_AROUND).min(last);
+            let wanted = Wanted {
+                source: Some(history.source.clone()),
+                events: false,
+                nodes: false,
+                ..Wanted::all(minutes)
+            };
+            for record in reading.recall(wanted).await.records {
+                let Record::Row(row) = record else { continue };
+                let others = row.samples.iter().filter(|(name, _)| !known.contains(name));
+                let mut checks = others.filter_map(|(name, _)| check_path::of_target(name));
+                if let Some(former) = checks.find(|check| check.name() == history.check.name()) {
+                    return Some(former);
+                }
+            }
+        }
+    }
+    None
+}
+
+/// The records of some nodes.
+#[derive(Default)]
+pub(super) struct Records {
+    /// Of those that were chosen to measure the service.
+    pub(super) chosen: Vec<CheckHistory>,
+    /// Of those that did so only at their start and during faults.
+    pub(super) others: Vec<CheckHistory>,
+}
+
+/// Reads the records of `nodes`. Some that the `episodes` blame come first, and then those that measure now.
 pub(super) async fn records_among(
     reading: &Reading,
     nodes: &Times,
-    check: &ServiceCheck,
+    service: &Service,
     period: &Range<Wall>,
-) -> Vec<CheckHistory> {
-    let now = measuring(check, &reading.source.snapshot());
-    let (present, others): (Vec<_>, Vec<_>) = nodes.iter().partition(|(of, _)| now.contains(of));
+    episodes: &[Episode],
+) -> Records {
+    let now = measuring(&service.check, &reading.source.snapshot());
+    let own = episodes.iter().filter(|of| of.victims.checks.iter().any(|check| service.was(check)));
+    let victims: BTreeSet<NodeName> = parse_all(own.flat_map(|of| of.incident.blamed_nodes()));
+    let victims = victims.iter().filter(|name| nodes.contains_key(name) && !now.contains(name));
+    let victims: BTreeSet<_> = victims.take(VICTIMS_MAX).collect();
+    let mut nodes = Vec::from_iter(nodes);
+    nodes.sort_by_key(|(name, _)| (!victims.contains(name), !now.contains(name)));
     let whole = period.end.since(period.start);
-    let mut budget = whole * PERIODS_MAX;
+    let mut budget = whole * (PERIODS_MAX + victims.len() as u32);
     let mut lacking = Spans::from_iter([period.clone()]);
     let mut read = Vec::new();
-    for (source, time) in present.into_iter().chain(others) {
+    for (source, time) in nodes {
         let Some(stay) = time.periods().reduce(|first, later| first.start..later.end) else {
             continue;
         };
         let stayed = stay.end.since(stay.start);
-        let is_covered = length(lacking.within(&stay)) * 2 < stayed;
-        if whole > SHORT_PERIOD && is_covered && !now.contains(source) {
+        let is_covered = Spans::from_iter(lacking.within(&stay)).length() * 2 < stayed;
+        if whole > SHORT_PERIOD && is_covered && !now.contains(source) && !victims.contains(source)
+        {
             continue;
         }
         if stayed > budget || read.len() == SOURCES_MAX {
             break;
         }
         budget -= stayed;
-        let history = recall(reading, source, check, &stay).await;
-        lacking = lacking.and(&Spans::from_iter(history.gaps(period)));
-        read.push(Candidate { measured: measured(&history, period), stayed, history });
+        let history = recall_by_name(reading, source, service, &stay, episodes).await;
+        lacking = lacking.and(&history.gaps(period));
+        read.push((history, stayed));
     }
-    let longest = read.iter().map(|node| node.measured).max().unwrap_or_default();
-    read.retain(|node| node.measured * 2 > longest.min(node.stayed));
-    read.into_iter().map(|node| node.history).collect()
+    let longest = read.iter().map(|(path, _)| path.measured(period)).max().unwrap_or_default();
+    let mut records = Records::default();
+    for (path, stayed) in read {
+        if path.measured(period) * 2 > longest.min(stayed) {
+            records.chosen.push(path);
+        } else {
+            records.others.push(path);
+        }
+    }
+    records
 }
 
-/// The record of a source. If it has gaps, a longer one of its zone takes its place.
+/// The record of a source. If it left the check to others of its zone, they fill its gaps.
 pub(super) async fn record_for(
     reading: &Reading,
     source: &NodeName,
-    check: &ServiceCheck,
+    service: &Service,
     period: &Range<Wall>,
+    episodes: &[Episode],
+    layout: &Layout,
 ) -> CheckHistory {
     let snapshot = reading.source.snapshot();
-    let own = recall(reading, source, check, period).await;
-    let length = measured(&own, period);
-    // Its neighbours would have about the same gaps, such as the time before the check was added.
-    let is_chosen =
-        measuring(check, &snapshot).contains(source) && length * 2 > period.end.since(period.start);
-    if is_chosen || own.gaps(period).is_empty() {
+    let mut own = recall_by_name(reading, source, service, period, episodes).await;
+    let gaps = own.gaps(period);
+    // Its neighbours would have about the same gaps, such as restarts.
+    let is_chosen = measuring(&service.check, &snapshot).contains(source)
+        && gaps.periods().all(|gap| gap.end.since(gap.start) < RESTART_MAX);
+    if is_chosen || gaps.is_empty() {
         return own;
     }
-    let near = neighbours(source, check, &snapshot).into_iter();
+    let near = neighbours(source, &service.check, &snapshot).into_iter();
     let near = near.map(|node| (node, Spans::from_iter([period.clone()]))).collect();
-    let others = records_among(reading, &near, check, period).await;
-    let longer = others.into_iter().filter(|other| measured(other, period) > length + length / 4);
-    longer.max_by_key(|other| measured(other, period)).unwrap_or(own)
-}
-
-/// Leaves out the time before a new check was measured, if that is at most half of the period.
-pub(super) fn from_first_record(history: &CheckHistory, period: Range<Wall>) -> Range<Wall> {
-    let middle = period.end.back(period.end.since(period.start) / 2);
-    let first = first_record(&history.network, &Default::default());
-    first.filter(|first| (period.start..=middle).contains(first)).unwrap_or(period.start)
-        ..period.end
-}
-
-/// Says whose record an answer has in place of that of the `source`. Empty if it has its own.
-pub(super) fn substitute(source: &NodeName, history: &CheckHistory) -> String {
-    if history.source == *source {
-        return String::new();
+    let others = records_among(reading, &near, service, period, &[]).await.chosen;
+    let mut apart = Times::new();
+    for other in &others {
+        let pair = [source, &other.source];
+        let unconnected = connected(reading, pair, &gaps, layout).await.gaps(period).and(&gaps);
+        let faults = times_apart(episodes, pair, layout);
+        apart.insert(other.source.clone(), faults.periods().chain(unconnected.periods()).collect());
     }
-    format!(
-        " {source} left the check to others, so this is the record of {} in its zone.",
-        history.source
-    )
+    own.add_stand_ins(others, period, &apart);
+    own
+}
+
+/// When two nodes reached each other, around some `times`. If they have no pair, each must reach any node.
+async fn connected(
+    reading: &Reading,
+    [one, other]: [&NodeName; 2],
+    times: &Spans,
+    layout: &Layout,
+) -> Spans {
+    let needs = layout.needs();
+    for [source, target] in [[one, other], [other, one]] {
+        if !needs.excludes(source, target) {
+            return working(reading, source, Some(target), times).await;
+        }
+    }
+    working(reading, one, None, times).await.and(&working(reading, other, None, times).await)
+}
+
+/// When the probes of a node worked, to one target or to any. It reads a day at a time.
+async fn working(
+    reading: &Reading,
+    name: &NodeName,
+    target: Option<&NodeName>,
+    times: &Spans,
+) -> Spans {
+    let end = times.periods().last().unwrap_or_default().end;
+    let mut periods = Vec::new();
+    let mut next = times.periods().next();
+    while let Some(time) = next {
+        let first = Minute::of(time.start);
+        let last = first.plus(i64::from(SUMMARY_MINUTES) - 1).min(Minute::of(end));
+        let source = Source { name: name.clone(), target: target.cloned(), minutes: first..=last };
+        periods.extend(reading.summarize(&source).await.working(first).periods());
+        next = times.within(&(last.plus(1).start()..end)).next();
+    }
+    Spans::from_iter(periods)
 }

@@ -4,11 +4,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::Arc;
 
+use canary_core::check_path::target_name;
 use canary_core::{NodeName, Record, Snapshot, Wall};
-use canary_history::{Spans, Times, when};
-use canary_insight::silences::covers_node;
+use canary_history::{CheckHistory, Maintenance, Outage, Planned, Spans, when};
+use canary_insight::silences::{covers_node, covers_service};
+use canary_insight::{Impairment, Subkind};
 
+use super::episodes::{Episode, parse_all};
 use super::layout::Layout;
+use super::past::FAILING;
 use super::stored_events;
 
 /// The known nodes, and this bot.
@@ -16,31 +20,83 @@ pub(crate) fn nodes(snapshot: &Snapshot) -> impl Iterator<Item = &Arc<Record>> {
     snapshot.nodes().map(|member| &member.record).chain([&snapshot.me])
 }
 
-/// The times in which a recorded silence covered each of these nodes, in the period of the layout.
-pub(super) fn planned(
-    records: &[canary_history::Record],
-    nodes: &BTreeSet<NodeName>,
-    layout: &Layout,
-) -> Times {
-    let period = &layout.period;
-    let mut periods: BTreeMap<String, (Range<Wall>, Vec<String>)> = BTreeMap::new();
-    for silence in stored_events::events(records).filter_map(|(_, event)| event.silence) {
-        let [from, until] = [&silence.from, &silence.until].map(|at| when::parse(at, period.end));
-        let (Ok(from), Ok(until)) = (from, until) else { continue };
-        let (from, until) = (from.max(period.start), until.min(period.end));
-        let (known, _) = periods.entry(silence.id).or_insert((from..until, silence.covers));
-        known.end = known.end.min(until);
+/// A recorded silence.
+pub(super) struct PastSilence {
+    covers: Vec<String>,
+    whole: Maintenance,
+}
+
+impl PastSilence {
+    /// Those that apply in a period.
+    pub(super) fn all(records: &[canary_history::Record], period: &Range<Wall>) -> Vec<Self> {
+        let mut all: BTreeMap<String, Self> = BTreeMap::new();
+        for (at, event) in stored_events::events(records) {
+            let Some(silence) = event.silence else { continue };
+            let [from, until] =
+                [&silence.from, &silence.until].map(|at| when::parse(at, period.end));
+            let (Ok(from), Ok(until)) = (from, until) else { continue };
+            let whole = Maintenance { set_at: from, time: Spans::from_iter([from..until]) };
+            let known =
+                &mut all.entry(silence.id).or_insert(Self { covers: silence.covers, whole }).whole;
+            known.set_at = known.set_at.min(at);
+            known.time = known.time.within(&(period.start..until.min(period.end))).collect();
+        }
+        all.into_values().filter(|silence| !silence.whole.time.is_empty()).collect()
     }
-    let mut planned = Times::new();
-    for (range, covers) in periods.into_values() {
-        let time = Spans::from_iter([range]);
-        let all = nodes.iter().map(|node| (node.clone(), time.clone())).collect();
-        let covered =
-            layout.passing(&all, |node| covers.iter().any(|entry| covers_node(entry, node)));
-        for (node, time) in covered {
-            let known = planned.entry(node).or_default();
-            *known = known.periods().chain(time.periods()).collect();
+
+    /// Whether it was set before a fault began.
+    pub(super) fn precedes(&self, episode: &Episode) -> bool {
+        self.whole.precedes(episode.since)
+            && self.whole.time.periods().any(|time| episode.overlaps((time.start, time.end)))
+    }
+
+    fn covers_node(&self, node: &Record) -> bool {
+        self.covers.iter().any(|entry| covers_node(entry, node))
+    }
+}
+
+/// The silences of some nodes and of the service of some `paths`, in the period of the layout.
+pub(super) fn planned(
+    silences: &[PastSilence],
+    nodes: &BTreeSet<NodeName>,
+    paths: &[CheckHistory],
+    episodes: &[Episode],
+    layout: &Layout,
+    snapshot: &Snapshot,
+) -> Planned {
+    let service = paths.first().map(|path| target_name(&path.check));
+    let checks: BTreeSet<_> =
+        paths.iter().flat_map(|of| of.former.iter().chain([&of.check])).collect();
+    let mut covered: BTreeMap<NodeName, Vec<Maintenance>> = BTreeMap::new();
+    for silence @ PastSilence { whole, .. } in silences {
+        let all = nodes.iter().map(|node| (node.clone(), whole.time.clone())).collect();
+        let mut times = layout.passing(&all, |node| silence.covers_node(node));
+        if checks.iter().any(|check| covers_service(&silence.covers, check, snapshot)) {
+            times.extend(service.clone().map(|name| (name, whole.time.clone())));
+        }
+        for (name, time) in times {
+            covered.entry(name).or_default().push(Maintenance { set_at: whole.set_at, time });
         }
     }
-    planned
+    let mut outages = Vec::new();
+    for episode @ Episode { incident, victims, .. } in episodes.iter().filter(|of| has_failures(of))
+    {
+        let sides = match &service {
+            Some(name) => [victims.hosts.as_ref().unwrap_or(nodes).clone(), [name.clone()].into()],
+            None => [&incident.pairs.sources, &incident.pairs.targets].map(parse_all),
+        };
+        outages.push(Outage { time: episode.span(), sides });
+    }
+    Planned::new(covered, outages)
+}
+
+fn has_failures(episode @ Episode { incident, .. }: &Episode) -> bool {
+    match incident.known_subkind() {
+        _ if incident.is_critical() => true,
+        Some(Subkind::CheckFailed) => {
+            matches!(episode.impairment(), None | Some(Impairment::Errors))
+        }
+        Some(Subkind::ShortBreaks | Subkind::SomeConnectionsFail) => true,
+        _ => incident.known_kind().is_some_and(|kind| FAILING.contains(&kind)),
+    }
 }

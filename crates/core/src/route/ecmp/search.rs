@@ -48,7 +48,7 @@ impl Pair {
 }
 
 impl Search {
-    /// A search for an order. It keeps the flows of the `present` one if that has the same number, and
+    /// A search for an order. It continues the `present` one if that has the same number, and
     /// as many targets.
     pub(super) fn new(order: &SearchOrder, present: Option<Self>, cx: &Context) -> Self {
         let slots = order.targets.iter().filter_map(|name| cx.members.named(name));
@@ -57,11 +57,10 @@ impl Search {
         let mut before = BTreeMap::new();
         if let Some(present) = present
             && present.number == order.search
+            && present.pairs.len() == slots.len()
         {
             search.begun = present.begun;
-            if present.pairs.len() == slots.len() {
-                before = present.pairs;
-            }
+            before = present.pairs;
         }
         for slot in &slots {
             let Some(member) = cx.members.get(*slot) else { continue };

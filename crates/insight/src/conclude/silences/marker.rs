@@ -28,6 +28,13 @@ pub fn covers_node(entry: &str, node: &Record) -> bool {
     entry == EVERYTHING || entry == node.name.as_str() || has_label
 }
 
+/// Whether the entries of a silence name a check, or the nodes on which its service runs now.
+pub fn covers_service(entries: &[String], check: &ServiceCheck, snapshot: &Snapshot) -> bool {
+    let silence = Silence { covers: entries.to_vec(), ..Silence::default() };
+    let part = SilencedPart { silences: &[&silence], snapshot, hidden: &[], was_planned: false };
+    part.has_service(check, &snapshot.checks().remove(check).unwrap_or_default())
+}
+
 /// Remembers which incidents of one bot were planned.
 #[derive(Debug, Default)]
 pub struct SilenceMarker {

@@ -23,7 +23,7 @@ pub(super) struct Candidate<'a> {
 pub(super) enum CandidateKind<'a> {
     /// A link or a router.
     Part(Part),
-    /// The link from a router that does not answer.
+    /// The link from a router that does not answer, or that traces do not show.
     AfterSilence,
     /// All between the hosts of a site and their first router.
     Access(Site<'a>),
@@ -89,6 +89,10 @@ pub(super) fn candidates<'a>(flows: &Flows<'a>, routers: &Routers) -> Vec<Candid
             all.push(link(there, back.map(|back| &steps[&back])));
         }
     }
+    for passing in hidden_links(flows, routers) {
+        let directions = vec![passing.clone()];
+        all.push(Candidate { kind: CandidateKind::AfterSilence, passing, directions });
+    }
     let mut sites: BTreeMap<Site<'a>, Passing> = BTreeMap::new();
     for bundle in &flows.bundles {
         for site in bundle.sites {
@@ -113,6 +117,24 @@ fn link<'a>(there: &StepFlows, back: Option<&StepFlows>) -> Candidate<'a> {
     let both = [there].into_iter().chain(back);
     let directions: Vec<_> = both.map(|step| step.passing.clone()).collect();
     Candidate { kind, passing: Passing::union(&directions), directions }
+}
+
+/// The flows of each link from a hidden router. Its address follows several routers, as one for all links
+/// does. But a router has only one of those.
+fn hidden_links(flows: &Flows<'_>, routers: &Routers) -> Vec<Passing> {
+    let mut by_router: BTreeMap<IpAddr, BTreeMap<IpAddr, Passing>> = BTreeMap::new();
+    for (position, flow) in flows.all.iter().enumerate() {
+        for (index, hops) in flow.count.hops.windows(2).enumerate() {
+            if let [Some(_), Some(address)] = *hops
+                && routers.before(address).is_none()
+            {
+                let entries = by_router.entry(routers.of(address)).or_default();
+                entries.entry(address).or_default().add(position, 0b11 << index, false);
+            }
+        }
+    }
+    let several = by_router.into_values().filter(|entries| entries.len() > 1);
+    several.flat_map(BTreeMap::into_values).collect()
 }
 
 fn router_flows(flows: &Flows<'_>, routers: &Routers) -> BTreeMap<IpAddr, Passing> {

@@ -1,6 +1,6 @@
 //! Facts about the link or router that loses packets.
 
-use std::net::IpAddr;
+pub use crate::types::incident::Part;
 
 /// The result of the search for the place of a loss.
 #[derive(Clone, Debug)]
@@ -22,37 +22,11 @@ pub struct LossyPart {
     pub flows: usize,
 }
 
-/// A part of a network, by the addresses that traces show.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Part {
-    /// The link between two routers, with an address of each.
-    Link([IpAddr; 2]),
-    /// A router.
-    Router(Vec<IpAddr>),
-    /// The first router of some hosts. All their flows also pass its links.
-    Gateway(Vec<IpAddr>),
-    /// Several links and routers that carry exactly the same flows.
-    Stretch {
-        /// An address of each router, in their order.
-        routers: Vec<IpAddr>,
-        /// Whether it includes the link to the hosts at one end.
-        has_hosts: bool,
-    },
-}
-
-impl Part {
-    /// All addresses that describe it.
-    pub fn addresses(&self) -> &[IpAddr] {
-        match self {
-            Self::Link(ends) => ends,
-            Self::Router(all) | Self::Gateway(all) | Self::Stretch { routers: all, .. } => all,
-        }
-    }
-}
-
 /// Why no part is named.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Unplaced {
+    /// The search of another incident comes first.
+    Waiting,
     /// The flows are not traced yet.
     TooFewFlows,
     /// The same ports take different routes.

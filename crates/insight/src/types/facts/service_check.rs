@@ -1,5 +1,6 @@
 //! Facts about services outside the mesh.
 
+use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::time::Duration;
 
@@ -21,6 +22,18 @@ pub(crate) enum CheckProblem {
 }
 
 impl CheckProblem {
+    /// The hosts that suffer, sorted by name.
+    pub(crate) fn hosts(&self) -> Vec<NodeName> {
+        match self {
+            Self::Failing(failing) => failing.hosts.clone(),
+            Self::Impaired(impaired) => {
+                let hosts: BTreeSet<_> = impaired.all.iter().flat_map(|one| &one.hosts).collect();
+                hosts.into_iter().cloned().collect()
+            }
+            Self::Unmeasured { .. } | Self::CertificateExpires(_) => Vec::new(),
+        }
+    }
+
     /// The checks that do not work.
     pub(crate) fn checks(&self) -> Vec<ServiceCheck> {
         match self {

@@ -75,6 +75,8 @@ pub struct Fabric {
     pub has_labels: bool,
     /// How its routers answer.
     pub answers: Answers,
+    /// Whether the spines are no hops of a trace, as with MPLS.
+    pub hides_spines: bool,
     /// How they choose a link.
     pub balancing: Balancing,
     /// The routers that never answer.
@@ -107,6 +109,7 @@ impl Fabric {
             spines: rng.u8(2..=4),
             rack_size: rng.usize(2..=6),
             has_labels: rng.bool(),
+            hides_spines: false,
             answers: answers[rng.usize(..answers.len())],
             balancing: if rng.u8(..5) == 0 { Balancing::Symmetric } else { Balancing::ByFlow },
             silent: BTreeSet::new(),
@@ -253,6 +256,9 @@ impl Fabric {
         let other = Connection { port: rng.u16(..), ..connection };
         if end == TraceEnd::Silent || answered == routers && self.connects(other, rng) {
             hops.truncate(answered);
+        }
+        if self.hides_spines && hops.len() > 1 {
+            hops.remove(1);
         }
         Trace { flow, is_of_failure: false, others_work: false, hops, end }
     }

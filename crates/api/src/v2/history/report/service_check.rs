@@ -1,79 +1,83 @@
 //! How good the paths from some nodes to a service were.
 
+use std::collections::BTreeSet;
 use std::ops::Range;
-use std::time::Duration;
 
-use canary_core::{ServiceCheck, Wall, check_path};
-use canary_history::{History, Minute};
-
-use super::{ALL, Side, brief};
-use crate::json::{NetworkReport, ReportDirection, ReportTime};
-use crate::v2::history::past::away;
-use crate::v2::history::questions::Reading;
-use crate::v2::history::service_check::{
-    incidents_about, length, measured, record_for, records_among, substitute, unmeasured,
+use canary_core::Wall;
+use canary_core::check_path::target_name;
+use canary_history::{
+    CheckHistory, Counts, History, Needs, Quality, Spans, Times, minutes, round_trip_loss,
 };
-use crate::v2::views::time;
+use canary_insight::Impairment;
 
-const COUNTING: &str = "A service is down for a node from a measurement that fails until the next regular one that works, for any reason and also during a silence. \
-    Availability is the share of the measured seconds in which it was not down, for the nodes that were chosen to measure it. \
-    The loss is that of round trips, because a check shows no direction.";
+use super::{ALL, Side};
+use crate::json::{NetworkReport, ReportDirection, ReportTime};
+use crate::v2::history::around;
+use crate::v2::history::episodes::{Episode, Victims};
+use crate::v2::history::layout::Layout;
+use crate::v2::history::past::{away, incidents_of};
+use crate::v2::history::questions::Reading;
+use crate::v2::history::service_check::{Records, record_for, records_among};
+use crate::v2::history::service_name::Service;
+use crate::v2::history::silences::{PastSilence, planned};
+
+const COUNTING: &str = "A service is down for a node from a measurement that fails until the next regular one that works, for any reason. \
+    Availability is the share of the measured seconds in which it was not down, for the nodes that were chosen to measure it or had an outage of their own. \
+    Seconds that were down during a silence that was set before the outage count neither way.";
 
 pub(super) async fn make(
     reading: &Reading,
     hosts: &Side,
-    check: &ServiceCheck,
-    (from, to): (Wall, Wall),
+    service: &Service,
+    silences: &[PastSilence],
+    layout: &Layout,
 ) -> NetworkReport {
-    let period = canary_history::period(from, to);
-    let mut notes = String::new();
-    let records = match hosts.nodes.first().filter(|_| !hosts.is_label && hosts.name != ALL) {
-        Some(host) => {
-            let history = record_for(reading, host, check, &period).await;
-            notes += &substitute(host, &history);
-            vec![history]
+    let (snapshot, check) = (reading.source.snapshot(), &service.check);
+    let ends = (layout.period.start, layout.period.end);
+    let period = &canary_history::period(ends.0, ends.1);
+    let host = hosts.nodes.first().filter(|_| !hosts.is_label && hosts.name != ALL);
+    let (mut incidents, _) = incidents_of(reading, around(ends), host.as_slice()).await;
+    let paths = match host {
+        Some(host) => vec![record_for(reading, host, service, period, &incidents, layout).await],
+        None => {
+            let Records { mut chosen, others } =
+                records_among(reading, &hosts.times, service, period, &incidents).await;
+            CheckHistory::add_victims(&mut chosen, others, period);
+            chosen
         }
-        None => records_among(reading, &hosts.times, check, &period).await,
     };
-    let findings: Vec<_> =
-        records.iter().map(|history| history.judge(period.clone(), &[])).collect();
-    let seconds: f64 = records.iter().map(|of| measured(of, &period).as_secs_f64()).sum();
-    let lacking = length(unmeasured(&records, &period).periods());
-    let failing = findings.iter().map(|finding| finding.failing);
-    let down = failing.clone().sum::<Duration>().as_secs_f64();
-    let mut medians: Vec<_> = findings.iter().filter_map(|finding| finding.median).collect();
-    medians.sort_unstable();
-    let attempts: u64 = findings.iter().map(|finding| finding.attempts).sum();
-    let failures: u64 = findings.iter().map(|finding| finding.failures).sum();
-    let losses: u64 = findings.iter().map(|finding| finding.losses).sum();
-    let answered = attempts.saturating_sub(failures) * u64::from(check_path::round_trips(check));
-    let noticeable = findings.iter().filter_map(|finding| finding.noticeable);
-    if let Some(loss) = noticeable.map(|noticeable| noticeable.loss_ratio).reduce(f64::min) {
-        notes += &format!(
-            " At this rate, a loss under {:.1} % cannot be told from chance.",
-            loss * 100.0
-        );
-    }
-    let mut samples = records.iter().flat_map(|history| history.network.samples.values());
-    let has_round_trip = samples.any(|sample| sample.latency.is_some());
-    let incidents = incidents_about(reading, check, (from, to)).await;
-    NetworkReport {
+    let nodes = paths.iter().flat_map(|path| &path.stand_ins).chain(&hosts.nodes);
+    incidents.retain(|episode| {
+        let Victims { checks, hosts } = &episode.victims;
+        episode.overlaps(ends)
+            && checks.iter().any(|check| service.was(check))
+            && hosts.as_ref().is_none_or(|hosts| nodes.clone().any(|node| hosts.contains(node)))
+    });
+    let whole = Spans::from_iter([period.clone()]);
+    let sources = paths.iter().map(|path| (path.source.clone(), whole.clone())).collect();
+    let sides = [sources, Times::from([(target_name(check), whole.clone())])];
+    let mut quality = Quality::new(sides, period.clone(), Needs::default()).with_planned(planned(
+        silences,
+        &hosts.nodes,
+        &paths,
+        &incidents,
+        layout,
+        &snapshot,
+    ));
+    quality.add_paths(&paths);
+    let figures = quality.figures();
+    let Counts { attempts, failures, losses, lost: [unanswered, _] } = figures.ways[0];
+    let lost_packets = losses + unanswered;
+    // The nodes take turns, so only the time that none has measured is missing.
+    let lacking = paths.iter().fold(whole.clone(), |common, path| common.and(&path.gaps(period)));
+    let mut report = NetworkReport {
         source: hosts.name.clone(),
         target: check.title().to_owned(),
         check: Some(check.to_string()),
-        pairs: records.len() as u64,
-        from: time(from),
-        to: time(to),
-        availability_ratio: (seconds > 0.0).then(|| (1.0 - down / seconds).max(0.0)),
         counting: COUNTING.to_owned(),
-        down_seconds: down / records.len().max(1) as f64,
-        any_down_seconds: failing.max().unwrap_or_default().as_secs(),
-        measured_ratio: 1.0 - lacking.div_duration_f64(period.end.since(period.start)),
-        median_seconds: medians.get(medians.len() / 2).map(Duration::as_secs_f64),
-        worst_seconds: findings.iter().filter_map(|of| of.worst).max().map(|of| of.as_secs_f64()),
-        look_up: time_of(records.iter().map(|history| &history.look_up), &period),
-        server: time_of(records.iter().map(|history| &history.server), &period)
-            .filter(|_| has_round_trip),
+        measured_ratio: 1.0 - lacking.length().div_duration_f64(whole.length()),
+        look_up: time_of(paths.iter().map(|path| &path.look_up), period),
+        server: time_of(paths.iter().map(|path| &path.server), period),
         directions: vec![ReportDirection {
             source: hosts.name.clone(),
             target: check.title().to_owned(),
@@ -81,14 +85,35 @@ pub(super) async fn make(
             attempts,
             failures,
             retransmissions: losses,
-            lost_packets: losses,
-            loss_ratio: (answered > 0).then(|| losses as f64 / (answered + losses) as f64),
+            lost_packets,
+            loss_ratio: round_trip_loss(check, lost_packets, attempts.saturating_sub(failures)),
         }],
-        incidents: incidents.into_iter().map(brief).collect(),
-        away: away(&reading.source.snapshot(), records.iter().map(|history| &history.source)),
-        note: Some(notes.trim().to_owned()).filter(|note| !note.is_empty()),
-        ..NetworkReport::default()
+        away: away(&snapshot, paths.iter().map(CheckHistory::measurer)),
+        note: note(&paths, &incidents, period),
+        ..NetworkReport::of(&figures, incidents, silences, &layout.period)
+    };
+    // Without round trips, the time until the answer is the latency.
+    if let Some(server) = report.server.take_if(|_| figures.median.is_none()) {
+        report.median_seconds = Some(server.median_seconds);
+        report.worst_seconds = Some(server.worst_seconds);
     }
+    report
+}
+
+/// Says whose measurements the figures have, and their limit.
+fn note(paths: &[CheckHistory], incidents: &[Episode], period: &Range<Wall>) -> Option<String> {
+    let origins: BTreeSet<_> = paths.iter().flat_map(CheckHistory::origins).collect();
+    let mut notes = Vec::from_iter(origins);
+    let noticeable = paths.iter().filter_map(|path| path.noticeable(period));
+    let loss = noticeable.map(|noticeable| noticeable.loss_ratio).fold(1.0, f64::min);
+    // That is the limit of one host. An incident has the measurements of all.
+    if loss < 1.0 && incidents.iter().all(|of| of.impairment() != Some(Impairment::Loss)) {
+        notes.push(format!(
+            "At this rate, a loss under {:.1} % cannot be told from chance.",
+            loss * 100.0
+        ));
+    }
+    (!notes.is_empty()).then(|| notes.join(" "))
 }
 
 /// One time of the requests of all hosts.
@@ -96,8 +121,7 @@ fn time_of<'a>(
     records: impl Iterator<Item = &'a History> + Clone,
     period: &Range<Wall>,
 ) -> Option<ReportTime> {
-    let last = period.end.back(Duration::from_millis(1)).max(period.start);
-    let minutes = Minute::of(period.start)..=Minute::of(last);
+    let minutes = minutes(period);
     let mut medians: Vec<_> = records.clone().filter_map(|of| of.median(&minutes)).collect();
     medians.sort_unstable();
     Some(ReportTime {

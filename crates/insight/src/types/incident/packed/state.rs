@@ -64,7 +64,8 @@ pub(crate) fn read_state(
         closed: None,
         seems_over: false,
         is_replaced: false,
-        has_lossy_part: false,
+        lossy_part: None,
+        check_hosts: Vec::new(),
         checks: Vec::new(),
         network: None,
     };

@@ -1,0 +1,230 @@
+//! The past of a service: its names, its incidents and its silences. Times are minutes before now.
+
+use std::ops::Range;
+
+use canary_core::check_path::target_name;
+use canary_core::{CheckResult, CheckState, HostChecks};
+use canary_history::{Change, Minute, Record as Past, Row as PastRow, Sample};
+use serde_json::json;
+
+use super::history::{ago, stored, stored_incident};
+use super::*;
+
+const DB: &str = "tcp:10.0.0.9:5432#name=db";
+const WORKS: Sample = Sample {
+    attempts: 6,
+    failures: 0,
+    losses: 0,
+    lost: [0; 2],
+    latency: None,
+    failure: None,
+    is_accepted: false,
+    usual: None,
+    unmeasured: canary_history::Seconds::NONE,
+};
+const FAILS: Sample = Sample { failures: 6, failure: Some(Failure::Timeout), ..WORKS };
+/// The minutes from -30 to -10.
+const PERIOD: &str = "from=21:43&to=22:03";
+
+fn at(minute: i64) -> Wall {
+    Minute::of(ago(0)).plus(minute).start()
+}
+
+fn time(minute: i64) -> String {
+    crate::json::time(at(minute))
+}
+
+/// The owl measures these checks now. The goose is in its zone.
+fn api_with(checks: &[&str]) -> Api {
+    let api = Api::new();
+    let mut shown = snapshot(1, REFUSED);
+    let (now, roster) = (shown.now, Roster::new([]));
+    let results = checks.iter().map(|text| CheckResult {
+        check: text.parse().unwrap(),
+        state: CheckState::Ok(None),
+        since: now.time,
+        at: now.time,
+        status: None,
+        expires: None,
+        has_recovered: false,
+    });
+    let checks = HostChecks { results: results.collect(), others: Vec::new() };
+    let frame = Frame::new(1, roster.id(), now.wall, &[]).with_checks(&checks, now.time);
+    shown.own_row =
+        Some(Arc::new(Row::new(Arc::new(frame), Some(roster), Duration::ZERO, now.time)));
+    api.mesh.show(shown);
+    api
+}
+
+impl Api {
+    /// Records the path to a check or a node, which works except in the `odd` minutes.
+    fn measure(
+        &self,
+        host: &str,
+        check: &str,
+        minutes: Range<i64>,
+        odd: Range<i64>,
+        sample: Sample,
+    ) {
+        let source: NodeName = host.parse().unwrap();
+        let target = if NAMES.contains(&check) {
+            check.parse().unwrap()
+        } else {
+            target_name(&check.parse().unwrap())
+        };
+        let mut past = self.mesh.past.lock().unwrap();
+        let mut state = None;
+        for minute in minutes {
+            let sample @ Sample { failure, .. } =
+                if odd.contains(&minute) { sample } else { WORKS };
+            let (source, target, at) = (source.clone(), target.clone(), at(minute));
+            let samples = vec![(target.clone(), sample)];
+            past.push(Past::Row(PastRow {
+                source: source.clone(),
+                minute: Minute::of(at),
+                samples,
+            }));
+            if std::mem::replace(&mut state, failure) != failure {
+                past.push(Past::Change(Change {
+                    at,
+                    source,
+                    target,
+                    failure,
+                    is_accepted: false,
+                    failed_before: false,
+                }));
+            }
+        }
+    }
+
+    fn note(&self, minute: i64, kind: &str, field: &str, value: &Value) {
+        let event =
+            json!({ "sequence": at(minute).unix_millis() * 1_000, "kind": kind, field: value });
+        self.mesh.past.lock().unwrap().push(stored(at(minute), event));
+    }
+
+    async fn about(&self, route: &str, source: &str) -> Value {
+        self.get(&format!("/api/v2/{route}?source={source}&target=db&{PERIOD}")).await
+    }
+}
+
+/// An incident whose evidence names no check.
+fn incident(minutes: Range<i64>, host: &str, fault: Option<&str>) -> Value {
+    stored_incident(json!({
+        "kind": "check_failed", "culprit": { "type": "target", "target": "db" },
+        "since": time(minutes.start), "opened_at": time(minutes.start), "closed_at": time(minutes.end),
+        "pairs": { "sources": [], "targets": [], "both_ways": false, "explained": 0, "contradicting": 0 },
+        "services": { "checks": [DB], "nodes": [host] }, "parts": { "service_fault": fault },
+    }))
+}
+
+#[tokio::test]
+async fn a_neighbour_fills_only_the_gaps_of_a_host() {
+    let api = api_with(&[DB]);
+    api.measure("owl", DB, -40..0, 0..0, WORKS);
+    api.measure("goose", DB, -20..-17, -20..-18, FAILS);
+    let unconnected = api.about("report", "goose").await;
+    assert!(unconnected["measured_ratio"].as_f64() < Some(0.2), "{unconnected}");
+    api.measure("goose", "owl", -40..0, 0..0, WORKS);
+    let report = api.about("report", "goose").await;
+    assert_eq!([&report["down_seconds"], &report["measured_ratio"]], [120.0, 1.0], "{report}");
+    let past = api.about("history", "goose").await;
+    assert_eq!([&past["cause"], &past["source"]], ["network", "goose"], "{past}");
+    assert_eq!(past["measured"]["failing_seconds"], 120.0);
+    assert_eq!(api.about("report", "zone=west").await["any_down_seconds"], 120);
+}
+
+#[tokio::test]
+async fn outages_of_hosts_one_after_the_other_add_up() {
+    let api = api_with(&[DB]);
+    api.measure("owl", DB, -40..0, -25..-20, FAILS);
+    api.measure("goose", DB, -40..0, -20..-15, Sample { failure: Some(Failure::Refused), ..FAILS });
+    let report = api.about("report", "zone=west").await;
+    assert_eq!([&report["down_seconds"], &report["any_down_seconds"]], [300.0, 600.0], "{report}");
+}
+
+#[tokio::test]
+async fn an_incident_counts_only_for_its_hosts_and_its_time() {
+    for (host, lossy, cause, listed) in
+        [("owl", -18, "network", 1), ("owl", -28, "unknown", 1), ("duck", -18, "not_network", 0)]
+    {
+        let api = api_with(&[DB]);
+        api.measure("owl", DB, -40..0, lossy..lossy + 1, Sample { losses: 1, ..WORKS });
+        api.note(-15, "incident_closed", "incident", &incident(-20..-15, host, Some("loss")));
+        let past = api.about("history", "owl").await;
+        assert_eq!(past["cause"], cause, "{past}");
+        assert_eq!(api.about("report", "owl").await["incidents"].as_array().unwrap().len(), listed);
+        api.text("/api/v2/incidents/db/export").await;
+    }
+}
+
+#[tokio::test]
+async fn only_a_silence_from_before_an_outage_makes_it_planned() {
+    for (began, set, down, planned) in
+        [(-20, -22, 0.0, 300.0), (-20, -18, 300.0, 0.0), (-35, -33, 900.0, 0.0)]
+    {
+        let api = api_with(&[DB]);
+        api.measure("owl", DB, -40..0, began..-15, FAILS);
+        let silence = json!({
+            "id": "1", "covers": ["db"], "reason": "upgrade", "by": "ops", "state": "active",
+            "from": time(set), "until": time(0),
+        });
+        api.note(set, "silence_set", "silence", &silence);
+        let mut incident = incident(began..-15, "owl", None);
+        incident["planned"] = "upgrade".into();
+        api.note(-15, "incident_closed", "incident", &incident);
+        let report = api.about("report", "owl").await;
+        assert_eq!([&report["down_seconds"], &report["planned_down_seconds"]], [down, planned]);
+        assert_eq!(report["incidents"][0]["planned"].is_string(), set < began, "{report}");
+    }
+}
+
+#[tokio::test]
+async fn the_past_follows_a_name_through_two_addresses() {
+    let api = api_with(&[DB]);
+    api.measure("owl", "tcp:10.0.0.7:5432#name=db", -40..-24, -28..-26, FAILS);
+    api.measure("owl", "tcp:10.0.0.8:5432#name=db", -24..-14, 0..0, WORKS);
+    api.measure("owl", DB, -14..0, 0..0, WORKS);
+    let report = api.about("report", "zone=west").await;
+    assert_eq!([&report["down_seconds"], &report["measured_ratio"]], [120.0, 1.0], "{report}");
+    assert!(report["note"].as_str().unwrap().contains("db was tcp:10.0.0.7:5432"), "{report}");
+}
+
+#[tokio::test]
+async fn an_ambiguous_name_gets_the_choices() {
+    let api = api_with(&[DB, "ping:10.0.0.9#name=db", "ping:10.0.0.3#name=duck"]);
+    for route in ["history", "report", "route"] {
+        let path = format!("/api/v2/{route}?source=owl&target=db");
+        api.refuses(&path, 400, &format!("ping:10.0.0.9#name=db, {DB}")).await;
+    }
+    assert_eq!(api.get("/api/v2/history?source=owl&target=tcp:10.0.0.9:5432").await["check"], DB);
+    let past = api.get("/api/v2/history?source=owl&target=duck").await;
+    assert!(past["answer"].as_str().unwrap().ends_with("ask with ping:10.0.0.3#name=duck."));
+}
+
+#[tokio::test]
+async fn the_loss_of_a_report_includes_failed_measurements() {
+    let api = api_with(&[DB]);
+    api.measure(
+        "owl",
+        DB,
+        -40..0,
+        -40..0,
+        Sample { failures: 2, losses: 6, lost: [6, 0], ..WORKS },
+    );
+    assert_eq!(api.about("report", "owl").await["directions"][0]["loss_ratio"], 0.75);
+    assert_eq!(api.about("history", "owl").await["points"][0]["packet_loss_ratio"], 0.5);
+}
+
+#[tokio::test]
+async fn an_incident_that_the_next_run_finds_again_has_one_length() {
+    let api = api_with(&[DB]);
+    let mut open = incident(-25..0, "owl", Some("loss"));
+    open["closed_at"] = Value::Null;
+    api.note(-24, "incident_opened", "incident", &open);
+    api.note(-22, "node_joined", "node", &"duck".into());
+    api.note(-15, "incident_closed", "incident", &incident(-20..-15, "owl", Some("loss")));
+    let report = api.about("report", "owl").await;
+    let [whole] = &report["incidents"].as_array().unwrap()[..] else { panic!("{report}") };
+    assert_eq!([&whole["since"], &whole["closed_at"]], [&time(-25), &time(-15)]);
+}
