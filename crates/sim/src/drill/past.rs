@@ -33,6 +33,9 @@ const OUTAGE_MIN: usize = 30;
 /// Losses are recorded by the minute. So a path is healthy only this far from any of its faults.
 const HEALTHY_AFTER: usize = 60;
 
+/// A bot that restarts measures again within this time.
+const RESTART: usize = 5;
+
 /// A drill, and the questions about its past.
 #[derive(Clone, Debug)]
 pub struct Questions(Drill);
@@ -53,6 +56,11 @@ pub fn scores() -> Vec<Score> {
         Score::new("blamed", Form::Share, "healthy paths that are blamed").at_most(0.1),
         Score::new("unknown", Form::Share, "healthy paths whose answer is \"Unknown\"")
             .at_most(5.0),
+        Score::new(
+            "restarted",
+            Form::Share,
+            "the same, counted apart, if one of their bots restarted",
+        ),
         Score::new(
             "downtime",
             Form::Share,
@@ -170,6 +178,16 @@ impl Question {
         }
     }
 
+    /// Whether a bot of the path was restarted in the period. A time without a record must not be acquitted.
+    fn has_restart(&self, record: &Record) -> bool {
+        let hosts = match self.path {
+            Path::Main(one, other) | Path::Storage(one, other) => [one, other],
+            Path::Check(host, _) => [host; 2],
+        };
+        let time = self.period.start.saturating_sub(RESTART)..self.period.end;
+        record.stops.iter().any(|stop| hosts.contains(&stop.host) && time.contains(&stop.at))
+    }
+
     /// The scores that apply to an answer, each with whether it is wrong.
     fn judge(&self, answer: &PairHistory, record: &Record) -> Vec<(&'static str, bool)> {
         let mut paths = vec![self.path];
@@ -181,7 +199,8 @@ impl Question {
         let around =
             self.period.start.saturating_sub(HEALTHY_AFTER)..self.period.end + HEALTHY_AFTER;
         if paths.iter().all(|path| Truth::of(*path, around.clone(), record).is_healthy()) {
-            return vec![("blamed", is_blamed), ("unknown", !is_blamed && !is_acquitted)];
+            let key = if self.has_restart(record) { "restarted" } else { "unknown" };
+            return vec![("blamed", is_blamed), (key, !is_blamed && !is_acquitted)];
         }
         let truths: Vec<_> =
             paths.iter().map(|path| Truth::of(*path, self.period.clone(), record)).collect();
