@@ -34,7 +34,7 @@ impl PartialMinutes {
         match sample.failure {
             Some(_) => {
                 begins.failing =
-                    begins.failing.into_iter().chain([first.unwrap_or(minute.start())]).min()
+                    begins.failing.into_iter().chain([first.unwrap_or(minute.start())]).min();
             }
             None => begins.working = begins.working.max(first),
         }
