@@ -44,7 +44,7 @@ const ENDED_BY_EXPIRY: &str = "its expiry";
 const MICROS_PER_MILLI: i128 = 1000;
 
 /// A period in which a part of the mesh causes no alerts.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Silence {
     /// A random number.
     pub id: u32,

@@ -30,7 +30,15 @@ pub fn covers_node(entry: &str, node: &Record) -> bool {
 
 /// Whether the entries of a silence name a check, or the nodes on which its service runs now.
 pub fn covers_service(entries: &[String], check: &ServiceCheck, snapshot: &Snapshot) -> bool {
-    let silence = Silence { covers: entries.to_vec(), ..Silence::default() };
+    let silence = Silence {
+        id: 0,
+        covers: entries.to_vec(),
+        reason: String::new(),
+        by: String::new(),
+        from: snapshot.now.time,
+        until: snapshot.now.time,
+        ended: None,
+    };
     let part = SilencedPart { silences: &[&silence], snapshot, hidden: &[], was_planned: false };
     part.has_service(check, &snapshot.checks().remove(check).unwrap_or_default())
 }
