@@ -21,7 +21,7 @@ use crate::types::facts::service_check::{
 };
 use crate::types::facts::{Doubt, Hold, Statement};
 use crate::types::finding::{Finding, Key, SourceOutput, wall};
-use crate::types::incident::{Culprit, Impairment, Kind, Severity, Subkind};
+use crate::types::incident::{Culprit, Impairment, Kind, Pairs, Severity, Subkind};
 
 /// The paths behind one lossy link lose their first packets within this time of each other.
 const TOGETHER: Duration = Duration::from_secs(120);
@@ -326,22 +326,37 @@ fn unfit_host<'a>(fault: &'a Finding, cause: &Cause) -> Option<&'a NodeName> {
 
 /// Whether a fault of the mesh lies on the paths of most attempts that went wrong.
 fn explains(fault: &Finding, cause: &Cause, snapshot: &Snapshot) -> bool {
-    let sides = match &fault.culprit {
-        _ if !is_alike(fault, cause) => return false,
-        culprit if culprit.is_shared() => return true,
-        _ if cause.impairment == Impairment::Errors && interrupts(fault, cause, snapshot) => {
-            return true;
-        }
-        Culprit::Node(node) if serves(node, &cause.facts.check, snapshot) => return true,
+    let Pairs { sources, targets, .. } = &fault.pairs;
+    match &fault.culprit {
+        _ if !is_alike(fault, cause) => false,
+        culprit if culprit.is_shared() => true,
+        _ if cause.impairment == Impairment::Errors && interrupts(fault, cause, snapshot) => true,
+        Culprit::Node(node) if serves(node, &cause.facts.check, snapshot) => true,
         // The only path of a mesh stands for the links of both hosts.
-        Culprit::Path { .. } => return snapshot.nodes().count() == 1,
-        Culprit::Groups { .. } => vec![&fault.pairs.sources[..], &fault.pairs.targets[..]],
-        culprit => vec![culprit.nodes()],
-    };
-    sides.iter().any(|side| {
-        let on_side = cause.witnesses.iter().filter(|host| side.contains(&host.name)).count();
-        on_side as f64 >= MODEL.most * cause.witnesses.len() as f64
-    })
+        Culprit::Path { .. } => snapshot.nodes().count() == 1,
+        Culprit::Groups { .. } => {
+            is_on_side(cause, sources, targets, snapshot)
+                || is_on_side(cause, targets, sources, snapshot)
+        }
+        culprit => is_on_side(cause, culprit.nodes(), &[], snapshot),
+    }
+}
+
+/// Whether most attempts that went wrong come from one `side` of a fault. With rules, further hosts
+/// may lie behind that side, and have no pair with the `other` one.
+fn is_on_side(cause: &Cause, side: &[NodeName], other: &[NodeName], snapshot: &Snapshot) -> bool {
+    let rules = snapshot.rules();
+    let far = other.first().map(|name| snapshot.member(name).map_or(&snapshot.me, |of| &of.record));
+    let mut on_side = 0;
+    let mut behind = 0;
+    for host in &cause.witnesses {
+        if side.contains(&host.name) {
+            on_side += 1;
+        } else if let Some(far) = far.filter(|_| !other.contains(&host.name)) {
+            behind += u32::from(!rules.requires(host, far) && !rules.requires(far, host));
+        }
+    }
+    on_side > 0 && f64::from(on_side + behind) >= MODEL.most * cause.witnesses.len() as f64
 }
 
 /// Whether an outage of the mesh may have caused some errors. Both sides of a cut can lose a service,
