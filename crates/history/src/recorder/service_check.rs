@@ -5,9 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use canary_core::check_path::{self, OUTAGE_FAILURES, PathAttempt, Timed};
+use canary_core::limits::CHECK_INTERVAL;
 use canary_core::{
-    CheckId, Instance, NodeName, Record as Node, Row as Published, ServiceCheck, Snapshot, Version,
-    Wall,
+    CheckId, Instance, NodeName, Record as Node, Row as Published, ServiceCheck, Snapshot, Time,
+    Version, Wall,
 };
 
 use super::{Clock, Known, Pace, Track, is_silent, wall_of};
@@ -32,6 +33,8 @@ struct PathTrack {
     /// Whether the latest frame has the path.
     is_published: bool,
     result_max: Duration,
+    /// The longest planned time between two attempts.
+    interval: Duration,
     /// See [`CheckHistory`](crate::CheckHistory).
     network: Target,
     server: Target,
@@ -77,6 +80,7 @@ impl PathTrack {
             read: None,
             is_published: true,
             result_max: check_path::result_max(check),
+            interval: CHECK_INTERVAL * check_path::stretch(check),
             network: Target::new(check_path::target_name(check)),
             server: Target::new(check_path::server_name(check)),
             look_up: check_path::look_up_name(check).map(Target::new),
@@ -99,13 +103,28 @@ impl PathTrack {
             look_up.add(attempt, attempt.look_up, pace, clock);
             look_up.add_losses(attempt.has_dead_address.into());
         }
-        if attempt.failure.is_none() {
+        if attempt.failure.is_some() {
+            self.end_old_success(attempt.at, pace, clock);
+        }
+        if attempt.failed_before >= OUTAGE_FAILURES {
+            // Its packets were lost to the outage, also if it ends with this attempt.
+        } else if attempt.failure.is_none() {
             self.network.add_losses(attempt.lost);
-        } else if attempt.failed_before < OUTAGE_FAILURES {
+        } else {
             let [unanswered, _] = &mut self.network.track.sample.lost;
             *unanswered = unanswered.saturating_add(attempt.lost.into());
         }
         self.network.add(attempt, attempt.round_trip, pace, clock)
+    }
+
+    /// A host that has left a check to others measures again when it fails for them. Its latest success
+    /// says nothing about the time before that failure.
+    fn end_old_success(&mut self, failed_at: Time, pace: Pace, clock: Clock) {
+        let track = &mut self.network.track;
+        let Some(worked_at) = track.open.filter(|_| !track.has_failed()) else { return };
+        if failed_at.since(worked_at) > self.interval * 3 / 2 {
+            track.end(worked_at + self.interval, pace, clock);
+        }
     }
 }
 
