@@ -100,6 +100,8 @@ impl MissingFinding<'_> {
 #[derive(Debug)]
 struct ClosedIncident {
     at: Time,
+    /// When it was found last. Old results keep a finding for a while after the end of its fault.
+    seen_at: Wall,
     key: Key,
     incident: Arc<IncidentState>,
 }
@@ -303,7 +305,7 @@ impl Tracker {
             return false;
         }
         let mut earlier: Vec<_> = self.with_incident().map(TrackedFinding::facts).collect();
-        for ClosedIncident { at, key, incident } in &self.closed {
+        for ClosedIncident { at, key, incident, .. } in &self.closed {
             let is_large = incident.subkind == Some(Subkind::LargePacketsLost);
             if is_large && *at > recently && *key != finding.key && !incident.is_replaced {
                 let facts = FaultFacts::from(&**incident);
@@ -350,10 +352,12 @@ impl Tracker {
 
     /// When the latest earlier fault of these pairs ended.
     fn last_repair(&self, finding: &Finding) -> Option<Wall> {
-        let earlier = self.closed.iter().map(|closed| &closed.incident);
-        let earlier = earlier.filter(|one| one.network.is_none());
-        let repaired = earlier.filter(|one| !one.is_replaced && one.pairs.cover(&finding.pairs));
-        repaired.filter_map(|incident| incident.closed).max()
+        let repaired = self.closed.iter().filter(|ClosedIncident { incident, .. }| {
+            incident.network.is_none()
+                && !incident.is_replaced
+                && incident.pairs.cover(&finding.pairs)
+        });
+        repaired.map(|closed| closed.seen_at).max()
     }
 
     /// Adds a new finding, if there is room for it.
@@ -378,7 +382,7 @@ impl Tracker {
     fn returns(&self, key: &Key, now: Now) -> Returns {
         let mut recent = self.closed.iter().filter(|one| now.time.since(one.at) < REOPENED_WITHIN);
         let Some(before) = recent.find(|one| one.key == *key) else { return Returns::default() };
-        let pause = before.incident.closed.map(|at| now.wall.since(at)).unwrap_or_default();
+        let pause = now.wall.since(before.seen_at);
         Returns {
             reopened: before.incident.reopened + 1,
             pause_max: if pause < CLOSE_AFTER_MAX { pause } else { Duration::ZERO },
@@ -492,10 +496,14 @@ impl Tracker {
         self.record_closed(key.clone(), incident, now);
     }
 
-    fn record_closed(&mut self, key: Key, incident: IncidentState, now: Now) {
+    fn record_closed(&mut self, key: Key, mut incident: IncidentState, now: Now) {
+        let seen_at = incident.closed.unwrap_or(now.wall);
+        if !incident.is_replaced {
+            incident.closed = Some(incident.lasts_until(seen_at).max(incident.opened));
+        }
         let incident = Arc::new(incident);
         self.add_event(Change::Closed, Arc::clone(&incident), now);
-        self.closed.push_front(ClosedIncident { at: now.time, key, incident });
+        self.closed.push_front(ClosedIncident { at: now.time, seen_at, key, incident });
         self.closed.truncate(CLOSED_MAX);
     }
 

@@ -10,7 +10,6 @@ use super::filter::{AlertFilter, Copies};
 use super::peers::Peers;
 use super::scope::LostHosts;
 use super::share::Share;
-use crate::model::limits::REPAIR_KNOWN_WITHIN;
 use crate::types::assessment::Assessment;
 use crate::types::finding::{later, wall};
 use crate::types::incident::IncidentState;
@@ -48,7 +47,7 @@ impl Round<'_> {
 
     /// Until when an incident may have lasted.
     pub(super) fn latest_sign(&self, incident: &IncidentState) -> Wall {
-        later(incident.last_sign, REPAIR_KNOWN_WITHIN).min(self.now.wall)
+        incident.lasts_until(self.now.wall)
     }
 
     pub(super) fn cut_since(&self, began: Time) -> Cut {

@@ -16,6 +16,8 @@ pub use self::culprit::{Culprit, Group, Pairs, Way};
 pub use self::impairment::Impairment;
 pub use self::kind::{Confidence, Kind, SUBKINDS, Severity, Subkind};
 pub use self::part::Part;
+use crate::model::limits::REPAIR_KNOWN_WITHIN;
+use crate::types::finding::later;
 
 /// An incident at one time. Code reads its fields, and only people read its `text`.
 ///
@@ -109,6 +111,11 @@ impl IncidentState {
     /// Whether the incident is open.
     pub fn is_open(&self) -> bool {
         self.closed.is_none()
+    }
+
+    /// Until when its fault may have lasted. Its record and its alert end with this time.
+    pub(crate) fn lasts_until(&self, now: Wall) -> Wall {
+        later(self.last_sign, REPAIR_KNOWN_WITHIN).min(now)
     }
 }
 
