@@ -289,6 +289,7 @@ impl Alerts {
             entry.failure = entry.failure.or(sender.failure);
             entry.failures.extend(sender.failure.map(|how| (scheduler.share.position, how)));
             entry.waiting |= u16::from(sender.is_waiting(now)) << scheduler.share.position;
+            entry.blocked |= u16::from(sender.is_blocked(now)) << scheduler.share.position;
             let alerts = scheduler.ledger.published().into_iter().map(|one| &one.alert);
             let open = alerts.filter(|alert| alert.is_open && self.outboxes.len() > 1);
             entry.incidents.extend(open.map(|alert| alert.id));

@@ -40,8 +40,10 @@ impl Cut {
     }
 
     /// The same for a series of short cuts. Its message does not wait, so under the shared id it would
-    /// hide that of a larger side which has lost more.
+    /// hide that of a larger side which has lost more. Each side counts its own outages, so a lone bot
+    /// may also be far ahead of a side of several, and has another id than they do.
     pub(super) fn series_id(&self) -> Id {
-        Id(stable_hash(format!("series of {}", self.shared_id).bytes()))
+        let sender = if self.isolation == Isolation::Alone { "one" } else { "several" };
+        Id(stable_hash(format!("series of {} from {sender}", self.shared_id).bytes()))
     }
 }

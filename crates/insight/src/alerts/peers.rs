@@ -126,8 +126,8 @@ pub(super) struct PeerAttempts {
 pub(super) struct Peers<'a> {
     me: &'a NodeName,
     share: Share,
-    /// Whether the latest connection of this bot to each receiver has worked.
-    connects: bool,
+    /// Whether this bot has published that it cannot send to the receiver.
+    is_blocked: bool,
     pub(super) others: Vec<Peer<'a>>,
     /// Whether one of them is of a release that sends one alert for each incident.
     pub(super) has_released: bool,
@@ -149,8 +149,8 @@ impl<'a> Peers<'a> {
         }
         let has_released = others.iter().any(|peer| peer.is_released);
         let own = snapshot.own_row.as_ref().and_then(|row| DeliveryEntry::of(row, now.time));
-        let connects = own.is_none_or(|own| own.connects());
-        Self { me: &snapshot.me.name, share, connects, others, has_released }
+        let is_blocked = own.is_some_and(|own| own.is_blocked(share.position));
+        Self { me: &snapshot.me.name, share, is_blocked, others, has_released }
     }
 
     /// Whether no node with this receiver runs release 0.3 or earlier. Such a bot ends an alert only
@@ -182,10 +182,12 @@ impl<'a> Peers<'a> {
         self.count_before(self.others.iter(), alert, victims)
     }
 
-    /// The same without the bots that cannot connect to a receiver, unless this one cannot either.
+    /// The same without the bots that cannot send to the receiver, unless this one cannot either.
     pub(super) fn rank_among_connected(&self, alert: Id, victims: &[NodeName]) -> usize {
-        let connected =
-            self.others.iter().filter(|peer| !self.connects || peer.delivery.connects());
+        let connected = self
+            .others
+            .iter()
+            .filter(|peer| self.is_blocked || !peer.delivery.is_blocked(self.share.position));
         self.count_before(connected, alert, victims)
     }
 

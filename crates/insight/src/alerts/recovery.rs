@@ -32,10 +32,10 @@ pub(super) fn update(alert: &mut Alert, members: &[&Harm], parts: &Parts, round:
         if let Some(failure) = failure.filter(|failure| failure.goes_on()) {
             alert.until = alert.until.max(round.wall(failure.down.end));
         }
-        let has_recovered = match failure.map(|failure| &failure.victim) {
-            // The sender has lost this bot, too. If this bot still heard a host then, that host has
+        let has_recovered = match failure {
+            // The sender has lost this bot, too. A victim that still worked for this bot then has
             // another fault.
-            Some(Victim::Host { .. }) if is_victim => {
+            Some(_) if is_victim => {
                 let recovered_at = round.down.recovered_at(victim).map(|at| round.wall(at));
                 recovered_at > Some(later(alert.cover.began, ALERT_TURN))
             }

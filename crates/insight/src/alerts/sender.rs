@@ -110,6 +110,8 @@ pub(super) struct Sender {
     /// How many attempts in a row have failed.
     failures: u32,
     paused_until: Time,
+    /// The end of the pause after the repair of a cut.
+    rejoined_at: Time,
     prepare_at: Time,
     /// Since when this bot has published that it is about to send.
     announced_at: Option<Time>,
@@ -285,8 +287,16 @@ impl Sender {
 
     fn rejoin(&mut self, side: Side, now: Time) {
         if std::mem::replace(&mut self.side, side) == Side::CutOff {
-            self.paused_until = now + REJOIN_PAUSE;
+            self.rejoined_at = now + REJOIN_PAUSE;
+            self.paused_until = self.rejoined_at;
         }
+    }
+
+    /// Whether a turn of this bot would pass unused, because it cannot connect or has just rejoined.
+    pub(super) fn is_blocked(&self, now: Time) -> bool {
+        self.side == Side::CutOff
+            || self.failure == Some(DeliveryFailure::NoConnection)
+            || now < self.rejoined_at
     }
 
     /// Whether the other bots should wait for the answer to a message, and not send it, too. A bot

@@ -26,11 +26,17 @@ pub(crate) struct DeliveryEntry {
     pub(crate) failures: BTreeMap<u8, DeliveryFailure>,
     /// Whether a receiver has lacked a critical message for so long that the watchdog must page.
     pub(crate) is_overdue: bool,
+    /// One bit for each receiver to which this bot cannot send now, so that it gets no turn.
+    pub(crate) blocked: u16,
 }
 
 impl DeliveryEntry {
     pub(crate) fn connects(&self) -> bool {
         self.failure != Some(DeliveryFailure::NoConnection)
+    }
+
+    pub(crate) fn is_blocked(&self, position: u8) -> bool {
+        self.blocked >> position & 1 == 1
     }
 
     /// The form for a row. It is empty while all is well.
@@ -47,6 +53,7 @@ impl DeliveryEntry {
                 put_varint(&mut packed, failure.code().into());
             }
             packed.push(self.is_overdue.into());
+            put_varint(&mut packed, self.blocked.into());
         }
         RowEntry::new(Topic::Deliveries, packed)
     }
@@ -69,6 +76,12 @@ impl DeliveryEntry {
         }
         let waiting = if age < WAITING_MAX { waiting } else { 0 };
         let is_overdue = reader.byte().is_ok_and(|flag| flag != 0);
-        Some(Self { failure, waiting, incidents, failures, is_overdue })
+        let blocked = match reader.varint() {
+            Ok(bits) => bits.try_into().ok()?,
+            // Released bots do not say to which receiver they cannot connect.
+            Err(_) if failure == Some(DeliveryFailure::NoConnection) => u16::MAX,
+            Err(_) => 0,
+        };
+        Some(Self { failure, waiting, incidents, failures, is_overdue, blocked })
     }
 }

@@ -192,6 +192,19 @@ fn a_spoke_that_has_flapped_hides_no_page_of_its_hubs_and_sends_none_after_the_r
 }
 
 #[test]
+fn a_victim_beside_a_cut_is_named_in_time() {
+    let cases = [
+        ("a lone spoke sends its series before the hubs", Drill::draw(1_798_739_319)),
+        ("the larger side pauses after a repair", Drill::draw(1_798_740_952)),
+        ("a check of a cut fails for all", Drill::draw(1_798_744_247).undiagnosed()),
+    ];
+    for (case, drill) in cases {
+        let found = kinds(&drill, &play::play(&drill, Detail::Misses));
+        assert!(found.is_disjoint(&[Kind::Unnamed, Kind::NamedLate].into()), "{case}: {found:?}");
+    }
+}
+
+#[test]
 fn a_tier_behind_a_lossy_link_that_dies_sends_no_page_about_its_checks() {
     let uplink = Part::Uplink(0);
     let company = Company {
