@@ -8,7 +8,7 @@ use std::task::{Context, Poll, Waker};
 
 use canary_api::json::{NetworkReport, NoticeableFault, PairHistory};
 use canary_api::past;
-use canary_core::limits::CHECK_INTERVAL;
+use canary_core::limits::{CHECK_INTERVAL, DEAD_DIAL_INTERVAL};
 use canary_core::{NodeName, Wall};
 use canary_history::{Answer, when};
 use fastrand::Rng;
@@ -170,7 +170,9 @@ impl Question {
             let interval =
                 if self.path.is_check() { CHECK_INTERVAL } else { bot.snapshot().planned_interval };
             let error = truth.error_of(&report, self.period.len());
-            let is_wrong = error.abs() > 2.0 * interval.as_secs_f64() * truth.breaks.len() as f64;
+            // One interval passes before the begin is measured, and one before the end.
+            let tolerance = interval + interval.max(DEAD_DIAL_INTERVAL);
+            let is_wrong = error.abs() > tolerance.as_secs_f64() * truth.breaks.len() as f64;
             outcome.tally.add("downtime", is_wrong);
             outcome.misses.extend(
                 is_wrong.then(|| format!("downtime: {title}: {error:+.0} s of {:?}", truth.breaks)),
