@@ -38,6 +38,8 @@ const FLAPS_MIN: usize = 3;
 const FLAPS_WITHIN: usize = 600;
 /// The sides of a cut send their common id within this time. Together their messages are one page.
 const COPIES_WITHIN: usize = 10;
+/// Bots learn of a repair within this time.
+const REPAIR_KNOWN: usize = 5;
 
 /// Something that can be down.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -267,12 +269,23 @@ impl Judge<'_> {
             let mut paths = self.company.hosts().map(|host| Path::Check(host, service));
             return paths.any(|path| page.blamed.contains(&path));
         }
-        let moment = self.record.moment(outage.since);
+        // A message has the sides of the time before it was sent. Some hosts may be back by now.
+        let written = second(page.message.sent).max(outage.since).saturating_sub(REPAIR_KNOWN);
+        [outage.since, written.min(outage.since)]
+            .into_iter()
+            .any(|at| self.names_host(page, outage, at))
+    }
+
+    /// Whether a page blames all paths by which the sides of one second measure a host.
+    fn names_host(&self, page: &Page<'_>, outage: &Outage, at: usize) -> bool {
+        let moment = self.record.moment(at);
         let mut viewers = vec![outage.viewer, page.message.sender.0];
         viewers.retain(|viewer| moment.side_size(*viewer) >= moment.side_size(outage.viewer));
         viewers.into_iter().any(|viewer| {
             let paths = outage.victim.paths(viewer, moment, self.company);
-            self.are_harmed(&paths, outage.since) && paths.is_subset(&page.blamed)
+            self.are_harmed(&paths, outage.since)
+                && self.are_harmed(&paths, at)
+                && paths.is_subset(&page.blamed)
         })
     }
 
