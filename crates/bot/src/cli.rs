@@ -38,6 +38,7 @@ use crate::command::error::RunError;
 use crate::command::history::with_whole_times;
 use crate::command::list::{self, Form, List};
 use crate::command::route::PairRoute;
+use crate::command::setup::entries::Edit;
 use crate::command::setup::uncopied_files;
 use crate::command::status::Status;
 use crate::command::{assets, config, credentials, demo, top};
@@ -298,6 +299,8 @@ fn forget(matches: &ArgMatches) -> Result<ExitCode, RunError> {
 fn config(matches: &ArgMatches) -> Result<ExitCode, RunError> {
     match matches.subcommand() {
         Some(("init", _)) => print(|out| out.write_all(config::sample().as_bytes()))?,
+        Some(("add", matches)) => return setup::edit(Edit::Add, matches),
+        Some(("remove", matches)) => return setup::edit(Edit::Remove, matches),
         Some(("show", matches)) => {
             let mut problems = Vec::new();
             let sources = local_bot::sources(matches, &mut problems);

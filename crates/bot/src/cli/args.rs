@@ -133,7 +133,8 @@ fn alerting() -> Command {
 }
 
 fn config() -> Command {
-    group("config", "Write, check or show the configuration of a bot")
+    group("config", "Write, check, show or change the configuration of a bot")
+        .subcommands(setup::edit_commands())
         .subcommand(
             Command::new("init")
                 .about("Write a configuration file to stdout, with every setting commented out"),

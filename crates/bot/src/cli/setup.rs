@@ -6,7 +6,7 @@ use std::io::{self, IsTerminal as _, Write as _};
 use std::process::ExitCode;
 
 use canary_core::Target;
-use clap::{Arg, ArgMatches, Command};
+use clap::{Arg, ArgGroup, ArgMatches, Command};
 
 use crate::cli::invocation::{chosen, drive, print, room};
 use crate::cli::secret_input::{from_stdin, has_input, read};
@@ -14,6 +14,7 @@ use crate::cli::shared_args::{option, switch};
 use crate::client::local_bot::{CONFIG, TOKEN};
 use crate::command::error::RunError;
 use crate::command::inspect::own_target;
+use crate::command::setup::entries::{Edit, List};
 use crate::command::setup::invitation::{Invitation, InvitationError, PREFIX};
 use crate::command::setup::{self, Done, MESH_TOKEN, SetupError, VARIABLE};
 use crate::daemon::log;
@@ -47,8 +48,9 @@ const SETTINGS: [&str; 20] = [
 ];
 const AFTER_HELP: &str = "The command writes tokens and settings to /etc/canary-bot, gives the systemd service \
     copies of the files that the settings name, and starts it. Without systemd it prints the command that runs the bot. \
-    Run it again after a file has changed, or to change a setting: the others stay. An empty value removes a setting. \
-    --check adds to the checks of config.toml. If the command fails, it undoes its changes.\n\n\
+    Run it again after a file has changed, or to change a setting: the others stay. A flag replaces all its earlier values, \
+    and an empty one removes them. To change a single check, receiver or rule, use config add or config remove. \
+    The checks of config.toml always stay. If the command fails, it undoes its changes.\n\n\
     Exit codes: 0 the host is set up, 1 it is not, 2 usage or configuration error.";
 
 fn settings() -> impl Iterator<Item = &'static Flag> {
@@ -80,6 +82,58 @@ pub(super) fn commands() -> [Command; 2] {
                 format!("File with the invitation [default: the variable {VARIABLE}, or else standard input]"),
             )),
     ]
+}
+
+/// `config add` and `config remove`.
+pub(super) fn edit_commands() -> [Command; 2] {
+    let names = List::ALL.map(List::flag);
+    let commands = [
+        (
+            "add",
+            "Add a check, receiver or rule on this host, and keep the others",
+            "--check 'tcp:db.example.net:5432#name=db'",
+        ),
+        (
+            "remove",
+            "Remove a check, receiver or rule on this host, and keep the others",
+            "--check db",
+        ),
+    ];
+    commands.map(|(name, about, example)| {
+        let flags = settings().filter(|flag| names.contains(&flag.name));
+        Command::new(name)
+            .about(about)
+            .args(flags.map(|flag| flag.arg().help(flag.help)))
+            .group(ArgGroup::new("entry").args(names).required(true).multiple(true))
+            .after_help(format!(
+                "For a host that init or join has set up. The command checks the new settings, and restarts the \
+                 service if they differ. If that fails, it undoes its changes. Run it on every host.\n\n\
+                 Example:\n  sudo canary-bot config {name} {example}\n\n\
+                 Exit codes: 0 the host has these settings, 1 it has not, 2 usage or configuration error."
+            ))
+    })
+}
+
+pub(super) fn edit(edit: Edit, matches: &ArgMatches) -> Result<ExitCode, RunError> {
+    require_root()?;
+    if !setup::is_set_up() {
+        return Err(SetupError::NotSetUp.into());
+    }
+    let mut flags = Vec::new();
+    for list in List::ALL {
+        if let Some(flag) = settings().find(|flag| flag.name == list.flag())
+            && let Some(given) = of_command_line(flag, matches)
+        {
+            flags.push((flag, setup::edited(list, edit, given)?));
+        }
+    }
+    let done = drive(async { Ok(setup::run(flags, &[], None).await?) })?;
+    print(|out| out.write_all(report(&done).as_bytes()))?;
+    Ok(ExitCode::SUCCESS)
+}
+
+fn require_root() -> Result<(), SetupError> {
+    if rustix::process::geteuid().is_root() { Ok(()) } else { Err(SetupError::NotRoot) }
 }
 
 pub(super) fn init(matches: &ArgMatches) -> Result<ExitCode, RunError> {
@@ -160,9 +214,7 @@ pub(super) fn refuse_invitation(arguments: &[OsString]) -> Result<(), RunError> 
 
 /// The settings on the command line, if the command may run.
 fn given(matches: &ArgMatches) -> Result<Vec<(&'static Flag, Given)>, SetupError> {
-    if !rustix::process::geteuid().is_root() {
-        return Err(SetupError::NotRoot);
-    }
+    require_root()?;
     Ok(settings().filter_map(|flag| Some((flag, of_command_line(flag, matches)?))).collect())
 }
 
@@ -194,7 +246,7 @@ fn input(matches: &ArgMatches) -> Result<String, SetupError> {
 }
 
 /// Describes the changes and the state of the mesh.
-fn report(Done { settings, written, has_started, status, .. }: &Done) -> String {
+fn report(Done { settings, written, entries, has_started, status, .. }: &Done) -> String {
     for warning in &settings.warnings {
         log::say(format!("canary-bot: warning: {warning}"));
     }
@@ -202,6 +254,7 @@ fn report(Done { settings, written, has_started, status, .. }: &Done) -> String 
         true => "No file was changed.\n".to_owned(),
         false => written.iter().map(|path| format!("Wrote {path}\n")).collect(),
     };
+    text.extend(entries.iter().map(|sentence| format!("{sentence}\n")));
     if *has_started {
         text += "Started the service.\n";
     }

@@ -4,6 +4,7 @@
 //! If a step fails, the earlier ones are undone.
 
 mod changes;
+pub(crate) mod entries;
 mod error;
 pub(crate) mod invitation;
 mod plan;
@@ -27,7 +28,7 @@ use self::changes::{Changes, PRIVATE};
 pub(crate) use self::error::SetupError;
 use self::invitation::Invitation;
 use self::plan::Plan;
-pub(crate) use self::plan::{MESH_TOKEN, is_set_up, uncopied_files};
+pub(crate) use self::plan::{MESH_TOKEN, edited, is_set_up, uncopied_files};
 use self::service::Service;
 pub(crate) use self::service::is_service_down;
 use crate::client::local_bot::{self, Access};
@@ -66,6 +67,8 @@ pub(crate) struct Done {
     pub(crate) invitation: Invitation,
     /// The files that were written.
     pub(crate) written: Vec<String>,
+    /// See [`Plan::entries`].
+    pub(crate) entries: Vec<String>,
     /// Whether the service was started, restarted or enabled.
     pub(crate) has_started: bool,
     /// The state of the mesh. `None` without systemd: no bot was started.
@@ -102,7 +105,7 @@ pub(crate) async fn run(
             log::say(format!("canary-bot: warning: {} {why}", host.host()));
         }
     }
-    let Plan { mut settings, invitation, files, inputs } =
+    let Plan { mut settings, invitation, files, inputs, entries } =
         Plan::new(flags, invitation, service.is_some())?;
     let running = before.as_ref().map(|verdict| verdict.node.as_str());
     let running = running.or(is_active.then_some(settings.name.as_str()));
@@ -144,7 +147,7 @@ pub(crate) async fn run(
     let has_started =
         service.as_ref().is_some_and(|of| is_outdated || !written.is_empty() || !was_ready(of));
     match applied {
-        Ok(status) => Ok(Done { settings, invitation, written, has_started, status }),
+        Ok(status) => Ok(Done { settings, invitation, written, entries, has_started, status }),
         Err(error) => Err(undone(error, changes, service.filter(|_| is_started))),
     }
 }

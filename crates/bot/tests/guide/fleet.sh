@@ -39,6 +39,26 @@ ssh canary-2 touch /run/does-not-start
 fails canary-2 'All changes were undone' "canary-bot join canary-1.example.net --alert-url ''" </dev/null
 ssh canary-2 'rm /run/does-not-start && systemctl start'
 
+# Single entries come and go, and none is removed without a word.
+ssh canary-3 "canary-bot config add --check 'tcp:canary-2.example.net:8080#name=api'" | grep '^Added the check tcp:canary-2'
+ssh canary-3 "canary-bot config add --check 'tcp:canary-2.example.net:8080#name=api'" | grep 'No file was changed'
+ssh canary-3 canary-bot config show | grep -F tcp:canary-1.example.net:8080,tcp:canary-2
+fails canary-3 'tcp:HOST:PORT' 'canary-bot config add --check nonsense'
+ssh canary-3 canary-bot config remove --check api | grep '^Removed the check tcp:canary-2'
+ssh canary-3 canary-bot config remove --check api 2>&1 | grep 'no such --check'
+ssh canary-3 "canary-bot config add --alert-url http://canary-1.example.net:9/other --never 'canary-3 -> canary-1:22'"
+fails canary-3 '2 entries fit' 'canary-bot config remove --alert-url http://canary-1.example.net:9'
+ssh canary-3 "canary-bot config remove --never 'canary-3->canary-1:22'" | grep '^Removed the rule --never'
+# The services of a pager differ only in their keys.
+ssh canary-3 "canary-bot token new /etc/canary-bot/key-b && canary-bot config add --alert-url '$url-b'" >said
+if grep Removed said; then exit 1; fi
+ssh canary-3 "canary-bot config remove --alert-url '$url-b'" | grep '^Removed the receiver'
+if ssh canary-3 grep key-b /etc/canary-bot/environment; then exit 1; fi
+ssh canary-3 "canary-bot join canary-1.example.net --check ping:canary-2.example.net --alert-url ''" </dev/null >said
+grep -x 'Removed the check tcp:canary-1.example.net:8080' said
+[ "$(grep -cx 'Removed the receiver http://canary-1.example.net:9' said)" = 2 ]
+ssh canary-3 "$join" </dev/null
+
 # The first host is installed again. It cannot start a second mesh.
 ssh canary-1 'systemctl stop && rm -r /etc/canary-bot /etc/systemd/system/*'
 ssh canary-1 dpkg

@@ -16,6 +16,8 @@ use crate::settings::sources::SettingError;
 pub(crate) enum SetupError {
     #[error("this command writes to /etc and starts a service; run it with sudo")]
     NotRoot,
+    #[error("this host was not set up by init or join; edit its settings, and restart its bot")]
+    NotSetUp,
     #[error(
         "an argument is an invitation, which other users and the history of the shell can read there; give only the host, and paste the invitation when this command asks for it"
     )]

@@ -7,10 +7,12 @@ use std::path::{Path, PathBuf};
 use canary_net::Token;
 
 use super::changes::{PRIVATE, PUBLIC};
+use super::entries::{Edit, List, difference};
 use super::error::SetupError;
 use super::invitation::Invitation;
 use super::service;
 use crate::client::local_bot::{CONFIG, TOKEN};
+use crate::daemon::log;
 use crate::settings::flags::{FLAGS, Flag, FlagValues};
 use crate::settings::named_files::{self, NamedFiles, counted};
 use crate::settings::sources::environment::{ADDED_CHECKS, with_variable};
@@ -48,6 +50,8 @@ pub(super) struct Plan {
     pub(super) files: Vec<(PathBuf, Vec<u8>, u32)>,
     /// The files that the user may change, and that the service reads only when it starts.
     pub(super) inputs: Vec<PathBuf>,
+    /// A sentence for each check, receiver and rule that is added or removed.
+    pub(super) entries: Vec<String>,
 }
 
 fn auto() -> PathBuf {
@@ -100,6 +104,7 @@ impl Plan {
         }
         let mut stored = Stored::read(&mut problems)?;
         stored.review_config(&mut problems);
+        let before = stored.sources();
         let may_be_frozen =
             stored.is_released && flags.iter().all(|(flag, _)| flag.name != "listen-address");
         let mut sources = Sources::default();
@@ -149,8 +154,42 @@ impl Plan {
         let mut inputs = vec![CONFIG.into(), environment()];
         inputs.extend(TOKEN_FILES.map(|(_, path)| PathBuf::from(path)));
         inputs.extend(named);
-        Ok(Self { settings, invitation, files, inputs })
+        let added = difference(&sources, &before).into_iter().map(|entry| format!("Added {entry}"));
+        let removed =
+            difference(&before, &sources).into_iter().map(|entry| format!("Removed {entry}"));
+        Ok(Self { settings, invitation, files, inputs, entries: removed.chain(added).collect() })
     }
+}
+
+/// Turns single entries into the flag that sets the whole list with them, or without them.
+pub(crate) fn edited(list: List, edit: Edit, given: Given) -> Result<Given, SetupError> {
+    let stored = Stored::read(&mut Vec::new())?;
+    let refusal = |problem| SetupError::Settings(vec![problem]);
+    let sources = stored.sources();
+    // Only checks are added to those of the user's files.
+    let theirs =
+        if list == List::Checks { sources.get("check") } else { stored.config.get(list.flag()) };
+    let mut values = list.entries(&sources);
+    for text in &given.values {
+        if let Some(Given { origin, values }) = theirs {
+            let is_theirs =
+                edit == Edit::Remove && list.find(values, text).map_err(refusal)?.is_some();
+            if is_theirs || list != List::Checks {
+                return Err(refusal(SettingError(format!(
+                    "this command does not change {origin}; edit that file, and run sudo canary-bot init"
+                ))));
+            }
+        }
+        if edit == Edit::Add {
+            list.add(&mut values, text);
+        } else if let Some(position) = list.find(&values, text).map_err(refusal)? {
+            values.remove(position);
+        } else {
+            let (flag, all) = (list.flag(), list.describe_all(&values));
+            log::say(format!("canary-bot: warning: this host has no such --{flag}; it has {all}"));
+        }
+    }
+    Ok(Given { values, ..given })
 }
 
 /// The settings in the files of this host.
@@ -210,6 +249,13 @@ impl Stored {
     fn set_variable(&mut self, name: &str, values: &[String]) {
         self.variables = with_variable(&self.variables, name, values);
         self.has_new_variables = environment().exists() || !self.variables.is_empty();
+    }
+
+    /// All of them.
+    fn sources(&self) -> Sources {
+        let mut sources = Sources::default();
+        self.complete(&mut sources);
+        sources
     }
 
     /// Adds the settings that `sources` lacks, in the order of the bot.

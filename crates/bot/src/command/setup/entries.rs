@@ -1,0 +1,143 @@
+//! The settings that are lists: checks, receivers and rules.
+
+use canary_core::ServiceCheck;
+use canary_core::reach::{Rule, RuleKind};
+use canary_node::CheckSetting;
+
+use crate::AlertReceiver;
+use crate::settings::sources::environment::ADDED_CHECKS;
+use crate::settings::sources::{SettingError, Sources};
+use crate::text::printable;
+
+/// One such setting.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum List {
+    Checks,
+    Receivers,
+    Rules(RuleKind),
+}
+
+/// A change of single entries.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Edit {
+    Add,
+    Remove,
+}
+
+impl List {
+    pub(crate) const ALL: [Self; 4] =
+        [Self::Checks, Self::Receivers, Self::Rules(RuleKind::Reach), Self::Rules(RuleKind::Never)];
+
+    pub(crate) fn flag(self) -> &'static str {
+        match self {
+            Self::Checks => "check",
+            Self::Receivers => "alert-url",
+            Self::Rules(kind) => kind.as_str(),
+        }
+    }
+
+    /// The entries that its flag replaces.
+    pub(super) fn entries(self, sources: &Sources) -> Vec<String> {
+        let name = if self == Self::Checks { ADDED_CHECKS } else { self.flag() };
+        let values = sources.get(name).into_iter().flat_map(|given| &given.values);
+        values.filter(|value| !value.is_empty()).cloned().collect()
+    }
+
+    /// An entry as the commands list it, without secrets. `None` if it is invalid.
+    fn shown(self, entry: &str) -> Option<String> {
+        Some(match self {
+            Self::Checks => entry.parse::<CheckSetting>().ok()?.to_string(),
+            Self::Receivers => AlertReceiver::new(entry).ok()?.url().to_string(),
+            Self::Rules(kind) => Rule::parse(kind, entry).ok()?.to_string(),
+        })
+    }
+
+    fn describe(self, entry: &str) -> String {
+        let shown = printable(&self.shown(entry).unwrap_or_else(|| "that is invalid".to_owned()));
+        match self {
+            Self::Checks => format!("the check {shown}"),
+            Self::Receivers => format!("the receiver {shown}"),
+            Self::Rules(kind) => format!("the rule --{} {shown}", kind.as_str()),
+        }
+    }
+
+    pub(super) fn describe_all(self, entries: &[String]) -> String {
+        let all = Vec::from_iter(entries.iter().map(|entry| self.describe(entry)));
+        if all.is_empty() { "none".to_owned() } else { all.join(", ") }
+    }
+
+    /// The parts that tell an entry from others. Its further options may change. `None` if it is invalid.
+    fn identity(self, entry: &str) -> Option<String> {
+        let (address, options) = entry.split_once('#').unwrap_or((entry, ""));
+        let (key, address) = match self {
+            // The services of a pager differ only in their keys.
+            Self::Receivers => ("token-file=", address.to_owned()),
+            // A list leaves the query out.
+            Self::Checks => {
+                ("size=", self.shown(address)? + address.split_once('?').unwrap_or_default().1)
+            }
+            Self::Rules(_) => return self.shown(address),
+        };
+        let option = options.split('&').find(|option| option.starts_with(key));
+        Some(format!("{address}#{}", option.unwrap_or_default()))
+    }
+
+    fn is_same(self, one: &str, other: &str) -> bool {
+        one == other || self.identity(one).is_some_and(|one| Some(one) == self.identity(other))
+    }
+
+    /// Whether people may mean an entry by a shorter text: as it is listed, by its name, or without options.
+    fn is_called(self, entry: &str, text: &str) -> bool {
+        let Some(shown) = self.shown(entry) else { return entry == text };
+        let bare = entry.split('#').next().unwrap_or_default();
+        let check = shown.parse::<ServiceCheck>().ok().filter(|_| self == Self::Checks);
+        shown == text
+            || self.is_same(entry, text)
+            || self.is_same(bare, text)
+            || check.is_some_and(|of| of.is_called(text))
+    }
+
+    /// The position of the entry that people mean.
+    pub(super) fn find(
+        self,
+        entries: &[String],
+        text: &str,
+    ) -> Result<Option<usize>, SettingError> {
+        if let Some(position) = entries.iter().position(|entry| entry == text) {
+            return Ok(Some(position));
+        }
+        let called: Vec<_> =
+            (0..entries.len()).filter(|at| self.is_called(&entries[*at], text)).collect();
+        match called[..] {
+            [] | [_] => Ok(called.first().copied()),
+            _ => Err(SettingError(format!(
+                "--{}: {} entries fit; give the whole text of one, as it was added",
+                self.flag(),
+                called.len()
+            ))),
+        }
+    }
+
+    /// Adds an entry, or replaces the same one in its place. All bots need one order of receivers.
+    pub(super) fn add(self, entries: &mut Vec<String>, text: &str) {
+        if entries.iter().any(|entry| entry == text) {
+            return;
+        }
+        match entries.iter_mut().find(|entry| self.is_same(entry, text)) {
+            Some(same) => text.clone_into(same),
+            None => entries.push(text.to_owned()),
+        }
+    }
+}
+
+/// The entries that `one` has and `other` lacks, in words.
+pub(super) fn difference(one: &Sources, other: &Sources) -> Vec<String> {
+    let mut lacking = Vec::new();
+    for list in List::ALL {
+        let others = list.entries(other);
+        let mut entries = list.entries(one);
+        entries.retain(|entry| !others.contains(entry));
+        lacking.extend(entries.iter().map(|entry| list.describe(entry)));
+    }
+    lacking
+}
