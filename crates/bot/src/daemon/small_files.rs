@@ -135,6 +135,7 @@ pub(super) fn replace(path: &Path, text: &str) {
 
 /// A crash leaves the old or the new text.
 fn try_replace(path: &Path, text: &str) -> io::Result<()> {
+    path.parent().map_or(Ok(()), std::fs::create_dir_all)?;
     let new = path.with_extension("new");
     let mut file = std::fs::File::create(&new)?;
     file.write_all(text.as_bytes())?;
