@@ -18,6 +18,7 @@
 //! A second without a record is unknown. Nothing in this crate fills such gaps.
 
 mod answer;
+mod chart;
 mod gather;
 mod inquiry;
 mod keepers;
@@ -39,11 +40,13 @@ mod store;
 mod summary;
 pub mod when;
 mod worst_pair;
+mod zones;
 
 pub use answer::{
     Answer, CheckHistory, Finding, History, Incident, IncidentKind, Noticeable, Question,
     USUAL_MINUTES, answer, first_record, state_at,
 };
+pub use chart::{Spread, Step, Steps};
 pub use gather::{Moving, add, lacking, missing, moved, packed, packed_latest};
 pub use inquiry::{Concern, Inquiry, Party};
 pub use keepers::{Candidate, candidates, is_keeper, keepers, zone};
@@ -65,3 +68,4 @@ pub use stays::{NodeList, stays};
 pub use store::{Files, Memory, ReadError, RecentFiles, Size, Store};
 pub use summary::{Counts, SUMMARY_MINUTES, Summary, Tally};
 pub use worst_pair::Trouble;
+pub use zones::{ZoneFigures, Zones};

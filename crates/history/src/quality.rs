@@ -25,6 +25,7 @@ use crate::seconds::{Seconds, minutes};
 use crate::spans::{Spans, Times, later, overlap};
 use crate::summary::{Counts, SUMMARY_MINUTES, States, Summary};
 use crate::worst_pair::{Trouble, WorstPairs};
+use crate::zones::{Medians, Zones};
 
 type Runs = Vec<(u32, States)>;
 
@@ -82,8 +83,10 @@ pub struct Quality {
     waiting: BTreeMap<NodeName, BTreeMap<NodeName, Runs>>,
     /// The seconds of the day in which any pair was down.
     any_down: Vec<Seconds>,
-    /// How many hours of a pair had each median.
-    medians: BTreeMap<LatencyCode, u64>,
+    /// When each host was lost as a whole.
+    lost_hosts: Times,
+    zones: Zones,
+    medians: Medians,
     figures: Figures,
     worst_pairs: WorstPairs,
 }
@@ -99,6 +102,8 @@ pub struct Figures {
     pub up: u64,
     /// The same for down.
     pub down: u64,
+    /// The part of `down` in which a host of the pair was lost as a whole.
+    pub host_down: u64,
     /// The same for down during planned maintenance. They are not part of `down`.
     pub planned_down: u64,
     /// The part of `up` in which a pair had a short break.
@@ -142,7 +147,9 @@ impl Quality {
             breaks: Breaks::default(),
             waiting: BTreeMap::new(),
             any_down: vec![Seconds::NONE; SUMMARY_MINUTES as usize],
-            medians: BTreeMap::new(),
+            lost_hosts: Times::new(),
+            zones: Zones::default(),
+            medians: Medians::default(),
             figures: Figures::default(),
             worst_pairs: WorstPairs::default(),
         }
@@ -161,6 +168,23 @@ impl Quality {
             *time = Spans::new(time.periods(), PAUSE_MARGIN);
         }
         Self { paused, ..self }
+    }
+
+    /// Counts the downtime of pairs apart while one of their hosts was lost.
+    #[must_use]
+    pub fn with_lost_hosts(self, lost_hosts: Times) -> Self {
+        Self { lost_hosts, ..self }
+    }
+
+    /// Also sums up each pair of zones.
+    #[must_use]
+    pub fn with_zones(self, zones: Zones) -> Self {
+        Self { zones, ..self }
+    }
+
+    /// Their figures, after the last day.
+    pub fn zones(&self) -> &Zones {
+        &self.zones
     }
 
     /// Expects the first result of a new pair after this time.
@@ -254,7 +278,11 @@ impl Quality {
             }
             self.figures.ways[way].add(pair.counts);
             self.figures.worst = self.figures.worst.max(pair.worst.map(LatencyCode::decode));
-            pair.medians.iter().for_each(|median| *self.medians.entry(*median).or_default() += 1);
+            self.medians.add(&pair.medians);
+            if let Some(zones) = self.zones.of([source, &target]) {
+                zones.counts.add(pair.counts);
+                zones.medians.add(&pair.medians);
+            }
             let Counts { failures, losses, .. } = pair.counts;
             let median_max = pair.medians.iter().max().map(|median| median.decode());
             let trouble = Trouble { failures, losses, median_max, ..Trouble::default() };
@@ -298,10 +326,11 @@ impl Quality {
         let mut silences = self.planned.begin(pair);
         let planned = silences.time();
         let paused = time_of_either(&self.paused, pair);
+        let lost = time_of_either(&self.lost_hosts, pair);
         let breaks = self.breaks.of(pair);
         let before = self.figures;
         // These minutes may belong to one of the times only in part.
-        let edges = [&time, &due, &planned, &paused].into_iter().flat_map(Spans::periods);
+        let edges = [&time, &due, &planned, &paused, &lost].into_iter().flat_map(Spans::periods);
         let edges = edges.chain(breaks.iter().cloned());
         let mut edges: Vec<_> = edges.flat_map(|of| [of.start, of.end].map(Minute::of)).collect();
         edges.sort_unstable();
@@ -333,6 +362,7 @@ impl Quality {
             self.figures.seconds += early.count() * u64::from(length);
             self.figures.planned_down += (failing & !down).count() * u64::from(length);
             self.figures.down += down.count() * u64::from(length);
+            self.figures.host_down += (down & lost.seconds(minute)).count() * u64::from(length);
             self.figures.up += up.count() * u64::from(length);
             for part in (up & unplanned).periods(minute) {
                 for broken in breaks.iter().map(|time| overlap(time, &part)) {
@@ -350,6 +380,11 @@ impl Quality {
         let down = Duration::from_secs(self.figures.down - before.down);
         let broken = self.figures.broken.saturating_sub(before.broken);
         self.worst_pairs.add(pair, Trouble { down, broken, ..Trouble::default() });
+        if let Some(zones) = self.zones.of(pair) {
+            let path_down = down.as_secs() - (self.figures.host_down - before.host_down);
+            zones.measured += self.figures.up - before.up + path_down;
+            zones.unavailable += Duration::from_secs(path_down) + broken;
+        }
     }
 
     /// The pair that was unavailable for longest, after the last day. Among equal ones, that with
@@ -360,13 +395,7 @@ impl Quality {
 
     /// The figures, after the last day.
     pub fn figures(&self) -> Figures {
-        let mut before = self.medians.values().sum::<u64>() / 2;
-        let median = self
-            .medians
-            .iter()
-            .find(|(_, count)| before.checked_sub(**count).map(|rest| before = rest).is_none());
-        let mut figures =
-            Figures { median: median.map(|(median, _)| median.decode()), ..self.figures };
+        let mut figures = Figures { median: self.medians.median(), ..self.figures };
         let stays = self.stays();
         for (index, (stay, one)) in stays.iter().enumerate() {
             let joined = stays[index + 1..].iter().take_while(|(next, _)| next.start < stay.end);

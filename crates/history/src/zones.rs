@@ -1,0 +1,97 @@
+//! The figures of a report for each pair of zones.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use canary_core::{LatencyCode, NodeName};
+
+use crate::sample::lost_share;
+use crate::summary::Counts;
+
+/// Sums up pairs by the zones of their nodes.
+#[derive(Debug, Default)]
+pub struct Zones {
+    /// Sorted.
+    names: Vec<String>,
+    /// The position of the zone of each node that has one.
+    positions: BTreeMap<NodeName, usize>,
+    figures: BTreeMap<[usize; 2], ZoneFigures>,
+}
+
+/// The paths between two zones, or within one.
+#[derive(Debug, Default)]
+pub struct ZoneFigures {
+    /// The seconds in which a pair was up or down, summed over all pairs, without the outages of hosts.
+    pub(crate) measured: u64,
+    /// The part of them in which it was down or had a short break.
+    pub(crate) unavailable: Duration,
+    pub(crate) counts: Counts,
+    pub(crate) medians: Medians,
+}
+
+/// How many hours of a pair had each median.
+#[derive(Debug, Default)]
+pub(crate) struct Medians(BTreeMap<LatencyCode, u64>);
+
+impl Zones {
+    /// Takes the zone of each node.
+    pub fn new(zones: BTreeMap<NodeName, String>) -> Self {
+        let mut names = Vec::from_iter(zones.values().cloned());
+        names.sort_unstable();
+        names.dedup();
+        let positions = zones
+            .into_iter()
+            .map(|(node, zone)| (node, names.partition_point(|name| *name < zone)));
+        Self { positions: positions.collect(), names, figures: BTreeMap::new() }
+    }
+
+    /// `None` if a node has no zone.
+    pub(crate) fn of(&mut self, [one, other]: [&NodeName; 2]) -> Option<&mut ZoneFigures> {
+        let mut key = [*self.positions.get(one)?, *self.positions.get(other)?];
+        key.sort_unstable();
+        Some(self.figures.entry(key).or_default())
+    }
+
+    /// All pairs of zones with a record, sorted by their names.
+    pub fn all(&self) -> impl Iterator<Item = ([&str; 2], &ZoneFigures)> {
+        self.figures.iter().map(|(key, figures)| (key.map(|at| self.names[at].as_str()), figures))
+    }
+}
+
+impl ZoneFigures {
+    /// `None` if nothing was measured.
+    pub fn availability(&self) -> Option<f64> {
+        (self.measured > 0).then(|| 1.0 - self.unavailable.as_secs_f64() / self.measured as f64)
+    }
+
+    /// The median of the hourly medians.
+    pub fn median(&self) -> Option<Duration> {
+        self.medians.median()
+    }
+
+    /// The share of lost packets, on average over both directions. `None` if it is not known.
+    pub fn loss(&self) -> Option<f64> {
+        let Counts { attempts, failures, losses, lost: [there, back] } = self.counts;
+        let answered = attempts.saturating_sub(failures) as f64;
+        lost_share(there + back, 2.0 * answered).filter(|_| losses == 0 || there + back > 0)
+    }
+}
+
+impl Medians {
+    pub(crate) fn add(&mut self, medians: &[LatencyCode]) {
+        for median in medians {
+            *self.0.entry(*median).or_default() += 1;
+        }
+    }
+
+    pub(crate) fn median(&self) -> Option<Duration> {
+        let mut before = self.0.values().sum::<u64>() / 2;
+        for (median, count) in &self.0 {
+            if before < *count {
+                return Some(median.decode());
+            }
+            before -= count;
+        }
+        None
+    }
+}
