@@ -11,6 +11,7 @@
 #![allow(missing_docs, reason = "a comment would become a part of the OpenAPI document")]
 
 mod alerts;
+mod chart;
 mod event;
 mod history;
 mod incident;
@@ -31,6 +32,7 @@ use canary_core::Wall;
 use serde::{Deserialize, Serialize};
 
 pub use alerts::*;
+pub use chart::*;
 pub use event::*;
 pub use history::*;
 pub use incident::*;

@@ -15,6 +15,7 @@ mod page;
 mod pair_matrix;
 pub mod past;
 mod permit;
+mod runbook;
 mod server;
 mod source;
 mod state;
@@ -23,6 +24,7 @@ mod tests;
 mod token;
 mod v1;
 mod v2;
+pub mod words;
 
 pub use alerts::released::{read_released_alerts, released_alerts_file};
 pub use alerts::trial::TEST_TIMEOUT;

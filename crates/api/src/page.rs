@@ -37,7 +37,7 @@ const PARTS: &[(&str, &str)] = parts![
     "headline.js" "icon.svg" "incidents.js" "layout.js" "matrix.js" "missing.js" "names.js" "networks.js"
     "node.js" "others.js" "paint.js" "pair.js" "panel.js" "places.js" "recent.js" "record.js"
     "picture.js" "report.js" "route.js" "selection.js" "signin.js" "strip.js" "table.js" "timeline.js"
-    "service.js"
+    "charts.js" "evidence.js" "incident.js" "markdown.js" "plot.js" "poll.js" "silences.js" "trend.js"
     "pulse.js" "uplot.css" "uplot.js" "rules.js" "setup.js" "verdict.js" "words.js" "wrapped.js"
 ];
 

@@ -79,6 +79,11 @@ pub trait Source: Send + Sync + 'static {
         AlertCounts::default()
     }
 
+    /// The name of an address in DNS, if it has one.
+    fn name_of(&self, _address: std::net::IpAddr) -> Boxed<Option<String>> {
+        Box::pin(async { None })
+    }
+
     /// See [`canary_insight::Monitor::alert_overview`].
     fn alert_overview(&self) -> AlertOverview {
         AlertOverview::default()

@@ -11,6 +11,7 @@ mod events;
 mod export;
 mod headline;
 pub(crate) mod history;
+mod incident;
 mod incidents;
 pub(crate) mod live;
 mod matrix;
@@ -88,12 +89,13 @@ impl FromRef<HandlerState> for pairs::Lists {
 }
 
 /// Every endpoint.
-fn endpoints() -> [(&'static str, MethodRouter<HandlerState>); 25] {
+fn endpoints() -> [(&'static str, MethodRouter<HandlerState>); 27] {
     [
         ("/api/v2/verdict", get(incidents::verdict)),
         ("/api/v2/incidents", get(incidents::incidents)),
+        ("/api/v2/incidents/{id}", get(incident::incident)),
         ("/api/v2/incidents/{id}/export", get(export::export)),
-        ("/api/v2/incidents/{id}/route", get(export::incident_route)),
+        ("/api/v2/incidents/{id}/route", get(incident::incident_route)),
         ("/api/v2/mesh", get(mesh::mesh)),
         ("/api/v2/nodes", get(nodes::nodes)),
         ("/api/v2/nodes/{name}", get(nodes::node).delete(removal::remove)),
@@ -106,6 +108,7 @@ fn endpoints() -> [(&'static str, MethodRouter<HandlerState>); 25] {
         ("/api/v2/pulse", get(pulse::pulse)),
         ("/api/v2/pulse/idle-test", post(pulse::test_idle)),
         ("/api/v2/history", get(history::history)),
+        ("/api/v2/chart", get(history::chart::chart)),
         ("/api/v2/report", get(report::report)),
         ("/api/v2/events", get(events::events)),
         ("/api/v2/marks", post(events::mark)),

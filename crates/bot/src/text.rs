@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use canary_api::json::{Break, Incident, Verdict};
+pub(crate) use canary_api::words::{duration, time};
 use canary_core::reach::Rule;
-use canary_history::when;
 use canary_insight::released::sentences;
 
 /// A text without characters that could disturb a terminal.
@@ -41,19 +41,6 @@ pub(crate) fn escaped(json: &str) -> String {
         }
     }
     text
-}
-
-/// A timestamp, in the form that people write.
-pub(crate) fn time(text: &str) -> String {
-    printable(text.split('.').next().unwrap_or_default()).replace('T', " ")
-}
-
-/// An incident in one line: its begin, its id, its headline and its length.
-pub(crate) fn incident_line([since, id, headline]: [&str; 3], closed_at: Option<&str>) -> String {
-    let wall = |text| when::parse(text, Default::default()).unwrap_or_default();
-    let lasted =
-        closed_at.map_or_else(|| "open".to_owned(), |end| when::lasted(wall(since), wall(end)));
-    format!("incident    {}  {id}  {headline}, {lasted}", time(since))
 }
 
 /// The sentence of an open incident. That of an incident that is over would have the wrong tense.
@@ -123,41 +110,4 @@ pub(crate) fn has_break(incident: &Incident, found: &Break) -> bool {
 /// Whether a released bot has written an incident, so that only its sentences have the facts.
 fn is_released(incident: &Incident) -> bool {
     incident.parts.is_none()
-}
-
-/// The lines about the latest breaks.
-pub(crate) fn break_lines(breaks: &[Break]) -> Vec<String> {
-    const LISTED_MAX: usize = 10;
-    let (earlier, latest) = breaks.split_at(breaks.len().saturating_sub(LISTED_MAX));
-    let more = (!earlier.is_empty())
-        .then(|| format!("break       {} earlier ones; --json has all", earlier.len()));
-    let lines = latest.iter().map(|of| format!("break       {}  {}", time(&of.at), of.summary));
-    more.into_iter().chain(lines).collect()
-}
-
-/// A time in a suitable unit, with three digits.
-pub(crate) fn duration(seconds: f64) -> String {
-    match seconds {
-        s if s >= 10.0 => format!("{s:.1} s"),
-        s if s >= 1.0 => format!("{s:.2} s"),
-        s if s >= 0.1 => format!("{:.0} ms", s * 1e3),
-        s if s >= 0.01 => format!("{:.1} ms", s * 1e3),
-        s if s >= 0.0001 => format!("{:.2} ms", s * 1e3),
-        s => format!("{:.0} µs", s * 1e6),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn durations_have_three_digits() {
-        let spelled =
-            [12.34, 1.234, 0.1234, 0.01234, 0.001234, 0.0001234, 0.00001234].map(duration);
-        assert_eq!(
-            spelled,
-            ["12.3 s", "1.23 s", "123 ms", "12.3 ms", "1.23 ms", "0.12 ms", "12 µs"]
-        );
-    }
 }

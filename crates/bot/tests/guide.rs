@@ -87,10 +87,15 @@ fn hosts_with_certificates_are_installed_and_change_their_secrets_as_the_manual_
 
 /// Runs commands on the machine of a user with three hosts, and expects the line `last`.
 fn run(name: &str, steps: &[&str], last: &str) {
+    let Some(lab) = Lab::build(3) else { return };
+    run_on(&lab.hosts, lab.network, name, steps, last);
+}
+
+/// The same with the hosts in these namespaces.
+pub(crate) fn run_on(hosts: &[String], network: [u8; 3], name: &str, steps: &[&str], last: &str) {
     if ["bash", "nsenter", "setpriv", "unshare"].iter().any(|name| program(name).is_none()) {
         return;
     }
-    let Some(lab) = Lab::build(3) else { return };
     let folder = std::env::temp_dir().join(format!("canary-guide-{name}-{}", std::process::id()));
     let package = folder.join("target/deb");
     std::fs::create_dir_all(&package).unwrap();
@@ -98,17 +103,18 @@ fn run(name: &str, steps: &[&str], last: &str) {
         .unwrap();
     std::fs::write(package.join("canary-bot_0.4.0-1_amd64.deb"), "").unwrap();
     let script = format!("{}\nset -x\n{}", include_str!("guide/hosts.sh"), steps.join("\n"));
-    let [a, b, c] = lab.network;
+    let [a, b, c] = network;
     // This folder has a stand-in for systemctl.
     let stand_ins = format!("{ROOT}/crates/bot/tests/guide");
     let path = format!("{}:{stand_ins}:{}", package.display(), std::env::var("PATH").unwrap());
     let mut command = Command::new("bash");
     command.args(["-c", &script]).current_dir(&folder).env("PATH", path);
-    command.env("HOSTS", lab.hosts.join(" ")).env("NETWORK", format!("{a}.{b}.{c}"));
+    command.env("HOSTS", hosts.join(" ")).env("NETWORK", format!("{a}.{b}.{c}"));
     command.env("UNIT", format!("{ROOT}/deploy/systemd/canary-bot.service"));
     command.env("CONFIG", format!("{ROOT}/deploy/systemd/config.toml"));
     command.env("SCRIPTS", format!("{ROOT}/deploy/deb"));
     without_settings(&mut command);
+    command.envs(std::env::vars().filter(|(name, _)| name == "CANARY_TEST_TOOLS"));
     let (_, text) = said(&mut command);
     std::fs::remove_dir_all(&folder).unwrap();
     assert!(text.contains(&format!("\n{last}\n")), "{text}");

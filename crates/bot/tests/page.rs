@@ -5,6 +5,7 @@ use std::process::Command;
 
 use crate::support::pki::Directory;
 use crate::support::tools::{Running, node_with, program, said};
+use crate::support::zones::{Zones, on_link};
 use crate::support::{Bot, TOKEN, alone, free_ports, mesh_of, plans};
 
 const SCRIPT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/page/page.mjs");
@@ -79,4 +80,36 @@ fn the_page_works_in_a_browser() {
     let (done, text) = said(node.args([SCRIPT, &plan.to_string()]));
     println!("{text}\npictures: {}", pictures.display());
     assert!(done, "{text}");
+}
+
+#[test]
+fn the_link_of_an_alert_shows_its_incident_during_the_fault_and_after_a_restart() {
+    let _turn = alone();
+    let (Some(node), Some(chrome), Some(_)) =
+        (node_with("playwright-core"), program("chromium"), program("iptables"))
+    else {
+        return;
+    };
+    let Some(zones) = Zones::build() else { return };
+    let (mut hosts, mut bots) = (Vec::new(), Vec::new());
+    for (lab, zone) in zones.0.iter().zip(["a", "b"]) {
+        for number in [1, 2] {
+            hosts.push(lab.hosts[usize::from(number) - 1].clone());
+            bots.push(serde_json::json!({
+                "zone": zone, "address": lab.address(number), "cable": lab.link(number), "outside": lab.address(254),
+            }));
+        }
+    }
+    let pictures = std::env::temp_dir().join(format!("canary-incidents-{}", std::process::id()));
+    std::fs::create_dir_all(&pictures).unwrap();
+    println!("pictures: {}", pictures.display());
+    let plan = serde_json::json!({
+        "bots": bots,
+        "link": { "routers": zones.routers()[..2], "device": "l1", "addresses": [on_link(1, 1), on_link(1, 2)] },
+        "chrome": chrome.get_program().to_str().unwrap(),
+        "pictures": pictures,
+    });
+    let script = SCRIPT.replace("page.mjs", "incidents.mjs");
+    let step = format!("'{}' '{script}' '{plan}' \"${{pids[@]}}\"", node.get_program().display());
+    crate::guide::run_on(&hosts, zones.0[0].network, "incidents", &[&step], "all links last");
 }

@@ -96,6 +96,7 @@ fn of_this_release(path: &str) -> String {
         "/api/v2/route" => reviewed("route.json"),
         "/api/v2/checks" => reviewed("checks.json"),
         "/api/v2/pulse" => pulse().to_string(),
+        "/api/v2/silences" => r#"{ "silences": [], "ignored_by": [] }"#.to_owned(),
         "/livez" => "ok\n".to_owned(),
         other => panic!("{other} is asked"),
     }

@@ -176,6 +176,7 @@ impl Incident {
             seems_over: sentences::seems_over(&self.advice),
             is_replaced: self.is_replaced,
             lossy_part: None,
+            routes: Vec::new(),
             check_hosts: Vec::new(),
             severity: self.severity,
             confidence: self.confidence,

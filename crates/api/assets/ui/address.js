@@ -13,11 +13,19 @@ const DEFAULTS = {
   target: null,
   node: null,
   incident: null,
+  /** A time within the incident, or `latest`. It selects the page of that incident. */
+  time: null,
+  /** A period. It selects the charts of the target. */
+  chart: null,
   from: null,
   to: null,
   at: null,
   span: "1h",
 };
+/** Selects no part of the mesh. */
+export const OVERVIEW = Object.fromEntries(
+  ["source", "target", "node", "incident", "time", "chart", "at"].map((key) => [key, null]),
+);
 export const VIEWS = { matrix: "Matrix", table: "Table" };
 
 export class Address {
@@ -30,6 +38,12 @@ export class Address {
   constructor(changed) {
     this.changed = changed;
     this.#read();
+    // The links in the alerts of release 0.3 and earlier have only an incident and its network.
+    const keys = [...new URLSearchParams(location.search).keys()];
+    if (keys.filter((key) => key !== "network").join() === "incident") {
+      this.time = "latest";
+      history.replaceState(null, "", `${location.pathname}${this.query()}${location.hash}`);
+    }
     addEventListener("popstate", () => {
       this.#read();
       changed();
@@ -47,7 +61,8 @@ export class Address {
 
   /** Whether the user has chosen a network, or a pair, a node or a time of one. */
   get isFixed() {
-    return [this.network, this.source, this.node, this.at].some((chosen) => chosen !== null);
+    const parts = [this.network, this.source, this.target, this.node, this.at];
+    return parts.some((chosen) => chosen !== null);
   }
 
   /** Changes the selection. `replace` adds no step to go back to. */
@@ -66,6 +81,16 @@ export class Address {
     const isChosen = ([key, value]) => value !== DEFAULTS[key] && value !== null && value !== "";
     const query = new URLSearchParams(entries.filter(isChosen));
     return String(query) && `?${query}`;
+  }
+
+  /** The changes that open the page of an incident. */
+  ofIncident({ id, since }) {
+    return { ...OVERVIEW, incident: id, time: since };
+  }
+
+  /** The same for the charts of a pair or a service. */
+  ofChart(source, target, chart = "1h") {
+    return { ...OVERVIEW, source, target, chart };
   }
 
   openPair(source, target) {

@@ -1,14 +1,15 @@
 // Starts the page: signs in, follows the bot, and renders each part with every answer.
 
-import { Address } from "./address.js";
+import { Address, OVERVIEW } from "./address.js";
 import { Bar } from "./bar.js";
 import { Board } from "./board.js";
 import { Bot } from "./bot.js";
 import { ChecksView } from "./checks.js";
-import { byId } from "./dom.js";
+import { byId, link, say } from "./dom.js";
 import { Earlier, EarlierView } from "./earlier.js";
 import { Follower } from "./follow.js";
 import { HappenedView } from "./happened.js";
+import { IncidentView } from "./incident.js";
 import { IncidentsView } from "./incidents.js";
 import { METRICS } from "./matrix.js";
 import { MissingView } from "./missing.js";
@@ -21,10 +22,11 @@ import { ReportView } from "./report.js";
 import { FaultView } from "./route.js";
 import { RulesView } from "./rules.js";
 import { NetworksView } from "./networks.js";
-import { ServicePanel } from "./service.js";
 import { SetupView } from "./setup.js";
 import { SignIn } from "./signin.js";
+import { SilencesView } from "./silences.js";
 import { StripView } from "./strip.js";
+import { chosenCheck, TrendView } from "./trend.js";
 import { VerdictView } from "./verdict.js";
 
 /** What only signed-in users see. */
@@ -45,17 +47,14 @@ class Page {
   #bar = new Bar(this);
   #verdict = new VerdictView(this);
   #board = new Board(this);
-  #views = [
-    this.#bar,
-    new OthersView(this),
+  #common = [this.#bar, new OthersView(this), new SilencesView(this)];
+  #matrix = [this.#board, new PairPanel(this), new NodePanel(this)];
+  #overview = [
     new EarlierView(this),
     this.#verdict,
     new FaultView(this),
     new StripView(this),
-    this.#board,
-    new PairPanel(this),
-    new ServicePanel(this),
-    new NodePanel(this),
+    ...this.#matrix,
     new IncidentsView(this),
     new NetworksView(this),
     new SetupView(this),
@@ -67,14 +66,25 @@ class Page {
     new HappenedView(this),
     new ReportView(this),
   ];
+  /** The views of each page, beside the common ones. */
+  #pages = {
+    overview: this.#overview,
+    incident: [new IncidentView(this), ...this.#matrix],
+    trend: [new TrendView(this)],
+  };
+  #views = new Set([this.#common, ...Object.values(this.#pages)].flat());
+  #open = "overview";
   #hasPanel = false;
 
   constructor() {
-    byId("signout").addEventListener("click", () => this.#signOut());
+    byId("signout").addEventListener("click", () => {
+      this.bot.forgetKeptToken();
+      this.#signOut();
+    });
     setInterval(() => {
       if (!this.follower.isRunning) return;
       this.#bar.renderAge();
-      this.#verdict.render();
+      if (this.#open === "overview") this.#verdict.render();
     }, 1000);
     // Extensions of the browser have errors, too.
     for (const kind of ["error", "unhandledrejection"]) {
@@ -100,8 +110,25 @@ class Page {
     if (!verdict && !problem) return;
     for (const id of PRIVATE) byId(id).hidden = false;
     const { source, node } = this.address;
-    document.body.classList.toggle("has-panel", source !== null || node !== null);
-    this.#views.forEach((view) => view.render());
+    this.#turnTo(this.#chosenPage());
+    const hasPanel = this.#open !== "trend" && (source !== null || node !== null);
+    document.body.classList.toggle("has-panel", hasPanel);
+    [...this.#common, ...this.#pages[this.#open]].forEach((view) => view.render());
+  }
+
+  #chosenPage() {
+    const { incident, time, target, chart } = this.address;
+    if (target !== null && (chart !== null || chosenCheck(this))) return "trend";
+    return incident !== null && time !== null ? "incident" : "overview";
+  }
+
+  #turnTo(page) {
+    say(byId("back"), link(this.address, { ...OVERVIEW, network: null }, "← The whole mesh"));
+    if (page === this.#open) return;
+    const left = this.#pages[this.#open].filter((view) => !this.#pages[page].includes(view));
+    left.forEach((view) => view.clear());
+    document.body.dataset.page = this.#open = page;
+    scrollTo(0, 0);
   }
 
   /** The selection changed. Another metric has other data. */

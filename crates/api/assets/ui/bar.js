@@ -42,7 +42,8 @@ export class Bar {
 
   #trouble(problem, verdict) {
     if (!problem) {
-      return "This bot is cut off: it receives nothing from others. Their data below is old.";
+      const on = verdict.network ? ` on the network ${verdict.network}` : "";
+      return `This bot is cut off${on}: it receives nothing from others. Their data below is old.`;
     }
     const known = verdict ? ` Below is the state of ${clock(verdict.as_of)}.` : "";
     return `${problem.message} ${problem.remedy}${known}`;

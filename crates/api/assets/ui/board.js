@@ -24,7 +24,11 @@ export class Board {
     this.#grid = new Grid(byId("grid"), byId("canvas"), {
       hover: (at) => this.#hover(at),
       choose: (at) => this.#choose(at),
-      close: () => address.show({ source: null, target: null, node: null, incident: null }),
+      // The page of an incident stays open.
+      close: () => {
+        const incident = address.time === null ? null : address.incident;
+        address.show({ source: null, target: null, node: null, incident });
+      },
     });
     choice(byId("metrics"), "metric", METRICS, address);
     choice(byId("views"), "view", VIEWS, address);
@@ -85,10 +89,11 @@ export class Board {
     const { address } = this.#page;
     // Until its data has arrived, another metric is not shown.
     const isShown = METRICS[address.metric].metric === metric;
-    const { label, about, past = about } = METRICS[isShown ? address.metric : metric];
+    const shown = METRICS[isShown ? address.metric : metric];
+    const { label, title = label, about, past = about } = shown;
     const network = networkName(this.#page.follower.known);
     const where = network && ` on the ${network}`;
-    byId("matrix-title").textContent = `${label}, ${count(n, "node")}${where}`;
+    byId("matrix-title").textContent = `${title}, ${count(n, "node")}${where}`;
     const unit = ["loss", "packets"].includes(metric) ? "" : "ms, ";
     const way = this.#view.pair ? "a cell is a required pair, " : `from row to column, ${unit}`;
     byId("matrix-about").textContent = `${way}${at ? past : about}`;

@@ -4,6 +4,8 @@ import { diagnose } from "./errors.js";
 import { Matrix } from "./matrix.js";
 
 const KEY = "canary-token";
+/** A proxy may serve several meshes under one name. */
+const KEPT = `${KEY} ${location.pathname}`;
 
 /** A stuck bot does not close the connection. A large answer may take longer, if parts arrive. */
 const PATIENCE = 8000;
@@ -24,14 +26,29 @@ export class Bot {
   /** `Authorization` belongs to a proxy that asks the browser for a password. */
   #header = "Canary-Authorization";
 
-  /** The token is only in this tab. It is empty if there is none. */
+  /** Whether the user wants to stay signed in, and the bot has not judged the token yet. */
+  wantsToStay = false;
+
+  /** The token of this tab, or else the one that the browser keeps. Empty if there is none. */
   get token() {
-    return sessionStorage.getItem(KEY) ?? "";
+    return sessionStorage.getItem(KEY) ?? localStorage.getItem(KEPT) ?? "";
   }
 
   set token(value) {
-    if (value) sessionStorage.setItem(KEY, value);
-    else sessionStorage.removeItem(KEY);
+    if (value) return sessionStorage.setItem(KEY, value);
+    // A wrong token in a link must not remove the one that works.
+    if (this.token === localStorage.getItem(KEPT)) localStorage.removeItem(KEPT);
+    sessionStorage.removeItem(KEY);
+  }
+
+  /** Keeps the token beyond this tab if the user wants that, unless it is that of an operator. */
+  keepToken(mayChange) {
+    if (this.wantsToStay && mayChange === false) localStorage.setItem(KEPT, this.token);
+    this.wantsToStay = false;
+  }
+
+  forgetKeptToken() {
+    localStorage.removeItem(KEPT);
   }
 
   /** The answer as an object. It has `key` if a bot sent it. */
@@ -62,16 +79,24 @@ export class Bot {
     return this.json("marks", "sequence", signal, options);
   }
 
+  /** Sets a silence with the token of an operator. */
+  silence(silence, token) {
+    const headers = { "Content-Type": "application/json" };
+    const body = JSON.stringify(silence);
+    const options = { method: "POST", body, headers, token, network: null };
+    return this.json("silences", "id", new AbortController().signal, options);
+  }
+
   /** The answer as a blob. Throws a `Problem`, or anything after `ended` is aborted. */
-  async #ask(path, accept, ended, options = {}) {
+  async #ask(path, accept, ended, { token, ...options } = {}) {
     const used = this.#header;
-    const headers = { Accept: accept, [used]: `Bearer ${this.token}`, ...options.headers };
+    const headers = { Accept: accept, [used]: `Bearer ${token ?? this.token}`, ...options.headers };
     const { response, body } = await this.#fetch(path, ended, { ...options, headers });
     const type = response.headers.get("Content-Type") ?? "";
     if (response.ok && type.startsWith(accept)) return body;
     const isProblem = type.startsWith("application/problem+json");
     const refusal = isProblem ? parsed(await body.text()) : null;
-    if (refusal && response.status === 401 && used !== "Authorization") {
+    if (refusal && response.status === 401 && used !== "Authorization" && !token) {
       // No token arrived: a proxy removes the header, or the bots behind it are of an old release.
       this.#header = "Authorization";
       return this.#ask(path, accept, ended, options);

@@ -1,7 +1,7 @@
 // Services outside the mesh: whether each one works, and its result on each host.
 
-import { CardView, element } from "./dom.js";
-import { titleOf } from "./service.js";
+import { CardView, element, link } from "./dom.js";
+import { titleOf } from "./trend.js";
 import { date, duration, list, millis } from "./words.js";
 
 const ORDER = ["failed", "impaired", "not_measured", "ok"];
@@ -97,24 +97,18 @@ export class ChecksView extends CardView {
       "tr",
       {},
       this.#showsHosts && element("td", { class: "number dim", text: `[${column + 1}]` }),
-      element("td", { class: "address", title }, this.#opener(check)),
+      element("td", { class: "name", title }, this.#opener(check)),
       element("td", { class: "number", text: duration(check.total_seconds ?? check.rtt_seconds) }),
       element("td", { class: type, text }),
     );
   }
 
-  /** The name of a check. It opens its past on the host for which it is worst. */
+  /** The name of a check. It opens its charts. */
   #opener(check) {
-    const badness = (result) => (isFailed(result) ? 2 : (result.loss_ratio ?? 0));
-    const [worst] = [...check.results].sort((a, b) => badness(b) - badness(a));
-    if (!worst || !WITH_PAST.includes(check.kind)) return label(check);
-    return element("button", {
-      type: "button",
-      class: "plain",
-      text: label(check),
-      "data-key": `check ${label(check)}`,
-      onclick: () => this.page.address.openPair(worst.node, titleOf(check, this.page)),
-    });
+    if (!WITH_PAST.includes(check.kind)) return label(check);
+    const { address } = this.page;
+    const chart = address.ofChart(null, titleOf(check, this.page));
+    return link(address, { ...chart, network: address.followed && "main" }, label(check));
   }
 
   /** The checks as columns of a matrix, and what its cells mean. */

@@ -28,6 +28,26 @@ export const fact = (label, value) => [
   element("dd", {}, ...[value].flat()),
 ];
 
+/** A table with a row of headings. Each cell may have several parts. */
+export function table(headings, rows, type = "") {
+  const head = headings.map((text) => element("th", { scope: "col", text }));
+  const cell = (parts) => element("td", {}, ...[parts].flat());
+  const body = element("tbody", {}, ...rows.map((row) => element("tr", {}, ...row.map(cell))));
+  return element("table", { class: type }, element("thead", {}, element("tr", {}, ...head)), body);
+}
+
+/** A link that changes the selection without loading the page again. */
+export function link(address, changes, text, isCurrent = false) {
+  const onclick = (event) => {
+    if (event.ctrlKey || event.metaKey || event.shiftKey) return;
+    event.preventDefault();
+    address.show(changes);
+  };
+  const href = address.query(changes) || "?";
+  const current = isCurrent && "true";
+  return element("a", { href, text, onclick, "aria-current": current, "data-key": `link ${text}` });
+}
+
 /** An element of a drawing. */
 export function drawn(tag, attributes, ...children) {
   const made = document.createElementNS("http://www.w3.org/2000/svg", tag);

@@ -35,6 +35,8 @@ const nothing = () => ({
   others: [],
   /** Services outside the mesh. */
   checks: [],
+  /** The active ones. */
+  silences: [],
   /** `undefined` before the first answer, and `null` if the bot has none. */
   history: undefined,
   pulse: null,
@@ -265,6 +267,7 @@ export class Follower {
     if (this.#isDue("pulse", PULSE_EVERY)) this.#lookAtPulse(signal);
     if (this.#isDue("events", EVENTS_EVERY)) {
       this.#askedAt.events = performance.now();
+      this.#lookAtSilences(signal);
       const path = `events?topics=node,mark&limit=10000&after=${this.#after}`;
       const { events, next_after: after } = await this.#bot.json(path, "events", signal);
       signal.throwIfAborted();
@@ -290,6 +293,17 @@ export class Follower {
     }
     const days = this.#address.span === "7d" ? 7 : 1;
     if (this.#isDue(`history ${days}`, HISTORY_EVERY)) this.#lookBack(days, signal);
+  }
+
+  async #lookAtSilences(signal) {
+    const { known } = this;
+    const asking = this.#bot.json("silences", "silences", signal, { network: null });
+    // Bots of earlier releases have no such route.
+    const answer = await asking.catch(() => null);
+    if (!answer || signal.aborted) return;
+    this.#bot.keepToken(answer.may_change);
+    known.silences = answer.silences.filter(({ state }) => state === "active");
+    this.#on.news();
   }
 
   async #lookAtPulse(signal) {

@@ -117,13 +117,32 @@ export class HappenedView {
   }
 }
 
-/** Joins events of one kind that happened at about the same time. */
+/** A node that leaves and is back at once has only restarted. */
+function withRestarts(events) {
+  const isNear = (one, other) =>
+    one.node === other.node && Math.abs(Date.parse(one.at) - Date.parse(other.at)) < TOGETHER;
+  const restarts = events.filter(({ kind }) => kind === "node_restarted");
+  const known = new Set();
+  return events.filter((event) => {
+    const { kind, node } = event;
+    // A bot that restarts meets all others again.
+    const isAgain = kind === "node_joined" && known.has(node);
+    if (["node_left", "node_removed"].includes(kind)) known.delete(node);
+    else known.add(node);
+    const isPart = ["node_left", "node_joined"].includes(kind);
+    return !isAgain && !(isPart && restarts.some((restart) => isNear(restart, event)));
+  });
+}
+
+/** Joins events of one kind that followed each other closely, such as those of a rollout. */
 function together(events) {
   const found = [];
-  for (const { kind, node, at } of events) {
+  for (const { kind, node, at } of withRestarts(events)) {
     const last = found.findLast((entry) => entry.kind === kind);
-    if (last && Date.parse(at) - Date.parse(last.at) < TOGETHER) last.names.push(node);
-    else found.push({ kind, at, names: [node] });
+    if (last && Date.parse(at) - Date.parse(last.latest) < TOGETHER) {
+      last.names.push(node);
+      last.latest = at;
+    } else found.push({ kind, at, latest: at, names: [node] });
   }
   return found.map(({ kind, at, names }) => {
     const unique = [...new Set(names)];

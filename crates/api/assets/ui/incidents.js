@@ -1,7 +1,6 @@
 // The open incidents. Each button marks its pairs in the matrix, and shows the evidence.
 
-import { CardView, element } from "./dom.js";
-import { exportButton } from "./report.js";
+import { CardView, element, link } from "./dom.js";
 import { sentence } from "./words.js";
 
 export class IncidentsView extends CardView {
@@ -9,7 +8,8 @@ export class IncidentsView extends CardView {
 
   render() {
     const { incidents, matrix, at } = this.page.shown;
-    const chosen = this.page.address.incident;
+    const { address } = this.page;
+    const chosen = address.incident;
     const isShown = ({ state, id }) => state === "open" || id === chosen;
     const shown = incidents.filter(isShown);
     const open = shown.filter(({ state }) => state === "open").length;
@@ -18,7 +18,7 @@ export class IncidentsView extends CardView {
     const title = element("h2", { text: open ? `${all} (${open})` : "Incident" });
     const parts = (incident) => [
       this.#button(incident, matrix),
-      incident.id === chosen && exportButton(this.page.bot, incident, "Save as a file to send"),
+      element("p", {}, link(address, address.ofIncident(incident), "Open the incident")),
     ];
     this.card.holder.classList.toggle("single", shown.length === 1);
     this.card.show(title, ...shown.map(parts));
@@ -29,7 +29,7 @@ export class IncidentsView extends CardView {
     const { address } = this.page;
     const isChosen = address.incident === id;
     const isOpen = state === "open";
-    const level = planned ? `Planned: ${planned}` : sentence(severity);
+    const level = sentence(severity) + (planned ? `, silenced: ${planned}` : "");
     const about = `${level}, confidence ${confidence}`;
     const facts = incident.closed_at ? evidence : [summary, ...evidence];
     const proof = facts.map((text) => element("li", { text: matrix?.sentence(text) ?? text }));

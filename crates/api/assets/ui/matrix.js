@@ -7,6 +7,7 @@ import { sentence } from "./words.js";
 export const METRICS = {
   change: {
     label: "Change",
+    title: "Latency compared with usual",
     metric: "total",
     about: "with a colour where it differs from usual",
     past: "median of the minute, with a colour where it differed from usual",

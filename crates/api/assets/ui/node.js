@@ -97,7 +97,8 @@ function facts(detail) {
     list.length && fact("Labels", list.join(", ")),
     detail.version && fact("Release", detail.version),
     Math.abs(offset ?? 0) >= 1 && fact("Clock", clock),
-    expires && fact("Certificate", ["expires ", moment(expires)]),
+    // A certificate that is made from the mesh token has the last possible year.
+    expires && !expires.startsWith("9999") && fact("Certificate", ["expires ", moment(expires)]),
     fact("Reaches", counts(detail.outbound)),
     fact("Reached by", counts(detail.inbound)),
   ];

@@ -1,7 +1,7 @@
 // The panel of a pair: both directions, their past, and the phases of the latest probe.
 
 import { Chart } from "./chart.js";
-import { element, fact, name } from "./dom.js";
+import { element, fact, link, name } from "./dom.js";
 import { METRICS } from "./matrix.js";
 import { Panel } from "./panel.js";
 import { folded, pulseList } from "./pulse.js";
@@ -9,7 +9,6 @@ import { PairRecord } from "./record.js";
 import { PairRoute } from "./route.js";
 import { PairRules } from "./rules.js";
 import { explains } from "./selection.js";
-import { isService } from "./service.js";
 import { clock, date, duration, lasted, moment, percent, state, time, value } from "./words.js";
 
 /** The panel lists so many changes of the state, and so many other incidents. */
@@ -54,7 +53,7 @@ export class PairPanel extends Panel {
 
   render() {
     const { source, target } = this.page.address;
-    if (source === null || target === null || isService(this.page)) return this.clear();
+    if (source === null || target === null) return this.clear();
     const path = `pairs/${encodeURIComponent(source)}/${encodeURIComponent(target)}`;
     const swap = element("button", {
       type: "button",
@@ -190,11 +189,13 @@ export class PairPanel extends Panel {
     ];
   }
 
-  /** The holder of the chart. The chart needs a place on the page before it can be drawn. */
+  /** The chart and a link. The chart needs a place on the page before it can be drawn. */
   #drawn(source, target) {
     const chart = this.#chartOf(source, target);
     requestAnimationFrame(() => chart.draw(this.#points(source, target), this.#usual()));
-    return chart.holder;
+    const { address } = this.page;
+    const wide = link(address, address.ofChart(source, target), "Latency and loss, up to a month");
+    return [chart.holder, element("p", {}, wide)];
   }
 
   #usual() {

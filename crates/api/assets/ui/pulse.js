@@ -2,7 +2,6 @@
 
 import { Card, element } from "./dom.js";
 import { eventsOf } from "./timeline.js";
-import { date } from "./words.js";
 
 /**
  * @typedef {{ summary: string, summary_without_count?: string }} BreakText
@@ -67,12 +66,6 @@ export function pulseList(results) {
   const lines = texts.map((text) => element("li", { text }));
   return lines.length ? element("ul", { class: "entries small" }, ...lines) : null;
 }
-
-/**
- * The sentence of a break has only the time of day.
- * @param {Break} found
- */
-export const dated = ({ at, summary }) => ({ summary: `${date(at)}: ${summary}` });
 
 /** A card that is there only if it has something to say. */
 export class PulseView {

@@ -40,11 +40,14 @@ export class SignIn {
       return;
     }
     this.#bot.token = given;
+    this.#bot.wantsToStay = byId("stay").checked;
+    byId("token").value = "";
     this.#start();
   }
 
   show(why) {
     this.#bot.token = "";
+    this.#bot.wantsToStay = false;
     byId("login").hidden = false;
     byId("login-error").textContent = why;
     byId("token").value = "";

@@ -2,7 +2,6 @@
 // click shows the mesh as it was then.
 
 import { byId, Card, choice, drawn } from "./dom.js";
-import { fit } from "./names.js";
 import { breaksOf, folded, isMinor } from "./pulse.js";
 import { eventsOf, incidentsOf, recorded, SPANS } from "./timeline.js";
 import { clock, date, lasted } from "./words.js";
@@ -23,6 +22,13 @@ const HINT = "incidents, breaks and marks. Click to see the mesh as it was";
 const ruler = document.createElement("canvas").getContext("2d");
 ruler.font = "11px system-ui, sans-serif";
 const widthOf = (text) => ruler.measureText(text).width;
+
+/** The first words of a label. */
+function shortened(text) {
+  let rest = text;
+  while (widthOf(rest) > LABEL_MAX) rest = rest.replace(/\s+\S*$|.$/su, "");
+  return rest === text ? text : `${rest} …`;
+}
 
 /** A line from the axis up to a height. */
 const upright = (type, { x }, at, top) =>
@@ -130,8 +136,9 @@ export class StripView {
       const end = until ? Date.parse(until) : now;
       return { high, severity, begin: Date.parse(since), end };
     });
-    // A low one stays visible before a high one.
-    incidents.sort((a, b) => b.high - a.high);
+    // A critical one lies on top. Otherwise a low one stays visible before a high one.
+    const isCritical = ({ severity }) => Number(severity === "critical");
+    incidents.sort((a, b) => isCritical(a) - isCritical(b) || b.high - a.high);
     // One tick for each pixel, however many breaks it stands for.
     const times = this.#breaks(from, to).map(({ at }) => Date.parse(at));
     const ticks = new Set(times.map((at) => Math.floor(at / frame.pixel) * frame.pixel));
@@ -155,13 +162,15 @@ export class StripView {
     }));
     incidents.sort((a, b) => b.rank - a.rank || b.at - a.at);
     const latest = (all) => all.sort((a, b) => b.at - a.at);
-    const taken = marks.map(({ at }) => ({ at, begin: frame.x(at) - 4, end: frame.x(at) + 4 }));
+    // No label stands over another mark, or over the begin of another incident.
+    const place = ({ at }) => ({ at, begin: frame.x(at) - 4, end: frame.x(at) + 4 });
+    const taken = [...marks, ...incidents].map(place);
     const isFree = (at, begin, end) =>
       begin >= 0 &&
       end <= wide &&
       !taken.some((other) => other.at !== at && begin < other.end + 8 && end > other.begin - 8);
     const texts = [...latest(marks), ...incidents].map(({ at, text }) => {
-      const cut = fit(text, LABEL_MAX, widthOf);
+      const cut = shortened(text);
       const width = widthOf(cut);
       const sides = [frame.x(at) + 7, frame.x(at) - width - 7];
       const begin = sides.find((side) => isFree(at, side, side + width));

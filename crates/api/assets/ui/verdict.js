@@ -9,6 +9,9 @@ import { clock, count, date, duration, lasted, moment, sentence, time } from "./
 
 const MARKS = { critical: "✖", warning: "▲", healthy: "✔", unsure: "?", planned: "◆" };
 
+/** An outage is dated by the last sign of life, up to this time before it. */
+const EARLY = 5000;
+
 export class VerdictView {
   #page;
 
@@ -61,8 +64,14 @@ export class VerdictView {
     if (isUnknown) return "unsure";
     if (this.#newer()) return "warning";
     const open = this.#open();
-    if (open.length && open.every(({ planned }) => planned)) return "planned";
+    if (open.length && open.every((incident) => this.#isPlanned(incident))) return "planned";
     return severity ?? (green ? "healthy" : "warning");
+  }
+
+  /** A silence that was set after a fault began stops its messages, and does not excuse it. */
+  #isPlanned({ planned, since }) {
+    const { silences = [] } = this.#page.shown;
+    return planned && silences.some(({ from }) => Date.parse(from) <= Date.parse(since) + EARLY);
   }
 
   /** The sentence for a matrix in which other pairs fail than the older verdict says, or `null`. */
@@ -119,7 +128,7 @@ export class VerdictView {
       this.#isToday(since) ? time(since) : moment(since),
       ` (${age}). `,
       covered.length === 1 ? `${matrix?.sentence(advice) ?? sentence(advice)}.` : "",
-      planned ? ` Planned: ${planned}.` : "",
+      planned ? ` Silenced: ${planned}.` : "",
       rest ? ` ${count(rest, "more incident")}.` : "",
     ];
     return { ...found, more };
@@ -175,7 +184,8 @@ export class VerdictView {
     const { verdict } = shown;
     const [first] = this.#open();
     const network = address.network ?? address.followed;
-    const query = address.query({ network, incident: first?.id ?? address.incident });
+    const own = first && !shown.at ? address.ofIncident(first) : { incident: first?.id ?? null };
+    const query = address.query({ network, ...own });
     const text = (id) => byId(id).textContent;
     const seen = shown.at ? "The mesh as it was" : `Seen from ${verdict.node}`;
     const when = `at ${date(verdict.as_of)} ${clock(verdict.as_of)}:`;

@@ -26,6 +26,14 @@ export function percent(ratio) {
 /** A value of a metric with its unit. */
 export const value = (number, unit) => (unit === "ratio" ? percent(number) : duration(number));
 
+/** A round number of an axis, without needless digits. */
+export function tick(number, unit) {
+  const short = (scaled) => Number(scaled.toPrecision(3));
+  if (number === 0) return "0";
+  if (unit === "ratio") return `${short(number * 100)} %`;
+  return number >= 1 ? `${short(number)} s` : `${short(number * 1000)} ms`;
+}
+
 export const count = (number, one) => `${number} ${one}${number === 1 ? "" : "s"}`;
 
 /** A few names, and how many more there are. */
@@ -34,7 +42,9 @@ export function list(names, most = 3) {
   return more > 0 ? `${names.slice(0, most).join(", ")} and ${more} more` : names.join(", ");
 }
 
-export const sentence = (text) => text.charAt(0).toUpperCase() + text.slice(1);
+/** A text with a capital letter, unless it begins with an address, a check or a label. */
+export const sentence = (text) =>
+  /^\S*[:.=]\S/.test(text) ? text : text.charAt(0).toUpperCase() + text.slice(1);
 
 /** Why the state of a pair is not known. Later releases add reasons. */
 const NOT_MEASURED = {

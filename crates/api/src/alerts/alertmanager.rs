@@ -7,7 +7,7 @@ use canary_core::Wall;
 use canary_insight::{DueAlert, MessageKind, RoutedAlert};
 use serde_json::{Value, json};
 
-use super::message::{RUNBOOK, Reporter};
+use super::message::{Reporter, runbook_url};
 use crate::json::time;
 
 /// The clock of the Alertmanager is `ahead_millis` ahead of `now`.
@@ -58,7 +58,7 @@ fn alert(message: &DueAlert, routed: &RoutedAlert, from: &Reporter<'_>) -> Value
             "description": from.plain(&incident.text.evidence.join("; ")),
             "kind": incident.kind_name(),
             "culprit": from.plain(&incident.culprit.to_string()),
-            "runbook_url": RUNBOOK,
+            "runbook_url": runbook_url(incident),
         },
     });
     if !from.mesh.as_str().is_empty() {

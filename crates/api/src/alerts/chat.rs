@@ -1,11 +1,10 @@
 //! The messages to chat tools and pagers, each in the format that the tool documents.
 
 use base64::Engine as _;
-use canary_core::rounded_time;
 use canary_insight::{DueAlert, MessageKind, Severity};
 use serde_json::{Value, json};
 
-use super::message::{RUNBOOK, Reporter, cut};
+use super::message::{Reporter, cut, runbook_url};
 
 /// The longest title and summary, in bytes. With the links, they fit the shortest limit of all
 /// tools: the 2,000 characters of Discord.
@@ -16,7 +15,7 @@ const PAGERDUTY_BYTES_MAX: usize = 1024;
 /// The flag of Discord that turns off previews of links.
 const SUPPRESS_EMBEDS: u32 = 4;
 
-/// A message for people: state and subject, then the whole sentence, then links.
+/// A message for people: state and subject, then the details, then links.
 pub(super) struct Notice<'a> {
     message: &'a DueAlert,
     from: &'a Reporter<'a>,
@@ -30,18 +29,13 @@ impl<'a> Notice<'a> {
     pub(super) fn of(message: &'a DueAlert, from: &'a Reporter<'a>) -> Self {
         let incident = &message.incident;
         let state = match (message.kind, message.severity) {
+            (MessageKind::Ended, _) if message.is_removal => "Removed",
             (MessageKind::Ended, _) => "Resolved",
             (_, Severity::Critical) => "Critical",
             (_, Severity::Warning) => "Warning",
         };
         let subject = &message.headline;
-        let summary = match incident.closed.filter(|closed| *closed > incident.since) {
-            Some(closed) => {
-                let lasted = rounded_time(closed.since(incident.since));
-                format!("It lasted {lasted}. It was: {}", incident.text.summary)
-            }
-            None => incident.text.summary.clone(),
-        };
+        let summary = message.details(from.now());
         let page = from.link(message).map(|link| ("Open the page", link));
         Self {
             message,
@@ -51,7 +45,7 @@ impl<'a> Notice<'a> {
                 TITLE_BYTES_MAX,
             ),
             summary: cut(from.plain(&summary), SUMMARY_BYTES_MAX),
-            links: page.into_iter().chain([("Runbook", RUNBOOK.to_owned())]).collect(),
+            links: page.into_iter().chain([("Runbook", runbook_url(incident))]).collect(),
         }
     }
 
@@ -185,7 +179,7 @@ impl<'a> Notice<'a> {
             "node": from.node.as_str(),
             "incident": incident,
             "page_url": from.link(message),
-            "runbook_url": RUNBOOK,
+            "runbook_url": runbook_url(&message.incident),
         })
     }
 }

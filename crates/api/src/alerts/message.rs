@@ -5,8 +5,9 @@ use std::sync::Arc;
 use canary_core::{MeshName, NodeName, Now, ServiceCheck, Wall};
 use canary_insight::{Confidence, Culprit, DueAlert, Id, IncidentState, IncidentText, MessageKind};
 
-pub(super) const RUNBOOK: &str =
-    "https://github.com/canary-bot/canary-bot/blob/main/docs/runbooks.md#kinds-of-incidents";
+use crate::json::{Incident, time};
+use crate::runbook::{self, Runbook};
+
 /// The id of the test alert.
 pub(super) const TEST: Id = Id(0);
 
@@ -43,11 +44,13 @@ impl<'a> Reporter<'a> {
         let page = self.page.as_ref()?;
         let own = message.members.iter().find(|member| member.id == message.incident.id);
         let incident = own.or(message.members.first()).unwrap_or(&message.incident);
-        Some(match &incident.network {
-            _ if incident.id == TEST => page.clone(),
-            Some(network) => format!("{page}?incident={}&network={network}", incident.id),
-            None => format!("{page}?incident={}", incident.id),
-        })
+        if incident.id == TEST {
+            return Some(page.clone());
+        }
+        // A fault that comes back has the same id, so the link has a time within this one.
+        let opened = time(incident.opened);
+        let second = opened.split('.').next().unwrap_or_default();
+        Some(format!("{page}?incident={}&time={second}Z", incident.id))
     }
 
     /// Makes a text harmless, because hosts choose their names and labels. Characters with which chat
@@ -77,6 +80,15 @@ impl<'a> Reporter<'a> {
             c => c,
         };
         text.char_indices().map(plain).collect()
+    }
+}
+
+/// The link to the steps for the kind of an incident.
+pub(super) fn runbook_url(incident: &IncidentState) -> String {
+    if incident.id == TEST {
+        runbook::URL.to_owned()
+    } else {
+        Runbook::of(&Incident::of(incident)).url()
     }
 }
 

@@ -87,7 +87,7 @@ fn a_webhook_gets_a_text_that_chat_tools_do_not_interpret() {
         sent["text"],
         format!(
             "Warning in prod: test alert. This is a test alert of canary-bot on ‹!channel›. Nothing is wrong. Runbook: {}",
-            message::RUNBOOK
+            crate::runbook::URL
         )
     );
     assert_eq!(
@@ -288,7 +288,7 @@ async fn each_tool_gets_its_format_with_the_state_first_and_without_the_markup_o
                 "{text}"
             );
             assert!(
-                text.contains("https://canary.example/") && text.contains(message::RUNBOOK),
+                text.contains("https://canary.example/") && text.contains(crate::runbook::URL),
                 "{text}"
             );
             for markup in ["@", "<!", "[a]", "://b.", "www.", "&"] {

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::OrNewer;
+use super::{AlertMessage, NodeRoute, OrNewer};
 
 /// Incidents, open ones first.
 #[derive(Debug, Deserialize, Serialize)]
@@ -122,6 +122,60 @@ pub struct LossyPart {
     pub kind: String,
     /// Its addresses in the traces.
     pub addresses: Vec<String>,
+    /// The routes that were compared during the fault, first those that pass it.
+    #[serde(default)]
+    pub routes: Vec<RouteLoss>,
+}
+
+/// The attempts to connect that took one route. Each is one packet.
+#[derive(Clone, Debug, Deserialize, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct RouteLoss {
+    /// A host at its start.
+    pub source: String,
+    /// A host at its end.
+    pub target: String,
+    /// The addresses of its routers. Null for one that did not answer.
+    pub hops: Vec<Option<String>>,
+    /// Whether it passes the lossy part. The answers may take another route.
+    pub passes: bool,
+    pub sent: u32,
+    /// The attempts without an answer.
+    pub lost: u32,
+}
+
+/// One incident from its begin to its end, with all that its page shows.
+#[derive(Debug, Deserialize, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct IncidentRecord {
+    /// As it is now if it is open, and otherwise at its worst.
+    pub incident: Incident,
+    /// The further network that it is about. Null for that of the request.
+    pub network: Option<String>,
+    /// Whether a silence covered it from its begin.
+    pub began_silenced: bool,
+    /// The pair or the services that have suffered, as parameters of `/api/v2/chart`.
+    pub charts: Vec<ChartSubject>,
+    /// The route of one of them during the fault. Null if none is recorded.
+    pub route: Option<NodeRoute>,
+    /// The messages about it, oldest first.
+    pub messages: Vec<AlertMessage>,
+    /// The entries of a silence that covers its victims. Empty if only one of the whole mesh would.
+    pub silence_covers: Vec<String>,
+    /// The steps for its kind, in Markdown. Links are relative to `runbook_url`.
+    pub runbook: String,
+    pub runbook_url: String,
+}
+
+/// A pair, or a service.
+#[derive(Debug, Deserialize, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct ChartSubject {
+    /// Null for a service that no single host has lost.
+    pub source: Option<String>,
+    pub target: String,
+    /// The subject in words.
+    pub title: String,
 }
 
 /// Parts of the texts of an incident. Each is absent if the incident has none.

@@ -9,6 +9,9 @@ pub struct Silences {
     pub silences: Vec<Silence>,
     /// Bots of an older release that send alerts in spite of silences.
     pub ignored_by: Vec<String>,
+    /// Whether the token of the request is that of an operator.
+    #[serde(default)]
+    pub may_change: bool,
 }
 
 /// A period in which a part of the mesh causes no alerts.
@@ -35,7 +38,8 @@ pub struct Silence {
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct NewSilence {
-    /// Names of nodes, labels as `key=value`, checks, or `*` for the whole mesh.
+    /// Names of nodes, labels as `key=value`, checks, or `*` for the whole mesh. The id of an open incident
+    /// or alert stands for its victims.
     pub covers: Vec<String>,
     /// Why, such as "new uplink".
     pub reason: String,

@@ -103,6 +103,35 @@ async fn a_report_has_the_same_figures_in_all_its_forms() {
 }
 
 #[tokio::test]
+async fn the_time_of_a_link_selects_its_own_fault_or_none() {
+    let api = api();
+    let path = |time| format!("/api/v2/incidents/00000000000000aa?time={time}");
+    // Another bot may date the begin a little earlier.
+    for time in ["22:03:20", "22:04:00"] {
+        assert_eq!(api.get(&path(time)).await["incident"]["since"], "2023-11-14T22:03:30.000Z");
+    }
+    assert_eq!(api.send(request(&path("22:12:00"))).await.status(), StatusCode::NOT_FOUND);
+}
+
+#[tokio::test]
+async fn a_dead_host_lowers_the_availability_of_no_path() {
+    let (api, path) = (api(), "/api/v2/report?source=duck&target=goose&from=22:00&to=22:10");
+    for (kind, paths) in [("node_unreachable", json!(1.0)), ("inbound_broken", Value::Null)] {
+        let incident = stored_incident(
+            json!({ "kind": kind, "culprit": { "type": "node", "node": "goose" } }),
+        );
+        let event = json!({ "sequence": 1, "kind": "incident_closed", "incident": incident });
+        without_events(&api).push(stored(ago(480), event));
+        let report = api.get(path).await;
+        assert_eq!(
+            (&report["down_seconds"], &report["path_availability_ratio"]),
+            (&json!(100.0), &paths)
+        );
+        assert_eq!(report["hosts"][0]["down_seconds"].as_f64(), paths.as_f64().map(|_| 100.0));
+    }
+}
+
+#[tokio::test]
 async fn an_export_has_the_incident_with_its_traces_and_nothing_that_runs() {
     let api = api();
     let trace = |at: &str, end: &str| {

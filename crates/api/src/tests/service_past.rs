@@ -228,3 +228,30 @@ async fn an_incident_that_the_next_run_finds_again_has_one_length() {
     let [whole] = &report["incidents"].as_array().unwrap()[..] else { panic!("{report}") };
     assert_eq!([&whole["since"], &whole["closed_at"]], [&time(-25), &time(-15)]);
 }
+
+#[tokio::test]
+async fn the_chart_of_a_service_has_the_loss_and_the_failures_of_each_step() {
+    let api = api_with(&[DB]);
+    api.measure("owl", DB, -40..-20, -25..-24, Sample { losses: 2, ..WORKS });
+    api.measure("owl", DB, -18..0, -15..-14, FAILS);
+    let chart = api.get(&format!("/api/v2/chart?target=db&{PERIOD}")).await;
+    let points = chart["lines"][0]["points"].as_array().unwrap();
+    let point = |minute| points.iter().find(|point| point["at"] == time(minute));
+    assert_eq!((points.len(), point(-19)), (18, None), "{chart}");
+    // A quarter of the round trips lost one of two packets.
+    let loss = point(-25).unwrap()["packet_loss_ratio"].as_f64().unwrap();
+    assert!((0.13..0.14).contains(&loss), "{loss}");
+    assert_eq!([-25, -15].map(|at| &point(at).unwrap()["failure_ratio"]), [0.0, 1.0]);
+}
+
+#[tokio::test]
+async fn the_chart_of_a_pair_puts_lost_answers_on_the_way_back() {
+    let api = api_with(&[]);
+    api.measure("owl", "duck", -40..0, -30..-29, Sample { losses: 8, lost: [0, 8], ..WORKS });
+    api.measure("duck", "owl", -40..0, 0..0, WORKS);
+    let chart = api.get(&format!("/api/v2/chart?source=owl&target=duck&{PERIOD}")).await;
+    let losses = [0, 1].map(|way| chart["lines"][way]["points"][0]["packet_loss_ratio"].as_f64());
+    assert_eq!(losses, [Some(0.0), canary_history::lost_share(8, 12.0)]);
+    let month = api.get("/api/v2/chart?source=owl&target=duck&from=-31d").await;
+    assert_eq!(month["step_seconds"], 112 * 60);
+}

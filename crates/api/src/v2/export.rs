@@ -1,6 +1,6 @@
-//! One incident: its route, and a single HTML file for people without access to the mesh.
+//! One incident as a single HTML file, for people without access to the mesh.
 
-mod alerts;
+mod routers;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -8,27 +8,23 @@ use std::time::Duration;
 
 use axum::extract::rejection::{PathRejection, QueryRejection};
 use axum::extract::{Path, Query, State};
-use axum::response::{IntoResponse, Response};
+use axum::response::Response;
 use canary_core::check_path::has_path;
-use canary_core::joiners::is_unprintable;
 use canary_core::{Snapshot, Wall};
 use canary_history::{Answer, when};
-use http::{HeaderMap, header};
-use serde::Deserialize;
-#[cfg(test)]
-use utoipa::IntoParams;
 
 use super::Problem;
 use super::history::episodes::Episode;
-use super::history::past::{find, incidents_of, node, time_of};
-use super::history::questions::{DAYS_MIN, Questions, REPORT_DAYS, Reading};
+use super::history::past::{incidents_of, node};
+use super::history::questions::{Questions, REPORT_DAYS, Reading};
 use super::history::service_check::measuring;
 use super::history::service_name::Service;
 use super::history::{Answered, Asked};
-use super::notes::{example, route_of};
-use super::response::answer;
-use super::route::between;
-use crate::json::{Incident, NodeRoute, PairHistory, Point, RouteTrace};
+use super::incident::Filter;
+use super::incident::search::{Found, Which, find};
+use super::notes::{example, recorded_route, route_of};
+use crate::html::{self, table, text};
+use crate::json::{NodeRoute, PairHistory, Point, RouteTrace};
 use crate::state::Api;
 
 /// The chart has at least this time before and after the incident, and at most a week of it.
@@ -40,28 +36,11 @@ const LISTED_MAX: usize = 50;
 const HOSTS_TRIED_MAX: usize = 9;
 /// The latest incident of a check is looked for in this time.
 const LATEST_WITHIN: Duration = Duration::from_secs(31 * 24 * 3600);
-/// The file loads nothing and runs nothing.
-const POLICY: &str = "default-src 'none'; style-src 'unsafe-inline'";
-const STYLE: &str = "body{font:15px/1.5 system-ui,sans-serif;max-width:56rem;margin:2rem auto;padding:0 1rem;color:#1a1d21;background:#fff}\
-    h2{margin-top:2rem;font-size:1.15rem}h3{font-size:1rem;margin-bottom:.3rem}table{border-collapse:collapse}\
-    td,th{padding:.2rem 1.5rem .2rem 0;text-align:left;vertical-align:top;border-bottom:1px solid #ddd}\
-    svg{width:100%;font-size:12px}small{color:#555}";
-
-#[derive(Debug, Default, Deserialize)]
-#[cfg_attr(test, derive(IntoParams))]
-#[cfg_attr(test, into_params(parameter_in = Query))]
-#[serde(deny_unknown_fields)]
-pub(super) struct Filter {
-    /// An incident that comes back has the same id. This selects the latest one that had begun at a
-    /// time. Default: now.
-    #[cfg_attr(test, param(example = "now"))]
-    at: Option<String>,
-}
 
 /// One incident as an HTML file to send to a provider.
 ///
-/// The file has times, addresses, a chart, and the traces from before and during the fault. It has
-/// no scripts, tokens or links.
+/// The file has times, addresses, a chart, the traces from before and during the fault, and the lost
+/// packets of each route. It has no scripts, tokens or links.
 #[cfg_attr(test, utoipa::path(
     get,
     path = "/api/v2/incidents/{id}/export",
@@ -78,21 +57,34 @@ pub(super) async fn export(
     id: Result<Path<String>, PathRejection>,
     filter: Result<Query<Filter>, QueryRejection>,
 ) -> Result<Response, Problem> {
-    let (Path(id), Query(Filter { at })) = (id?, filter?);
-    let now = api.source.snapshot().now.wall;
-    let at = at.map_or(Ok(now), |at| time_of(&at, now))?;
-    questions.ask(REPORT_DAYS, |reading| file(reading, id, at)).await
+    let (Path(id), Query(filter)) = (id?, filter?);
+    let which = filter.which(api.source.snapshot().now.wall)?;
+    questions.ask(REPORT_DAYS, |reading| file(reading, id, which)).await
 }
 
-async fn file(reading: Reading, id: String, at: Wall) -> Result<Response, Problem> {
+async fn file(mut reading: Reading, id: String, which: Which) -> Result<Response, Problem> {
     let snapshot = reading.source.snapshot();
     let now = snapshot.now.wall;
     let called = Service::called(&id, &BTreeSet::new(), &snapshot)?;
     let id = match &called {
-        Some(service) => latest_about(&reading, service, at).await?,
+        Some(service) => latest_about(&reading, service, which.time()).await?,
         None => id,
     };
-    let (mut episode, mut records, namesakes) = alerts::find_incident(&reading, &id, at).await?;
+    let Found { mut episode, mut records, namesakes, .. } = find(&reading, &id, which).await?;
+    if let Some(network) = &episode.incident.network {
+        reading = reading.in_network(network).ok_or_else(|| {
+            Problem::not_found(format!(
+                "this incident is on the network {network}; ask a host in it"
+            ))
+        })?;
+        Found { episode, records, .. } =
+            find(&reading, &episode.incident.id, Which::Near(episode.since)).await?;
+    }
+    if let Some(network) = &reading.source.report().network {
+        episode.incident.network = Some(network.clone());
+        episode.incident.write_headline(false);
+    }
+    let snapshot = reading.source.snapshot();
     // A later silence makes no fault planned. The last line of the evidence is about it.
     if episode.incident.planned.take_if(|_| !episode.began_silenced).is_some() {
         let incident = &mut episode.incident;
@@ -101,12 +93,9 @@ async fn file(reading: Reading, id: String, at: Wall) -> Result<Response, Proble
             incident.summary = summary;
         }
     }
-    if let Some(network) = &episode.incident.network {
-        let detail = format!("this incident is on the network {network}; add --network {network}");
-        return Err(Problem::not_found(detail));
-    }
     let (since, until) = (episode.since, episode.until.unwrap_or(now));
     let traced = route_of(&records, &episode, now)
+        .filter(|route| route.check.is_none())
         .and_then(|route| Some([route.source.parse().ok()?, route.target.parse().ok()?]));
     let mut pairs = Vec::from_iter(traced.or_else(|| example(&episode.incident, &snapshot)));
     let mut checks = episode.victims.checks.iter().filter(|check| has_path(check));
@@ -135,21 +124,16 @@ async fn file(reading: Reading, id: String, at: Wall) -> Result<Response, Proble
             history = Some(view);
         }
     }
-    let route = route_of(&records, &episode, now);
-    let mut html = document(&episode, history.as_ref(), route.as_ref(), &snapshot);
+    let route = recorded_route(&reading, &records, &episode).await;
+    let names = routers::names(&*reading.source, &episode.incident, route.as_ref()).await;
+    let mut html = document(&episode, history.as_ref(), route.as_ref(), &names, &snapshot);
     if namesakes > 1 {
         let since = when::date_time(since);
         html += &format!(
             "<!-- {namesakes} incidents have this id; this one began at {since} UTC -->\n"
         );
     }
-    let name = format!("attachment; filename=\"incident-{}.html\"", when::date(since));
-    let head = [
-        (header::CONTENT_TYPE, "text/html; charset=utf-8"),
-        (header::CONTENT_SECURITY_POLICY, POLICY),
-        (header::CONTENT_DISPOSITION, &*name),
-    ];
-    Ok((head, html).into_response())
+    Ok(html::download(&format!("incident-{}", when::date(since)), html))
 }
 
 /// The id of the latest incident about a check that had begun at a time.
@@ -165,67 +149,15 @@ async fn latest_about(reading: &Reading, service: &Service, at: Wall) -> Result<
     Ok(latest.incident.id)
 }
 
-/// The route of one pair of an incident.
-///
-/// It is traced now if the incident is open. With `at`, it is the one that was recorded.
-#[cfg_attr(test, utoipa::path(
-    get,
-    path = "/api/v2/incidents/{id}/route",
-    params(("id" = String, Path, description = "The id of the incident."), Filter),
-    responses(
-        (status = 200, body = NodeRoute),
-        (status = 404, body = Problem, content_type = "application/problem+json", description = "The bot has no route of this incident."),
-        super::views::Refusals
-    )
-))]
-pub(super) async fn incident_route(
-    State(api): State<Arc<Api>>,
-    State(questions): State<Questions>,
-    headers: HeaderMap,
-    id: Result<Path<String>, PathRejection>,
-    filter: Result<Query<Filter>, QueryRejection>,
-) -> Result<Response, Problem> {
-    let (Path(id), Query(Filter { at })) = (id?, filter?);
-    let (snapshot, report) = (api.source.snapshot(), api.source.report());
-    let open = report.open.iter().find(|open| at.is_none() && open.id.to_string() == id);
-    if let Some([source, target]) = open.and_then(|open| example(&Incident::of(open), &snapshot)) {
-        return Ok(answer(&headers, &between(&*api.source, &source, &target).await));
-    }
-    let now = snapshot.now.wall;
-    let at = at.map_or(Ok(now), |at| time_of(&at, now))?;
-    let work = |reading| async move {
-        let (episode, records, _) = find(&reading, &id, at).await?;
-        let route = route_of(&records, &episode, now)
-            .ok_or_else(|| Problem::not_found("this bot has no route of this incident"))?;
-        Ok(answer(&headers, &route))
-    };
-    questions.ask(DAYS_MIN, work).await
-}
-
-/// Any text as HTML.
-fn text(text: &str) -> String {
-    crate::html::escape(&text.chars().filter(|c| !is_unprintable(*c)).collect::<String>())
-}
-
 fn wall(time: &str) -> Wall {
     when::parse(time, Wall::default()).unwrap_or_default()
-}
-
-fn table<const N: usize>(
-    head: Option<[&str; N]>,
-    rows: impl IntoIterator<Item = [String; N]>,
-) -> String {
-    let head = head.map(|head| format!("<tr><th>{}", head.join("<th>"))).unwrap_or_default();
-    let rows = rows
-        .into_iter()
-        .map(|row| format!("\n<tr><td>{}", row.map(|cell| text(&cell)).join("<td>")));
-    format!("<table>{head}{}</table>\n", rows.collect::<String>())
 }
 
 fn document(
     episode @ Episode { since, until, incident, .. }: &Episode,
     history: Option<&PairHistory>,
     route: Option<&NodeRoute>,
+    router_names: &str,
     snapshot: &Snapshot,
 ) -> String {
     let utc = |at: Wall| format!("{} UTC", when::date_time(at));
@@ -242,14 +174,17 @@ fn document(
     let evidence: String =
         incident.evidence.iter().map(|line| format!("<li>{}", text(line))).collect();
     let mut html = format!(
-        "<!doctype html>\n<html lang=\"en\"><meta charset=\"utf-8\"><meta name=\"viewport\" content=\"width=device-width, initial-scale=1\">\n\
-         <meta http-equiv=\"Content-Security-Policy\" content=\"{POLICY}\">\n<title>{0}</title><style>{STYLE}</style>\n\
-         <h1>{0}</h1>\n<p>{1}</p>\n{2}<h2>Evidence at the worst time</h2><ul>{evidence}</ul>\n",
-        text(&incident.headline),
+        "<p>{}</p>\n{}<h2>Evidence at the worst time</h2><ul>{evidence}</ul>\n",
         text(&episode.sentence()),
         table(None, facts.map(|(name, value)| [name.to_owned(), value])),
     );
-    let sides = [("one end", &incident.pairs.sources), ("other end", &incident.pairs.targets)];
+    html.extend(incident.lossy_part.as_ref().map(routers::losses));
+    let clients = incident.services.as_ref().map(|of| of.nodes.clone()).unwrap_or_default();
+    let sides = [
+        ("one end", &incident.pairs.sources),
+        ("other end", &incident.pairs.targets),
+        ("client", &clients),
+    ];
     let hosts = sides.into_iter().flat_map(|(side, names)| {
         let host = move |name: &String| {
             let known = name.parse().ok().and_then(|name| node(snapshot, &name));
@@ -261,7 +196,7 @@ fn document(
         let more = more.map(|more| [side.to_owned(), format!("and {more} more"), String::new()]);
         names.iter().take(LISTED_MAX).map(host).chain(more)
     });
-    if !incident.pairs.sources.is_empty() {
+    if sides.iter().any(|(_, names)| !names.is_empty()) {
         html +=
             &format!("<h2>Hosts</h2>{}", table(Some(["Side", "Host", "Present address"]), hosts));
     }
@@ -332,6 +267,7 @@ fn document(
             table(Some(["Hop", "Address", "Time"]), hops.chain([end]))
         );
     }
+    html += router_names;
     let by = text(&format!("{} at {}", snapshot.me.name, utc(snapshot.now.wall)));
     let probes = match history.and_then(|history| history.check.as_ref()) {
         Some(check) => {
@@ -339,7 +275,8 @@ fn document(
         }
         None => "Each probe is a new TCP connection with one request".to_owned(),
     };
-    html + &format!("<p><small>{probes}. Written by canary-bot on {by}.</small></p>\n</html>\n")
+    html += &format!("<p><small>{probes}. Written by canary-bot on {by}.</small></p>\n");
+    html::document(&incident.headline, &html)
 }
 
 /// All traces of a route, each with the node that made it.

@@ -11,7 +11,7 @@ use crate::json::{Culprit, Group, Incident, OrNewer};
 
 impl Incident {
     /// `None` if it has none, or one of a newer release.
-    pub(super) fn known_subkind(&self) -> Option<Subkind> {
+    pub(crate) fn known_subkind(&self) -> Option<Subkind> {
         let exact = self.subkind.as_ref().unwrap_or(&self.kind);
         SUBKINDS.iter().copied().find(|subkind| subkind.as_str() == exact)
     }

@@ -1,5 +1,6 @@
 //! The past of one pair, and whether the network was the cause of a problem.
 
+pub(crate) mod chart;
 mod concern;
 pub(crate) mod episodes;
 pub(crate) mod layout;

@@ -6,12 +6,13 @@ use std::time::Duration;
 
 use canary_core::{NodeName, Snapshot, Time, Wall};
 use canary_history::{Record, StoredEvent};
-use canary_insight::{Assessment, Id, IncidentState as Open};
+use canary_insight::{Assessment, Id, Impairment, IncidentState as Open};
 use canary_net::Boxed;
 
 use super::history::episodes::{Episode, Note, events};
-use super::history::past::node;
-use super::route::between;
+use super::history::past::{events_of, node};
+use super::history::questions::Reading;
+use super::route::{between, to_service};
 use crate::Source;
 use crate::json::{Culprit, ExplainedPairs, Incident, NodeRoute, OrNewer};
 
@@ -28,6 +29,8 @@ const CHANGE_SHARE: usize = 16;
 const ROUTE_AFTER: Duration = Duration::from_secs(8);
 /// Besides the two ends of a route, so many bots record it.
 const ROUTE_COPIES: usize = 2;
+/// The first host of a service records its route. Others may have come before it since.
+const HOSTS_ASKED: usize = 3;
 
 /// The open incidents, as they were recorded last.
 #[derive(Debug, Default)]
@@ -71,6 +74,31 @@ pub(super) fn route_of(records: &[Record], episode: &Episode, now: Wall) -> Opti
     routes.max_by_key(|of| [&of.there.now, &of.there.before, &of.back.now].map(Option::is_some))
 }
 
+/// The same, if needed from the bots at its ends. Only a few bots record it.
+pub(super) async fn recorded_route(
+    reading: &Reading,
+    records: &[Record],
+    episode: &Episode,
+) -> Option<NodeRoute> {
+    let snapshot = reading.source.snapshot();
+    let now = snapshot.now.wall;
+    let mut route = route_of(records, episode, now);
+    let ends = example(&episode.incident, &snapshot).into_iter().flatten();
+    let hosts = episode.victims.hosts.iter().flatten().filter(|_| is_of_path(episode.impairment()));
+    for bot in ends.chain(hosts.take(HOSTS_ASKED).cloned()) {
+        if route.is_none() && snapshot.member(&bot).is_some_and(|of| of.status.is_present()) {
+            let theirs = events_of(reading, &bot, (episode.since, episode.since), 0).await;
+            route = route_of(&theirs, episode, now);
+        }
+    }
+    route
+}
+
+/// Whether the fault of a service lies on the way to it. No other one gets the packets of a trace.
+fn is_of_path(impairment: Option<Impairment>) -> bool {
+    matches!(impairment, Some(Impairment::Loss | Impairment::SlowPath))
+}
+
 impl Notes {
     /// Returns the tasks that trace and record routes.
     pub(crate) fn observe(
@@ -96,11 +124,11 @@ impl Notes {
             }
             if age >= ROUTE_AFTER
                 && !std::mem::replace(&mut noted.has_route, true)
-                && let Some([from, to]) = traced(open, snapshot)
+                && let Some(trace) = trace(source, open, snapshot)
             {
                 let (source, id) = (Arc::clone(source), open.id);
                 traces.push(Box::pin(async move {
-                    let route = between(&*source, &from, &to).await;
+                    let route = trace.await;
                     let report = source.report();
                     if let Some(state) =
                         report.open.iter().chain(&report.closed).find(|of| of.id == id)
@@ -126,11 +154,18 @@ fn differ(before: &Open, now: &Open) -> bool {
             != (now.confidence, now.subkind, &now.culprit)
 }
 
-/// The pair whose route this bot records, if it is one of the few that do.
-fn traced(open: &Open, snapshot: &Snapshot) -> Option<[NodeName; 2]> {
-    let (pair, me) = (example(&Incident::of(open), snapshot)?, &snapshot.me.name);
-    let before_me = snapshot.present().filter(|member| member.record.name < *me).count();
-    (pair.contains(me) || before_me < ROUTE_COPIES).then_some(pair)
+/// Traces the route of an incident, if this bot is one of the few that record it.
+fn trace(source: &Arc<dyn Source>, open: &Open, snapshot: &Snapshot) -> Option<Boxed<NodeRoute>> {
+    let source = Arc::clone(source);
+    let me = snapshot.me.name.clone();
+    if is_of_path(open.text.parts.impairment) && open.check_hosts.first() == Some(&me) {
+        let check = open.checks.first()?.clone();
+        return Some(Box::pin(async move { to_service(&*source, &me, &check).await }));
+    }
+    let before_me = snapshot.present().filter(|member| member.record.name < me).count();
+    let pair = example(&Incident::of(open), snapshot);
+    let [from, to] = pair.filter(|pair| pair.contains(&me) || before_me < ROUTE_COPIES)?;
+    Some(Box::pin(async move { between(&*source, &from, &to).await }))
 }
 
 fn remember(source: &dyn Source, state: &Open, route: Option<NodeRoute>) {

@@ -9,8 +9,8 @@ use utoipa::openapi::{Content, RefOr};
 use super::history::report;
 use super::response::PACKED;
 use super::{
-    alerts, events, export, history, incidents, matrix, mesh, nodes, pairs, pulse, reach, removal,
-    route, service_check, setup, silences, stream,
+    alerts, events, export, history, incident, incidents, matrix, mesh, nodes, pairs, pulse, reach,
+    removal, route, service_check, setup, silences, stream,
 };
 
 #[derive(OpenApi)]
@@ -25,7 +25,8 @@ use super::{
         incidents::verdict,
         incidents::incidents,
         export::export,
-        export::incident_route,
+        incident::incident,
+        incident::incident_route,
         mesh::mesh,
         nodes::nodes,
         nodes::node,
@@ -39,6 +40,7 @@ use super::{
         pulse::pulse,
         pulse::test_idle,
         history::history,
+        history::chart::chart,
         report::report,
         events::events,
         events::mark,

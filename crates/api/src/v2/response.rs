@@ -140,7 +140,7 @@ pub(crate) async fn negotiate(request: Request, next: Next) -> Response {
     let types: &[&str] = match request.uri().path() {
         "/api/v2/matrix" => &["application/json", PACKED],
         "/api/v2/stream" => &[EVENT_STREAM],
-        "/api/v2/report" => &["application/json", CSV, EVENT_STREAM],
+        "/api/v2/report" => &["application/json", CSV, EVENT_STREAM, "text/html"],
         path if path.starts_with("/api/v2/incidents/") && path.ends_with("/export") => {
             &["text/html"]
         }

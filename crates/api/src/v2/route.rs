@@ -113,7 +113,12 @@ pub(super) async fn route(
     Ok(answer(&headers, &between(&*api.source, &source, &target).await))
 }
 
-async fn to_service(bot: &dyn Source, source: &NodeName, check: &ServiceCheck) -> NodeRoute {
+/// Traces the way from a node to a service.
+pub(super) async fn to_service(
+    bot: &dyn Source,
+    source: &NodeName,
+    check: &ServiceCheck,
+) -> NodeRoute {
     let name = check_path::target_name(check);
     let mut route = bot.route(source.clone(), name.clone()).await;
     let target = check.title().parse().unwrap_or(name);

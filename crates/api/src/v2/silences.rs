@@ -1,6 +1,7 @@
 //! Sets, lists and ends silences.
 
 pub(crate) mod events;
+pub(super) mod victims;
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -24,6 +25,7 @@ use super::removal::{Author, operator};
 use super::response::answer;
 use crate::json::{NewSilence, Silence, Silences};
 use crate::state::Api;
+use crate::token::is_operator;
 
 /// Long enough to publish a row, and shorter than the timeout of a command.
 const PASSING_ON_MAX: Duration = Duration::from_secs(4);
@@ -34,7 +36,7 @@ pub(super) async fn silences(State(api): State<Arc<Api>>, headers: HeaderMap) ->
     let (snapshot, now) = (api.source.snapshot(), api.source.report().now);
     let silences = lasting(&api).map(|silence| Silence::of(&silence, now)).collect();
     let ignored_by = silences::ignored_by(&snapshot).map(ToString::to_string).collect();
-    answer(&headers, &Silences { silences, ignored_by })
+    answer(&headers, &Silences { silences, ignored_by, may_change: is_operator(&api, &headers) })
 }
 
 fn lasting(api: &Api) -> impl Iterator<Item = silences::Silence> {
@@ -79,10 +81,11 @@ pub(super) async fn set(
         nodes(&snapshot).any(|node| covers_node(entry, node))
             || checks.keys().any(|check| check.is_called(entry))
     };
+    let covers = with_victims(covers, exists, &api).map_err(invalid)?;
     // A silence with a typing error would let the alerts through.
     if let Some(entry) = covers.iter().find(|entry| !exists(entry)) {
         return Err(invalid(format!(
-            "{entry:?} is no node, label or check of this mesh; canary-bot nodes and canary-bot checks list them. Put a reason of several words in quotes"
+            "{entry:?} is no node, label or check of this mesh, and no open incident; canary-bot nodes and canary-bot checks list them. Put a reason of several words in quotes"
         )));
     }
     let reason =
@@ -118,6 +121,28 @@ pub(super) async fn set(
     let shape = Silence::of(&silence, now);
     add(&api, silence).await;
     Ok((StatusCode::CREATED, Json(shape)))
+}
+
+/// Replaces the ids of incidents among the entries of a silence by their victims.
+fn with_victims(
+    entries: Vec<String>,
+    exists: impl Fn(&str) -> bool,
+    api: &Api,
+) -> Result<Vec<String>, String> {
+    let mut covers = Vec::new();
+    for entry in entries {
+        let is_id = u64::from_str_radix(&entry, 16).is_ok() && !exists(&entry);
+        match is_id.then(|| victims::covers_of_id(&entry, &*api.source)).flatten() {
+            Some(victims) if victims.is_empty() => {
+                return Err(format!(
+                    "the incident {entry} has no victims of its own; name nodes or labels, or use --all"
+                ));
+            }
+            Some(victims) => covers.extend(victims),
+            None => covers.push(entry),
+        }
+    }
+    Ok(covers)
 }
 
 /// Adds a silence or its end, and waits until another bot has it. The next command of the operator

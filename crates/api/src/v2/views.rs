@@ -25,7 +25,8 @@ pub(crate) use crate::json::time;
 use crate::json::{
     AffectedServices, CheckCounts, Coverage, Culprit, Declaration, Declared, Event, ExplainedPairs,
     Gap, Gone, Group, Incident, IncidentCounts, IncidentParts, LossyPart, Measured, Network,
-    NodeCounts, OrNewer, PairCounts, RuleState, RulesState, SetupProblem, Verdict, WaitingFinding,
+    NodeCounts, OrNewer, PairCounts, RouteLoss, RuleState, RulesState, SetupProblem, Verdict,
+    WaitingFinding,
 };
 use crate::pair_matrix::{Cell, MeasuredTime};
 
@@ -349,6 +350,7 @@ impl Incident {
             lossy_part: incident.lossy_part.as_ref().map(|part| LossyPart {
                 kind: part.kind().to_owned(),
                 addresses: part.addresses().iter().map(ToString::to_string).collect(),
+                routes: incident.routes.iter().map(RouteLoss::of).collect(),
             }),
         };
         shape.write_headline(false);
@@ -356,12 +358,25 @@ impl Incident {
     }
 
     /// `None` for the kinds that are subkinds in the library, and for those of newer releases.
-    pub(super) fn known_kind(&self) -> Option<Kind> {
+    pub(crate) fn known_kind(&self) -> Option<Kind> {
         Kind::all().find(|kind| kind.as_str() == self.kind)
     }
 
     pub(super) fn is_critical(&self) -> bool {
         self.severity == Severity::Critical.as_str()
+    }
+}
+
+impl RouteLoss {
+    fn of(route: &canary_insight::links::RouteLoss) -> Self {
+        Self {
+            source: route.ends[0].to_string(),
+            target: route.ends[1].to_string(),
+            hops: route.hops.iter().map(|hop| hop.map(|address| address.to_string())).collect(),
+            passes: route.passes,
+            sent: route.sent,
+            lost: route.lost,
+        }
     }
 }
 

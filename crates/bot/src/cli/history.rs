@@ -13,7 +13,7 @@ use crate::client::Server;
 use crate::client::local_bot::Access;
 use crate::command::error::RunError;
 use crate::command::history::PairPast;
-use crate::command::report::Report;
+use crate::command::report::{Report, printable_report};
 use crate::text::printable;
 use crate::url::{encoded, query};
 
@@ -63,11 +63,16 @@ fn report() -> Command {
         .arg(month.conflicts_with_all(["from", "to"]))
         .args(period())
         .args([switch("json", "Write JSON").conflicts_with("csv"), switch("csv", "Write CSV")])
+        .arg(
+            switch("html", "Write one printable page about all networks and services")
+                .conflicts_with_all(["json", "csv", "source", "target"]),
+        )
         .args(network_args())
         .after_help(
             "Without a period, the report is about the last 24 hours.\n\n\
              Examples:\n  canary-bot report zone=a zone=b --month 2026-11\n  \
              canary-bot report payments-7 db-1 --from yesterday --to yesterday\n  \
+             canary-bot report --month 2026-11 --html > november.html\n  \
              canary-bot report --from -7d --csv > week.csv\n\n\
              Exit codes: 0 success, 1 the request to the bot failed, 2 usage error, \
              5 there is no record of the period.",
@@ -141,6 +146,11 @@ fn run_report(matches: &ArgMatches) -> Result<ExitCode, RunError> {
     let server = server(matches, Access::Read)?;
     let sides = ["source", "target"].map(|key| node_name(matches, key));
     let period = ["month", "from", "to"].map(|key| (key, chosen(matches, key)));
+    if matches.get_flag("html") {
+        let html = request(printable_report(&server, period))?;
+        print(|out| html.lines().try_for_each(|line| writeln!(out, "{}", printable(line))))?;
+        return Ok(ExitCode::SUCCESS);
+    }
     let report = request(Report::of(&server, sides, period))?;
     print(|out| match (matches.get_flag("json"), matches.get_flag("csv")) {
         (true, _) => report.write_json(out),

@@ -4,6 +4,7 @@ use std::io::Write as _;
 use std::process::ExitCode;
 
 use canary_api::json::Pulse;
+use canary_api::words::Fact;
 use clap::{ArgMatches, Command};
 use http::{Method, StatusCode};
 
@@ -13,7 +14,7 @@ use crate::client::Reply;
 use crate::client::local_bot::Access;
 use crate::command::error::RunError;
 use crate::render::short_names::folded;
-use crate::text::{break_lines, escaped, printable, time};
+use crate::text::{escaped, printable, time};
 
 pub(super) fn command() -> Command {
     Command::new("pulse")
@@ -51,7 +52,7 @@ pub(super) fn run(matches: &ArgMatches) -> Result<ExitCode, RunError> {
             .iter()
             .map(|fact| format!("seen        {}  {}", time(&fact.since), fact.summary)),
     );
-    lines.extend(break_lines(&shape.breaks));
+    lines.extend(Fact::of_breaks(&shape.breaks).iter().map(Fact::to_string));
     lines.extend(
         shape.breaks.is_empty().then(|| "breaks      none since this bot started".to_owned()),
     );

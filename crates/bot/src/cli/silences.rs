@@ -22,7 +22,8 @@ use crate::url::encoded;
 const PATH: &str = "/api/v2/silences";
 
 pub(super) fn command() -> Command {
-    let words = "Nodes, labels such as zone=b, or checks; then the reason";
+    let words =
+        "Nodes, labels such as zone=b, checks, or the id of an open incident; then the reason";
     let from = "When it begins, such as 22:00, \"tomorrow 06:00 Europe/Berlin\" or +2h. \
         Times are UTC, unless a time zone follows [default: now]";
     let by = || option("by", "WHO", "The author. Every bot shows it [default: USER at HOST]");
@@ -55,6 +56,7 @@ pub(super) fn command() -> Command {
              silence, its alert is sent. The token must be in the --operator-token-file of the bot.\n\n\
              Examples:\n  canary-bot silence zone=b --for 2h \"new uplink\"\n  \
              canary-bot silence --all --from 22:00 --for 30m \"core router\"\n  \
+             canary-bot silence 42ceebe991fc33d1 --for 8h \"repair in the morning\"\n  \
              canary-bot silence end 5f3a09c1\n\n\
              Exit codes: 0 success, 1 the request to the bot failed, 2 usage error.",
         )

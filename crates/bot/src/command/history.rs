@@ -6,13 +6,14 @@ use std::io::{self, Write};
 use std::time::Duration;
 
 use canary_api::json::{NoticeableFault, PairHistory, PairOnNetwork, PastMeasured};
+use canary_api::words::Fact;
 use canary_core::Wall;
 use canary_history::{Answer, when};
 
 use crate::client::{AskError, Reply, Server};
 use crate::command::list::{meant, node_names};
 use crate::render::short_names::folded;
-use crate::text::{break_lines, duration, escaped, incident_line, printable, time};
+use crate::text::{duration, escaped, printable, time};
 use crate::url::query;
 
 /// The most changes, and the most incidents, that are listed. `--json` has all.
@@ -140,15 +141,18 @@ impl PairPast {
         for incident in past.incidents.iter().take(CHANGES_MAX) {
             let what =
                 if incident.headline.is_empty() { &incident.summary } else { &incident.headline };
-            lines.push(incident_line(
-                [&incident.since, &incident.id, what],
-                incident.closed_at.as_deref(),
-            ));
+            lines.push(
+                Fact::of_incident(
+                    [&incident.since, &incident.id, what],
+                    incident.closed_at.as_deref(),
+                )
+                .to_string(),
+            );
         }
         if let Some(more @ 1..) = past.incidents.len().checked_sub(CHANGES_MAX) {
             lines.push(format!("incident    {more} more; --json has all"));
         }
-        lines.extend(break_lines(&past.breaks));
+        lines.extend(Fact::of_breaks(&past.breaks).iter().map(Fact::to_string));
         for mark in &past.marks {
             let text = mark.text.as_deref().unwrap_or_default();
             lines.push(format!("mark        {}  {text}", time(&mark.at)));

@@ -5,7 +5,8 @@ use std::io::{self, Write};
 use std::time::Duration;
 
 use canary_api::json::{
-    Break, Gone, Incident, Incidents, NodeCounts, PairCounts, Pulse, RuleState, Verdict,
+    Break, Gone, Incident, Incidents, NodeCounts, PairCounts, Pulse, RuleState, Silence, Silences,
+    Verdict,
 };
 use ratatui::crossterm::style::{Color, Stylize as _};
 use serde_json::Value;
@@ -41,6 +42,8 @@ pub(crate) struct Status {
     incidents: Reply<Incidents>,
     /// The breaks of the pulse, oldest first.
     breaks: Vec<Break>,
+    /// The active ones.
+    silences: Vec<Silence>,
     /// Whether this is the state at an earlier time.
     is_past: bool,
     /// Follows each count, and names its network. Empty if the bot has only one.
@@ -57,9 +60,13 @@ impl Status {
         let pulse: Option<Pulse> =
             if at.is_none() { server.get("/api/v2/pulse").await.ok() } else { None };
         let breaks = pulse.map(|pulse| pulse.breaks).unwrap_or_default();
+        let all: Option<Silences> =
+            if at.is_none() { server.get("/api/v2/silences").await.ok() } else { None };
+        let mut silences = all.map(|all| all.silences).unwrap_or_default();
+        silences.retain(|silence| silence.state == "active");
         let network = server.network_name().await;
         let of_network = network.map(|network| format!(" ({network})")).unwrap_or_default();
-        Ok(Self { verdict, incidents, breaks, is_past: at.is_some(), of_network })
+        Ok(Self { verdict, incidents, breaks, silences, is_past: at.is_some(), of_network })
     }
 
     pub(crate) fn verdict(&self) -> &Verdict {
@@ -92,6 +99,9 @@ impl Status {
         self.verdict.json["open_incidents"] = self.incidents.json["incidents"].take();
         if !self.incidents.shape.waiting.is_empty() {
             self.verdict.json["waiting"] = self.incidents.json["waiting"].take();
+        }
+        if !self.silences.is_empty() {
+            self.verdict.json["silences"] = serde_json::json!(self.silences);
         }
         self.verdict.json
     }
@@ -250,6 +260,14 @@ impl Status {
         }
         for problem in verdict.setup_problems.iter().flatten() {
             writeln!(out, "set-up     {}", printable(&problem.summary))?;
+        }
+        for silence @ Silence { id, until, by, reason, .. } in &self.silences {
+            let text = format!(
+                "{} until {} UTC, by {by}: {reason} ({id})",
+                silence.subject(),
+                time(until)
+            );
+            writeln!(out, "silenced   {}", printable(&text))?;
         }
         self.write_untested(out)?;
         self.write_breaks(out)?;

@@ -274,6 +274,21 @@ impl Source for ReaderSource {
         self.explained.driver.read(Monitor::alert_counts)
     }
 
+    fn name_of(&self, address: std::net::IpAddr) -> Boxed<Option<String>> {
+        // A look-up cannot be cancelled. Without a name server, only so many threads may wait for one.
+        static LOOK_UPS: tokio::sync::Semaphore = tokio::sync::Semaphore::const_new(8);
+        Box::pin(async move {
+            let permit = LOOK_UPS.acquire().await.ok()?;
+            let (sender, name) = tokio::sync::oneshot::channel();
+            let look_up = move || {
+                let _ = sender.send(dns_lookup::lookup_addr(&address).ok());
+                drop(permit);
+            };
+            std::thread::Builder::new().name("names".to_owned()).spawn(look_up).ok()?;
+            name.await.ok()?.filter(|name| *name != address.to_string())
+        })
+    }
+
     fn alert_overview(&self) -> AlertOverview {
         self.explained.driver.call(|monitor, main| monitor.alert_overview(main))
     }

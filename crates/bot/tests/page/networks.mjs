@@ -48,8 +48,12 @@ await step("an open page changes to the network with the fault", async () => {
 
 await step("the link of an alert shows its pairs, and the user can leave it", async () => {
   const page = await opened(home, link);
+  await until(page, "incident-head", HEADLINE);
+  await until(page, "incident-charts", "failed measurements");
+  await page.locator("#grid").waitFor();
+  await until(page, "legend", "failed");
+  await page.click("#back a");
   await shows(page, "network storage", "failed");
-  assert.equal(await page.getAttribute("#lit", "aria-pressed"), "true");
   await page.click("#networks a");
   await shows(page, "main network", "4 of 4 nodes");
   assert.ok((await text(page, "verdict-text")).includes(HEADLINE));
@@ -73,6 +77,9 @@ await step("a selected node belongs to the network in which it was selected", as
 
 await step("on a host without that network, the link shows the main one", async () => {
   const page = await opened(bots.at(-1), link);
+  await until(page, "incident-head", HEADLINE);
+  await until(page, "incident-victims", "Only its hosts have charts");
+  await page.click("#back a");
   await shows(page, "main network", "4 of 4 nodes");
   await until(page, "verdict-text", "network storage");
   assert.ok(await page.isHidden("#broken"));

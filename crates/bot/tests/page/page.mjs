@@ -37,7 +37,7 @@ await step("the right token shows the matrix, and stays in no address", async ()
   await page.fill("#token", token);
   await page.press("#token", "Enter");
   await page.locator("#view").waitFor();
-  await until(page, "matrix-title", `Change, ${bots.length} nodes`);
+  await until(page, "matrix-title", `with usual, ${bots.length} nodes`);
   assert.equal(page.url(), `${home.url}/`);
   assert.deepEqual(
     asked.filter((url) => url.includes(token)),
@@ -76,7 +76,7 @@ await step("keys of labels and parameters that objects have anyway are only text
     "view=constructor",
   ]) {
     await page.goto(`${home.url}/?${query}`);
-    await until(page, "matrix-title", `Change, ${bots.length} nodes`);
+    await until(page, "matrix-title", `with usual, ${bots.length} nodes`);
     assert.equal(await page.locator("#broken").isVisible(), false, query);
   }
 });

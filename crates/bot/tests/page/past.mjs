@@ -56,11 +56,15 @@ await step("a report has the incident, which can be saved as a file", async () =
   await page.click("#report-form button");
   await until(page, "report", "zone=west → zone=east");
   await until(page, "report", failed);
-  assert.match(await text(page, "report"), /^\d+ incidents?.*Worst pair.* ↔ .*Available/);
+  assert.match(await text(page, "report"), /^Incidents\d+.*Worst pair.* ↔ .* was available/);
   await accessible(page, "a report");
   await page.screenshot({ path: `${pictures}/report.png`, fullPage: true });
+  const printing = page.waitForEvent("download");
+  await page.click("#report-print");
+  assert.match((await printing).suggestedFilename(), /^report-.*\.html$/);
+  await page.locator("#report a", { hasText: failed }).first().click();
   const saving = page.waitForEvent("download");
-  await page.locator("#report li", { hasText: failed }).first().getByRole("button").click();
+  await page.click("#incident-head >> text=Save as a file");
   await (await saving).saveAs(`${pictures}/incident.html`);
   await page.goto(`file://${pictures}/incident.html`);
   assert.equal(await page.title(), failed);

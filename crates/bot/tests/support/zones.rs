@@ -19,7 +19,7 @@ const ONWARD: u8 = 9;
 const ROUTER: u8 = 3;
 
 /// The namespaces, which are removed on drop.
-pub struct Zones([Lab; 2]);
+pub struct Zones(pub [Lab; 2]);
 
 /// An address on a link between routers. The end towards zone a has the number 1.
 pub fn on_link(link: u8, end: u8) -> Ipv4Addr {

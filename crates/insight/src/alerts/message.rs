@@ -54,6 +54,8 @@ pub struct DueAlert {
     pub is_of_cut: bool,
     /// Whether it repeats an end that the receiver has accepted.
     pub is_repeated_end: bool,
+    /// Whether it ends its alert because a host that is still down was removed.
+    pub is_removal: bool,
     /// The hosts and checks that it adds to its alert.
     pub cover: Cover,
     /// A number for each time that its alert became critical, which no other alert with this id has.
@@ -115,6 +117,7 @@ impl DueAlert {
         // Any other message is about the present form of the fault.
         if kind == MessageKind::Ended {
             incident.since = alert.since;
+            wording::note_others_in_past(incident, &message.members);
             message.raises.clone_from(&alert.raises);
         }
         message.severity = alert.severity.unwrap_or(message.severity);
@@ -143,11 +146,18 @@ impl DueAlert {
             is_takeover: false,
             is_of_cut: false,
             is_repeated_end: false,
+            is_removal: false,
             cover: Cover::default(),
             raises: BTreeSet::new(),
             routed: Vec::new(),
             incident: Arc::new(incident),
         }
+    }
+
+    /// The words that follow its headline, without repeating it.
+    pub fn details(&self, now: Wall) -> String {
+        // The headline of a cut is not that of its incident.
+        wording::details(&self.incident, self.past_headline.is_none(), now)
     }
 
     /// Whether it opens its alert, or makes it critical.

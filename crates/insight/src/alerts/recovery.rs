@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use canary_core::Wall;
+use canary_core::{NodeName, Wall};
 
 use super::alert::Alert;
 use super::down::Failure;
@@ -81,6 +81,20 @@ fn left_behind(alert: &Alert, round: &Round<'_>) -> Vec<VictimId> {
     // The others would not get an alert of their own.
     missing.retain(|(_, of)| of.excuse.is_none() && round.wall(of.began) <= alert.sent_at);
     missing.into_iter().map(|(host, _)| host).collect()
+}
+
+/// The hosts of an alert that have not come back, and that the mesh no longer expects.
+pub(super) fn removed_hosts<'a>(alert: &Alert, round: &Round<'a>) -> BTreeSet<&'a NodeName> {
+    let failures = alert.cover.covered().filter_map(|victim| round.down.failures.get(&victim));
+    let mut removed = BTreeSet::new();
+    for failure in failures.filter(|failure| !failure.is_repaired) {
+        let Victim::Host { name, .. } = &failure.victim else { continue };
+        let node = round.snapshot.member(name);
+        if node.is_none_or(|node| !node.expected && !node.status.is_present()) {
+            removed.insert(name);
+        }
+    }
+    removed
 }
 
 /// Whether a victim of an alert fails, or may soon do so again.

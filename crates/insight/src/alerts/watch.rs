@@ -22,7 +22,7 @@ use crate::model::MODEL;
 use crate::model::limits::{ALERT_TURNS_MAX, CLOSE_AFTER, RESUMED_WITHIN};
 use crate::types::clock_step::ClockStep;
 use crate::types::incident::{Confidence, Course, IncidentState, Kind, Severity};
-use crate::wording::alerts::add_unknown_end;
+use crate::wording::alerts::{add_removed, add_unknown_end};
 
 /// An alert ends if no bot has known its fault for this time. By then a restarted bot has found it.
 const UNKNOWN_MAX: Duration = RESUMED_WITHIN.saturating_add(CLOSE_AFTER);
@@ -277,6 +277,11 @@ impl Watch {
         if entry.sign.max(entry.sign_of_others) == Sign::Unknown || is_from_file {
             until = until.max(round.wall(self.known_at));
             add_unknown_end(Arc::make_mut(&mut end.incident));
+        }
+        let removed = recovery::removed_hosts(&entry.alert, round);
+        if !removed.is_empty() {
+            end.is_removal = true;
+            add_removed(Arc::make_mut(&mut end.incident), &removed);
         }
         end.close(until, &rest(&entry.alert, round));
         end

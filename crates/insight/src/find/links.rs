@@ -31,7 +31,7 @@ pub use self::judge::locate;
 use self::turns::Turns;
 use crate::track::Tracker;
 use crate::types::facts::links::LossSearch;
-pub use crate::types::facts::links::{LossyPart, Part, Unplaced};
+pub use crate::types::facts::links::{LossyPart, Part, RouteLoss, Unplaced};
 use crate::types::facts::{Remark, Statement};
 use crate::types::finding::Finding;
 use crate::types::incident::{Id, Kind, Pairs, Subkind};
@@ -109,7 +109,7 @@ impl Links {
         self.order = order(chosen.id, &chosen.pairs, snapshot);
         let result = locate(&published_counts(chosen.id, snapshot));
         let is_news = match (self.results.get(&chosen.id), &result) {
-            (Some(Ok(known)), Ok(found)) => known.part != found.part,
+            (Some(Ok(known)), Ok(found)) => known.part != found.part || still_loses(known, found),
             // The result outlasts the repair, after which no flow loses packets.
             (Some(Ok(_)), Err(_)) => false,
             // The other bots may have begun the next search already.
@@ -120,6 +120,18 @@ impl Links {
             self.results.insert(chosen.id, result);
         }
     }
+}
+
+/// Whether a part has lost the attempts since the `known` counts at half their rate or more. The attempts
+/// after its repair must not water the evidence down.
+fn still_loses(known: &LossyPart, found: &LossyPart) -> bool {
+    let [[sent_before, lost_before], [sent, lost]] = [known, found].map(|part| {
+        let passing = part.routes.iter().filter(|route| route.passes);
+        let sent: u64 = passing.clone().map(|route| u64::from(route.sent)).sum();
+        [sent, passing.map(|route| u64::from(route.lost)).sum()]
+    });
+    sent > sent_before
+        && 2 * lost.saturating_sub(lost_before) * sent_before >= lost_before * (sent - sent_before)
 }
 
 /// Whether a finding is about packets that a link may lose. If only the connections of one direction

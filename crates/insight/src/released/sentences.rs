@@ -40,6 +40,8 @@ pub fn summary_parts(subkind: Option<Subkind>, summary: &str, advice: &str) -> S
     };
     let latency = summary.split(", ").find(|part| part.contains(" ms instead of "));
     SummaryParts {
+        detail: String::new(),
+        notes: Vec::new(),
         network: None,
         loss_search: None,
         loss: loss(summary),

@@ -16,7 +16,7 @@ use crate::types::assessment::WaitingFinding;
 use crate::types::clock_step::ClockStep;
 use crate::types::facts::Hold;
 use crate::types::facts::networks::NetworkIncident;
-use crate::types::finding::{Finding, wall};
+use crate::types::finding::{Finding, later, wall};
 use crate::types::incident::{Change, Course, IncidentState, Kind, Severity, Subkind};
 use crate::wording;
 
@@ -75,6 +75,13 @@ impl Extent {
         let IncidentState { severity, pairs, checks, .. } = incident;
         let has_lossy_part = incident.lossy_part.is_some();
         Self { severity: *severity, has_lossy_part, pairs: pairs.explained, checks: checks.len() }
+    }
+}
+
+impl IncidentState {
+    /// Until when its fault may have lasted. Its record and its alert end with this time.
+    pub(crate) fn lasts_until(&self, now: Wall) -> Wall {
+        later(self.last_sign, REPAIR_KNOWN_WITHIN).min(now)
     }
 }
 
@@ -237,7 +244,8 @@ impl TrackedFinding {
             confidence: finding.confidence,
             pairs: finding.pairs.clone(),
             way: finding.way(),
-            lossy_part: finding.lossy_part(),
+            lossy_part: finding.lossy_part().map(|found| found.part.clone()),
+            routes: finding.lossy_part().map(|found| found.routes.clone()).unwrap_or_default(),
             checks: finding.checks(),
             check_hosts: finding.check_hosts(),
             reopened: self.returns.reopened,

@@ -11,7 +11,7 @@ pub(crate) use self::absorb::{Findings, Knowledge, SourceOutput};
 pub(crate) use self::key::Key;
 use crate::model::Layer;
 use crate::types::cause::Cause;
-use crate::types::facts::links::LossSearch;
+use crate::types::facts::links::{LossSearch, LossyPart};
 use crate::types::facts::networks::{NetworkIncident, Origin};
 use crate::types::facts::pulse::Direction;
 use crate::types::facts::reach::ReachProblem;
@@ -19,7 +19,7 @@ use crate::types::facts::reported::Reported;
 use crate::types::facts::service_check::CheckProblem;
 use crate::types::facts::{Doubt, Hold, Remark, Statement};
 use crate::types::incident::{
-    Confidence, Course, Culprit, IncidentState, Kind, Pairs, Part, Severity, Subkind, Way,
+    Confidence, Course, Culprit, IncidentState, Kind, Pairs, Severity, Subkind, Way,
 };
 
 /// A problem that one observation found.
@@ -203,9 +203,9 @@ impl Finding {
     }
 
     /// The link or router that loses its packets, if that is known.
-    pub(crate) fn lossy_part(&self) -> Option<Part> {
+    pub(crate) fn lossy_part(&self) -> Option<&LossyPart> {
         self.remarks.iter().find_map(|remark| match remark {
-            Remark::LossSearch(LossSearch::Found(found)) => Some(found.part.clone()),
+            Remark::LossSearch(LossSearch::Found(found)) => Some(found),
             _ => None,
         })
     }

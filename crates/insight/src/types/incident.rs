@@ -15,9 +15,7 @@ use canary_core::{NodeName, ServiceCheck, Wall, stable_hash};
 pub use self::culprit::{Culprit, Group, Pairs, Way};
 pub use self::impairment::Impairment;
 pub use self::kind::{Confidence, Kind, SUBKINDS, Severity, Subkind};
-pub use self::part::Part;
-use crate::model::limits::REPAIR_KNOWN_WITHIN;
-use crate::types::finding::later;
+pub use self::part::{Part, RouteLoss};
 
 /// An incident at one time. Code reads its fields, and only people read its `text`.
 ///
@@ -59,6 +57,8 @@ pub struct IncidentState {
     pub way: Option<Way>,
     /// The link or router that loses its packets, if that is known.
     pub lossy_part: Option<Part>,
+    /// The routes whose losses have shown that part.
+    pub routes: Vec<RouteLoss>,
     /// The failing checks that it is about.
     pub checks: Vec<ServiceCheck>,
     /// The hosts for which any of these fails or is impaired, sorted by name.
@@ -94,6 +94,7 @@ impl IncidentState {
             pairs: Pairs::default(),
             way: None,
             lossy_part: None,
+            routes: Vec::new(),
             check_hosts: Vec::new(),
             checks: Vec::new(),
             reopened: 0,
@@ -111,11 +112,6 @@ impl IncidentState {
     /// Whether the incident is open.
     pub fn is_open(&self) -> bool {
         self.closed.is_none()
-    }
-
-    /// Until when its fault may have lasted. Its record and its alert end with this time.
-    pub(crate) fn lasts_until(&self, now: Wall) -> Wall {
-        later(self.last_sign, REPAIR_KNOWN_WITHIN).min(now)
     }
 }
 
@@ -167,6 +163,10 @@ pub struct SummaryParts {
     pub network: Option<String>,
     /// A sentence that names the link or router that loses the packets, or says why none is named.
     pub loss_search: Option<String>,
+    /// The words in brackets, such as `timeout`. Empty if there are none.
+    pub detail: String,
+    /// The sentences that a message has added to the summary.
+    pub notes: Vec<String>,
 }
 
 /// A hash of the culprit and its problem.

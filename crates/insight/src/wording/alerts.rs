@@ -2,14 +2,17 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::time::Duration;
 
-use canary_core::{NodeName, Wall};
+use canary_core::{CheckKind, NodeName, Wall, rounded_time};
 
 use super::headline::{Tense, on_network};
-use super::phrase::{clock, count, inflect, list};
+use super::phrase::{capitalized, clock, count, inflect, list};
 use crate::model::harm::Activity;
 use crate::model::limits::{CHECKS_LISTED, NAMES_LISTED};
-use crate::types::incident::{Confidence, Course, Culprit, IncidentState, IncidentText, Kind};
+use crate::types::incident::{
+    Confidence, Course, Culprit, Impairment, IncidentState, IncidentText, Kind,
+};
 
 /// The incidents of one alert.
 #[derive(Clone, Copy, Debug)]
@@ -60,6 +63,17 @@ impl Fault<'_> {
         }
     }
 
+    /// The sentence about all incidents after the first, if there are any.
+    fn others(self, tense: Tense) -> Option<String> {
+        let others = self.members.get(1..).filter(|others| !others.is_empty())?;
+        let named = others.iter().take(NAMES_LISTED).map(|other| other.headline(tense));
+        let named = Vec::from_iter(named).join("; ");
+        Some(match others.len().saturating_sub(NAMES_LISTED) {
+            0 => format!("At the same time: {named}."),
+            more => format!("At the same time: {named}; and {more} more."),
+        })
+    }
+
     /// The text of the first incident, with the others that belong to it.
     pub(crate) fn text(self) -> IncidentText {
         let first = &self.members[0];
@@ -69,20 +83,96 @@ impl Fault<'_> {
             text.summary =
                 format!("{}. The best guess: {}", harm(first, Tense::Present), text.summary);
         }
-        if others.is_empty() {
-            return text;
-        }
-        let named = others.iter().take(NAMES_LISTED).map(|other| other.headline(Tense::Present));
-        text.summary += &format!(" At the same time: {}", Vec::from_iter(named).join("; "));
-        match others.len().saturating_sub(NAMES_LISTED) {
-            0 => text.summary.push('.'),
-            more => text.summary += &format!("; and {more} more."),
+        if let Some(note) = self.others(Tense::Present) {
+            text.add_note(note);
         }
         for other in others.iter().take(CHECKS_LISTED) {
             text.evidence.push(format!("also incident {}: {}", other.id, other.text.summary));
         }
         text
     }
+}
+
+impl IncidentText {
+    fn add_note(&mut self, note: String) {
+        self.summary += &format!(" {note}");
+        self.parts.notes.push(note);
+    }
+}
+
+/// Puts the note about the further `members` of an alert into the past tense.
+pub(crate) fn note_others_in_past(incident: &mut IncidentState, members: &[Arc<IncidentState>]) {
+    let fault = Fault { members, culprit: &incident.culprit };
+    incident.text.parts.notes = Vec::from_iter(fault.others(Tense::Past));
+}
+
+/// The words below the headline of an incident: its times, further facts, and what to do.
+pub(crate) fn details(incident: &IncidentState, has_own_headline: bool, now: Wall) -> String {
+    let IncidentText { summary, advice, parts, .. } = &incident.text;
+    let since = clock(incident.since, now);
+    let mut sentences = Vec::new();
+    if let Some(closed) = incident.closed.filter(|closed| *closed > incident.since) {
+        // It agrees with the seconds that are shown.
+        let seconds = closed.unix_millis() / 1000 - incident.since.unix_millis() / 1000;
+        let lasted = rounded_time(Duration::from_secs(seconds));
+        sentences.push(format!("It lasted {lasted}, from {since} to {}.", clock(closed, now)));
+        if !incident.checks.is_empty() && !names_its_check(incident) {
+            sentences.push(format!("Checks: {}.", list(&incident.checks)));
+        }
+        sentences.extend(parts.found.iter().map(|found| capitalized(format!("{found}."))));
+    } else if has_own_headline && has_full_headline(incident) {
+        let mut start = format!("It began at {since}");
+        if !incident.check_hosts.is_empty() && parts.loss.is_none() {
+            start += &format!(" for {}", list(&incident.check_hosts));
+        }
+        if !parts.detail.is_empty() {
+            start += &format!(" ({})", parts.detail);
+        }
+        if !advice.is_empty() {
+            start += &format!("; {advice}");
+        }
+        sentences.push(start + ".");
+    } else {
+        return summary.clone();
+    }
+    sentences.extend_from_slice(&parts.notes);
+    sentences.join(" ")
+}
+
+/// Whether the beginning of its summary has no name or figure that its headline lacks.
+fn has_full_headline(incident: &IncidentState) -> bool {
+    let parts = &incident.text.parts;
+    let has_figure = parts.loss.is_some() || parts.latency.is_some();
+    if let Culprit::Groups { from, to, .. } = &incident.culprit
+        && parts.sides.is_none()
+        && [from, to]
+            .iter()
+            .any(|side| side.label.is_none() && !side.is_rest && side.nodes.len() > 2)
+    {
+        // The headline only counts the nodes of such a side.
+        return false;
+    }
+    if incident.checks.is_empty() {
+        return has_figure || incident.course == Course::Outage && incident.subkind.is_none();
+    }
+    let is_plain = !matches!(parts.impairment, Some(Impairment::Errors | Impairment::DeadAddress));
+    is_plain && names_its_check(incident)
+}
+
+/// Whether it is about one check that people have set, and blames its service.
+fn names_its_check(incident: &IncidentState) -> bool {
+    let ([check], Culprit::Target(_)) = (&incident.checks[..], &incident.culprit) else {
+        return false;
+    };
+    matches!(check.kind(), CheckKind::Http | CheckKind::Tcp | CheckKind::Ping | CheckKind::Dns)
+}
+
+/// Says that an alert ends because these hosts no longer belong to the mesh.
+pub(crate) fn add_removed(incident: &mut IncidentState, hosts: &BTreeSet<&NodeName>) {
+    let were = inflect(hosts.len(), "was", "were");
+    incident
+        .text
+        .add_note(format!("{} {were} removed from the mesh, and not repaired.", list(hosts)));
 }
 
 /// Whether another culprit may explain the pairs of an incident. That of an outage is also its harm.
@@ -120,6 +210,7 @@ pub(crate) fn describe_lost_hosts(incident: &mut IncidentState, now: Wall) {
     let since = clock(incident.since, now);
     incident.text.summary =
         format!("{} {have} been unreachable{on} since {since}. {NO_CAUSE}", list(hosts));
+    incident.text.parts.notes.push(NO_CAUSE.to_owned());
 }
 
 /// Describes failing checks that have no incident of their own.
@@ -127,6 +218,7 @@ pub(crate) fn describe_failing_checks(incident: &mut IncidentState, now: Wall) {
     let have = inflect(incident.checks.len(), "has", "have");
     let since = clock(incident.since, now);
     incident.text.summary = format!("{} {have} failed since {since}. {NO_CAUSE}", incident.culprit);
+    incident.text.parts.notes.push(NO_CAUSE.to_owned());
 }
 
 const NO_CAUSE: &str = "No separate cause is known.";
@@ -152,7 +244,7 @@ pub(crate) fn add_new(
     now: Wall,
 ) {
     *headline += &format!(" (new: {})", list(new));
-    incident.text.summary += &format!(" New since {}: {}.", clock(incident.since, now), list(new));
+    incident.text.add_note(format!("New since {}: {}.", clock(incident.since, now), list(new)));
 }
 
 /// Describes a fault that this bot has not seen, and returns its headline.
@@ -164,23 +256,23 @@ pub(crate) fn describe_unseen(recorded: Option<&str>, incident: &mut IncidentSta
 
 /// Says why an alert ends although no bot has seen a repair.
 pub(crate) fn add_unknown_end(incident: &mut IncidentState) {
-    let why = " No bot reports it now: it is over, or its check or rule was removed.";
-    incident.text.summary.push_str(why);
+    let why = "No bot reports it now: it is over, or its check or rule was removed.";
+    incident.text.add_note(why.to_owned());
 }
 
 /// Says that an incident is one of several short outages.
 pub(crate) fn add_series(incident: &mut IncidentState, series: Activity) {
-    incident.text.summary += &format!(
-        " It flaps: {} outages in {} took {} s in total.",
+    incident.text.add_note(format!(
+        "It flaps: {} outages in {} took {} s in total.",
         series.episodes,
         count(series.span.as_secs().div_ceil(60) as usize, "minute"),
         series.active.as_secs()
-    );
+    ));
 }
 
 /// Says why people learn of an incident that is over.
 pub(crate) fn add_late(incident: &mut IncidentState) {
-    incident.text.summary.push_str(" It is over; no bot could report it while it lasted.");
+    incident.text.add_note("It is over; no bot could report it while it lasted.".to_owned());
 }
 
 /// Names the parts of a fault that outlast its alert, so that its end is no false all-clear.

@@ -6,7 +6,7 @@ use crate::types::facts::links::{LossSearch, LossyPart, Part, Unplaced};
 
 pub(super) fn add(search: &LossSearch, draft: &mut Draft) {
     let sentence = match search {
-        LossSearch::Found(LossyPart { part, loss, passing, flows }) => {
+        LossSearch::Found(LossyPart { part, loss, passing, flows, .. }) => {
             let found = format!("{} loses about {} %", name(part), percent(*loss));
             draft.replace_advice(Clause::Found(found.clone()));
             draft.evidence.push(format!(

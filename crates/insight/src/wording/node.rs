@@ -103,6 +103,7 @@ fn unreachable(node: &NodeFacts, advice: &str) -> Draft {
         }
         0 if node.peers.is_some() => format!("for the {} nodes that dial it", node.others),
         0 if failing <= 1 => "from here".to_owned(),
+        0 if failing == node.others && failing == 2 => "for both others".to_owned(),
         0 if failing == node.others => format!("for all {failing} others"),
         0 => format!("for all {failing} others that tried"),
         _ => format!("for {failing} of {} others", failing + working),

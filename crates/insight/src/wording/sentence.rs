@@ -127,6 +127,7 @@ impl Draft {
             sides: self.sides,
             breaks: self.breaks,
             loss_search: self.loss_search,
+            detail: self.detail,
             ..SummaryParts::default()
         };
         for clause in self.advice {

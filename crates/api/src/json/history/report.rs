@@ -65,6 +65,37 @@ pub struct NetworkReport {
     pub worst_pair: Option<ReportPair>,
     /// Says what the figures leave out, if they may seem to contradict each other. Null otherwise.
     pub note: Option<String>,
+    /// The availability without the outages of the `hosts`. Absent if there are none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub path_availability_ratio: Option<f64>,
+    /// The hosts that were down or cut off alone, the longest first. Absent if there are none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub hosts: Vec<ReportHost>,
+    /// The paths between each two zones, and within each. Absent unless there are several.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub zones: Vec<ReportZones>,
+}
+
+/// The outages of one host, by its incidents.
+#[derive(Debug, Deserialize, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct ReportHost {
+    pub node: String,
+    /// Without planned maintenance.
+    pub down_seconds: f64,
+    pub planned_down_seconds: f64,
+}
+
+/// The paths between two zones, without the outages of single hosts.
+#[derive(Debug, Deserialize, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct ReportZones {
+    /// Both are the same for the paths within a zone.
+    pub zones: Vec<String>,
+    pub availability_ratio: Option<f64>,
+    pub median_seconds: Option<f64>,
+    /// The share of lost packets, on average over both directions.
+    pub loss_ratio: Option<f64>,
 }
 
 /// One pair, with both of its directions. If more than 8,192 pairs had as much trouble on some day,

@@ -136,7 +136,7 @@ impl Episode {
     }
 
     /// How its services were bad, if they worked. Released bots store only the loss or the latency.
-    pub(super) fn impairment(&self) -> Option<Impairment> {
+    pub(crate) fn impairment(&self) -> Option<Impairment> {
         let parts = self.incident.summary_parts();
         let of_released =
             parts.loss.map(|_| Impairment::Loss).or(parts.latency.map(|_| Impairment::SlowPath));
@@ -327,7 +327,7 @@ pub(super) fn parse_all<T: FromStr + Ord>(
 
 impl Incident {
     /// Empty unless its culprit is one node or several.
-    pub(super) fn blamed_nodes(&self) -> &[String] {
+    pub(crate) fn blamed_nodes(&self) -> &[String] {
         match &self.culprit {
             OrNewer::Known(Culprit::Node { node }) => std::slice::from_ref(node),
             OrNewer::Known(Culprit::Nodes { group }) => &group.nodes,

@@ -31,8 +31,6 @@ use crate::v2::views::time;
 const PERIOD_MAX: Duration = Duration::from_secs((31 * 24 + 1) * 3600);
 /// Incidents that were opened up to this time before a period may still have been open in it.
 pub(crate) const OPEN_BEFORE: i64 = 7 * 24 * 60;
-/// An incident is found by its id if it began at most so many minutes earlier.
-pub(crate) const FOUND_WITHIN: i64 = 31 * 24 * 60;
 /// An incident is opened some minutes after it began, and most are closed within an hour.
 pub(crate) const FOLLOWED_FOR: i64 = 60;
 /// How many other bots are asked for the incidents of a time at which this bot did not run.
@@ -518,30 +516,6 @@ pub(crate) async fn followed(
     }
 }
 
-/// The latest incident with an id that had begun at a time, its records, and how many had this id.
-pub(crate) async fn find(
-    reading: &Reading,
-    id: &str,
-    at: Wall,
-) -> Result<(Episode, Vec<Record>, usize), Problem> {
-    let mut records =
-        events_of(reading, &reading.source.snapshot().me.name, (at, at), FOUND_WITHIN).await;
-    // Parsing all other incidents would take most of the time.
-    let is_other = |text: &str| text.contains("\"culprit\":") && !text.contains(id);
-    records.retain(|record| !matches!(record, Record::Event(event) if is_other(&event.text)));
-    // People see times without their fractions.
-    let is_it = |of: &Episode| of.incident.id == id && of.since.back(Duration::from_secs(1)) <= at;
-    let found = followed(reading, &mut records, at, View::Worst, is_it).await;
-    let count = found.len();
-    let episode = found.into_iter().max_by_key(|episode| episode.since).ok_or_else(|| {
-        Problem::not_found(format!(
-            "this bot has no incident {id:?} in the 31 days before {} UTC; canary-bot report lists incidents with their ids",
-            when::date_time(at)
-        ))
-    })?;
-    Ok((episode, records, count))
-}
-
 /// The incidents that were open during a part of a period, and the parts of it in which this bot
 /// recorded no measurements. The incidents that the `others` have recorded count, too.
 pub(crate) async fn incidents_of(
@@ -577,16 +551,11 @@ async fn reported_at(reading: &Reading, at: Wall) -> (Vec<Episode>, Vec<Gap>) {
     let second = Wall::from_unix_millis(at.unix_millis() / 1_000 * 1_000);
     let second = (second, Wall::from_unix_millis(second.unix_millis() + 1_000));
     let mut missing = gaps(&records, second, now);
-    let others =
-        snapshot.present().filter(|member| member.takes_part && snapshot.dials(&member.record));
-    let mut others: Vec<_> = others.map(|member| &member.record).collect();
-    // The bots that have run for the longest time most probably have the record.
-    others.sort_by_key(|other| other.incarnation);
-    for other in others.into_iter().take(ASKED_MAX) {
+    for other in witnesses(&snapshot) {
         if missing.is_empty() {
             break;
         }
-        let theirs = events_of(reading, &other.name, (at, at), OPEN_BEFORE).await;
+        let theirs = events_of(reading, other, (at, at), OPEN_BEFORE).await;
         if gaps(&theirs, second, now).is_empty() {
             (records, missing) = (theirs, Vec::new());
         }
@@ -595,6 +564,16 @@ async fn reported_at(reading: &Reading, at: Wall) -> (Vec<Episode>, Vec<Gap>) {
         followed(reading, &mut records, at, View::At(at), |episode| episode.was_open(at)).await,
         missing,
     )
+}
+
+/// The bots that are asked about a time of which this one has no record.
+pub(crate) fn witnesses(snapshot: &Snapshot) -> Vec<&NodeName> {
+    let others =
+        snapshot.present().filter(|member| member.takes_part && snapshot.dials(&member.record));
+    let mut others: Vec<_> = others.map(|member| &member.record).collect();
+    // The bots that have run for the longest time most probably have the record.
+    others.sort_by_key(|other| other.incarnation);
+    others.into_iter().take(ASKED_MAX).map(|other| &other.name).collect()
 }
 
 fn gaps(records: &[Record], (from, to): (Wall, Wall), now: Wall) -> Vec<Gap> {

@@ -11,7 +11,7 @@ use tokio::runtime::Handle;
 use tokio_util::sync::CancellationToken;
 
 use crate::permit::{Permit, Room, hold_until_sent};
-use crate::source::{Recalled, Source};
+use crate::source::{NetworkSource, Recalled, Source};
 use crate::v2::Problem;
 
 /// Each question counts for at least so many days.
@@ -47,6 +47,15 @@ impl Reading {
     pub(crate) fn alone(source: Arc<dyn Source>) -> Self {
         let permit = Room::new().admit(REPORT_DAYS).expect("an empty room has space for a report");
         Self { source, permit: Arc::new(permit) }
+    }
+
+    /// The same question on a further network. `None` if this bot takes no part in it.
+    pub(crate) fn in_network(&self, name: &str) -> Option<Self> {
+        let mut networks = self.source.networks().into_iter();
+        let (_, NetworkSource::Own(source)) = networks.find(|(own, _)| own == name)? else {
+            return None;
+        };
+        Some(Self { source, permit: Arc::clone(&self.permit) })
     }
 
     /// Sums up the measurements of a node in at most a day.

@@ -1,5 +1,7 @@
 //! How good the network was: between two nodes, between two groups, or in the whole mesh.
 
+mod hosts;
+mod printable;
 mod service_check;
 
 use std::collections::BTreeSet;
@@ -13,7 +15,7 @@ use axum::extract::rejection::QueryRejection;
 use axum::extract::{Query, State};
 use axum::response::{IntoResponse, Response};
 use canary_core::{NodeName, Snapshot, Wall};
-use canary_history::{Figures, Quality, Record, Spans, Times, Trouble, Wanted, when};
+use canary_history::{Figures, Quality, Record, Spans, Times, Trouble, Wanted, Zones, when, zone};
 use canary_insight::Subkind;
 use futures_util::{StreamExt as _, stream};
 use http::{HeaderMap, header};
@@ -30,12 +32,15 @@ use super::questions::{Questions, REPORT_DAYS, Reading, apart};
 use super::service_name::{Service, namesakes};
 use super::silences::{PastSilence, planned};
 use super::{BOTH_VIEWS_MAX, count};
-use crate::json::{NetworkReport, ReportDirection, ReportIncident, ReportPair, ReportProgress};
+use crate::json::{
+    NetworkReport, ReportDirection, ReportIncident, ReportPair, ReportProgress, ReportZones,
+};
 use crate::state::Api;
 use crate::v2::Problem;
 use crate::v2::live::spell;
 use crate::v2::response::{CSV, EVENT_STREAM, answer, preferred};
 use crate::v2::views::time;
+use crate::words::ReportWords;
 
 /// The period if the request names none.
 const USUAL_PERIOD: Duration = Duration::from_secs(24 * 3600);
@@ -66,19 +71,24 @@ pub(crate) struct Filter {
     /// The end of the period. Default: now.
     #[cfg_attr(test, param(example = "now"))]
     to: Option<String>,
+    /// Makes one HTML page about all networks and services instead. It has no `source` or `target`.
+    #[serde(default)]
+    #[cfg_attr(test, param(required = false))]
+    printable: bool,
 }
 
 /// How good the network was: availability, latency, lost packets and incidents.
 ///
 /// With `Accept: text/csv` the answer is CSV. A report about large groups takes time. With
 /// `Accept: text/event-stream`, events `progress` with `done` and `all` come first, and then
-/// `report` with the JSON and `csv` with the CSV as a string.
+/// `report` with the JSON, `csv` with the CSV as a string, and `words` with its text. A printable
+/// report ends with `html` instead.
 #[cfg_attr(test, utoipa::path(
     get,
     path = "/api/v2/report",
     params(Filter),
     responses(
-        (status = 200, content((NetworkReport = "application/json"), (String = "text/csv"), (String = "text/event-stream"))),
+        (status = 200, content((NetworkReport = "application/json"), (String = "text/csv"), (String = "text/html"), (String = "text/event-stream"))),
         (status = 404, body = Problem, content_type = "application/problem+json", description = "No node has this name or label."),
         crate::v2::views::Refusals
     )
@@ -89,7 +99,12 @@ pub(crate) async fn report(
     headers: HeaderMap,
     filter: Result<Query<Filter>, QueryRejection>,
 ) -> Result<Response, Problem> {
-    let Query(Filter { source, target, month, from, to }) = filter?;
+    let Query(Filter { source, target, month, from, to, printable }) = filter?;
+    if printable && (source.is_some() || target.is_some()) {
+        return Err(Problem::bad_request(
+            "a printable report is about all nodes; leave out source and target",
+        ));
+    }
     if month.is_some() && (from.is_some() || to.is_some()) {
         return Err(Problem::bad_request("give either a month, or from and to"));
     }
@@ -99,6 +114,11 @@ pub(crate) async fn report(
             .map_err(|error| Problem::bad_request(error.to_string()))?,
         None => period_of(from.as_deref(), to.as_deref(), USUAL_PERIOD, now)?,
     };
+    if printable {
+        return questions
+            .ask(REPORT_DAYS, |reading| printable::respond(reading, period, headers))
+            .await;
+    }
     questions.ask(REPORT_DAYS, |reading| respond(reading, [source, target], period, headers)).await
 }
 
@@ -124,10 +144,19 @@ async fn respond(
             _ => answer(&headers, &report),
         });
     }
-    let making = apart(async move {
+    Ok(with_progress(latest, async move {
         let report = make(&reading, &names, period, &progress).await;
-        spell("report", None, &report) + &spell("csv", None, &report.csv())
-    });
+        let words = spell("words", None, &ReportWords::new(&report));
+        words + &spell("report", None, &report) + &spell("csv", None, &report.csv())
+    }))
+}
+
+/// Sends the `latest` progress of some work, and then the events that it returns.
+fn with_progress(
+    latest: watch::Receiver<String>,
+    work: impl Future<Output = String> + Send + 'static,
+) -> Response {
+    let making = apart(work);
     let steps = stream::unfold(latest, |mut latest| async move {
         // A client ends a request that is silent for long, as while many incidents are read.
         tokio::time::timeout(REPEATED_AFTER, latest.changed()).await.unwrap_or(Ok(())).ok()?;
@@ -136,7 +165,7 @@ async fn respond(
     });
     let events = steps.chain(stream::once(making).map(Option::unwrap_or_default));
     let head = [("content-type", EVENT_STREAM), ("x-accel-buffering", "no")];
-    Ok((head, Body::from_stream(events.map(Ok::<_, Infallible>))).into_response())
+    (head, Body::from_stream(events.map(Ok::<_, Infallible>))).into_response()
 }
 
 struct Side {
@@ -287,7 +316,10 @@ async fn of_pairs(
         }
     }
     incidents.retain(|episode| episode.incident.network.is_none() && concerns(episode, &sides));
+    let lost = hosts::Lost::new(&incidents, &nodes, silences, layout);
     let mut quality = quality
+        .with_lost_hosts(lost.times())
+        .with_zones(zones_of(&nodes, layout))
         .with_planned(planned(silences, &nodes, &[], &incidents, layout, &snapshot))
         .with_paused(pulse.pauses())
         .with_first_probe(snapshot.planned_interval);
@@ -322,6 +354,9 @@ async fn of_pairs(
             .map(|(_, found)| found)
             .filter(|found| !found.is_pause())
             .collect(),
+        path_availability_ratio: lost.path_availability(&figures),
+        hosts: lost.rows(),
+        zones: zone_rows(quality.zones()),
         incident_gaps,
         away: away(&snapshot, &nodes),
         worst_pair: quality.worst_pair().map(|(nodes, trouble)| pair(nodes, trouble)),
@@ -364,6 +399,27 @@ impl NetworkReport {
             ..Self::default()
         }
     }
+}
+
+/// Each node counts for its latest zone.
+fn zones_of(nodes: &BTreeSet<NodeName>, layout: &Layout) -> Zones {
+    let known = nodes.iter().filter_map(|name| layout.node(name, layout.period.end));
+    Zones::new(
+        known
+            .filter_map(|node| Some((node.name.clone(), zone(&node.labels)?.to_owned())))
+            .collect(),
+    )
+}
+
+/// A single row would repeat the whole report.
+fn zone_rows(zones: &Zones) -> Vec<ReportZones> {
+    let rows = zones.all().map(|(names, figures)| ReportZones {
+        zones: names.map(str::to_owned).into(),
+        availability_ratio: figures.availability(),
+        median_seconds: figures.median().map(|median| median.as_secs_f64()),
+        loss_ratio: figures.loss(),
+    });
+    if zones.all().count() > 1 { rows.collect() } else { Vec::new() }
 }
 
 fn pair([one, other]: &[NodeName; 2], trouble: &Trouble) -> ReportPair {
@@ -446,7 +502,7 @@ fn concerns(episode: &Episode, sides: &[Side; 2]) -> bool {
     [&one.name, &other.name] == [ALL; 2] || has_pair(one, other) || has_pair(other, one)
 }
 
-fn brief(episode: Episode, silences: &[PastSilence]) -> ReportIncident {
+pub(super) fn brief(episode: Episode, silences: &[PastSilence]) -> ReportIncident {
     let is_planned = episode.began_silenced && silences.iter().any(|one| one.precedes(&episode));
     let crate::json::Incident { id, kind, severity, since, closed_at, headline, planned, .. } =
         episode.incident;

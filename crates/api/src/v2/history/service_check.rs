@@ -83,7 +83,7 @@ async fn recall(
 }
 
 /// The same, with the records of the addresses that the service had before.
-async fn recall_by_name(
+pub(super) async fn recall_by_name(
     reading: &Reading,
     source: &NodeName,
     service: &Service,

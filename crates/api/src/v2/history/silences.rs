@@ -22,8 +22,9 @@ pub(crate) fn nodes(snapshot: &Snapshot) -> impl Iterator<Item = &Arc<Record>> {
 
 /// A recorded silence.
 pub(super) struct PastSilence {
-    covers: Vec<String>,
-    whole: Maintenance,
+    pub(super) covers: Vec<String>,
+    pub(super) reason: String,
+    pub(super) whole: Maintenance,
 }
 
 impl PastSilence {
@@ -36,8 +37,10 @@ impl PastSilence {
                 [&silence.from, &silence.until].map(|at| when::parse(at, period.end));
             let (Ok(from), Ok(until)) = (from, until) else { continue };
             let whole = Maintenance { set_at: from, time: Spans::from_iter([from..until]) };
-            let known =
-                &mut all.entry(silence.id).or_insert(Self { covers: silence.covers, whole }).whole;
+            let known = &mut all
+                .entry(silence.id)
+                .or_insert(Self { covers: silence.covers, reason: silence.reason, whole })
+                .whole;
             known.set_at = known.set_at.min(at);
             known.time = known.time.within(&(period.start..until.min(period.end))).collect();
         }
@@ -50,7 +53,7 @@ impl PastSilence {
             && self.whole.time.periods().any(|time| episode.overlaps((time.start, time.end)))
     }
 
-    fn covers_node(&self, node: &Record) -> bool {
+    pub(super) fn covers_node(&self, node: &Record) -> bool {
         self.covers.iter().any(|entry| covers_node(entry, node))
     }
 }

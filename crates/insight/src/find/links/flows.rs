@@ -1,9 +1,13 @@
 //! The flows of a search, grouped by their ends, and how probably each one passes a lossy part.
 
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::ops::Range;
 
 use canary_core::{FlowCount, NodeName, SearchCounts};
+use fixedbitset::FixedBitSet;
+
+use crate::types::incident::RouteLoss;
 
 /// The losses that all flows may have without any fault.
 const USUAL_LOSSES: [f64; 4] = [0.0003, 0.002, 0.007, 0.02];
@@ -16,6 +20,9 @@ const LOSS_FACTOR_MIN: f64 = 4.0;
 const CLEAR: f64 = 0.99;
 /// The shares of lossy flows that are tried.
 const LOSSY_SHARES: [f64; 3] = [0.1, 0.3, 0.7];
+
+/// An incident keeps so many routes that pass its part, and as many others.
+const ROUTES_MAX: usize = 12;
 
 /// Hosts that reach each other through at most one router, such as a rack. The first one by name
 /// stands for them.
@@ -86,6 +93,28 @@ impl<'a> Flows<'a> {
         }
         flows.classify();
         flows
+    }
+
+    /// The routes with the most attempts. Those of the `passing` flows come first.
+    pub(super) fn routes(&self, passing: &FixedBitSet) -> Vec<RouteLoss> {
+        let mut sums = BTreeMap::new();
+        for (position, Flow { source, target, count, .. }) in self.all.iter().enumerate() {
+            let passes = passing.contains(position);
+            let key = (self.sites[source], self.sites[target], &count.hops, passes);
+            let route = sums.entry(key).or_insert_with(|| RouteLoss {
+                ends: [*source, *target].map(NodeName::clone),
+                hops: count.hops.clone(),
+                passes,
+                sent: 0,
+                lost: 0,
+            });
+            route.sent += u32::from(count.sent);
+            route.lost += u32::from(count.lost);
+        }
+        let mut routes = Vec::from_iter(sums.into_values().filter(|route| route.sent > 0));
+        routes.sort_by_key(|route| Reverse((route.passes, route.sent)));
+        let groups = routes.chunk_by(|one, other| one.passes == other.passes);
+        groups.flat_map(|group| group.iter().take(ROUTES_MAX)).cloned().collect()
     }
 
     /// How many hosts of a site take part.

@@ -100,7 +100,8 @@ pub fn locate(counts: &BTreeMap<NodeName, SearchCounts>) -> Result<LossyPart, Un
     }
     let part = common_part(&fits, &flows, &routers)?;
     let passing = fits[0].candidate.passing.flows.count_ones(..);
-    Ok(LossyPart { part, loss: fits[0].loss(&flows), passing, flows: flows.all.len() })
+    let routes = flows.routes(&fits[0].candidate.passing.flows);
+    Ok(LossyPart { part, loss: fits[0].loss(&flows), passing, flows: flows.all.len(), routes })
 }
 
 /// The routers can only be told apart once each pair has several routes, and keeps them.

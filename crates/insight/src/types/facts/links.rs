@@ -1,6 +1,6 @@
 //! Facts about the link or router that loses packets.
 
-pub use crate::types::incident::Part;
+pub use crate::types::incident::{Part, RouteLoss};
 
 /// The result of the search for the place of a loss.
 #[derive(Clone, Debug)]
@@ -20,6 +20,8 @@ pub struct LossyPart {
     pub passing: usize,
     /// How many flows were compared.
     pub flows: usize,
+    /// Their routes, first those that pass it.
+    pub routes: Vec<RouteLoss>,
 }
 
 /// Why no part is named.

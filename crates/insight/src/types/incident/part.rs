@@ -2,6 +2,23 @@
 
 use std::net::IpAddr;
 
+use canary_core::NodeName;
+
+/// The attempts to connect that took one route during the search for a lossy part.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RouteLoss {
+    /// A host at its start, and one at its end.
+    pub ends: [NodeName; 2],
+    /// Its routers in their order. `None` for one that did not answer.
+    pub hops: Vec<Option<IpAddr>>,
+    /// Whether it passes the part. The answers may take another route.
+    pub passes: bool,
+    /// Each attempt is one packet.
+    pub sent: u32,
+    /// Those without an answer.
+    pub lost: u32,
+}
+
 /// A part of a network, by the addresses that traces show.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Part {

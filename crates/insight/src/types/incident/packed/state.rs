@@ -65,6 +65,7 @@ pub(crate) fn read_state(
         seems_over: false,
         is_replaced: false,
         lossy_part: None,
+        routes: Vec::new(),
         check_hosts: Vec::new(),
         checks: Vec::new(),
         network: None,

@@ -1,0 +1,64 @@
+//! Latency and loss over time.
+
+use serde::{Deserialize, Serialize};
+
+use super::ReportIncident;
+
+/// The latency and the loss of a pair or a service in a period.
+#[derive(Debug, Deserialize, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct Chart {
+    /// The check, if the target is a service. Null otherwise.
+    pub check: Option<String>,
+    pub from: String,
+    pub to: String,
+    /// The time from one point to the next.
+    pub step_seconds: u64,
+    /// The directions of a pair, or the zones of a service. Those without a record are left out.
+    pub lines: Vec<ChartLine>,
+    /// How many further zones there are. `source` adds a host of any zone.
+    pub zones_left_out: usize,
+    pub incidents: Vec<ReportIncident>,
+    /// The silences that covered either end.
+    pub silences: Vec<ChartSilence>,
+}
+
+/// One direction, zone or host.
+#[derive(Debug, Deserialize, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct ChartLine {
+    pub label: String,
+    /// The network. Steps without a record have no point.
+    pub points: Vec<ChartPoint>,
+    /// For a URL or a name server: the time until its answer, without the round trips.
+    pub server_points: Vec<ChartPoint>,
+    /// The look-ups of the name of a service.
+    pub look_up_points: Vec<ChartPoint>,
+}
+
+/// One step. Its latencies are null if nothing was answered.
+#[derive(Debug, Deserialize, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct ChartPoint {
+    /// Its begin.
+    pub at: String,
+    /// The lowest median of a minute.
+    pub low_seconds: Option<f64>,
+    pub median_seconds: Option<f64>,
+    /// The median of the worst latencies of all minutes.
+    pub high_seconds: Option<f64>,
+    pub worst_seconds: Option<f64>,
+    /// The share of lost packets. Null if no measurement shows it.
+    pub packet_loss_ratio: Option<f64>,
+    /// The share of failed measurements.
+    pub failure_ratio: f64,
+}
+
+/// The part of a silence that lies in the period.
+#[derive(Debug, Deserialize, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct ChartSilence {
+    pub from: String,
+    pub to: String,
+    pub reason: String,
+}

@@ -1,0 +1,85 @@
+//! The section of the runbooks for each kind of incident.
+
+use canary_insight::{Kind, Subkind};
+
+use crate::json::{Culprit, Incident, OrNewer};
+
+const TEXT: &str = include_str!("../../../docs/runbooks.md");
+pub(crate) const URL: &str = "https://github.com/canary-bot/canary-bot/blob/main/docs/runbooks.md";
+/// The section about the kinds without one of their own.
+const OTHERS: &str = "Other warnings";
+
+/// One section, by its heading.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Runbook(&'static str);
+
+impl Runbook {
+    pub(crate) fn of(incident: &Incident) -> Self {
+        let is_of_groups = matches!(incident.culprit, OrNewer::Known(Culprit::Groups { .. }));
+        Self(match incident.known_subkind() {
+            Some(Subkind::NodeRefused) => "CanaryNodeRefused",
+            Some(Subkind::NodeNotBack) => "CanaryNodeNotBack",
+            Some(Subkind::LargePacketsLost) => "CanaryLargePacketsLost",
+            Some(Subkind::CheckFailed) => "CanaryCheckFailed",
+            Some(Subkind::ForbiddenConnection) => "CanaryForbiddenConnection",
+            Some(Subkind::SomeConnectionsFail | Subkind::AddressConflict) => {
+                "CanaryConnectionsFailing"
+            }
+            Some(Subkind::NamesNotResolved) if is_of_groups => "CanaryMeshPartitioned",
+            Some(Subkind::NamesNotResolved | Subkind::ClockWrong) => OTHERS,
+            _ => incident.known_kind().map_or(OTHERS, heading),
+        })
+    }
+
+    pub(crate) fn url(self) -> String {
+        format!("{URL}#{}", self.0.to_ascii_lowercase().replace(' ', "-"))
+    }
+
+    /// Its Markdown, without the heading.
+    pub(crate) fn text(self) -> &'static str {
+        let sections = TEXT.split("\n## ").filter_map(|section| section.split_once('\n'));
+        let mut own = sections.filter(|(heading, _)| heading.trim() == self.0);
+        own.next().unwrap_or_default().1.trim()
+    }
+}
+
+fn heading(kind: Kind) -> &'static str {
+    match kind {
+        Kind::BotDown | Kind::NodeUnreachable | Kind::InboundBroken => "CanaryNodeUnreachable",
+        Kind::OutboundBroken | Kind::HostCutOff => "CanaryNodeCannotReachOthers",
+        Kind::Partition | Kind::OneWay => "CanaryMeshPartitioned",
+        Kind::PathFailing => "CanaryPathFailing",
+        Kind::NodeLossy
+        | Kind::GroupLossy
+        | Kind::PathLossy
+        | Kind::NodeSlow
+        | Kind::GroupSlow
+        | Kind::PathSlow => "CanaryPathSlow",
+        Kind::ObserverUnreliable => "CanaryProberOverloaded",
+        Kind::CertificateExpiring => "CanaryCertificateExpiring",
+        _ => OTHERS,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use canary_core::Wall;
+    use canary_insight::{Id, IncidentState, SUBKINDS};
+
+    use super::*;
+
+    #[test]
+    fn each_kind_has_a_section() {
+        for kind in Kind::all() {
+            for subkind in SUBKINDS.iter().copied().map(Some).chain([None]) {
+                let state = IncidentState {
+                    kind,
+                    subkind,
+                    ..IncidentState::unknown(Id(1), Wall::default())
+                };
+                let text = Runbook::of(&Incident::of(&state)).text();
+                assert!(text.len() > 100 && !text.contains("## "), "{kind:?} {subkind:?}: {text}");
+            }
+        }
+    }
+}

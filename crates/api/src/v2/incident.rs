@@ -1,0 +1,220 @@
+//! One incident, present or past: all that its page shows, and its route.
+
+pub(super) mod search;
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::extract::rejection::{PathRejection, QueryRejection};
+use axum::extract::{Path, Query, State};
+use axum::response::Response;
+use canary_core::check_path::has_path;
+use canary_core::{Snapshot, Wall};
+use canary_history::{Record, when};
+use canary_insight::Effect;
+use http::HeaderMap;
+use serde::Deserialize;
+#[cfg(test)]
+use utoipa::IntoParams;
+
+use self::search::{Found, Which, find};
+use super::Problem;
+use super::history::episodes::Episode;
+use super::history::past::{events_of, time_of};
+use super::history::questions::{DAYS_MIN, Questions, Reading};
+use super::history::stored_events;
+use super::notes::{example, recorded_route, route_of};
+use super::response::answer;
+use super::route::between;
+use super::silences::victims;
+#[cfg(test)]
+use crate::json::NodeRoute;
+use crate::json::{AlertMessage, ChartSubject, Incident, IncidentRecord};
+use crate::runbook::Runbook;
+use crate::state::Api;
+
+/// Another bot may send the first message so long before this one dates the begin.
+const MESSAGE_MARGIN: Duration = Duration::from_secs(20);
+
+#[derive(Debug, Default, Deserialize)]
+#[cfg_attr(test, derive(IntoParams))]
+#[cfg_attr(test, into_params(parameter_in = Query))]
+#[serde(deny_unknown_fields)]
+pub(super) struct Filter {
+    /// An incident that comes back has the same id. This selects the latest one that had begun at a
+    /// time. Default: now.
+    #[cfg_attr(test, param(example = "now"))]
+    at: Option<String>,
+    /// Selects the one that was open within two minutes of this time instead. The link of an alert
+    /// has such a time.
+    #[cfg_attr(test, param(example = "now"))]
+    time: Option<String>,
+}
+
+impl Filter {
+    pub(super) fn which(&self, now: Wall) -> Result<Which, Problem> {
+        match (&self.time, &self.at) {
+            // The clock of the sender may be ahead.
+            (Some(time), _) => match when::parse(time, now) {
+                Ok(time) => Ok(Which::Near(time.min(now))),
+                Err(error) => Err(Problem::bad_request(error.to_string())),
+            },
+            (None, Some(at)) => time_of(at, now).map(Which::Latest),
+            (None, None) => Ok(Which::Latest(now)),
+        }
+    }
+}
+
+/// One incident with its route, its messages and its runbook.
+///
+/// If this bot has no record of it, it asks others.
+#[cfg_attr(test, utoipa::path(
+    get,
+    path = "/api/v2/incidents/{id}",
+    params(("id" = String, Path, description = "The id of the incident or of its alert."), Filter),
+    responses(
+        (status = 200, body = IncidentRecord),
+        (status = 404, body = Problem, content_type = "application/problem+json", description = "No bot that was asked has a record of this incident."),
+        super::views::Refusals
+    )
+))]
+pub(super) async fn incident(
+    State(api): State<Arc<Api>>,
+    State(questions): State<Questions>,
+    headers: HeaderMap,
+    id: Result<Path<String>, PathRejection>,
+    filter: Result<Query<Filter>, QueryRejection>,
+) -> Result<Response, Problem> {
+    let (Path(id), Query(filter)) = (id?, filter?);
+    let which = filter.which(api.source.snapshot().now.wall)?;
+    let work = |reading| async move { Ok(answer(&headers, &record(reading, &id, which).await?)) };
+    questions.ask(DAYS_MIN, work).await
+}
+
+async fn record(mut reading: Reading, id: &str, which: Which) -> Result<IncidentRecord, Problem> {
+    let Found { mut episode, mut records, witness, .. } = find(&reading, id, which).await?;
+    let main = reading.source.snapshot();
+    let period = (episode.since, episode.until.unwrap_or(main.now.wall));
+    let messages = messages(&events_of(&reading, &witness, period, 1).await, id, &episode);
+    bring_up_to_date(&mut episode, &reading);
+    let silence_covers = victims::covers(&episode.incident, &main);
+    let Incident { id, network, headline, .. } = episode.incident.clone();
+    // Only the record of its own network has its pairs.
+    if let Some(own) = network.as_deref().and_then(|name| reading.in_network(name))
+        && let Ok(found) = find(&own, &id, Which::Near(episode.since)).await
+    {
+        Found { episode, records, .. } = found;
+        reading = own;
+        bring_up_to_date(&mut episode, &reading);
+    }
+    let runbook = Runbook::of(&episode.incident);
+    Ok(IncidentRecord {
+        network,
+        began_silenced: episode.began_silenced,
+        charts: subjects(&episode, &reading.source.snapshot()),
+        route: recorded_route(&reading, &records, &episode).await,
+        messages,
+        silence_covers,
+        runbook: runbook.text().to_owned(),
+        runbook_url: runbook.url(),
+        incident: Incident { headline, ..episode.incident },
+    })
+}
+
+/// Replaces the worst state of an open incident by its present one.
+fn bring_up_to_date(episode: &mut Episode, reading: &Reading) {
+    let report = reading.source.report();
+    let open = report.open.iter().find(|open| open.id.to_string() == episode.incident.id);
+    if let Some(open) = open.filter(|_| episode.until.is_none()) {
+        let Incident { since, lossy_part, .. } = episode.incident.clone();
+        episode.incident = Incident { since, ..Incident::of(open) };
+        // The search begins again after a restart.
+        episode.incident.lossy_part = episode.incident.lossy_part.take().or(lossy_part);
+    }
+}
+
+/// The messages that have named an incident, and the further ones of their alerts.
+fn messages(records: &[Record], asked_id: &str, episode: &Episode) -> Vec<AlertMessage> {
+    let events = stored_events::events(records);
+    let mut all: Vec<_> = events.filter_map(|(at, event)| Some((at, event.alert?))).collect();
+    all.sort_by_key(|(at, _)| *at);
+    let mut open = BTreeSet::new();
+    let mut own = Vec::new();
+    for (sent_at, message) in all {
+        let alert = (message.id.clone(), message.receiver.clone());
+        let began = when::parse(&message.since, sent_at).unwrap_or(sent_at);
+        let is_in_time = sent_at >= episode.since.back(MESSAGE_MARGIN)
+            && episode.until.is_none_or(|until| began <= until);
+        let names_it = message.is_about(asked_id) || message.is_about(&episode.incident.id);
+        if message.effect == Effect::Ended.as_str() {
+            own.extend(open.remove(&alert).then_some(message));
+        } else if is_in_time && names_it {
+            open.insert(alert);
+            own.push(message);
+        }
+    }
+    own
+}
+
+/// Its services, or else one of its pairs.
+fn subjects(episode: &Episode, snapshot: &Snapshot) -> Vec<ChartSubject> {
+    let mut subjects = Vec::new();
+    // One host among several of its zone would not show in their line.
+    let host =
+        episode.victims.hosts.as_ref().filter(|hosts| hosts.len() == 1).and_then(BTreeSet::first);
+    for check in episode.victims.checks.iter().filter(|check| has_path(check)) {
+        let source = host.map(ToString::to_string);
+        subjects.push(ChartSubject {
+            source,
+            target: check.to_string(),
+            title: check.title().to_owned(),
+        });
+    }
+    subjects.extend(example(&episode.incident, snapshot).map(|[source, target]| ChartSubject {
+        title: format!("{source} ↔ {target}"),
+        source: Some(source.to_string()),
+        target: target.to_string(),
+    }));
+    subjects
+}
+
+/// The route of one pair of an incident.
+///
+/// It is traced now if the incident is open. With `at`, it is the one that was recorded.
+#[cfg_attr(test, utoipa::path(
+    get,
+    path = "/api/v2/incidents/{id}/route",
+    params(("id" = String, Path, description = "The id of the incident."), Filter),
+    responses(
+        (status = 200, body = NodeRoute),
+        (status = 404, body = Problem, content_type = "application/problem+json", description = "The bot has no route of this incident."),
+        super::views::Refusals
+    )
+))]
+pub(super) async fn incident_route(
+    State(api): State<Arc<Api>>,
+    State(questions): State<Questions>,
+    headers: HeaderMap,
+    id: Result<Path<String>, PathRejection>,
+    filter: Result<Query<Filter>, QueryRejection>,
+) -> Result<Response, Problem> {
+    let (Path(id), Query(filter)) = (id?, filter?);
+    let (snapshot, report) = (api.source.snapshot(), api.source.report());
+    let open = report
+        .open
+        .iter()
+        .find(|open| filter.at.is_none() && filter.time.is_none() && open.id.to_string() == id);
+    if let Some([source, target]) = open.and_then(|open| example(&Incident::of(open), &snapshot)) {
+        return Ok(answer(&headers, &between(&*api.source, &source, &target).await));
+    }
+    let now = snapshot.now.wall;
+    let which = filter.which(now)?;
+    let work = |reading| async move {
+        let Found { episode, records, .. } = find(&reading, &id, which).await?;
+        let route = route_of(&records, &episode, now)
+            .ok_or_else(|| Problem::not_found("this bot has no route of this incident"))?;
+        Ok(answer(&headers, &route))
+    };
+    questions.ask(DAYS_MIN, work).await
+}

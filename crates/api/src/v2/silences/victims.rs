@@ -1,0 +1,76 @@
+//! The entries of a silence that covers an incident.
+
+use std::collections::BTreeSet;
+
+use canary_core::Snapshot;
+use canary_insight::networks::only_in;
+use canary_insight::silences::covers_node;
+
+use crate::Source;
+use crate::json::{Culprit, Group, Incident, OrNewer};
+use crate::v2::history::silences::nodes;
+
+/// Its checks, its blamed hosts, or the smaller side of a fault between two. Empty if it has none of these.
+pub(crate) fn covers(incident: &Incident, snapshot: &Snapshot) -> Vec<String> {
+    // The fault of one host must not mute a service for all others.
+    let is_of_host = matches!(incident.culprit, OrNewer::Known(Culprit::Node { .. }));
+    if let Some(services) = incident.services.as_ref().filter(|_| !is_of_host) {
+        return titles(&services.checks, snapshot);
+    }
+    let OrNewer::Known(culprit) = &incident.culprit else { return Vec::new() };
+    let entries = match culprit {
+        Culprit::Node { node } | Culprit::Path { target: node, .. } => vec![node.clone()],
+        Culprit::Nodes { group } => entries(group, snapshot),
+        Culprit::Groups { from, to, .. } if from.nodes != to.nodes => {
+            // A side that is heard may be healthy, and must still page for its own faults.
+            let sides = [to, from].into_iter();
+            let side = sides.min_by_key(|side| (is_heard(side, snapshot), side.nodes.len()));
+            entries(side.unwrap_or(to), snapshot)
+        }
+        Culprit::Groups { .. } | Culprit::Target { .. } => Vec::new(),
+    };
+    match &incident.network {
+        Some(network) => entries.iter().map(|entry| only_in(network, entry)).collect(),
+        None => entries,
+    }
+}
+
+/// Each check by its name, unless a node or another check has that, too.
+fn titles(texts: &[String], snapshot: &Snapshot) -> Vec<String> {
+    let all = snapshot.checks();
+    let mut titles = Vec::new();
+    for check in all.keys().filter(|check| texts.iter().any(|text| text == check.as_str())) {
+        let title = check.title();
+        let is_unique = all.keys().filter(|other| other.is_called(title)).count() == 1
+            && !nodes(snapshot).any(|node| covers_node(title, node));
+        titles.push(if is_unique { title.to_owned() } else { check.to_string() });
+    }
+    titles
+}
+
+fn is_heard(group: &Group, snapshot: &Snapshot) -> bool {
+    let mut heard = snapshot.present().map(|member| &member.record).chain([&snapshot.me]);
+    heard.any(|node| group.nodes.iter().any(|name| name == node.name.as_str()))
+}
+
+/// The label of a group, if exactly its nodes have it. Otherwise their names.
+fn entries(group: &Group, snapshot: &Snapshot) -> Vec<String> {
+    let Some(label) = &group.label else { return group.nodes.clone() };
+    let labelled = nodes(snapshot).filter(|node| covers_node(label, node));
+    let labelled: BTreeSet<_> = labelled.map(|node| node.name.as_str()).collect();
+    let is_exact = labelled == group.nodes.iter().map(String::as_str).collect();
+    if is_exact { vec![label.clone()] } else { group.nodes.clone() }
+}
+
+/// The same for the id of an open incident, or of an alert about some. `None` for any other text.
+pub(super) fn covers_of_id(id: &str, bot: &dyn Source) -> Option<BTreeSet<String>> {
+    let (snapshot, report) = (bot.snapshot(), bot.report());
+    let mut own: Vec<_> = report.open.iter().filter(|open| open.id.to_string() == id).collect();
+    if own.is_empty() {
+        let mut messages = bot.alert_overview().messages.into_iter();
+        let latest = messages.rfind(|message| message.alert.to_string() == id)?;
+        own.extend(report.open.iter().filter(|open| latest.incidents.contains(&open.id)));
+    }
+    let entries = own.iter().flat_map(|open| covers(&Incident::of(open), &snapshot));
+    (!own.is_empty()).then(|| entries.collect())
+}
