@@ -141,7 +141,7 @@ fn a_webhook_gets_one_message_when_an_incident_opens_and_one_when_it_ends() {
         let mut texts = webhook.texts();
         // The restarted bot may send the end. It knows only the headline of the incident.
         texts.retain(|text| {
-            text.contains("bot-02 has been unreachable")
+            text.contains("bot-02: the bot is down. It began at")
                 || text.contains("bot-02: the bot was down")
         });
         texts

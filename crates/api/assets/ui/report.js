@@ -99,7 +99,7 @@ export class ReportView {
     if (isPrintable) query.set("printable", "true");
     const note = field("report-note");
     note.textContent = "Reading the history …";
-    this.#card.clear();
+    if (!isPrintable) this.#card.clear();
     /** @param {Uint8Array} part */
     const arrived = (part) => {
       const step = /"done":(\d+),"all":(\d+)\}\s*$/.exec(new TextDecoder().decode(part));

@@ -62,6 +62,7 @@ export async function setUp() {
   for (const host of hosts) {
     const names = `${host.outside} shop.example.net\n${link.addresses[1]} core-1.example.net`;
     await on(host, `dpkg && echo '${names}' > /etc/hosts`);
+    await on(host, "echo STATE_DIRECTORY=/var/lib/canary-bot > /run/variables");
     const flags = `--name '${host.name}' --label zone=${host.zone} ${shared}`;
     if (invitation) await on(host, `canary-bot join ${hosts[0].address} ${flags} <<<${invitation}`);
     else invitation = await on(host, `canary-bot init --print-invitation ${flags}`);
