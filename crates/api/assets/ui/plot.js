@@ -117,7 +117,7 @@ export class Plot {
     const series = this.#rows.map((_, index) => ({
       stroke: colour(`--line-${index}`),
       // The first line stays visible behind one with the same values.
-      width: index === 0 && this.#times.length < width / 8 ? 4 : 1.5,
+      width: index === 0 && this.#times.length < width / 8 ? 3.5 : 2,
       points: { show: false },
       paths: uPlot.paths.stepped({ align: 1, extend: false, ascDesc: true, alignGaps: 1 }),
     }));
@@ -172,6 +172,7 @@ export class Plot {
       if (!isSilence) fill(plot, [from, to], [0, top], colour(MARK_COLOURS[kind]), 0.08);
     }
     const failed = colour("--failed");
+    const grey = colour("--dim");
     const smoke = 0.14 / this.#rows.length;
     this.#rows.forEach(({ steps }, index) => {
       const own = colour(`--line-${index}`);
@@ -180,11 +181,10 @@ export class Plot {
         const time = [this.#times[position], this.#times[position] + frame.step];
         const value = this.#value(point);
         if (this.#unit === "ratio") {
-          if (point.failure_ratio) fill(plot, time, [0, point.failure_ratio], failed, 0.45);
-          if (value) fill(plot, time, [0, value], own, 0.2);
+          if (point.failure_ratio) fill(plot, time, [0, point.failure_ratio], failed, 0.25);
         } else if (value !== null) {
           for (const high of [point.high_seconds, point.worst_seconds])
-            fill(plot, time, [point.low_seconds ?? value, high ?? value], own, smoke);
+            fill(plot, time, [point.low_seconds ?? value, high ?? value], grey, smoke);
         }
         // A line ends at the begin of its last step.
         const isLast = value !== null && this.#value(steps[position + 1]) === null;
