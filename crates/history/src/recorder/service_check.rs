@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use canary_core::check_path::{self, OUTAGE_FAILURES, PathAttempt, Timed};
-use canary_core::limits::CHECK_INTERVAL;
+use canary_core::limits::{CHECK_INTERVAL, CHECK_PAUSE_PER_BOT};
 use canary_core::{
     CheckId, Instance, NodeName, Record as Node, Row as Published, ServiceCheck, Snapshot, Time,
     Version, Wall,
@@ -35,6 +35,9 @@ struct PathTrack {
     result_max: Duration,
     /// The longest planned time between two attempts.
     interval: Duration,
+    /// Whether the latest frame lacks an attempt that was due. The host has left the check to others,
+    /// or does not count its results.
+    is_overdue: bool,
     /// See [`CheckHistory`](crate::CheckHistory).
     network: Target,
     server: Target,
@@ -79,6 +82,7 @@ impl PathTrack {
         Self {
             read: None,
             is_published: true,
+            is_overdue: false,
             result_max: check_path::result_max(check),
             interval: CHECK_INTERVAL * check_path::stretch(check),
             network: Target::new(check_path::target_name(check)),
@@ -91,6 +95,20 @@ impl PathTrack {
     fn pace(&self, snapshot: &Snapshot) -> Pace {
         let valid = self.result_max.saturating_add(snapshot.publish_interval);
         Pace { interval: valid, valid }
+    }
+
+    /// The same for the time since its latest attempt.
+    fn present_pace(&self, snapshot: &Snapshot) -> Pace {
+        let valid = self.interval * 2;
+        if self.is_overdue { Pace { interval: valid, valid } } else { self.pace(snapshot) }
+    }
+
+    /// Notes that a frame of this time had no further attempt.
+    fn note_frame(&mut self, published_at: Time, snapshot: &Snapshot) {
+        let pause = self.interval.max(CHECK_PAUSE_PER_BOT * snapshot.members.len() as u32);
+        // An attempt may take half an interval, and begin late.
+        let open = self.network.track.open;
+        self.is_overdue = open.is_some_and(|at| published_at.since(at) > pause * 7 / 4);
     }
 
     /// Returns whether the state of the path changed.
@@ -176,7 +194,7 @@ impl CheckTracks {
                 for Target { name, track } in
                     [&path.network, &path.server].into_iter().chain(&path.look_up)
                 {
-                    let sample = track.sample(path.pace(snapshot), clock, until);
+                    let sample = track.sample(path.present_pace(snapshot), clock, until);
                     samples.extend(sample.map(|sample| (name.clone(), sample)));
                 }
             }
@@ -249,6 +267,7 @@ impl Source {
                     });
                 }
             }
+            track.note_frame(clock.now.time.back(row.frame_age(clock.now.time)), snapshot);
         }
     }
 }

@@ -282,3 +282,17 @@ fn ready<T>(question: impl Future<Output = T>) -> T {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_last_success_of_a_check_does_not_shorten_its_outage() {
+        // The host has left the check to others. It does not count the failures after a faster rate.
+        for seed in [1_798_735_103, 1_798_747_487] {
+            let misses = Questions::draw(seed).play(Detail::Misses).misses;
+            assert!(!misses.iter().any(|miss| miss.starts_with("downtime")), "{misses:#?}");
+        }
+    }
+}
