@@ -26,6 +26,7 @@ pub(crate) fn add_to_incident(network: &str, main_works: bool, incident: &mut In
     let headline = Headline { kind: Some(*kind), subkind: None, culprit, parts: &text.parts };
     text.summary = headline.text(Tense::Present).unwrap_or_default() + &on(network);
     text.advice.clear();
+    text.parts.detail.clear();
     if main_works {
         let whose = if matches!(culprit, Culprit::Node(_)) { "its" } else { "the" };
         text.advice = format!("{whose} main network works");
