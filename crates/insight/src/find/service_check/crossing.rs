@@ -88,11 +88,15 @@ impl Successes {
         let is_hard = matches!(fault.layer(), None | Some(Layer::Failing));
         let Some(since) = fault.since.filter(|_| is_hard) else { return true };
         let worked = self.latest(check.check, check.names());
-        let mut beginnings = check.hosts.iter().map(|host| wall(host.result.since, now));
+        let beginnings = check.hosts.iter().map(|host| wall(host.result.since, now));
         let latest = beginnings.clone().max().unwrap_or(since);
         let grown_at = grown_at(&loss_times(&fault.pairs, snapshot, now), since, latest);
         let has_worked = worked.is_some_and(|at| wall(at, now).since(grown_at) > CHECK_ATTEMPT);
-        let is_older = beginnings.any(|began| since.since(began) > CHECKS_MISSING_MAX);
+        let is_long_before = |at: &Wall| since.since(*at) > CHECKS_MISSING_MAX;
+        let early = beginnings.filter(is_long_before).count();
+        // Under a loss, a few hosts fail early while the check still works for the others.
+        let has_worked_until = worked.is_some_and(|at| !is_long_before(&wall(at, now)));
+        let is_older = if has_worked_until { early * 2 >= check.hosts.len() } else { early > 0 };
         !has_worked && (!is_older || check.is_impaired())
     }
 }
