@@ -92,10 +92,10 @@ impl Successes {
         let latest = beginnings.clone().max().unwrap_or(since);
         let grown_at = grown_at(&loss_times(&fault.pairs, snapshot, now), since, latest);
         let has_worked = worked.is_some_and(|at| wall(at, now).since(grown_at) > CHECK_ATTEMPT);
-        let is_long_before = |at: &Wall| since.since(*at) > CHECKS_MISSING_MAX;
-        let early = beginnings.filter(is_long_before).count();
+        let earliest = since.back(CHECKS_MISSING_MAX);
+        let early = beginnings.filter(|began| *began < earliest).count();
         // Under a loss, a few hosts fail early while the check still works for the others.
-        let has_worked_until = worked.is_some_and(|at| !is_long_before(&wall(at, now)));
+        let has_worked_until = worked.is_some_and(|at| wall(at, now) >= earliest);
         let is_older = if has_worked_until { early * 2 >= check.hosts.len() } else { early > 0 };
         !has_worked && (!is_older || check.is_impaired())
     }
