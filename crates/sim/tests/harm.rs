@@ -335,7 +335,8 @@ fn an_outage_is_shown_at_once_and_sent_only_if_it_lasts() {
     assert!(mesh.not_green >= 20, "{} s", mesh.not_green);
     mesh.pass(700, None).assert_told(&[]);
     mesh.pass(60, CUT).pass(200, None);
-    mesh.assert_told(&[(Critical, 757..772), (Resolved, 787..820)]);
+    // The repair at 787 s is known within 5 s, and the quiet time of 30 s follows.
+    mesh.assert_told(&[(Critical, 757..772), (Resolved, 787..823)]);
 }
 
 #[test]
