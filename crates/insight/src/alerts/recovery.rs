@@ -2,7 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use canary_core::{NodeName, Wall};
+use canary_core::limits::CHECK_INTERVAL;
+use canary_core::{NodeName, Wall, check_path};
 
 use super::alert::Alert;
 use super::down::Failure;
@@ -11,7 +12,7 @@ use super::parts::Parts;
 use super::round::Round;
 use super::victim::{Victim, VictimId};
 use crate::model::MODEL;
-use crate::model::limits::{ALERT_QUIET_MIN, ALERT_TURN};
+use crate::model::limits::{ALERT_QUIET_MIN, ALERT_TURN, CHECK_ATTEMPT};
 use crate::types::finding::later;
 
 /// Adds the victims that the messages have named without listing them, and releases those that have
@@ -167,12 +168,19 @@ fn unlisted(alert: &Alert, members: &[&Harm], parts: &Parts, round: &Round<'_>) 
         } else if !alert.cover.is_complete {
             told.contains(id) || is_in_scope && alert.is_outage
         } else {
-            // The result of a further zone has arrived late.
-            told.contains(id) && matches!(failure.victim, Victim::Check { .. })
+            told.contains(id) && is_late_zone(failure, alert, round)
         };
         if is_named {
             victims.push(*id);
         }
     }
     victims
+}
+
+/// Whether a check has failed in a further zone with the others, and only the result is late.
+fn is_late_zone(failure: &Failure, alert: &Alert, round: &Round<'_>) -> bool {
+    let Victim::Check { check, .. } = &failure.victim else { return false };
+    let interval = check_path::interval(check).unwrap_or(CHECK_INTERVAL);
+    let measured_by_all = later(alert.cover.began, interval + CHECK_ATTEMPT);
+    round.wall(failure.began) <= alert.sent_at.max(measured_by_all)
 }

@@ -197,6 +197,7 @@ fn a_victim_beside_a_cut_is_named_in_time() {
         ("a lone spoke sends its series before the hubs", Drill::draw(1_798_739_319)),
         ("the larger side pauses after a repair", Drill::draw(1_798_740_952)),
         ("a check of a cut fails for all", Drill::draw(1_798_744_247).undiagnosed()),
+        ("a named check later fails behind the cut, too", Drill::draw(1_798_770_266)),
     ];
     for (case, drill) in cases {
         let found = kinds(&drill, &play::play(&drill, Detail::Misses));
