@@ -1,5 +1,6 @@
 //! One incident as a single HTML file, for people without access to the mesh.
 
+mod chart;
 mod routers;
 
 use std::collections::BTreeSet;
@@ -24,7 +25,7 @@ use super::incident::Filter;
 use super::incident::search::{Found, Which, find};
 use super::notes::{example, recorded_route, route_of};
 use crate::html::{self, table, text};
-use crate::json::{NodeRoute, PairHistory, Point, RouteTrace};
+use crate::json::{NodeRoute, PairHistory, RouteTrace};
 use crate::state::Api;
 
 /// The chart has at least this time before and after the incident, and at most a week of it.
@@ -209,7 +210,8 @@ fn document(
             charts.push((format!("The time until {target} answered"), &history.server_points));
         }
         for (title, points) in charts {
-            html += &format!("<h3>{}</h3>{}\n", text(&title), chart(history, points, episode));
+            html +=
+                &format!("<h3>{}</h3>{}\n", text(&title), chart::draw(history, points, episode));
         }
         html += "<p><small>Blue: median latency. Grey: worst latency. Red: share of failed probes. Orange: share of probes \
                  that retransmitted a packet. Shaded yellow: this incident. Shaded grey: other incidents. Times are UTC.</small></p>\n";
@@ -285,66 +287,4 @@ fn traces(route: &NodeRoute) -> impl Iterator<Item = (&String, &RouteTrace)> {
     ways.into_iter().flat_map(|(source, way)| {
         way.before.iter().chain(&way.now).map(move |trace| (source, trace))
     })
-}
-
-/// The latencies and failures of one direction as SVG.
-fn chart(history: &PairHistory, points: &[Point], episode: &Episode) -> String {
-    let (left, width, height) = (70.0, 760.0, 130.0);
-    let (from, to) = (wall(&history.from), wall(&history.to));
-    let scale = width / to.since(from).as_secs_f64().max(1.0);
-    let x = |at: Wall| left + at.min(to).since(from).as_secs_f64() * scale;
-    let top = points.iter().filter_map(|point| point.worst_seconds).fold(1e-4, f64::max);
-    let mut svg =
-        "<svg viewBox=\"0 -10 880 160\" role=\"img\" aria-label=\"Latency and failed probes\">"
-            .to_owned();
-    let others = history
-        .incidents
-        .iter()
-        .map(|of| (wall(&of.since), of.closed_at.as_deref().map(wall), "#e6e8ea"));
-    for (since, until, colour) in others.chain([(episode.since, episode.until, "#f6e7c8")]) {
-        let (begin, end) = (x(since), x(until.unwrap_or(to)));
-        svg +=
-            &format!("<path d=\"M{begin:.1} 0H{end:.1}V{height}H{begin:.1}z\" fill=\"{colour}\"/>");
-    }
-    for at in [1, 2, 3].map(|quarter| to.back(to.since(from) * quarter / 4)) {
-        svg += &format!(
-            "<text x=\"{:.0}\" y=\"146\" text-anchor=\"middle\">{}</text>",
-            x(at),
-            when::clock(at, true)
-        );
-    }
-    let mut lines = [String::new(), String::new()];
-    for point in points {
-        let next =
-            Wall::from_unix_millis(wall(&point.at).unix_millis() + history.step_seconds * 1_000);
-        let (begin, end) = (x(wall(&point.at)), x(next));
-        let attempts = f64::from(point.attempts.max(1));
-        let failed =
-            if point.state == "failed" { 1.0 } else { f64::from(point.failures) / attempts };
-        let lossy = (failed + f64::from(point.retransmissions) / attempts).min(1.0);
-        for (share, colour) in
-            [(lossy, "#f0a94b"), (failed, "#e5737a")].into_iter().filter(|bar| bar.0 > 0.0)
-        {
-            let y = height * (1.0 - share);
-            svg += &format!(
-                "<path d=\"M{begin:.1} {y:.1}H{end:.1}V{height}H{begin:.1}z\" fill=\"{colour}\"/>"
-            );
-        }
-        for (line, seconds) in lines.iter_mut().zip([point.worst_seconds, point.median_seconds]) {
-            line.extend(seconds.map(|seconds| {
-                format!("M{begin:.1} {:.1}H{end:.1}", height * (1.0 - seconds / top))
-            }));
-        }
-    }
-    for (line, colour) in lines.iter().zip(["#999", "#1f62c4"]) {
-        svg += &format!("<path d=\"{line}\" stroke=\"{colour}\" stroke-width=\"2\"/>");
-    }
-    let decimals = if top < 0.01 { 2 } else { 0 };
-    let [first, last] = [from, to].map(when::date_time);
-    svg + &format!(
-        "<path d=\"M{left} 0V{height}h{width}V0\" fill=\"none\" stroke=\"#777\"/><text x=\"{left}\" y=\"146\">{first}</text>\
-         <text x=\"835\" y=\"4\">100 %</text><g text-anchor=\"end\"><text x=\"830\" y=\"146\">{last}</text>\
-         <text x=\"65\" y=\"4\">{:.decimals$} ms</text><text x=\"65\" y=\"{height}\">0</text></g></svg>",
-        top * 1e3
-    )
 }
