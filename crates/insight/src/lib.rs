@@ -71,7 +71,9 @@ pub use find::{cluster, links, pulse, reach, restarts, roll};
 pub use insight::{Insight, assess};
 pub use model::pace::pause_after;
 pub use model::{expiry, limits, recorded};
-pub use monitor::{Monitor, NetworkSetting, Observation, networks};
+pub use monitor::{
+    Monitor, NetworkSetting, Observation, Observer, ObserverInput, ObserverOutput, networks,
+};
 pub use released::{AlertMessage, AlertPlanner, Event, Incident, Report};
 pub use types::assessment::{Assessment, NetworkState, NetworkView, WaitingFinding};
 pub use types::facts::Hold;

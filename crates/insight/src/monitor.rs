@@ -1,9 +1,9 @@
-//! One value from the snapshots of a bot to its messages. The daemon and the simulator drive it.
+//! All steps from the snapshots of a bot to its messages. The daemon and the simulator drive them.
 //!
 //! A driver does this:
 //!
 //! 1. It passes each of [`Monitor::files`] that exists to [`Monitor::restore`].
-//! 2. It calls [`Monitor::observe`] about once a second, and shows the result.
+//! 2. It calls [`Monitor::observe`] with its [`Observer`] about once a second, and shows the result.
 //! 3. Once a second and after each answer, it asks for the [`Monitor::next_request`] of each
 //!    receiver. It carries that out, and passes the result to [`Monitor::answer`].
 //! 4. If it has a watchdog, it asks [`Monitor::is_watchdog_due`] every few seconds.
@@ -12,28 +12,26 @@
 mod baselines;
 mod lists;
 pub mod networks;
+mod observer;
 mod publisher;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use canary_core::{NodeName, Now, SearchOrder, Snapshot, Time, Wall};
+use canary_core::{NodeName, Now, Snapshot, Time, Wall};
 
 use self::baselines::{BASELINES_FILE, BaselineFile};
 use self::lists::{
     LossList, RESTARTS_FILE, RestartList, SILENCES_FILE, SilenceList, USUAL_LOSS_FILE,
 };
 pub use self::networks::NetworkSetting;
-use self::networks::Networks;
-use self::publisher::{Listing, Publisher};
+use self::observer::Restored;
+pub use self::observer::{Observation, Observer, ObserverInput, ObserverOutput};
 use crate::alerts::{
     AlertCounts, AlertOverview, Alerts, Answer, Decision, Inputs, Receiver, ReleasedAlerts,
     Request, Watchdog, WatchdogCall, WatchdogState,
 };
 use crate::conclude::silences::Silence;
-use crate::find::networks::MainNetwork;
-use crate::find::published;
-use crate::insight::{Insight, Surroundings};
 use crate::types::assessment::{Assessment, NetworkView, WaitingFinding};
 use crate::types::facts::setup::DeliveryFailure;
 use crate::types::finding::advanced;
@@ -41,31 +39,18 @@ use crate::types::incident::Id;
 use crate::types::messages::MessageRecord;
 use crate::types::output::Output;
 
-/// The result of one observation.
-#[derive(Clone, Debug)]
-pub struct Observation {
-    /// The main network. Its assessment also has the incidents of the others.
-    pub main: NetworkView,
-    /// Each further network in which this host takes part, by its name.
-    pub further: BTreeMap<String, NetworkView>,
-}
-
-/// The diagnosis, the silences and the alerts of one bot, for all its networks.
+/// The silences and the alerts of one bot, for all its networks.
 #[derive(Debug)]
 pub struct Monitor {
-    insight: Insight,
-    networks: Networks,
-    publisher: Publisher,
     silences: SilenceList,
     restarts: RestartList,
-    losses: LossList,
     baselines: BaselineFile,
     alerts: Alerts,
     watchdog: Option<Watchdog>,
     /// The input of the alerts.
     latest: Option<Arc<Assessment>>,
-    /// The latest order for each network. `None` stands for the main one.
-    searches: BTreeMap<Option<String>, Option<SearchOrder>>,
+    /// The observer gets this with its next input.
+    restored: Vec<Restored>,
     outputs: Vec<Output>,
 }
 
@@ -73,19 +58,15 @@ pub struct Monitor {
 impl Monitor {
     /// Creates an instance that has seen no snapshot. A receiver is known by its position, and all
     /// bots must give the same receivers in the same order.
-    pub fn new(networks: Vec<NetworkSetting>, receivers: &[Receiver]) -> Self {
+    pub fn new(receivers: &[Receiver]) -> Self {
         Self {
-            insight: Insight::new(),
-            networks: Networks::new(networks),
-            publisher: Publisher::default(),
             silences: SilenceList::default(),
             restarts: RestartList::default(),
-            losses: LossList::default(),
             baselines: BaselineFile::default(),
             alerts: Alerts::new(receivers),
             watchdog: None,
             latest: None,
-            searches: BTreeMap::new(),
+            restored: Vec::new(),
             outputs: Vec::new(),
         }
     }
@@ -103,7 +84,11 @@ impl Monitor {
         match name {
             SILENCES_FILE => self.silences.restore(text, now),
             RESTARTS_FILE => self.restarts.restore(text, now),
-            USUAL_LOSS_FILE => LossList::restore(text, self.insight.usual_loss()),
+            USUAL_LOSS_FILE => {
+                let Some(usual) = LossList::read(text) else { return false };
+                self.restored.push(Restored::UsualLoss(usual));
+                true
+            }
             BASELINES_FILE => self.baselines.restore(text, &mut self.outputs),
             _ => self.alerts.restore(name, text, now),
         }
@@ -115,66 +100,48 @@ impl Monitor {
         self.alerts.restore_released(receiver, stored, now);
     }
 
-    /// See [`Insight::resume`]. `network` is `None` for the main one.
+    /// See [`crate::Insight::resume`]. `network` is `None` for the main one.
     pub fn resume(&mut self, network: Option<&str>, open: BTreeMap<Id, Wall>, now: Now) {
-        match network {
-            Some(name) => self.networks.resume(name, open, now),
-            None => self.insight.resume(open, now),
-        }
+        self.restored.push(Restored::Incidents {
+            network: network.map(str::to_owned),
+            open,
+            at: now,
+        });
     }
 }
 
 /// Inputs.
 impl Monitor {
-    /// Finds the problems of all networks. `further` has the snapshot of each further network in
-    /// which this host takes part.
+    /// Makes a whole observation. A driver that must not wait for it takes these steps by itself.
     pub fn observe(
         &mut self,
+        observer: &mut Observer,
         main: &Snapshot,
         further: &BTreeMap<String, Arc<Snapshot>>,
     ) -> Observation {
-        self.restarts.exchange(main, &mut self.outputs);
-        self.outputs.extend(self.silences.exchange(main));
-        let silences = self.silences();
-        let published = published::read(main, self.insight.corrected(main.now));
-        let around =
-            Surroundings { silences: &silences, published: &published, ..Surroundings::default() };
-        let before = MainNetwork { snapshot: main, tracker: self.insight.tracker(), present: &[] };
-        let measured = self.networks.assess(further, before, around);
-        let around = Surroundings { names: &self.networks.names(), further: &measured, ..around };
-        let mut assessment = self.insight.assess_main(main, around);
-        assessment.networks = self.networks.states(&measured, main);
-
-        let mut own: Vec<_> = assessment.open.iter().map(|incident| &**incident).collect();
-        own.retain(|one| self.insight.tracker().taken_over().all(|taken| taken.id != one.id));
-        self.outputs.extend(self.networks.publish(&measured, &own));
-        self.outputs.extend(self.publisher.update(Listing {
-            own: &own,
-            others: &published,
-            further: &measured,
-            snapshot: main,
-            now: assessment.now,
-        }));
-        let further = self.networks.views(measured, &assessment.networks);
-        self.outputs.extend(self.silences.store(assessment.now));
-        self.losses.write(self.insight.usual_loss(), main.now.time, &mut self.outputs);
-        self.outputs.extend(self.baselines.update(main));
-        self.alerts.exchange(main, assessment.now, &mut self.outputs);
-        self.order_searches();
-        let assessment = Arc::new(assessment);
-        self.latest = Some(with_further_findings(&assessment, &further));
-        Observation { main: NetworkView { assessment, pulse: self.insight.pulse() }, further }
+        let input = self.begin_observation(main);
+        let output = observer.observe(input, main, further);
+        self.end_observation(output, main)
     }
 
-    /// Passes on the orders that have changed.
-    fn order_searches(&mut self) {
-        let further = self.networks.insights().map(|(name, insight)| (Some(name.clone()), insight));
-        for (network, insight) in further.chain([(None, &self.insight)]) {
-            let order = insight.search_order().cloned();
-            if self.searches.insert(network.clone(), order.clone()).flatten() != order {
-                self.outputs.push(Output::Search { network, order });
-            }
-        }
+    /// Exchanges the lists with the other bots, and returns the input of the observer.
+    pub fn begin_observation(&mut self, main: &Snapshot) -> ObserverInput {
+        self.restarts.exchange(main, &mut self.outputs);
+        self.outputs.extend(self.silences.exchange(main));
+        ObserverInput { silences: self.silences(), restored: std::mem::take(&mut self.restored) }
+    }
+
+    /// Takes the output of the observer. The snapshot may be newer than the observed one.
+    pub fn end_observation(&mut self, output: ObserverOutput, main: &Snapshot) -> Observation {
+        let ObserverOutput { observation, outputs } = output;
+        let assessment = &observation.main.assessment;
+        let now = advanced(assessment.now, main.now.time);
+        self.outputs.extend(outputs);
+        self.outputs.extend(self.silences.store(now));
+        self.outputs.extend(self.baselines.update(main));
+        self.alerts.exchange(main, now, &mut self.outputs);
+        self.latest = Some(with_further_findings(assessment, &observation.further));
+        observation
     }
 
     /// Lets the alerts continue as if the latest observation had found nothing. Drills show with it that

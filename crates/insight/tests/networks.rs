@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use canary_core::{Failure, Frame, InnerTopic, Roster, Row, RowEntry, Status, Time, Wall};
-use canary_insight::{Assessment, Change, Monitor, NetworkSetting, Observation, Output};
+use canary_insight::{Assessment, Change, Monitor, NetworkSetting, Observation, Observer, Output};
 
 use crate::support::Lab;
 
@@ -15,6 +15,7 @@ const STORAGE: &str = "storage";
 /// Host 0 of a mesh of six.
 struct Host {
     monitor: Monitor,
+    observer: Observer,
     main: Lab,
     /// `None` if it has no address there.
     storage: Option<Lab>,
@@ -30,8 +31,13 @@ impl Host {
     fn with_labs(main: Lab, storage: Option<Lab>) -> Self {
         let prefix = "10.5.0.0/24".to_owned();
         let setting = NetworkSetting { name: STORAGE.to_owned(), prefix, is_main: false };
-        let mut host =
-            Self { monitor: Monitor::new(vec![setting], &[]), main, storage, entry: Vec::new() };
+        let mut host = Self {
+            monitor: Monitor::new(&[]),
+            observer: Observer::new(vec![setting]),
+            main,
+            storage,
+            entry: Vec::new(),
+        };
         host.pass(30);
         host
     }
@@ -43,7 +49,8 @@ impl Host {
     fn second(&mut self) -> Observation {
         let main = self.main.second();
         let further = self.storage.as_mut().map(|lab| (STORAGE.to_owned(), Arc::new(lab.second())));
-        let observation = self.monitor.observe(&main, &BTreeMap::from_iter(further));
+        let observation =
+            self.monitor.observe(&mut self.observer, &main, &BTreeMap::from_iter(further));
         for output in self.monitor.take_outputs(main.now) {
             let Output::Entry { entry, .. } = output else { continue };
             if Some(&entry) == InnerTopic::Incidents.entry(Vec::new()).as_ref() {

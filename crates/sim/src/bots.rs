@@ -15,7 +15,7 @@ use std::time::Duration;
 
 use canary_api::Source;
 use canary_core::{Core, MemberList, RowEntry, Topic};
-use canary_insight::{Assessment, Monitor, NetworkSetting, Observation};
+use canary_insight::{Assessment, Monitor, NetworkSetting, Observation, Observer};
 
 use self::archive::Stores;
 use self::bot::Bot;
@@ -94,11 +94,11 @@ impl Bots {
             is_main: false,
         });
         let receivers: Vec<_> = self.pagers.iter().map(Pager::receiver).collect();
-        let mut monitor = Monitor::new(networks.collect(), &receivers);
+        let mut monitor = Monitor::new(&receivers);
         if let Some(directory) = self.directories.get(&host) {
             directory.restore(&mut monitor, snapshot.now);
         }
-        let mut bot = Bot::new(host, monitor, world);
+        let mut bot = Bot::new(host, monitor, Observer::new(networks.collect()), world);
         bot.finds_nothing = self.find_nothing;
         bot.stores.clone_from(&self.stores);
         self.running.insert(host, bot);

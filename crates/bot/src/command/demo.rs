@@ -164,7 +164,7 @@ async fn start(
     let url = format!("http://{}", api.local_addr().map_err(api_error)?);
     let stop = CancellationToken::new();
     let content = Content::default();
-    let (explained, _) = explain(bot.reader(), Vec::new(), &content, stop.clone());
+    let (explained, _) = explain(bot.reader(), Vec::new(), &content, stop.clone())?;
     tokio::spawn(api_source::serve(
         bot.reader(),
         explained.clone(),

@@ -63,7 +63,11 @@ pub(crate) async fn serve_with_reviews(
                 return;
             }
         };
-    let (explained, explaining) = explain(reader.clone(), further, &config.content, stop.clone());
+    let (explained, explaining) =
+        match explain(reader.clone(), further, &config.content, stop.clone()) {
+            Ok(started) => started,
+            Err(error) => return tracing::error!(%error, "cannot serve the API"),
+        };
     let serving = serve(reader, explained, listener, config, reviews, stop.clone());
     tokio::pin!(serving);
     tokio::select! {

@@ -13,8 +13,7 @@ use canary_insight::{Change, IncidentEvent, NetworkView, limits, pulse};
 use canary_net::Alarm;
 use canary_net::clock::cpu_time;
 use canary_node::Reader;
-use tokio::sync::watch;
-use tokio::task::JoinHandle;
+use tokio::sync::{oneshot, watch};
 use tokio_util::sync::CancellationToken;
 use tracing::{info, warn};
 
@@ -22,37 +21,39 @@ use self::driver::Driver;
 pub(crate) use self::reports::Explained;
 use self::reports::Latest;
 use crate::daemon::networks::Further;
+use crate::daemon::{DaemonError, run_apart};
 
 /// A problem of the rules is logged once it has lasted this long. Shorter ones are usual while bots
 /// start, or get new rules one after the other.
 const RULE_PROBLEM_LASTS_MIN: Duration = Duration::from_secs(30);
 
-/// Analyses the snapshots of the bot behind `reader`, in its own task, until `stop`. If the task
+/// Analyses the snapshots of the bot behind `reader`, on its own thread, until `stop`. If the thread
 /// ends earlier, it has failed, and its latest report is outdated.
 pub(crate) fn explain(
     reader: Reader,
     further: Vec<Further>,
     content: &Content,
     stop: CancellationToken,
-) -> (Explained, JoinHandle<()>) {
+) -> Result<(Explained, oneshot::Receiver<()>), DaemonError> {
     let driver = Arc::new(Driver::new(reader, further, content));
-    let first = Latest { observation: driver.observe(), pause: Duration::ZERO };
+    let mut observer = driver.new_observer();
+    let first = Latest { observation: driver.observe(&mut observer), pause: Duration::ZERO };
     let (sender, latest) = watch::channel(first);
     let explained = Explained::new(Arc::clone(&driver), latest);
-    let task = tokio::spawn(async move {
+    let ended = run_apart("diagnosis", async move {
         let mut log = Log::default();
         let mut pause = Duration::ZERO;
         let mut alarm = Alarm::default();
         while stop.run_until_cancelled(wait(&mut alarm, pause)).await.is_some() {
             let begun = Instant::now();
             let used = cpu_time();
-            let observation = driver.observe();
+            let observation = driver.observe(&mut observer);
             log.write(&observation.main);
             pause = canary_insight::pause_after(cpu_time().saturating_sub(used), begun.elapsed());
             sender.send_replace(Latest { observation, pause });
         }
-    });
-    (explained, task)
+    })?;
+    Ok((explained, ended))
 }
 
 async fn wait(alarm: &mut Alarm, pause: Duration) {

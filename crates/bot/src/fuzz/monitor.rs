@@ -18,8 +18,8 @@ use canary_core::{
 use canary_insight::setup::DeliveryFailure;
 use canary_insight::silences::Silence;
 use canary_insight::{
-    AlertFilter, Answer, Copies, DueAlert, Monitor, NetworkSetting, Observation, Output, Receiver,
-    Request, Undelivered,
+    AlertFilter, Answer, Copies, DueAlert, Monitor, NetworkSetting, Observation, Observer, Output,
+    Receiver, Request, Undelivered,
 };
 
 /// The names and zones of the nodes, sorted by name. The first one is this bot.
@@ -70,6 +70,7 @@ pub fn play(mut bytes: &[u8]) -> Effects {
 /// One bot, with its networks and its receivers.
 struct Driver {
     monitor: Monitor,
+    observer: Observer,
     now: Now,
     main: Network,
     /// `None` until a command is about it.
@@ -89,10 +90,10 @@ fn receivers() -> [Receiver; 2] {
     ]
 }
 
-fn new_monitor() -> Monitor {
+fn new_observer() -> Observer {
     let name = FURTHER_NETWORK.to_owned();
     let further = NetworkSetting { name, prefix: "10.0.0.0/24".to_owned(), is_main: false };
-    Monitor::new(vec![further], &receivers())
+    Observer::new(vec![further])
 }
 
 impl Driver {
@@ -100,7 +101,8 @@ impl Driver {
         let time = Time::ZERO + Duration::from_secs(1 << 20);
         let now = Now { time, wall: Wall::from_unix_millis(1_800_000_000_000) };
         Self {
-            monitor: new_monitor(),
+            monitor: Monitor::new(&receivers()),
+            observer: new_observer(),
             now,
             main: Network::new(now),
             further: None,
@@ -146,7 +148,8 @@ impl Driver {
 
     /// Replaces one file, and starts a new monitor with all files.
     fn restart_with_file(&mut self, position: u8, data: &[u8]) {
-        self.monitor = new_monitor();
+        self.monitor = Monitor::new(&receivers());
+        self.observer = new_observer();
         self.main.own_entries.clear();
         let names = self.monitor.files();
         let name = names[usize::from(position) % names.len()].clone();
@@ -166,7 +169,7 @@ impl Driver {
         if let Some(network) = &mut self.further {
             further.insert(FURTHER_NETWORK.to_owned(), Arc::new(network.publish(self.now)));
         }
-        self.effects.observations.push(self.monitor.observe(&main, &further));
+        self.effects.observations.push(self.monitor.observe(&mut self.observer, &main, &further));
         if self.monitor.is_watchdog_due(1, &main) {
             self.monitor.record_watchdog_call(self.answer.err().map(|of| of.failure), &main);
         }

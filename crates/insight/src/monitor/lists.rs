@@ -105,10 +105,9 @@ pub(super) struct LossList {
 }
 
 impl LossList {
-    pub(super) fn restore(text: &str, usual: &mut UsualLoss) -> bool {
-        let Ok(packed) = STANDARD.decode(text.trim()) else { return false };
-        *usual = UsualLoss::unpack(&packed);
-        true
+    /// `None` if the file is damaged.
+    pub(super) fn read(text: &str) -> Option<UsualLoss> {
+        Some(UsualLoss::unpack(&STANDARD.decode(text.trim()).ok()?))
     }
 
     /// Publishes and stores the records whenever the shortest one has grown by a half.

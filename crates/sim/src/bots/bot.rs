@@ -7,7 +7,7 @@ use std::time::Duration;
 use canary_api::{NetworkSource, Source};
 use canary_core::{Now, Snapshot};
 use canary_history::Minute;
-use canary_insight::{Monitor, Observation, Output, roll};
+use canary_insight::{Monitor, Observation, Observer, Output, roll};
 
 use super::archive::{Recording, Stores};
 use super::directory::DataDirectory;
@@ -22,6 +22,7 @@ pub(super) struct Bot {
     /// The number of its process on the host.
     pub(super) run: u64,
     pub(super) monitor: Monitor,
+    observer: Observer,
     pub(super) observation: Option<Observation>,
     /// Whether its alerts get no findings of its diagnosis.
     pub(super) finds_nothing: bool,
@@ -38,11 +39,12 @@ pub(super) struct Bot {
 }
 
 impl Bot {
-    pub(super) fn new(host: HostId, monitor: Monitor, world: &World) -> Self {
+    pub(super) fn new(host: HostId, monitor: Monitor, observer: Observer, world: &World) -> Self {
         Self {
             host,
             run: world.run_of(host),
             monitor,
+            observer,
             observation: None,
             finds_nothing: false,
             started: world.elapsed(),
@@ -74,7 +76,7 @@ impl Bot {
             snapshots.insert(further.name.clone(), Arc::new(own));
         }
         if world.elapsed() >= self.observation_due {
-            let observation = self.monitor.observe(&main, &snapshots);
+            let observation = self.monitor.observe(&mut self.observer, &main, &snapshots);
             self.observation_due = world.elapsed() + pause_after(observation.main.assessment.sight);
             self.observation = Some(observation);
             if self.finds_nothing {

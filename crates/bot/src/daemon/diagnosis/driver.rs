@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex};
 
 use canary_api::{Content, read_released_alerts, receiver_settings, released_alerts_file};
 use canary_core::Snapshot;
-use canary_insight::{Monitor, NetworkSetting, Observation, Output, Request};
+use canary_insight::{Monitor, NetworkSetting, Observation, Observer, Output, Request};
 use canary_net::clock;
 use canary_node::{Reader, order_search, resume_baselines};
 
@@ -33,7 +33,7 @@ impl Driver {
     pub(super) fn new(reader: Reader, further: Vec<Further>, content: &Content) -> Self {
         let files = SmallFiles::new(content.history.directory.as_deref());
         let receivers = receiver_settings(content.alerts.as_ref());
-        let mut monitor = Monitor::new(further.iter().map(setting).collect(), &receivers);
+        let mut monitor = Monitor::new(&receivers);
         let now = clock::now();
         for name in monitor.files() {
             if let Some(text) = files.read_existing(&name)
@@ -58,9 +58,17 @@ impl Driver {
         Self { reader, further, files, state }
     }
 
-    pub(super) fn observe(&self) -> Observation {
+    pub(super) fn new_observer(&self) -> Observer {
+        Observer::new(self.further.iter().map(setting).collect())
+    }
+
+    /// This can take seconds. The monitor is not locked meanwhile.
+    pub(super) fn observe(&self, observer: &mut Observer) -> Observation {
         let further = self.further_snapshots();
-        self.call(|monitor, main| monitor.observe(main, &further))
+        let (input, main) =
+            self.call(|monitor, main| (monitor.begin_observation(main), Arc::clone(main)));
+        let output = observer.observe(input, &main, &further);
+        self.call(|monitor, newer| monitor.end_observation(output, newer))
     }
 
     /// See [`Monitor::next_request`].
