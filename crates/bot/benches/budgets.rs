@@ -1,26 +1,32 @@
 //! Measures the resource usage of real bots and compares it with the budgets. Exits with 1 if one
 //! of them is exceeded.
 //!
-//! In the first part, one real bot is in a large mesh whose other hosts are test programs. They
-//! cause the work that real bots would. In the second part,
-//! forty real bots are idle, without TLS and with it. To run only this part, use
-//! `cargo bench -p canary-bot --bench budgets -- forty`. After sizes, a path names another program for
-//! the first part.
+//! `cargo bench -p canary-bot --bench budgets -- PART [PROGRAM]` runs one part:
+//!
+//! | part | measures |
+//! |---|---|
+//! | numbers of hosts | one real bot among test programs, which cause the work that real bots would |
+//! | `search` | the API of such a bot during a long search |
+//! | `forty` | forty idle bots of this build, without TLS and with it |
 
 #![allow(clippy::unwrap_used, clippy::print_stdout, missing_docs)]
 
+#[path = "budgets/large.rs"]
+mod large;
 #[path = "budgets/peers.rs"]
 mod peers;
+#[path = "budgets/search.rs"]
+mod search;
 #[path = "../tests/support/mod.rs"]
 mod support;
 
 use std::net::SocketAddr;
-use std::process::{Command, ExitCode};
+use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
-use peers::Peers;
+use large::LargeMesh;
 use support::pki::{Authority, Directory, mutual};
-use support::puppet::{Message, Puppet, heard, packed_roster};
+use support::puppet::{Message, Puppet, heard};
 use support::{Bot, Plan, full_matrix, get, own_address, plans, wait};
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -33,6 +39,9 @@ fn main() -> ExitCode {
     if std::env::args().any(|argument| argument == "forty") {
         return if forty_at_rest() { ExitCode::SUCCESS } else { ExitCode::FAILURE };
     }
+    if std::env::args().any(|argument| argument == "search") {
+        return if search::run() { ExitCode::SUCCESS } else { ExitCode::FAILURE };
+    }
     let sizes: Vec<usize> = std::env::args().filter_map(|size| size.parse().ok()).collect();
     if !sizes.is_empty() {
         // Sizes from the command line have no limit.
@@ -44,6 +53,7 @@ fn main() -> ExitCode {
     for (hosts, cpu_max, resident_max_mb) in BUDGETS {
         kept &= full_matrix_of(hosts, cpu_max, resident_max_mb);
     }
+    kept &= search::run();
     probes_per_core();
     kept &= forty_at_rest();
     if kept { ExitCode::SUCCESS } else { ExitCode::FAILURE }
@@ -72,51 +82,8 @@ fn rest(duration: Duration) {
 /// Simulates `hosts - 1` hosts for one real bot until the bot has every pair, and then measures its
 /// resource usage. `cpu_max` is in percent of a core.
 fn full_matrix_of(hosts: usize, cpu_max: f64, resident_max_mb: f64) -> bool {
-    let mut plan = Plan { seeds: Vec::new(), ..plans(1).remove(0) };
-    plan.add(&["--tls", "shared", "--mesh-token", peers::MESH_TOKEN]);
-    let program = std::env::args().skip(1).find(|argument| argument.contains('/'));
-    let bot = program.map_or_else(|| plan.start(), |path| plan.start_by(Command::new(path)));
-    let mesh: SocketAddr = plan.target().parse().unwrap();
-    let pair_interval = || {
-        let state = get(bot.api(), "/api/v2/mesh").unwrap().body;
-        let state: serde_json::Value = serde_json::from_str(&state).unwrap();
-        Duration::from_secs_f64(state["pair_interval_seconds"].as_f64().unwrap())
-    };
-    let peers = Peers::start(hosts - 1, &plan.name);
-    let puppets = &peers.puppets;
-    let hub = &puppets[0];
-    assert!(
-        wait(30 * SECOND, || peers::join(hub, mesh)).is_some(),
-        "the first puppet was not admitted"
-    );
-    let introduce = || {
-        for some in puppets[1..].chunks(400) {
-            let records = some.iter().fold(Message::default(), |gossip, puppet| {
-                gossip.message(5, &heard(&puppet.node(), 1, 0))
-            });
-            peers::gossip(hub, mesh, &records);
-        }
-    };
-    introduce();
-    // A bot accepts at most 2,048 nodes from one sender that have not answered yet, so the others
-    // are sent again.
-    while bot.metric("canary_mesh_members", "alive") < hosts as f64 - 1.0 {
-        rest(5 * SECOND);
-        introduce();
-    }
-    // The matrix is large, so this first counts its rows.
-    let series =
-        |text: &str, name: &str| text.lines().filter(|line| line.starts_with(name)).count();
-    let whole = wait(600 * SECOND, || {
-        // The bot accepts a roster only if a row needs it.
-        peers::gossip(hub, mesh, &Message::default().bytes(7, &packed_roster(&peers.names)));
-        peers.load(mesh, pair_interval(), 5 * SECOND);
-        let text = get(bot.api(), "/metrics").unwrap().body;
-        series(&text, "canary_mesh_row_age_seconds{")
-            .min(series(&text, "canary_probe_last_success_timestamp_seconds{"))
-            >= hosts - 1
-    });
-    assert!(whole.is_some(), "the matrix did not become full");
+    let mesh = LargeMesh::start(hosts);
+    let LargeMesh { bot, peers } = &mesh;
     println!("one bot with a full matrix of {hosts} hosts");
     let served = |path: &str| {
         let begun = Instant::now();
@@ -129,9 +96,9 @@ fn full_matrix_of(hosts: usize, cpu_max: f64, resident_max_mb: f64) -> bool {
     };
     // A mesh is calm two minutes after its start.
     for _ in 0..14 {
-        peers.load(mesh, pair_interval(), 10 * SECOND);
+        mesh.load(10 * SECOND);
     }
-    let interval = pair_interval();
+    let interval = mesh.pair_interval();
     let counted = || {
         [("canary_probes_total", "success"), ("canary_mesh_bytes_total", "out")]
             .map(|(name, value)| bot.metric(name, value))
@@ -139,9 +106,9 @@ fn full_matrix_of(hosts: usize, cpu_max: f64, resident_max_mb: f64) -> bool {
     // Reading the metrics takes CPU time, so this happens outside the measured time.
     let (counted_before, begun_counting) = (counted(), Instant::now());
     let (cpu_before, begun) = (bot.cpu(), Instant::now());
-    peers.load(mesh, interval, 60 * SECOND);
+    peers.load(bot.plan.mesh(), interval, 60 * SECOND);
     let cpu = (bot.cpu() - cpu_before) / begun.elapsed().as_secs_f64() * 100.0;
-    let resident = status_mb(&bot, "VmRSS:");
+    let resident = status_mb(bot, "VmRSS:");
     let (counted, seconds) = (counted(), begun_counting.elapsed().as_secs_f64());
     let [probes, sent] = [0, 1].map(|index| (counted[index] - counted_before[index]) / seconds);
     println!(
@@ -157,12 +124,7 @@ fn full_matrix_of(hosts: usize, cpu_max: f64, resident_max_mb: f64) -> bool {
     served("/metrics");
     check("CPU", cpu, cpu_max, "% of a core")
         & check("resident memory", resident, resident_max_mb, "MB")
-        & check(
-            "its peak, serving included",
-            status_mb(&bot, "VmHWM:"),
-            1.5 * resident_max_mb,
-            "MB",
-        )
+        & check("its peak, serving included", status_mb(bot, "VmHWM:"), 1.5 * resident_max_mb, "MB")
 }
 
 /// Measures how many probes a bot sends per second of CPU time, with a hundred hosts and the

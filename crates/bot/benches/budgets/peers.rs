@@ -4,6 +4,7 @@
 
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, LazyLock, Mutex, OnceLock};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
@@ -43,6 +44,7 @@ pub(crate) struct Peers {
     bot: OnceLock<u64>,
     /// The version of each row that the bot has received.
     given: Mutex<Vec<u64>>,
+    is_lossy: AtomicBool,
 }
 
 impl Peers {
@@ -61,13 +63,19 @@ impl Peers {
         names.sort();
         let config = Config::default();
         let hosts = names.len() as f64;
-        let all_rows = frame(&names, "", 1).0.len() as f64 * hosts;
+        let all_rows = frame(&names, "", 1, false).0.len() as f64 * hosts;
         let seconds = (hosts / config.probe_rate_max)
             .max(all_rows / (config.gossip_rate_max as f64 * limits::ROW_RATE_SHARE));
         let publish_interval = config.publish_interval.max(Duration::from_secs_f64(seconds));
         let (begun, bot, given) = (Instant::now(), OnceLock::new(), Mutex::new(vec![0; count]));
-        let peers = Self { puppets, names, publish_interval, begun, bot, given };
+        let peers =
+            Self { puppets, names, publish_interval, begun, bot, given, is_lossy: false.into() };
         Arc::clone(all.get_or_init(|| Arc::new(peers)))
+    }
+
+    /// From now on, the rows report a loss between a quarter of the hosts and the others.
+    pub(crate) fn lose_packets(&self) {
+        self.is_lossy.store(true, Ordering::Relaxed);
     }
 
     /// The state of a host some time ago. The hosts publish their rows one after the other.
@@ -107,8 +115,13 @@ impl Peers {
             if (low..=high).contains(&puppet.instance) && given[host] < version && fits {
                 given[host] = version;
                 let row = Message::default().fixed(1, puppet.instance);
-                answer =
-                    answer.message(6, &row.message(2, &frame(&self.names, &puppet.name, version)));
+                let frame = frame(
+                    &self.names,
+                    &puppet.name,
+                    version,
+                    self.is_lossy.load(Ordering::Relaxed),
+                );
+                answer = answer.message(6, &row.message(2, &frame));
             }
         }
         answer
@@ -179,10 +192,11 @@ fn probe(bot: SocketAddr, host: usize) {
 }
 
 /// A row of a host, with latencies as in a data centre.
-fn frame(names: &[String], source: &str, version: u64) -> Message {
+fn frame(names: &[String], source: &str, version: u64, is_lossy: bool) -> Message {
     let mut rng =
         fastrand::Rng::with_seed(version << 32 | canary_core::stable_hash(source.bytes()) >> 32);
     let ticks_max = 8 * (names.len() as u32 / 50).max(3);
+    let border = names[names.len() / 4].as_str();
     let cell = |name: &String| {
         let total = Duration::from_micros(rng.u64(400..900));
         let state = State::Ok {
@@ -190,7 +204,10 @@ fn frame(names: &[String], source: &str, version: u64) -> Message {
             request: Some(LatencyCode::encode(total / 2)),
             jitter: Some(JitterCode::encode(total / 10)),
         };
-        let cell = Cell { state, age_ticks: rng.u32(..ticks_max), ..Cell::default() };
+        let crosses = (source < border) != (name.as_str() < border);
+        let retransmissions = u8::from(is_lossy && crosses && rng.bool());
+        let cell =
+            Cell { state, retransmissions, age_ticks: rng.u32(..ticks_max), ..Cell::default() };
         if name == source { Cell::default() } else { cell }
     };
     let cells: Vec<_> = names.iter().map(cell).collect();
