@@ -281,15 +281,15 @@ impl Core {
     /// An immutable view of the whole state.
     pub fn snapshot(&self, now: Now) -> Snapshot {
         let Self { cx, membership, .. } = self;
-        let view = |(_, slot)| {
-            let member = cx.members.get(slot).filter(|_| slot != ME)?;
-            Some(self.member_view(slot, member))
-        };
+        let mut members = Vec::with_capacity(cx.members.len());
+        for (_, slot) in cx.members.by_name().filter(|(_, slot)| *slot != ME) {
+            members.extend(cx.members.get(slot).map(|member| self.member_view(slot, member)));
+        }
         Snapshot {
             now,
             me: Arc::clone(cx.record()),
             own_row: self.gossip.rows.row(ME).cloned().or_else(|| empty_row(cx)),
-            members: cx.members.by_name().filter_map(view).collect(),
+            members,
             standing: membership.standing().clone(),
             isolated: cx.local_health.is_isolated(),
             targets: membership.targets(),

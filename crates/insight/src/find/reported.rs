@@ -110,6 +110,9 @@ fn stuck_old_bot(target: &Target, snapshot: &Snapshot) -> Finding {
 fn unresolved_names(snapshot: &Snapshot) -> Option<Finding> {
     let now = snapshot.now;
     let mut rows = rows(snapshot);
+    if rows.iter().all(|one| one.row.frame().unresolved().is_none()) {
+        return None;
+    }
     rows.retain(|one| {
         *one.name == snapshot.me.name
             || snapshot.member(one.name).is_some_and(|member| member.takes_part)

@@ -79,7 +79,7 @@ fn is_alike(one: &Node, other: &Node) -> bool {
 /// Records the layout at the start, once a day, and when it changes.
 #[derive(Debug, Default)]
 pub(crate) struct LayoutRecorder {
-    nodes: BTreeMap<NodeName, Arc<Node>>,
+    nodes: Vec<Arc<Node>>,
     rules_digest: u32,
     whole_at: Minute,
 }
@@ -94,17 +94,21 @@ impl LayoutRecorder {
         let is_recent = (self.whole_at..self.whole_at.plus(WHOLE_EVERY)).contains(&minute);
         let is_whole = !is_recent || rules.digest() != self.rules_digest;
         if is_whole {
-            *self = Self { nodes: BTreeMap::new(), rules_digest: rules.digest(), whole_at: minute };
+            *self = Self { nodes: Vec::new(), rules_digest: rules.digest(), whole_at: minute };
         }
         let others = snapshot.nodes().filter(|member| {
             member.status.is_present() || member.expected && member.status != Status::Left
         });
-        let all = others.map(|member| &member.record).chain([&snapshot.me]);
-        let all = all.map(|node| (node.name.clone(), Arc::clone(node))).collect();
-        let mut former = std::mem::replace(&mut self.nodes, all);
+        let all = Vec::from_iter(others.map(|member| &member.record).chain([&snapshot.me]));
+        // Most snapshots share all records with the previous one.
+        if all.iter().copied().map(Arc::as_ptr).eq(self.nodes.iter().map(Arc::as_ptr)) {
+            return None;
+        }
+        let former = std::mem::replace(&mut self.nodes, all.into_iter().cloned().collect());
+        let mut former = BTreeMap::from_iter(former.iter().map(|node| (&node.name, node)));
         let mut changed: BTreeMap<_, Vec<String>> = BTreeMap::new();
-        for node in self.nodes.values() {
-            if former.remove(&node.name).is_none_or(|former| !is_alike(&former, node)) {
+        for node in &self.nodes {
+            if former.remove(&node.name).is_none_or(|former| !is_alike(former, node)) {
                 let labels = node.labels.iter().map(|(key, value)| (key.into(), value.into()));
                 let group = changed.entry((labels.collect(), node.target.port())).or_default();
                 group.push(node.name.to_string());
@@ -117,7 +121,7 @@ impl LayoutRecorder {
             changed.into_iter().map(|((labels, port), nodes)| Group { labels, port, nodes });
         let layout = Update {
             groups: groups.collect(),
-            gone: former.keys().map(NodeName::to_string).collect(),
+            gone: former.into_keys().map(NodeName::to_string).collect(),
             rules: is_whole.then(|| RuleTexts::of(rules)),
         };
         let text = serde_json::to_string(&Note { layout }).expect("a note is texts and numbers");

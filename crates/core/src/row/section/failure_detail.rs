@@ -106,10 +106,13 @@ pub(crate) fn unpack(packed: &[u8]) -> impl Iterator<Item = (usize, FailureDetai
 
 /// The note of the cell at `place`, or whatever else is listed by index. Successive calls must have
 /// ascending indices.
+#[inline]
 pub(crate) fn of<T>(
     details: &mut Peekable<impl Iterator<Item = (usize, T)>>,
     index: usize,
 ) -> Option<T> {
+    // Most rows have no such list, and this is asked for each cell.
+    details.peek()?;
     while details.next_if(|(at, _)| *at < index).is_some() {}
     details.next_if(|(at, _)| *at == index).map(|(_, detail)| detail)
 }

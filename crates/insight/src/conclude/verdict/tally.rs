@@ -35,7 +35,7 @@ impl PairTally {
         let all = Targets::expected(matrix);
         let unblamed = all.without(&explained.blamed);
         let mut tally = Self::default();
-        tally.sight.nodes = all.expected.count_ones(..);
+        tally.sight.nodes = all.count;
         tally.coverage.nodes = tally.sight.nodes;
         tally.is_split = matrix.nodes().any(|(_, node)| node.is_apart);
         for (index, node) in matrix.nodes().filter(|(_, node)| node.expected) {
@@ -90,26 +90,31 @@ impl PairTally {
 }
 
 /// The nodes whose pairs are counted.
+#[derive(Clone)]
 struct Targets {
     expected: FixedBitSet,
     /// Those of them that are alive or suspected.
     present: FixedBitSet,
+    /// The number of expected nodes.
+    count: usize,
 }
 
 impl Targets {
     fn expected(matrix: &Matrix) -> Self {
-        let mut targets = Self { expected: empty(matrix), present: empty(matrix) };
+        let mut targets = Self { expected: empty(matrix), present: empty(matrix), count: 0 };
         for (index, node) in matrix.nodes().filter(|(_, node)| node.expected) {
             targets.expected.insert(index);
             targets.present.set(index, node.status.is_present());
+            targets.count += 1;
         }
         targets
     }
 
     fn without(&self, nodes: &FixedBitSet) -> Self {
-        let mut rest = Self { expected: self.expected.clone(), present: self.present.clone() };
+        let mut rest = self.clone();
         rest.expected.difference_with(nodes);
         rest.present.difference_with(nodes);
+        rest.count = rest.expected.count_ones(..);
         rest
     }
 
@@ -133,11 +138,11 @@ impl RowTally {
     fn count(
         source: Index,
         node: &NodeState,
-        Targets { expected, present }: &Targets,
+        Targets { expected, present, count }: &Targets,
         required: Option<&FixedBitSet>,
     ) -> Self {
-        let required = required.unwrap_or(expected);
-        let others = required.intersection_count(expected) - usize::from(required.contains(source));
+        let targets = required.map_or(*count, |required| required.intersection_count(expected));
+        let others = targets - usize::from(required.unwrap_or(expected).contains(source));
         let mut row = Self { pairs: others, ..Self::default() };
         if let Some(why) = node.row_state.unmeasured() {
             row.unmeasured[why as usize] = others;
@@ -145,7 +150,8 @@ impl RowTally {
         }
         let row_data = &node.row_data;
         let known = row_data.known.intersection_count(expected);
-        let known_present = row_data.known.intersection_count(present);
+        let known_present =
+            if present == expected { known } else { row_data.known.intersection_count(present) };
         let mut failed_present = 0;
         for failing in row_data.failing.iter().chain(&row_data.large_lost) {
             row.failed += usize::from(expected.contains(failing.target as usize));
