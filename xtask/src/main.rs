@@ -13,6 +13,7 @@ mod figures;
 mod files;
 mod library;
 mod machines;
+mod package;
 mod size;
 mod soak;
 mod steps;

@@ -106,6 +106,7 @@ pub(crate) fn run(root: &Path) -> bool {
     problems.extend(crate::machines::problems(root));
     problems.extend(crate::subjects::problems(root));
     problems.extend(crate::size::problems(root));
+    problems.extend(crate::package::problems(root));
     problems.extend(scripts(root));
     problems.extend(crate::documents::problems(root));
     problems.extend(crate::chart::problems(root));
