@@ -46,7 +46,7 @@ pub(crate) struct Expected {
     kinds: &'static [&'static str],
     /// Parts of the JSON of the culprit.
     culprit: Vec<String>,
-    /// Each side of a partition sends the alert.
+    /// Each side of a partition sends an alert, with an id of its own.
     senders_max: usize,
 }
 
@@ -74,23 +74,31 @@ impl Expected {
         self.matches(message) && message.is_end()
     }
 
-    /// Whether the last message about the fault opens its alert.
+    /// Whether an alert about the fault has no end.
     pub(crate) fn is_open(&self, messages: &[Message]) -> bool {
-        let last = messages.iter().rfind(|message| self.matches(message));
-        last.is_some_and(|message| !message.is_end())
+        let mut open = BTreeSet::new();
+        for message in messages.iter().filter(|message| self.matches(message)) {
+            if message.is_end() {
+                open.remove(message.incident("id"));
+            } else {
+                open.insert(message.incident("id"));
+            }
+        }
+        !open.is_empty()
     }
 
-    /// Whether a message is about something else, has a second id, or comes too often.
+    /// Whether a message is about something else, comes too often, or has no end.
     pub(crate) fn has_surplus(&self, messages: &[Message]) -> bool {
-        let first = messages.iter().find(|message| self.matches(message));
-        let id = first.map(|message| message.incident("id"));
+        let ids = BTreeSet::from_iter(messages.iter().map(|message| message.incident("id")));
+        if ids.len() > self.senders_max || self.is_open(messages) {
+            return true;
+        }
         let mut sent = BTreeSet::new();
         messages.iter().any(|message| {
-            let is_right = self.matches(message) && id == Some(message.incident("id"));
             // A warning that becomes critical is sent again.
             let severity = message.incident("severity");
             let is_new = |copy| sent.insert((message.is_end(), severity, copy));
-            !(is_right && (0..self.senders_max).any(is_new))
+            !(self.matches(message) && (0..self.senders_max).any(is_new))
         })
     }
 }
