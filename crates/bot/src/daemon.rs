@@ -10,6 +10,7 @@ mod join_targets;
 pub(crate) mod kept;
 pub(crate) mod log;
 mod loopback;
+mod memory;
 pub(crate) mod networks;
 mod panics;
 pub(crate) mod published;
@@ -94,7 +95,7 @@ async fn run_at_each_address(
 ) -> Result<Ended, DaemonError> {
     let files = files.map(Arc::new);
     raise_file_limit();
-    return_free_memory();
+    memory::limit_free();
     let mut signals = Signals {
         terminate: signal(SignalKind::terminate()).map_err(DaemonError::Signal)?,
         interrupt: signal(SignalKind::interrupt()).map_err(DaemonError::Signal)?,
@@ -225,6 +226,7 @@ async fn run_at(
     );
     let mut serving = run_apart("api", serving)?;
     run_apart("secrets", secrets.watch(hangup, stop.clone()))?;
+    run_apart("memory", stop.clone().run_until_cancelled_owned(memory::return_free_pages()))?;
     run_apart("watchdog", systemd::feed(bot.reader(), stop.clone()))?;
     if cluster.is_there() {
         let following =
@@ -411,20 +413,6 @@ fn raise_file_limit() {
         && let Err(error) = setrlimit(Resource::Nofile, Rlimit { current: most, maximum })
     {
         tracing::warn!(%error, "cannot raise the limit of open files");
-    }
-}
-
-/// After one large answer, glibc raises its limit for the free memory that it keeps. Each of its
-/// arenas would then stay as large as the largest answer that a thread has built there. A limit that
-/// was set stays as it is.
-fn return_free_memory() {
-    #[cfg(all(target_os = "linux", target_env = "gnu"))]
-    #[expect(unsafe_code, reason = "mallopt has no safe binding")]
-    {
-        /// The default of glibc.
-        const FREE_BYTES_MAX: i32 = 128 * 1024;
-        // SAFETY: the call takes two numbers, and locks the allocator.
-        unsafe { libc::mallopt(libc::M_TRIM_THRESHOLD, FREE_BYTES_MAX) };
     }
 }
 

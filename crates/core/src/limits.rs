@@ -291,6 +291,10 @@ pub const ENDED_RETAINED: Duration = Duration::from_secs(24 * 3600);
 /// Removed nodes that are remembered: enough for a mesh of 2,000 whose nodes are all replaced four
 /// times a day. Above this limit, the oldest goes.
 pub const ENDED_MAX: usize = 131_072;
+/// A smaller mesh has room for the same rate: so many entries for each node at its largest size.
+pub(crate) const ENDED_PER_NODE: usize = 64;
+/// It has at least so many, which last for 500 removals a day.
+pub(crate) const ENDED_MIN: usize = 8_192;
 /// Removed nodes that a bot stores for its next run. Only a bot that was away for a long time still
 /// expects one of them, and then all other bots must have been restarted, too.
 pub const ENDS_STORED_MAX: usize = 2048;

@@ -75,6 +75,8 @@ impl Files for Memory {
         if file.len() as u64 != len {
             return Err(io::ErrorKind::InvalidData.into());
         }
+        // Spare room would exceed the limit of the store.
+        file.reserve_exact(bytes.len());
         file.extend(bytes);
         Ok(())
     }

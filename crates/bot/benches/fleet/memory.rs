@@ -54,7 +54,7 @@ pub(crate) fn run(nodes: u32) -> bool {
     let (earlier, later) = resident.split_at(resident.len() / 2);
     let [earlier, later] = [earlier, later].map(|all| all.iter().copied().fold(0.0, f64::max));
     check("resident MB", earlier.max(later), 60.0)
-        & check("the second half against the first", later / earlier, 1.1)
+        & check("the second half against the first", later / earlier, 1.02)
 }
 
 struct Fleet {

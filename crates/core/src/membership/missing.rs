@@ -22,8 +22,8 @@ use crate::context::reaction::Reaction;
 use crate::context::{Context, Fact, Timer};
 use crate::identity::{Instance, NodeName, Record};
 use crate::limits::{
-    ENDED_MAX, ENDED_RETAINED, JOINED_AFTER, MEMBERS_MAX, MISSING_MAX, SETTLED_AFTER,
-    UNCONFIRMED_MAX, UNPROVEN_FORGET_AFTER, WANTS_MAX,
+    ENDED_MAX, ENDED_MIN, ENDED_PER_NODE, ENDED_RETAINED, JOINED_AFTER, MEMBERS_MAX, MISSING_MAX,
+    SETTLED_AFTER, UNCONFIRMED_MAX, UNPROVEN_FORGET_AFTER, WANTS_MAX,
 };
 use crate::membership::missing_list::{digest_of, missing};
 use crate::message::digest::{Entry, Line};
@@ -98,6 +98,8 @@ pub(crate) struct Expected {
     /// peer still expects one, this bot reports the end to it. Each has a second entry for all its
     /// runs, because a peer that was away may expect an earlier one.
     ended: Arc<BTreeMap<Instance, Time>>,
+    /// The most entries of `ended`. It never falls, because a mesh that shrinks needs them most.
+    ended_max: usize,
     /// Rosters of other bots that contain only known names.
     rosters: BTreeSet<RosterId>,
     /// When this bot forgot nodes, by the instance that stands for all runs of each.
@@ -114,6 +116,7 @@ impl Expected {
             reported_since: now,
             read: Reporters::default(),
             ended: Arc::default(),
+            ended_max: ENDED_MIN,
             rosters: BTreeSet::new(),
             forgotten: BTreeMap::new(),
         }
@@ -166,7 +169,7 @@ impl Expected {
     /// Remembers that a node left, with the time of the latest evidence of it.
     pub(crate) fn remember_end(&mut self, instance: Instance, at: Time) {
         let ended = Arc::make_mut(&mut self.ended);
-        if ended.len() >= ENDED_MAX {
+        if ended.len() >= self.ended_max {
             let oldest = ended.iter().min_by_key(|(_, at)| **at).map(|(instance, _)| *instance);
             oldest.and_then(|oldest| ended.remove(&oldest));
         }
@@ -436,6 +439,8 @@ impl Membership {
         let now = cx.now.time;
         let longest = cx.config.retain_nodes + ENDED_RETAINED;
         let expected = &mut self.expected;
+        expected.ended_max =
+            (cx.members.present() * ENDED_PER_NODE).clamp(expected.ended_max, ENDED_MAX);
         let is_old = |at: &Time| now.since(*at) > longest;
         // Readers share the table, so that a change copies it.
         if expected.ended.values().any(is_old) {
