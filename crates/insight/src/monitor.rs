@@ -157,6 +157,7 @@ impl Monitor {
 
     /// Reads the last snapshot before the bot stops. All hosts may be rebooting together.
     pub fn stop(&mut self, main: &Snapshot) {
+        self.store_silences(main);
         self.outputs.extend(self.baselines.write(main));
         self.restarts.exchange(main, &mut self.outputs);
     }
@@ -192,7 +193,7 @@ impl Monitor {
         main: &Snapshot,
         further: &BTreeMap<String, Arc<Snapshot>>,
     ) -> Option<Request> {
-        let silences = &self.silences();
+        let silences = &self.current_silences(main);
         let assessment = self.latest.as_ref()?;
         // The next observation may be far away.
         if self.alerts.has_new_messages() {
@@ -229,6 +230,22 @@ impl Monitor {
     /// The silences of the main mesh.
     pub fn silences(&self) -> Vec<Silence> {
         self.silences.silences.all()
+    }
+
+    /// The same after an exchange with the other bots, if no observation has made one lately. A silence
+    /// must not wait for a long search, or for the pause after it.
+    pub fn current_silences(&mut self, main: &Snapshot) -> Vec<Silence> {
+        if self.silences.is_overdue(main.now.time) {
+            self.outputs.extend(self.silences.exchange(main));
+            self.store_silences(main);
+        }
+        self.silences()
+    }
+
+    fn store_silences(&mut self, main: &Snapshot) {
+        if let Some(latest) = &self.latest {
+            self.outputs.extend(self.silences.store(advanced(latest.now, main.now.time)));
+        }
     }
 
     /// The counters of the messages.

@@ -6,6 +6,7 @@ mod assessment;
 mod cluster;
 mod culprits;
 mod external;
+mod long_search;
 mod networks;
 mod notes;
 mod partial;

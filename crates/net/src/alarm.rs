@@ -52,6 +52,11 @@ impl Alarm {
         self.wait(aligned(Instant::now(), period)).await;
     }
 
+    /// The same, but earlier than the other tasks by `lead`.
+    pub async fn tick_ahead(&mut self, period: Duration, lead: Duration) {
+        self.wait(aligned(Instant::now() + lead, period) - lead).await;
+    }
+
     /// When the timer of the kernel fires, if it is set.
     pub fn set_for(&self) -> Option<Instant> {
         self.set_for

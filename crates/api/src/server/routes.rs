@@ -1,6 +1,7 @@
 //! Maps paths to handlers. Open paths are listed first. All others require a token.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use axum::extract::{DefaultBodyLimit, State};
 use axum::middleware::{from_fn, from_fn_with_state, map_response};
@@ -136,17 +137,21 @@ async fn swagger(headers: HeaderMap) -> Response {
     tagged(&headers, JSON, include_str!("../../assets/api.swagger.json"))
 }
 
-/// Liveness: reports whether the main loop of the bot runs. An orchestrator restarts a bot that is
-/// stuck.
+/// Liveness: reports whether the main loop and the diagnosis of the bot run. An orchestrator restarts
+/// a bot that is stuck.
 async fn alive(State(api): State<Arc<Api>>) -> Response {
+    /// Far longer than any search. A restart in a large outage would only begin it again.
+    const REPORT_AGE_MAX: Duration = Duration::from_secs(600);
     let age = api.source.snapshot_age();
-    if age < STUCK_AFTER {
-        "ok\n".into_response()
+    let report_age = api.source.snapshot().now.time.since(api.source.report().now.time);
+    let problem = if age >= STUCK_AFTER {
+        format!("the bot's loop has not run for {} s\n", age.as_secs())
+    } else if report_age > REPORT_AGE_MAX {
+        format!("the diagnosis has had no result for {} s\n", report_age.as_secs())
     } else {
-        let seconds = age.as_secs();
-        (StatusCode::SERVICE_UNAVAILABLE, format!("the bot's loop has not run for {seconds} s\n"))
-            .into_response()
-    }
+        return "ok\n".into_response();
+    };
+    (StatusCode::SERVICE_UNAVAILABLE, problem).into_response()
 }
 
 /// Readiness: the bot answers and has learned which nodes the mesh expects. For this, it waits for

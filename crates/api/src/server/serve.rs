@@ -66,8 +66,6 @@ async fn watch(
             canary_net::spawn(trace);
         }
         stop.run_until_cancelled(alarm.tick(v2::live::POLL_INTERVAL)).await;
-        // The diagnosis wakes up at the same instant. Let it finish its report first.
-        tokio::task::yield_now().await;
     }
     recorder.finish(&*source);
 }

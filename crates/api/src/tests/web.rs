@@ -89,6 +89,18 @@ async fn a_bot_is_alive_while_its_loop_runs() {
     }
 }
 
+#[tokio::test]
+async fn a_bot_is_alive_during_a_long_search_but_not_if_its_diagnosis_hangs() {
+    for (seconds, status) in [(120, StatusCode::OK), (700, StatusCode::SERVICE_UNAVAILABLE)] {
+        let api = Api::new();
+        {
+            let state = &mut *api.mesh.state.lock().unwrap();
+            Arc::make_mut(&mut state.0).now.time = state.1.now.time + Duration::from_secs(seconds);
+        }
+        assert_eq!(api.send(Request::get("/livez")).await.status(), status, "{seconds} s");
+    }
+}
+
 /// A proxy in front of the bot may need `Authorization` for its own password, and forwards the
 /// header.
 #[tokio::test]

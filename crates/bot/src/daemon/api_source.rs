@@ -127,8 +127,7 @@ pub(crate) async fn serve(
     for archive in archives {
         archive.close().await;
     }
-    driver.call(|monitor, main| monitor.stop(main));
-    driver.files.close().await;
+    driver.stop().await;
 }
 
 /// The history of a further network has a folder and a size of its own.
@@ -247,7 +246,7 @@ impl Source for ReaderSource {
     }
 
     fn silences(&self) -> Vec<Silence> {
-        let all = self.explained.driver.read(Monitor::silences);
+        let all = self.explained.driver.call(|monitor, main| monitor.current_silences(main));
         match &self.explained.report().network {
             Some(network) => silences_in(network, &all),
             None => all,

@@ -15,6 +15,7 @@ use canary_net::clock::cpu_time;
 use canary_node::Reader;
 use tokio::sync::{oneshot, watch};
 use tokio_util::sync::CancellationToken;
+use tracing::instrument::WithSubscriber as _;
 use tracing::{info, warn};
 
 use self::driver::Driver;
@@ -26,6 +27,9 @@ use crate::daemon::{DaemonError, run_apart};
 /// A problem of the rules is logged once it has lasted this long. Shorter ones are usual while bots
 /// start, or get new rules one after the other.
 const RULE_PROBLEM_LASTS_MIN: Duration = Duration::from_secs(30);
+
+/// An observation begins so long before the tasks that read its report wake up.
+const LEAD: Duration = Duration::from_millis(50);
 
 /// Analyses the snapshots of the bot behind `reader`, on its own thread, until `stop`. If the thread
 /// ends earlier, it has failed, and its latest report is outdated.
@@ -40,7 +44,7 @@ pub(crate) fn explain(
     let first = Latest { observation: driver.observe(&mut observer), pause: Duration::ZERO };
     let (sender, latest) = watch::channel(first);
     let explained = Explained::new(Arc::clone(&driver), latest);
-    let ended = run_apart("diagnosis", async move {
+    let observing = async move {
         let mut log = Log::default();
         let mut pause = Duration::ZERO;
         let mut alarm = Alarm::default();
@@ -50,17 +54,20 @@ pub(crate) fn explain(
             let observation = driver.observe(&mut observer);
             log.write(&observation.main);
             pause = canary_insight::pause_after(cpu_time().saturating_sub(used), begun.elapsed());
-            sender.send_replace(Latest { observation, pause });
+            // A program that embeds the bot may drop the API without a `stop`.
+            if sender.send(Latest { observation, pause: begun.elapsed() + pause }).is_err() {
+                break;
+            }
         }
-    })?;
-    Ok((explained, ended))
+    };
+    Ok((explained, run_apart("diagnosis", observing.with_current_subscriber())?))
 }
 
 async fn wait(alarm: &mut Alarm, pause: Duration) {
     if pause > limits::OBSERVE_INTERVAL {
         alarm.after(pause).await;
     } else {
-        alarm.tick(limits::OBSERVE_INTERVAL).await;
+        alarm.tick_ahead(limits::OBSERVE_INTERVAL, LEAD).await;
     }
 }
 

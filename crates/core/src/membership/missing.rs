@@ -169,7 +169,7 @@ impl Expected {
     /// Remembers that a node left, with the time of the latest evidence of it.
     pub(crate) fn remember_end(&mut self, instance: Instance, at: Time) {
         let ended = Arc::make_mut(&mut self.ended);
-        if ended.len() >= self.ended_max {
+        if ended.len() >= self.ended_max && !ended.contains_key(&instance) {
             let oldest = ended.iter().min_by_key(|(_, at)| **at).map(|(instance, _)| *instance);
             oldest.and_then(|oldest| ended.remove(&oldest));
         }

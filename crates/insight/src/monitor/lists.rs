@@ -21,6 +21,8 @@ const USUAL_LOSS_PAUSE_MIN: Duration = Duration::from_secs(5);
 const USUAL_LOSS_PAUSE_MAX: Duration = Duration::from_secs(600);
 /// The file of silences has a time of the wall clock. It is written again if that clock jumps by more.
 const CLOCK_JUMP_MAX: Duration = Duration::from_secs(5);
+/// The longest pause between two exchanges of silences. Most observations come sooner.
+const EXCHANGE_PAUSE_MAX: Duration = Duration::from_secs(2);
 
 /// The silences of one bot.
 #[derive(Debug, Default)]
@@ -29,6 +31,7 @@ pub(super) struct SilenceList {
     published: Latest<Option<BTreeSet<(u32, bool)>>>,
     stored: Latest<Vec<Silence>>,
     stored_at: Option<Now>,
+    exchanged_at: Time,
 }
 
 impl SilenceList {
@@ -38,8 +41,13 @@ impl SilenceList {
         text.split_once('\n').is_some_and(|(stored_at, _)| stored_at.parse::<u64>().is_ok())
     }
 
+    pub(super) fn is_overdue(&self, now: Time) -> bool {
+        now.since(self.exchanged_at) >= EXCHANGE_PAUSE_MAX
+    }
+
     /// Exchanges silences with the other bots.
     pub(super) fn exchange(&mut self, snapshot: &Snapshot) -> Option<Output> {
+        self.exchanged_at = snapshot.now.time;
         // The first entry only says that this bot knows silences.
         let is_urgent = self.published.value().is_some();
         if !self.published.replace(Some(self.silences.exchange(snapshot))) {

@@ -34,7 +34,7 @@ impl Assessment {
     #[must_use]
     pub fn outdated(&self, age: Duration) -> Self {
         let verdict = format!(
-            "No fault is known, but the results are {} old: this bot was paused or had no CPU time.",
+            "No fault is known, but the results are {} old: this bot was paused, had no CPU time, or is still analysing newer ones.",
             rounded_time(age)
         );
         Self {

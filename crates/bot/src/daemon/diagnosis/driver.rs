@@ -26,6 +26,7 @@ struct State {
     monitor: Monitor,
     /// The outputs that the bot was too busy to take, the oldest first.
     unpublished: Vec<Output>,
+    is_stopped: bool,
 }
 
 impl Driver {
@@ -54,7 +55,7 @@ impl Driver {
                 files.supersede(name, &receiver.ledger_file());
             }
         }
-        let state = Mutex::new(State { monitor, unpublished: Vec::new() });
+        let state = Mutex::new(State { monitor, unpublished: Vec::new(), is_stopped: false });
         Self { reader, further, files, state }
     }
 
@@ -92,8 +93,11 @@ impl Driver {
 
     /// Calls the monitor with the snapshot of the main network, and carries out its outputs.
     pub(crate) fn call<T>(&self, input: impl FnOnce(&mut Monitor, &Arc<Snapshot>) -> T) -> T {
-        let State { monitor, unpublished } = &mut *canary_net::lock(&self.state);
+        let State { monitor, unpublished, is_stopped } = &mut *canary_net::lock(&self.state);
         let result = input(monitor, &self.reader.snapshot());
+        if *is_stopped {
+            return result;
+        }
         for output in monitor.take_outputs(clock::now()) {
             match output {
                 Output::File { name, text } => self.files.write(&name, text),
@@ -103,6 +107,14 @@ impl Driver {
         let published = unpublished.iter().take_while(|output| self.publish(output)).count();
         unpublished.drain(..published);
         result
+    }
+
+    /// Writes the files for the last time. A search that ends later must not replace those of the
+    /// next run.
+    pub(crate) async fn stop(&self) {
+        self.call(|monitor, main| monitor.stop(main));
+        canary_net::lock(&self.state).is_stopped = true;
+        self.files.close().await;
     }
 
     /// Returns false if the bot is too busy.

@@ -23,7 +23,7 @@ pub(crate) struct Explained {
     network: Option<String>,
 }
 
-/// An observation, and the planned pause until the next one.
+/// An observation, and the planned time from its begin until the next one.
 #[derive(Debug)]
 pub(super) struct Latest {
     pub(super) observation: Observation,
