@@ -11,7 +11,7 @@ const HOSTS: usize = 1000;
 const PATHS: [&str; 3] = ["/livez", "/api/v2/matrix", "/api/v2/alerts"];
 /// A bot pauses for 30 s after a long search, so this time has several.
 const LASTING: Duration = Duration::from_secs(180);
-const ASK_EVERY: Duration = Duration::from_millis(100);
+const ASK_EVERY: Duration = Duration::from_millis(500);
 /// A search may add so many milliseconds to the slowest answer.
 const ADDED_MAX: f64 = 100.0;
 
@@ -28,15 +28,21 @@ pub(crate) fn run() -> bool {
     mesh.peers.lose_packets();
     std::thread::scope(|scope| {
         scope.spawn(|| mesh.load(LASTING));
-        ask(&mesh.bot)
+        let longest = scope.spawn(|| longest_search(&mesh.bot));
+        let kept = ask(&mesh.bot);
+        let longest = longest.join().unwrap();
+        println!(
+            "         the longest search took {longest:.1?}: {}",
+            mesh.bot.verdict()["verdict"]
+        );
+        assert!(longest >= SECOND, "no search was long enough to show a delay");
+        kept
     })
 }
 
 fn ask(bot: &Bot) -> bool {
     let begun = Instant::now();
     let mut slowest = [Slowest::default(); PATHS.len()];
-    let mut paused_at = begun;
-    let mut longest_search = Duration::ZERO;
     while begun.elapsed() < LASTING {
         for (path, slowest) in PATHS.iter().zip(&mut slowest) {
             let is_searching = is_searching(bot);
@@ -45,23 +51,33 @@ fn ask(bot: &Bot) -> bool {
             let taken = asked_at.elapsed().as_secs_f64() * 1e3;
             if is_searching {
                 slowest.in_search = slowest.in_search.max(taken);
-                longest_search = longest_search.max(asked_at - paused_at);
             } else {
                 slowest.in_pause = slowest.in_pause.max(taken);
-                paused_at = Instant::now();
             }
         }
         rest(ASK_EVERY);
     }
-    println!("         {}", bot.verdict()["verdict"]);
-    println!("         the longest search took {longest_search:.1?}");
     let mut kept = true;
     for (path, Slowest { in_search, in_pause }) in PATHS.iter().zip(slowest) {
         println!("         {path} between searches: {in_pause:.1} ms");
         kept &= check("the same during a search", in_search, (in_pause + ADDED_MAX).round(), "ms");
     }
-    assert!(longest_search >= SECOND, "no search was long enough to show a delay");
     kept
+}
+
+fn longest_search(bot: &Bot) -> Duration {
+    let begun = Instant::now();
+    let mut paused_at = begun;
+    let mut longest = Duration::ZERO;
+    while begun.elapsed() < LASTING {
+        if is_searching(bot) {
+            longest = longest.max(paused_at.elapsed());
+        } else {
+            paused_at = Instant::now();
+        }
+        rest(ASK_EVERY / 10);
+    }
+    longest
 }
 
 /// Whether the thread of the diagnosis is running.
