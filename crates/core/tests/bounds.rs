@@ -13,8 +13,8 @@ use crate::support::{
 use canary_core::limits::{HEARD_PER_INTRODUCER_MAX, HOLDINGS_FLOOR, MEMBERS_MAX};
 use canary_core::{
     CallError, Cell, Config, Core, EventKind, Exchange, Failure, Frame, Instance, KernelTiming,
-    Labels, Lines, NodeName, Output, ProbeReport, Record, Refusal, Request, RequestId, Response,
-    Roster, State, Status, Target, Timing, Wall,
+    Labels, Lines, MemberList, NodeName, Output, ProbeReport, Record, Refusal, Request, RequestId,
+    Response, Roster, State, Status, Target, Timing, Wall,
 };
 
 fn ghost(number: u64) -> Arc<Record> {
@@ -338,4 +338,23 @@ fn a_host_that_was_suspended_for_days_finds_its_mesh_again() {
     run(&mut core, woken + 20_000, woken + 60_000, |output, _| well(output));
     let snapshot = core.snapshot(at(woken + 60_000));
     assert!(snapshot.members.iter().all(|member| member.status == Status::Alive));
+}
+
+#[test]
+fn a_small_mesh_remembers_fewer_ends_than_a_large_one_and_keeps_the_latest() {
+    for (nodes, expected) in [(1, 8_192), (150, 9_000)] {
+        let (mut core, _) = with_members(["owl"]);
+        for number in 1..nodes {
+            admit(&mut core, &record(&format!("node-{number}")), at(10));
+        }
+        run(&mut core, 20, 10_000, |output, _| well(output));
+        let ends = (1..=9_000).rev().map(|age| (Instance(age), Duration::from_millis(age)));
+        core.handle_stored(MemberList { expected: Vec::new(), ended: ends.collect() }, at(10_000));
+        let ended = core.snapshot(at(10_000)).ended;
+        assert!(
+            ended.keys().map(|instance| instance.0).eq(1..=expected),
+            "{nodes}: {}",
+            ended.len()
+        );
+    }
 }

@@ -648,25 +648,6 @@ fn only_the_latest_of_many_nodes_that_left_are_remembered_and_no_other_comes_bac
 }
 
 #[test]
-fn a_small_mesh_remembers_fewer_ends_than_a_large_one_and_keeps_the_latest() {
-    for (nodes, expected) in [(1, 8_192), (150, 9_000)] {
-        let (mut core, _) = drained_core(&["owl"]);
-        for number in 1..nodes {
-            admit(&mut core, &record(&format!("node-{number}")), at(10));
-        }
-        run(&mut core, 20, 10_000, |output, _| well(output));
-        let ends = (1..=9_000).rev().map(|age| (Instance(age), Duration::from_millis(age)));
-        core.handle_stored(MemberList { expected: Vec::new(), ended: ends.collect() }, at(10_000));
-        let ended = core.snapshot(at(10_000)).ended;
-        assert!(
-            ended.keys().map(|instance| instance.0).eq(1..=expected),
-            "{nodes}: {}",
-            ended.len()
-        );
-    }
-}
-
-#[test]
 fn a_node_that_left_is_not_missing_for_a_bot_that_was_away_during_its_last_run() {
     let goose = record("goose");
     let is_corrected = |answer: Exchange| {

@@ -1,7 +1,7 @@
 //! The diagnosis of all networks of one bot.
 //!
 //! A search can take seconds. So the observer shares no state with the [`Monitor`](super::Monitor),
-//! which goes on sending alerts and answering questions meanwhile.
+//! which goes on sending alerts and answering questions in that time.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -63,7 +63,7 @@ impl Driver {
         Observer::new(self.further.iter().map(setting).collect())
     }
 
-    /// This can take seconds. The monitor is not locked meanwhile.
+    /// This can take seconds. The monitor is not locked in that time.
     pub(super) fn observe(&self, observer: &mut Observer) -> Observation {
         let further = self.further_snapshots();
         let (input, main) =
