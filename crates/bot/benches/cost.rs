@@ -56,22 +56,22 @@ impl Done {
 
 /// A configuration of the forty bots.
 #[derive(Clone, Copy, Debug)]
-struct Part {
+struct Setup {
     name: &'static str,
     title: &'static str,
     probe_interval: &'static str,
     tls: bool,
 }
 
-const PARTS: [Part; 3] = [
-    Part { name: "plain", title: "all pairs every 3 s", probe_interval: "3s", tls: false },
-    Part {
+const SETUPS: [Setup; 3] = [
+    Setup { name: "plain", title: "all pairs every 3 s", probe_interval: "3s", tls: false },
+    Setup {
         name: "alone",
         title: "the mesh alone: every pair each 30 s",
         probe_interval: "30s",
         tls: false,
     },
-    Part { name: "tls", title: "all pairs every 3 s, mutual TLS", probe_interval: "3s", tls: true },
+    Setup { name: "tls", title: "all pairs every 3 s, mutual TLS", probe_interval: "3s", tls: true },
 ];
 
 fn main() {
@@ -87,7 +87,7 @@ fn main() {
     let has_shared = arguments.iter().any(|argument| argument == tls::ARGUMENT);
     arguments.retain(|argument| argument != sizes::ARGUMENT && argument != tls::ARGUMENT);
     let (chosen, baseline): (Vec<_>, Vec<_>) =
-        arguments.into_iter().partition(|argument| PARTS.iter().any(|part| part.name == argument));
+        arguments.into_iter().partition(|argument| SETUPS.iter().any(|part| part.name == argument));
     let own = PathBuf::from(env!("CARGO_BIN_EXE_canary-bot"));
     let own = (baseline.len() < 2).then_some(own);
     let programs: Vec<_> = baseline.into_iter().map(PathBuf::from).chain(own).collect();
@@ -97,10 +97,10 @@ fn main() {
     if has_sizes {
         programs.iter().for_each(|program| sizes::look(program));
     }
-    let is_chosen = |part: &Part| {
+    let is_chosen = |part: &Setup| {
         chosen.is_empty() && !has_sizes || chosen.iter().any(|name| name == part.name)
     };
-    for part in PARTS.into_iter().filter(is_chosen) {
+    for part in SETUPS.into_iter().filter(is_chosen) {
         println!("{}", part.title);
         // Each program runs twice, alternately, because the speed of a machine varies over time.
         for program in programs.iter().chain(&programs) {
@@ -110,7 +110,7 @@ fn main() {
 }
 
 /// Starts forty bots, measures them for some time, and prints their resource usage.
-fn look(program: &Path, part: Part) {
+fn look(program: &Path, part: Setup) {
     let directory = Directory::new();
     let mut plans = if part.tls {
         mutual(&directory, &Authority::new("the authority"), BOTS)

@@ -11,9 +11,9 @@
 //! |---|---|
 //! | `decision` | whether a victim gets a message now, with the reason. Read it first |
 //! | `scheduler` | the steps of one round |
-//! | `victim`, `down`, `harm` | the hosts and checks that fail, and the incidents that explain them |
+//! | `victim`, `down`, `impact` | the hosts and checks that fail, and the incidents that explain them |
 //! | `cases`, `consequences`, `isolation`, `cut`, `news`, `late` | the first message about a victim |
-//! | `watch`, `recovery`, `parts`, `scope` | what an open alert covers, and when it ends |
+//! | `watch`, `recovery`, `forms`, `scope` | what an open alert covers, and when it ends |
 //! | `alert`, `cover`, `ledger`, `peers`, `share` | the record, and its way through the rows |
 //! | `message`, `labels`, `undiagnosed` | the contents of a message |
 //! | `routing`, `places` | the labels under which an Alertmanager gets it |
@@ -30,7 +30,8 @@ mod cut;
 mod decision;
 mod down;
 mod filter;
-mod harm;
+mod forms;
+mod impact;
 mod isolation;
 mod journal;
 mod labels;
@@ -40,7 +41,6 @@ mod message;
 mod news;
 mod outbox;
 mod overview;
-mod parts;
 mod peers;
 mod places;
 mod reasons;

@@ -75,7 +75,7 @@ fn usual_loss(minutes: &RangeInclusive<Minute>, history: &History) -> f64 {
 }
 
 /// A part of a period in which more probes went wrong than chance explains.
-struct Part {
+struct BadPeriod {
     weight: Weight,
     time: Range<Wall>,
     bad: u64,
@@ -89,7 +89,7 @@ fn worst(
     history: &History,
     usual: f64,
     bad: impl Fn(&Sample) -> u16,
-) -> Option<Part> {
+) -> Option<BadPeriod> {
     let samples: Vec<_> = history.samples.range(minutes.clone()).collect();
     let mut sums = vec![(0, 0)];
     for (at, (_, sample)) in samples.iter().enumerate() {
@@ -102,14 +102,14 @@ fn worst(
         let firsts = (0..count - length).step_by(length.div_ceil(2)).chain([count - length]);
         firsts.map(move |first| first..first + length)
     });
-    let mut worst: Option<Part> = None;
+    let mut worst: Option<BadPeriod> = None;
     for part in parts {
         let (before, after) = (sums[part.start], sums[part.end]);
         let (bad, all) = (after.0 - before.0, after.1 - before.1);
         let weight = weigh(bad as f64, all as f64, usual, count as f64 / part.len() as f64);
         if weight > worst.as_ref().map_or(Weight::Chance, |worst| worst.weight) {
             let time = samples[part.start].0.start()..samples[part.end - 1].0.plus(1).start();
-            worst = Some(Part { weight, time, bad, all });
+            worst = Some(BadPeriod { weight, time, bad, all });
         }
     }
     worst
@@ -128,7 +128,8 @@ pub(super) fn losses(question: &Question<'_>, history: &History) -> Option<Fault
     let counted = first.plus(has_changed(first))..=last.plus(-has_changed(last));
     let usual = usual_loss(&(first..=last), history);
     let counted = Some(counted).filter(|counted| !counted.is_empty())?;
-    let Part { weight, time, bad, all } = worst(&counted, history, usual, |sample| sample.losses)?;
+    let BadPeriod { weight, time, bad, all } =
+        worst(&counted, history, usual, |sample| sample.losses)?;
     let time =
         if time == *period { String::new() } else { format!(" {}", question.between(&time)) };
     let words = format!(

@@ -10,7 +10,7 @@ use super::cut::Cut;
 use super::decision::{Case, Wait};
 use super::down::{Exception, Excuse, Failure};
 use super::filter::Copies;
-use super::harm::Harm;
+use super::impact::Impact;
 use super::isolation::Isolation;
 use super::ledger::Ledger;
 use super::round::{LEARNING_TIME, Round};
@@ -18,7 +18,7 @@ use super::scope::near_side;
 use super::turn::long_turn;
 use super::victim::{Victim, VictimId};
 use crate::find::cluster::pod_network_id;
-use crate::find::roll::Part;
+use crate::find::roll::Participant;
 use crate::model::limits::{ALERT_QUIET_MIN, ALERT_TURN, CHECK_ATTEMPT, CLOSE_AFTER};
 use crate::types::incident::{Id, Severity};
 
@@ -53,7 +53,7 @@ pub(super) struct Candidate {
     pub(super) id: VictimId,
     pub(super) case: Case,
     /// The position of the incident that describes it.
-    pub(super) harm: Option<usize>,
+    pub(super) impact: Option<usize>,
     pub(super) destination: Destination,
     pub(super) isolation: Isolation,
     /// Whether other bots should send its message before this one.
@@ -62,8 +62,8 @@ pub(super) struct Candidate {
 
 /// The inputs.
 pub(super) struct Facts<'a> {
-    pub(super) harms: &'a [Harm],
-    /// One for each harm.
+    pub(super) impacts: &'a [Impact],
+    /// One for each impact.
     pub(super) belongings: &'a [Belonging],
     pub(super) ledger: &'a Ledger,
     /// When an alert last covered or named each victim that still fails.
@@ -87,23 +87,23 @@ impl Facts<'_> {
     /// All hosts and checks that fail, and all incidents. The most important comes first.
     pub(super) fn candidates(&self, cut: Option<&Cut>) -> Vec<Candidate> {
         let mut words = BTreeMap::new();
-        for (position, harm) in self.harms.iter().enumerate().rev() {
-            if harm.has_words() {
-                words.extend(harm.victims.iter().map(|victim| (*victim, position)));
+        for (position, impact) in self.impacts.iter().enumerate().rev() {
+            if impact.has_words() {
+                words.extend(impact.victims.iter().map(|victim| (*victim, position)));
             }
         }
         let mut candidates = Vec::new();
         for (id, failure) in &self.round.down.failures {
-            let harm = words.get(id).copied();
+            let impact = words.get(id).copied();
             // A check that fails for one host needs an incident of its own.
             let is_down = failure.severity() == Severity::Critical;
-            if !failure.is_repaired && (is_down || harm.is_some()) {
-                candidates.push(self.of_failure(*id, failure, harm, cut));
+            if !failure.is_repaired && (is_down || impact.is_some()) {
+                candidates.push(self.of_failure(*id, failure, impact, cut));
             }
         }
-        candidates.extend((0..self.harms.len()).filter_map(|harm| self.of_pairs(harm, cut)));
+        candidates.extend((0..self.impacts.len()).filter_map(|impact| self.of_pairs(impact, cut)));
         self.excuse_consequences(&mut candidates);
-        candidates.sort_by_key(|candidate| candidate.harm.unwrap_or(usize::MAX));
+        candidates.sort_by_key(|candidate| candidate.impact.unwrap_or(usize::MAX));
         candidates
     }
 
@@ -134,7 +134,7 @@ impl Facts<'_> {
         &self,
         id: VictimId,
         failure: &Failure,
-        harm: Option<usize>,
+        impact: Option<usize>,
         cut: Option<&Cut>,
     ) -> Candidate {
         // After an excuse or the end of its alert, only a new attempt shows that the fault lasts.
@@ -145,26 +145,27 @@ impl Facts<'_> {
         let has_lasted = failure.down.end.max(failure.down.start) >= lasts_at;
         let learned_at = self.round.started + LEARNING_TIME;
         // The warning of a check that is down goes with its critical message.
-        let is_minor = harm.is_some_and(|of| self.harms[of].incident.severity > failure.severity());
+        let is_minor =
+            impact.is_some_and(|of| self.impacts[of].incident.severity > failure.severity());
         let case = Case {
             victim: failure.victim.clone(),
             severity: failure.severity(),
             covered_by: self.covering_alert(id),
             excuse: self.excuse(id, failure),
             lasts_at: (!has_lasted || is_minor).then_some(lasts_at),
-            diagnosed_by: harm.is_none().then(|| lasts_at.max(learned_at) + DIAGNOSIS_WAIT),
+            diagnosed_by: impact.is_none().then(|| lasts_at.max(learned_at) + DIAGNOSIS_WAIT),
             delay: (Duration::ZERO, Wait::Turn),
             rank: 0,
         };
-        self.place(id, case, harm, cut.filter(|cut| is_harm_of(cut, failure)))
+        self.place(id, case, impact, cut.filter(|cut| is_harm_of(cut, failure)))
     }
 
     /// `None` if its victims stand for it, or if it is over.
     fn of_pairs(&self, position: usize, cut: Option<&Cut>) -> Option<Candidate> {
-        let harm = &self.harms[position];
-        let incident = &harm.incident;
-        let due = harm.severity(self.round);
-        if due.is_none() && (harm.is_of_victims || !incident.is_open() || incident.seems_over) {
+        let impact = &self.impacts[position];
+        let incident = &impact.incident;
+        let due = impact.severity(self.round);
+        if due.is_none() && (impact.is_of_victims || !incident.is_open() || incident.seems_over) {
             return None;
         }
         let severity = due.unwrap_or(incident.severity);
@@ -173,21 +174,21 @@ impl Facts<'_> {
         let case = Case {
             victim: Victim::Pairs(incident.id),
             severity,
-            covered_by: open.map(|(_, id)| id).or_else(|| self.ended_alert(harm)),
+            covered_by: open.map(|(_, id)| id).or_else(|| self.ended_alert(impact)),
             excuse: incident.silence.clone().map(Excuse::Silence),
             lasts_at: due.is_none().then_some(lasts_at),
             diagnosed_by: None,
             delay: (Duration::ZERO, Wait::Turn),
             rank: 0,
         };
-        let mut failures = harm.victims.iter().map(|victim| &self.round.down.failures[victim]);
+        let mut failures = impact.victims.iter().map(|victim| &self.round.down.failures[victim]);
         let cut = cut.filter(|cut| failures.any(|failure| is_harm_of(cut, failure)));
         Some(self.place(case.victim.id(), case, Some(position), cut))
     }
 
     /// An alert that has just ended, and was about this incident. It needs a new one only if it goes on.
-    fn ended_alert(&self, harm: &Harm) -> Option<Id> {
-        let Harm { incident, scope, .. } = harm;
+    fn ended_alert(&self, impact: &Impact) -> Option<Id> {
+        let Impact { incident, scope, .. } = impact;
         let Round { filter, share, .. } = self.round;
         let mut ended = self.ledger.alerts().filter(|alert| !alert.is_open);
         let found = ended.find(|alert| {
@@ -204,12 +205,12 @@ impl Facts<'_> {
         &self,
         id: VictimId,
         mut case: Case,
-        harm: Option<usize>,
+        impact: Option<usize>,
         cut: Option<&Cut>,
     ) -> Candidate {
         let isolation = cut.map_or(Isolation::None, |cut| cut.isolation);
-        let incident = harm.map(|position| &*self.harms[position].incident);
-        let warning = harm.and_then(|position| self.belongings[position].warning);
+        let incident = impact.map(|position| &*self.impacts[position].incident);
+        let warning = impact.and_then(|position| self.belongings[position].warning);
         let is_of_pods = incident.is_some_and(|incident| incident.id == pod_network_id());
         let destination = match warning {
             Some(alert) if incident.is_some_and(|of| of.severity == Severity::Critical) => {
@@ -233,14 +234,15 @@ impl Facts<'_> {
             let left = (ALERT_TURN + CLOSE_AFTER / 2).checked_sub(age);
             case.lasts_at = case.lasts_at.or(left.map(|left| self.round.now.time + left));
         }
-        Candidate { id, case, harm, destination, isolation, is_takeover: false }
+        Candidate { id, case, impact, destination, isolation, is_takeover: false }
     }
 
     /// The blamed hosts of all incidents that may need a message. One message may be about several of
     /// them, so all have one order of senders.
     fn sufferers(&self) -> Vec<NodeName> {
         let mut hosts = Vec::new();
-        for (Harm { incident, scope, .. }, belonging) in self.harms.iter().zip(self.belongings) {
+        for (Impact { incident, scope, .. }, belonging) in self.impacts.iter().zip(self.belongings)
+        {
             let has_alert =
                 belonging.alert.is_some_and(|(sent, _)| sent >= Some(incident.severity));
             if !has_alert && scope.has_sides() {
@@ -254,7 +256,7 @@ impl Facts<'_> {
     /// `since` is when the victim became due.
     pub(super) fn order(&self, candidate: &Candidate, since: Time) -> Order {
         let Round { peers, snapshot, copies, .. } = self.round;
-        let incident = candidate.harm.map(|position| &*self.harms[position].incident);
+        let incident = candidate.impact.map(|position| &*self.impacts[position].incident);
         let id = match candidate.destination {
             Destination::Raised(alert) => alert,
             Destination::New | Destination::Shared => incident.map_or(Id(0), |of| of.id),
@@ -285,9 +287,9 @@ pub(super) struct Order {
 /// The other nodes that reach no peer in a further network, sorted. Without an incident, they know of
 /// no victim there.
 fn blind_in(network: &str, main: &Snapshot) -> Vec<NodeName> {
-    let blind = main
-        .present()
-        .filter(|node| Part::of(node, network).is_none_or(|part| part.contact.is_alone()));
+    let blind = main.present().filter(|node| {
+        Participant::of(node, network).is_none_or(|participant| participant.contact.is_alone())
+    });
     blind.map(|node| node.record.name.clone()).collect()
 }
 

@@ -13,7 +13,7 @@ use super::cut::Cut;
 use super::decision::{Decision, Reason, Wait, decide};
 use super::down::{Excuse, Origin};
 use super::filter::Copies;
-use super::harm::Harm;
+use super::impact::Impact;
 use super::isolation::{Isolation, side};
 use super::labels::AlertLabels;
 use super::message::{DueAlert, MessageKind};
@@ -72,7 +72,7 @@ impl News {
         let mut orders = BTreeMap::new();
         let mut news = Vec::new();
         for mut candidate in facts.candidates(cut) {
-            let Candidate { id, isolation, harm, .. } = candidate;
+            let Candidate { id, isolation, impact, .. } = candidate;
             let turn = match before.get(&id) {
                 // The nodes come back one after the other, and then say what they have sent.
                 Some(pending) if pending.isolation > isolation => Turn::new(now.time + ALERT_TURN),
@@ -83,7 +83,7 @@ impl News {
             if case.is_due() {
                 // Each order takes time for every bot, so the victims of an incident share one.
                 let order = *orders
-                    .entry((harm, isolation, case.victim.network().map(str::to_owned)))
+                    .entry((impact, isolation, case.victim.network().map(str::to_owned)))
                     .or_insert_with(|| facts.order(&candidate, turn.due_since()));
                 candidate.case.rank = order.rank;
                 candidate.is_takeover = order.is_takeover;
@@ -152,8 +152,8 @@ impl News {
 fn take_group(position: usize, news: &mut Vec<Candidate>, facts: &Facts<'_>) -> Vec<Candidate> {
     let first = news.remove(position);
     let mut fault = Alert::new(Id(0), Wall::default());
-    if let Some(harm) = first.harm {
-        DueAlert::new(Arc::clone(&facts.harms[harm].incident), MessageKind::Opened)
+    if let Some(impact) = first.impact {
+        DueAlert::new(Arc::clone(&facts.impacts[impact].incident), MessageKind::Opened)
             .describe(&mut fault);
     }
     let others = news.extract_if(.., |other| takes_along(&first, other, &fault, facts));
@@ -177,27 +177,28 @@ fn takes_along(first: &Candidate, other: &Candidate, fault: &Alert, facts: &Fact
     }
     // A pager ignores what is new in an alert that is open, so a raise takes nothing else along.
     let is_raise = matches!(first.destination, Destination::Raised(_));
-    if other.harm == first.harm || is_raise {
+    if other.impact == first.impact || is_raise {
         return true;
     }
     let is_down =
         other.case.severity == Severity::Critical && !matches!(other.case.victim, Victim::Pairs(_));
-    let harm = other.harm.map(|position| &facts.harms[position]);
-    let is_related = harm.is_some_and(|harm| {
-        is_current(&harm.incident)
-            && (harm.began_with(fault, facts.round) || harm.scope.is_same(&fault.scope))
+    let impact = other.impact.map(|position| &facts.impacts[position]);
+    let is_related = impact.is_some_and(|impact| {
+        is_current(&impact.incident)
+            && (impact.began_with(fault, facts.round) || impact.scope.is_same(&fault.scope))
     });
     facts.round.is_grouping() && (is_down || is_related)
 }
 
 /// The message about a group of victims.
 fn compose(group: &[Candidate], cut: Option<&Cut>, facts: &Facts<'_>) -> DueAlert {
-    let Facts { harms, ledger, round, .. } = facts;
+    let Facts { impacts, ledger, round, .. } = facts;
     let first = &group[0];
-    let positions: BTreeSet<_> = group.iter().filter_map(|candidate| candidate.harm).collect();
-    let mut members: Vec<_> = positions.iter().map(|at| Arc::clone(&harms[*at].incident)).collect();
+    let positions: BTreeSet<_> = group.iter().filter_map(|candidate| candidate.impact).collect();
+    let mut members: Vec<_> =
+        positions.iter().map(|at| Arc::clone(&impacts[*at].incident)).collect();
     let mut unworded: Vec<_> =
-        group.iter().filter(|one| one.harm.is_none()).map(|one| one.id).collect();
+        group.iter().filter(|one| one.impact.is_none()).map(|one| one.id).collect();
     let mut following = Vec::new();
     if first.case.severity == Severity::Critical {
         following = consequences::unnamed(ledger, round);
@@ -218,7 +219,7 @@ fn compose(group: &[Candidate], cut: Option<&Cut>, facts: &Facts<'_>) -> DueAler
     };
     message.severity = first.case.severity;
     message.cover.victims.extend(following.iter().map(|id| (id.as_consequence(), false)));
-    let explained = positions.iter().flat_map(|at| &harms[*at].victims);
+    let explained = positions.iter().flat_map(|at| &impacts[*at].victims);
     list_victims(&mut message, group, explained.copied().collect(), facts);
     message.is_of_cut = is_of_cut(first, round);
     let cut = cut.filter(|_| first.destination == Destination::Shared);
@@ -227,7 +228,7 @@ fn compose(group: &[Candidate], cut: Option<&Cut>, facts: &Facts<'_>) -> DueAler
     if round.copies == Copies::Needed && are_all_upgraded {
         message.cover.places = match cut {
             Some(cut) => routing::of_cut(&cut.lost, round),
-            None => routing::of_news(group, &following, harms, round),
+            None => routing::of_news(group, &following, impacts, round),
         };
         if raised.is_some_and(|alert| alert.cover.places.all.is_empty()) {
             message.cover.places.add(message.labels.clone(), []);
@@ -246,8 +247,8 @@ fn compose(group: &[Candidate], cut: Option<&Cut>, facts: &Facts<'_>) -> DueAler
 
 /// Whether a victim is due because its fault has lasted, and not only because it repeats.
 fn has_lasted(candidate: &Candidate, facts: &Facts<'_>) -> bool {
-    match (&candidate.case.victim, candidate.harm) {
-        (Victim::Pairs(_), Some(at)) => facts.round.filter.has_lasted(&facts.harms[at].incident),
+    match (&candidate.case.victim, candidate.impact) {
+        (Victim::Pairs(_), Some(at)) => facts.round.filter.has_lasted(&facts.impacts[at].incident),
         _ => candidate.case.lasts_at.is_none(),
     }
 }
@@ -267,17 +268,17 @@ fn list_victims(
     message: &mut DueAlert,
     group: &[Candidate],
     explained: BTreeSet<VictimId>,
-    Facts { harms, ledger, round, .. }: &Facts<'_>,
+    Facts { impacts, ledger, round, .. }: &Facts<'_>,
 ) {
     let failures = &round.down.failures;
     let mut new = Vec::new();
     let mut began = message.incident.outages.last().map_or(message.incident.since, |of| of.start);
     for candidate in group {
         let Some(failure) = failures.get(&candidate.id) else {
-            // The parts of an alert say for how long it covers the pairs of an incident.
+            // The forms of an alert say for how long it covers the pairs of an incident.
             message.cover.victims.insert(candidate.id, false);
-            let harm = candidate.harm.filter(|_| candidate.case.severity == Severity::Critical);
-            let early = harm.map(|at| harms[at].checks_not_yet_down(round)).unwrap_or_default();
+            let impact = candidate.impact.filter(|_| candidate.case.severity == Severity::Critical);
+            let early = impact.map(|at| impacts[at].checks_not_yet_down(round)).unwrap_or_default();
             message.cover.victims.extend(early.into_iter().map(|id| (id, true)));
             continue;
         };
@@ -301,8 +302,8 @@ fn list_victims(
     }
     message.cover.began = began;
     // A bot that does not see the victims of an outage leaves it to others to list them.
-    let mut harms = group.iter().filter_map(|candidate| candidate.harm).map(|at| &harms[at]);
-    message.cover.is_complete = !harms.any(Harm::has_unseen_victims);
+    let mut impacts = group.iter().filter_map(|candidate| candidate.impact).map(|at| &impacts[at]);
+    message.cover.is_complete = !impacts.any(Impact::has_unseen_victims);
     if has_old && message.severity_before.is_none() {
         message.describe_new(&new, began, round.now.wall);
     }

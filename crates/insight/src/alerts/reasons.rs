@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use canary_core::Wall;
 
 use super::decision::{Decision, Reason, Wait};
-use super::harm::Harm;
+use super::impact::Impact;
 use super::round::{Round, is_current};
 use super::victim::{Victim, VictimId};
 use crate::types::incident::{Id, IncidentState};
@@ -25,7 +25,7 @@ impl Reasons {
 
     pub(super) fn update(
         &mut self,
-        harms: &[Harm],
+        impacts: &[Impact],
         decisions: &BTreeMap<VictimId, Decision>,
         round: &Round<'_>,
     ) {
@@ -36,7 +36,8 @@ impl Reasons {
             self.of_incidents.insert(key, reason);
         }
         let mut rest: BTreeMap<_, _> = decisions.iter().collect();
-        for Harm { incident, victims, .. } in harms.iter().filter(|of| is_current(&of.incident)) {
+        for Impact { incident, victims, .. } in impacts.iter().filter(|of| is_current(&of.incident))
+        {
             let mut ids = victims.clone();
             ids.push(Victim::Pairs(incident.id).id());
             let own = ids.iter().filter_map(|id| decisions.get(id));

@@ -7,8 +7,8 @@ use canary_core::{NodeName, Wall, check_path};
 
 use super::alert::Alert;
 use super::down::Failure;
-use super::harm::Harm;
-use super::parts::Parts;
+use super::forms::Forms;
+use super::impact::Impact;
 use super::round::Round;
 use super::victim::{Victim, VictimId};
 use crate::model::MODEL;
@@ -17,8 +17,8 @@ use crate::types::finding::later;
 
 /// Adds the victims that the messages have named without listing them, and releases those that have
 /// recovered. `members` are the incidents of the alert.
-pub(super) fn update(alert: &mut Alert, members: &[&Harm], parts: &Parts, round: &Round<'_>) {
-    for victim in unlisted(alert, members, parts, round) {
+pub(super) fn update(alert: &mut Alert, members: &[&Impact], forms: &Forms, round: &Round<'_>) {
+    for victim in unlisted(alert, members, forms, round) {
         alert.cover.victims.insert(victim, true);
         if !alert.is_outage {
             let began = round.wall(round.down.failures[&victim].began);
@@ -135,12 +135,12 @@ fn other_side<'a>(alert: &'a Alert, round: &'a Round<'_>) -> impl Iterator<Item 
 }
 
 /// The failing victims that the messages of an alert have named without listing them.
-fn unlisted(alert: &Alert, members: &[&Harm], parts: &Parts, round: &Round<'_>) -> Vec<VictimId> {
+fn unlisted(alert: &Alert, members: &[&Impact], forms: &Forms, round: &Round<'_>) -> Vec<VictimId> {
     let mut told = BTreeSet::new();
-    for harm in members {
-        let has_id = !alert.cover.is_complete && parts.have_told_id(harm, round);
-        if has_id || parts.have_told(harm, round) {
-            told.extend(harm.victims.iter().copied());
+    for impact in members {
+        let has_id = !alert.cover.is_complete && forms.have_told_id(impact, round);
+        if has_id || forms.have_told(impact, round) {
+            told.extend(impact.victims.iter().copied());
         }
     }
     let is_victim = own_ids(round).any(|me| alert.cover.lists(me));

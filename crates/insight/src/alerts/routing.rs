@@ -11,7 +11,7 @@ use super::cases::Candidate;
 use super::cover::Cover;
 use super::cut::Cut;
 use super::down::Failure;
-use super::harm::Harm;
+use super::impact::Impact;
 use super::isolation::Isolation;
 use super::labels::AlertLabels;
 use super::message::{DueAlert, RoutedAlert};
@@ -39,11 +39,11 @@ pub(super) fn of_cut(lost: &[NodeName], round: &Round<'_>) -> Places {
 pub(super) fn of_news(
     group: &[Candidate],
     consequences: &[VictimId],
-    harms: &[Harm],
+    impacts: &[Impact],
     round: &Round<'_>,
 ) -> Places {
     let mut places = Places::default();
-    let incidents = group.iter().filter_map(|one| one.harm).map(|at| &harms[at].incident);
+    let incidents = group.iter().filter_map(|one| one.impact).map(|at| &impacts[at].incident);
     // All bots must give this one the same labels.
     if incidents.clone().any(|incident| incident.id == pod_network_id()) {
         return places;
@@ -56,9 +56,9 @@ pub(super) fn of_news(
         return places;
     }
     places.names_hosts = true;
-    for Candidate { id, case, harm, .. } in group {
+    for Candidate { id, case, impact, .. } in group {
         let of_incident =
-            harm.map(|at| AlertLabels::of(&harms[at].incident.culprit, round.snapshot));
+            impact.map(|at| AlertLabels::of(&impacts[at].incident.culprit, round.snapshot));
         match &case.victim {
             Victim::Host { .. } if places.all.len() >= HOSTS_RECORDED_MAX => {}
             Victim::Host { name, .. } => {
@@ -83,7 +83,7 @@ fn own_cut(group: &[Candidate], round: &Round<'_>) -> Option<Cut> {
 }
 
 /// Ends the places whose victims have recovered while others are still down.
-pub(super) fn end_recovered(alert: &mut Alert, members: &[&Harm], round: &Round<'_>) {
+pub(super) fn end_recovered(alert: &mut Alert, members: &[&Impact], round: &Round<'_>) {
     place_late_checks(&mut alert.cover, round);
     let mut places = std::mem::take(&mut alert.cover.places);
     for place in places.all.values_mut().filter(|of| !of.is_over && !of.victims.is_empty()) {
@@ -96,7 +96,7 @@ pub(super) fn end_recovered(alert: &mut Alert, members: &[&Harm], round: &Round<
     }
     // A victim may have returned with a loss, which gets no alert of its own.
     if places.all.values().any(|place| place.is_over) {
-        for Harm { incident, .. } in members.iter().copied() {
+        for Impact { incident, .. } in members.iter().copied() {
             if is_current(incident) && incident.course == Course::Impairment {
                 places.add(AlertLabels::of(&incident.culprit, round.snapshot), []);
             }

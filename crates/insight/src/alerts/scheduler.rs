@@ -19,13 +19,13 @@ use super::cases::{Belonging, Facts};
 use super::decision::{Decision, Reason};
 use super::down::{Down, Exception};
 use super::filter::{AlertFilter, Copies};
-use super::harm::Harm;
+use super::forms::{Forms, Match};
+use super::impact::Impact;
 use super::labels::AlertLabels;
 use super::late::LateReports;
 use super::ledger::{Entry, Ledger};
 use super::message::{DueAlert, MessageKind};
 use super::news::News;
-use super::parts::{Match, Parts};
 use super::peers::{PeerAttempts, Peers};
 use super::reasons::Reasons;
 use super::round::{LEARNING_TIME, Round, is_current};
@@ -153,15 +153,15 @@ impl AlertScheduler {
         };
 
         self.ledger.read(&round.peers, now);
-        let harms = Harm::all(&round);
-        let belongings = self.follow(&harms, &round);
+        let impacts = Impact::all(&round);
+        let belongings = self.follow(&impacts, &round);
         self.ledger.choose_published(&round.peers, now);
         self.note_covered(down);
         let (ledger, covered_at) = (&self.ledger, &self.covered_at);
         let facts =
-            Facts { harms: &harms, belongings: &belongings, ledger, covered_at, round: &round };
+            Facts { impacts: &impacts, belongings: &belongings, ledger, covered_at, round: &round };
         let mut messages = self.news.due(&facts);
-        self.reasons.update(&harms, &self.news.decisions, &round);
+        self.reasons.update(&impacts, &self.news.decisions, &round);
         messages.extend(self.late.due(&self.news, ledger, &round));
         self.add_ends_and_repeats(&mut messages, &round);
         if now.time.since(started) < LEARNING_TIME {
@@ -199,36 +199,38 @@ impl AlertScheduler {
     }
 
     /// Gives each open alert its incidents. Returns the alerts of each incident.
-    fn follow(&mut self, harms: &[Harm], round: &Round<'_>) -> Vec<Belonging> {
+    fn follow(&mut self, impacts: &[Impact], round: &Round<'_>) -> Vec<Belonging> {
         let mut before = std::mem::take(&mut self.watches);
-        let mut parts = BTreeMap::new();
+        let mut forms = BTreeMap::new();
         for (key, entry) in self.ledger.entries.iter().filter(|(_, entry)| entry.alert.is_open) {
             let watch = before.remove(key).unwrap_or_else(|| Watch::new(round.now.time));
-            parts.insert(*key, watch.parts(&entry.alert, round));
+            forms.insert(*key, watch.forms(&entry.alert, round));
             self.watches.insert(*key, watch);
         }
-        let matches = self.matches(harms, &parts, round);
-        let mut belongings = vec![Belonging::default(); harms.len()];
+        let matches = self.matches(impacts, &forms, round);
+        let mut belongings = vec![Belonging::default(); impacts.len()];
         for (key, watch) in &mut self.watches {
             let Some(entry) = self.ledger.entries.get_mut(key) else { continue };
             let positions =
-                (0..harms.len()).filter(|position| matches[*position].contains_key(key));
-            let own: Vec<_> = positions.clone().map(|at| (matches[at][key], &harms[at])).collect();
-            watch.follow(entry, &own, harms, round);
-            for (position, (found, harm)) in positions.zip(own) {
+                (0..impacts.len()).filter(|position| matches[*position].contains_key(key));
+            let own: Vec<_> =
+                positions.clone().map(|at| (matches[at][key], &impacts[at])).collect();
+            watch.follow(entry, &own, impacts, round);
+            for (position, (found, impact)) in positions.zip(own) {
                 let Alert { id, severity, .. } = entry.alert;
                 let belonging = &mut belongings[position];
                 belonging.alert = belonging.alert.max(Some((severity, id)));
-                let is_same_harm = match harm.is_of_victims {
+                let is_same_harm = match impact.is_of_victims {
                     true => {
-                        parts[key].have_told(harm, round) || parts[key].have_told_id(harm, round)
+                        forms[key].have_told(impact, round)
+                            || forms[key].have_told_id(impact, round)
                     }
                     false => found < Match::Inside,
                 };
                 // A busy host that is lost has another fault.
                 let kind = entry.alert.subject.as_ref().map(|subject| subject.kind);
                 let is_busy = kind == Some(Kind::ObserverUnreliable)
-                    && harm.incident.course == Course::Outage;
+                    && impact.incident.course == Course::Outage;
                 if is_same_harm && !is_busy && severity == Some(Severity::Warning) {
                     belonging.warning = Some(id);
                 }
@@ -240,17 +242,18 @@ impl AlertScheduler {
     /// For each incident, the keys of the open alerts that it belongs to most strongly.
     fn matches(
         &self,
-        harms: &[Harm],
-        parts: &BTreeMap<Id, Parts>,
+        impacts: &[Impact],
+        forms: &BTreeMap<Id, Forms>,
         round: &Round<'_>,
     ) -> Vec<BTreeMap<Id, Match>> {
-        let mut all = vec![BTreeMap::new(); harms.len()];
-        for (key, parts) in parts {
+        let mut all = vec![BTreeMap::new(); impacts.len()];
+        for (key, forms) in forms {
             let alert = &self.ledger.entries[key].alert;
-            let found: Vec<_> = harms.iter().map(|harm| parts.find(harm, alert, round)).collect();
+            let found: Vec<_> =
+                impacts.iter().map(|impact| forms.find(impact, alert, round)).collect();
             let mut own =
-                harms.iter().zip(&found).filter(|(_, found)| **found == Some(Match::Same));
-            let is_explained = own.any(|(Harm { incident, .. }, _)| {
+                impacts.iter().zip(&found).filter(|(_, found)| **found == Some(Match::Same));
+            let is_explained = own.any(|(Impact { incident, .. }, _)| {
                 if round.is_grouping() { is_current(incident) } else { incident.is_open() }
             });
             for (position, found) in found.into_iter().enumerate() {

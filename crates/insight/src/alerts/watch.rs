@@ -7,11 +7,11 @@ use canary_core::{Time, check_path};
 
 use super::alert::Alert;
 use super::filter::Copies;
-use super::harm::Harm;
+use super::forms::{Forms, Match};
+use super::impact::Impact;
 use super::isolation::Isolation;
 use super::ledger::Entry;
 use super::message::{DueAlert, MessageKind};
-use super::parts::{Match, Parts};
 use super::peers::Sign;
 use super::recovery;
 use super::round::{Round, is_current};
@@ -54,7 +54,7 @@ enum Phase {
 #[derive(Debug)]
 pub(super) struct Watch {
     phase: Phase,
-    parts: Parts,
+    forms: Forms,
     /// Its open incidents, the most important first.
     members: Vec<Arc<IncidentState>>,
     /// Its incidents at their worst. Empty if this bot has had no clear view of them.
@@ -70,7 +70,7 @@ impl Watch {
     pub(super) fn new(now: Time) -> Self {
         Self {
             phase: Phase::Unseen,
-            parts: Parts::default(),
+            forms: Forms::default(),
             members: Vec::new(),
             worst: Vec::new(),
             known_at: now,
@@ -92,57 +92,57 @@ impl Watch {
     }
 
     pub(super) fn follow_clock(&mut self, step: ClockStep) {
-        self.parts.follow_clock(step);
+        self.forms.follow_clock(step);
     }
 
-    /// The parts that have not recovered. While this bot sees no fault, it must trust the record.
-    pub(super) fn parts(&self, alert: &Alert, round: &Round<'_>) -> Parts {
-        if self.phase == Phase::Lasts { self.parts.clone() } else { Parts::recorded(alert, round) }
+    /// The forms of its fault that have not recovered. While this bot sees no fault, it must trust the record.
+    pub(super) fn forms(&self, alert: &Alert, round: &Round<'_>) -> Forms {
+        if self.phase == Phase::Lasts { self.forms.clone() } else { Forms::recorded(alert, round) }
     }
 
     /// Takes the `own` incidents of the alert, which are among `all`.
     pub(super) fn follow(
         &mut self,
         entry: &mut Entry,
-        own: &[(Match, &Harm)],
-        all: &[Harm],
+        own: &[(Match, &Impact)],
+        all: &[Impact],
         round: &Round<'_>,
     ) {
         let alert = &mut entry.alert;
         let related = own.iter().filter(|(found, _)| *found < Match::Inside);
         // A closed incident is a series of short outages that pauses.
         let (members, paused): (Vec<_>, Vec<_>) =
-            related.map(|(_, harm)| *harm).partition(|harm| harm.incident.is_open());
+            related.map(|(_, impact)| *impact).partition(|impact| impact.incident.is_open());
         complete_record(alert, &members, round);
-        let parts = self.parts(alert, round);
-        recovery::update(alert, &members, &parts, round);
+        let forms = self.forms(alert, round);
+        recovery::update(alert, &members, &forms, round);
         routing::end_recovered(alert, &members, round);
         let victims_last = recovery::is_pending(alert, round);
 
         if self.phase == Phase::Restored && entry.sign_of_others == Sign::Lasts {
             self.phase = Phase::Unseen;
         }
-        let is_new = !victims_last && members.iter().any(|harm| began_after_start(harm, round));
+        let is_new = !victims_last && members.iter().any(|impact| began_after_start(impact, round));
         if self.phase == Phase::Outdated || self.phase == Phase::Restored && is_new {
             // The file must not hide a new fault.
             self.phase = Phase::Outdated;
             entry.sign = Sign::Over;
             return;
         }
-        if victims_last || !members.is_empty() || parts.have_sign(alert, all, round) {
-            self.parts = parts;
+        if victims_last || !members.is_empty() || forms.have_sign(alert, all, round) {
+            self.forms = forms;
         }
-        for harm in paused {
-            self.parts.add(harm, round);
+        for impact in paused {
+            self.forms.add(impact, round);
         }
         let began = round.now.time.back(round.now.wall.since(alert.since));
         let is_alone = round.is_grouping()
             && round.lone_wait.is_some()
             && round.cut_since(began).isolation == Isolation::Alone;
         self.take_members(alert, &members, is_alone, round);
-        self.parts.update(alert, all, round);
+        self.forms.update(alert, all, round);
         self.phase = match self.phase {
-            _ if victims_last || !self.parts.is_empty() => Phase::Lasts,
+            _ if victims_last || !self.forms.is_empty() => Phase::Lasts,
             _ if is_alone => Phase::Blind,
             Phase::Lasts | Phase::Over => Phase::Over,
             Phase::Restored => Phase::Restored,
@@ -163,22 +163,22 @@ impl Watch {
     fn take_members(
         &mut self,
         alert: &mut Alert,
-        members: &[&Harm],
+        members: &[&Impact],
         is_alone: bool,
         round: &Round<'_>,
     ) {
-        self.members = members.iter().map(|harm| Arc::clone(&harm.incident)).collect();
+        self.members = members.iter().map(|impact| Arc::clone(&impact.incident)).collect();
         // A bot that is cut off sees only its own part of the fault, also in the seconds after it.
         let is_clear =
             !is_alone && self.members.iter().all(|one| is_current(one) && !is_own_cut(one, round));
         if is_clear && Extent::of(&self.members) >= Extent::of(&self.worst) {
             self.worst.clone_from(&self.members);
         }
-        for harm in members {
-            self.parts.add(harm, round);
-            alert.until = alert.until.max(round.latest_sign(&harm.incident));
-            if round.is_grouping() && !is_alone && !harm.is_of_victims {
-                alert.scope.add(&harm.scope);
+        for impact in members {
+            self.forms.add(impact, round);
+            alert.until = alert.until.max(round.latest_sign(&impact.incident));
+            if round.is_grouping() && !is_alone && !impact.is_of_victims {
+                alert.scope.add(&impact.scope);
             }
         }
         if members.is_empty() {
@@ -299,15 +299,15 @@ fn unknown_max(alert: &Alert, round: &Round<'_>) -> Duration {
 }
 
 /// The list of released bots does not say how severe an alert is, or what it is about.
-fn complete_record(alert: &mut Alert, members: &[&Harm], round: &Round<'_>) {
-    let Some(Harm { incident: first, .. }) = members.first() else { return };
+fn complete_record(alert: &mut Alert, members: &[&Impact], round: &Round<'_>) {
+    let Some(Impact { incident: first, .. }) = members.first() else { return };
     alert.severity.get_or_insert(round.filter.severity(first).unwrap_or(first.severity));
     if alert.subject.is_none() {
-        let incidents = members.iter().map(|harm| Arc::clone(&harm.incident)).collect();
+        let incidents = members.iter().map(|impact| Arc::clone(&impact.incident)).collect();
         DueAlert::about(incidents, MessageKind::Opened, round.snapshot).describe(alert);
     }
     // With several receivers, that list also lacks the last bits of an id.
-    for Harm { incident, .. } in members {
+    for Impact { incident, .. } in members {
         if round.share.key(incident.id) == round.share.key(alert.id) {
             alert.id = incident.id;
         }
@@ -316,15 +316,15 @@ fn complete_record(alert: &mut Alert, members: &[&Harm], round: &Round<'_>) {
 
 /// The incidents that still harm a part of the scope of an alert. They may have their own by now.
 fn rest(alert: &Alert, round: &Round<'_>) -> Vec<Arc<IncidentState>> {
-    let mut harms = Harm::all(round);
-    harms.retain(|Harm { incident, scope, .. }| {
+    let mut impacts = Impact::all(round);
+    impacts.retain(|Impact { incident, scope, .. }| {
         is_current(incident) && incident.since >= alert.since && scope.resembles(&alert.scope)
     });
-    harms.into_iter().map(|harm| harm.incident).collect()
+    impacts.into_iter().map(|impact| impact.incident).collect()
 }
 
 /// The first signs of a loss may come much later.
-fn began_after_start(Harm { incident, .. }: &Harm, round: &Round<'_>) -> bool {
+fn began_after_start(Impact { incident, .. }: &Impact, round: &Round<'_>) -> bool {
     incident.course != Course::Impairment
         && incident.since.since(round.wall(round.started)) > FOUND_AGAIN_WITHIN
 }

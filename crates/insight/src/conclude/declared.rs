@@ -8,7 +8,7 @@ use canary_core::reach::{Need, Role, RuleKind, Rules};
 use canary_core::{CheckKind, CheckedBy, Record, Row, ServiceCheck, Snapshot, Status};
 
 use super::setup::SettingsEntry;
-use crate::find::roll::Part;
+use crate::find::roll::Participant;
 use crate::types::assessment::Assessment;
 pub use crate::types::facts::declared::{Declared, Gap, State};
 use crate::types::facts::reach::RuleState;
@@ -70,27 +70,31 @@ fn of_rule(of: &RuleState) -> Declared {
 /// A node that takes part in a further network.
 struct Host<'a> {
     node: &'a Record,
-    part: Part,
+    participant: Participant,
     is_present: bool,
 }
 
-/// The state of a further network, by the parts that the nodes of the `main` mesh publish.
+/// The state of a further network, by the participants that the nodes of the `main` mesh publish.
 pub(crate) fn of_network(name: &str, prefix: &str, main: &Snapshot) -> State {
     let mut hosts = Vec::new();
-    if let Some(part) = Part::own(main, name) {
-        hosts.push(Host { node: &main.me, part, is_present: true });
+    if let Some(participant) = Participant::own(main, name) {
+        hosts.push(Host { node: &main.me, participant, is_present: true });
     }
     for member in main.nodes().filter(|member| member.status != Status::Left) {
-        if let Some(part) = Part::of(member, name) {
-            hosts.push(Host { node: &member.record, part, is_present: member.status.is_present() });
+        if let Some(participant) = Participant::of(member, name) {
+            hosts.push(Host {
+                node: &member.record,
+                participant,
+                is_present: member.status.is_present(),
+            });
         }
     }
-    if hosts.iter().any(|host| host.is_present && host.part.has_incident) {
+    if hosts.iter().any(|host| host.is_present && host.participant.has_incident) {
         return State::Failing;
     }
     let gap = if hosts.len() < 2 {
         Some(Gap::TooFewHosts { prefix: prefix.to_owned(), hosts: hosts.len() })
-    } else if hosts.iter().all(|host| host.part.target.host() == host.node.target.host()) {
+    } else if hosts.iter().all(|host| host.participant.target.host() == host.node.target.host()) {
         Some(Gap::OnlyMainAddresses)
     } else {
         gap_in_rules(&hosts, main.rules())
@@ -119,7 +123,8 @@ fn gap_in_rules(hosts: &[Host<'_>], rules: &Rules) -> Option<Gap> {
             forbidden += never * present.saturating_sub(itself);
         }
         for source in sources.iter().filter(|source| source.is_present) {
-            untested += source.part.closed_pairs.map_or(0, |of| forbidden.saturating_sub(of));
+            untested +=
+                source.participant.closed_pairs.map_or(0, |of| forbidden.saturating_sub(of));
         }
     }
     match untested {

@@ -22,7 +22,7 @@ const PUBLISHED_AFTER: Duration = Duration::from_secs(6);
 
 /// The bot of one node in one network.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Part {
+pub(crate) struct Participant {
     network: String,
     pub(crate) target: Target,
     incarnation: Incarnation,
@@ -34,8 +34,8 @@ pub(crate) struct Part {
     pub(crate) closed_pairs: Option<usize>,
 }
 
-impl Part {
-    /// The part of this bot. `own` is its snapshot of that network.
+impl Participant {
+    /// This bot. `own` is its snapshot of that network.
     pub(crate) fn new(network: &str, own: &Snapshot, contact: Contact, has_incident: bool) -> Self {
         let me = &own.me;
         let outcomes = own.own_row.as_ref().and_then(|row| row.reach()).unwrap_or_default().never;
@@ -51,18 +51,18 @@ impl Part {
         }
     }
 
-    /// Whether parts differ from those `before` in more than their counts. In a large mesh, the
+    /// Whether participants differ from those `before` in more than their counts. In a large mesh, the
     /// counts change every second after a start.
-    pub(crate) fn is_news(parts: &[Self], before: &[Self]) -> bool {
-        let mut pairs = parts.iter().zip(before);
-        parts.len() != before.len()
+    pub(crate) fn is_news(participants: &[Self], before: &[Self]) -> bool {
+        let mut pairs = participants.iter().zip(before);
+        participants.len() != before.len()
             || pairs
                 .any(|(now, old)| *old != Self { closed_pairs: old.closed_pairs, ..now.clone() })
     }
 
     /// The entry of a row: one line for each network. Later releases may add words.
-    pub(crate) fn pack(parts: &[Self]) -> Option<RowEntry> {
-        let lines: String = parts.iter().map(Self::line).collect();
+    pub(crate) fn pack(participants: &[Self]) -> Option<RowEntry> {
+        let lines: String = participants.iter().map(Self::line).collect();
         RowEntry::new(Topic::Networks, lines.into_bytes())
     }
 
@@ -89,12 +89,12 @@ impl Part {
         })
     }
 
-    /// The part of a member of the main mesh.
+    /// A member of the main mesh.
     pub(crate) fn of(member: &MemberView, network: &str) -> Option<Self> {
         Self::in_row(member.row.as_ref()?, network)
     }
 
-    /// The part that this bot has published.
+    /// The participant that this bot has published.
     pub(crate) fn own(main: &Snapshot, network: &str) -> Option<Self> {
         Self::in_row(main.own_row.as_ref()?, network)
     }
@@ -110,7 +110,11 @@ impl Part {
 pub fn networks_in(row: &Row) -> Vec<String> {
     let packed = row.entry(Topic::Networks, Time::ZERO).map(|(packed, _)| packed);
     let text = packed.and_then(|packed| std::str::from_utf8(packed).ok()).unwrap_or_default();
-    text.lines().take(NETWORKS_MAX).filter_map(Part::parse).map(|part| part.network).collect()
+    text.lines()
+        .take(NETWORKS_MAX)
+        .filter_map(Participant::parse)
+        .map(|participant| participant.network)
+        .collect()
 }
 
 /// The nodes that run now and take part in a network. `own` is the snapshot of that network.
@@ -121,7 +125,7 @@ pub fn present(network: &str, main: &Snapshot, own: &Snapshot) -> Vec<Arc<Record
 
 /// The record that a member of the main mesh has in a network.
 fn record_in(network: &str, member: &MemberView, own: &Snapshot) -> Option<Arc<Record>> {
-    let Part { target, incarnation, instance, .. } = Part::of(member, network)?;
+    let Participant { target, incarnation, instance, .. } = Participant::of(member, network)?;
     // Its bot could otherwise direct all others to any name or to their own hosts.
     let address: std::net::IpAddr = target.host().parse().ok()?;
     let Record { name, labels, .. } = Record::clone(&member.record);
@@ -131,10 +135,10 @@ fn record_in(network: &str, member: &MemberView, own: &Snapshot) -> Option<Arc<R
 
 /// Whether the bot of a network has found all nodes that it must reach.
 pub(crate) fn is_complete(network: &str, main: &Snapshot, own: &Snapshot) -> bool {
-    main.present().all(|member| match Part::of(member, network) {
-        Some(part) => {
+    main.present().all(|member| match Participant::of(member, network) {
+        Some(participant) => {
             let held = own.member(&member.record.name).filter(|held| held.is_listed());
-            held.is_some_and(|held| held.record.target == part.target)
+            held.is_some_and(|held| held.record.target == participant.target)
                 || !main.dials(&member.record)
         }
         None => main.now.time.since(member.since) >= PUBLISHED_AFTER,
@@ -162,13 +166,13 @@ fn is_gone(dead: &MemberView, network: &str, main: &Snapshot) -> bool {
                 && main.now.time.since(member.since) >= PUBLISHED_AFTER
                 && member.row.is_some()
                 && !member.row_is_of_before
-                && Part::of(member, network).is_none()
+                && Participant::of(member, network).is_none()
         }
     }
 }
 
 /// Whether any bot has an incident in a network.
 fn has_incident(network: &str, main: &Snapshot) -> bool {
-    let parts = main.present().filter_map(|member| Part::of(member, network));
-    parts.chain(Part::own(main, network)).any(|part| part.has_incident)
+    let participants = main.present().filter_map(|member| Participant::of(member, network));
+    participants.chain(Participant::own(main, network)).any(|participant| participant.has_incident)
 }

@@ -9,7 +9,7 @@ use canary_core::{Now, Snapshot, Wall};
 use crate::conclude::declared::{self, State};
 pub use crate::conclude::silences::networks::{only_in, silences_in};
 use crate::find::networks::{MainNetwork, MeasuredNetwork};
-use crate::find::roll::Part;
+use crate::find::roll::Participant;
 use crate::find::roll::contact::Contact;
 use crate::insight::{Insight, Surroundings};
 use crate::types::assessment::{NetworkState, NetworkView};
@@ -33,7 +33,7 @@ pub struct NetworkSetting {
 pub(super) struct Networks {
     settings: Vec<NetworkSetting>,
     insights: BTreeMap<String, Insight>,
-    published: Latest<Vec<Part>>,
+    published: Latest<Vec<Participant>>,
 }
 
 impl Networks {
@@ -77,22 +77,22 @@ impl Networks {
         measured
     }
 
-    /// The entry with the parts of this bot, if it has changed. It has found the `own` incidents itself.
+    /// The entry with this bot in each network, if it has changed. It has found the `own` incidents itself.
     pub(super) fn publish(
         &mut self,
         measured: &[MeasuredNetwork<'_>],
         own: &[&IncidentState],
     ) -> Option<Output> {
-        let mut parts = Vec::new();
+        let mut participants = Vec::new();
         for MeasuredNetwork { name, snapshot, contact, .. } in measured {
             let has_incident = own.iter().any(|one| one.network.as_deref() == Some(name));
-            parts.push(Part::new(name, snapshot, *contact, has_incident));
+            participants.push(Participant::new(name, snapshot, *contact, has_incident));
         }
-        let is_urgent = Part::is_news(&parts, self.published.value());
-        if !self.published.replace(parts) {
+        let is_urgent = Participant::is_news(&participants, self.published.value());
+        if !self.published.replace(participants) {
             return None;
         }
-        Output::entry(Part::pack(self.published.value()), is_urgent)
+        Output::entry(Participant::pack(self.published.value()), is_urgent)
     }
 
     /// Each network in brief.

@@ -11,7 +11,7 @@ use canary_core::{InnerTopic, Now, Snapshot, Time};
 
 use crate::find::networks::MeasuredNetwork;
 use crate::find::published::{self, PublishedIncident};
-use crate::find::roll::Part;
+use crate::find::roll::Participant;
 use crate::model::limits::OPEN_MAX;
 use crate::types::incident::{Course, Id, IncidentState, Kind, Severity};
 use crate::types::output::{Latest, Output};
@@ -128,7 +128,7 @@ impl Listing<'_> {
         let me = &self.snapshot.me.name;
         let before = self.snapshot.present().take_while(|member| member.record.name < *me);
         let bots = match &incident.network {
-            Some(network) => before.filter_map(|member| Part::of(member, network)).count(),
+            Some(network) => before.filter_map(|member| Participant::of(member, network)).count(),
             None => before.count(),
         };
         let turns = TURN * bots.max(1).ilog2();

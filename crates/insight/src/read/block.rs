@@ -22,12 +22,12 @@ pub(crate) struct Block {
     /// Whether it also has the pairs in the opposite direction.
     pub(crate) both: bool,
     /// If there are any, it has only the pairs from each of these groups to the nodes outside it.
-    parts: Vec<Part>,
+    parts: Vec<BlockGroup>,
 }
 
 /// One of the groups between which a block lies.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-struct Part {
+struct BlockGroup {
     inside: FixedBitSet,
     outside: FixedBitSet,
 }
@@ -83,7 +83,7 @@ impl Block {
     pub(crate) fn across(parts: &[FixedBitSet], all: &FixedBitSet) -> Self {
         let parts = parts
             .iter()
-            .map(|part| Part { inside: part & all, outside: all.difference(part).collect() })
+            .map(|part| BlockGroup { inside: part & all, outside: all.difference(part).collect() })
             .collect();
         Self { parts, ..Self::one_way(all.clone(), all.clone()) }
     }

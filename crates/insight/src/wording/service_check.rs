@@ -9,8 +9,8 @@ use super::reported::certificate_expires;
 use super::sentence::{Clause, Draft};
 use crate::model::limits::CHECKS_LISTED;
 use crate::types::facts::service_check::{
-    CheckFailure, CheckProblem, CheckRemark, ClusterPart, FailingChecks, RecentResults,
-    RequestError, Scope,
+    CheckFailure, CheckLocation, CheckProblem, CheckRemark, ClusterPart, FailingChecks,
+    RecentResults, RequestError,
 };
 use crate::types::incident::Culprit;
 
@@ -60,7 +60,11 @@ fn failing(checks: &FailingChecks) -> Draft {
     let is_open = checks.all.len() == 1 && first.check.kind() == CheckKind::Closed;
     let happened = if is_open { "been open" } else { "failed" };
     let at_times = match checks.scope {
-        Scope::Host | Scope::Label(_) | Scope::Way if checks.at_times.is_some() => " at times",
+        CheckLocation::Host | CheckLocation::Label(_) | CheckLocation::Way
+            if checks.at_times.is_some() =>
+        {
+            " at times"
+        }
         _ => "",
     };
     let head =
@@ -133,15 +137,17 @@ fn hosts(checks: &FailingChecks) -> String {
     let number = count(hosts.len(), "host");
     let measured = checks.all[0].measured;
     match &checks.scope {
-        Scope::Service => format!("all {number}"),
-        Scope::AtTimes => "one host after the other".to_owned(),
-        Scope::Host if measured == 1 => format!("{}, the only host that measures it,", hosts[0]),
-        Scope::Host => format!("{} only", hosts[0]),
-        Scope::Label(label) => format!("{number} of {label} only"),
-        Scope::Way if checks.all.len() == 1 => {
+        CheckLocation::Service => format!("all {number}"),
+        CheckLocation::AtTimes => "one host after the other".to_owned(),
+        CheckLocation::Host if measured == 1 => {
+            format!("{}, the only host that measures it,", hosts[0])
+        }
+        CheckLocation::Host => format!("{} only", hosts[0]),
+        CheckLocation::Label(label) => format!("{number} of {label} only"),
+        CheckLocation::Way if checks.all.len() == 1 => {
             format!("{} of {measured} hosts ({})", hosts.len(), list(hosts))
         }
-        Scope::Way => format!("{number} ({})", list(hosts)),
+        CheckLocation::Way => format!("{number} ({})", list(hosts)),
     }
 }
 
@@ -175,15 +181,17 @@ fn advice(checks: &FailingChecks) -> String {
     let first = &checks.all[0];
     let advice = match checks.scope {
         _ if checks.is_of_site => return site_advice(&checks.hosts),
-        Scope::Host if first.measured != 1 => return format!("look at {}", checks.hosts[0]),
-        Scope::Service if are_devices(&checks.all) => {
+        CheckLocation::Host if first.measured != 1 => {
+            return format!("look at {}", checks.hosts[0]);
+        }
+        CheckLocation::Service if are_devices(&checks.all) => {
             "they failed together; look at the gateway or the switch in front of them"
         }
-        Scope::Host | Scope::Service => service_advice(first),
-        Scope::AtTimes => {
+        CheckLocation::Host | CheckLocation::Service => service_advice(first),
+        CheckLocation::AtTimes => {
             "it works in between; look at the service, and at a load balancer in front of it"
         }
-        Scope::Label(_) | Scope::Way => "look at the path from there",
+        CheckLocation::Label(_) | CheckLocation::Way => "look at the path from there",
     };
     advice.to_owned()
 }

@@ -12,7 +12,7 @@ use fastrand::Rng;
 
 use super::Drill;
 use super::company::{Company, STORAGE, Service};
-use super::record::{Fault, Harm, Listing, Moment, Record, Stop};
+use super::record::{Fault, HarmedPaths, Listing, Moment, Record, Stop};
 use super::step::{Damage, Part, Step};
 use super::wiring::{Broken, Path, Wiring};
 use crate::bots::{Bots, Condition, FurtherNetwork, Pager};
@@ -297,7 +297,7 @@ impl<'a> Player<'a> {
         for broken in &self.broken {
             let mut paths = Path::all(self.company);
             paths.retain(|path| broken.carries(*path, self.company));
-            harms.push(Harm { fault: broken.fault, paths, damage: broken.damage });
+            harms.push(HarmedPaths { fault: broken.fault, paths, damage: broken.damage });
         }
         let mut free_bots = self.running();
         free_bots.retain(|host| self.world.runs_freely(HostId(*host)));

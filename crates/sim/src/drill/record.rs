@@ -59,7 +59,7 @@ pub(super) struct Fault {
 #[derive(Clone, Debug)]
 pub(super) struct Moment {
     /// One for each fault that is not repaired.
-    pub(super) harms: Vec<Harm>,
+    pub(super) harms: Vec<HarmedPaths>,
     /// For each host, a number that all hosts of its side of a cut share.
     pub(super) sides: Vec<usize>,
     /// For each receiver, the running bots whose messages it would accept.
@@ -73,14 +73,14 @@ pub(super) struct Moment {
 
 /// The paths that one fault harms.
 #[derive(Clone, Debug)]
-pub(super) struct Harm {
+pub(super) struct HarmedPaths {
     pub(super) fault: usize,
     pub(super) paths: Paths,
     pub(super) damage: Damage,
 }
 
 impl Moment {
-    pub(super) fn harm_of(&self, fault: usize) -> Option<&Harm> {
+    pub(super) fn harm_of(&self, fault: usize) -> Option<&HarmedPaths> {
         self.harms.iter().find(|harm| harm.fault == fault)
     }
 

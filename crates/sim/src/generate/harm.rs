@@ -35,13 +35,13 @@ pub(super) enum Need {
 
 /// The right reaction to a fault.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Harm {
+pub(super) struct RightReaction {
     pub(super) need: Need,
     /// The severity that a message must have. `None` if both are right.
     pub(super) severity: Option<Severity>,
 }
 
-impl Harm {
+impl RightReaction {
     pub(super) fn new(case: &Case, fault: &Planted) -> Self {
         let active = case.share(fault.location) * fault.duty();
         let harmless = harmless_loss(case, fault);
@@ -92,7 +92,7 @@ impl Harm {
 /// Whether a fault must become an incident. On a LAN each one must, and on a WAN only lasting harm.
 pub(super) fn needs_incident(case: &Case, fault: &Planted) -> bool {
     let is_lan = case.link.delay < LOCAL_DELAY_MAX && case.lines.are_local();
-    is_lan || Harm::new(case, fault).need == Need::Message
+    is_lan || RightReaction::new(case, fault).need == Need::Message
 }
 
 /// The loss that no application feels on the paths of a fault.

@@ -12,7 +12,7 @@ use canary_insight::{Culprit, IncidentState, Kind, MessageKind, Severity, Subkin
 
 use self::sides::{SentMessage, SideMessages};
 use super::case::{Case, Location, Planted};
-use super::harm::{Harm, Need};
+use super::harm::{Need, RightReaction};
 use super::play::Played;
 use super::truth::{Expected, Truth, host};
 use crate::trial::Form::{Count, Mean, Seconds, Share};
@@ -111,7 +111,7 @@ fn score_side(case: &Case, side: &SideMessages, outcome: &mut Outcome) {
     }
     for (number, fault) in case.faults.iter().enumerate() {
         let own: Vec<_> = scored.iter().filter(|one| one.fault == Some(number)).collect();
-        match (Harm::new(case, fault).need, truth.expected[number]) {
+        match (RightReaction::new(case, fault).need, truth.expected[number]) {
             (_, Expected::Hidden) | (Need::Optional, _) => {}
             (Need::Nothing, _) => {
                 tally.add("harmless", own.iter().any(|one| one.miss == Some(Miss::Harmless)));
@@ -177,7 +177,7 @@ fn score_incident<'a>(
     let Some(number) = fault else {
         return ScoredMessage { message, fault, miss: Some(Miss::NoFault) };
     };
-    let harm = Harm::new(case, &case.faults[number]);
+    let harm = RightReaction::new(case, &case.faults[number]);
     let miss = if !truth.named_by(incident).contains(&number) {
         Some(Miss::Culprit)
     } else if harm.need == Need::Nothing {

@@ -8,7 +8,7 @@ use crate::alerts::victim::{Victim, VictimId};
 use crate::conclude::silences::networks::silences_in;
 use crate::conclude::silences::{ActiveSilences, Silence};
 use crate::find::cluster::Clusters;
-use crate::find::roll::Part;
+use crate::find::roll::Participant;
 use crate::model::limits::{ALERT_TURN, CHECKS_READ, REPAIR_KNOWN_WITHIN};
 use crate::types::incident::Severity;
 
@@ -131,7 +131,8 @@ impl Network<'_> {
         });
         heard.iter().any(|member| {
             let is_first = member.record.name < own_side[0];
-            match Part::of(member, network).map(|part| part.contact.is_alone()) {
+            match Participant::of(member, network).map(|participant| participant.contact.is_alone())
+            {
                 Some(true) => is_alone && is_first,
                 Some(false) => is_alone || is_first || has_incident,
                 None => false,

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use canary_core::Snapshot;
 
 use crate::find::networks::{MainNetwork, MeasuredNetwork};
-use crate::find::roll::{self, Part};
+use crate::find::roll::{self, Participant};
 use crate::types::assessment::Assessment;
 use crate::types::facts::verdict::{NetworkPairs, OpenIncidents, Verdict, Worst};
 use crate::types::incident::IncidentState;
@@ -57,8 +57,9 @@ pub(crate) fn problem(
 fn reported(network: &str, further: &[MeasuredNetwork<'_>], main: &Snapshot) -> Option<Verdict> {
     let own = further.iter().find(|own| own.name == network);
     let mut unseen = main.present().filter(|one| own.is_none_or(|own| !own.sees(&one.record.name)));
-    let reporter =
-        unseen.find(|one| Part::of(one, network).is_some_and(|part| part.has_incident))?;
+    let reporter = unseen.find(|one| {
+        Participant::of(one, network).is_some_and(|participant| participant.has_incident)
+    })?;
     Some(Verdict::ReportedBy { node: reporter.record.name.clone(), network: network.to_owned() })
 }
 

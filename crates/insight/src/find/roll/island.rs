@@ -3,7 +3,7 @@
 use canary_core::reach::Role;
 use canary_core::{NodeName, Snapshot};
 
-use super::Part;
+use super::Participant;
 use super::contact::{Contact, is_pair};
 
 /// This bot, and the running bots of a network that required pairs lead to. Only these can see the
@@ -23,7 +23,8 @@ impl<'a> Island<'a> {
         let rules = main.rules();
         let mut outside = Vec::new();
         for member in main.present() {
-            let Some(Part { contact, has_incident, .. }) = Part::of(member, network) else {
+            let Some(Participant { contact, has_incident, .. }) = Participant::of(member, network)
+            else {
                 continue;
             };
             let role = rules.role(&member.record);

@@ -14,7 +14,7 @@ use canary_core::{CheckedBy, NodeName, Record, ServiceCheck, Snapshot, Time};
 use super::failing::FailingCheck;
 use super::{CheckResults, remark};
 use crate::find::cluster::is_service;
-use crate::types::facts::service_check::{CheckRemark, ClusterPart, Scope};
+use crate::types::facts::service_check::{CheckLocation, CheckRemark, ClusterPart};
 use crate::types::facts::{Hold, Remark};
 use crate::types::finding::{Finding, Knowledge, SourceOutput};
 use crate::types::incident::{Culprit, Kind, Severity};
@@ -110,7 +110,7 @@ impl ClusterChecks {
         }
         let is_of_one_pod =
             [DnsPod, KubeProxy, NodePort].into_iter().any(|kind| has(together, kind));
-        let may_be_change = is_of_one_pod || together[0].scope != Scope::Service;
+        let may_be_change = is_of_one_pod || together[0].scope != CheckLocation::Service;
         if may_be_change && together.iter().all(|one| now.since(one.since) < POD_CHANGE_MAX) {
             finding.hold(Hold::PodMayBeReplaced);
         }
@@ -121,7 +121,7 @@ impl ClusterChecks {
 fn suspect(together: &[&FailingCheck<'_>]) -> Option<ClusterPart> {
     let is_dns =
         has(together, NameServer) || together.iter().any(|one| is_cluster_look_up(one.check));
-    let is_for_all = together[0].scope == Scope::Service;
+    let is_for_all = together[0].scope == CheckLocation::Service;
     let in_order = [
         (has(together, KubeProxy), ClusterPart::KubeProxy),
         (has(together, DnsPod), ClusterPart::DnsPod),

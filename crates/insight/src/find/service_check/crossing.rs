@@ -11,7 +11,7 @@ use super::failing::FailingCheck;
 use super::{CheckInputs, CheckResults, remark};
 use crate::model::limits::{CHECK_ATTEMPT, CHECKS_MISSING_MAX};
 use crate::model::{Layer, MODEL};
-use crate::types::facts::service_check::{CheckRemark, Scope};
+use crate::types::facts::service_check::{CheckLocation, CheckRemark};
 use crate::types::facts::{Hold, Statement};
 use crate::types::finding::{Finding, SourceOutput, apart, wall};
 use crate::types::incident::{Culprit, Kind, Pairs, Subkind};
@@ -217,7 +217,7 @@ fn fits_hosts(check: &FailingCheck<'_>, fault: &Finding, now: Now) -> bool {
         // The only path of a mesh stands for the links of both hosts.
         Culprit::Path { .. } => check.measured + check.missing == 2 && check.hosts.len() == 1,
         // A fault that all paths share makes a check fail here and there.
-        culprit if culprit.is_shared() => check.scope != Scope::Service,
+        culprit if culprit.is_shared() => check.scope != CheckLocation::Service,
         // With rules, hosts that have no pair across the fault are on neither side.
         Culprit::Groups { .. } => {
             is_on_one_side(check, fault)

@@ -12,7 +12,7 @@ use crate::model::harm::Tolerance;
 use crate::model::limits::{CHECKS_MISSING_MAX, TIME_ERROR};
 use crate::types::facts::Hold;
 use crate::types::facts::pairs::FailureCount;
-use crate::types::facts::service_check::Scope;
+use crate::types::facts::service_check::CheckLocation;
 
 /// The request of a URL takes up to so many round trips: name, connection, TLS and answer.
 const URL_ROUND_TRIPS: u32 = 4;
@@ -28,7 +28,7 @@ pub(super) struct FailingCheck<'a> {
     pub(super) measured: usize,
     /// How many have not.
     pub(super) missing: usize,
-    pub(super) scope: Scope,
+    pub(super) scope: CheckLocation,
     pub(super) since: Time,
     /// The most frequent failure.
     pub(super) failure: Failure,
@@ -138,9 +138,9 @@ impl<'a> FailingCheck<'a> {
     pub(super) fn is_decided(&self, now: Time) -> bool {
         let column = self.column;
         let is_clear = match self.scope {
-            Scope::AtTimes => column.comes_and_goes && column.search.lead >= 0.0,
+            CheckLocation::AtTimes => column.comes_and_goes && column.search.lead >= 0.0,
             // Whichever hosts they are, the culprit is the same.
-            Scope::Way => true,
+            CheckLocation::Way => true,
             _ if !column.search.blames_service() => true,
             _ => self.hosts.len() == self.measured && !self.is_recovering,
         };
@@ -248,22 +248,22 @@ fn scope(
     column: &CheckColumn,
     failing: &[FailingHost<'_>],
     spared: &[&Labels],
-) -> Scope {
+) -> CheckLocation {
     if failing.len() == 1 {
-        return Scope::Host;
+        return CheckLocation::Host;
     }
     if column.is_flaky() && works(by) {
-        return Scope::AtTimes;
+        return CheckLocation::AtTimes;
     }
     if spared.is_empty() {
-        return Scope::Service;
+        return CheckLocation::Service;
     }
     let spares_many = spared.len() * MODEL.nearly > failing.len();
     if column.search.blames_service() && column.is_answered() && spares_many {
-        return Scope::AtTimes;
+        return CheckLocation::AtTimes;
     }
     let failing: Vec<_> = failing.iter().map(|host| &host.record.labels).collect();
-    common_label(&failing, spared).map_or(Scope::Way, Scope::Label)
+    common_label(&failing, spared).map_or(CheckLocation::Way, CheckLocation::Label)
 }
 
 /// The label that all failing hosts have, and no spared one. The zone goes first.

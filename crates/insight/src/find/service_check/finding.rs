@@ -13,7 +13,7 @@ use super::together::{self, Leader};
 use crate::model::MODEL;
 use crate::model::limits::{LASTS_MIN, RESOLVING_HOSTS_MAX};
 use crate::types::facts::service_check::{
-    CheckFailure, CheckProblem, FailingChecks, RecentResults, RequestError, Scope,
+    CheckFailure, CheckLocation, CheckProblem, FailingChecks, RecentResults, RequestError,
 };
 use crate::types::facts::{Doubt, Hold, Statement};
 use crate::types::finding::{Finding, Key, wall};
@@ -27,10 +27,12 @@ pub(super) fn key(
     servers: &Servers<'_>,
 ) -> Key {
     match (&failing.scope, failing.kind()) {
-        (Scope::Host, _) => Key::checks(&failing.hosts[0].record.name),
-        (Scope::Label(label), _) => Key::checks(label),
-        (Scope::Service | Scope::AtTimes, CheckKind::NameServer) => Key::name_servers(),
-        (Scope::Way, CheckKind::NameServer) => Key::way_to_name_servers(),
+        (CheckLocation::Host, _) => Key::checks(&failing.hosts[0].record.name),
+        (CheckLocation::Label(label), _) => Key::checks(label),
+        (CheckLocation::Service | CheckLocation::AtTimes, CheckKind::NameServer) => {
+            Key::name_servers()
+        }
+        (CheckLocation::Way, CheckKind::NameServer) => Key::way_to_name_servers(),
         _ => {
             // A server that answers may fail for each of its names for another reason.
             let is_dead = !failing.is_answered() && !failing.lacks_name();
@@ -154,8 +156,8 @@ fn lacks_results(one: &FailingCheck<'_>, checks: &CheckResults) -> bool {
 fn culprit(together: &[&FailingCheck<'_>], hosts: &[NodeName]) -> Culprit {
     let first = together[0];
     match &first.scope {
-        Scope::Host if first.measured > 1 => Culprit::Node(hosts[0].clone()),
-        Scope::Label(label) => Culprit::Nodes(Group {
+        CheckLocation::Host if first.measured > 1 => Culprit::Node(hosts[0].clone()),
+        CheckLocation::Label(label) => Culprit::Nodes(Group {
             label: Some(label.clone()),
             is_rest: false,
             nodes: hosts.to_vec(),

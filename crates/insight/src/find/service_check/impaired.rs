@@ -17,7 +17,7 @@ use crate::model::limits::LASTS_MIN;
 use crate::model::{Layer, MODEL};
 use crate::track::Tracker;
 use crate::types::facts::service_check::{
-    CheckProblem, CheckRemark, FailingChecks, ImpairedChecks, Scope,
+    CheckLocation, CheckProblem, CheckRemark, FailingChecks, ImpairedChecks,
 };
 use crate::types::facts::{Doubt, Hold, Statement};
 use crate::types::finding::{Finding, Key, SourceOutput, wall};
@@ -415,7 +415,8 @@ fn finding(
     if first.nats < MODEL.opens + MODEL.lead_sure {
         finding.doubt(Doubt::FewMeasurements);
     }
-    if first.lead < MODEL.lead && (first.facts.scope != Scope::Service || first.lead < 0.0) {
+    if first.lead < MODEL.lead && (first.facts.scope != CheckLocation::Service || first.lead < 0.0)
+    {
         finding.doubt(Doubt::HostsUnclear);
     }
     Some(finding)

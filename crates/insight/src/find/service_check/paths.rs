@@ -16,7 +16,7 @@ use crate::model::harm::{self, Harm, Tolerance};
 use crate::model::limits::{CHECKS_MISSING_MAX, EXCESS_LASTS_MIN};
 use crate::types::facts::Hold;
 use crate::types::facts::service_check::{
-    Delay, ImpairedCheck, PathSigns, RecentResults, RequestError, Scope,
+    CheckLocation, Delay, ImpairedCheck, PathSigns, RecentResults, RequestError,
 };
 use crate::types::incident::Impairment;
 
@@ -389,16 +389,16 @@ fn suspects(search: &HostSearch) -> BTreeSet<NodeName> {
     counts.into_iter().filter(|(_, bad)| *bad > least).map(|(host, _)| host.clone()).collect()
 }
 
-fn scope(blamed: &[&Record], spared: &[&Record]) -> Scope {
+fn scope(blamed: &[&Record], spared: &[&Record]) -> CheckLocation {
     if spared.is_empty() {
-        return Scope::Service;
+        return CheckLocation::Service;
     }
     if blamed.len() == 1 {
-        return Scope::Host;
+        return CheckLocation::Host;
     }
     let [blamed, spared] =
         [blamed, spared].map(|hosts| Vec::from_iter(hosts.iter().map(|host| &host.labels)));
-    common_label(&blamed, &spared).map_or(Scope::Way, Scope::Label)
+    common_label(&blamed, &spared).map_or(CheckLocation::Way, CheckLocation::Label)
 }
 
 /// The share of bad results since a time, also those between the episodes of a cause.

@@ -10,7 +10,7 @@ use canary_core::{CheckKind, ServiceCheck, Time};
 use super::CheckResults;
 use super::failing::FailingCheck;
 use crate::model::limits::{CHECK_ATTEMPT, TIME_ERROR};
-use crate::types::facts::service_check::Scope;
+use crate::types::facts::service_check::CheckLocation;
 use crate::types::finding::Key;
 
 /// Devices behind one lossy link pass the limit of their loss within this time of each other.
@@ -66,7 +66,8 @@ impl Groups {
     ) {
         self.forget(failing, &was_due);
         let silent = failing.iter().filter(|one| {
-            one.may_be_behind_switch() && matches!(one.scope, Scope::Service | Scope::Way)
+            one.may_be_behind_switch()
+                && matches!(one.scope, CheckLocation::Service | CheckLocation::Way)
         });
         let impaired = failing.iter().filter(|one| one.is_impaired());
         self.impaired.extend(impaired.clone().map(|one| one.check.clone()));

@@ -52,7 +52,7 @@ pub(crate) struct FailingChecks {
     pub(crate) all: Vec<CheckFailure>,
     /// The hosts for which any of them fails, sorted by name.
     pub(crate) hosts: Vec<NodeName>,
-    pub(crate) scope: Scope,
+    pub(crate) scope: CheckLocation,
     /// Whether it works only in other sites, where its address may belong to other devices.
     pub(crate) is_of_site: bool,
     /// The recent results of the first one, if it fails only at times.
@@ -77,7 +77,7 @@ pub(crate) struct ImpairedCheck {
     pub(crate) hosts: Vec<NodeName>,
     /// How many hosts measure it.
     pub(crate) measured: usize,
-    pub(crate) scope: Scope,
+    pub(crate) scope: CheckLocation,
     /// See [`FailingChecks::is_of_site`].
     pub(crate) is_of_site: bool,
     /// The round trips that lost a packet, or the measurements that went wrong.
@@ -145,7 +145,7 @@ pub(crate) struct RecentResults {
 
 /// Where the fault of a check is.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Scope {
+pub(crate) enum CheckLocation {
     /// At the service: it works for no host.
     Service,
     /// On one host.

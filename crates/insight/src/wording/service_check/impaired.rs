@@ -5,7 +5,7 @@ use canary_core::{CheckKind, Failure};
 use super::{error_text, service, site_advice};
 use crate::model::limits::CHECKS_LISTED;
 use crate::types::facts::service_check::{
-    Delay, ImpairedCheck, ImpairedChecks, RecentResults, Scope,
+    CheckLocation, Delay, ImpairedCheck, ImpairedChecks, RecentResults,
 };
 use crate::types::incident::Impairment;
 use crate::wording::phrase::{count, inflect, list, rounded_latency};
@@ -87,8 +87,8 @@ fn dead_address(one: &ImpairedCheck) -> String {
 fn hosts(one: &ImpairedCheck) -> String {
     match (&one.scope, &one.hosts[..]) {
         (_, [host]) => host.to_string(),
-        (Scope::Service, _) => "all hosts".to_owned(),
-        (Scope::Label(label), _) => label.replacen('=', " ", 1),
+        (CheckLocation::Service, _) => "all hosts".to_owned(),
+        (CheckLocation::Label(label), _) => label.replacen('=', " ", 1),
         (_, hosts) => format!("{} ({})", count(hosts.len(), "host"), list(hosts)),
     }
 }
@@ -130,7 +130,7 @@ fn advice(impairment: Impairment, first: &ImpairedCheck, checks: usize) -> Strin
         Impairment::SlowAnswer if first.has_round_trip => {
             "the network to it is fine; look at the server, and at the services behind it"
         }
-        _ if is_of_path && first.scope != Scope::Service => {
+        _ if is_of_path && first.scope != CheckLocation::Service => {
             "other hosts do not suffer; look at the path from there"
         }
         _ if is_of_path && checks > 1 => "look at the links that they share",

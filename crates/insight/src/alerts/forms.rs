@@ -1,12 +1,12 @@
-//! The pairs and checks of an open alert that have not been healthy for their quiet time. They
-//! decide which incidents belong to it.
+//! The forms that the fault of an open alert has had, each with its pairs and checks. Until those have
+//! been healthy for their quiet time, they decide which incidents belong to it.
 
 use std::time::Duration;
 
 use canary_core::Wall;
 
 use super::alert::Alert;
-use super::harm::Harm;
+use super::impact::Impact;
 use super::round::Round;
 use super::scope::Scope;
 use super::victim::{Victim, VictimId};
@@ -20,20 +20,20 @@ use crate::types::incident::{Course, Id};
 /// How an incident belongs to an alert, the strongest way first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Match {
-    /// It has the id or the pairs of a part, or explains a victim. If both sides of a cut have sent an
+    /// It has the id or the pairs of a form, or explains a victim. If both sides of a cut have sent an
     /// alert, an incident belongs to both.
     Same,
     /// A message has named it, or it is a symptom or a later form of the fault.
     Related,
     /// It may be a better explanation of the fault that the alert began with.
     Successor,
-    /// It lies within a part, and does not keep the alert open.
+    /// It lies within a form, and does not keep the alert open.
     Inside,
 }
 
 /// One incident of an alert, in one form.
 #[derive(Clone, Debug)]
-struct Part {
+struct Form {
     id: Id,
     scope: Scope,
     since: Wall,
@@ -45,25 +45,25 @@ struct Part {
     quiet_time: Duration,
 }
 
-impl Part {
+impl Form {
     fn note_sign(&mut self, sign: Wall) {
         self.quiet_at = self.quiet_at.max(later(sign, self.quiet_time));
     }
 
-    fn has_id(&self, harm: &Harm, round: &Round<'_>) -> bool {
-        round.share.key(self.id) == round.share.key(harm.incident.id)
+    fn has_id(&self, impact: &Impact, round: &Round<'_>) -> bool {
+        round.share.key(self.id) == round.share.key(impact.incident.id)
     }
 }
 
 #[derive(Clone, Debug, Default)]
-pub(super) struct Parts(Vec<Part>);
+pub(super) struct Forms(Vec<Form>);
 
-impl Parts {
+impl Forms {
     /// Those of the record of an alert, as if they had just failed.
     pub(super) fn recorded(alert: &Alert, round: &Round<'_>) -> Self {
         let quiet_time = if round.filter.is_at_once() { Duration::ZERO } else { ALERT_QUIET_MIN };
         let quiet_at = later(round.now.wall, quiet_time);
-        let parts = alert.scope.split().map(|scope| Part {
+        let forms = alert.scope.split().map(|scope| Form {
             id: alert.id,
             scope,
             since: alert.since,
@@ -71,12 +71,12 @@ impl Parts {
             quiet_at,
             quiet_time,
         });
-        Self(parts.into())
+        Self(forms.into())
     }
 
     pub(super) fn follow_clock(&mut self, step: ClockStep) {
-        for part in &mut self.0 {
-            step.apply([&mut part.since, &mut part.quiet_at]);
+        for form in &mut self.0 {
+            step.apply([&mut form.since, &mut form.quiet_at]);
         }
     }
 
@@ -86,60 +86,60 @@ impl Parts {
 
     /// Whether the messages have told exactly the pairs or checks of an incident. The outage of these
     /// pairs may also be one incident for each host.
-    pub(super) fn have_told(&self, harm: &Harm, round: &Round<'_>) -> bool {
-        let network = &harm.incident.network;
+    pub(super) fn have_told(&self, impact: &Impact, round: &Round<'_>) -> bool {
+        let network = &impact.incident.network;
         let mut told = self.0.iter().filter(|of| !of.is_of_victims && of.scope.network == *network);
         told.any(|of| {
-            of.scope.is_same(&harm.scope) || of.scope.lies_between(&harm.ends, &round.lost)
+            of.scope.is_same(&impact.scope) || of.scope.lies_between(&impact.ends, &round.lost)
         })
     }
 
     /// Whether the messages have told an earlier form of an incident.
-    pub(super) fn have_told_id(&self, harm: &Harm, round: &Round<'_>) -> bool {
-        self.0.iter().any(|part| !part.is_of_victims && part.has_id(harm, round))
+    pub(super) fn have_told_id(&self, impact: &Impact, round: &Round<'_>) -> bool {
+        self.0.iter().any(|form| !form.is_of_victims && form.has_id(impact, round))
     }
 
-    pub(super) fn find(&self, harm: &Harm, alert: &Alert, round: &Round<'_>) -> Option<Match> {
-        let Harm { incident, scope, .. } = harm;
+    pub(super) fn find(&self, impact: &Impact, alert: &Alert, round: &Round<'_>) -> Option<Match> {
+        let Impact { incident, scope, .. } = impact;
         // Only its victims keep an outage in an alert, so that it leaves when they have recovered.
         // A series that pauses has no victim that could be news.
-        let has_victims = harm.is_of_victims && incident.is_open();
-        let parts = self.0.iter().filter(|part| !part.is_of_victims || !has_victims);
-        let mut covered = harm.victims.iter().filter(|victim| alert.cover.covers(**victim));
+        let has_victims = impact.is_of_victims && incident.is_open();
+        let forms = self.0.iter().filter(|form| !form.is_of_victims || !has_victims);
+        let mut covered = impact.victims.iter().filter(|victim| alert.cover.covers(**victim));
         if covered.any(|victim| round.down.failures[victim].severity() >= incident.severity) {
             return Some(Match::Same);
         }
         // A message has listed the victims of its outage, so an id or equal pairs say no more.
-        let is_listed = alert.is_outage && alert.cover.is_complete && harm.is_of_victims;
+        let is_listed = alert.is_outage && alert.cover.is_complete && impact.is_of_victims;
         let same = if is_listed && round.filter.series(incident).is_none() {
             Match::Inside
         } else {
             Match::Same
         };
-        if parts.clone().any(|part| part.has_id(harm, round)) {
+        if forms.clone().any(|form| form.has_id(impact, round)) {
             return Some(same);
         }
         if !round.is_grouping() {
-            return is_successor(harm, alert).then_some(Match::Successor);
+            return is_successor(impact, alert).then_some(Match::Successor);
         }
-        let is_older = incident.since < alert.since && !harm.began_at(alert.since, round);
+        let is_older = incident.since < alert.since && !impact.began_at(alert.since, round);
         // Without this, a lasting warning would keep the alert of a pager open without end.
         if is_older && incident.severity < round.filter.severity_min {
             return None;
         }
-        if parts.clone().any(|part| part.scope.is_same(scope)) || self.have_told(harm, round) {
+        if forms.clone().any(|form| form.scope.is_same(scope)) || self.have_told(impact, round) {
             return Some(same);
         }
-        if !harm.is_of_victims {
-            let began_with = harm.began_with(alert, round);
+        if !impact.is_of_victims {
+            let began_with = impact.began_with(alert, round);
             let is_named =
                 !alert.cover.is_complete || alert.cover.lists(Victim::Pairs(incident.id).id());
-            let is_symptom = self.0.iter().any(|part| follows(harm, part, round));
-            if began_with && is_named || is_symptom || is_rest_of_outage(harm, alert, round) {
+            let is_symptom = self.0.iter().any(|form| follows(impact, form, round));
+            if began_with && is_named || is_symptom || is_rest_of_outage(impact, alert, round) {
                 return Some(Match::Related);
             }
             let is_rest = alert.is_outage && Some(incident.severity) < alert.severity;
-            if began_with && !is_rest || is_other_culprit(harm, alert) {
+            if began_with && !is_rest || is_other_culprit(impact, alert) {
                 return Some(Match::Successor);
             }
         }
@@ -149,8 +149,8 @@ impl Parts {
     }
 
     /// Adds an incident that belongs to the alert, and does not only lie within it.
-    pub(super) fn add(&mut self, harm: &Harm, round: &Round<'_>) {
-        let Harm { incident, scope, is_of_victims, .. } = harm;
+    pub(super) fn add(&mut self, impact: &Impact, round: &Round<'_>) {
+        let Impact { incident, scope, is_of_victims, .. } = impact;
         let before = self.0.extract_if(.., |of| {
             of.id == incident.id && of.scope == *scope && of.is_of_victims == *is_of_victims
         });
@@ -161,7 +161,7 @@ impl Parts {
             self.0.remove(0);
         }
         let quiet_time = round.filter.quiet_time(incident);
-        self.0.push(Part {
+        self.0.push(Form {
             id: incident.id,
             scope: scope.clone(),
             since: incident.since,
@@ -171,63 +171,63 @@ impl Parts {
         });
     }
 
-    /// Whether a finding or another incident shows that a part is not healthy.
-    pub(super) fn have_sign(&self, alert: &Alert, all: &[Harm], round: &Round<'_>) -> bool {
-        self.0.iter().any(|part| {
-            let sign = weak_sign(&part.scope, alert, all, round);
-            sign.is_some_and(|sign| later(sign, part.quiet_time) > round.now.wall)
-                || all.iter().any(|harm| hides(harm, &part.scope, alert))
+    /// Whether a finding or another incident shows that a form is not healthy.
+    pub(super) fn have_sign(&self, alert: &Alert, all: &[Impact], round: &Round<'_>) -> bool {
+        self.0.iter().any(|form| {
+            let sign = weak_sign(&form.scope, alert, all, round);
+            sign.is_some_and(|sign| later(sign, form.quiet_time) > round.now.wall)
+                || all.iter().any(|impact| hides(impact, &form.scope, alert))
         })
     }
 
-    /// Drops the parts that have recovered. Only a good result shows that.
-    pub(super) fn update(&mut self, alert: &Alert, all: &[Harm], round: &Round<'_>) {
+    /// Drops the forms that have recovered. Only a good result shows that.
+    pub(super) fn update(&mut self, alert: &Alert, all: &[Impact], round: &Round<'_>) {
         let now = round.now.wall;
-        for part in &mut self.0 {
+        for form in &mut self.0 {
             // The clock may have been set back.
-            part.quiet_at = part.quiet_at.min(later(now, ALERT_QUIET_MAX));
-            if let Some(sign) = weak_sign(&part.scope, alert, all, round) {
-                part.note_sign(sign);
+            form.quiet_at = form.quiet_at.min(later(now, ALERT_QUIET_MAX));
+            if let Some(sign) = weak_sign(&form.scope, alert, all, round) {
+                form.note_sign(sign);
             }
-            if part.is_of_victims {
+            if form.is_of_victims {
                 continue;
             }
-            for harm in all.iter().filter(|harm| hides(harm, &part.scope, alert)) {
-                part.quiet_at = part.quiet_at.max(now);
-                part.quiet_at = part.quiet_at.max(later(
-                    round.latest_sign(&harm.incident),
-                    part.quiet_time.min(ALERT_QUIET_MIN),
+            for impact in all.iter().filter(|impact| hides(impact, &form.scope, alert)) {
+                form.quiet_at = form.quiet_at.max(now);
+                form.quiet_at = form.quiet_at.max(later(
+                    round.latest_sign(&impact.incident),
+                    form.quiet_time.min(ALERT_QUIET_MIN),
                 ));
             }
-            if round.is_grouping() && part.scope.is_lost(&round.lost, None) {
-                part.quiet_at = part.quiet_at.max(later(now, ALERT_QUIET_MIN));
+            if round.is_grouping() && form.scope.is_lost(&round.lost, None) {
+                form.quiet_at = form.quiet_at.max(later(now, ALERT_QUIET_MIN));
             }
-            let replaced = round.assessment.closed.iter().filter(|one| one.id == part.id);
+            let replaced = round.assessment.closed.iter().filter(|one| one.id == form.id);
             if let Some(at) = replaced.filter(|one| one.is_replaced).find_map(|one| one.closed) {
-                part.quiet_at = part.quiet_at.max(later(at, ALERT_REPLACED));
+                form.quiet_at = form.quiet_at.max(later(at, ALERT_REPLACED));
             }
         }
-        self.0.retain(|part| part.quiet_at >= now);
+        self.0.retain(|form| form.quiet_at >= now);
     }
 }
 
 /// Without groups, an alert only takes the incident that replaces its own. A fault that began after
 /// the alert is news, even if it hides the old one.
-fn is_successor(Harm { incident, scope, .. }: &Harm, alert: &Alert) -> bool {
+fn is_successor(Impact { incident, scope, .. }: &Impact, alert: &Alert) -> bool {
     let was_there = apart(incident.since, alert.since) <= ALERT_REPLACED;
     (scope.is_same(&alert.scope) || scope.is_nested_with(&alert.scope) && was_there)
         && alert.severity >= Some(incident.severity)
 }
 
 /// Whether a check began to suffer when the fault of some pairs took this form.
-fn follows(harm: &Harm, part: &Part, round: &Round<'_>) -> bool {
-    let is_of_checks = !harm.scope.has_pairs() && !harm.scope.is_empty();
-    is_of_checks && part.scope.has_pairs() && harm.began_at(part.since, round)
+fn follows(impact: &Impact, form: &Form, round: &Round<'_>) -> bool {
+    let is_of_checks = !impact.scope.has_pairs() && !impact.scope.is_empty();
+    is_of_checks && form.scope.has_pairs() && impact.began_at(form.since, round)
 }
 
 /// Whether the hosts of an alert have come back with a loss. The sides of a cut have told different
 /// pairs, so only the hosts show that.
-fn is_rest_of_outage(Harm { incident, .. }: &Harm, alert: &Alert, round: &Round<'_>) -> bool {
+fn is_rest_of_outage(Impact { incident, .. }: &Impact, alert: &Alert, round: &Round<'_>) -> bool {
     if incident.course != Course::Impairment {
         return false;
     }
@@ -242,37 +242,37 @@ fn is_rest_of_outage(Harm { incident, .. }: &Harm, alert: &Alert, round: &Round<
 }
 
 /// The begin and the extent of a loss are estimates, which change as results arrive.
-fn is_other_culprit(Harm { incident, scope, .. }: &Harm, alert: &Alert) -> bool {
+fn is_other_culprit(Impact { incident, scope, .. }: &Impact, alert: &Alert) -> bool {
     incident.course == Course::Impairment
         && !alert.is_outage
         && (alert.since.back(ALERT_QUIET_MAX)..=alert.sent_at).contains(&incident.since)
         && scope.resembles(&alert.scope)
 }
 
-/// Whether a later fault that is as bad has all the pairs of a part.
-fn hides(Harm { incident, scope, .. }: &Harm, part: &Scope, alert: &Alert) -> bool {
+/// Whether a later fault that is as bad has all the pairs of a form.
+fn hides(Impact { incident, scope, .. }: &Impact, form: &Scope, alert: &Alert) -> bool {
     incident.is_open()
         && Some(incident.severity) >= alert.severity
         && incident.since >= alert.since.back(ALERT_REPLACED)
-        && part.is_within(scope)
+        && form.is_within(scope)
 }
 
 /// The latest sign from a smaller impairment, or from a finding that is no incident yet. Such signs
 /// alone keep an alert open only for some minutes.
-fn weak_sign(part: &Scope, alert: &Alert, all: &[Harm], round: &Round<'_>) -> Option<Wall> {
+fn weak_sign(form: &Scope, alert: &Alert, all: &[Impact], round: &Round<'_>) -> Option<Wall> {
     if round.now.wall.since(alert.until) > ALERT_QUIET_MAX {
         return None;
     }
     let mut signs = Vec::new();
-    for Harm { incident, scope, .. } in all {
+    for Impact { incident, scope, .. } in all {
         let is_new = incident.course == Course::Impairment && incident.since >= alert.since;
-        if is_new && part.has_sides() && scope.is_within(part) {
+        if is_new && form.has_sides() && scope.is_within(form) {
             signs.push(round.latest_sign(incident));
         }
     }
     for finding in round.assessment.waiting.iter().filter(|finding| !is_harmless(finding, alert)) {
         let scope = Scope::of_pairs(&finding.culprit, &finding.pairs, finding.network.clone());
-        if scope.resembles(part) {
+        if scope.resembles(form) {
             signs.push(finding.last_sign);
         }
     }

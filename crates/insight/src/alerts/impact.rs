@@ -21,7 +21,7 @@ use crate::types::incident::{Course, IncidentState, Pairs, Severity, Subkind};
 
 /// An incident, with all that suffers from it.
 #[derive(Clone, Debug)]
-pub(super) struct Harm {
+pub(super) struct Impact {
     pub(super) incident: Arc<IncidentState>,
     pub(super) scope: Scope,
     /// The hosts and checks that it explains, also those that work again.
@@ -32,7 +32,7 @@ pub(super) struct Harm {
     pub(super) is_of_victims: bool,
 }
 
-impl Harm {
+impl Impact {
     /// Those of the open incidents, and of the closed ones that are short outages of a series.
     pub(super) fn all(round: &Round<'_>) -> Vec<Self> {
         let Round { assessment, filter, now, .. } = round;
