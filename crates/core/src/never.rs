@@ -5,6 +5,10 @@
 //!
 //! In a further network, a target may have no chain of required pairs to this bot. Then it is no
 //! member, and only the roll of the main mesh shows that it exists and is alive.
+//!
+//! A private address behind another NAT may belong to any machine. It counts as not tested, unless this
+//! bot or a node that it dials must reach it. A bot learns of its NAT from the peers that it dials. On
+//! the mesh port, an answer of the target itself is a breach all the same.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;

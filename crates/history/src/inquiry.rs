@@ -1,5 +1,10 @@
 //! Judges the past of a pair, or of the path from a node to a service: which directions count, the
 //! meaning of each incident, and the complete answer.
+//!
+//! An incident may include only some pairs between its nodes. Then `never_worked` and `many_pairs_fail`
+//! count for a pair only if one of its probes failed. `limit_exceeded` then blames no pair: without a
+//! fault in the record, the answer is unknown. An incident of a check counts only for the hosts that
+//! have measured its fault.
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;

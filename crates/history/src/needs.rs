@@ -1,4 +1,7 @@
 //! Applies the rules of a bot to records, which name nodes and do not have their labels.
+//!
+//! A report counts a pair that was required at the start or the end of its period. An answer about one
+//! pair uses the start and the end of the last day of its period.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,8 @@
 //! Finds the times in which each node belonged to the mesh.
+//!
+//! A pair counts from its first due probe. A time without a record of the mesh, or with only one node,
+//! counts as not measured for the nodes before and after it. Probes, lost packets and latencies are
+//! counted in whole minutes, and include the times between two stays on the same day.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;

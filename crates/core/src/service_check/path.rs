@@ -1,4 +1,13 @@
 //! The record of the path from this host to one service: its latest attempts, and its baselines.
+//!
+//! A packet whose answer comes late is not lost, even if it was sent again. It counts with its time.
+//!
+//! | check | lost packets | round trip of the network |
+//! |---|---|---|
+//! | ping | requests without an answer, or that a router rejects | that of the request |
+//! | port | those of the handshake | that of the handshake |
+//! | URL | also those that delay the request. One of the server counts only if a later one arrives first | the same, unless a proxy is used |
+//! | DNS | questions without an answer | not known apart from the time of the server |
 
 use std::collections::VecDeque;
 use std::net::IpAddr;

@@ -1,5 +1,9 @@
 //! The record of the path from a node to a service. Former addresses of the service, and other nodes
 //! that have measured it, fill its gaps.
+//!
+//! Another node fills a gap only while this one reached it, without an incident between them. A failure
+//! counts until the next regular measurement that works. Its repeat does not count, but takes time. If
+//! both take longer than the interval, errors weigh more in the availability.
 
 use std::collections::BTreeSet;
 use std::ops::Range;
