@@ -99,7 +99,7 @@ fn has_words(line: &str, words: &str) -> bool {
 
 /// Returns all documents for readers.
 fn documents(root: &Path) -> Vec<PathBuf> {
-    let folders = ["docs", "crates", "charts", "deploy", "examples"];
+    let folders = ["docs", "crates", "charts", "deploy", "examples", "xtask"];
     let mut documents = files_below(root, &folders, "md");
     let names = ["README.md", "ARCHITECTURE.md", "CONTRIBUTING.md", "CHANGELOG.md", "SECURITY.md"];
     documents.extend(names.map(|name| root.join(name)));

@@ -35,7 +35,7 @@ const REMEDY: &str = "\
   move it to a type that `canary_bot` does not reach. `#[doc(hidden)]` does not make it private.
 - is gone or changed. If it was released, restore it.
 If the change is intended, run `cargo xtask library` and commit the file.
-See \"Change the library\" in CONTRIBUTING.md.";
+See \"Change the library\" in crates/bot/README.md.";
 
 /// Updates the list, and prints its changes.
 pub(crate) fn write(root: &Path) -> bool {

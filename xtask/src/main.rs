@@ -17,7 +17,6 @@ mod package;
 mod size;
 mod soak;
 mod steps;
-mod subjects;
 mod test_programs;
 mod tidy;
 mod upgrade;

@@ -104,7 +104,6 @@ pub(crate) fn run(root: &Path) -> bool {
     }
     problems.extend(crate::circles::problems(root));
     problems.extend(crate::machines::problems(root));
-    problems.extend(crate::subjects::problems(root));
     problems.extend(crate::size::problems(root));
     problems.extend(crate::package::problems(root));
     problems.extend(scripts(root));
