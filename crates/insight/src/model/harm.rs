@@ -10,6 +10,14 @@
 //! | its size is below 1, or it is short | no incident. A change that stays is a notice |
 //! | it has lasted. The greater it is, the shorter is that time | a warning |
 //! | many connections fail | critical |
+//!
+//! A harm of size 1 must last 8 s on a short path, and five minutes on a long one. Four times the
+//! size takes half as long. Users wait longer: results need about 20 s to reach all bots, and on a
+//! short path it takes 20 to 60 s until there are enough of them.
+//!
+//! The cause is found first. All paths that have changed are evidence for it, those that suffer
+//! decide the harm, and the shortest of them decide the time. So a host that delays its packets by
+//! 8 ms is one incident, even if only its neighbours feel that.
 
 use std::ops::Range;
 use std::time::Duration;
@@ -28,7 +36,8 @@ const LONG: Duration = Duration::from_millis(7);
 const LASTING_MAX: Duration = Duration::from_secs(300);
 /// A round trip must double beyond this noise of the hosts. A probe has two round trips.
 const HOST_NOISE: Duration = Duration::from_micros(SLOW_MIN.as_micros() as u64 / 2);
-/// The largest size of a delay. However long the queue of a download is, it passes.
+/// The largest size of a delay. However long the queue of a download is, it passes. So a delay must
+/// last at least a quarter of the time of size 1.
 const DELAY_SIZE_MAX: f64 = 16.0;
 /// No working path loses a greater share of its packets.
 pub(crate) const LOSS_MAX: f64 = 0.014;
