@@ -2,8 +2,8 @@
 //! nothing holds it. It is closed once there is no evidence for it. If it comes back, it is the same
 //! one.
 //!
-//! Only the tracker remembers findings. A source that cannot see the subject of an incident gets its
-//! latest finding from [`Tracker::missing`], and repeats it.
+//! A source that cannot see the subject of an incident gets its latest finding from
+//! [`Tracker::missing`], and repeats it.
 //!
 //! The tracker of the main network also lists the incidents of all further ones. They pass through it
 //! unchanged. The sources of the main network do not see them.

@@ -199,9 +199,12 @@ async fn the_reference_of_metrics_is_what_is_served() {
     assert!(!api.mesh.report().open.is_empty());
     api.get("/api/v2/verdict").await;
     let mut text = String::from(
-        "# Metrics\n\n[prometheus.md](../guides/prometheus.md) has queries for these series. The labels of a node are added to `canary_mesh_node_info` and\n\
-         `canary_node_info`, with `label_` before them if the name is taken. The column *level* has the lowest `--metrics-level`\n\
-         with a family, unless every level has it. This page is generated.\n",
+        "# Metrics\n\n[Prometheus](../guides/prometheus.md) shows how to scrape these series, and has example queries. This page is generated.\n\n\
+         - A family with a *level* needs at least that `--metrics-level`.\n\
+         - `canary_mesh_node_info` and `canary_node_info` also have the labels of the node, with `label_` before a name that is taken.\n\
+         - The series of a check with a name also have the label `name`.\n\
+         - An incident of a [further network](../guides/networks.md) also has the label `further_network`.\n\
+         - The [pulse](../guides/pulse.md) finds short breaks. An *incarnation* is one run of a bot, and a *culprit* is the place of a fault.\n",
     );
     let at_level = async |level| {
         let metrics = crate::Metrics { level, ..crate::Metrics::default() };
@@ -248,6 +251,7 @@ async fn the_reference_of_metrics_is_what_is_served() {
                     labels.split(',').filter_map(|label| Some(label.split_once("=\"")?.0))
                 })
                 .filter(|label| !["le", "zone"].contains(label))
+                .chain(labels_without_series(family).iter().copied())
                 .collect();
             let labels: Vec<_> = labels.into_iter().map(|label| format!("`{label}`")).collect();
             text.push_str(&format!(
@@ -259,4 +263,15 @@ async fn the_reference_of_metrics_is_what_is_served() {
         }
     }
     golden_text("../../../../docs/reference/metrics.md", text);
+}
+
+/// The labels of the families that have no series in the mesh of the reference.
+fn labels_without_series(family: &str) -> &'static [&'static str] {
+    match family {
+        "canary_incident_planned" => &["id"],
+        "canary_node_silenced" | "canary_node_certificate_lifetime_seconds" => &["node"],
+        "canary_check_loss_ratio" | "canary_check_error_ratio" => &["check"],
+        "canary_check_phase_seconds" => &["check", "phase"],
+        _ => &[],
+    }
 }

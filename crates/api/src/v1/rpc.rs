@@ -115,7 +115,7 @@ pub(crate) fn services(api: &Arc<Api>) -> (Service, Service) {
         answers: Arc::new(Semaphore::new(ANSWERS_MAX)),
     });
     let api = Arc::clone(api);
-    // The bot is healthy while its main loop runs, as in `/livez`.
+    // The bot is healthy while its main loop runs.
     let health: Arc<dyn Calls> = Health::new(Box::new(move |service| {
         let is_known = service.is_empty() || service == API_SERVICE;
         is_known.then(|| api.source.snapshot_age() < STUCK_AFTER)

@@ -121,7 +121,8 @@ mod tests {
     /// The page that lists all settings.
     fn reference() -> String {
         let mut text = "# Settings\n\n\
-            Each setting is a flag, a variable and a key of the TOML file. [configure.md](../guides/configure.md) tells how they are written. This page is generated.\n"
+            Each setting is a flag, a variable and a key of the TOML file: `--pulse off`, `MESH_PULSE=off` or `pulse = \"off\"`.\n\
+            [Configure](../guides/configure.md) has more examples, and [How it works](../internals/how-it-works.md) explains gossip and a calm mesh. This page is generated.\n"
             .to_owned();
         let mut last = "";
         for (heading, flag) in with_headings() {
@@ -133,10 +134,10 @@ mod tests {
                 last = heading;
             }
             let short = flag.short.map(|short| format!(", `-{short}`")).unwrap_or_default();
-            let range = flag.range.map(|(min, max)| format!(", from {min} to {max}"));
+            let range = flag.range.map(|(min, max)| format!(". Range: {min} to {max}"));
             let value = match flag.takes {
                 FlagValues::Switch => String::new(),
-                FlagValues::One | FlagValues::Many => format!(" {}", flag.value_name),
+                FlagValues::One | FlagValues::Many => format!(" {}", flag.value_name.replace('|', "\\|")),
             };
             let default = if flag.has_default_value() {
                 format!("`{}`", flag.default)

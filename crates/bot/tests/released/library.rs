@@ -3,7 +3,7 @@
 //! own crate. Such a type may be renamed, but not changed.
 //!
 //! If this no longer compiles, programs of users do not compile either. Do not adapt the test:
-//! "Change the library" in CONTRIBUTING.md says where new things go.
+//! "Change the library" in crates/bot/README.md says where new things go.
 
 #![expect(clippy::type_complexity, reason = "signatures are spelled out")]
 

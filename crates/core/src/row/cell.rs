@@ -67,7 +67,7 @@ impl Failure {
     }
 
     /// The code on the wire. This enum gets no new variants: add a [`FailureDetail`](crate::FailureDetail),
-    /// as CONTRIBUTING.md describes.
+    /// as `crates/node/README.md` describes.
     pub const fn code(self) -> u8 {
         match self {
             Self::Dns => 0,

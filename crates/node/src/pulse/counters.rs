@@ -11,6 +11,7 @@ use super::kernel;
 use crate::netlink;
 
 /// Entries expire all the time, so a table that drops connections may lack a few when it is read.
+/// This applies on hosts without `/proc/net/stat/nf_conntrack`, such as Ubuntu.
 const FULL_PERCENT: u64 = 99;
 const INTERFACES: &str = "/sys/class/net";
 /// A host may have a virtual interface for each container.

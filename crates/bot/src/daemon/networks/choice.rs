@@ -1,4 +1,7 @@
 //! Chooses the address of this host in a further network.
+//!
+//! Of several addresses, it prefers one outside the subnet of the main network, and then one from
+//! which it can connect to its peers.
 
 use std::cmp::Reverse;
 use std::net::IpAddr;

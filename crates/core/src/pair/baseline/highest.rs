@@ -18,6 +18,7 @@ pub(super) struct Highest {
     seen_at: Time,
     /// A higher latency did harm before it became usual. It is not remembered until `barred_until`.
     harmless_max: Option<LatencyCode>,
+    /// So such a latency is remembered only if it stays usual for a further day, or over a restart.
     barred_until: Time,
 }
 

@@ -35,7 +35,8 @@ const YOUNG_SIGNS_MIN: usize = 10;
 const ERRORS_STRETCH: u32 = 4;
 /// The share of the requests that a working service fails.
 const ERRORS_BY_CHANCE: f64 = 0.005;
-/// The share that is a warning. A service that fails a tenth rarely shows less.
+/// The share that is a warning. A service that fails a tenth rarely shows less. With three hosts,
+/// that takes about four minutes to show.
 const ERRORS_HARMFUL: f64 = 0.06;
 /// With more errors than this, they are outages that come and go.
 const ERRORS_MAX: f64 = 0.3;

@@ -4,6 +4,8 @@
 //! hosts: all, those with a label, or any others. Its *value* is its evidence in nats, minus its
 //! price. The cause with all hosts is the service itself. It is blamed until a smaller set explains
 //! the results clearly better.
+//!
+//! A host is blamed for the errors of a server only if the other hosts get none.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
