@@ -71,7 +71,12 @@ const SETUPS: [Setup; 3] = [
         probe_interval: "30s",
         tls: false,
     },
-    Setup { name: "tls", title: "all pairs every 3 s, mutual TLS", probe_interval: "3s", tls: true },
+    Setup {
+        name: "tls",
+        title: "all pairs every 3 s, mutual TLS",
+        probe_interval: "3s",
+        tls: true,
+    },
 ];
 
 fn main() {

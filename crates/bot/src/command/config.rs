@@ -137,7 +137,9 @@ mod tests {
             let range = flag.range.map(|(min, max)| format!(". Range: {min} to {max}"));
             let value = match flag.takes {
                 FlagValues::Switch => String::new(),
-                FlagValues::One | FlagValues::Many => format!(" {}", flag.value_name.replace('|', "\\|")),
+                FlagValues::One | FlagValues::Many => {
+                    format!(" {}", flag.value_name.replace('|', "\\|"))
+                }
             };
             let default = if flag.has_default_value() {
                 format!("`{}`", flag.default)
