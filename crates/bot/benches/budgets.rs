@@ -11,6 +11,9 @@
 
 #![allow(clippy::unwrap_used, clippy::print_stdout, missing_docs)]
 
+#[path = "cost/bare.rs"]
+#[expect(dead_code, reason = "only the exchanges with TLS are needed here")]
+mod bare;
 #[path = "budgets/large.rs"]
 mod large;
 #[path = "budgets/peers.rs"]
@@ -27,14 +30,24 @@ use std::time::{Duration, Instant};
 use large::LargeMesh;
 use support::pki::{Authority, Directory, mutual};
 use support::puppet::{Message, Puppet, heard};
-use support::{Bot, Plan, full_matrix, get, own_address, plans, wait};
+use support::{Bot, Plan, cpu_of, full_matrix, get, own_address, plans, wait};
 
 const SECOND: Duration = Duration::from_secs(1);
-/// Hosts, percent of a core, and megabytes. The pulse takes another 0.2 % of a core.
+/// Hosts, the CPU time of a bot against that of bare handshakes at the rate of its probes, and
+/// megabytes.
 const BUDGETS: [(usize, f64, f64); 4] =
-    [(300, 1.3, 40.0), (1000, 2.8, 60.0), (2000, 2.8, 120.0), (5000, 4.8, 256.0)];
+    [(300, 2.2, 40.0), (1000, 2.2, 60.0), (2000, 2.2, 120.0), (5000, 2.2, 256.0)];
+/// The same ratio among forty bots with the pulse, without TLS and with it.
+const PLAIN_RATIO_MAX: f64 = 1.6;
+const TLS_RATIO_MAX: f64 = 2.0;
+const BOTS: usize = 40;
+/// The probes of one of those bots in a second.
+const PROBES_OF_FORTY: f64 = 13.0;
 
 fn main() -> ExitCode {
+    if std::env::args().any(|argument| argument == bare::ARGUMENT) {
+        bare::exchange();
+    }
     let mut kept = true;
     if std::env::args().any(|argument| argument == "forty") {
         return if forty_at_rest() { ExitCode::SUCCESS } else { ExitCode::FAILURE };
@@ -68,6 +81,13 @@ fn check(what: &str, figure: f64, limit: f64, unit: &str) -> bool {
     kept
 }
 
+/// Compares the CPU time of a bot with the share of a core that its bare `handshakes` take. That
+/// ratio depends little on the machine.
+fn check_cpu(percent: f64, handshakes: f64, ratio_max: f64) -> bool {
+    println!("         {percent:.2} % of a core, bare handshakes {:.2} %", handshakes * 100.0);
+    check("CPU", percent / 100.0 / handshakes, ratio_max, "times the handshakes")
+}
+
 /// A value from `/proc/PID/status`, in megabytes.
 fn status_mb(bot: &Bot, key: &str) -> f64 {
     let status = std::fs::read_to_string(format!("/proc/{}/status", bot.pid())).unwrap();
@@ -80,7 +100,7 @@ fn rest(duration: Duration) {
 }
 
 /// Simulates `hosts - 1` hosts for one real bot until the bot has every pair, and then measures its
-/// resource usage. `cpu_max` is in percent of a core.
+/// resource usage. `cpu_max` is a ratio to bare handshakes.
 fn full_matrix_of(hosts: usize, cpu_max: f64, resident_max_mb: f64) -> bool {
     let mesh = LargeMesh::start(hosts);
     let LargeMesh { bot, peers } = &mesh;
@@ -95,9 +115,11 @@ fn full_matrix_of(hosts: usize, cpu_max: f64, resident_max_mb: f64) -> bool {
         );
     };
     // A mesh is calm two minutes after its start.
-    for _ in 0..14 {
+    for _ in 0..13 {
         mesh.load(10 * SECOND);
     }
+    let bare = bare::Mesh::start(bare::Kind::Tls);
+    mesh.load(10 * SECOND);
     let interval = mesh.pair_interval();
     let counted = || {
         [("canary_probes_total", "success"), ("canary_mesh_bytes_total", "out")]
@@ -106,7 +128,9 @@ fn full_matrix_of(hosts: usize, cpu_max: f64, resident_max_mb: f64) -> bool {
     // Reading the metrics takes CPU time, so this happens outside the measured time.
     let (counted_before, begun_counting) = (counted(), Instant::now());
     let (cpu_before, begun) = (bot.cpu(), Instant::now());
+    let meter = bare.meter();
     peers.load(bot.plan.mesh(), interval, 60 * SECOND);
+    let handshake = meter();
     let cpu = (bot.cpu() - cpu_before) / begun.elapsed().as_secs_f64() * 100.0;
     let resident = status_mb(bot, "VmRSS:");
     let (counted, seconds) = (counted(), begun_counting.elapsed().as_secs_f64());
@@ -122,7 +146,7 @@ fn full_matrix_of(hosts: usize, cpu_max: f64, resident_max_mb: f64) -> bool {
         served("/api/v1/samples");
     }
     served("/metrics");
-    check("CPU", cpu, cpu_max, "% of a core")
+    check_cpu(cpu, probes * handshake, cpu_max)
         & check("resident memory", resident, resident_max_mb, "MB")
         & check("its peak, serving included", status_mb(bot, "VmHWM:"), 1.5 * resident_max_mb, "MB")
 }
@@ -174,18 +198,21 @@ fn forty_at_rest() -> bool {
 fn at_rest(title: &str, plans: &[Plan]) -> (bool, f64, f64) {
     let bots: Vec<_> = plans.iter().map(Plan::start).collect();
     assert!(wait(60 * SECOND, || full_matrix(&bots)).is_some(), "forty bots did not settle");
+    let bare = bare::Mesh::start(bare::Kind::Tls);
     rest(10 * SECOND);
     let sent = |bot: &Bot| bot.metric("canary_mesh_bytes_total", "out");
     let total = |figure: &dyn Fn(&Bot) -> f64| bots.iter().map(figure).sum::<f64>();
     let (cpu_before, sent_before, begun) = (total(&Bot::cpu), total(&sent), Instant::now());
+    let meter = bare.meter();
     rest(20 * SECOND);
+    let handshake = meter();
     let seconds = begun.elapsed().as_secs_f64();
     let cores = (total(&Bot::cpu) - cpu_before) / seconds;
     let (cpu, resident) = (cores / 40.0 * 100.0, total(&|bot| status_mb(bot, "VmRSS:")) / 40.0);
     println!("{title}");
     // With TLS, each probe resumes a session and both sides encrypt.
-    let cpu_max = if plans[0].more.is_empty() { 2.0 } else { 4.0 };
-    let kept = check("CPU of each", cpu, cpu_max, "% of a core")
+    let cpu_max = if plans[0].more.is_empty() { PLAIN_RATIO_MAX } else { TLS_RATIO_MAX };
+    let kept = check_cpu(cpu, PROBES_OF_FORTY * handshake, cpu_max)
         & check("resident memory of each", resident, 40.0, "MB")
         & check(
             "messages that each sends",
