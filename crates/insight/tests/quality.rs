@@ -1,5 +1,7 @@
 //! Tests incidents about pairs that work badly: slow ones, and ones that lose packets.
 
+use std::time::Duration;
+
 use crate::support::{Lab, watch};
 use canary_core::Delay;
 use canary_insight::{Change, Culprit, Event, Insight, Kind, Report};
@@ -225,4 +227,45 @@ fn an_outage_that_ended_while_this_bot_was_paused_is_no_present_loss() {
     (0..40).for_each(|_| drop(lab.second()));
     let report = watch(&mut lab, &mut insight, 40);
     assert!(report.events.is_empty(), "{:?}", report.events);
+}
+
+/// Two far zones with so many pairs that a bot can store only half a minute of slow attempts.
+fn far_zones() -> (Lab, Insight) {
+    let (mut lab, mut insight) = (Lab::new(100, 2), Insight::new());
+    lab.published_every = 5;
+    lab.usual = Duration::from_millis(30);
+    watch(&mut lab, &mut insight, 20);
+    (lab, insight)
+}
+
+fn slow_down_zones(lab: &mut Lab, insight: &mut Insight, seconds: usize) -> Report {
+    for (one, other) in (0..50).flat_map(|one| (50..100).map(move |other| (one, other))) {
+        lab.slow.extend([(one, other), (other, one)]);
+    }
+    let report = watch(lab, insight, seconds);
+    lab.slow.clear();
+    report
+}
+
+#[test]
+fn a_fault_lasts_even_if_a_bot_has_room_only_for_its_latest_attempts() {
+    let (mut lab, mut insight) = far_zones();
+    let began = lab.now().wall;
+    let report = slow_down_zones(&mut lab, &mut insight, 130);
+    assert_eq!(kinds(&report), [Kind::GroupSlow], "{}", report.verdict);
+    assert!(report.open[0].since.since(began) < Duration::from_secs(10));
+    let report = watch(&mut lab, &mut insight, 60);
+    assert!(report.open.is_empty(), "{}", report.verdict);
+}
+
+#[test]
+fn the_pause_between_two_such_faults_is_no_harm_and_a_third_makes_a_series() {
+    let (mut lab, mut insight) = far_zones();
+    for _ in 0..2 {
+        slow_down_zones(&mut lab, &mut insight, 35);
+        let report = watch(&mut lab, &mut insight, 55);
+        assert!(report.events.is_empty(), "{:?}", report.events);
+    }
+    let report = slow_down_zones(&mut lab, &mut insight, 45);
+    assert_eq!(kinds(&report), [Kind::GroupSlow], "{}", report.verdict);
 }

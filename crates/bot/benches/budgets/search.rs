@@ -31,10 +31,9 @@ pub(crate) fn run() -> bool {
         let longest = scope.spawn(|| longest_search(&mesh.bot));
         let kept = ask(&mesh.bot);
         let longest = longest.join().unwrap();
-        println!(
-            "         the longest search took {longest:.1?}: {}",
-            mesh.bot.verdict()["verdict"]
-        );
+        let verdict = mesh.bot.verdict();
+        println!("         the longest search took {longest:.1?}: {}", verdict["verdict"]);
+        assert_eq!(verdict["green"], false, "the bot has not found the loss");
         assert!(longest >= SECOND, "no search was long enough to show a delay");
         kept
     })

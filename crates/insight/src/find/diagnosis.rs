@@ -10,6 +10,7 @@ mod classify;
 mod ecmp;
 mod effect;
 pub(crate) mod ended;
+mod episodes;
 mod intermittent;
 mod notices;
 mod one_way;

@@ -77,6 +77,8 @@ pub(crate) struct RecentAttempts {
     pub(crate) flawed: VecDeque<FlawedAttempt>,
     /// Lost packets whose direction is known.
     pub(crate) lost: VecDeque<LostPackets>,
+    /// The end of the latest frame that was dropped for lack of room.
+    pub(crate) dropped_until: Time,
 }
 
 impl RecentAttempts {
@@ -91,7 +93,9 @@ impl RecentAttempts {
         self.flawed.extend(flawed);
         while self.spans.len() > 1 {
             let oldest_end = self.spans[0].to;
-            if frame.to.since(oldest_end) <= MODEL.window && self.flawed.len() <= flaws_max {
+            if self.flawed.len() > flaws_max {
+                self.dropped_until = oldest_end;
+            } else if frame.to.since(oldest_end) <= MODEL.window {
                 break;
             }
             self.spans.pop_front();

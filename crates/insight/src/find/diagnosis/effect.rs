@@ -1,6 +1,6 @@
 //! Measures the harm of a cause whose attempts go wrong now and then, and finds its tolerance.
 
-use canary_core::{Flaw, Snapshot, Time};
+use canary_core::{Flaw, Snapshot};
 
 use super::one_way::losing_side;
 use crate::find::search::rates::FittedCause;
@@ -9,6 +9,7 @@ use crate::model::{MODEL, STEPS, nats};
 use crate::read::block::{Block, Direction};
 use crate::read::counts::AttemptCounts;
 use crate::read::matrix::Index;
+use crate::types::facts::pairs::FailureSummary;
 
 /// The effect of one cause on applications.
 pub(super) struct Effect {
@@ -30,7 +31,7 @@ struct Tally {
 impl Effect {
     pub(super) fn measure(
         found: &FittedCause,
-        since: Option<Time>,
+        summary: &FailureSummary,
         counts: &AttemptCounts<'_>,
         snapshot: &Snapshot,
     ) -> Self {
@@ -38,11 +39,12 @@ impl Effect {
         let one_way = harmed.map(|way| Block::one_way(way.from.clone(), way.to.clone()));
         let mut tally =
             Tally::new(one_way.as_ref().unwrap_or(&found.block).directions(), found, counts);
+        tally.harm.activity = summary.harm.activity;
         tally.harm.is_one_way = one_way.is_some();
         if one_way.is_none() {
             tally.harm.attempts = found.fit.all;
         }
-        if losing_side(&found.block, since, counts.evidence).is_some() {
+        if losing_side(&found.block, summary.since, counts.evidence).is_some() {
             tally.harm.packets /= 2.0;
         }
         Self { harm: tally.harm, tolerance: tally.tolerance(found, counts, snapshot), one_way }
@@ -69,7 +71,7 @@ impl Tally {
         counts: &AttemptCounts<'_>,
     ) -> Self {
         let evidence = counts.evidence;
-        let mut harm = Harm { activity: fit.activity(), ..Harm::default() };
+        let mut harm = Harm::default();
         let mut bad = Vec::new();
         let mut attempts = [0.0; STEPS];
         for Direction { from, to } in ways {

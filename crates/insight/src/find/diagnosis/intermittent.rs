@@ -7,6 +7,7 @@ use canary_core::{Snapshot, Time};
 
 use super::assess::Scene;
 use super::assess::failing::LossyBlock;
+use super::episodes::{Episodes, KnownFaults};
 use super::notices::LatencyChanges;
 use super::summary::summarize_rates;
 use crate::find::search::fit::FittedBlock;
@@ -64,6 +65,7 @@ struct IntermittentLayer {
     causes: Vec<FittedCause>,
     /// The pairs of those that go on, or have left failing pairs behind.
     lossy: Vec<LossyBlock>,
+    faults: KnownFaults,
 }
 
 impl Default for IntermittentLayer {
@@ -74,6 +76,7 @@ impl Default for IntermittentLayer {
             last_open: BTreeMap::new(),
             causes: Vec::new(),
             lossy: Vec::new(),
+            faults: KnownFaults::default(),
         }
     }
 }
@@ -120,6 +123,7 @@ impl IntermittentLayers {
             let state = self.layers.entry(layer).or_default();
             state.causes.clear();
             state.lossy.clear();
+            state.faults.forget(state.since, now);
             let evidence = &Evidence::without_pairs(matrix, layer);
             let counts = AttemptCounts::from_flaws(
                 evidence,
@@ -211,7 +215,13 @@ impl IntermittentLayer {
     ) {
         let layer = scene.evidence.layer;
         let is_open = open.is_some();
-        let summary = summarize_rates(found, counts);
+        let mut summary = summarize_rates(found, counts);
+        let recalled = self.faults.recall(found, counts);
+        if let Some(episodes) = &recalled {
+            summary.harm.activity = episodes.activity();
+            summary.rates.lasted = summary.harm.activity.span;
+            summary.since = Some(episodes.start());
+        }
         let mut lossy = LossyBlock {
             block: found.block.clone(),
             pairs: summary.pairs,
@@ -227,6 +237,10 @@ impl IntermittentLayer {
                 && pairs.summary.harm.stays_critical()
             {
                 finding.severity = finding.severity.max(open.unwrap_or(Severity::Warning));
+            }
+            if !finding.holds.contains(&Hold::TooMild) {
+                let episodes = recalled.unwrap_or_else(|| Episodes::stored(found, counts));
+                self.faults.remember(&found.block, episodes);
             }
             if is_open {
                 finding.holds.clear();

@@ -48,7 +48,7 @@ impl Scene<'_> {
         is_open: bool,
         counts: &AttemptCounts<'_>,
     ) -> Option<Finding> {
-        let mut effect = Effect::measure(found, summary.since, counts, self.snapshot);
+        let mut effect = Effect::measure(found, &summary, counts, self.snapshot);
         let lateness = Lateness::classify(&found.block, &found.fit, counts);
         if matches!(lateness, Lateness::OneHost(_)) {
             effect.tolerance = effect.tolerance.of_starved_host();
