@@ -9,7 +9,7 @@ use canary_core::{Config, Failure, Labels, ServiceCheck};
 use canary_insight::silences::{EVERYTHING, Silence};
 use canary_insight::{AlertOverview, Effect, MessageKind};
 use canary_sim::bots::{Behaviour, Bots, Condition, Message, Pager, Watchdog};
-use canary_sim::{HostId, Link, World};
+use canary_sim::{HostId, Impairment, Link, World};
 
 /// Bots that check a database, and have one receiver.
 struct Mesh {
@@ -116,6 +116,10 @@ impl Mesh {
     }
 
     fn silence(&mut self, covers: &str) {
+        self.silence_for(covers, Duration::from_secs(3600));
+    }
+
+    fn silence_for(&mut self, covers: &str, length: Duration) {
         let from = self.world.snapshot(HostId(0)).unwrap().now.time;
         self.bots.monitor(HostId(0)).unwrap().add_silence(Silence {
             id: 1,
@@ -123,7 +127,7 @@ impl Mesh {
             reason: "planned work".to_owned(),
             by: "an operator".to_owned(),
             from,
-            until: from + Duration::from_secs(3600),
+            until: from + length,
             ended: None,
         });
         self.pass(5);
@@ -412,4 +416,44 @@ fn late_packets_of_a_host_that_never_answers_do_not_begin_its_wait_again() {
         pages.extend(mesh.pass(58 - second));
         assert_eq!(pages.len(), 1, "after {second} s");
     }
+}
+
+#[test]
+fn three_outages_delay_the_end_of_an_alert_unless_they_were_planned() {
+    for is_planned in [false, true] {
+        let mut mesh = Mesh::start("a1 a2 a3 a4", pager(30));
+        if is_planned {
+            mesh.silence_for("a4", Duration::from_secs(330));
+        }
+        for _ in 0..2 {
+            mesh.kill("a4");
+            mesh.pass(60);
+            mesh.repair("a4");
+            mesh.pass(150);
+        }
+        mesh.kill("a4");
+        assert_eq!(mesh.pass(60).len(), 1);
+        mesh.repair("a4");
+        assert_eq!(mesh.pass(60).len(), usize::from(is_planned));
+        assert_eq!(mesh.pass(270).len(), usize::from(!is_planned));
+    }
+}
+
+#[test]
+fn a_server_that_becomes_slow_with_a_loss_between_hosts_is_named() {
+    let mut mesh = Mesh::start("a1 a2 a3 b1 b2 b3", Bots::with_chat());
+    let shop: ServiceCheck = "http://10.0.0.8/#name=shop".parse().unwrap();
+    for host in mesh.world.ids() {
+        mesh.world.set_checks(host, vec![shop.clone()]);
+    }
+    mesh.pass(300);
+    // The index after the hosts stands for the services.
+    let crosses = |from: usize, to: usize| from.max(to) < 6 && from / 3 != to / 3;
+    let packets = (0..7).map(|from| (0..7).map(|to| crosses(from, to)).collect()).collect();
+    let effect = canary_sim::Effect::Drop(0.1);
+    mesh.world.impair(vec![Impairment { packets, effect, share: 1.0 }]);
+    mesh.world.slow_service(&shop, Some(Duration::from_secs(2)));
+    let messages = mesh.pass(240);
+    let headlines = Vec::from_iter(messages.iter().map(|message| &message.alert.headline));
+    assert!(matches!(headlines[..], [_, second] if second.contains("shop")), "{headlines:?}");
 }

@@ -114,7 +114,7 @@ struct Health {
     worked: Option<Range<Time>>,
     /// The latest moment at which it counted as recovered.
     recovered_at: Option<Time>,
-    /// Its outages of the last ten minutes.
+    /// Its outages of the last ten minutes, each from the end of its latest excuse.
     outages: Vec<Range<Time>>,
 }
 
@@ -280,10 +280,6 @@ impl Down {
             // This bot has only just learned of it, perhaps from an old report.
             failure.excused_at = Some(now);
         }
-        health.outages.retain(|outage| now.since(outage.end) < REOPENED_WITHIN);
-        health.outages.push(failure.began..now);
-        // The alert about shorter outages ends by the rules for its incident.
-        failure.quiet_at = now + health.quiet_time(ALERT_QUIET_MIN);
         if let Victim::Check { check, .. } = &failure.victim {
             let has_worked = health.worked.is_some();
             let onset = Onset { began: failure.began, worked_at, has_worked };
@@ -298,6 +294,10 @@ impl Down {
         if failure.has_exception(Exception::Hidden) {
             failure.down.start = now;
         }
+        health.outages.retain(|outage| now.since(outage.end) < REOPENED_WITHIN);
+        health.outages.push(failure.excused_at.unwrap_or(failure.began)..now);
+        // The alert about shorter outages ends by the rules for its incident.
+        failure.quiet_at = now + health.quiet_time(ALERT_QUIET_MIN);
         self.failures.insert(id, failure);
     }
 

@@ -15,7 +15,7 @@ use crate::types::assessment::WaitingFinding;
 use crate::types::clock_step::ClockStep;
 use crate::types::facts::Hold;
 use crate::types::finding::{apart, later};
-use crate::types::incident::{Course, Id};
+use crate::types::incident::{Course, Id, Impairment};
 
 /// How an incident belongs to an alert, the strongest way first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -219,10 +219,12 @@ fn is_successor(Impact { incident, scope, .. }: &Impact, alert: &Alert) -> bool 
         && alert.severity >= Some(incident.severity)
 }
 
-/// Whether a check began to suffer when the fault of some pairs took this form.
+/// Whether a check began to suffer when the fault of some pairs took this form. A slow server is a
+/// fault of its own.
 fn follows(impact: &Impact, form: &Form, round: &Round<'_>) -> bool {
     let is_of_checks = !impact.scope.has_pairs() && !impact.scope.is_empty();
-    is_of_checks && form.scope.has_pairs() && impact.began_at(form.since, round)
+    let is_of_server = impact.incident.text.parts.impairment == Some(Impairment::SlowAnswer);
+    is_of_checks && !is_of_server && form.scope.has_pairs() && impact.began_at(form.since, round)
 }
 
 /// Whether the hosts of an alert have come back with a loss. The sides of a cut have told different
