@@ -27,6 +27,9 @@ use crate::summary::{Counts, SUMMARY_MINUTES, States, Summary};
 use crate::worst_pair::{Trouble, WorstPairs};
 use crate::zones::{Medians, Zones};
 
+/// A bot that restarts is back in the lists of the nodes within this time.
+const RESTART_MAX: Duration = Duration::from_secs(30);
+
 type Runs = Vec<(u32, States)>;
 
 /// A node whose summary a report needs.
@@ -323,6 +326,7 @@ impl Quality {
     fn count(&mut self, pair: [&NodeName; 2], there: &[(u32, States)], back: &[(u32, States)]) {
         let time = self.time_of(pair);
         let due: Spans = time.periods().map(|period| self.due(period)).collect();
+        let restarts = due.pauses(RESTART_MAX + self.first_probe);
         let mut silences = self.planned.begin(pair);
         let planned = silences.time();
         let paused = time_of_either(&self.paused, pair);
@@ -350,7 +354,11 @@ impl Quality {
             // The last result of a bot that is killed stays valid for a moment.
             let ran = |of: States| !(!of.known()).widened(1).widened(-1).widened(-1);
             let refused = one.refused & ran(other) | other.refused & ran(one);
-            let failing = (one.silent | other.silent | refused) & asked;
+            let silent = one.silent | other.silent;
+            // A restart does not interrupt an outage. Its time is down, or else not measured.
+            let has_outage = silent & asked != Seconds::NONE;
+            let restarting = if has_outage { restarts.seconds(minute) } else { Seconds::NONE };
+            let failing = (silent | refused) & asked | silent & restarting;
             let up = (one.works | other.works) & asked & !failing;
             // In equal minutes with both states, each outage has its own begin.
             let is_mixed = up != Seconds::NONE && failing != Seconds::NONE;
@@ -358,7 +366,7 @@ impl Quality {
             let failing = failing & !paused.seconds(minute);
             let unplanned = asked & !silences.for_breaks(minute);
             let down = failing & !silences.downtime(minute, up, failing);
-            let early = (up | failing) & !due.seconds(minute);
+            let early = (up | failing | restarting) & !due.seconds(minute);
             self.figures.seconds += early.count() * u64::from(length);
             self.figures.planned_down += (failing & !down).count() * u64::from(length);
             self.figures.down += down.count() * u64::from(length);

@@ -54,6 +54,12 @@ impl Spans {
         starts.zip(ends).map(|(start, end)| start..end).collect()
     }
 
+    /// The times between two of its periods, up to a length.
+    pub(crate) fn pauses(&self, length_max: Duration) -> Self {
+        let all = self.0.windows(2).map(|two| two[0].end..two[1].start);
+        all.filter(|pause| pause.end.since(pause.start) <= length_max).collect()
+    }
+
     /// The sum of its periods.
     pub fn length(&self) -> Duration {
         self.0.iter().map(|period| period.end.since(period.start)).sum()

@@ -295,4 +295,12 @@ mod tests {
             assert!(!misses.iter().any(|miss| miss.starts_with("downtime")), "{misses:#?}");
         }
     }
+
+    #[test]
+    fn a_restart_of_the_bots_does_not_shorten_an_outage() {
+        for seed in [1_798_748_274, 1_798_795_012] {
+            let misses = Questions::draw(seed).play(Detail::Misses).misses;
+            assert!(!misses.iter().any(|miss| miss.starts_with("downtime")), "{misses:#?}");
+        }
+    }
 }
