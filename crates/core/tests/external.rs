@@ -320,3 +320,14 @@ fn a_bot_without_peers_shows_the_results_of_its_checks() {
     run(&mut core, (15_000, 35_000), |_| fails(Failure::Refused));
     assert!(core.snapshot(at(35_000)).has_failed_check());
 }
+
+#[test]
+fn a_gateway_that_falls_silent_is_measured_more_often_while_the_kernel_may_remember_it() {
+    let mut core = member_of_all("owl");
+    let gateway = "gateway:10.0.0.1";
+    core.handle_planned_checks(planned(&[gateway], true), at(0));
+    run(&mut core, (0, 30_000), |_| works());
+    let silent = run(&mut core, (30_000, 90_000), |_| None)[&check(gateway)];
+    let later = run(&mut core, (90_000, 150_000), |_| None)[&check(gateway)];
+    assert!(silent > 30 && later <= 7, "{silent}, then {later}");
+}

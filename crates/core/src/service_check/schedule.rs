@@ -20,8 +20,9 @@ use crate::context::{Context, PartnerRows};
 use crate::identity::NodeName;
 use crate::limits::{
     CHECK_FAILURES_MIN, CHECK_INTERVAL, CHECK_INTERVAL_LOSSY, CHECK_INTERVAL_UNSEEN,
-    CHECK_PAUSE_PER_BOT, CHECK_REPEAT, CHECK_RESULT_MAX, PING_INTERVAL, PING_INTERVAL_MAX,
-    PING_PAUSE_PER_BOT, PING_PAUSE_PER_DEVICE, SERVICE_CHECKERS, SERVICE_CHECKS_MAX,
+    CHECK_PAUSE_PER_BOT, CHECK_REPEAT, CHECK_RESULT_MAX, NEIGHBOUR_KEPT_MAX, PING_INTERVAL,
+    PING_INTERVAL_MAX, PING_PAUSE_PER_BOT, PING_PAUSE_PER_DEVICE, SERVICE_CHECKERS,
+    SERVICE_CHECKS_MAX,
 };
 use crate::pair::FailuresInARow;
 use crate::row::Row;
@@ -205,6 +206,11 @@ impl ServiceChecks {
         let own = self.checks.iter_mut().find(|own| own.planned.check == *check);
         let Some(own) = own else { return };
         let Some(ordered_at) = own.ordered_at.take() else { return };
+        // A gateway that has fallen silent gives no report until the kernel gives up on it.
+        let awaits_kernel = report.is_none()
+            && check.kind() == CheckKind::Gateway
+            && own.working_since.is_some()
+            && now.since(own.result.at) < NEIGHBOUR_KEPT_MAX;
         let mut pause_from = now;
         if own.meets_limit(report.as_ref(), ordered_at) {
             own.back_off(report.and_then(|report| report.outcome.err()), ordered_at, now);
@@ -225,7 +231,8 @@ impl ServiceChecks {
         // A given interval may just keep a limit, so it is never shortened.
         let random = cx.rng.f64();
         let factor = if own.interval.is_some() { 1.02 + 0.03 * random } else { 0.9 + 0.2 * random };
-        own.due = pause_from + own.pause().mul_f64(factor);
+        let pause = if awaits_kernel { CHECK_REPEAT } else { own.pause() };
+        own.due = pause_from + pause.mul_f64(factor);
     }
 
     /// Reads in the rows of other bots which of them have the same checks, and which checks fail.
