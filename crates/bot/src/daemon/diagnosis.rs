@@ -28,6 +28,9 @@ use crate::daemon::{DaemonError, run_apart};
 /// start, or get new rules one after the other.
 const RULE_PROBLEM_LASTS_MIN: Duration = Duration::from_secs(30);
 
+/// An observation may wait so long for the CPU. After that, the bot has stood still.
+const CPU_WAIT_MAX: Duration = Duration::from_secs(5);
+
 /// An observation begins so long before the tasks that read its report wake up.
 const LEAD: Duration = Duration::from_millis(50);
 
@@ -50,12 +53,14 @@ pub(crate) fn explain(
         let mut alarm = Alarm::default();
         while stop.run_until_cancelled(wait(&mut alarm, pause)).await.is_some() {
             let begun = Instant::now();
-            let used = cpu_time();
+            let used_before = cpu_time();
             let observation = driver.observe(&mut observer);
             log.write(&observation.main);
-            pause = canary_insight::pause_after(cpu_time().saturating_sub(used), begun.elapsed());
+            let used = cpu_time().saturating_sub(used_before);
+            pause = canary_insight::pause_after(used, begun.elapsed());
+            let took = begun.elapsed().min(used + CPU_WAIT_MAX);
             // A program that embeds the bot may drop the API without a `stop`.
-            if sender.send(Latest { observation, pause: begun.elapsed() + pause }).is_err() {
+            if sender.send(Latest { observation, pause: took + pause }).is_err() {
                 break;
             }
         }

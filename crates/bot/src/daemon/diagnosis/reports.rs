@@ -23,7 +23,8 @@ pub(crate) struct Explained {
     network: Option<String>,
 }
 
-/// An observation, and the planned time from its begin until the next one.
+/// An observation, and the planned time from its begin until the next one. A time in which the bot
+/// stood still is not part of that.
 #[derive(Debug)]
 pub(super) struct Latest {
     pub(super) observation: Observation,
