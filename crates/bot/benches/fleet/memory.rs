@@ -43,8 +43,11 @@ pub(crate) fn run(nodes: u32) -> bool {
         if number % (nodes / PARTS) == 0 {
             let (all, private) = (megabytes(&bot, "VmRSS"), megabytes(&bot, "RssAnon"));
             let left = bot.metric("canary_mesh_members", "left");
+            let series = bot.series("canary_history_bytes");
+            let history: f64 = series.into_iter().map(|(_, bytes)| bytes / 1e6).sum();
             println!(
-                "         {number} nodes: {all:.1} MB, {private:.1} private, {left} remembered"
+                "         {number} nodes: {all:.1} MB, {private:.1} private, {history:.1} of history, \
+                 {left} remembered"
             );
             resident.push(all);
         }
