@@ -44,7 +44,7 @@ fn open() -> Vec<Endpoint> {
         endpoint("/docs", "The documentation of the API", get(page::docs)),
         endpoint("/openapi.json", "API v2 as OpenAPI 3.1", get(v2::serve_document)),
         endpoint("/v1/api.swagger.json", "API v1 as OpenAPI 2", get(swagger)),
-        endpoint("/livez", "Whether the loop of this bot runs", get(alive)),
+        endpoint("/livez", "Whether the loop and the diagnosis of this bot run", get(alive)),
         endpoint("/readyz", "Whether this bot answers; never depends on others", get(ready)),
     ]
 }

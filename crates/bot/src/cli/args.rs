@@ -4,7 +4,9 @@ use clap::builder::PossibleValuesParser;
 use clap::{Arg, Command, value_parser};
 
 use crate::cli::history::{at, period};
-use crate::cli::shared_args::{form_args, group, network_args, option, pair, server_args, switch};
+use crate::cli::shared_args::{
+    form_args, group, network_args, option, pair, server_args, switch, with_help,
+};
 use crate::cli::{history, pulse, reach, setup, silences, tokens};
 use crate::command::demo::BOTS_MAX;
 use crate::command::{assets, demo};
@@ -87,6 +89,7 @@ fn routing() -> Command {
     Command::new("route")
         .about("Show which routers packets pass between two nodes, and where they end")
         .args(pair())
+.mut_args(with_help("target", "The other node, or a check"))
         .arg(switch("json", "Write JSON"))
         .args(network_args())
         .after_help(

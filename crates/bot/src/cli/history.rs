@@ -8,7 +8,7 @@ use canary_history::Answer;
 use clap::{Arg, ArgMatches, Command};
 
 use crate::cli::invocation::{UNHEALTHY, UNKNOWN, chosen, node_name, print, request, room, server};
-use crate::cli::shared_args::{network_args, option, pair, server_args, switch};
+use crate::cli::shared_args::{network_args, option, pair, server_args, switch, with_help};
 use crate::client::Server;
 use crate::client::local_bot::Access;
 use crate::command::error::RunError;
@@ -39,6 +39,8 @@ fn history() -> Command {
         .args(period())
         .arg(switch("json", "Write JSON"))
         .args(network_args())
+        .mut_args(with_help("target", "The other node, or a check"))
+        .mut_args(with_help("network", "Only this network [default: all that both nodes are in]"))
         .after_help(
             "Examples:\n  canary-bot history payments-7 db-1 --from 02:40 --to 02:55\n  \
              canary-bot history payments-7 db-1 --from -2h\n  \

@@ -55,3 +55,8 @@ pub(super) fn pair() -> [Arg; 2] {
     let node = |name: &'static str| Arg::new(name).required(true).value_name(name.to_uppercase());
     [node("source").help("One node"), node("target").help("The other node")]
 }
+
+/// Replaces the help of a shared argument that has another meaning in one command.
+pub(super) fn with_help(id: &'static str, help: &'static str) -> impl Fn(Arg) -> Arg {
+    move |arg| if arg.get_id() == id { arg.help(help) } else { arg }
+}

@@ -10,7 +10,7 @@ use http::{Method, StatusCode};
 use serde_json::json;
 
 use crate::cli::invocation::{author, chosen, form, print, request, room, server};
-use crate::cli::shared_args::{form_args, network_args, option, server_args, switch};
+use crate::cli::shared_args::{form_args, network_args, option, server_args, switch, with_help};
 use crate::client::Reply;
 use crate::client::local_bot::Access;
 use crate::command::error::RunError;
@@ -38,6 +38,7 @@ pub(super) fn command() -> Command {
         .arg(option("from", "TIME", from).allow_hyphen_values(true))
         .args([until, by(), switch("json", "Write JSON")])
         .args(network_args())
+.mut_args(with_help("network", "Cover only this further network [default: all networks]"))
         .subcommands([
             Command::new("list")
                 .about("List the silences that are active or scheduled")
@@ -53,7 +54,8 @@ pub(super) fn command() -> Command {
         )
         .after_help(
             "Incidents are still measured, recorded and shown, as planned. If one outlasts the \
-             silence, its alert is sent. The token must be in the --operator-token-file of the bot.\n\n\
+             silence, its alert is sent. The token must be in the --operator-token-file of the bot. \
+             On a host with the package, put sudo before the command.\n\n\
              Examples:\n  canary-bot silence zone=b --for 2h \"new uplink\"\n  \
              canary-bot silence --all --from 22:00 --for 30m \"core router\"\n  \
              canary-bot silence 42ceebe991fc33d1 --for 8h \"repair in the morning\"\n  \

@@ -176,7 +176,7 @@ pub(crate) const FLAGS: &[Flag] = &[
         "data-dir",
         "PATH",
         "the systemd state directory, or none",
-        "Directory for the history of the measurements. Each bot needs its own. Without a directory, the history is kept in memory and ends with the process",
+        "Directory for the history of the measurements, open alerts and silences. Each bot needs its own. Without a directory, they are kept in memory and end with the process",
     ),
     one(
         "history-size",

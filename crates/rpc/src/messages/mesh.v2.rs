@@ -3671,7 +3671,7 @@ impl ::buffa::Message for RecallRequest {
 }
 #[derive(Clone, PartialEq, Default)]
 pub struct RecallResponse {
-    /// A segment, as docs/history-format.md describes it. Empty if there is no record.
+    /// A segment, as crates/history/FORMAT.md describes it. Empty if there is no record.
     ///
     /// Field 1: `segment`
     pub segment: ::buffa::alloc::vec::Vec<u8>,
