@@ -21,6 +21,14 @@ fn the_wait_for_a_check_begins_with_the_first_host_that_finds_it_down() {
     assert!(misses.is_empty(), "canary-sim {}\n{}\n{misses:#?}", drill.replay(), script.join("\n"));
 }
 
+/// A host dies during a cut. The two first senders are behind that cut, and return just before its page.
+#[test]
+fn senders_that_have_just_returned_delay_a_page_by_one_turn_at_most() {
+    let drill = Drill::draw(1_798_776_731);
+    let Outcome { misses, script, .. } = drill.play(Detail::Script);
+    assert!(misses.is_empty(), "canary-sim {}\n{}\n{misses:#?}", drill.replay(), script.join("\n"));
+}
+
 #[test]
 fn hosts_and_checks_that_are_down_page_if_the_search_returns_nothing() {
     for story in STORIES {

@@ -272,7 +272,20 @@ impl Facts<'_> {
             delay = self.round.lone_wait.unwrap_or_default();
         }
         let is_takeover = peers.rank(id, &last) > 0;
-        Order { rank: peers.rank_among_connected(id, &last), is_takeover, delay }
+        let rank = peers.rank_among_connected(id, &last, &self.returned(since));
+        Order { rank, is_takeover, delay }
+    }
+
+    /// The senders that were lost within the wait of a victim, sorted. Their own wait begins later.
+    fn returned(&self, due_since: Time) -> Vec<&NodeName> {
+        let Round { peers, down, filter, .. } = self.round;
+        let mut names = Vec::from_iter(peers.others.iter().map(|peer| peer.name));
+        names.retain(|name| {
+            let repaired_at = down.repaired_at(VictimId::of_host(name, None));
+            repaired_at.is_some_and(|at| due_since.since(at) < filter.wait)
+        });
+        names.sort_unstable();
+        names
     }
 }
 

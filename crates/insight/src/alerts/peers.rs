@@ -179,16 +179,22 @@ impl<'a> Peers<'a> {
     /// How many of the others come before this bot for one alert. The `victims` of its fault, which
     /// are sorted, come last: they may not be able to publish what they have sent.
     pub(super) fn rank(&self, alert: Id, victims: &[NodeName]) -> usize {
-        self.count_before(self.others.iter(), alert, victims)
+        self.count_before(self.others.iter(), alert, victims, &[])
     }
 
-    /// The same without the bots that cannot send to the receiver, unless this one cannot either.
-    pub(super) fn rank_among_connected(&self, alert: Id, victims: &[NodeName]) -> usize {
+    /// The same without the bots that cannot send to the receiver, unless this one cannot either. The
+    /// `returned` ones, which are sorted, were lost while the fault began.
+    pub(super) fn rank_among_connected(
+        &self,
+        alert: Id,
+        victims: &[NodeName],
+        returned: &[&NodeName],
+    ) -> usize {
         let connected = self
             .others
             .iter()
             .filter(|peer| self.is_blocked || !peer.delivery.is_blocked(self.share.position));
-        self.count_before(connected, alert, victims)
+        self.count_before(connected, alert, victims, returned)
     }
 
     fn count_before<'p>(
@@ -196,12 +202,15 @@ impl<'a> Peers<'a> {
         peers: impl Iterator<Item = &'p Peer<'p>>,
         alert: Id,
         victims: &[NodeName],
+        returned: &[&NodeName],
     ) -> usize {
         let own = self.priority(self.me, alert, victims);
         let before = peers.filter(|peer| self.priority(peer.name, alert, victims) > own);
-        // Bots that list no victims may all lack a message, so together they get one turn.
-        let (counted, others): (Vec<_>, Vec<_>) =
-            before.partition(|peer| peer.lists_victims || peer.is_released);
+        // Bots that list no victims or have just returned may all lack a message, so together they get
+        // one turn.
+        let (counted, others): (Vec<_>, Vec<_>) = before.partition(|peer| {
+            (peer.lists_victims || peer.is_released) && returned.binary_search(&peer.name).is_err()
+        });
         counted.len() + others.len().min(1)
     }
 
