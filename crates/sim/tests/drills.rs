@@ -30,6 +30,14 @@ fn senders_that_have_just_returned_delay_a_page_by_one_turn_at_most() {
 }
 
 #[test]
+fn the_end_of_a_cut_does_not_call_a_host_repaired_that_died_during_it() {
+    let script = Drill::draw(1_798_776_731).play(Detail::Script).script.join("\n");
+    let (before, after) = script.split_once("repair host a4").expect("the drill has this step");
+    let end = "a4 was unreachable";
+    assert!(!before.contains(end) && after.contains(end), "{script}");
+}
+
+#[test]
 fn hosts_and_checks_that_are_down_page_if_the_search_returns_nothing() {
     for story in STORIES {
         let drill = story.drill(1).undiagnosed();

@@ -171,7 +171,9 @@ impl Watch {
         // A bot that is cut off sees only its own part of the fault, also in the seconds after it.
         let is_clear =
             !is_alone && self.members.iter().all(|one| is_current(one) && !is_own_cut(one, round));
-        if is_clear && Extent::of(&self.members) >= Extent::of(&self.worst) {
+        // A host that has died since may outlast the alert, whose end must not call it repaired.
+        let is_later = alert.is_outage && self.members.iter().any(|one| one.since > alert.sent_at);
+        if is_clear && !is_later && Extent::of(&self.members) >= Extent::of(&self.worst) {
             self.worst.clone_from(&self.members);
         }
         for impact in members {
