@@ -1,7 +1,8 @@
 //! Finds the recoveries that no run has recorded. A bot that restarts during a fault does not know
-//! that its pairs have failed, so their first success is no change.
+//! that its pairs have failed, so their first success is no change. A bot that copies a record may
+//! restart between a failure and its end.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use canary_core::{NodeName, Wall};
 
@@ -19,8 +20,23 @@ pub(crate) struct PartialMinutes(BTreeMap<Minute, Begins>);
 struct Begins {
     /// The earliest one that ends with a failure.
     failing: Option<Wall>,
-    /// The latest one that ends with a success.
-    working: Option<Wall>,
+    /// Those that end with a success.
+    working: BTreeSet<Wall>,
+}
+
+impl Begins {
+    /// When the pair may have recovered in this minute. The changes are sorted.
+    fn recovery(&self, minute: Minute, changes: &[Change]) -> Option<Wall> {
+        let until_end = &changes[..changes.partition_point(|of| Minute::of(of.at) <= minute)];
+        let last = until_end.last().filter(|last| Minute::of(last.at) == minute);
+        let Some(failing) = self.failing else {
+            let failure = last.filter(|last| last.failure.is_some())?;
+            return self.working.iter().copied().find(|at| *at > failure.at);
+        };
+        let at = *self.working.last()?;
+        let fails_later = last.is_some_and(|last| last.at >= at);
+        (failing < at || failing == at && !fails_later).then_some(at)
+    }
 }
 
 impl PartialMinutes {
@@ -36,7 +52,7 @@ impl PartialMinutes {
                 begins.failing =
                     begins.failing.into_iter().chain([first.unwrap_or(minute.start())]).min();
             }
-            None => begins.working = begins.working.max(first),
+            None => begins.working.extend(first),
         }
     }
 
@@ -44,12 +60,11 @@ impl PartialMinutes {
     pub(crate) fn complete(&self, source: &NodeName, target: &NodeName, changes: &mut Vec<Change>) {
         changes.sort_unstable();
         for (minute, begins) in &self.0 {
-            let Some((failing, at)) = begins.failing.zip(begins.working) else { continue };
+            let Some(at) = begins.recovery(*minute, changes) else { continue };
             let next = changes.partition_point(|change| change.at < at);
             let is_recorded =
                 changes.get(next).is_some_and(|of| of.failure.is_none() || of.failed_before);
-            let fails_later = changes.get(next).is_some_and(|of| Minute::of(of.at) == *minute);
-            if (failing < at || failing == at && !fails_later) && !is_recorded {
+            if !is_recorded {
                 let recovery = Change {
                     at,
                     source: source.clone(),

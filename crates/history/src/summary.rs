@@ -117,6 +117,7 @@ impl Summary {
     pub(crate) fn of_service(minutes: &RangeInclusive<Minute>, path: &CheckHistory) -> Self {
         let mut tally = Tally::new(minutes);
         let Some(place) = tally.place(&target_name(&path.check)) else { return Self::default() };
+        tally.pairs[place].unknown_failure = Some(Failure::Timeout);
         let read = tally.before..=*minutes.end();
         for (minute, sample) in path.network.samples.range(read.clone()) {
             let Some(index) = tally.index(*minute) else { continue };
@@ -245,6 +246,9 @@ struct Minutes {
     medians_below: Vec<Option<LatencyCode>>,
     /// The failure at the end of each minute that has one.
     failures: BTreeMap<usize, (Option<Failure>, bool)>,
+    /// The failure that a recovery ends if the minute before has no record. Only for a service do all
+    /// kinds count alike.
+    unknown_failure: Option<Failure>,
     changes: Vec<Change>,
     partial: PartialMinutes,
     pair: OfPair,
@@ -381,8 +385,13 @@ impl Minutes {
         for (index, measured) in self.measured.iter().enumerate() {
             let minute = before.plus(index as i64);
             let is_of_minute = |change: &&Change| Minute::of(change.at) == minute;
-            if !changes.peek().is_some_and(is_of_minute) {
-                state = self.failures.get(&index).copied().unwrap_or_default();
+            let follows_gap = index > 0 && self.measured[index - 1] == Seconds::NONE;
+            match changes.peek().copied().filter(is_of_minute) {
+                None => state = self.failures.get(&index).copied().unwrap_or_default(),
+                Some(first) if follows_gap && first.failure.is_none() => {
+                    state.0 = state.0.or(self.unknown_failure);
+                }
+                Some(_) => {}
             }
             let (mut states, mut rest) = (States::default(), *measured);
             while let Some(change) = changes.next_if(is_of_minute) {

@@ -103,6 +103,10 @@ impl PathTrack {
         if self.is_overdue { Pace { interval: valid, valid } } else { self.pace(snapshot) }
     }
 
+    fn has_old_failure(&self) -> bool {
+        self.network.track.has_failed() && (self.is_overdue || !self.is_published)
+    }
+
     /// Notes that a frame of this time had no further attempt.
     fn note_frame(&mut self, published_at: Time, snapshot: &Snapshot) {
         let pause = self.interval.max(CHECK_PAUSE_PER_BOT * snapshot.members.len() as u32);
@@ -268,6 +272,24 @@ impl Source {
                 }
             }
             track.note_frame(clock.now.time.back(row.frame_age(clock.now.time)), snapshot);
+        }
+        self.end_old_failures(row, snapshot, clock);
+    }
+
+    /// A host may leave a check to others after a failure. That holds only while its row reports it.
+    fn end_old_failures(&mut self, row: &Published, snapshot: &Snapshot, clock: Clock) {
+        if !self.paths.values().any(PathTrack::has_old_failure) {
+            return;
+        }
+        let results = row.checks().unwrap_or_default().results;
+        let failed = results.iter().filter(|result| result.state.is_failed());
+        let failed: BTreeSet<_> = failed.map(|result| result.check.id()).collect();
+        for (id, path) in &mut self.paths {
+            let is_over = path.has_old_failure() && !failed.contains(id);
+            if let Some(failed_at) = path.network.track.open.filter(|_| is_over) {
+                let until = failed_at + path.interval;
+                path.network.track.end(until, path.pace(snapshot), clock.back_to(until));
+            }
         }
     }
 }
