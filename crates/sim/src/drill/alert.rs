@@ -107,7 +107,7 @@ pub(super) fn read_alerts<'a>(
 
 /// The fault whose paths are most like those that a message blames. A fault that was over before
 /// the incident began counts only if no other one fits, and so does one that the sender cannot see
-/// in those paths.
+/// in those paths. An incident that began with a fault outside any silence is not about a silenced one.
 fn fault_of(message: &Message, company: &Company, record: &Record) -> Option<usize> {
     let blamed = blamed_paths(&message.alert, company);
     let sent = second(message.sent);
@@ -115,6 +115,11 @@ fn fault_of(message: &Message, company: &Company, record: &Record) -> Option<usi
     let faults = record.faults.iter().enumerate();
     let candidates =
         faults.filter(|(_, fault)| fault.began <= sent && !fault.paths.is_disjoint(&blamed));
+    let is_of_new_fault = candidates
+        .clone()
+        .any(|(_, fault)| sent >= fault.silenced_until && fault.began.abs_diff(began) <= AFTERMATH);
+    let candidates =
+        candidates.filter(|(_, fault)| !is_of_new_fault || sent >= fault.silenced_until);
     let best = candidates.max_by_key(|(_, fault)| {
         let is_current = began <= fault.repaired + AFTERMATH;
         let mut common = blamed.intersection(&fault.paths);
