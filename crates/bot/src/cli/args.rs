@@ -89,7 +89,7 @@ fn routing() -> Command {
     Command::new("route")
         .about("Show which routers packets pass between two nodes, and where they end")
         .args(pair())
-.mut_args(with_help("target", "The other node, or a check"))
+        .mut_args(with_help("target", "The other node, or a check"))
         .arg(switch("json", "Write JSON"))
         .args(network_args())
         .after_help(

@@ -38,7 +38,7 @@ pub(super) fn command() -> Command {
         .arg(option("from", "TIME", from).allow_hyphen_values(true))
         .args([until, by(), switch("json", "Write JSON")])
         .args(network_args())
-.mut_args(with_help("network", "Cover only this further network [default: all networks]"))
+        .mut_args(with_help("network", "Cover only this further network [default: all networks]"))
         .subcommands([
             Command::new("list")
                 .about("List the silences that are active or scheduled")
