@@ -5,10 +5,13 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use canary_core::reach::{Rule, RuleKind, Rules};
 use canary_core::{Config, Failure, Labels, ServiceCheck};
 use canary_insight::silences::{EVERYTHING, Silence};
 use canary_insight::{AlertOverview, Effect, MessageKind};
 use canary_sim::bots::{Behaviour, Bots, Condition, Message, Pager, Watchdog};
+use canary_sim::generate::Case;
+use canary_sim::trial::{Detail, Outcome, Trial};
 use canary_sim::{HostId, Impairment, Link, World};
 
 /// Bots that check a database, and have one receiver.
@@ -29,8 +32,11 @@ fn pager(wait: u64) -> Bots {
 
 impl Mesh {
     /// The first letter of each name is its zone.
-    fn boot(names: &str, mut bots: Bots, seed: u64) -> Self {
-        let mut world = World::new(seed, Config::default(), Link::default());
+    fn boot(names: &str, bots: Bots, seed: u64) -> Self {
+        Self::boot_in(World::new(seed, Config::default(), Link::default()), names, bots)
+    }
+
+    fn boot_in(mut world: World, names: &str, mut bots: Bots) -> Self {
         for name in names.split(' ') {
             let labels = Labels::new([("zone".to_owned(), name[..1].to_owned())]).unwrap();
             let host = world.add_stopped(name, labels);
@@ -456,4 +462,41 @@ fn a_server_that_becomes_slow_with_a_loss_between_hosts_is_named() {
     let messages = mesh.pass(240);
     let headlines = Vec::from_iter(messages.iter().map(|message| &message.alert.headline));
     assert!(matches!(headlines[..], [_, second] if second.contains("shop")), "{headlines:?}");
+}
+
+/// The database is at the site of the hubs. When they return, zone c gets the old results of zone b.
+#[test]
+fn old_results_from_behind_a_repaired_cut_page_only_if_the_check_still_fails() {
+    for seed in 0..12 {
+        for rest in [None, Some(Failure::Timeout)] {
+            let mut world = World::new(seed, Config::default(), Link::default());
+            let rule = Rule::parse(RuleKind::Reach, "zone=a<->*").unwrap();
+            world.set_rules(Rules::new([rule]).unwrap());
+            let mut mesh = Mesh::boot_in(world, "a1 a2 b1 b2 c1", pager(30));
+            let hubs = [mesh.host("a1"), mesh.host("a2")];
+            let zone_b = [mesh.host("b1"), mesh.host("b2")];
+            mesh.bots.pagers[0].unrouted.extend(zone_b.into_iter().chain(hubs));
+            mesh.pass(60);
+            mesh.set_database(Some(Failure::Timeout));
+            for hub in hubs {
+                mesh.world.put_on_island(hub, 1);
+                mesh.world.fail_service(hub, &database(), None);
+            }
+            mesh.pass(80 + seed);
+            mesh.set_database(rest);
+            for hub in hubs {
+                mesh.world.put_on_island(hub, 0);
+            }
+            let pages = pages_about_database(&mesh.pass(60));
+            assert_eq!(pages > 0, rest.is_some(), "seed {seed}: {rest:?}");
+        }
+    }
+}
+
+/// All paths among 14 hosts fail for 17 of every 44 seconds, so every sender has always just returned.
+#[test]
+fn the_senders_of_a_mesh_that_flaps_keep_their_turns() {
+    let case = Case::draw_from(880_102, 20).next().unwrap().realistic();
+    let Outcome { tally, misses, .. } = case.play(Detail::Script);
+    assert!(matches!(tally.numbers("messages"), [1..=3, 1..=3]), "{misses:#?}");
 }

@@ -272,7 +272,10 @@ impl Facts<'_> {
             delay = self.round.lone_wait.unwrap_or_default();
         }
         let is_takeover = peers.rank(id, &last) > 0;
-        let rank = peers.rank_among_connected(id, &last, &self.returned(since));
+        // A cut does not begin the wait for an incident again, so each sender keeps its turn.
+        let is_down = candidate.case.victim.is_down();
+        let returned = if is_down { self.returned(since) } else { Vec::new() };
+        let rank = peers.rank_among_connected(id, &last, &returned);
         Order { rank, is_takeover, delay }
     }
 

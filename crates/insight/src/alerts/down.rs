@@ -124,6 +124,17 @@ impl Health {
         let counted = self.outages.iter().filter(|one| one.end.since(one.start) >= length_min);
         if counted.count() >= REPEATS_MIN { ALERT_QUIET_MAX } else { ALERT_QUIET_MIN }
     }
+
+    /// Whether this bot learns of a failure so late that it may be over. The end of a cut brings such
+    /// reports about the hosts and zones that it has hidden.
+    fn may_be_old_report(&self, failure: &Failure, now: Time) -> bool {
+        let unseen_since = match &self.worked {
+            _ if failure.main_host().is_some() => failure.began,
+            Some(worked) if failure.origin == Origin::Consequence => failure.began.max(worked.end),
+            _ => return false,
+        };
+        now.since(unseen_since) > ALERT_TURN + CHECKS_READ
+    }
 }
 
 /// All that an update reads.
@@ -270,15 +281,13 @@ impl Down {
             origin: Origin::Own,
             quiet_at: now,
         };
+        let is_new = before.is_none();
         if let Some(before) = before {
             failure.began = before.began;
             failure.down.start =
                 if is_total { before.down.start } else { before.down.start.max(began) };
             failure.excused_at = before.excused_at;
             health.outages.pop();
-        } else if failure.main_host().is_some() && now.since(began) > ALERT_TURN + CHECKS_READ {
-            // This bot has only just learned of it, perhaps from an old report.
-            failure.excused_at = Some(now);
         }
         if let Victim::Check { check, .. } = &failure.victim {
             let has_worked = health.worked.is_some();
@@ -288,7 +297,7 @@ impl Down {
         if let Origin::Silenced(silence) = &failure.origin {
             failure.excuse.get_or_insert_with(|| Excuse::Silence(silence.clone()));
         }
-        if failure.excuse.is_some() {
+        if failure.excuse.is_some() || is_new && health.may_be_old_report(&failure, now) {
             failure.excused_at = Some(now);
         }
         if failure.has_exception(Exception::Hidden) {
