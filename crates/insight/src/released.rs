@@ -178,6 +178,7 @@ impl Incident {
             lossy_part: None,
             routes: Vec::new(),
             check_hosts: Vec::new(),
+            impairment: None,
             severity: self.severity,
             confidence: self.confidence,
             pairs: self.pairs.clone(),

@@ -158,7 +158,7 @@ fn differ(before: &Open, now: &Open) -> bool {
 fn trace(source: &Arc<dyn Source>, open: &Open, snapshot: &Snapshot) -> Option<Boxed<NodeRoute>> {
     let source = Arc::clone(source);
     let me = snapshot.me.name.clone();
-    if is_of_path(open.text.parts.impairment) && open.check_hosts.first() == Some(&me) {
+    if is_of_path(open.impairment) && open.check_hosts.first() == Some(&me) {
         let check = open.checks.first()?.clone();
         return Some(Box::pin(async move { to_service(&*source, &me, &check).await }));
     }

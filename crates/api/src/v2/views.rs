@@ -47,9 +47,7 @@ pub(super) fn impairment(
         .iter()
         .filter(|of| works && of.course == Course::Impairment && of.checks.contains(check));
     // A service that fails at times has the incident of an outage.
-    open.map(|of| of.text.parts.impairment.unwrap_or(Impairment::Errors))
-        .min()
-        .map(Impairment::state)
+    open.map(|of| of.impairment.unwrap_or(Impairment::Errors)).min().map(Impairment::state)
 }
 
 impl CheckCounts {

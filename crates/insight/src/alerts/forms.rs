@@ -15,8 +15,7 @@ use crate::types::assessment::WaitingFinding;
 use crate::types::clock_step::ClockStep;
 use crate::types::facts::Hold;
 use crate::types::finding::{apart, later};
-use crate::types::incident::{Course, Id};
-use crate::wording::alerts::blames_slow_server;
+use crate::types::incident::{Course, Id, Impairment};
 
 /// How an incident belongs to an alert, the strongest way first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -224,7 +223,7 @@ fn is_successor(Impact { incident, scope, .. }: &Impact, alert: &Alert) -> bool 
 /// fault of its own.
 fn follows(impact: &Impact, form: &Form, round: &Round<'_>) -> bool {
     let is_of_checks = !impact.scope.has_pairs() && !impact.scope.is_empty();
-    let is_of_server = blames_slow_server(&impact.incident);
+    let is_of_server = impact.incident.impairment == Some(Impairment::SlowAnswer);
     is_of_checks && !is_of_server && form.scope.has_pairs() && impact.began_at(form.since, round)
 }
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 /// A pause is this many times as long as the analysis, which so uses 1 % of a CPU.
 const PAUSE_FACTOR: u32 = 100;
 /// The longest pause between two observations.
-const PAUSE_MAX: Duration = Duration::from_secs(30);
+pub(crate) const PAUSE_MAX: Duration = Duration::from_secs(30);
 /// On an overloaded host, the time in which the analysis waited for the CPU counts as well. But the
 /// verdict is needed most at such a time. So waiting extends the pause to at most this many times
 /// the CPU time.

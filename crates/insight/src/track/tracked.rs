@@ -248,6 +248,7 @@ impl TrackedFinding {
             routes: finding.lossy_part().map(|found| found.routes.clone()).unwrap_or_default(),
             checks: finding.checks(),
             check_hosts: finding.check_hosts(),
+            impairment: finding.impairment(),
             reopened: self.returns.reopened,
             silence: None,
             network: None,

@@ -19,7 +19,7 @@ use crate::types::facts::reported::Reported;
 use crate::types::facts::service_check::CheckProblem;
 use crate::types::facts::{Doubt, Hold, Remark, Statement};
 use crate::types::incident::{
-    Confidence, Course, Culprit, IncidentState, Kind, Pairs, Severity, Subkind, Way,
+    Confidence, Course, Culprit, Impairment, IncidentState, Kind, Pairs, Severity, Subkind, Way,
 };
 
 /// A problem that one observation found.
@@ -215,6 +215,14 @@ impl Finding {
         match &self.statement {
             Statement::Check(problem) => problem.hosts(),
             _ => Vec::new(),
+        }
+    }
+
+    /// How its services are bad, if they work.
+    pub(crate) fn impairment(&self) -> Option<Impairment> {
+        match &self.statement {
+            Statement::Check(problem) => problem.impairment(),
+            _ => None,
         }
     }
 

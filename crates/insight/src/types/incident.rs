@@ -63,6 +63,8 @@ pub struct IncidentState {
     pub checks: Vec<ServiceCheck>,
     /// The hosts for which any of these fails or is impaired, sorted by name.
     pub check_hosts: Vec<NodeName>,
+    /// How its services are bad, if they work.
+    pub impairment: Option<Impairment>,
     /// How often it came back.
     pub reopened: u32,
     /// The reason, the author and the end of the silence that covers it, if there is one.
@@ -96,6 +98,7 @@ impl IncidentState {
             lossy_part: None,
             routes: Vec::new(),
             check_hosts: Vec::new(),
+            impairment: None,
             checks: Vec::new(),
             reopened: 0,
             silence: None,

@@ -282,8 +282,3 @@ pub(crate) fn add_rest(headline: &mut String, rest: &[Arc<IncidentState>]) {
         *headline += &format!(" (not over: {parts})");
     }
 }
-
-/// Whether an incident says that a server is slow, and not its path.
-pub(crate) fn blames_slow_server(incident: &IncidentState) -> bool {
-    incident.text.parts.impairment == Some(Impairment::SlowAnswer)
-}

@@ -9,16 +9,14 @@ use std::time::Duration;
 use canary_core::Time;
 
 use crate::find::search::rates::FittedCause;
-use crate::model::MODEL;
 use crate::model::harm::Activity;
+use crate::model::{MODEL, pace};
 use crate::read::block::Block;
 use crate::read::counts::AttemptCounts;
 
 /// Two explanations of one fault have at least this share of their pairs in common. A fault between two
 /// zones may first be taken for one of all pairs.
 const COMMON_MIN: f64 = 0.25;
-/// Costly searches are so far apart. A shorter gap between their attempts is no pause of the fault.
-const SEARCH_GAP_MAX: Duration = Duration::from_secs(30);
 
 /// The times in which one fault was active, the earliest first.
 #[derive(Debug, Default)]
@@ -78,7 +76,8 @@ impl KnownFaults {
         let earlier = known.0.iter().filter(|episode| episode.start < stored.start());
         let mut all = Episodes(earlier.cloned().collect());
         let (first, later) = stored.0.split_first()?;
-        let unseen = if known.end() < first.start { SEARCH_GAP_MAX } else { Duration::ZERO };
+        // The pause between two costly searches is no pause of the fault.
+        let unseen = if known.end() < first.start { pace::PAUSE_MAX } else { Duration::ZERO };
         all.add(first.clone(), unseen);
         all.0.extend_from_slice(later);
         Some(all)

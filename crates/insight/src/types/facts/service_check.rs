@@ -34,6 +34,14 @@ impl CheckProblem {
         }
     }
 
+    /// How the services are bad, if they work.
+    pub(crate) fn impairment(&self) -> Option<Impairment> {
+        match self {
+            Self::Impaired(impaired) => Some(impaired.impairment),
+            Self::Failing(_) | Self::Unmeasured { .. } | Self::CertificateExpires(_) => None,
+        }
+    }
+
     /// The checks that do not work.
     pub(crate) fn checks(&self) -> Vec<ServiceCheck> {
         match self {

@@ -67,6 +67,7 @@ pub(crate) fn read_state(
         lossy_part: None,
         routes: Vec::new(),
         check_hosts: Vec::new(),
+        impairment: None,
         checks: Vec::new(),
         network: None,
     };
