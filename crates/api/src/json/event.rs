@@ -17,6 +17,7 @@ pub struct Events {
 /// An event of the mesh, or a mark.
 #[derive(Clone, Debug, Default, Deserialize, Serialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
+// Most events have none of the large parts, and a bot keeps many. So those are boxed.
 pub struct Event {
     /// The sequence number, which grows by one with each event.
     pub sequence: u64,
@@ -32,18 +33,18 @@ pub struct Event {
     pub failure: Option<String>,
     /// The incident as it was at that time, in `incident_opened`, `incident_changed` and
     /// `incident_closed`.
-    pub incident: Option<Incident>,
+    pub incident: Option<Box<Incident>>,
     /// More information, such as the text of a mark or a notice, or a reason.
     pub text: Option<String>,
     /// The silence, in `silence_set` and `silence_ended`.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub silence: Option<Silence>,
+    pub silence: Option<Box<Silence>>,
     /// The break, in `break`. Then `at` is its begin.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub r#break: Option<Break>,
+    pub r#break: Option<Box<Break>>,
     /// The message, in `alert_sent` and `alert_dropped`. Then `node` is its sender.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub alert: Option<AlertMessage>,
+    pub alert: Option<Box<AlertMessage>>,
 }
 
 /// A change that people made to the network.

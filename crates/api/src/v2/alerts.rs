@@ -87,7 +87,7 @@ pub(crate) fn events(source: &dyn Source, own: &Receivers, cursor: &mut u64) -> 
             kind: kind.to_owned(),
             node: Some(message.sender.clone()),
             text: Some(format!("{text}: {headline}")),
-            alert: Some(message),
+            alert: Some(Box::new(message)),
             ..Event::default()
         });
     }

@@ -289,7 +289,7 @@ impl Event {
             Change::Closed => "incident_closed",
         };
         Self {
-            incident: Some(Incident::of(&event.incident)),
+            incident: Some(Box::new(Incident::of(&event.incident))),
             ..Self::new(sequence, event.at, kind)
         }
     }

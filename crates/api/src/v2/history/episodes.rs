@@ -43,7 +43,7 @@ pub(crate) struct Note {
 /// The incident in an event or a note.
 pub(crate) fn state_of(stored: &StoredEvent) -> Option<Incident> {
     match serde_json::from_str::<Event>(&stored.text) {
-        Ok(event) => event.incident,
+        Ok(event) => Some(*event.incident?),
         Err(_) => Some(serde_json::from_str::<Note>(&stored.text).ok()?.state),
     }
 }

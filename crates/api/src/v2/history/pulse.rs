@@ -180,7 +180,7 @@ impl PulseRecorder {
         let known = before.breaks.last().map_or(0, |last| last.number);
         let breaks =
             self.view.breaks.iter().filter(|found| found.number > known).map(|found| Event {
-                r#break: Some(Break::of(found)),
+                r#break: Some(Box::new(Break::of(found))),
                 ..event("break", &found.location, found.at, &found.text)
             });
         (breaks.chain(notices).collect(), due.into_iter().map(note).collect())
@@ -230,7 +230,7 @@ impl PastPulse {
 
         let stored =
             with("\"break\":").filter_map(|text| serde_json::from_str::<Event>(text).ok()?.r#break);
-        let stored = stored.map(Break::completed);
+        let stored = stored.map(|found| found.completed());
         let breaks =
             view.breaks.iter().map(|found| Break::of(found)).chain(stored).filter_map(|found| {
                 let at = parse(&found.at)?;

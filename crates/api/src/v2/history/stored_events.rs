@@ -11,7 +11,7 @@ use canary_insight::Id;
 use super::episodes::{Episode, state_of};
 use super::layout;
 use crate::PeerMark;
-use crate::json::{Break, Event};
+use crate::json::Event;
 
 /// The sequence numbers of two runs differ by more than this. They begin with the time of the start
 /// in microseconds.
@@ -39,7 +39,7 @@ pub(crate) fn events(records: &[Record]) -> impl Iterator<Item = (Wall, Event)> 
         let mut event: Event = serde_json::from_str(&stored.text).ok()?;
         // Older releases store no headline.
         event.incident.iter_mut().for_each(|incident| incident.write_headline(false));
-        event.r#break = event.r#break.map(Break::completed);
+        event.r#break = event.r#break.map(|found| Box::new(found.completed()));
         Some((stored.at, event))
     })
 }
@@ -71,7 +71,7 @@ pub fn open_at_end(records: &[Record], now: Wall) -> BTreeMap<Id, Wall> {
             begun = at;
         }
         last = event.sequence;
-        let Some(episode) = event.incident.and_then(|incident| Episode::of(incident, now)) else {
+        let Some(episode) = event.incident.and_then(|incident| Episode::of(*incident, now)) else {
             continue;
         };
         let Ok(id) = u64::from_str_radix(&episode.incident.id, 16) else { continue };

@@ -147,7 +147,7 @@ async fn in_events(reading: &Reading, id: &str, which: Which) -> Option<Fault> {
                 fault.until.get_or_insert(sent_at);
             }
         } else {
-            let AlertMessage { headline, severity, incidents, sender, .. } = message;
+            let AlertMessage { headline, severity, incidents, sender, .. } = *message;
             faults.push(Fault {
                 headline,
                 severity,

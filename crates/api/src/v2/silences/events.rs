@@ -77,7 +77,7 @@ impl SilenceEvents {
                 at: time(now.wall),
                 kind: kind.to_owned(),
                 text: Some(format!("the silence of {} {what}: {reason}", silence.subject())),
-                silence: Some(silence),
+                silence: Some(Box::new(silence)),
                 ..Event::default()
             }
         };
