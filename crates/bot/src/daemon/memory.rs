@@ -10,6 +10,9 @@ const RETURN_INTERVAL: Duration = Duration::from_secs(60);
 /// After one large answer, glibc raises its limit for the free memory that it keeps. Each of its
 /// arenas would then stay as large as the largest answer that a thread has built there. A limit that
 /// was set stays as it is.
+///
+/// It also keeps small free blocks unmerged. When a thread has ended, they hold the free end of its
+/// arena, which `malloc_trim` does not return.
 pub(super) fn limit_free() {
     #[cfg(all(target_os = "linux", target_env = "gnu"))]
     #[expect(unsafe_code, reason = "mallopt has no safe binding")]
@@ -18,6 +21,8 @@ pub(super) fn limit_free() {
         const FREE_BYTES_MAX: i32 = 128 * 1024;
         // SAFETY: the call takes two numbers, and locks the allocator.
         unsafe { libc::mallopt(libc::M_TRIM_THRESHOLD, FREE_BYTES_MAX) };
+        // SAFETY: as above.
+        unsafe { libc::mallopt(libc::M_MXFAST, 0) };
     }
 }
 
