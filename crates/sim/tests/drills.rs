@@ -1,5 +1,6 @@
 //! Plays the fixed stories with whole bots, and judges what their pager gets.
 
+use canary_sim::drill::past::Questions;
 use canary_sim::drill::{Drill, Kind, STORIES};
 use canary_sim::trial::{Detail, Outcome, Trial};
 
@@ -45,4 +46,11 @@ fn hosts_and_checks_that_are_down_page_if_the_search_returns_nothing() {
         let unnamed = tally.sum(&Kind::Unnamed.key());
         assert_eq!(unnamed, 0, "canary-sim {}\n{}\n{misses:#?}", drill.replay(), script.join("\n"));
     }
+}
+
+/// A device is down for minutes. Its host then loses power in the first second of a minute.
+#[test]
+fn an_outage_is_not_acquitted_if_its_record_ends_with_a_crash() {
+    let Outcome { misses, .. } = Questions::draw(1_798_789_014).play(Detail::Script);
+    assert!(misses.is_empty(), "{misses:#?}");
 }

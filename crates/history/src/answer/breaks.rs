@@ -422,8 +422,9 @@ impl Break {
         let after = self.last.plus(1)..=self.last.plus(AFTER_MINUTES);
         let recovery = || history.changes_in(&after).iter().find(|change| change.failure.is_none());
         let last_measured = || {
-            let (last, _) = history.samples.range(..=*after.end()).next_back()?;
-            Some(history.measured(*last).last()?.end)
+            // The last minute before a crash may have an attempt, and no whole second.
+            let mut earlier = history.samples.range(..=*after.end()).rev();
+            earlier.find_map(|(minute, _)| Some(history.measured(*minute).last()?.end))
         };
         let ended = self.ended.or_else(|| Some(recovery()?.at)).or_else(last_measured);
         period(begun, ended.unwrap_or(begun))
