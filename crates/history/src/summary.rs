@@ -117,7 +117,7 @@ impl Summary {
     pub(crate) fn of_service(minutes: &RangeInclusive<Minute>, path: &CheckHistory) -> Self {
         let mut tally = Tally::new(minutes);
         let Some(place) = tally.place(&target_name(&path.check)) else { return Self::default() };
-        tally.pairs[place].unknown_failure = Some(Failure::Timeout);
+        tally.pairs[place].is_of_service = true;
         let read = tally.before..=*minutes.end();
         for (minute, sample) in path.network.samples.range(read.clone()) {
             let Some(index) = tally.index(*minute) else { continue };
@@ -246,9 +246,8 @@ struct Minutes {
     medians_below: Vec<Option<LatencyCode>>,
     /// The failure at the end of each minute that has one.
     failures: BTreeMap<usize, (Option<Failure>, bool)>,
-    /// The failure that a recovery ends if the minute before has no record. Only for a service do all
-    /// kinds count alike.
-    unknown_failure: Option<Failure>,
+    /// Only for a service do all kinds of failures count alike, even an unknown one.
+    is_of_service: bool,
     changes: Vec<Change>,
     partial: PartialMinutes,
     pair: OfPair,
@@ -386,12 +385,11 @@ impl Minutes {
             let minute = before.plus(index as i64);
             let is_of_minute = |change: &&Change| Minute::of(change.at) == minute;
             let follows_gap = index > 0 && self.measured[index - 1] == Seconds::NONE;
-            match changes.peek().copied().filter(is_of_minute) {
-                None => state = self.failures.get(&index).copied().unwrap_or_default(),
-                Some(first) if follows_gap && first.failure.is_none() => {
-                    state.0 = state.0.or(self.unknown_failure);
-                }
-                Some(_) => {}
+            if !changes.peek().is_some_and(is_of_minute) {
+                state = self.failures.get(&index).copied().unwrap_or_default();
+            } else if follows_gap && end_earlier_failure(changes.clone().take_while(is_of_minute)) {
+                let unknown = if self.is_of_service { Failure::Timeout } else { Failure::Other };
+                state.0.get_or_insert(unknown);
             }
             let (mut states, mut rest) = (States::default(), *measured);
             while let Some(change) = changes.next_if(is_of_minute) {
@@ -424,4 +422,18 @@ impl Minutes {
         }
         self.pair
     }
+}
+
+/// Whether sorted changes have a recovery without its failure. They may come from several keepers, and
+/// one that has just started takes an old failure for a new one.
+fn end_earlier_failure<'a>(changes: impl Iterator<Item = &'a Change>) -> bool {
+    let mut open = 0;
+    for change in changes {
+        match change.failure {
+            Some(_) => open += 1,
+            None if open == 0 => return true,
+            None => open -= 1,
+        }
+    }
+    false
 }

@@ -312,6 +312,11 @@ mod tests {
     }
 
     #[test]
+    fn a_pair_does_not_work_between_a_gap_and_its_recovery() {
+        assert_right_downtime(&[1_798_790_648]);
+    }
+
+    #[test]
     fn a_failure_ends_if_its_host_leaves_the_check_to_others() {
         assert_right_downtime(&[1_798_782_840]);
     }
