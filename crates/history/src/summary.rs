@@ -387,9 +387,8 @@ impl Minutes {
             let follows_gap = index > 0 && self.measured[index - 1] == Seconds::NONE;
             if !changes.peek().is_some_and(is_of_minute) {
                 state = self.failures.get(&index).copied().unwrap_or_default();
-            } else if follows_gap && end_earlier_failure(changes.clone().take_while(is_of_minute)) {
-                let unknown = if self.is_of_service { Failure::Timeout } else { Failure::Other };
-                state.0.get_or_insert(unknown);
+            } else if follows_gap && state.0.is_none() {
+                state.0 = self.failure_before(changes.clone().take_while(is_of_minute));
             }
             let (mut states, mut rest) = (States::default(), *measured);
             while let Some(change) = changes.next_if(is_of_minute) {
@@ -422,18 +421,24 @@ impl Minutes {
         }
         self.pair
     }
-}
 
-/// Whether sorted changes have a recovery without its failure. They may come from several keepers, and
-/// one that has just started takes an old failure for a new one.
-fn end_earlier_failure<'a>(changes: impl Iterator<Item = &'a Change>) -> bool {
-    let mut open = 0;
-    for change in changes {
-        match change.failure {
-            Some(_) => open += 1,
-            None if open == 0 => return true,
-            None => open -= 1,
+    /// The failure that the sorted changes of a minute show before the first of them. Seconds with
+    /// `Failure::Other` count as not measured.
+    fn failure_before<'a>(&self, changes: impl Iterator<Item = &'a Change>) -> Option<Failure> {
+        let mut open = 0;
+        for (index, change) in changes.enumerate() {
+            let is_recovery = change.failure.is_none();
+            if !is_recovery && !change.failed_before {
+                open += 1;
+            } else if open == 0 {
+                // Changes come from several keepers, so a later one leaves a doubt. A keeper that has
+                // just started takes an old failure for a new one, and another may lack the begin.
+                let is_down = index == 0 && self.is_of_service;
+                return Some(if is_down { Failure::Timeout } else { Failure::Other });
+            } else if is_recovery {
+                open -= 1;
+            }
         }
+        None
     }
-    false
 }

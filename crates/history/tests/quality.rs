@@ -3,10 +3,11 @@
 use std::ops::Range;
 use std::time::Duration;
 
-use canary_core::{Failure, NodeName, Wall};
+use canary_core::check_path::target_name;
+use canary_core::{Failure, NodeName, ServiceCheck, Wall};
 use canary_history::{
-    Breaks, Change, Figures, Maintenance, Minute, Needs, Outage, Planned, Quality, Record, Row,
-    Sample, Seconds, Source, Spans, Summary, Times,
+    Breaks, Change, CheckHistory, Figures, Maintenance, Minute, Needs, Outage, Planned, Quality,
+    Record, Row, Sample, Seconds, Source, Spans, Summary, Times,
 };
 
 /// 2026-11-01 00:00:00 UTC.
@@ -239,4 +240,39 @@ fn a_failure_ends_when_a_new_run_of_the_bot_measures_a_success() {
             Some((at(71_000), None))
         );
     }
+}
+
+/// The seconds in which a service is down and up in the minute after a gap. Each change has its
+/// second, its failure, and whether the check failed before.
+fn service_after_gap(changes: &[(u64, Option<Failure>, bool)]) -> (u64, u64) {
+    let check: ServiceCheck = "tcp:db.example.net:5432".parse().unwrap();
+    let target = target_name(&check);
+    let mut records = probed(["a", target.as_str()], 1, &[], Failure::Timeout);
+    for &(second, failure, failed_before) in changes {
+        records.push(Record::Change(Change {
+            at: at(second * 1_000),
+            source: name("a"),
+            target: target.clone(),
+            failure,
+            is_accepted: false,
+            failed_before,
+        }));
+    }
+    let mut quality = quality([&["a"], &[target.as_str()]], 0..60_000);
+    quality.add_paths(&[CheckHistory::of(&records, &name("a"), &check)]);
+    let Figures { down, up, .. } = quality.figures();
+    (down, up)
+}
+
+#[test]
+fn a_recovery_that_two_bots_have_recorded_adds_no_downtime() {
+    let changes = [(30, Some(Failure::Timeout), false), (40, None, false), (42, None, false)];
+    assert_eq!(service_after_gap(&changes[..2]), (10, 50));
+    assert_eq!(service_after_gap(&changes), (10, 20));
+}
+
+#[test]
+fn a_service_is_down_before_its_failure_changes_its_kind() {
+    let changes = [(30, Some(Failure::Refused), true), (40, None, false)];
+    assert_eq!(service_after_gap(&changes), (40, 20));
 }
