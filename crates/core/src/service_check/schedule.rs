@@ -47,6 +47,8 @@ const LOSSY_RATIO: f64 = 0.03;
 const UNAVAILABLE: u16 = 503;
 /// With any interval, an outage is measured this often. A page needs a failure after its wait.
 const OUTAGE_INTERVAL_MAX: Duration = Duration::from_secs(30);
+/// The usual wait of a page. The first failure after it does not also wait for a regular frame.
+const OUTAGE_LASTING_FROM: Duration = Duration::from_secs(30);
 /// Polls are a second apart. One that comes this much too early must not miss a measurement.
 const POLL_ERROR: Duration = Duration::from_millis(250);
 
@@ -76,6 +78,8 @@ pub(crate) struct ServiceChecks {
 #[derive(Debug, Default)]
 struct UrgentResults {
     failing: BTreeSet<CheckId>,
+    /// Those of them whose outage has lasted long enough for a page.
+    lasting: BTreeSet<CheckId>,
     /// Checks that work for this bot while an incident may depend on that.
     working: BTreeSet<CheckId>,
 }
@@ -288,11 +292,15 @@ impl ServiceChecks {
             }
             if own.result.state.is_failed() {
                 urgent.failing.insert(own.id);
+                if own.is_mine && own.result.at.since(own.result.since) >= OUTAGE_LASTING_FROM {
+                    urgent.lasting.insert(own.id);
+                }
             } else if own.result.is_measured() && own.is_success_urgent() {
                 urgent.working.insert(own.id);
             }
         }
         let is_urgent = urgent.failing != self.published.failing
+            || !urgent.lasting.is_subset(&self.published.lasting)
             || !urgent.working.is_subset(&self.published.working);
         self.published = urgent;
         ChecksToPublish { checks, entries: self.entries(publish_interval, now), is_urgent }
