@@ -166,6 +166,24 @@ fn a_page_names_a_check_that_fails_at_any_time_after_a_cut() {
 }
 
 #[test]
+fn the_page_of_a_check_follows_its_wait_closely_and_so_does_its_end() {
+    let mut times = Vec::new();
+    for seed in 0..12 {
+        let mut mesh = Mesh::boot("a1 a2 a3", pager(30), seed);
+        mesh.pass(60 + seed);
+        mesh.set_database(Some(Failure::Refused));
+        let page = (1..90).find(|_| !mesh.pass(1).is_empty()).unwrap();
+        mesh.pass(10 + seed);
+        mesh.set_database(None);
+        let end = (1..90).find(|_| !mesh.pass(1).is_empty()).unwrap();
+        times.push((page, end));
+    }
+    // The first measurement of a change may take 11 s.
+    assert!(times.iter().all(|(page, _)| (30..=45).contains(page)), "{times:?}");
+    assert!(times.iter().all(|(_, end)| (25..=38).contains(end)), "{times:?}");
+}
+
+#[test]
 fn the_silence_of_a_site_covers_a_check_only_if_it_has_not_worked_since_the_cut() {
     for (gap, pages) in [(0, 0), (18, 1), (22, 1), (26, 1), (30, 1)] {
         let mut mesh = Mesh::start("a1 a2 a3 b1 b2", pager(30));

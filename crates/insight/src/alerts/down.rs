@@ -11,6 +11,7 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
+use canary_core::limits::CHECK_INTERVAL;
 use canary_core::{NodeName, Snapshot, Time};
 
 pub(super) use self::origin::Origin;
@@ -305,8 +306,11 @@ impl Down {
         }
         health.outages.retain(|outage| now.since(outage.end) < REOPENED_WITHIN);
         health.outages.push(failure.excused_at.unwrap_or(failure.began)..now);
+        // A check seems to fail until its last host has measured the repair.
+        let is_check = matches!(failure.victim, Victim::Check { .. });
+        let failed_at = if is_check { failed.end.max(now.back(CHECK_INTERVAL)) } else { now };
         // The alert about shorter outages ends by the rules for its incident.
-        failure.quiet_at = now + health.quiet_time(ALERT_QUIET_MIN);
+        failure.quiet_at = failed_at + health.quiet_time(ALERT_QUIET_MIN);
         self.failures.insert(id, failure);
     }
 
