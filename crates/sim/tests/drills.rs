@@ -38,6 +38,13 @@ fn the_end_of_a_cut_does_not_call_a_host_repaired_that_died_during_it() {
     assert!(!before.contains(end) && after.contains(end), "{script}");
 }
 
+/// A silenced cut takes a service along. Soon after its repair, another zone loses packets.
+#[test]
+fn the_last_failures_of_a_cut_do_not_make_a_check_flaky() {
+    let Outcome { tally, script, .. } = Drill::draw(1_798_798_208).play(Detail::Script);
+    assert_eq!(tally.sum(&Kind::PageInSilence.key()), 0, "{}", script.join("\n"));
+}
+
 #[test]
 fn hosts_and_checks_that_are_down_page_if_the_search_returns_nothing() {
     for story in STORIES {

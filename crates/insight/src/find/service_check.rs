@@ -183,7 +183,7 @@ impl ServiceFaults {
             output.findings.push(self.finding(key, &together, inputs));
         }
         for check in explained {
-            self.columns.entry(check).and_modify(CheckColumn::clear);
+            self.columns.entry(check).and_modify(|column| column.clear(snapshot.now.time));
         }
     }
 

@@ -12,7 +12,7 @@ use super::search::{HostResult, HostSearch, Prior};
 use crate::find::search::fit::Fit;
 use crate::model::MODEL;
 use crate::model::harm::Harm;
-use crate::model::limits::{CHECK_ATTEMPT, CLOSE_AFTER_MAX, TIME_ERROR};
+use crate::model::limits::{CHECK_ATTEMPT, CHECKS_MISSING_MAX, CLOSE_AFTER_MAX, TIME_ERROR};
 
 /// A host that has measured the check recently.
 #[derive(Debug)]
@@ -33,12 +33,20 @@ pub(super) struct CheckColumn {
     began: Option<Time>,
     /// Whether one of its hosts began to fail after one had recovered. No single outage does this.
     pub(super) comes_and_goes: bool,
+    /// When another fault last explained its failures.
+    explained_at: Option<Time>,
 }
 
 impl CheckColumn {
     pub(super) fn new(check: &ServiceCheck) -> Self {
         let search = HostSearch::new(check_path::stretch(check));
-        Self { hosts: BTreeMap::new(), search, began: None, comes_and_goes: false }
+        Self {
+            hosts: BTreeMap::new(),
+            search,
+            began: None,
+            comes_and_goes: false,
+            explained_at: None,
+        }
     }
 
     /// Adds the new results, and tests the causes again. `None` if no fault is left.
@@ -68,7 +76,8 @@ impl CheckColumn {
     }
 
     /// Forgets the results that it has read, because another fault explains them.
-    pub(super) fn clear(&mut self) {
+    pub(super) fn clear(&mut self, now: Time) {
+        self.explained_at = Some(now);
         self.search.clear();
         self.began = None;
         self.comes_and_goes = false;
@@ -127,11 +136,16 @@ impl CheckColumn {
             return;
         }
         let is_failed = result.state.is_failed();
-        let failure = if is_failed {
+        let mut failure = if is_failed {
             Some(result.clone())
         } else {
             known.and_then(|host| host.failure.take())
         };
+        if !is_failed && failure.as_ref().is_some_and(|last| self.ends_explained_outage(last)) {
+            // Otherwise the next fault would look like its return.
+            failure = None;
+            self.search.forget_host(&record.name);
+        }
         let host = MeasuringHost { record: Arc::clone(record), measured: result.at, failure };
         self.hosts.insert(record.name.clone(), host);
         self.search.add_host(record, result.at);
@@ -139,6 +153,13 @@ impl CheckColumn {
         if snapshot.member(&record.name).is_none_or(|member| result.at > member.since) {
             self.search.add(HostResult::new(record, result.at, is_failed));
         }
+    }
+
+    /// Whether the last failure of a host still belongs to another fault. An attempt that is under way
+    /// during a repair fails after it.
+    fn ends_explained_outage(&self, last: &CheckResult) -> bool {
+        self.explained_at
+            .is_some_and(|at| last.since <= at && last.at.since(at) < CHECKS_MISSING_MAX)
     }
 
     /// Failures since this time show the cause. `None` if it is over.
