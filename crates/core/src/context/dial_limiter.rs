@@ -117,6 +117,13 @@ impl DialLimiter {
         }
     }
 
+    /// Allows one dial of an address now. If it fails, the pause is as long as before.
+    pub(crate) fn end_pause(&mut self, target: &Target, now: Time) {
+        if let Some(hold) = self.addresses.get_mut(target) {
+            hold.not_before = hold.not_before.min(now);
+        }
+    }
+
     fn insert(&mut self, target: &Target, hold: Hold) {
         if self.addresses.len() >= DIAL_HOLDS_MAX && !self.addresses.contains_key(target) {
             let soonest = self

@@ -110,6 +110,10 @@ impl Schedule {
         let Some(member) = cx.members.get_mut(pair.slot) else { return };
         let flaps = member.flaps(now);
         member.revived_at = Some(now);
+        if member.known && !flaps {
+            // If this bot started during the outage, the address has only failed so far.
+            cx.dial_limiter.end_pause(&member.record.target, now);
+        }
         let usual_turn = member.pair.main().answered_latest().map(|begun| begun + pair.interval);
         let later_turn = match usual_turn {
             Some(turn) if turn > now => Some(turn),
