@@ -13,7 +13,7 @@ use canary_core::{
     NodeName, Now, Pair, Row as Published, Snapshot, State, Status, Time, Version, Wall, is_slow,
 };
 
-use self::presence::{has_not_left, is_current, is_silent, others};
+use self::presence::{has_not_left, is_current, is_interrupted, is_silent, others};
 use self::service_check::CheckTracks;
 use crate::keepers::{COPIES_ALL_MAX, Candidate, candidates, is_keeper};
 use crate::members::Members;
@@ -85,6 +85,8 @@ struct Copied {
     is_whole: bool,
     /// Whether the node has just joined, and its first row has not arrived.
     is_new: bool,
+    /// Whether the contact with the node was broken in the previous snapshot.
+    was_interrupted: bool,
     pairs: BTreeMap<NodeName, Track>,
 }
 
@@ -101,7 +103,7 @@ struct Track {
     measured: Seconds,
     /// Since when the latest result holds. `None` if it no longer does.
     open: Option<Time>,
-    /// Whether this bot may have stood still since the latest result.
+    /// Whether this bot may have stood still since the latest result, or missed rows of the source.
     is_stalled: bool,
 }
 
@@ -489,6 +491,12 @@ impl Recorder {
             if copied.instance != instance {
                 *copied = Copied { instance, ..Copied::default() };
             }
+            let is_interrupted = is_interrupted(member, snapshot);
+            if copied.was_interrupted && !is_interrupted {
+                // A row has only the latest results, so it lacks the failures of a short cut.
+                copied.pairs.values_mut().for_each(|track| track.is_stalled = true);
+            }
+            copied.was_interrupted = is_interrupted;
             if row.version() != copied.version && row.roster().is_some() {
                 read_row(source, row, copied, snapshot, clock, &mut self.changes);
                 copied.version = row.version();

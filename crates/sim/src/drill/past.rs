@@ -322,6 +322,16 @@ mod tests {
     }
 
     #[test]
+    fn a_copy_has_no_uptime_in_a_short_cut_of_its_source() {
+        assert_right_downtime(&[1_798_791_767]);
+    }
+
+    #[test]
+    fn a_bot_that_restarted_in_an_outage_measures_its_end_at_once() {
+        assert_right_downtime(&[1_798_791_727]);
+    }
+
+    #[test]
     fn a_failure_ends_if_only_its_begin_was_copied() {
         assert_right_downtime(&[1_798_782_844]);
     }
