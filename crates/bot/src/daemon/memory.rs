@@ -4,8 +4,9 @@ use std::time::Duration;
 
 use canary_net::Alarm;
 
-/// Pages that are used again soon must not be returned each time.
-const RETURN_INTERVAL: Duration = Duration::from_secs(60);
+/// Each question about the past leaves free pages behind, more of them as the history grows. Pages
+/// that are used again each second must not be returned each time.
+const RETURN_INTERVAL: Duration = Duration::from_secs(10);
 
 /// After one large answer, glibc raises its limit for the free memory that it keeps. Each of its
 /// arenas would then stay as large as the largest answer that a thread has built there. A limit that
