@@ -82,6 +82,15 @@ impl Failure {
         !self.is_repaired && !self.has_exception(Exception::Gone)
     }
 
+    /// A check seems to fail until its last host has measured the repair. That wait was quiet, too.
+    fn repair(&mut self, now: Time) {
+        if self.goes_on() && matches!(self.victim, Victim::Check { .. }) {
+            let waited = now.since(self.down.end).min(CHECK_INTERVAL);
+            self.quiet_at = self.quiet_at.back(waited);
+        }
+        self.is_repaired = true;
+    }
+
     pub(super) fn has_exception(&self, exception: Exception) -> bool {
         self.excuse == Some(Excuse::Exception(exception))
     }
@@ -249,7 +258,7 @@ impl Down {
             health.outages.retain(|outage| now.since(outage.end) < REOPENED_WITHIN);
             self.failures.remove(&victim);
         } else if let Some(failure) = self.failures.get_mut(&victim) {
-            failure.is_repaired = true;
+            failure.repair(now);
         }
     }
 
@@ -306,11 +315,8 @@ impl Down {
         }
         health.outages.retain(|outage| now.since(outage.end) < REOPENED_WITHIN);
         health.outages.push(failure.excused_at.unwrap_or(failure.began)..now);
-        // A check seems to fail until its last host has measured the repair.
-        let is_check = matches!(failure.victim, Victim::Check { .. });
-        let failed_at = if is_check { failed.end.max(now.back(CHECK_INTERVAL)) } else { now };
         // The alert about shorter outages ends by the rules for its incident.
-        failure.quiet_at = failed_at + health.quiet_time(ALERT_QUIET_MIN);
+        failure.quiet_at = now + health.quiet_time(ALERT_QUIET_MIN);
         self.failures.insert(id, failure);
     }
 

@@ -155,8 +155,8 @@ impl CheckColumn {
         }
     }
 
-    /// Whether the last failure of a host still belongs to another fault. An attempt that is under way
-    /// during a repair fails after it.
+    /// Whether the last failure of a host still belongs to another fault. Attempts go on failing for a
+    /// moment after a repair.
     fn ends_explained_outage(&self, last: &CheckResult) -> bool {
         self.explained_at
             .is_some_and(|at| last.since <= at && last.at.since(at) < CHECKS_MISSING_MAX)
