@@ -55,6 +55,13 @@ fn hosts_and_checks_that_are_down_page_if_the_search_returns_nothing() {
     }
 }
 
+/// After the cut, a bot that copies the record takes the old failure for a new one.
+#[test]
+fn an_outage_is_not_acquitted_if_it_begins_in_the_last_seconds_of_a_minute() {
+    let Outcome { misses, .. } = Questions::draw(1_798_815_195).play(Detail::Script);
+    assert!(misses.is_empty(), "{misses:#?}");
+}
+
 /// A device is down for minutes. Its host then loses power in the first second of a minute.
 #[test]
 fn an_outage_is_not_acquitted_if_its_record_ends_with_a_crash() {

@@ -68,6 +68,10 @@ fn breaks_of_minutes(minutes: &RangeInclusive<Minute>, history: &History) -> Vec
     let earlier = history.changes.partition_point(|change| change.at < minutes.start().start());
     let mut changes = history.changes[earlier..].iter().peekable();
     let at_begin = history.changes[..earlier].last().and_then(How::of_change);
+    // The result of a probe in the last seconds of a minute is not in the sample of that minute.
+    let has_just_failed = history.changes[..earlier].last().is_some_and(|last| {
+        last.failure.is_some() && minutes.start().start().since(last.at) <= OTHERS_WITHIN
+    });
     let mut is_failing = false;
     for minute in (minutes.start().0..=minutes.end().0).map(Minute) {
         let mut has_changed = false;
@@ -75,8 +79,9 @@ fn breaks_of_minutes(minutes: &RangeInclusive<Minute>, history: &History) -> Vec
             let how = How::of_change(change);
             let before = history.samples.get(&minute.plus(-1)).and_then(How::of_sample);
             // A bot that copies a record, or that has restarted, takes an old failure for a new one.
-            let was_failing =
-                change.failed_before || before.is_some() && (earlier == 0 || at_begin.is_some());
+            let was_failing = change.failed_before
+                || has_just_failed && minute == *minutes.start()
+                || before.is_some() && (earlier == 0 || at_begin.is_some());
             if !is_failing && (how.is_none() || was_failing) && breaks.is_empty() {
                 breaks.push(Break::new(minute, None, at_begin.or(before).unwrap_or_default()));
                 is_failing = true;
