@@ -117,7 +117,7 @@ impl DialLimiter {
         }
     }
 
-    /// Allows one dial of an address now. If it fails, the pause is as long as before.
+    /// Allows one dial of an address now. If it fails, the pauses go on.
     pub(crate) fn end_pause(&mut self, target: &Target, now: Time) {
         if let Some(hold) = self.addresses.get_mut(target) {
             hold.not_before = hold.not_before.min(now);
