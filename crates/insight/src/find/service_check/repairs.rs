@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use canary_core::{CheckedBy, NodeName, Snapshot, Time, Wall};
+use canary_core::{CheckedBy, NodeName, Snapshot, Status, Time, Wall};
 
 use super::crossing::cut_off_hosts;
 use super::failing::FailingCheck;
@@ -134,12 +134,21 @@ impl Repairs {
             let name = &host.record.name;
             let of_services = needed.iter().filter_map(|(_, by)| recovery(by, name)).max();
             // This bot may have started after the fault, or have been on the other side of it.
-            let returned = snapshot.member(name).map(|member| member.since);
+            let returned = return_time(name, snapshot);
             // A cut that lasts, and does not explain this check, is no reason to wait.
             let of_network = self.hosts.get(name).copied().filter(|at| *at < snapshot.now.time);
             let repaired = of_services.max(returned).max(of_network);
             repaired.is_none_or(|at| host.result.at > at + CHECK_ATTEMPT)
         })
+    }
+}
+
+/// When the contact with a host began again. A bot that loses its only peer cannot tell which of
+/// the two is cut off, so the return of that peer is also its own.
+fn return_time(host: &NodeName, snapshot: &Snapshot) -> Option<Time> {
+    match &snapshot.members[..] {
+        [peer] if peer.status == Status::Alive => Some(peer.since),
+        _ => snapshot.member(host).map(|member| member.since),
     }
 }
 
