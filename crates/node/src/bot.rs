@@ -27,7 +27,7 @@ use crate::clock::StallWatch;
 use crate::cluster::Platform;
 use crate::connect::resolve::Resolver;
 use crate::connect::via::Via;
-use crate::discovery::{Seed, discover};
+use crate::discovery::{Seed, discover, fixed_targets};
 use crate::driver::{Driver, NodeStats, Parts};
 use crate::old_bots::{self, Bridge, Protocol};
 use crate::prober::Prober;
@@ -292,13 +292,17 @@ impl Builder {
     }
 
     /// Connects the parts of a bot, and starts its tasks.
-    fn assemble(self, door: Door, address: SocketAddr, core: Core) -> Bot {
+    fn assemble(self, door: Door, address: SocketAddr, mut core: Core) -> Bot {
         let can_trace = self.can_trace();
         let host_name = rustix::system::uname().nodename().to_string_lossy().into_owned();
-        let target = &core.record().target;
+        let target = &core.record().target.clone();
         let names = vec![self.name.as_str().to_owned(), host_name, target.host().to_owned()];
         let mut resolver = Resolver::new(target, address.ip()).listening_at(address, names);
         resolver.via = self.via;
+        // Without its targets, the first snapshot would say that this bot has nothing to wait for.
+        let targets = fixed_targets(&self.seeds);
+        resolver.configure(&targets);
+        core.handle_seeds(targets, clock::now());
         // Channels between the parts.
         let (me, me_seen) = watch::channel(Identity::of(&core));
         let (snapshots, snapshot) = watch::channel(Arc::new(core.snapshot(clock::now())));

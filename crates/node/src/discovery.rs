@@ -71,6 +71,15 @@ struct Name {
     addresses: Vec<Target>,
 }
 
+/// The targets that are known before any look-up.
+pub(crate) fn fixed_targets(seeds: &[Seed]) -> Vec<Target> {
+    let fixed = |seed: &Seed| match seed {
+        Seed::Fixed(target) => Some(target.clone()),
+        Seed::Dns(_) => None,
+    };
+    seeds.iter().filter_map(fixed).collect()
+}
+
 /// Keeps the targets to join at, the addresses of their names and the labels up to date. `decides`
 /// is whether a `dns:` name decides who belongs to the mesh, unless the platform does. Never returns.
 pub(crate) async fn discover(
@@ -187,4 +196,17 @@ async fn lookup(name: &Target, resolver: &Resolver) -> Result<Vec<Target>, Strin
     targets.sort_unstable();
     targets.dedup();
     Ok(targets)
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::Bot;
+
+    #[tokio::test]
+    async fn a_bot_is_not_ready_before_it_has_asked_its_target() {
+        let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+        let seed = silent.local_addr().unwrap().to_string().parse().unwrap();
+        let bot = Bot::builder("swan".parse().unwrap()).seed(seed).start().await.unwrap();
+        assert!(!bot.snapshot().settled);
+    }
 }
