@@ -15,3 +15,8 @@ pub(crate) fn command(folder: &Path, arguments: &[&str]) -> Command {
     command.args(arguments).current_dir(folder);
     command
 }
+
+/// A command of Cargo, such as `test`, for the simulator. Its tests and figures share one build.
+pub(crate) fn simulator(folder: &Path, subcommand: &str) -> Command {
+    command(folder, &[subcommand, "--profile", "sim", "-p", "canary-sim"])
+}

@@ -8,7 +8,7 @@ use std::path::Path;
 use std::process::Command;
 use std::thread;
 
-use crate::cargo::command as cargo;
+use crate::cargo::{command as cargo, simulator};
 use crate::steps::Steps;
 use crate::test_programs::{LIST, TestProgram};
 
@@ -75,9 +75,8 @@ fn tests(steps: &Steps, root: &Path, checks: impl FnOnce() + Send) {
         steps.run("cargo test", &mut cargo(root, &["test"]));
         steps.call("cargo build, which has nothing to do", || builds_nothing_again(root));
         scope.spawn(|| {
-            let others = build_other_tests(steps, root, &product);
-            scope.spawn(move || run_other_tests(steps, &others));
-            run_tests_that_compile(steps, root);
+            scope.spawn(|| test_simulator(steps, root));
+            test_tasks(steps, root);
             checks();
         });
         waiting("slow tests that mostly wait", WAITING_TESTS.0, &["--skip", LONGEST]);
@@ -88,33 +87,21 @@ fn tests(steps: &Steps, root: &Path, checks: impl FnOnce() + Send) {
     });
 }
 
-/// Builds the tests of the packages that `cargo test` leaves out: the simulator and these tasks.
-/// With `-p`, Cargo would choose other features, and compile the core and its dependencies again.
-fn build_other_tests(steps: &Steps, root: &Path, product: &[TestProgram]) -> Vec<TestProgram> {
-    let mut build = cargo(root, &["test", "--workspace", "--exclude", GENERATOR]);
-    let built = steps.read_in_background("build the other tests", build.args(LIST));
-    let mut programs = TestProgram::all_in(&built.unwrap_or_default());
-    programs.retain(|program| product.iter().all(|known| known.package != program.package));
-    programs
-}
-
-fn run_other_tests(steps: &Steps, programs: &[TestProgram]) {
-    for program in programs {
-        let package = program.package.file_name().unwrap_or_default().display();
-        let name = format!("tests of {package}: {}", program.name);
-        steps.run_in_background(&name, &program.command());
+fn test_simulator(steps: &Steps, root: &Path) {
+    let mut build = simulator(root, "test");
+    let built = steps.read_in_background("build the tests of sim", build.args(LIST));
+    for program in TestProgram::all_in(&built.unwrap_or_default()) {
+        steps.run_in_background(&format!("tests of sim: {}", program.name), &program.command());
     }
+    let mut examples = simulator(root, "test");
+    steps.run_in_background("tests of sim: examples in comments", examples.arg("--doc"));
 }
 
-fn run_tests_that_compile(steps: &Steps, root: &Path) {
-    // `--doc` overrides the `doctest = false` of `canary-rpc`.
-    let mut examples = cargo(root, &["test", "--workspace", "--doc", "crates/sim/"]);
-    examples.args(["--exclude", "canary-rpc", "--exclude", GENERATOR]);
-    steps.run_in_background("tests of sim: examples in comments", &examples);
-    steps.run_in_background(
-        "tests of the generated messages",
-        &cargo(root, &["test", "-p", GENERATOR]),
-    );
+fn test_tasks(steps: &Steps, root: &Path) {
+    for package in ["xtask", GENERATOR] {
+        let name = format!("tests of {package}");
+        steps.run_in_background(&name, &cargo(root, &["test", "-p", package]));
+    }
 }
 
 /// Whether a build after the tests has nothing to compile. Otherwise, every build compiles again,

@@ -9,5 +9,7 @@ pub(crate) fn run(root: &Path, options: impl Iterator<Item = String>) -> bool {
 }
 
 pub(crate) fn command(root: &Path) -> Command {
-    crate::cargo::command(root, &["run", "--release", "-p", "canary-sim", "--", "--figures"])
+    let mut command = crate::cargo::simulator(root, "run");
+    command.args(["--", "--figures"]);
+    command
 }

@@ -12,7 +12,7 @@ pub(crate) struct TestProgram {
     /// The name of its target, such as `slow`.
     pub(crate) name: String,
     /// The folder of its package.
-    pub(crate) package: PathBuf,
+    package: PathBuf,
     file: PathBuf,
 }
 
