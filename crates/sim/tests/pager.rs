@@ -518,3 +518,21 @@ fn the_senders_of_a_mesh_that_flaps_keep_their_turns() {
     let Outcome { tally, misses, .. } = case.play(Detail::Script);
     assert!(matches!(tally.numbers("messages"), [1..=3, 1..=3]), "{misses:#?}");
 }
+
+#[test]
+fn the_alert_about_a_second_outage_begins_with_that_outage() {
+    for failure in [Failure::Refused, Failure::Timeout] {
+        for pause in [40, 45, 80] {
+            let mut mesh = Mesh::start("a1 a2 a3 a4", pager(30));
+            mesh.set_database(Some(failure));
+            mesh.pass(48);
+            mesh.set_database(None);
+            mesh.pass(pause);
+            let began = mesh.world.wall();
+            mesh.set_database(Some(failure));
+            let page = mesh.pass(60).into_iter().find(|message| message.is_page).unwrap();
+            let incident = page.alert.incident;
+            assert!(began.since(incident.since).as_secs() < 5, "{}", incident.text.summary);
+        }
+    }
+}

@@ -12,7 +12,9 @@ use super::search::{HostResult, HostSearch, Prior};
 use crate::find::search::fit::Fit;
 use crate::model::MODEL;
 use crate::model::harm::Harm;
-use crate::model::limits::{CHECK_ATTEMPT, CHECKS_MISSING_MAX, CLOSE_AFTER_MAX, TIME_ERROR};
+use crate::model::limits::{
+    ALERT_QUIET_MIN, CHECK_ATTEMPT, CHECKS_MISSING_MAX, CLOSE_AFTER_MAX, TIME_ERROR,
+};
 
 /// A host that has measured the check recently.
 #[derive(Debug)]
@@ -58,6 +60,10 @@ impl CheckColumn {
         snapshot: &Snapshot,
     ) -> Option<Self> {
         let now = snapshot.now.time;
+        if self.has_recovered(now) {
+            self.hosts.clear();
+            self.search.clear();
+        }
         let fails_now = by.results.iter().any(|(_, result)| result.state.is_failed());
         if !fails_now && !self.search.results().iter().any(HostResult::is_bad) {
             return None;
@@ -73,6 +79,20 @@ impl CheckColumn {
         self.began = self.search.first_bad(now);
         self.comes_and_goes = self.has_returned();
         (fails_now || !self.search.has_ended()).then_some(self)
+    }
+
+    /// Whether one lasting outage is over for so long that its alert ends. The next one begins anew.
+    fn has_recovered(&self, now: Time) -> bool {
+        let Some(began) = self.began.filter(|_| !self.comes_and_goes) else { return false };
+        let mut was_down = false;
+        for host in self.hosts.values() {
+            let Some(failure) = &host.failure else { continue };
+            if failure.at == host.measured || now.since(failure.at) < ALERT_QUIET_MIN {
+                return false;
+            }
+            was_down |= failure.at.since(failure.since.min(began)) >= CHECKS_MISSING_MAX;
+        }
+        was_down
     }
 
     /// Forgets the results that it has read, because another fault explains them.
