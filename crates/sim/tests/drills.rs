@@ -38,6 +38,13 @@ fn the_end_of_a_cut_does_not_call_a_host_repaired_that_died_during_it() {
     assert!(!before.contains(end) && after.contains(end), "{script}");
 }
 
+/// A spoke has two pairs, so the diagnosis needs more than 30 s for its loss.
+#[test]
+fn the_alert_of_a_host_stays_open_if_it_returns_with_a_heavy_loss() {
+    let Outcome { misses, script, .. } = Drill::draw(1_798_832_286).play(Detail::Script);
+    assert!(misses.is_empty(), "{}\n{misses:#?}", script.join("\n"));
+}
+
 /// A silenced cut takes a service along. Soon after its repair, another zone loses packets.
 #[test]
 fn the_last_failures_of_a_cut_do_not_make_a_check_flaky() {

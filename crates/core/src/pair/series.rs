@@ -121,6 +121,8 @@ pub struct Series {
     latest: Option<DatedAttempt>,
     /// One bit for each recent attempt, 1 if it failed. The lowest bit is the newest attempt.
     losses: u64,
+    /// The same for the attempts that were answered after a lost packet.
+    stalls: u8,
     /// Number of attempts in the loss window.
     attempts: u32,
     /// Smoothed difference between successive totals in nanoseconds (RFC 3550 section 6.4.1).
@@ -167,6 +169,12 @@ impl Series {
         }
     }
 
+    /// When the latest attempt began, if it has lost a packet, as half of the last eight have.
+    pub fn heavy_loss_at(&self) -> Option<Time> {
+        let is_heavy = self.stalls & 1 == 1 && self.stalls.count_ones() >= u8::BITS / 2;
+        self.answered_latest().filter(|_| is_heavy)
+    }
+
     /// How the latest attempt failed, if it did.
     pub(crate) fn latest_failure(&self) -> Option<Failure> {
         match self.latest?.attempt {
@@ -179,6 +187,8 @@ impl Series {
     pub(crate) fn record(&mut self, attempt: Attempt, ordered_at: Time, now: Moment) {
         let wall = now.wall.back(now.time.since(ordered_at));
         self.losses = self.losses << 1 | u64::from(matches!(attempt, Attempt::Failed(_)));
+        let has_stalled = matches!(attempt, Attempt::Ok(timing) if timing.has_retransmissions());
+        self.stalls = self.stalls << 1 | u8::from(has_stalled);
         self.attempts = (self.attempts + 1).min(LOSS_WINDOW);
         match attempt {
             Attempt::Ok(timing) => self.record_success(timing, now),

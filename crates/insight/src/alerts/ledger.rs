@@ -32,6 +32,8 @@ pub(super) struct Entry {
     pub(super) sign_of_others: Sign,
     /// Whether this bot has sent the latest message.
     pub(super) is_mine: bool,
+    /// Whether its sign rests on results that no other bot has yet.
+    pub(super) is_witness: bool,
     is_published: bool,
     /// Since when no row has said all that this bot knows.
     lacking_since: Option<Time>,
@@ -125,6 +127,7 @@ impl Ledger {
             sign: Sign::Unknown,
             sign_of_others: Sign::Unknown,
             is_mine: false,
+            is_witness: false,
             is_published: false,
             lacking_since: None,
             victim_counts: (0, 0),
@@ -203,8 +206,8 @@ impl Ledger {
             entry.lacking_since = (is_needed && !copies.has_equal).then_some(since);
             let turn = PUBLISH_TURN * rank.min(ALERT_TURNS_MAX) as u32;
             let is_due = entry.lacking_since.is_some_and(|since| now.time.since(since) >= turn);
-            let goes_on =
-                entry.is_published && !copies.has_equal_before || entry.is_mine && alert.is_open;
+            let knows_best = alert.is_open && (entry.is_mine || entry.is_witness);
+            let goes_on = entry.is_published && !copies.has_equal_before || knows_best;
             entry.is_published = is_needed && (rank < ALERT_KEEPERS || is_due || goes_on);
         }
     }

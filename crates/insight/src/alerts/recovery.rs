@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use canary_core::limits::CHECK_INTERVAL;
-use canary_core::{NodeName, Wall, check_path};
+use canary_core::{NodeName, Time, Wall, check_path};
 
 use super::alert::Alert;
 use super::down::Failure;
@@ -105,6 +105,22 @@ pub(super) fn is_pending(alert: &Alert, round: &Round<'_>) -> bool {
         let may_return = !round.filter.is_at_once() && round.now.time < failure.quiet_at;
         failure.goes_on() || may_return
     })
+}
+
+/// When the probes of this bot last showed that an outage has just turned into a heavy loss. The
+/// diagnosis may need more than the quiet time to find that.
+pub(super) fn heavy_loss_at(alert: &Alert, round: &Round<'_>) -> Option<Time> {
+    let is_recent = round.now.wall.since(alert.until) <= ALERT_QUIET_MIN;
+    if !alert.is_outage || !is_recent || !round.is_grouping() {
+        return None;
+    }
+    let me = &round.snapshot.me.name;
+    let losses = round.snapshot.nodes().filter_map(|node| {
+        let at = node.pair.main().heavy_loss_at()?;
+        let is_after_outage = round.wall(at) > alert.until;
+        (is_after_outage && alert.scope.has_main_pair(me, &node.record.name)).then_some(at)
+    });
+    losses.max()
 }
 
 /// Whether a victim has worked for its quiet time since an alert was sent.

@@ -233,6 +233,13 @@ impl Scope {
         }
     }
 
+    /// Whether it is known to have a pair of the main network, in either direction.
+    pub(super) fn has_main_pair(&self, one: &NodeName, other: &NodeName) -> bool {
+        let [one, other] = [one, other].map(|name| hash(name.as_str()));
+        let has = |near, far| self.near.has(near) && self.far.has(far);
+        self.network.is_none() && (has(&one, &other) || has(&other, &one))
+    }
+
     pub(super) fn has_check(&self, check: &ServiceCheck) -> bool {
         self.checks.has(&hash(check.without_name()))
     }

@@ -19,7 +19,7 @@ use super::routing;
 use super::turn::Turn;
 use super::undiagnosed;
 use crate::model::MODEL;
-use crate::model::limits::{ALERT_TURNS_MAX, CLOSE_AFTER, RESUMED_WITHIN};
+use crate::model::limits::{ALERT_QUIET_MIN, ALERT_TURNS_MAX, CLOSE_AFTER, RESUMED_WITHIN};
 use crate::types::clock_step::ClockStep;
 use crate::types::incident::{Confidence, Course, IncidentState, Kind, Severity};
 use crate::wording::alerts::{add_removed, add_unknown_end};
@@ -61,6 +61,8 @@ pub(super) struct Watch {
     worst: Vec<Arc<IncidentState>>,
     /// When any bot last published or saw that the fault lasts.
     known_at: Time,
+    /// See [`recovery::heavy_loss_at`].
+    lossy_at: Option<Time>,
     repeated_at: Time,
     /// The version of the alert that lacks a further message, and the wait for it.
     turn: Option<(u64, Turn)>,
@@ -74,6 +76,7 @@ impl Watch {
             members: Vec::new(),
             worst: Vec::new(),
             known_at: now,
+            lossy_at: None,
             repeated_at: now,
             turn: None,
         }
@@ -117,7 +120,9 @@ impl Watch {
         let forms = self.forms(alert, round);
         recovery::update(alert, &members, &forms, round);
         routing::end_recovered(alert, &members, round);
-        let victims_last = recovery::is_pending(alert, round);
+        self.lossy_at = self.lossy_at.max(recovery::heavy_loss_at(alert, round));
+        entry.is_witness = self.lossy_at.is_some_and(|at| round.now.time < at + ALERT_QUIET_MIN);
+        let victims_last = entry.is_witness || recovery::is_pending(alert, round);
 
         if self.phase == Phase::Restored && entry.sign_of_others == Sign::Lasts {
             self.phase = Phase::Unseen;
