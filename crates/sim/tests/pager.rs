@@ -536,3 +536,18 @@ fn the_alert_about_a_second_outage_begins_with_that_outage() {
         }
     }
 }
+
+/// Its first timeout may be taken for a firewall that limits the faster rate.
+#[test]
+fn a_service_that_dies_soon_after_a_loss_began_pages_in_time() {
+    for seconds in (4..48).step_by(4) {
+        let mut mesh = Mesh::start("a1 a2 a3", pager(30));
+        // The index after the hosts stands for the services.
+        let packets = (0..4).map(|from| (0..4).map(|to| to.max(from) == 3).collect()).collect();
+        let effect = canary_sim::Effect::Drop(0.3);
+        mesh.world.impair(vec![Impairment { packets, effect, share: 1.0 }]);
+        mesh.pass(seconds);
+        mesh.set_database(Some(Failure::Timeout));
+        assert_eq!(mesh.pass(60).len(), 1, "after {seconds} s");
+    }
+}

@@ -418,7 +418,9 @@ impl OwnCheck {
         }
         if !self.is_hurried && self.measures() && self.needs_hurry(now) {
             self.choose_rate(now);
-            self.due = self.due.min(now + self.pause().mul_f64(rng.f64()));
+            if self.due > now + self.pause() {
+                self.due = now + self.pause().mul_f64(rng.f64());
+            }
         }
     }
 

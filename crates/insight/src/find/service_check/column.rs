@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use canary_core::limits::CHECK_INTERVAL;
 use canary_core::{
     CheckResult, CheckState, CheckedBy, Failure, NodeName, Record, ServiceCheck, Snapshot, Time,
     check_path,
@@ -60,7 +61,7 @@ impl CheckColumn {
         snapshot: &Snapshot,
     ) -> Option<Self> {
         let now = snapshot.now.time;
-        if self.has_recovered(now) {
+        if self.has_recovered(by, now) {
             self.hosts.clear();
             self.search.clear();
         }
@@ -82,17 +83,14 @@ impl CheckColumn {
     }
 
     /// Whether one lasting outage is over for so long that its alert ends. The next one begins anew.
-    fn has_recovered(&self, now: Time) -> bool {
-        let Some(began) = self.began.filter(|_| !self.comes_and_goes) else { return false };
-        let mut was_down = false;
-        for host in self.hosts.values() {
-            let Some(failure) = &host.failure else { continue };
-            if failure.at == host.measured || now.since(failure.at) < ALERT_QUIET_MIN {
-                return false;
-            }
-            was_down |= failure.at.since(failure.since.min(began)) >= CHECKS_MISSING_MAX;
-        }
-        was_down
+    fn has_recovered(&self, by: &CheckedBy, now: Time) -> bool {
+        let mut failures = self.hosts.values().filter_map(|host| host.failure.as_ref());
+        let Some(last) = failures.clone().map(|failure| failure.at).max() else { return false };
+        // The hosts measure in turn, so each sees a little less than the whole outage.
+        let was_down =
+            failures.any(|of| of.at.since(of.since) + CHECK_INTERVAL >= CHECKS_MISSING_MAX);
+        let goes_on = by.results.iter().any(|(_, of)| of.state.is_failed() && of.since <= last);
+        was_down && !goes_on && !self.comes_and_goes && now.since(last) >= ALERT_QUIET_MIN
     }
 
     /// Forgets the results that it has read, because another fault explains them.
