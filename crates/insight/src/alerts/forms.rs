@@ -171,6 +171,13 @@ impl Forms {
         });
     }
 
+    /// Keeps the forms with pairs, so that the incident of this loss will belong to them.
+    pub(super) fn note_loss(&mut self, at: Wall) {
+        for form in self.0.iter_mut().filter(|form| form.scope.has_pairs()) {
+            form.quiet_at = form.quiet_at.max(later(at, ALERT_QUIET_MIN));
+        }
+    }
+
     /// Whether a finding or another incident shows that a form is not healthy.
     pub(super) fn have_sign(&self, alert: &Alert, all: &[Impact], round: &Round<'_>) -> bool {
         self.0.iter().any(|form| {

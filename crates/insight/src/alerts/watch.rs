@@ -121,7 +121,8 @@ impl Watch {
         recovery::update(alert, &members, &forms, round);
         routing::end_recovered(alert, &members, round);
         self.lossy_at = self.lossy_at.max(recovery::heavy_loss_at(alert, round));
-        entry.is_witness = self.lossy_at.is_some_and(|at| round.now.time < at + ALERT_QUIET_MIN);
+        self.lossy_at.take_if(|at| round.now.time.since(*at) >= ALERT_QUIET_MIN);
+        entry.is_witness = self.lossy_at.is_some();
         let victims_last = entry.is_witness || recovery::is_pending(alert, round);
 
         if self.phase == Phase::Restored && entry.sign_of_others == Sign::Lasts {
@@ -136,6 +137,9 @@ impl Watch {
         }
         if victims_last || !members.is_empty() || forms.have_sign(alert, all, round) {
             self.forms = forms;
+        }
+        if let Some(at) = self.lossy_at {
+            self.forms.note_loss(round.wall(at));
         }
         for impact in paused {
             self.forms.add(impact, round);
