@@ -236,8 +236,9 @@ impl Scope {
     /// Whether it is known to have a pair of the main network, in either direction.
     pub(super) fn has_main_pair(&self, one: &NodeName, other: &NodeName) -> bool {
         let [one, other] = [one, other].map(|name| hash(name.as_str()));
-        let has = |near, far| self.near.has(near) && self.far.has(far);
-        self.network.is_none() && (has(&one, &other) || has(&other, &one))
+        let is_straight = self.near.has(&one) && self.far.has(&other);
+        let is_crossed = self.near.has(&other) && self.far.has(&one);
+        self.network.is_none() && (is_straight || is_crossed)
     }
 
     pub(super) fn has_check(&self, check: &ServiceCheck) -> bool {

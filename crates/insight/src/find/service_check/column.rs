@@ -82,7 +82,7 @@ impl CheckColumn {
         (fails_now || !self.search.has_ended()).then_some(self)
     }
 
-    /// Whether one lasting outage is over for so long that its alert ends. The next one begins anew.
+    /// Whether one lasting outage is over for so long that its alert ends.
     fn has_recovered(&self, by: &CheckedBy, now: Time) -> bool {
         let mut failures = self.hosts.values().filter_map(|host| host.failure.as_ref());
         let Some(last) = failures.clone().map(|failure| failure.at).max() else { return false };
