@@ -218,16 +218,6 @@ fn pings_have_a_low_rate_for_each_device_and_bot_and_a_loss_lowers_it() {
 }
 
 #[test]
-fn the_faster_rate_begins_as_soon_as_two_packets_are_lost() {
-    let mut core = member_of_all("owl");
-    core.handle_planned_checks(planned(&["tcp:db:5432"], false), at(0));
-    let measurement = Measurement { lost: 2, ..Measurement::default() };
-    let lossy = works().map(|report| CheckReport { measurement, ..report });
-    let measured: usize = run(&mut core, (0, 9_000), |_| lossy.clone()).values().sum();
-    assert!(measured >= 3, "{measured}");
-}
-
-#[test]
 fn only_a_repeated_failure_is_published_and_an_old_result_shows_nothing() {
     let (db, mut core) = ("tcp:db:5432", member_of_all("owl"));
     core.handle_planned_checks(planned(&[db], false), at(0));

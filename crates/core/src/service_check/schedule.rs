@@ -228,7 +228,10 @@ impl ServiceChecks {
             own.record(&report, ordered_at, now);
         }
         own.throttle.count(ordered_at);
-        own.choose_rate(now);
+        own.is_hurried = own.needs_hurry(now);
+        if own.is_hurried {
+            own.throttle.hurry(now);
+        }
         // A given interval may just keep a limit, so it is never shortened.
         let random = cx.rng.f64();
         let factor = if own.interval.is_some() { 1.02 + 0.03 * random } else { 0.9 + 0.2 * random };
@@ -416,12 +419,6 @@ impl OwnCheck {
             let pause = self.interval.unwrap_or(CHECK_INTERVAL.mul_f64(rng.f64()));
             self.due = self.due.min(now + pause);
         }
-        if !self.is_hurried && self.measures() && self.needs_hurry(now) {
-            self.choose_rate(now);
-            if self.due > now + self.pause() {
-                self.due = now + self.pause().mul_f64(rng.f64());
-            }
-        }
     }
 
     /// The shortest pause if all bots measure it.
@@ -521,13 +518,6 @@ impl OwnCheck {
         }
         let has_waited = !self.is_ping() && (*lost > 0 || !given_up.is_empty());
         if has_waited { now.min(ordered_at + took) } else { now }
-    }
-
-    fn choose_rate(&mut self, now: Time) {
-        self.is_hurried = self.needs_hurry(now);
-        if self.is_hurried {
-            self.throttle.hurry(now);
-        }
     }
 
     /// Whether more measurements should show soon if a loss is more than chance.
