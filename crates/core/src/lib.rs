@@ -88,7 +88,7 @@ pub use message::{
 };
 pub use pair::baseline::{is_slow, is_unusual};
 pub use pair::packets::Packets;
-pub use pair::series::{Attempt, BothEnds, KernelTiming, Outcome, Series, Timing};
+pub use pair::series::{Attempt, BothEnds, KernelTiming, Outcome, Series, Timing, heavy_loss_at};
 pub use pair::{Detail, Pair};
 pub use route::ecmp::flows::{FlowTable, TraceTurn};
 pub use route::ecmp::search::SearchOrder;

@@ -154,6 +154,14 @@ pub struct Series {
     pub retransmissions: u64,
 }
 
+/// When the latest attempt began, if it has lost a packet, as half of the last eight have.
+///
+/// A method of [`Series`] would become part of the library of `canary_bot`.
+pub fn heavy_loss_at(series: &Series) -> Option<Time> {
+    let is_heavy = series.stalls & 1 == 1 && series.stalls.count_ones() >= u8::BITS / 2;
+    series.answered_latest().filter(|_| is_heavy)
+}
+
 impl Series {
     /// The latest attempt, with the wall-clock time it began.
     pub fn latest(&self) -> Option<(Attempt, Wall)> {
@@ -167,12 +175,6 @@ impl Series {
             Attempt::Ok(_) => Some(latest.begun),
             Attempt::Failed(_) => None,
         }
-    }
-
-    /// When the latest attempt began, if it has lost a packet, as half of the last eight have.
-    pub fn heavy_loss_at(&self) -> Option<Time> {
-        let is_heavy = self.stalls & 1 == 1 && self.stalls.count_ones() >= u8::BITS / 2;
-        self.answered_latest().filter(|_| is_heavy)
     }
 
     /// How the latest attempt failed, if it did.

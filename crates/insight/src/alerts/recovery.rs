@@ -116,7 +116,7 @@ pub(super) fn heavy_loss_at(alert: &Alert, round: &Round<'_>) -> Option<Time> {
     }
     let me = &round.snapshot.me.name;
     let losses = round.snapshot.nodes().filter_map(|node| {
-        let at = node.pair.main().heavy_loss_at()?;
+        let at = canary_core::heavy_loss_at(node.pair.main())?;
         let is_after_outage = round.wall(at) > alert.until;
         (is_after_outage && alert.scope.has_main_pair(me, &node.record.name)).then_some(at)
     });
