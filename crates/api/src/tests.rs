@@ -1,4 +1,4 @@
-//! Tests of the API within one process: a constructed mesh and the real router, without sockets.
+//! Tests of the API within one process: a constructed mesh and the real router.
 #![allow(clippy::unwrap_used)]
 
 mod calls;
@@ -11,6 +11,7 @@ mod reports;
 mod route;
 mod service_check;
 mod service_past;
+mod tasks;
 mod v1;
 mod v2;
 mod web;

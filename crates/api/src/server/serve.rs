@@ -7,6 +7,7 @@ use std::time::Duration;
 use axum::extract::ConnectInfo;
 use canary_net::{Accepted, Boxed, IpNet, Limits, Peer, PortTls, Stats};
 use tokio::net::TcpListener;
+use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 use tower::ServiceExt as _;
 
@@ -71,6 +72,10 @@ async fn watch(
 }
 
 /// Serves the API on `listener` until `stop`.
+///
+/// # Panics
+///
+/// If one of its tasks panics. A bot that sends no alerts or records no events must not look healthy.
 pub async fn serve(
     listener: TcpListener,
     config: Config,
@@ -80,12 +85,13 @@ pub async fn serve(
     let port = Arc::new(Stats::default());
     let port_tls = PortTls::Api(config.guard.tls.clone());
     let limits = port_limits(Arc::clone(&config.guard.proxies));
-    let mut watching = Vec::new();
-    let mut start = |config: Config, source: Arc<dyn Source>| {
+    let mut tasks = JoinSet::new();
+    let start = |config: Config, source: Arc<dyn Source>, tasks: &mut JoinSet<()>| {
         let live = Arc::new(v2::live::Live::default());
         let parts = Parts::new(config, Arc::clone(&source), Arc::clone(&live), Arc::clone(&port));
         let receivers = Arc::clone(&parts.receivers);
-        watching.push(canary_net::spawn(watch(live, source, receivers, stop.clone())));
+        let watching: Boxed<_> = Box::pin(watch(live, source, receivers, stop.clone()));
+        tasks.spawn(watching);
         parts
     };
     let (pushes, networks) = (config.content.pushes.clone(), source.networks());
@@ -93,8 +99,7 @@ pub async fn serve(
     let mut silent = config.clone();
     (silent.content.pushes, silent.content.alerts) = (Vec::new(), None);
     silent.watchdog = None;
-    let parts = start(config, Arc::clone(&source));
-    let mut pushing = tokio::task::JoinSet::new();
+    let parts = start(config, Arc::clone(&source), &mut tasks);
     for (push, counts) in pushes.into_iter().zip(parts.exporter.pushes.iter()) {
         let push: Boxed<_> = Box::pin(push::run(
             Arc::clone(&parts.exporter),
@@ -102,7 +107,7 @@ pub async fn serve(
             Arc::clone(counts),
             stop.clone(),
         ));
-        pushing.spawn(push);
+        tasks.spawn(push);
     }
     if let Some(receivers) = parts.receivers.all.clone() {
         let alerts: Boxed<_> = Box::pin(alerts::run(
@@ -111,15 +116,17 @@ pub async fn serve(
             listener.local_addr().ok(),
             stop.clone(),
         ));
-        pushing.spawn(alerts);
+        tasks.spawn(alerts);
     }
     if let Some(watchdog) = parts.receivers.watchdog.clone() {
         let calls: Boxed<_> = Box::pin(watchdog.run(Arc::clone(&parts.api), stop.clone()));
-        pushing.spawn(calls);
+        tasks.spawn(calls);
     }
     let main = router(parts);
     let routes = |(name, network)| match network {
-        NetworkSource::Own(source) => (name, Some(router(start(silent.clone(), source)))),
+        NetworkSource::Own(source) => {
+            (name, Some(router(start(silent.clone(), source, &mut tasks))))
+        }
         NetworkSource::Main => (name, Some(main.clone())),
         NetworkSource::Absent => (name, None),
     };
@@ -135,9 +142,8 @@ pub async fn serve(
         async { answer.await.unwrap_or_else(|never| match never {}) }
     };
     let service = canary_net::service(service);
-    canary_net::accept::serve(listener, port_tls, limits, port, stop, None, service).await;
-    // The push tasks end by themselves soon after the stop.
-    pushing.join_all().await;
-    // Their last records must reach the histories before these are closed.
-    futures_util::future::join_all(watching).await;
+    let serving = canary_net::accept::serve(listener, port_tls, limits, port, stop, None, service);
+    // The tasks end soon after the stop. Their last records must reach the histories before these
+    // are closed.
+    tokio::join!(serving, tasks.join_all());
 }
