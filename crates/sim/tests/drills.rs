@@ -22,6 +22,13 @@ fn the_wait_for_a_check_begins_with_the_first_host_that_finds_it_down() {
     assert!(misses.is_empty(), "canary-sim {}\n{}\n{misses:#?}", drill.replay(), script.join("\n"));
 }
 
+/// The only host needs two timeouts to find a database down, while another check fails.
+#[test]
+fn the_wait_for_a_check_includes_the_attempts_that_confirm_its_failure() {
+    let Outcome { misses, script, .. } = Drill::draw(1_798_850_484).play(Detail::Script);
+    assert!(misses.is_empty(), "{}\n{misses:#?}", script.join("\n"));
+}
+
 /// A host dies during a cut. The two first senders are behind that cut, and return just before its page.
 #[test]
 fn senders_that_have_just_returned_delay_a_page_by_one_turn_at_most() {

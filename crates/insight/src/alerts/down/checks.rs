@@ -1,8 +1,9 @@
 //! A check is down if it fails for several hosts, or for all living hosts that have it.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
-use canary_core::limits::CHECK_INTERVAL;
+use canary_core::limits::{CHECK_FAILURES_MIN, CHECK_INTERVAL};
 use canary_core::{
     CheckKind, CheckResult, CheckState, CheckedBy, Failure, Record, ServiceCheck, Snapshot, Time,
 };
@@ -11,8 +12,11 @@ use super::{Exception, Excuse, Inputs, Sighting, Sightings};
 use crate::alerts::victim::{Victim, VictimId};
 use crate::conclude::silences::ActiveSilences;
 use crate::find::service_check::{POD_CHANGE_MAX, Successes, join_node_ports};
-use crate::model::limits::{CHECK_ATTEMPT, CHECKS_MISSING_MAX, CHECKS_READ};
+use crate::model::limits::{CHECK_ATTEMPT, CHECKS_MISSING_MAX};
 use crate::types::incident::Severity;
+
+/// The failure of a host shows so long after its begin: an attempt, its repeat, and their publication.
+const FAILURE_SHOWS: Duration = CHECK_ATTEMPT.saturating_mul(CHECK_FAILURES_MIN + 1);
 
 /// The latest result of one host.
 #[derive(Clone, Copy)]
@@ -120,7 +124,7 @@ impl<'a> Results<'a> {
         let first = own.clone().map(|one| one.result.since).min()?;
         let latest = own.map(|one| one.result.at).max()?;
         // A single host may have failed long before it became the only one.
-        let shows_within = if self.failed.len() > 1 { CHECKS_MISSING_MAX } else { CHECKS_READ };
+        let shows_within = if self.failed.len() > 1 { CHECKS_MISSING_MAX } else { FAILURE_SHOWS };
         Some(Sighting {
             victim: Victim::Check { check: self.check.clone(), zone: name.to_owned(), severity },
             failed: first.max(since)..latest,
