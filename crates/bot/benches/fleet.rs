@@ -34,7 +34,7 @@ fn main() -> ExitCode {
         kept &= joins::run(size.unwrap_or(300));
     }
     if part.as_ref().is_none_or(|part| part == "memory") {
-        kept &= memory::run(size.unwrap_or(20_000));
+        kept &= memory::run(size.unwrap_or(memory::NODES));
     }
     if kept { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }

@@ -16,6 +16,9 @@ use crate::support::puppet::{self, Message};
 use crate::support::{Plan, eventually, plans, secs, wait};
 use crate::{MESH_TOKEN, check, megabytes, start};
 
+/// The first half of a run must fill the history, which takes about 13,000 nodes. Otherwise its
+/// limited growth looks like a leak.
+pub(crate) const NODES: u32 = 40_000;
 /// A bot remembers every node that left for a minute, so its memory also grows with this rate.
 const JOIN_EVERY: Duration = Duration::from_millis(20);
 /// So many nodes are present. Each lives for some snapshots of the bot.
