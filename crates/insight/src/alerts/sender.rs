@@ -101,6 +101,8 @@ pub(super) struct Sender {
     running: Option<Running>,
     outcomes: Vec<(DueAlert, Outcome)>,
     side: Side,
+    /// How many nodes this bot heard in the latest round.
+    visible: usize,
     /// Whether a connection has worked since the latest failure.
     has_connected: bool,
     /// Whether to test that a failure to connect is over, although no message is due.
@@ -160,7 +162,12 @@ impl Sender {
             self.rejoin(Side::Larger, now);
         } else if matches!(self.side, Side::Whole | Side::Larger) {
             self.side = Side::Untested;
+        } else if self.side == Side::CutOff && sight.visible > self.visible {
+            // The cut may be over, although a node stays lost. Otherwise the next page would find
+            // that out, and then wait for the whole pause.
+            self.is_test_due = true;
         }
+        self.visible = sight.visible;
     }
 
     /// Puts off the messages of this round.
