@@ -37,6 +37,20 @@ fn senders_that_have_just_returned_delay_a_page_by_one_turn_at_most() {
     assert!(misses.is_empty(), "canary-sim {}\n{}\n{misses:#?}", drill.replay(), script.join("\n"));
 }
 
+/// No bot reaches the receiver during a cut, and a host stays dead after it.
+#[test]
+fn the_pause_after_a_cut_counts_from_its_repair_also_beside_a_dead_host() {
+    let Outcome { misses, script, .. } = Drill::draw(1_798_861_140).play(Detail::Script);
+    assert!(misses.is_empty(), "{}\n{misses:#?}", script.join("\n"));
+}
+
+/// The uplink of the hubs flaps. Minutes later it is silenced, and cut for the repair.
+#[test]
+fn a_silenced_outage_of_the_hubs_gives_the_spokes_no_series_to_report() {
+    let Outcome { tally, script, .. } = Drill::draw(1_798_860_260).play(Detail::Script);
+    assert_eq!(tally.sum(&Kind::PageInSilence.key()), 0, "{}", script.join("\n"));
+}
+
 #[test]
 fn the_end_of_a_cut_does_not_call_a_host_repaired_that_died_during_it() {
     let script = Drill::draw(1_798_776_731).play(Detail::Script).script.join("\n");

@@ -175,7 +175,7 @@ impl Facts<'_> {
             victim: Victim::Pairs(incident.id),
             severity,
             covered_by: open.map(|(_, id)| id).or_else(|| self.ended_alert(impact)),
-            excuse: incident.silence.clone().map(Excuse::Silence),
+            excuse: impact.silence(self.round).map(Excuse::Silence),
             lasts_at: due.is_none().then_some(lasts_at),
             diagnosed_by: None,
             delay: (Duration::ZERO, Wait::Turn),

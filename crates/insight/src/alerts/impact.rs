@@ -76,6 +76,23 @@ impl Impact {
         if self.is_of_victims { of_series } else { round.filter.severity(incident) }
     }
 
+    /// Its own silence, or that of the victims that stand for it. A spoke that has lost its silenced
+    /// hubs blames itself, so its incident has none.
+    pub(super) fn silence(&self, round: &Round<'_>) -> Option<String> {
+        if self.incident.silence.is_some() || !self.is_of_victims {
+            return self.incident.silence.clone();
+        }
+        let mut found = None;
+        for victim in &self.victims {
+            match &round.down.failures[victim].excuse {
+                Some(Excuse::Silence(silence)) => found = Some(silence),
+                Some(Excuse::Exception(Exception::Hidden | Exception::Gone)) => {}
+                Some(Excuse::Exception(_)) | None => return None,
+            }
+        }
+        found.cloned()
+    }
+
     /// Whether it is an outage in a further network, and this bot does not see its hosts as down.
     pub(super) fn has_unseen_victims(&self) -> bool {
         self.incident.network.is_some()

@@ -15,7 +15,8 @@ use crate::find::service_check::{POD_CHANGE_MAX, Successes, join_node_ports};
 use crate::model::limits::{CHECK_ATTEMPT, CHECKS_MISSING_MAX};
 use crate::types::incident::Severity;
 
-/// The failure of a host shows so long after its begin: an attempt, its repeat, and their publication.
+/// With the default timeout, the failure of a host shows so long after its begin: an attempt, its
+/// repeat, and their publication.
 const FAILURE_SHOWS: Duration = CHECK_ATTEMPT.saturating_mul(CHECK_FAILURES_MIN + 1);
 
 /// The latest result of one host.
