@@ -83,6 +83,22 @@ fn hosts_and_checks_that_are_down_page_if_the_search_returns_nothing() {
     }
 }
 
+/// A spoke that is cut off reports a device which it cannot reach. Then the device dies.
+#[test]
+fn a_bot_that_is_cut_off_leaves_the_id_of_a_check_to_the_larger_side() {
+    let drill = Drill::draw(1_798_873_281).undiagnosed();
+    let Outcome { tally, script, .. } = drill.play(Detail::Script);
+    assert_eq!(tally.sum(&Kind::Unnamed.key()), 0, "{}", script.join("\n"));
+}
+
+/// Spokes that are cut off name both hubs. One hub dies, and the spokes return just before its page.
+#[test]
+fn the_alert_of_lost_spokes_does_not_cover_a_hub_that_dies_later() {
+    let drill = Drill::draw(1_798_873_299).undiagnosed();
+    let Outcome { misses, script, .. } = drill.play(Detail::Script);
+    assert!(misses.is_empty(), "{}\n{misses:#?}", script.join("\n"));
+}
+
 /// After the cut, a bot that copies the record takes the old failure for a new one.
 #[test]
 fn an_outage_is_not_acquitted_if_it_begins_in_the_last_seconds_of_a_minute() {

@@ -205,6 +205,12 @@ impl Down {
         self.health.get(&victim)?.recovered_at
     }
 
+    /// The latest time in which a victim is known to have worked without a pause.
+    pub(super) fn healthy_time(&self, victim: VictimId) -> Option<Range<Time>> {
+        let health = self.health.get(&victim)?;
+        Some(health.worked.as_ref()?.start..health.recovered_at?)
+    }
+
     /// When the latest outage of a victim ended. `None` while it goes on.
     pub(super) fn repaired_at(&self, victim: VictimId) -> Option<Time> {
         let goes_on = self.failures.get(&victim).is_some_and(|failure| !failure.is_repaired);

@@ -26,7 +26,7 @@ pub(super) fn update(alert: &mut Alert, members: &[&Impact], forms: &Forms, roun
             alert.cover.listed_at = round.now.wall;
         }
     }
-    let is_victim = own_ids(round).any(|me| alert.cover.lists(me));
+    let is_from_across_cut = is_from_across_cut(alert, round);
     let is_on_other_side = other_side(alert, round).next().is_some();
     for victim in Vec::from_iter(alert.cover.covered()) {
         let failure = round.down.failures.get(&victim);
@@ -34,9 +34,8 @@ pub(super) fn update(alert: &mut Alert, members: &[&Impact], forms: &Forms, roun
             alert.until = alert.until.max(round.wall(failure.down.end));
         }
         let has_recovered = match failure {
-            // The sender has lost this bot, too. A victim that still worked for this bot then has
-            // another fault.
-            Some(_) if is_victim => {
+            // A victim that still worked on this side of the cut has another fault.
+            Some(_) if is_from_across_cut => {
                 let recovered_at = round.down.recovered_at(victim).map(|at| round.wall(at));
                 recovered_at > Some(later(alert.cover.began, ALERT_TURN))
             }
@@ -50,6 +49,20 @@ pub(super) fn update(alert: &mut Alert, members: &[&Impact], forms: &Forms, roun
     for host in left_behind(alert, round) {
         alert.cover.victims.insert(host, false);
     }
+}
+
+/// Whether the sender of an alert had lost this host, or one that worked for this bot all the time.
+/// A spoke lists only its hubs, and not the hosts behind them.
+fn is_from_across_cut(alert: &Alert, round: &Round<'_>) -> bool {
+    if own_ids(round).any(|me| alert.cover.lists(me)) {
+        return true;
+    }
+    let hosts = round.snapshot.nodes().map(|node| VictimId::of_host(&node.record.name, None));
+    let listed = hosts.filter(|host| alert.cover.lists(*host));
+    let mut times = listed.filter_map(|host| round.down.healthy_time(host));
+    let listed_at = alert.cover.listed_at.max(alert.sent_at);
+    alert.is_outage
+        && times.any(|of| round.wall(of.start) < alert.since && round.wall(of.end) > listed_at)
 }
 
 /// The hosts that a repaired cut has left behind. They have a fault of their own, which it has hidden.
