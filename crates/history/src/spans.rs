@@ -19,8 +19,12 @@ pub struct Spans(Vec<Range<Wall>>);
 impl Spans {
     /// Joins periods, each with a margin at both ends.
     pub fn new(periods: impl Iterator<Item = Range<Wall>>, margin: Duration) -> Self {
-        let mut periods: Vec<_> =
-            periods.map(|known| known.start.back(margin)..later(known.end, margin)).collect();
+        let widened = periods.map(|known| known.start.back(margin)..later(known.end, margin));
+        Self::merged(widened.collect())
+    }
+
+    /// It is not generic, so that the sort is compiled once and not for each caller.
+    fn merged(mut periods: Vec<Range<Wall>>) -> Self {
         periods.sort_unstable_by_key(|known| known.start);
         periods.dedup_by(|next, known| {
             let touches = next.start <= known.end;

@@ -2,6 +2,7 @@
 //! codes.
 
 use std::io::{self, Write as _};
+use std::pin::Pin;
 use std::process::ExitCode;
 
 use canary_net::tls::Material;
@@ -51,6 +52,8 @@ pub(super) fn drive<T>(task: impl Future<Output = Result<T, RunError>>) -> Resul
         .enable_all()
         .build()
         .map_err(DaemonError::Thread)?;
+    // Otherwise the runtime is compiled again for each command.
+    let task: Pin<Box<dyn Future<Output = _>>> = Box::pin(task);
     let ended = runtime.block_on(task);
     // Do not wait for a DNS look-up that hangs in the system's resolver.
     runtime.shutdown_background();
