@@ -198,7 +198,10 @@ fn every_command_shows_the_mesh() {
     );
     let verdict = || lines(&["top", "--once"])[0].clone();
     eventually!(secs(10), || verdict() == "All 3 nodes reach each other.", "{}", verdict());
-    assert!(lines(&["events", "--plain"]).iter().any(|line| line.ends_with("node_joined\tbot-02")));
+    // The API reads the events of the mesh once a second.
+    let events = || lines(&["events", "--plain"]);
+    let has_joined = || events().iter().any(|line| line.ends_with("node_joined\tbot-02"));
+    eventually!(secs(3), has_joined, "{:?}", events());
     assert_eq!(lines(&["check"]), ["ok"]);
     bots[0].kill();
     let (code, text) = ask(&bots[0], &token, &["check"]);
