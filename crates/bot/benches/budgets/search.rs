@@ -12,14 +12,21 @@ const PATHS: [&str; 3] = ["/livez", "/api/v2/matrix", "/api/v2/alerts"];
 /// A bot pauses for 30 s after a long search, so this time has several.
 const LASTING: Duration = Duration::from_secs(180);
 const ASK_EVERY: Duration = Duration::from_millis(500);
-/// A search may add so many milliseconds to the slowest answer.
+/// A search may add so many milliseconds to an answer.
 const ADDED_MAX: f64 = 100.0;
+/// The matrix takes about a second, and single answers differ by up to so many milliseconds.
+const NOISE_MAX: f64 = 300.0;
 
-/// The slowest answer for one path, in milliseconds.
-#[derive(Clone, Copy, Default)]
-struct Slowest {
-    in_search: f64,
-    in_pause: f64,
+/// The times of all answers for one path, in milliseconds.
+#[derive(Default)]
+struct Answers {
+    in_search: Vec<f64>,
+    in_pause: Vec<f64>,
+}
+
+struct Summary {
+    median: f64,
+    slowest: f64,
 }
 
 pub(crate) fn run() -> bool {
@@ -41,27 +48,51 @@ pub(crate) fn run() -> bool {
 
 fn ask(bot: &Bot) -> bool {
     let begun = Instant::now();
-    let mut slowest = [Slowest::default(); PATHS.len()];
+    let mut answers = PATHS.map(|_| Answers::default());
     while begun.elapsed() < LASTING {
-        for (path, slowest) in PATHS.iter().zip(&mut slowest) {
-            let is_searching = is_searching(bot);
+        for (path, answers) in PATHS.iter().zip(&mut answers) {
+            let was_searching = is_searching(bot);
             let asked_at = Instant::now();
             assert_eq!(get(bot.api(), path).unwrap().status, 200, "{path}");
             let taken = asked_at.elapsed().as_secs_f64() * 1e3;
-            if is_searching {
-                slowest.in_search = slowest.in_search.max(taken);
+            if was_searching || is_searching(bot) {
+                answers.in_search.push(taken);
             } else {
-                slowest.in_pause = slowest.in_pause.max(taken);
+                answers.in_pause.push(taken);
             }
         }
         rest(ASK_EVERY);
     }
     let mut kept = true;
-    for (path, Slowest { in_search, in_pause }) in PATHS.iter().zip(slowest) {
-        println!("         {path} between searches: {in_pause:.1} ms");
-        kept &= check("the same during a search", in_search, (in_pause + ADDED_MAX).round(), "ms");
+    for (path, answers) in PATHS.iter().zip(answers) {
+        println!("         {path}");
+        kept &= compare(answers);
     }
     kept
+}
+
+fn compare(answers: Answers) -> bool {
+    let pause = summarize("between searches", answers.in_pause);
+    let search = summarize("during a search", answers.in_search);
+    let mut kept = check("added to the median", search.median - pause.median, ADDED_MAX, "ms");
+    // One answer shows only a delay that exceeds the usual difference between answers.
+    let limit = ADDED_MAX + (pause.slowest - pause.median).min(NOISE_MAX).round();
+    kept &= check("added to the slowest", search.slowest - pause.slowest, limit, "ms");
+    kept
+}
+
+/// Also prints the result.
+fn summarize(when: &str, mut times: Vec<f64>) -> Summary {
+    let count = times.len();
+    assert!(count > 0, "no request began {when}");
+    times.sort_by(f64::total_cmp);
+    let fastest = times[0];
+    let median = times[count / 2];
+    let slowest = times[count - 1];
+    println!(
+        "         {count} answers {when}: {fastest:.1} to {slowest:.1} ms, median {median:.1}"
+    );
+    Summary { median, slowest }
 }
 
 fn longest_search(bot: &Bot) -> Duration {
