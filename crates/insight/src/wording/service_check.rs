@@ -209,6 +209,7 @@ fn service_advice(one: &CheckFailure) -> &'static str {
     match (one.check.kind(), one.error.failure) {
         (CheckKind::Closed, _) => "look at the firewall in front of it",
         (CheckKind::NameServer, Failure::Dns) => "look at the servers that it asks",
+        _ if one.check.is_of_one_host() && one.measured == 1 => "look at it on that host",
         _ if one.check.is_of_one_host() => {
             "each host has its own; look at what they have in common"
         }
