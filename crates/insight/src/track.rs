@@ -8,6 +8,7 @@
 //! The tracker of the main network also lists the incidents of all further ones. They pass through it
 //! unchanged. The sources of the main network do not see them.
 
+mod brief;
 pub(crate) mod same_fault;
 mod tracked;
 
@@ -19,6 +20,7 @@ use std::time::Duration;
 use canary_core::limits::LARGE_EVERY_LOST;
 use canary_core::{Events, Now, Time, Wall};
 
+use self::brief::BriefOutages;
 use self::tracked::{Returns, TrackedFinding};
 use crate::model::limits::{
     ALERT_REPLACED, CLOSE_AFTER_MAX, CLOSED_KEPT, CLOSED_MAX, EVENTS_MAX, GAP, OPEN_MAX,
@@ -66,6 +68,7 @@ pub(crate) struct Tracker {
     tracked: BTreeMap<Key, TrackedFinding>,
     /// Newest first.
     closed: VecDeque<ClosedIncident>,
+    brief: BriefOutages,
     events: Events<IncidentEvent, EVENTS_MAX>,
     /// When the incidents began that were open when this bot stopped.
     before_restart: BTreeMap<Id, Wall>,
@@ -233,6 +236,7 @@ impl Tracker {
         for tracked in self.tracked.values_mut() {
             tracked.follow_clock(step);
         }
+        self.brief.follow_clock(step);
         for closed in &mut self.closed {
             step.apply([&mut Arc::make_mut(&mut closed.incident).last_sign]);
         }
@@ -270,6 +274,7 @@ impl Tracker {
             self.miss(key, &seen, now, &ask_source);
         }
         self.closed.retain(|closed| now.time.since(closed.at) < CLOSED_KEPT);
+        self.brief.expire(now.wall);
     }
 
     fn of_this_network(&self) -> impl Iterator<Item = &TrackedFinding> {
@@ -346,6 +351,7 @@ impl Tracker {
         let Some(incident) = tracked.incident.clone() else { return };
         if change == Change::Opened {
             self.closed.retain(|closed| closed.key != key);
+            self.brief.forget(&key);
         }
         self.add_event(change, incident, now);
     }
@@ -373,7 +379,10 @@ impl Tracker {
         if let Some(before) = self.before_restart.get(&finding.key.id()) {
             since = since.min(*before);
         }
-        let returns = self.returns(&finding.key, now);
+        let mut returns = self.returns(&finding.key, now);
+        if let Some(outages) = self.brief.before(&finding.key, since) {
+            returns.outages = outages;
+        }
         let tracked = TrackedFinding::new(finding.clone(), since, returns, now.time);
         self.tracked.insert(finding.key.clone(), tracked);
     }
@@ -488,7 +497,9 @@ impl Tracker {
     /// Forgets a finding. If it has an incident, that is remembered at its worst.
     fn close(&mut self, key: &Key, ending: Ending, now: Now) {
         let Some(tracked) = self.tracked.remove(key) else { return };
-        let Some(mut incident) = tracked.closed(now) else { return };
+        let Some(mut incident) = tracked.closed(now) else {
+            return self.brief.note(&tracked, self.tracked.values());
+        };
         if ending == Ending::Replaced {
             incident.is_replaced = true;
             wording::add_replaced(&mut incident.text);

@@ -120,6 +120,16 @@ impl Impact {
         is_current(&self.incident) && self.incident.silence.is_none()
     }
 
+    /// Whether it is a series of short outages of the pairs that an alert has named. It may outlast
+    /// the loss as which it began.
+    pub(super) fn is_series_of(&self, alert: &Alert, round: &Round<'_>) -> bool {
+        let Self { incident, scope, .. } = self;
+        round.filter.series(incident).is_some()
+            && !round.filter.has_lasted(incident)
+            && scope.has_pairs()
+            && (alert.id == incident.id || alert.scope.is_same(scope))
+    }
+
     /// Whether it began with the fault of an alert, and may have the same cause. An outage here and a
     /// slow path there have two causes.
     pub(super) fn began_with(&self, alert: &Alert, round: &Round<'_>) -> bool {

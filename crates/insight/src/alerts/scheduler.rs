@@ -224,6 +224,7 @@ impl AlertScheduler {
                     true => {
                         forms[key].have_told(impact, round)
                             || forms[key].have_told_id(impact, round)
+                            || impact.is_series_of(&entry.alert, round)
                     }
                     false => found < Match::Inside,
                 };

@@ -11,6 +11,7 @@ use crate::model::limits::{
     CLOSE_AFTER, CLOSE_AFTER_MAX, GAP, LASTS_MIN, REOPENED_WITHIN, REPAIR_KNOWN_WITHIN,
     UNSETTLED_FACTOR,
 };
+use crate::track::brief::{completes_series, shows_lost_hosts};
 use crate::track::same_fault::FaultFacts;
 use crate::types::assessment::WaitingFinding;
 use crate::types::clock_step::ClockStep;
@@ -33,6 +34,8 @@ pub(super) struct TrackedFinding {
     pub(super) found_at: Time,
     /// When it was found for the last time.
     pub(super) seen_at: Time,
+    /// Whether it has shown lost hosts at some time. At a repair, old rows give it another kind.
+    pub(super) has_lost_hosts: bool,
     /// See [`IncidentState`].
     last_sign: Wall,
     /// Since when it has blamed the same culprit.
@@ -99,6 +102,7 @@ impl TrackedFinding {
             since,
             found_at: now,
             seen_at: now,
+            has_lost_hosts: false,
             last_sign: since,
             same_since: now,
             returns,
@@ -126,6 +130,7 @@ impl TrackedFinding {
             self.returns.pause_max = self.returns.pause_max.max(now.time.since(self.seen_at));
         }
         self.seen_at = now.time;
+        self.has_lost_hosts |= shows_lost_hosts(&finding);
         // Later rows may report an earlier failure. A failure that is repaired does not change when
         // the incident began.
         self.since = finding.since.map_or(self.since, |since| since.min(self.since));
@@ -181,6 +186,11 @@ impl TrackedFinding {
         }
     }
 
+    /// Its recent outages, oldest first.
+    pub(super) fn outages(&self) -> &[Range<Wall>] {
+        &self.returns.outages
+    }
+
     /// The incident at its worst, as it is remembered.
     pub(super) fn closed(&self, now: Now) -> Option<IncidentState> {
         Some(IncidentState {
@@ -219,6 +229,7 @@ impl TrackedFinding {
         let needed = self.finding.lasts_min;
         now.since(self.same_since) >= needed
             || now.since(self.found_at) >= needed * UNSETTLED_FACTOR
+            || completes_series(self)
     }
 
     fn state(&self, now: Wall) -> IncidentState {

@@ -1,6 +1,7 @@
 //! Shows that the judge accepts right messages, and finds each kind of planted mistake.
 
 use std::collections::BTreeSet;
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -8,7 +9,7 @@ use canary_insight::{Culprit, Id, IncidentState, Severity};
 
 use super::company::{Attachment, Company, Design, Receiver};
 use super::record::Record;
-use super::step::{Damage, Part, Step};
+use super::step::{Damage, Part, Step, even_cuts, flaps};
 use super::{Drill, Kind, Origin, draw, play};
 use crate::bots::Message;
 use crate::trial::{Detail, Trial as _};
@@ -253,4 +254,47 @@ fn a_list_with_a_message_too_few_or_too_many_is_found() {
     let mut invented = honest;
     invented.confirmed[0].remove(END);
     assert_eq!(kinds(&drill, &invented), [Kind::ListedUnsent].into());
+}
+
+/// The cable of a host that only dials out fails in these seconds.
+fn flapping_spoke(cuts: impl IntoIterator<Item = Range<usize>>) -> Drill {
+    let company = Company {
+        design: Design::Nat,
+        hubs: 2,
+        receivers: vec![Receiver::chat(Attachment::Site(0))],
+        ..Company::new(&[2, 3])
+    };
+    Drill { company, steps: flaps(Part::Cable(4), cuts), ..dead_host() }
+}
+
+#[test]
+fn the_third_short_outage_of_a_host_that_only_dials_out_gets_a_message() {
+    let record = play::play(&flapping_spoke([0..14, 150..164, 300..314]), Detail::Misses);
+    let [opening, _end] = &record.messages[0][..] else { panic!("{:#?}", record.messages) };
+    assert!((360..375).contains(&opening.arrived.as_secs()), "{opening:#?}");
+    assert_eq!(opening.alert.incident.culprit, Culprit::Node("b3".parse().unwrap()));
+    assert_eq!(opening.alert.incident.outages.len(), 3);
+    assert_eq!(opening.alert.severity, Severity::Warning);
+}
+
+#[test]
+fn short_outages_of_a_host_that_only_dials_out_get_no_message_if_they_are_rare() {
+    let record = play::play(&flapping_spoke([0..14, 400..414, 800..814]), Detail::Misses);
+    assert!(record.messages[0].is_empty(), "{:#?}", record.messages);
+}
+
+#[test]
+fn a_warning_about_a_loss_keeps_its_id_when_it_becomes_a_critical_series() {
+    let company = Company {
+        design: Design::Nat,
+        hubs: 2,
+        checks_gateways: true,
+        receivers: vec![Receiver::chat(Attachment::OutOfBand)],
+        ..Company::new(&[2, 4, 3])
+    };
+    let steps = flaps(Part::Cable(5), even_cuts(15, 15));
+    let record = play::play(&Drill { company, steps, seed: 2, ..dead_host() }, Detail::Misses);
+    let alerts = Vec::from_iter(record.messages[0].iter().map(|message| &message.alert));
+    assert_eq!([alerts[0].severity, alerts[1].severity], [Severity::Warning, Severity::Critical]);
+    assert!(alerts.iter().all(|alert| alert.incident.id == alerts[0].incident.id), "{alerts:#?}");
 }
