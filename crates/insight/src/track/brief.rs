@@ -5,19 +5,14 @@
 
 use std::collections::VecDeque;
 use std::ops::Range;
-use std::time::Duration;
 
 use canary_core::Wall;
 
 use super::tracked::TrackedFinding;
-use crate::model::harm::REPEATS_MIN;
-use crate::model::limits::{ALERT_QUIET_MIN, CLOSED_MAX, REOPENED_WITHIN};
+use crate::model::limits::{CLOSED_MAX, REOPENED_WITHIN};
 use crate::types::clock_step::ClockStep;
 use crate::types::finding::{Finding, Key};
-use crate::types::incident::{Kind, Pairs};
-
-/// The length of such an outage. Between hosts that probe each other, it would have an incident.
-const LENGTH: Range<Duration> = Duration::from_secs(10)..ALERT_QUIET_MIN;
+use crate::types::incident::Pairs;
 
 /// The latest of these outages for each key, newest first.
 #[derive(Debug, Default)]
@@ -39,7 +34,7 @@ impl BriefOutages {
         gone: &TrackedFinding,
         others: impl Iterator<Item = &'a TrackedFinding>,
     ) {
-        let Some(outage) = brief_outage(gone).filter(|_| gone.has_lost_hosts) else { return };
+        let Some(outage) = gone.brief_outage().filter(|_| gone.has_lost_hosts) else { return };
         let Finding { key, pairs, .. } = &gone.finding;
         // The hosts behind a cut are lost one by one, and return one by one.
         let cuts = others.filter(|other| other.has_lost_hosts);
@@ -79,28 +74,4 @@ impl BriefOutages {
             step.apply(series.iter_mut().flat_map(|outage| [&mut outage.start, &mut outage.end]));
         }
     }
-}
-
-/// Whether a finding has returned so often that it need not last.
-pub(super) fn completes_series(tracked: &TrackedFinding) -> bool {
-    let brief = tracked.outages().iter().filter(|outage| is_brief(outage));
-    shows_lost_hosts(&tracked.finding)
-        && brief_outage(tracked).is_some()
-        && brief.count() >= REPEATS_MIN
-}
-
-/// Whether it is certain that some hosts cannot be reached.
-pub(super) fn shows_lost_hosts(finding: &Finding) -> bool {
-    finding.network().is_none()
-        && finding.has_no_hold()
-        && matches!(finding.kind, Kind::NodeUnreachable | Kind::Partition)
-}
-
-/// The latest outage of a finding, if it is brief.
-fn brief_outage(tracked: &TrackedFinding) -> Option<&Range<Wall>> {
-    tracked.outages().last().filter(|outage| is_brief(outage))
-}
-
-fn is_brief(outage: &Range<Wall>) -> bool {
-    LENGTH.contains(&outage.end.since(outage.start))
 }

@@ -7,11 +7,11 @@ use std::time::Duration;
 use canary_core::{Now, Time, Wall};
 
 use crate::model::Layer;
+use crate::model::harm::REPEATS_MIN;
 use crate::model::limits::{
-    CLOSE_AFTER, CLOSE_AFTER_MAX, GAP, LASTS_MIN, REOPENED_WITHIN, REPAIR_KNOWN_WITHIN,
-    UNSETTLED_FACTOR,
+    ALERT_QUIET_MIN, CLOSE_AFTER, CLOSE_AFTER_MAX, GAP, LASTS_MIN, REOPENED_WITHIN,
+    REPAIR_KNOWN_WITHIN, UNSETTLED_FACTOR,
 };
-use crate::track::brief::{completes_series, shows_lost_hosts};
 use crate::track::same_fault::FaultFacts;
 use crate::types::assessment::WaitingFinding;
 use crate::types::clock_step::ClockStep;
@@ -20,6 +20,9 @@ use crate::types::facts::networks::NetworkIncident;
 use crate::types::finding::{Finding, later, wall};
 use crate::types::incident::{Change, Course, IncidentState, Kind, Severity, Subkind};
 use crate::wording;
+
+/// The length of a brief outage. Between hosts that probe each other, it would have an incident.
+const BRIEF: Range<Duration> = Duration::from_secs(10)..ALERT_QUIET_MIN;
 
 /// A finding, and its incident once that is open.
 #[derive(Debug)]
@@ -91,6 +94,17 @@ impl IncidentState {
 /// Whether a new state is remembered instead of the `worst` one so far.
 fn is_worst(new: &IncidentState, worst: &IncidentState) -> bool {
     !new.seems_over && Extent::new(worst) <= Extent::new(new)
+}
+
+/// Whether it is certain that some hosts cannot be reached.
+fn shows_lost_hosts(finding: &Finding) -> bool {
+    finding.network().is_none()
+        && finding.has_no_hold()
+        && matches!(finding.kind, Kind::NodeUnreachable | Kind::Partition)
+}
+
+fn is_brief(outage: &Range<Wall>) -> bool {
+    BRIEF.contains(&outage.end.since(outage.start))
 }
 
 impl TrackedFinding {
@@ -191,6 +205,11 @@ impl TrackedFinding {
         &self.returns.outages
     }
 
+    /// Its latest outage, if that is brief.
+    pub(super) fn brief_outage(&self) -> Option<&Range<Wall>> {
+        self.outages().last().filter(|outage| is_brief(outage))
+    }
+
     /// The incident at its worst, as it is remembered.
     pub(super) fn closed(&self, now: Now) -> Option<IncidentState> {
         Some(IncidentState {
@@ -229,7 +248,15 @@ impl TrackedFinding {
         let needed = self.finding.lasts_min;
         now.since(self.same_since) >= needed
             || now.since(self.found_at) >= needed * UNSETTLED_FACTOR
-            || completes_series(self)
+            || self.completes_series()
+    }
+
+    /// Whether it has returned so often that it need not last.
+    fn completes_series(&self) -> bool {
+        let brief = self.outages().iter().filter(|outage| is_brief(outage));
+        shows_lost_hosts(&self.finding)
+            && self.brief_outage().is_some()
+            && brief.count() >= REPEATS_MIN
     }
 
     fn state(&self, now: Wall) -> IncidentState {
