@@ -14,7 +14,7 @@ const LASTING: Duration = Duration::from_secs(180);
 const ASK_EVERY: Duration = Duration::from_millis(500);
 /// A search may add so many milliseconds to an answer.
 const ADDED_MAX: f64 = 100.0;
-/// The matrix takes about a second, and single answers differ by up to so many milliseconds.
+/// The matrix takes up to a second, and single answers differ by up to so many milliseconds.
 const NOISE_MAX: f64 = 300.0;
 
 /// The times of all answers for one path, in milliseconds.
