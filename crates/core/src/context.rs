@@ -85,8 +85,8 @@ pub(crate) enum Fact {
     Answered { slot: Slot, is_first: bool },
     /// The liveness of a member changed.
     LivenessChanged(Slot, StatusChange),
-    /// A member is alive that was dead or had left.
-    Returned(Slot),
+    /// A member is alive that was dead or had left since `lost_at`.
+    Returned { slot: Slot, lost_at: Time },
     /// A member was removed. The fact has its instance, and the one that stands for all its runs.
     /// `ended_at` is the time of the latest evidence if the member had left.
     Forgotten { slot: Slot, instance: Instance, all_runs: Instance, ended_at: Option<Time> },
@@ -438,7 +438,7 @@ impl Context {
                 match lost_at {
                     Some(lost_at) => {
                         self.report_return(slot, now.time.since(lost_at));
-                        self.add(Fact::Returned(slot));
+                        self.add(Fact::Returned { slot, lost_at });
                     }
                     None => debug!(node = %name, "the node is alive; it is no longer suspected"),
                 }

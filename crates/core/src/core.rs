@@ -608,7 +608,10 @@ impl Core {
                     gossip.spread_liveness(slot, cx);
                 }
             }
-            Fact::Returned(slot) => gossip.rows.came_back(slot),
+            Fact::Returned { slot, lost_at } => {
+                gossip.rows.came_back(slot);
+                self.service_checks.repeat_after_cut(lost_at, cx);
+            }
             Fact::Forgotten { slot, instance, all_runs, ended_at } => {
                 schedule.unschedule(slot, cx);
                 detector.cancel(slot, cx);

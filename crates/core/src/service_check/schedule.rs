@@ -49,6 +49,8 @@ const UNAVAILABLE: u16 = 503;
 const OUTAGE_INTERVAL_MAX: Duration = Duration::from_secs(30);
 /// The usual wait of a page. The first failure after it does not also wait for a regular frame.
 const OUTAGE_LASTING_FROM: Duration = Duration::from_secs(30);
+/// A cut makes its nodes dead and its checks fail within this time of each other.
+const SAME_CUT_WITHIN: Duration = Duration::from_secs(15);
 /// Polls are a second apart. One that comes this much too early must not miss a measurement.
 const POLL_ERROR: Duration = Duration::from_millis(250);
 
@@ -93,6 +95,7 @@ struct OwnCheck {
     ordered_at: Option<Time>,
     /// When the next measurement is due.
     due: Time,
+    repeat: RepeatAfterCut,
     /// The interval that the check sets.
     interval: Option<Duration>,
     /// Whether the next measurement comes early because of a loss.
@@ -119,6 +122,14 @@ struct OwnCheck {
     result: CheckResult,
     /// When the result becomes too old.
     result_expires_at: Time,
+}
+
+/// The one measurement that a failure may get out of turn, and beyond the throttle.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum RepeatAfterCut {
+    Unused,
+    DueAt(Time),
+    Used,
 }
 
 /// The state of one check in the rows of the other bots.
@@ -193,6 +204,9 @@ impl ServiceChecks {
             own.expire(now);
             if own.is_due(now) {
                 own.ordered_at = Some(now);
+                if own.repeat != RepeatAfterCut::Unused {
+                    own.repeat = RepeatAfterCut::Used;
+                }
                 cx.outbox.push(Output::Check(own.planned.check.clone()));
             }
         }
@@ -237,6 +251,19 @@ impl ServiceChecks {
         let factor = if own.interval.is_some() { 1.02 + 0.03 * random } else { 0.9 + 0.2 * random };
         let pause = if awaits_kernel { CHECK_REPEAT } else { own.pause() };
         own.due = pause_from + pause.mul_f64(factor);
+    }
+
+    /// A node is back that was lost at this time. The checks that began to fail then may work again, and
+    /// do not wait for their turn. Otherwise two short outages of a link could look like one long one.
+    pub(crate) fn repeat_after_cut(&mut self, lost_at: Time, cx: &mut Context) {
+        let with_cut = lost_at.back(SAME_CUT_WITHIN)..lost_at + SAME_CUT_WITHIN;
+        for own in self.checks.iter_mut().filter(|own| own.interval.is_none()) {
+            let is_of_cut = own.failing.is_some_and(|failing| with_cut.contains(&failing.since));
+            if is_of_cut && own.repeat == RepeatAfterCut::Unused {
+                let turn = cx.now.time + own.pause_of_all().mul_f64(cx.rng.f64());
+                own.repeat = RepeatAfterCut::DueAt(turn);
+            }
+        }
     }
 
     /// Reads in the rows of other bots which of them have the same checks, and which checks fail.
@@ -351,6 +378,7 @@ impl OwnCheck {
             throttle: Throttle::default(),
             ordered_at: None,
             due: now,
+            repeat: RepeatAfterCut::Unused,
             is_mine: true,
             bots: 1,
             ping_pause: PING_INTERVAL,
@@ -446,7 +474,8 @@ impl OwnCheck {
     fn is_due(&self, now: Time) -> bool {
         let is_under_way = self.ordered_at.is_some_and(|at| now.since(at) < CHECK_RESULT_MAX);
         let is_allowed = !self.throttle.is_limited(now) || self.throttle.has_room(now);
-        self.measures() && now >= self.due && !is_under_way && is_allowed
+        let is_repeat = matches!(self.repeat, RepeatAfterCut::DueAt(at) if now >= at);
+        self.measures() && !is_under_way && (is_repeat || now >= self.due && is_allowed)
     }
 
     /// Whether other bots need to learn soon that it works for this bot.
@@ -565,6 +594,7 @@ impl OwnCheck {
         match report.outcome {
             Ok(took) => {
                 self.failing = None;
+                self.repeat = RepeatAfterCut::Unused;
                 self.has_worked = true;
                 self.result.state = CheckState::Ok(took);
                 self.result.since = *self.working_since.get_or_insert(ordered_at);
