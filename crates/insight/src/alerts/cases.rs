@@ -19,8 +19,9 @@ use super::turn::long_turn;
 use super::victim::{Victim, VictimId};
 use crate::find::cluster::pod_network_id;
 use crate::find::roll::Participant;
+use crate::model::MODEL;
 use crate::model::limits::{ALERT_QUIET_MIN, ALERT_TURN, CHECK_ATTEMPT, CLOSE_AFTER};
-use crate::types::incident::{Id, Severity};
+use crate::types::incident::{Course, Id, IncidentState, Severity};
 
 /// How long after its wait a message waits for the diagnosis. A check may have begun to fail 15 s
 /// after its fault, and its page must still arrive within 30 s.
@@ -254,7 +255,7 @@ impl Facts<'_> {
 
     /// The place of this bot in the order of senders, and its wait if it cannot hear the others.
     /// `since` is when the victim became due.
-    pub(super) fn order(&self, candidate: &Candidate, since: Time) -> Order {
+    pub(super) fn order(&self, candidate: &Candidate, cut: Option<&Cut>, since: Time) -> Order {
         let Round { peers, snapshot, copies, .. } = self.round;
         let incident = candidate.impact.map(|position| &*self.impacts[position].incident);
         let id = match candidate.destination {
@@ -276,7 +277,25 @@ impl Facts<'_> {
         let is_down = candidate.case.victim.is_down();
         let returned = if is_down { self.returned(since) } else { Vec::new() };
         let rank = peers.rank_among_connected(id, &last, &returned);
+        let held = cut.and_then(|cut| self.held_until(&candidate.case, incident?, cut));
+        let delay = match held.map(|until| until.since(since)) {
+            Some(held) if held > delay => (held, Wait::LargerSide),
+            _ => (delay, Wait::LoneBots),
+        };
         Order { rank, is_takeover, delay }
+    }
+
+    /// On the smaller side of a new cut, a loss or a warning waits for the end of the cut or for its
+    /// message. The cut has made this bot the first sender, and the others could not learn what it sent.
+    fn held_until(&self, case: &Case, incident: &IncidentState, cut: &Cut) -> Option<Time> {
+        let can_wait = match incident.course {
+            Course::Impairment => !case.victim.is_down(),
+            Course::Outage => case.severity == Severity::Warning,
+            Course::Setup => false,
+        };
+        let is_cut_off = cut.isolation > Isolation::None || self.round.snapshot.isolated;
+        let began = cut.from + MODEL.together;
+        (can_wait && is_cut_off).then(|| began + self.round.filter.wait + ALERT_TURN)
     }
 
     /// The senders that were lost within the wait of a victim, sorted. Their own wait begins later.
@@ -297,7 +316,7 @@ impl Facts<'_> {
 pub(super) struct Order {
     pub(super) rank: usize,
     pub(super) is_takeover: bool,
-    pub(super) delay: Duration,
+    pub(super) delay: (Duration, Wait),
 }
 
 /// The other nodes that reach no peer in a further network, sorted. Without an incident, they know of

@@ -217,6 +217,12 @@ impl Down {
         Some(self.health.get(&victim)?.outages.last().filter(|_| !goes_on)?.end)
     }
 
+    /// The recent outages of a victim. Empty if they are too few for a series.
+    pub(super) fn repeated_outages(&self, victim: VictimId) -> &[Range<Time>] {
+        let health = self.health.get(&victim).filter(|of| of.outages.len() >= REPEATS_MIN);
+        health.map_or(&[], |health| &health.outages)
+    }
+
     pub(crate) fn update(&mut self, inputs: Inputs<'_>) {
         let now = inputs.main.now.time;
         let pause = self.updated_at.map(|at| now.since(at));

@@ -15,7 +15,7 @@ use crate::types::assessment::WaitingFinding;
 use crate::types::clock_step::ClockStep;
 use crate::types::facts::Hold;
 use crate::types::finding::{apart, later};
-use crate::types::incident::{Course, Id, Impairment};
+use crate::types::incident::{Course, Id, Impairment, IncidentState, Kind};
 
 /// How an incident belongs to an alert, the strongest way first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -142,6 +142,9 @@ impl Forms {
             if began_with && !is_rest || is_other_culprit(impact, alert) {
                 return Some(Match::Successor);
             }
+            if is_view_of_series(impact, alert, round) {
+                return Some(Match::Inside);
+            }
         }
         let is_lasting = incident.course == Course::Outage && round.filter.has_lasted(incident);
         let is_inside = self.0.iter().any(|of| of.scope.has_sides() && scope.is_within(&of.scope));
@@ -237,17 +240,43 @@ fn follows(impact: &Impact, form: &Form, round: &Round<'_>) -> bool {
 /// Whether the hosts of an alert have come back with a loss. The sides of a cut have told different
 /// pairs, so only the hosts show that.
 fn is_rest_of_outage(Impact { incident, .. }: &Impact, alert: &Alert, round: &Round<'_>) -> bool {
-    if incident.course != Course::Impairment {
+    let hosts = hosts_of_listed_loss(incident, alert).into_iter();
+    let mut repairs = hosts.filter_map(|host| round.down.repaired_at(host));
+    repairs.any(|at| apart(round.wall(at), incident.since) <= ALERT_QUIET_MIN)
+}
+
+/// Whether a loss is another view of the repeated outages of the hosts of an alert. It may be older
+/// than the alert, whose incident may have begun only with the latest outage.
+fn is_view_of_series(Impact { incident, .. }: &Impact, alert: &Alert, round: &Round<'_>) -> bool {
+    // The alert of a lone bot lists all others, and has not said where the fault is.
+    if alert.subject.as_ref().is_some_and(|subject| subject.kind == Kind::HostCutOff) {
         return false;
+    }
+    let me = VictimId::of_host(&round.snapshot.me.name, incident.network.as_deref());
+    let mut hosts = hosts_of_listed_loss(incident, alert);
+    // A victim sees its own outages as those of the others.
+    hosts.retain(|host| alert.cover.lists(*host) || alert.cover.lists(me));
+    hosts.into_iter().any(|host| {
+        let outages = round.down.repeated_outages(host);
+        let mut starts = outages.iter().map(|outage| round.wall(outage.start));
+        let mut ends = outages.iter().map(|outage| round.wall(outage.end));
+        starts.any(|start| apart(start, incident.since) <= ALERT_QUIET_MIN)
+            && ends.any(|end| incident.last_sign.since(end) <= ALERT_QUIET_MIN)
+    })
+}
+
+/// The hosts on both sides of a loss. Empty unless an alert lists all hosts of one side.
+fn hosts_of_listed_loss(incident: &IncidentState, alert: &Alert) -> Vec<VictimId> {
+    if incident.course != Course::Impairment {
+        return Vec::new();
     }
     let sides = [&incident.pairs.sources, &incident.pairs.targets].map(|side| {
         Vec::from_iter(side.iter().map(|name| VictimId::of_host(name, incident.network.as_deref())))
     });
-    let mut repairs = sides.iter().flatten().filter_map(|host| round.down.repaired_at(*host));
     let is_listed = sides
         .iter()
         .any(|side| !side.is_empty() && side.iter().all(|host| alert.cover.lists(*host)));
-    is_listed && repairs.any(|at| apart(round.wall(at), incident.since) <= ALERT_QUIET_MIN)
+    if is_listed { sides.concat() } else { Vec::new() }
 }
 
 /// The begin and the extent of a loss are estimates, which change as results arrive.

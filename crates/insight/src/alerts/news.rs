@@ -10,7 +10,7 @@ use super::alert::Alert;
 use super::cases::{Candidate, Destination, Facts};
 use super::consequences;
 use super::cut::Cut;
-use super::decision::{Decision, Reason, Wait, decide};
+use super::decision::{Decision, Reason, decide};
 use super::down::{Excuse, Origin};
 use super::filter::Copies;
 use super::impact::Impact;
@@ -82,13 +82,14 @@ impl News {
             let case = &candidate.case;
             if case.is_due() {
                 // Each order takes time for every bot, so the victims of an incident share one.
+                let network = case.victim.network().map(str::to_owned);
                 let order = *orders
-                    .entry((impact, isolation, case.victim.network().map(str::to_owned)))
-                    .or_insert_with(|| facts.order(&candidate, turn.due_since()));
+                    .entry((impact, isolation, network, case.victim.is_down()))
+                    .or_insert_with(|| facts.order(&candidate, cut, turn.due_since()));
                 candidate.case.rank = order.rank;
                 candidate.is_takeover = order.is_takeover;
-                if order.delay > candidate.case.delay.0 {
-                    candidate.case.delay = (order.delay, Wait::LoneBots);
+                if order.delay.0 > candidate.case.delay.0 {
+                    candidate.case.delay = order.delay;
                 }
             }
             let reason = decide(&candidate.case, filter.severity_min, turn, now.time);

@@ -5,7 +5,7 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
-use canary_insight::{Culprit, Id, IncidentState, Severity};
+use canary_insight::{Culprit, Id, IncidentState, MessageKind, Severity};
 
 use super::company::{Attachment, Company, Design, Receiver};
 use super::record::Record;
@@ -292,9 +292,55 @@ fn a_warning_about_a_loss_keeps_its_id_when_it_becomes_a_critical_series() {
         receivers: vec![Receiver::chat(Attachment::OutOfBand)],
         ..Company::new(&[2, 4, 3])
     };
-    let steps = flaps(Part::Cable(5), even_cuts(15, 15));
-    let record = play::play(&Drill { company, steps, seed: 2, ..dead_host() }, Detail::Misses);
+    let steps = flaps(Part::Cable(5), even_cuts(13, 18));
+    let record = play::play(&Drill { company, steps, seed: 9, ..dead_host() }, Detail::Misses);
     let alerts = Vec::from_iter(record.messages[0].iter().map(|message| &message.alert));
     assert_eq!([alerts[0].severity, alerts[1].severity], [Severity::Warning, Severity::Critical]);
     assert!(alerts.iter().all(|alert| alert.incident.id == alerts[0].incident.id), "{alerts:#?}");
+}
+
+/// The opening messages while a part fails four times. All hosts check two devices in the first site.
+fn openings_in_flaps(
+    company: Company,
+    part: Part,
+    [cut, pause]: [usize; 2],
+    seed: u64,
+) -> Vec<Message> {
+    let receivers = vec![Receiver::chat(Attachment::OutOfBand)];
+    let company = Company { devices: Some(0), receivers, ..company };
+    let drill = Drill { company, steps: flaps(part, even_cuts(cut, pause)), seed, ..dead_host() };
+    let mut messages = play::play(&drill, Detail::Misses).messages.remove(0);
+    messages.retain(|message| message.alert.kind == MessageKind::Opened);
+    assert!(!messages.is_empty(), "{drill:?}");
+    messages
+}
+
+#[test]
+fn a_check_behind_a_link_that_flaps_is_not_down_across_its_pauses() {
+    for (sites, part) in [([3, 2], Part::Cable(4)), ([4, 2], Part::Uplink(1))] {
+        for seed in [2, 3, 5] {
+            for message in openings_in_flaps(Company::new(&sites), part, [20, 8], seed) {
+                assert!(message.alert.incident.checks.is_empty(), "{seed}: {message:#?}");
+            }
+        }
+    }
+}
+
+#[test]
+fn a_host_that_flaps_does_not_send_its_loss_while_it_is_cut_off() {
+    for seed in [2, 6, 8, 10, 11] {
+        let openings = openings_in_flaps(Company::new(&[3, 2]), Part::Cable(4), [10, 20], seed);
+        let ids = BTreeSet::from_iter(openings.iter().map(|message| message.alert.incident.id));
+        assert_eq!(ids.len(), 1, "{seed}: {openings:#?}");
+    }
+}
+
+#[test]
+fn a_series_that_has_an_alert_gets_no_second_one_as_a_loss() {
+    for seed in 2..=5 {
+        let company = Company { design: Design::Tiers, hubs: 2, ..Company::new(&[2, 2, 2]) };
+        let openings = openings_in_flaps(company, Part::Uplink(1), [15, 10], seed);
+        let ids = BTreeSet::from_iter(openings.iter().map(|message| message.alert.incident.id));
+        assert_eq!(ids.len(), 1, "{seed}: {openings:#?}");
+    }
 }
