@@ -132,6 +132,11 @@ impl LocalHealth {
         self.isolated
     }
 
+    /// For how long it has received nothing, if it considers its own network cut.
+    pub(crate) fn isolated_for(&self, now: Time) -> Duration {
+        if self.isolated { now.since(self.received_at) } else { Duration::ZERO }
+    }
+
     /// Whether the current input may have waited for the stalled loop, so that its information
     /// about other nodes may be outdated.
     pub(crate) fn input_is_stale(&self, now: Time) -> bool {

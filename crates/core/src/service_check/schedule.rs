@@ -270,6 +270,8 @@ impl ServiceChecks {
     fn share(&mut self, rows: &PartnerRows, own_row: Option<&Row>, cx: &mut Context) {
         let me = Arc::clone(cx.record());
         let zone = me.labels.value(ZONE);
+        // Nodes that only dial this bot count as alive for a long time, but their results do not arrive.
+        let is_alone = cx.local_health.isolated_for(cx.now.time) >= CHECK_INTERVAL;
         let mut others = vec![OtherBots::default(); self.checks.len()];
         let own_weights: Vec<_> = self.checks.iter().map(|own| weight(&me.name, own.id)).collect();
         let indexes: BTreeMap<_, _> = self.checks.iter().map(|own| own.id).zip(0_usize..).collect();
@@ -283,7 +285,7 @@ impl ServiceChecks {
                 others.measuring += u32::from(theirs.is_measured());
                 others.fails |= theirs.fails();
                 // A bot that cannot measure it, for example without IPv6, leaves it to others.
-                let competes = is_same_zone && !theirs.is_unmeasured();
+                let competes = is_same_zone && !is_alone && !theirs.is_unmeasured();
                 if competes
                     && others.ahead < SERVICE_CHECKERS
                     && weight(&record.name, theirs.id) > own_weights[index]
