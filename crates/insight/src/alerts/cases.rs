@@ -285,14 +285,11 @@ impl Facts<'_> {
         Order { rank, is_takeover, delay }
     }
 
-    /// On the smaller side of a new cut, a loss or a warning waits for the end of the cut or for its
-    /// message. The cut has made this bot the first sender, and the others could not learn what it sent.
+    /// On the smaller side of a new cut, a warning waits for the end of the cut or for its message. The
+    /// cut has made this bot the first sender, and the others could not learn what it sent. A critical
+    /// loss does not wait, because no other bot may have found it.
     fn held_until(&self, case: &Case, incident: &IncidentState, cut: &Cut) -> Option<Time> {
-        let can_wait = match incident.course {
-            Course::Impairment => !case.victim.is_down(),
-            Course::Outage => case.severity == Severity::Warning,
-            Course::Setup => false,
-        };
+        let can_wait = case.severity == Severity::Warning && incident.course != Course::Setup;
         let is_cut_off = cut.isolation > Isolation::None || self.round.snapshot.isolated;
         let began = cut.from + MODEL.together;
         (can_wait && is_cut_off).then(|| began + self.round.filter.wait + ALERT_TURN)

@@ -84,7 +84,7 @@ impl News {
                 // Each order takes time for every bot, so the victims of an incident share one.
                 let network = case.victim.network().map(str::to_owned);
                 let order = *orders
-                    .entry((impact, isolation, network, case.victim.is_down()))
+                    .entry((impact, isolation, network, case.severity))
                     .or_insert_with(|| facts.order(&candidate, cut, turn.due_since()));
                 candidate.case.rank = order.rank;
                 candidate.is_takeover = order.is_takeover;

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use canary_insight::{Culprit, Id, IncidentState, MessageKind, Severity};
 
-use super::company::{Attachment, Company, Design, Receiver};
+use super::company::{Attachment, Company, Design, Labelling, Receiver};
 use super::record::Record;
 use super::step::{Damage, Part, Step, even_cuts, flaps};
 use super::{Drill, Kind, Origin, draw, play};
@@ -327,11 +327,12 @@ fn a_check_behind_a_link_that_flaps_is_not_down_across_its_pauses() {
 }
 
 #[test]
-fn a_host_that_flaps_does_not_send_its_loss_while_it_is_cut_off() {
+fn a_host_that_flaps_sends_no_warning_while_it_is_cut_off() {
     for seed in [2, 6, 8, 10, 11] {
         let openings = openings_in_flaps(Company::new(&[3, 2]), Part::Cable(4), [10, 20], seed);
-        let ids = BTreeSet::from_iter(openings.iter().map(|message| message.alert.incident.id));
-        assert_eq!(ids.len(), 1, "{seed}: {openings:#?}");
+        for message in openings.iter().filter(|message| message.sender == HostId(4)) {
+            assert_eq!(message.alert.severity, Severity::Critical, "{seed}: {message:#?}");
+        }
     }
 }
 
@@ -342,5 +343,32 @@ fn a_series_that_has_an_alert_gets_no_second_one_as_a_loss() {
         let openings = openings_in_flaps(company, Part::Uplink(1), [15, 10], seed);
         let ids = BTreeSet::from_iter(openings.iter().map(|message| message.alert.incident.id));
         assert_eq!(ids.len(), 1, "{seed}: {openings:#?}");
+    }
+}
+
+/// It finds the hosts that only dial it dead after half a minute, and those may measure the checks.
+#[test]
+fn a_lone_host_of_a_middle_tier_names_its_checks_with_its_cut() {
+    let company = Company {
+        design: Design::Tiers,
+        labelling: Labelling::Nothing,
+        devices: Some(0),
+        receivers: vec![Receiver::chat(Attachment::OutOfBand)],
+        ..Company::new(&[2, 2, 6])
+    };
+    for (cable, seed) in [(Part::Cable(2), 1), (Part::Cable(2), 2), (Part::Cable(3), 3)] {
+        let steps = vec![Step::Break(cable, Damage::Total), Step::Wait(140), Step::Repair(cable)];
+        let drill = Drill { company: company.clone(), steps, seed, ..dead_host() };
+        let (outcome, violations) = drill.judge(&play::play(&drill, Detail::Misses));
+        assert!(violations.is_empty(), "{seed}: {violations:#?}\n{}", outcome.script.join("\n"));
+    }
+}
+
+#[test]
+fn a_critical_loss_that_only_lone_spokes_find_wakes_somebody() {
+    let record = play::play(&Drill::draw(1_798_901_709), Detail::Misses);
+    for messages in &record.messages {
+        let mut pages = messages.iter().filter(|message| message.is_page);
+        assert!(pages.any(|page| page.alert.severity == Severity::Critical), "{messages:#?}");
     }
 }
