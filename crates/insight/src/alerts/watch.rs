@@ -276,7 +276,9 @@ impl Watch {
         // A host that was cut off may have seen only the loss that followed its outage.
         let has_missed_outage =
             entry.alert.is_outage && Extent::of(&self.worst).severity < entry.alert.severity;
-        let worst = if has_missed_outage { Vec::new() } else { self.worst.clone() };
+        // A host that has died behind a cut may be all that this bot has seen clearly.
+        let is_outlasted = self.worst.iter().all(|one| is_ongoing_outage(one, round));
+        let worst = if has_missed_outage || is_outlasted { Vec::new() } else { self.worst.clone() };
         let mut end = DueAlert::of_alert(&entry.alert, worst, MessageKind::Ended);
         let was_worse = Extent::of(&self.worst).severity > entry.alert.severity;
         if was_worse && round.peers.are_all_upgraded(round.snapshot) {
@@ -332,6 +334,13 @@ fn rest(alert: &Alert, round: &Round<'_>) -> Vec<Arc<IncidentState>> {
         is_current(incident) && incident.since >= alert.since && scope.resembles(&alert.scope)
     });
     impacts.into_iter().map(|impact| impact.incident).collect()
+}
+
+/// Whether an earlier state of an incident describes an outage that goes on.
+fn is_ongoing_outage(earlier: &IncidentState, round: &Round<'_>) -> bool {
+    let mut current = round.assessment.open.iter().filter(|open| is_current(open));
+    earlier.course == Course::Outage
+        && current.any(|open| open.id == earlier.id && open.culprit == earlier.culprit)
 }
 
 /// The first signs of a loss may come much later.
