@@ -75,6 +75,13 @@ impl Mesh {
         }
     }
 
+    /// The hosts keep running, and reach only those on the same island.
+    fn put_on_island(&mut self, names: &str, island: u32) {
+        for name in names.split(' ') {
+            self.world.put_on_island(self.host(name), island);
+        }
+    }
+
     fn repair(&mut self, names: &str) {
         for name in names.split(' ') {
             let host = self.host(name);
@@ -478,7 +485,7 @@ fn a_server_that_becomes_slow_with_a_loss_between_hosts_is_named() {
     mesh.world.impair(vec![Impairment { packets, effect, share: 1.0 }]);
     mesh.world.slow_service(&shop, Some(Duration::from_secs(2)));
     let messages = mesh.pass(240);
-    let headlines = Vec::from_iter(messages.iter().map(|message| &message.alert.headline));
+    let headlines = headlines(&messages);
     assert!(matches!(headlines[..], [_, second] if second.contains("shop")), "{headlines:?}");
 }
 
@@ -550,4 +557,57 @@ fn a_service_that_dies_soon_after_a_loss_began_pages_in_time() {
         mesh.set_database(Some(Failure::Timeout));
         assert_eq!(mesh.pass(60).len(), 1, "after {seconds} s");
     }
+}
+
+/// Meshes in which ax and ay are cut off. No label joins them, and only they reach the receiver.
+fn meshes_with_a_cut() -> impl Iterator<Item = Mesh> {
+    ["a1 a2 a3 a4", "a1 a2 a3 a4 a5 a6 a7 a8 a9"].into_iter().map(|others| {
+        let mut mesh = Mesh::start(&format!("{others} ax ay"), pager(30));
+        let others = Vec::from_iter(others.split(' ').map(|name| mesh.host(name)));
+        mesh.bots.pagers[0].unrouted.extend(others);
+        mesh.put_on_island("ax ay", 2);
+        mesh
+    })
+}
+
+fn headlines(messages: &[Message]) -> Vec<&str> {
+    messages.iter().map(|message| message.alert.headline.as_str()).collect()
+}
+
+#[test]
+fn a_bot_behind_a_cut_blames_its_last_neighbour_when_that_dies() {
+    for mut mesh in meshes_with_a_cut() {
+        assert_eq!(mesh.pass(120).len(), 1);
+        mesh.kill("ay");
+        let messages = mesh.pass(60);
+        let headlines = headlines(&messages);
+        assert!(matches!(headlines[..], [only] if only.starts_with("ay ")), "{headlines:?}");
+    }
+}
+
+#[test]
+fn the_end_of_a_cut_does_not_call_a_host_repaired_that_is_dead_behind_it() {
+    for mut mesh in meshes_with_a_cut() {
+        mesh.pass(10);
+        mesh.kill("ay");
+        mesh.pass(90);
+        mesh.put_on_island("ax", 0);
+        mesh.bots.pagers[0].unrouted.clear();
+        let mut ends = mesh.pass(120);
+        ends.retain(|message| message.alert.kind == MessageKind::Ended);
+        let headlines = headlines(&ends);
+        assert!(matches!(headlines[..], [only] if !only.starts_with("ay ")), "{headlines:?}");
+    }
+}
+
+#[test]
+fn a_bot_that_loses_many_hosts_beside_an_old_cut_blames_itself() {
+    let mut mesh = Mesh::start("a1 a2 a3 a4 c1 c2 c3 b1 b2", pager(30));
+    mesh.put_on_island("b1 b2", 2);
+    mesh.pass(120);
+    mesh.put_on_island("a2", 3);
+    let mut messages = mesh.pass(60);
+    messages.retain(|message| message.sender == mesh.host("a2"));
+    let headlines = headlines(&messages);
+    assert!(matches!(headlines[..], [only] if only.starts_with("a2 ")), "{headlines:?}");
 }

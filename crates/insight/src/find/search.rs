@@ -104,12 +104,22 @@ impl OutageSearch<'_> {
                 continue;
             }
             let stated = self.compared(stated, explained);
-            if matches!(stated.cause, Cause::Block(_)) && stated.margin < -INCUMBENT_DEFICIT_MAX {
+            let is_beaten =
+                matches!(stated.cause, Cause::Block(_)) && stated.margin < -INCUMBENT_DEFICIT_MAX;
+            if is_beaten && !self.has_lost_all_apart() {
                 continue;
             }
             self.mark(&stated.cause, explained);
             found.push(stated);
         }
+    }
+
+    /// Whether this bot hears no other node, but has not lost them all together. Its own network
+    /// is then the cheapest cause of all failures, although it cannot explain the earlier ones.
+    fn has_lost_all_apart(&self) -> bool {
+        let mut others = self.evidence.all.clone();
+        others.remove(self.evidence.matrix.me);
+        self.evidence.failed_apart(&others)
     }
 
     /// Whether very many failures remain, and even the most causes that the search may take could
