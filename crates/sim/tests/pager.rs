@@ -2,6 +2,9 @@
 
 #![allow(clippy::unwrap_used)]
 
+#[path = "pager/old_faults.rs"]
+mod old_faults;
+
 use std::collections::BTreeSet;
 use std::time::Duration;
 

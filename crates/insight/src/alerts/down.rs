@@ -160,8 +160,11 @@ pub(crate) struct Inputs<'a> {
 
 impl Inputs<'_> {
     fn is_starved(&self, host: &NodeName) -> bool {
-        let mut open = self.assessment.open.iter();
-        open.any(|one| one.kind == Kind::ObserverUnreliable && one.culprit.nodes().contains(host))
+        self.assessment.open.iter().any(|incident| {
+            // Its subkinds, such as a wrong clock, do not keep a bot from measuring.
+            let is_busy = incident.kind == Kind::ObserverUnreliable && incident.subkind.is_none();
+            is_busy && incident.culprit.nodes().contains(host)
+        })
     }
 }
 
