@@ -12,7 +12,7 @@ use super::impact::Impact;
 use super::round::Round;
 use super::victim::{Victim, VictimId};
 use crate::model::MODEL;
-use crate::model::limits::{ALERT_QUIET_MIN, ALERT_TURN, CHECK_ATTEMPT};
+use crate::model::limits::{ALERT_QUIET_MAX, ALERT_QUIET_MIN, ALERT_TURN, CHECK_ATTEMPT};
 use crate::types::finding::later;
 
 /// Adds the victims that the messages have named without listing them, and releases those that have
@@ -191,7 +191,11 @@ fn unlisted(alert: &Alert, members: &[&Impact], forms: &Forms, round: &Round<'_>
             let has_lasted = failure.down.end.since(failure.down.start) >= round.filter.wait;
             let is_whole =
                 told.contains(id) || is_lost && members.iter().all(|of| of.victims.is_empty());
-            is_whole && is_in_scope && has_lasted && !is_victim
+            is_whole
+                && is_in_scope
+                && has_lasted
+                && !is_victim
+                && follows_page(failure, alert, round)
         } else if alert.is_outage && has_recovered(*id, alert, round) {
             false
         } else if !alert.cover.is_complete {
@@ -204,6 +208,12 @@ fn unlisted(alert: &Alert, members: &[&Impact], forms: &Forms, round: &Round<'_>
         }
     }
     victims
+}
+
+/// Whether a victim went down while the page about its loss was still new. People may have put an
+/// older one aside.
+fn follows_page(failure: &Failure, alert: &Alert, round: &Round<'_>) -> bool {
+    round.wall(failure.began) <= later(alert.sent_at, ALERT_QUIET_MAX)
 }
 
 /// Whether a check has failed in a further zone with the others, and only the result is late.

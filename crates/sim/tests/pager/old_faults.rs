@@ -1,8 +1,9 @@
 //! An older fault, or a silence, holds back no page about a new one.
 
 use canary_core::Failure;
+use canary_sim::{Effect, Impairment};
 
-use super::{Mesh, database, pager, pages_about_database};
+use super::{Mesh, database, headlines, pager, pages_about_database};
 
 const HOUR_MILLIS: i64 = 3_600_000;
 /// The wait, the 30 s of the promise, and the 15 s that a check may need to find its fault.
@@ -37,5 +38,42 @@ fn the_results_of_a_host_with_a_wrong_clock_count() {
         }
         let messages = mesh.pass(CHECK_PAGES_WITHIN);
         assert_eq!(pages_about_database(&messages), pages, "it fails for {failing}");
+    }
+}
+
+fn lose_large_packets(mesh: &mut Mesh, name: &str) {
+    let host = mesh.host(name);
+    for other in mesh.world.ids().filter(|other| *other != host) {
+        mesh.world.limit_packets(other, host, Some(1000));
+        mesh.world.limit_packets(host, other, Some(1000));
+    }
+}
+
+fn lose_many_packets(mesh: &mut Mesh, name: &str) {
+    let host = mesh.host(name).0;
+    // The last row and column are those of the services.
+    let services = mesh.world.len();
+    let mut packets = vec![vec![false; services + 1]; services + 1];
+    packets[host][..services].fill(true);
+    for row in &mut packets[..services] {
+        row[host] = true;
+    }
+    let loss = Impairment { packets: packets.into(), effect: Effect::Drop(0.3), share: 1.0 };
+    mesh.world.impair(vec![loss]);
+}
+
+#[test]
+fn an_old_page_about_a_loss_covers_no_host_that_dies() {
+    for impair in [lose_large_packets, lose_many_packets] {
+        for dying in ["a3", "a1 a2"] {
+            let mut mesh = Mesh::start("a1 a2 a3", pager(30));
+            impair(&mut mesh, "a3");
+            let earlier = mesh.pass(600);
+            assert_eq!(earlier.len(), 1, "{:?}", headlines(&earlier));
+            mesh.kill(dying);
+            let messages = mesh.pass(60);
+            let pages = messages.iter().filter(|message| message.is_page);
+            assert_eq!(pages.count(), 1, "{dying} after {:?}", headlines(&earlier));
+        }
     }
 }
