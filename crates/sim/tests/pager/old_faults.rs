@@ -1,6 +1,6 @@
 //! An older fault, or a silence, holds back no page about a new one.
 
-use canary_core::Failure;
+use canary_core::{Failure, ServiceCheck};
 use canary_sim::{Effect, Impairment};
 
 use super::{Mesh, database, headlines, pager, pages_about_database};
@@ -76,4 +76,51 @@ fn an_old_page_about_a_loss_covers_no_host_that_dies() {
             assert_eq!(pages.count(), 1, "{dying} after {:?}", headlines(&earlier));
         }
     }
+}
+
+fn check(text: &str) -> ServiceCheck {
+    text.parse().unwrap()
+}
+
+/// A cluster in which one of two DNS pods has failed for some seconds.
+fn cluster_with_a_broken_dns_pod(look_up: &ServiceCheck, seconds: u64) -> Mesh {
+    let pods = [check("dns-pod:10.1.0.2/a1"), check("dns-pod:10.1.0.3/a2")];
+    let mut mesh = Mesh::start("a1 a2 b1 b2", pager(30));
+    for host in mesh.world.ids() {
+        mesh.world.set_checks(host, vec![look_up.clone(), pods[0].clone(), pods[1].clone()]);
+    }
+    assert!(mesh.pass(60).is_empty());
+    for host in mesh.world.ids() {
+        mesh.world.fail_service(host, &pods[0], Some(Failure::Timeout));
+    }
+    mesh.pass(seconds);
+    mesh
+}
+
+fn fail_in_zone_b(mesh: &mut Mesh, look_up: &ServiceCheck) {
+    for name in ["b1", "b2"] {
+        mesh.world.fail_service(mesh.host(name), look_up, Some(Failure::Timeout));
+    }
+}
+
+#[test]
+fn a_broken_dns_pod_does_not_excuse_a_look_up_that_keeps_failing() {
+    let look_up = check("dns:db.example.org");
+    let mut mesh = cluster_with_a_broken_dns_pod(&look_up, 600);
+    fail_in_zone_b(&mut mesh, &look_up);
+    let messages = mesh.pass(CHECK_PAGES_WITHIN);
+    let headlines = headlines(&messages);
+    assert!(matches!(headlines[..], [only] if only.contains("db.example.org")), "{headlines:?}");
+}
+
+#[test]
+fn look_ups_that_fail_until_a_lost_dns_pod_is_replaced_get_no_page() {
+    let look_up = check("dns:db.example.org");
+    let mut mesh = cluster_with_a_broken_dns_pod(&look_up, 0);
+    fail_in_zone_b(&mut mesh, &look_up);
+    let mut messages = mesh.pass(60);
+    mesh.world.repair_services();
+    messages.extend(mesh.pass(120));
+    let headlines = headlines(&messages);
+    assert!(!headlines.iter().any(|headline| headline.contains("db.example.org")), "{headlines:?}");
 }

@@ -18,6 +18,9 @@ use crate::types::incident::Severity;
 /// With the default timeout, the failure of a host shows so long after its begin: an attempt, its
 /// repeat, and their publication.
 const FAILURE_SHOWS: Duration = CHECK_ATTEMPT.saturating_mul(CHECK_FAILURES_MIN + 1);
+/// For so long a failing DNS pod may still get look-ups. Kubernetes needs up to 50 s to give up a lost
+/// node, and then takes its pod out of the Service.
+const DNS_POD_ASKED_MAX: Duration = POD_CHANGE_MAX.saturating_mul(2);
 
 /// The latest result of one host.
 #[derive(Clone, Copy)]
@@ -33,7 +36,7 @@ struct Results<'a> {
     good: Vec<HostResult<'a>>,
     /// Whether a living host has the check, and no result that counts.
     lacks_any: bool,
-    /// Whether it works for some hosts, and is a look-up that a failing DNS pod may get.
+    /// Whether it works for some hosts, and is a look-up while a DNS pod may be replaced.
     follows_dns_pod: bool,
 }
 
@@ -46,13 +49,12 @@ pub(super) fn read(inputs: Inputs<'_>, successes: &mut Successes, sightings: &mu
     checks.retain(|check, _| check.kind() != CheckKind::Node);
     join_node_ports(&mut checks, &[], main);
     successes.read(&checks);
-    let has_failing_dns_pod = checks.iter().any(|(check, by)| {
-        check.kind() == CheckKind::DnsPod && by.results.iter().any(|(_, of)| of.state.is_failed())
-    });
+    let has_changing_dns_pod =
+        checks.iter().any(|(check, by)| is_changing_dns_pod(check, by, main));
     for (check, by) in &checks {
         let mut results = Results::new(check, by, inputs);
         let is_look_up = matches!(check.kind(), CheckKind::NameServer | CheckKind::Dns);
-        results.follows_dns_pod = has_failing_dns_pod && is_look_up && !results.good.is_empty();
+        results.follows_dns_pod = has_changing_dns_pod && is_look_up && !results.good.is_empty();
         let all = results.failed.iter().chain(&results.good);
         let zones: BTreeSet<_> = all.map(|one| zone(one.host)).collect();
         let worked_at = successes.latest(check, results.failed.iter().map(|one| &one.host.name));
@@ -74,6 +76,14 @@ pub(super) fn read(inputs: Inputs<'_>, successes: &mut Successes, sightings: &mu
             }
         }
     }
+}
+
+/// Whether a check is of a DNS pod that has just begun to fail. Kubernetes may be replacing it.
+fn is_changing_dns_pod(check: &ServiceCheck, by: &CheckedBy, main: &Snapshot) -> bool {
+    let failed = by.results.iter().filter(|(_, result)| result.state.is_failed());
+    let began = failed.map(|(_, result)| result.since).min();
+    check.kind() == CheckKind::DnsPod
+        && began.is_some_and(|began| main.now.time.since(began) < DNS_POD_ASKED_MAX)
 }
 
 fn zone(host: &Record) -> &str {
