@@ -1,7 +1,10 @@
 //! An older fault, or a silence, holds back no page about a new one.
 
-use canary_core::{Failure, ServiceCheck};
-use canary_sim::{Effect, Impairment};
+use std::collections::BTreeSet;
+
+use canary_core::{Config, Failure, Labels, ServiceCheck, Target};
+use canary_sim::bots::FurtherNetwork;
+use canary_sim::{Effect, HostId, Impairment, Link, World};
 
 use super::{Mesh, database, headlines, pager, pages_about_database};
 
@@ -123,4 +126,38 @@ fn look_ups_that_fail_until_a_lost_dns_pod_is_replaced_get_no_page() {
     messages.extend(mesh.pass(120));
     let headlines = headlines(&messages);
     assert!(!headlines.iter().any(|headline| headline.contains("db.example.org")), "{headlines:?}");
+}
+
+/// A storage network, in which all these hosts take part.
+fn storage_network(names: &str) -> FurtherNetwork {
+    let config = Config { mesh_name: "storage".parse().unwrap(), ..Config::default() };
+    let mut world = World::new(2, config, Link::default());
+    let mut hosts = BTreeSet::new();
+    for name in names.split(' ') {
+        let host = world.add_stopped(name, Labels::default());
+        world.move_to(host, Target::new(&format!("10.200.0.{}", host.0 + 1), 8081).unwrap());
+        hosts.insert(host);
+    }
+    FurtherNetwork { name: "storage".to_owned(), world, hosts }
+}
+
+#[test]
+fn a_dead_further_network_pages_whichever_host_is_silenced() {
+    let names = "a1 a2 a3 a4";
+    for find_nothing in [false, true] {
+        for silenced in ["a1", "a4"] {
+            let mut bots = pager(30);
+            bots.further = Some(storage_network(names));
+            bots.find_nothing = find_nothing;
+            let mut mesh = Mesh::start(names, bots);
+            mesh.silence(silenced);
+            let storage = &mut mesh.bots.further.as_mut().unwrap().world;
+            for host in 0..4 {
+                storage.put_on_island(HostId(host), host as u32 + 1);
+            }
+            let messages = mesh.pass(60);
+            let headlines = headlines(&messages);
+            assert_eq!(headlines.len(), 1, "{silenced}, {find_nothing}: {headlines:?}");
+        }
+    }
 }

@@ -104,7 +104,7 @@ impl Network<'_> {
             Some(Exception::SilencedSide)
         } else if is_alone && inputs.is_starved(&self.snapshot.me.name) {
             Some(Exception::Unreliable)
-        } else if self.has_better_witness(lost, inputs) {
+        } else if self.has_better_witness(lost, silences, inputs) {
             Some(Exception::OtherSide)
         } else {
             None
@@ -113,7 +113,13 @@ impl Network<'_> {
 
     /// The sides of a further network hear each other through the main one, so a smaller side leaves
     /// the message to the incident. Without one, a side that is not alone sends, the first by name.
-    fn has_better_witness(&self, lost: &[&MemberView], inputs: Inputs<'_>) -> bool {
+    /// A silenced node sends nothing.
+    fn has_better_witness(
+        &self,
+        lost: &[&MemberView],
+        silences: &ActiveSilences<'_>,
+        inputs: Inputs<'_>,
+    ) -> bool {
         let Some(network) = self.name else { return false };
         let on_main = lost.iter().filter_map(|node| inputs.main.member(&node.record.name));
         let heard: Vec<_> = on_main.filter(|member| member.status.is_present()).collect();
@@ -129,7 +135,8 @@ impl Network<'_> {
                 && incident.severity == Severity::Critical
                 && incident.pairs.have_node(&own_side[0])
         });
-        heard.iter().any(|member| {
+        let mut witnesses = heard.iter().filter(|one| silences.of_node(&one.record).is_none());
+        witnesses.any(|member| {
             let is_first = member.record.name < own_side[0];
             match Participant::of(member, network).map(|participant| participant.contact.is_alone())
             {
