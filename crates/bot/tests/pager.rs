@@ -12,7 +12,7 @@ use crate::support::tools::{said, skip};
 use crate::support::webhook::Webhook;
 use crate::support::{
     Bot, TOKEN, assert_contains, beside_others, bot_command, eventually, free_port_at, mesh_of,
-    own_address, patience, plans_with, secs, throughout,
+    own_address, patience, plans_with, secs, settle, throughout,
 };
 
 /// With a `wait` of 10 s, this leaves room for the turns of two bots.
@@ -106,6 +106,29 @@ fn an_open_alert_about_one_port_hides_neither_another_nor_its_second_failure() {
     company.database.repair();
     throughout(RECOVERED_WITHIN, || assert_eq!(company.pages().len(), 2));
     company.expect_page("new: database", |company| company.database.kill());
+}
+
+#[test]
+fn a_device_pages_if_it_fails_for_the_only_host_that_may_ping() {
+    let _turn = beside_others();
+    let Some(lab) = Lab::build(3) else { return };
+    let mut shell = std::process::Command::new("ip");
+    let allow_ping = "echo 0 0 > /proc/sys/net/ipv4/ping_group_range";
+    shell.args(["netns", "exec", &lab.hosts[0], "sh", "-c", allow_ping]);
+    assert!(shell.status().unwrap().success());
+    let pager = Webhook::start_at(lab.address(254), None);
+    let flags = [
+        format!("--alert-url=http://{}/hook#severity=critical&wait=10s", pager.address),
+        format!("--check=ping:{}#name=printer", lab.address(3)),
+    ];
+    let bots = [1, 2].map(|number| lab.start_with(number, &flags));
+    settle(&bots);
+    let works = || bots[1].ask(&["checks", "--plain"]).1.contains("\tok\t");
+    eventually!(patience(PAGED_WITHIN), works, "{}", bots[1].ask(&["checks"]).1);
+
+    lab.cut(3, true);
+    let is_paged = || pager.texts().iter().any(|text| text.contains("printer"));
+    eventually!(patience(PAGED_WITHIN), is_paged, "{}", bots[0].ask(&["status"]).1);
 }
 
 #[test]

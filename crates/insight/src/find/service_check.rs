@@ -33,8 +33,8 @@ use self::crossing::Crossing;
 pub(crate) use self::crossing::{Successes, grown_at, loss_times};
 use self::failing::FailingCheck;
 use self::impaired::ImpairedPaths;
-pub(crate) use self::lasting::culprit_of;
 use self::lasting::{LastingProblems, works};
+pub(crate) use self::lasting::{culprit_of, leave_out_unable_hosts};
 use self::needs::LackingHosts;
 use self::repairs::Repairs;
 use crate::model::limits::CHECKS_READ;
@@ -87,6 +87,7 @@ impl ServiceFaults {
             let mut checks = snapshot.checks();
             self.cluster.prepare(&mut checks, faults, snapshot, &mut output);
             gateways::discard_remembered(&mut checks);
+            leave_out_unable_hosts(&mut checks, snapshot);
             self.read(&checks, snapshot);
             self.lasting.read(&checks, tracker, snapshot);
             let unseen = tracker.previous().filter(|finding| has_lost_results(finding, &checks));

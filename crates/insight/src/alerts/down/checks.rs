@@ -11,7 +11,9 @@ use canary_core::{
 use super::{Exception, Excuse, Inputs, Sighting, Sightings};
 use crate::alerts::victim::{Victim, VictimId};
 use crate::conclude::silences::ActiveSilences;
-use crate::find::service_check::{POD_CHANGE_MAX, Successes, join_node_ports};
+use crate::find::service_check::{
+    POD_CHANGE_MAX, Successes, join_node_ports, leave_out_unable_hosts,
+};
 use crate::model::limits::{CHECK_ATTEMPT, CHECKS_MISSING_MAX};
 use crate::types::incident::Severity;
 
@@ -48,6 +50,7 @@ pub(super) fn read(inputs: Inputs<'_>, successes: &mut Successes, sightings: &mu
     // These only explain faults of the mesh.
     checks.retain(|check, _| check.kind() != CheckKind::Node);
     join_node_ports(&mut checks, &[], main);
+    leave_out_unable_hosts(&mut checks, main);
     successes.read(&checks);
     let has_changing_dns_pod =
         checks.iter().any(|(check, by)| is_changing_dns_pod(check, by, main));

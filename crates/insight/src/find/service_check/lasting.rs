@@ -34,6 +34,17 @@ pub(super) fn row<'a>(host: &Record, snapshot: &'a Snapshot) -> Option<&'a Row> 
     }
 }
 
+/// Leaves out the hosts that say why they cannot measure a failing check. Their results will not
+/// come, so it can fail for all hosts without them.
+pub(crate) fn leave_out_unable_hosts(checks: &mut CheckResults, snapshot: &Snapshot) {
+    for (check, by) in checks {
+        if by.results.iter().any(|(_, result)| result.state.is_failed()) {
+            by.others
+                .retain(|host| note(host, check, snapshot).is_none_or(|of| of.reason.is_none()));
+        }
+    }
+}
+
 /// Whether a check works for any host.
 pub(super) fn works(by: &CheckedBy) -> bool {
     by.results.iter().any(|(_, result)| !result.state.is_failed())
