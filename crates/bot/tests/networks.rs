@@ -161,7 +161,7 @@ fn counts_name_their_network_and_the_page_shows_the_one_with_the_fault() {
         assert_contains(&bots[0].ask(command).1, &[words]);
     }
 
-    let (Some(mut node), Some(chrome)) = (node_with("playwright-core"), program("chromium")) else {
+    let (Some(node), Some(chrome)) = (node_with("playwright-core"), program("chromium")) else {
         return;
     };
     let pictures = std::env::temp_dir().join(format!("canary-page-{}", std::process::id()));
@@ -177,7 +177,11 @@ fn counts_name_their_network_and_the_page_shows_the_one_with_the_fault() {
         "repair": format!("ip -n {} addr add {address}", lab.hosts[2]),
     });
     let script = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/page/networks.mjs");
-    let (has_passed, text) = said(node.args([script, &plan.to_string()]));
+    // Chromium ends all requests when an address of its host changes. Other tests change those of
+    // this machine all the time, and none changes those of host-4.
+    let mut browser = Command::new("ip");
+    browser.args(["netns", "exec", &lab.hosts[3]]).arg(node.get_program());
+    let (has_passed, text) = said(browser.args([script, &plan.to_string()]));
     assert!(has_passed, "{text}\npictures: {}", pictures.display());
 }
 

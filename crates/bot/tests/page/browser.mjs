@@ -76,12 +76,20 @@ export const look = (page) =>
 export const healthy = `All ${bots.length} nodes reach each other.`;
 
 export const text = (page, id) => page.locator(`#${id}`).textContent();
-export const until = (page, id, words) =>
-  page.waitForFunction(
-    ([id, words]) => document.getElementById(id)?.textContent.includes(words),
-    [id, words],
-    { timeout: 60_000, polling: 100 },
-  );
+
+/** Waits until an element has these words. A failure quotes the page. */
+export async function until(page, id, words) {
+  try {
+    await page.waitForFunction(
+      ([id, words]) => document.getElementById(id)?.textContent.includes(words),
+      [id, words],
+      { timeout: 60_000, polling: 100 },
+    );
+  } catch (cause) {
+    const shown = await page.innerText("body");
+    throw new Error(`#${id} lacks "${words}". The page says:\n${shown.slice(0, 2000)}`, { cause });
+  }
+}
 
 /** Waits until the open panel was renewed: the second answer comes after the first was drawn. */
 export async function renewed(page) {
