@@ -44,6 +44,8 @@ pub(super) enum Destination {
     New,
     /// That of all bots that are cut off from most others.
     Shared,
+    /// That of the same bots about a fault that was due before their cut.
+    Older,
     /// This open warning, which becomes critical.
     Raised(Id),
 }
@@ -85,6 +87,14 @@ impl Facts<'_> {
         self.round.is_grouping().then(|| self.round.cut_since(began))
     }
 
+    /// The victims that began to fail until this time were due before the cut. Under the shared id, a
+    /// pager could ignore the only message that names them. A chat shows each message.
+    fn older_until(&self, cut: Option<&Cut>) -> Option<Time> {
+        let Round { filter, copies, .. } = self.round;
+        let cut = cut.filter(|_| *copies != Copies::Shown)?;
+        cut.older_fault_until(filter.wait.max(ALERT_QUIET_MIN))
+    }
+
     /// All hosts and checks that fail, and all incidents. The most important comes first.
     pub(super) fn candidates(&self, cut: Option<&Cut>) -> Vec<Candidate> {
         let mut words = BTreeMap::new();
@@ -93,13 +103,14 @@ impl Facts<'_> {
                 words.extend(impact.victims.iter().map(|victim| (*victim, position)));
             }
         }
+        let older_until = self.older_until(cut);
         let mut candidates = Vec::new();
         for (id, failure) in &self.round.down.failures {
             let impact = words.get(id).copied();
             // A check that fails for one host needs an incident of its own.
             let is_down = failure.severity() == Severity::Critical;
             if !failure.is_repaired && (is_down || impact.is_some()) {
-                candidates.push(self.of_failure(*id, failure, impact, cut));
+                candidates.push(self.of_failure(*id, failure, impact, cut, older_until));
             }
         }
         candidates.extend((0..self.impacts.len()).filter_map(|impact| self.of_pairs(impact, cut)));
@@ -137,7 +148,12 @@ impl Facts<'_> {
         failure: &Failure,
         impact: Option<usize>,
         cut: Option<&Cut>,
+        older_until: Option<Time>,
     ) -> Candidate {
+        let cut = cut.filter(|cut| is_harm_of(cut, failure));
+        let is_older = cut.is_some() && older_until.is_some_and(|until| failure.began <= until);
+        // Each side has its own incident of the cut, and all need one id.
+        let impact = impact.filter(|_| !is_older);
         // After an excuse or the end of its alert, only a new attempt shows that the fault lasts.
         let mut lasts_at = failure.down.start + self.round.filter.wait;
         if let Some(at) = failure.excused_at.max(self.covered_at.get(&id).copied()) {
@@ -158,7 +174,11 @@ impl Facts<'_> {
             delay: (Duration::ZERO, Wait::Turn),
             rank: 0,
         };
-        self.place(id, case, impact, cut.filter(|cut| is_harm_of(cut, failure)))
+        let mut candidate = self.place(id, case, impact, cut);
+        if is_older {
+            candidate.destination = Destination::Older;
+        }
+        candidate
     }
 
     /// `None` if its victims stand for it, or if it is over.
@@ -260,7 +280,9 @@ impl Facts<'_> {
         let incident = candidate.impact.map(|position| &*self.impacts[position].incident);
         let id = match candidate.destination {
             Destination::Raised(alert) => alert,
-            Destination::New | Destination::Shared => incident.map_or(Id(0), |of| of.id),
+            Destination::New | Destination::Shared | Destination::Older => {
+                incident.map_or(Id(0), |of| of.id)
+            }
         };
         let mut last = self.sufferers();
         if let Some(network) = candidate.case.victim.network().filter(|_| incident.is_none()) {

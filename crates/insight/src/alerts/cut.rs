@@ -1,9 +1,11 @@
 //! The hosts that this bot has lost together, and the id of the alert about them.
 
+use std::time::Duration;
+
 use canary_core::{NodeName, Snapshot, Time, stable_hash};
 
 use super::down::Down;
-use super::isolation::Isolation;
+use super::isolation::{Isolation, side};
 use crate::model::MODEL;
 use crate::types::incident::Id;
 
@@ -17,6 +19,10 @@ pub(super) struct Cut {
     pub(super) lost: Vec<NodeName>,
     /// The id that all bots use if they are cut off from most others.
     pub(super) shared_id: Id,
+    /// When the `lost` hosts began to fail, sorted.
+    times: Vec<Time>,
+    /// How many nodes the two sides have.
+    nodes: usize,
 }
 
 impl Cut {
@@ -24,19 +30,23 @@ impl Cut {
         let from = began.back(MODEL.together);
         let mut lost = Vec::new();
         let mut lost_before = Vec::new();
+        let mut times = Vec::new();
         for failure in down.failures.values().filter(|failure| failure.goes_on()) {
             let hosts = if failure.began >= from { &mut lost } else { &mut lost_before };
             hosts.extend(failure.main_host().cloned());
+            times.extend(failure.main_host().map(|_| failure.began).filter(|time| *time >= from));
         }
         lost.sort_unstable();
         lost_before.sort_unstable();
+        times.sort_unstable();
         // A bot that was cut off earlier may still hold the id of its own cut.
         let mut text = "cut off from most nodes".to_owned();
         for name in lost_before {
             text += &format!(" {name}");
         }
         let isolation = Isolation::new(lost.iter(), main, hidden);
-        Self { isolation, from, lost, shared_id: Id(stable_hash(text.bytes())) }
+        let nodes = lost.len() + side(main, hidden).len();
+        Self { isolation, from, lost, shared_id: Id(stable_hash(text.bytes())), times, nodes }
     }
 
     /// The same for a series of short cuts. Its message does not wait, so under the shared id it would
@@ -45,5 +55,14 @@ impl Cut {
     pub(super) fn series_id(&self) -> Id {
         let sender = if self.isolation == Isolation::Alone { "one" } else { "several" };
         Id(stable_hash(format!("series of {} from {sender}", self.shared_id).bytes()))
+    }
+
+    /// If this bot lost some hosts, and most nodes only after a `pause`, the latest begin of that
+    /// older fault. Each bot has its own times, but all find the same hosts before a pause.
+    pub(super) fn older_fault_until(&self, pause: Duration) -> Option<Time> {
+        let times = &self.times;
+        let older = (1..times.len()).find(|at| times[*at].since(times[at - 1]) >= pause)?;
+        let had_most = older * 2 < self.nodes;
+        (had_most && self.isolation > Isolation::Half).then(|| times[older].back(pause))
     }
 }

@@ -209,7 +209,7 @@ fn compose(group: &[Candidate], cut: Option<&Cut>, facts: &Facts<'_>) -> DueAler
 
     let raised = match first.destination {
         Destination::Raised(alert) => ledger.alert(alert),
-        Destination::New | Destination::Shared => None,
+        Destination::New | Destination::Shared | Destination::Older => None,
     };
     let mut message = match raised {
         Some(alert) => DueAlert {
@@ -242,18 +242,18 @@ fn compose(group: &[Candidate], cut: Option<&Cut>, facts: &Facts<'_>) -> DueAler
         let has_lasted = group.iter().any(|candidate| has_lasted(candidate, facts));
         let id = if has_lasted { cut.shared_id } else { cut.series_id() };
         Arc::make_mut(&mut message.incident).id = id;
-    } else if raised.is_none() && is_check_of_smaller_side(&message, round) {
+    } else if raised.is_none() && is_of_smaller_side(first, &message, round) {
         let incident = Arc::make_mut(&mut message.incident);
         incident.id = Id(stable_hash(format!("{} from a smaller side", incident.id).bytes()));
     }
     DueAlert { is_takeover: first.is_takeover, ..message }
 }
 
-/// Whether a message is about a check whose id the larger side of a cut may need. That side could
-/// not learn that the id is open.
-fn is_check_of_smaller_side(message: &DueAlert, round: &Round<'_>) -> bool {
+/// Whether a message is about a check or an older fault, whose id the larger side of a cut may need.
+/// That side could not learn that the id is open.
+fn is_of_smaller_side(first: &Candidate, message: &DueAlert, round: &Round<'_>) -> bool {
     round.is_grouping()
-        && !message.incident.checks.is_empty()
+        && (first.destination == Destination::Older || !message.incident.checks.is_empty())
         && round.cut_since(Time::default()).isolation != Isolation::None
 }
 

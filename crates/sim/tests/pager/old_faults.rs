@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use canary_core::{Config, Failure, Labels, ServiceCheck, Target};
-use canary_sim::bots::FurtherNetwork;
+use canary_sim::bots::{Condition, FurtherNetwork};
 use canary_sim::{Effect, HostId, Impairment, Link, World};
 
 use super::{Mesh, database, headlines, pager, pages_about_database};
@@ -159,5 +159,76 @@ fn a_dead_further_network_pages_whichever_host_is_silenced() {
             let headlines = headlines(&messages);
             assert_eq!(headlines.len(), 1, "{silenced}, {find_nothing}: {headlines:?}");
         }
+    }
+}
+
+/// The headlines of the pages, if a1 dies while the receiver is down, and the others are split into
+/// `sides` as it returns.
+fn pages_after_a_death_and_a_cut(sides: &[&str], gap: u64) -> Vec<String> {
+    let mut mesh = Mesh::start(&format!("a1 {}", sides.join(" ")), pager(30));
+    mesh.bots.pagers[0].condition = Condition::Down;
+    mesh.kill("a1");
+    mesh.pass(gap);
+    mesh.bots.pagers[0].condition = Condition::Working;
+    for (island, side) in (2..).zip(sides) {
+        mesh.put_on_island(side, island);
+    }
+    let mut messages = mesh.pass(90);
+    messages.retain(|message| message.is_page);
+    messages.iter().map(|page| page.alert.headline.clone()).collect()
+}
+
+#[test]
+fn a_later_cut_does_not_take_in_a_host_whose_page_is_overdue() {
+    let many = Vec::from_iter((2..=20).map(|number| format!("a{number}")));
+    let many = Vec::from_iter(many.iter().map(String::as_str));
+    let cuts: [&[&str]; 4] =
+        [&["a2", "a3", "a4 a5"], &["a2 a3", "a4 a5", "a6 a7"], &["a2", "a3", "a4"], &many];
+    for sides in cuts {
+        for gap in [40, 65, 200] {
+            let pages = pages_after_a_death_and_a_cut(sides, gap);
+            let case = format!("{sides:?} after {gap} s: {pages:#?}");
+            let about_host = pages.iter().filter(|page| page.starts_with("a1 is unreachable"));
+            assert_eq!(about_host.count(), 1, "{case}");
+            // A side that has sent that page counts a1 as dead before, and has another shared id.
+            assert!((2..=3).contains(&pages.len()), "{case}");
+        }
+    }
+}
+
+#[test]
+fn a_lone_bot_does_not_take_the_id_of_a_host_that_died_before_its_cut() {
+    let mut mesh = Mesh::start("a1 a2 a3 a4 a5", pager(30));
+    mesh.bots.pagers[0].condition = Condition::Down;
+    mesh.kill("a1");
+    mesh.pass(45);
+    mesh.put_on_island("a5", 2);
+    mesh.pass(10);
+    mesh.repair("a1");
+    mesh.pass(20);
+    mesh.bots.pagers[0].condition = Condition::Working;
+    mesh.pass(200);
+    mesh.kill("a1");
+    let mut messages = mesh.pass(60);
+    messages.retain(|message| message.is_page);
+    assert_eq!(messages.len(), 1, "{:?}", headlines(&messages));
+}
+
+#[test]
+fn a_later_death_does_not_make_a_side_without_the_receiver_blame_the_other() {
+    for others in ["a1 a2 a3", "a1 a2 a3 a4 a5"] {
+        let mut mesh = Mesh::start(&format!("{others} b1 b2 b3"), pager(30));
+        let cut_off = ["b1", "b2", "b3"].map(|name| mesh.host(name));
+        mesh.bots.pagers[0].unrouted.extend(cut_off);
+        mesh.put_on_island("b1 b2 b3", 2);
+        assert_eq!(mesh.pass(100).len(), 1, "{others}");
+        mesh.kill("b3");
+        assert!(mesh.pass(100).is_empty(), "{others}");
+        mesh.bots.pagers[0].unrouted.clear();
+        mesh.put_on_island("b1 b2", 0);
+        mesh.repair("b3");
+        let mut messages = mesh.pass(200);
+        messages.retain(|message| message.is_page);
+        assert!(messages.is_empty(), "{others}: {:?}", headlines(&messages));
     }
 }
