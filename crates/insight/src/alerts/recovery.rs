@@ -75,26 +75,40 @@ fn left_behind(alert: &Alert, round: &Round<'_>) -> Vec<VictimId> {
     }
     let mut returned = 0;
     let mut missing = Vec::new();
+    // An alert may outlast several cuts.
+    let mut lost_until = alert.sent_at;
     for node in round.snapshot.nodes() {
         let host = VictimId::of_host(&node.record.name, None);
         if !alert.cover.lists(host) {
             continue;
         }
         let started = Wall::from_unix_millis(node.record.incarnation.0);
-        match round.down.failures.get(&host) {
-            None if started < alert.since && !alert.cover.covers(host) => returned += 1,
-            Some(failure) if failure.goes_on() && alert.cover.covers(host) => {
-                missing.push((host, failure));
-            }
-            _ => {}
+        let failure = round.down.failures.get(&host);
+        if started < alert.since && is_back(host, alert, round) {
+            returned += 1;
+            let repaired_at = round.down.repaired_at(host).map(|at| round.wall(at));
+            lost_until = lost_until.max(repaired_at.unwrap_or_default());
+        } else if let Some(failure) = failure.filter(|of| of.goes_on() && alert.cover.covers(host))
+        {
+            missing.push((host, failure));
         }
     }
     if returned < missing.len() {
         return Vec::new();
     }
     // The others would not get an alert of their own.
-    missing.retain(|(_, of)| of.excuse.is_none() && round.wall(of.began) <= alert.sent_at);
+    missing.retain(|(_, of)| of.excuse.is_none() && round.wall(of.began) <= lost_until);
     missing.into_iter().map(|(host, _)| host).collect()
+}
+
+/// Whether a host of an alert works again. One that has often failed stays covered for longer, but
+/// the others do not wait for that.
+fn is_back(host: VictimId, alert: &Alert, round: &Round<'_>) -> bool {
+    if !round.down.failures.contains_key(&host) {
+        return !alert.cover.covers(host);
+    }
+    let repaired_at = round.down.repaired_at(host);
+    repaired_at.is_some_and(|at| round.now.time.since(at) >= ALERT_QUIET_MIN)
 }
 
 /// The hosts of an alert that have not come back, and that the mesh no longer expects.

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use canary_core::reach::{Rule, RuleKind, Rules};
 use canary_core::{Config, Failure, Labels, ServiceCheck, Target};
 use canary_sim::bots::{Condition, FurtherNetwork};
 use canary_sim::{Effect, HostId, Impairment, Link, World};
@@ -218,17 +219,74 @@ fn a_lone_bot_does_not_take_the_id_of_a_host_that_died_before_its_cut() {
 fn a_later_death_does_not_make_a_side_without_the_receiver_blame_the_other() {
     for others in ["a1 a2 a3", "a1 a2 a3 a4 a5"] {
         let mut mesh = Mesh::start(&format!("{others} b1 b2 b3"), pager(30));
-        let cut_off = ["b1", "b2", "b3"].map(|name| mesh.host(name));
-        mesh.bots.pagers[0].unrouted.extend(cut_off);
-        mesh.put_on_island("b1 b2 b3", 2);
+        cut_off_branch(&mut mesh);
         assert_eq!(mesh.pass(100).len(), 1, "{others}");
         mesh.kill("b3");
         assert!(mesh.pass(100).is_empty(), "{others}");
-        mesh.bots.pagers[0].unrouted.clear();
-        mesh.put_on_island("b1 b2", 0);
+        reconnect(&mut mesh, "b1 b2");
         mesh.repair("b3");
         let mut messages = mesh.pass(200);
         messages.retain(|message| message.is_page);
         assert!(messages.is_empty(), "{others}: {:?}", headlines(&messages));
+    }
+}
+
+/// Cuts b1, b2 and b3 off from the other hosts and from the receiver.
+fn cut_off_branch(mesh: &mut Mesh) {
+    let branch = ["b1", "b2", "b3"].map(|name| mesh.host(name));
+    mesh.bots.pagers[0].unrouted.extend(branch);
+    mesh.put_on_island("b1 b2 b3", 2);
+}
+
+fn reconnect(mesh: &mut Mesh, names: &str) {
+    mesh.bots.pagers[0].unrouted.clear();
+    mesh.put_on_island(names, 0);
+}
+
+/// The branch reaches only the other hosts, so its bots do not see each other.
+fn mesh_with_hubs(hosts: &str) -> Mesh {
+    let mut world = World::new(1, Config::default(), Link::default());
+    let rule = Rule::parse(RuleKind::Reach, "zone=a<->*").unwrap();
+    world.set_rules(Rules::new([rule]).unwrap());
+    let mut mesh = Mesh::boot_in(world, hosts, pager(30));
+    assert!(mesh.pass(60).is_empty());
+    mesh
+}
+
+#[test]
+fn a_link_that_has_failed_three_times_pages_no_more() {
+    let mut mesh = mesh_with_hubs("a1 a2 a3 a4 b1 b2 b3");
+    let mut pages = Vec::new();
+    for _ in 0..6 {
+        cut_off_branch(&mut mesh);
+        let mut messages = mesh.pass(60);
+        reconnect(&mut mesh, "b1 b2 b3");
+        messages.extend(mesh.pass(70));
+        pages.push(messages.iter().filter(|message| message.is_page).count());
+    }
+    assert_eq!(pages[3..], [0, 0, 0], "{pages:?}");
+}
+
+#[test]
+fn a_host_that_a_cut_leaves_behind_pages_however_often_the_link_has_failed() {
+    for hosts in ["a1 a2 b1 b2 b3", "a1 a2 a3 a4 b1 b2 b3"] {
+        for earlier_cuts in 0..=3 {
+            let mut mesh = mesh_with_hubs(hosts);
+            for _ in 0..earlier_cuts {
+                cut_off_branch(&mut mesh);
+                mesh.pass(60);
+                reconnect(&mut mesh, "b1 b2 b3");
+                mesh.pass(70);
+            }
+            cut_off_branch(&mut mesh);
+            mesh.pass(60);
+            mesh.kill("b3");
+            mesh.pass(20);
+            reconnect(&mut mesh, "b1 b2");
+            let mut messages = mesh.pass(90);
+            messages.retain(|message| message.is_page);
+            let case = format!("{hosts}, after {earlier_cuts} cuts");
+            assert_eq!(headlines(&messages), ["b3 is unreachable"], "{case}");
+        }
     }
 }
