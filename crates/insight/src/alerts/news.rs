@@ -121,13 +121,16 @@ impl News {
         times.any(|since| now.since(since) >= OVERDUE_AFTER)
     }
 
-    /// Whether a host or check that failed before an alert was sent is about to get its own.
+    /// Whether a host or check that failed with the fault of an alert is about to get its own.
     pub(super) fn has_rest_of(&self, alert: &Alert, round: &Round<'_>) -> bool {
         let times = alert.since.back(ALERT_QUIET_MIN)..=alert.sent_at;
         round.down.failures.iter().any(|(id, failure)| {
+            let began = round.wall(failure.began);
+            // An alert may outlast several outages of the victims that it lists.
+            let is_of_later_outage = alert.cover.lists(*id) && began <= alert.until;
             failure.severity() == Severity::Critical
                 && self.decisions.get(id).is_some_and(|decision| decision.reason.is_news())
-                && times.contains(&round.wall(failure.began))
+                && (times.contains(&began) || is_of_later_outage)
         })
     }
 

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use canary_core::reach::{Rule, RuleKind, Rules};
 use canary_core::{Config, Failure, Labels, ServiceCheck, Target};
+use canary_insight::MessageKind;
 use canary_sim::bots::{Condition, FurtherNetwork};
 use canary_sim::{Effect, HostId, Impairment, Link, World};
 
@@ -288,5 +289,30 @@ fn a_host_that_a_cut_leaves_behind_pages_however_often_the_link_has_failed() {
             let case = format!("{hosts}, after {earlier_cuts} cuts");
             assert_eq!(headlines(&messages), ["b3 is unreachable"], "{case}");
         }
+    }
+}
+
+#[test]
+fn the_alert_of_a_cut_does_not_end_before_the_page_about_a_host_left_behind() {
+    for outage in [60, 100, 175] {
+        let mut mesh = mesh_with_hubs("a1 a2 a3 a4 b1 b2 b3");
+        cut_off_branch(&mut mesh);
+        mesh.pass(60);
+        reconnect(&mut mesh, "b1 b2 b3");
+        mesh.pass(20);
+        cut_off_branch(&mut mesh);
+        mesh.pass(20);
+        mesh.kill("b3");
+        mesh.pass(40);
+        reconnect(&mut mesh, "b1 b2");
+        mesh.bots.pagers[0].condition = Condition::Down;
+        mesh.pass(outage);
+        mesh.bots.pagers[0].condition = Condition::Working;
+        let messages = mesh.pass(150);
+        let all = Vec::from_iter(messages.iter().map(|message| &message.alert.headline));
+        assert!(messages[0].is_page, "after {outage} s: {all:?}");
+        assert_eq!(all[0], "b3 is unreachable", "after {outage} s: {all:?}");
+        let has_ended = messages.iter().any(|message| message.alert.kind == MessageKind::Ended);
+        assert!(has_ended, "after {outage} s: {all:?}");
     }
 }
