@@ -51,18 +51,33 @@ pub(super) fn update(alert: &mut Alert, members: &[&Impact], forms: &Forms, roun
     }
 }
 
-/// Whether the sender of an alert had lost this host, or one that worked for this bot all the time.
-/// A spoke lists only its hubs, and not the hosts behind them.
+/// Whether the sender of an alert had lost this host, or a victim that worked for this bot all the
+/// time. A spoke lists only its hubs, and not the hosts behind them.
 fn is_from_across_cut(alert: &Alert, round: &Round<'_>) -> bool {
     if own_ids(round).any(|me| alert.cover.lists(me)) {
         return true;
     }
     let hosts = round.snapshot.nodes().map(|node| VictimId::of_host(&node.record.name, None));
-    let listed = hosts.filter(|host| alert.cover.lists(*host));
-    let mut times = listed.filter_map(|host| round.down.healthy_time(host));
+    let mut listed = Vec::from_iter(hosts.filter(|host| alert.cover.lists(*host)));
+    // A check also seems to work while its results are under way, so it needs a sign of the cut.
+    if has_possible_sender_returned(alert, round) {
+        listed.extend(alert.cover.covered());
+    }
+    let mut times = listed.into_iter().filter_map(|victim| round.down.healthy_time(victim));
     let listed_at = alert.cover.listed_at.max(alert.sent_at);
     alert.is_outage
         && times.any(|of| round.wall(of.start) < alert.since && round.wall(of.end) > listed_at)
+}
+
+/// Whether a host has just returned that was lost when an alert was sent, and is not its victim.
+fn has_possible_sender_returned(alert: &Alert, round: &Round<'_>) -> bool {
+    round.down.failures.iter().any(|(id, failure)| {
+        let lost = round.wall(failure.began)..round.wall(failure.down.end);
+        failure.main_host().is_some()
+            && failure.is_repaired
+            && !alert.cover.lists(*id)
+            && lost.contains(&alert.sent_at)
+    })
 }
 
 /// The hosts that a repaired cut has left behind. They have a fault of their own, which it has hidden.

@@ -199,6 +199,7 @@ fn a_victim_beside_a_cut_is_named_in_time() {
         ("the larger side pauses after a repair", Drill::draw(1_798_740_952)),
         ("a check of a cut fails for all", Drill::draw(1_798_744_247).undiagnosed()),
         ("a named check later fails behind the cut, too", Drill::draw(1_798_770_266)),
+        ("a check that a lone bot has named fails for all", Drill::draw(1_798_985_289)),
     ];
     for (case, drill) in cases {
         let found = kinds(&drill, &play::play(&drill, Detail::Misses));

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use canary_core::reach::{Rule, RuleKind, Rules};
 use canary_core::{Config, Failure, Labels, ServiceCheck, Target};
 use canary_insight::MessageKind;
-use canary_sim::bots::{Condition, FurtherNetwork};
+use canary_sim::bots::{Condition, FurtherNetwork, Message};
 use canary_sim::{Effect, HostId, Impairment, Link, World};
 
 use super::{Mesh, database, headlines, pager, pages_about_database};
@@ -314,5 +314,64 @@ fn the_alert_of_a_cut_does_not_end_before_the_page_about_a_host_left_behind() {
         assert_eq!(all[0], "b3 is unreachable", "after {outage} s: {all:?}");
         let has_ended = messages.iter().any(|message| message.alert.kind == MessageKind::Ended);
         assert!(has_ended, "after {outage} s: {all:?}");
+    }
+}
+
+/// The host still reaches the database and the receiver.
+fn set_cut_off(mesh: &mut Mesh, name: &str, is_cut: bool) {
+    let host = mesh.host(name);
+    for other in mesh.world.ids().filter(|other| *other != host) {
+        mesh.world.cut(host, other, is_cut);
+        mesh.world.cut(other, host, is_cut);
+    }
+}
+
+/// a4 is cut off, and has just paged because the database has failed for these hosts.
+fn mesh_with_a_page_from_a_lone_bot(failing: &str) -> Mesh {
+    let mut mesh = Mesh::start("a1 a2 a3 a4", pager(30));
+    set_cut_off(&mut mesh, "a4", true);
+    mesh.pass(90);
+    for name in failing.split(' ') {
+        mesh.world.fail_service(mesh.host(name), &database(), Some(Failure::Timeout));
+    }
+    let lone = mesh.host("a4");
+    let has_sent = |messages: Vec<Message>| messages.iter().any(|message| message.sender == lone);
+    assert!((0..CHECK_PAGES_WITHIN).any(|_| has_sent(mesh.pass(1))));
+    mesh
+}
+
+#[test]
+fn the_page_of_a_lone_bot_covers_no_check_that_still_worked_for_the_others() {
+    for gap in [12, 20, 28, 40] {
+        let mut mesh = mesh_with_a_page_from_a_lone_bot("a4");
+        mesh.pass(gap);
+        mesh.set_database(Some(Failure::Timeout));
+        mesh.pass(20);
+        set_cut_off(&mut mesh, "a4", false);
+        assert_eq!(pages_about_database(&mesh.pass(CHECK_PAGES_WITHIN - 20)), 1, "after {gap} s");
+        assert_eq!(pages_about_database(&mesh.pass(300)), 0, "after {gap} s");
+    }
+}
+
+#[test]
+fn a_check_that_has_failed_on_both_sides_of_a_cut_pages_no_more_after_the_repair() {
+    let mut mesh = mesh_with_a_page_from_a_lone_bot("a1 a2 a3 a4");
+    mesh.pass(20);
+    set_cut_off(&mut mesh, "a4", false);
+    assert_eq!(pages_about_database(&mesh.pass(300)), 0);
+}
+
+#[test]
+fn a_check_that_fails_around_the_page_about_a_host_pages_once() {
+    for gap in 24..40 {
+        let mut mesh = Mesh::start("a1 a2 a3 b1 b2 b3", pager(30));
+        mesh.kill("b3");
+        let mut messages = mesh.pass(gap);
+        mesh.set_database(Some(Failure::Refused));
+        messages.extend(mesh.pass(CHECK_PAGES_WITHIN));
+        mesh.repair("b3");
+        messages.extend(mesh.pass(CHECK_PAGES_WITHIN));
+        let pages = pages_about_database(&messages);
+        assert_eq!(pages, 1, "after {gap} s: {:?}", headlines(&messages));
     }
 }
