@@ -2,8 +2,8 @@ apiVersion: v2
 name: canary-bot
 description: Measures the network between the hosts of a distributed system by a communicating mesh
 type: application
-version: 0.4.0
-appVersion: 0.4.0
+version: 0.5.0
+appVersion: 0.5.0
 kubeVersion: ">=1.25.0-0"
 keywords: [network, monitoring, latency, mesh, prometheus]
 annotations:

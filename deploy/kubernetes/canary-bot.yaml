@@ -7,10 +7,10 @@ metadata:
   name: canary-canary-bot
   namespace: canary
   labels:
-    helm.sh/chart: canary-bot-0.4.0
+    helm.sh/chart: canary-bot-0.5.0
     app.kubernetes.io/name: canary-bot
     app.kubernetes.io/instance: canary
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/version: "0.5.0"
     app.kubernetes.io/managed-by: Helm
 automountServiceAccountToken: false
 ---
@@ -21,10 +21,10 @@ metadata:
   name: canary-canary-bot
   namespace: canary
   labels:
-    helm.sh/chart: canary-bot-0.4.0
+    helm.sh/chart: canary-bot-0.5.0
     app.kubernetes.io/name: canary-bot
     app.kubernetes.io/instance: canary
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/version: "0.5.0"
     app.kubernetes.io/managed-by: Helm
 data:
   CANARY_DAEMON_SET: "canary/canary-canary-bot"
@@ -41,10 +41,10 @@ kind: ClusterRole
 metadata:
   name: canary-canary-canary-bot
   labels:
-    helm.sh/chart: canary-bot-0.4.0
+    helm.sh/chart: canary-bot-0.5.0
     app.kubernetes.io/name: canary-bot
     app.kubernetes.io/instance: canary
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/version: "0.5.0"
     app.kubernetes.io/managed-by: Helm
 rules:
   - apiGroups: [""]
@@ -63,10 +63,10 @@ kind: ClusterRoleBinding
 metadata:
   name: canary-canary-canary-bot
   labels:
-    helm.sh/chart: canary-bot-0.4.0
+    helm.sh/chart: canary-bot-0.5.0
     app.kubernetes.io/name: canary-bot
     app.kubernetes.io/instance: canary
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/version: "0.5.0"
     app.kubernetes.io/managed-by: Helm
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -84,10 +84,10 @@ metadata:
   name: canary-canary-bot
   namespace: canary
   labels:
-    helm.sh/chart: canary-bot-0.4.0
+    helm.sh/chart: canary-bot-0.5.0
     app.kubernetes.io/name: canary-bot
     app.kubernetes.io/instance: canary
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/version: "0.5.0"
     app.kubernetes.io/managed-by: Helm
 rules:
   - apiGroups:
@@ -113,10 +113,10 @@ metadata:
   name: canary-canary-bot
   namespace: canary
   labels:
-    helm.sh/chart: canary-bot-0.4.0
+    helm.sh/chart: canary-bot-0.5.0
     app.kubernetes.io/name: canary-bot
     app.kubernetes.io/instance: canary
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/version: "0.5.0"
     app.kubernetes.io/managed-by: Helm
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -134,10 +134,10 @@ metadata:
   name: canary-canary-bot-api
   namespace: canary
   labels:
-    helm.sh/chart: canary-bot-0.4.0
+    helm.sh/chart: canary-bot-0.5.0
     app.kubernetes.io/name: canary-bot
     app.kubernetes.io/instance: canary
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/version: "0.5.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/component: api
 spec:
@@ -161,10 +161,10 @@ metadata:
   name: canary-canary-bot-mesh
   namespace: canary
   labels:
-    helm.sh/chart: canary-bot-0.4.0
+    helm.sh/chart: canary-bot-0.5.0
     app.kubernetes.io/name: canary-bot
     app.kubernetes.io/instance: canary
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/version: "0.5.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/component: mesh
 spec:
@@ -189,10 +189,10 @@ metadata:
   name: canary-canary-bot-peers
   namespace: canary
   labels:
-    helm.sh/chart: canary-bot-0.4.0
+    helm.sh/chart: canary-bot-0.5.0
     app.kubernetes.io/name: canary-bot
     app.kubernetes.io/instance: canary
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/version: "0.5.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/component: peers
 spec:
@@ -214,10 +214,10 @@ metadata:
   name: canary-canary-bot
   namespace: canary
   labels:
-    helm.sh/chart: canary-bot-0.4.0
+    helm.sh/chart: canary-bot-0.5.0
     app.kubernetes.io/name: canary-bot
     app.kubernetes.io/instance: canary
-    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/version: "0.5.0"
     app.kubernetes.io/managed-by: Helm
 spec:
   updateStrategy:
@@ -255,7 +255,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: canary-bot
-          image: ghcr.io/canary-bot/canary-bot:0.4.0
+          image: ghcr.io/canary-bot/canary-bot:0.5.0
           imagePullPolicy: IfNotPresent
           args: [run]
           env:

@@ -101,7 +101,11 @@ pub(crate) fn run_on(hosts: &[String], network: [u8; 3], name: &str, steps: &[&s
     std::fs::create_dir_all(&package).unwrap();
     std::os::unix::fs::symlink(env!("CARGO_BIN_EXE_canary-bot"), package.join("canary-bot"))
         .unwrap();
-    std::fs::write(package.join("canary-bot_0.4.0-1_amd64.deb"), "").unwrap();
+    std::fs::write(
+        package.join(concat!("canary-bot_", env!("CARGO_PKG_VERSION"), "-1_amd64.deb")),
+        "",
+    )
+    .unwrap();
     let script = format!("{}\nset -x\n{}", include_str!("guide/hosts.sh"), steps.join("\n"));
     let [a, b, c] = network;
     // This folder has a stand-in for systemctl.
