@@ -21,6 +21,8 @@ mod nights;
 pub mod past;
 mod play;
 mod record;
+#[cfg(test)]
+mod regressions;
 mod step;
 mod stories;
 #[cfg(test)]

@@ -1,6 +1,9 @@
 //! Asks the bots of a drill about random pairs, checks and periods, and compares their answers with the
 //! planted faults. All times are in seconds.
 
+#[cfg(test)]
+mod regressions;
+
 use std::ops::Range;
 use std::pin::pin;
 use std::sync::Arc;
@@ -280,59 +283,5 @@ fn ready<T>(question: impl Future<Output = T>) -> T {
         {
             return answer;
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[track_caller]
-    fn assert_right_downtime(seeds: &[u64]) {
-        for seed in seeds {
-            let misses = Questions::draw(*seed).play(Detail::Misses).misses;
-            assert!(!misses.iter().any(|miss| miss.starts_with("downtime")), "{misses:#?}");
-        }
-    }
-
-    #[test]
-    fn the_last_success_of_a_check_does_not_shorten_its_outage() {
-        // The host has left the check to others. It does not count the failures after a faster rate.
-        assert_right_downtime(&[1_798_735_103, 1_798_747_487]);
-    }
-
-    #[test]
-    fn a_restart_of_the_bots_does_not_shorten_an_outage() {
-        assert_right_downtime(&[1_798_748_274, 1_798_795_012]);
-    }
-
-    #[test]
-    fn a_service_is_down_before_its_recovery_even_after_a_gap_in_the_record() {
-        assert_right_downtime(&[1_798_782_825]);
-    }
-
-    #[test]
-    fn a_pair_does_not_work_between_a_gap_and_its_recovery() {
-        assert_right_downtime(&[1_798_790_648]);
-    }
-
-    #[test]
-    fn a_failure_ends_if_its_host_leaves_the_check_to_others() {
-        assert_right_downtime(&[1_798_782_840]);
-    }
-
-    #[test]
-    fn a_copy_has_no_uptime_in_a_short_cut_of_its_source() {
-        assert_right_downtime(&[1_798_791_767]);
-    }
-
-    #[test]
-    fn a_bot_that_restarted_in_an_outage_measures_its_end_at_once() {
-        assert_right_downtime(&[1_798_791_727]);
-    }
-
-    #[test]
-    fn a_failure_ends_if_only_its_begin_was_copied() {
-        assert_right_downtime(&[1_798_782_844]);
     }
 }

@@ -10,7 +10,7 @@ use canary_insight::{Culprit, Id, IncidentState, MessageKind, Severity};
 use super::company::{Attachment, Company, Design, Labelling, Receiver};
 use super::record::Record;
 use super::step::{Damage, Part, Step, even_cuts, flaps};
-use super::{Drill, Kind, Origin, draw, play};
+use super::{Drill, Kind, Origin, play};
 use crate::bots::Message;
 use crate::trial::{Detail, Trial as _};
 use crate::world::HostId;
@@ -174,40 +174,6 @@ fn an_open_alert_covers_a_second_outage_only_if_its_victim_has_not_recovered() {
 }
 
 #[test]
-fn drills_that_once_broke_a_promise_keep_it() {
-    // A silenced tier hides the one behind it. A cut seems to explain a check that failed before it.
-    // A receiver is slow to answer several ends. A part of a cut is reported late.
-    for seed in [1011, 13, 500_007, 500_056] {
-        let (company, steps) = draw::draw(seed);
-        let drill = Drill { seed, company, steps, ..dead_host() };
-        let (outcome, violations) = drill.judge(&play::play(&drill, Detail::Misses));
-        assert!(violations.is_empty(), "{seed}: {violations:#?}\n{}", outcome.script.join("\n"));
-    }
-}
-
-#[test]
-fn a_spoke_that_has_flapped_hides_no_page_of_its_hubs_and_sends_none_after_the_repair() {
-    let drill = Drill::draw(1_798_706_791);
-    let found = kinds(&drill, &play::play(&drill, Detail::Misses));
-    assert!(found.is_disjoint(&[Kind::Unnamed, Kind::PageAfterRepair].into()), "{found:?}");
-}
-
-#[test]
-fn a_victim_beside_a_cut_is_named_in_time() {
-    let cases = [
-        ("a lone spoke sends its series before the hubs", Drill::draw(1_798_739_319)),
-        ("the larger side pauses after a repair", Drill::draw(1_798_740_952)),
-        ("a check of a cut fails for all", Drill::draw(1_798_744_247).undiagnosed()),
-        ("a named check later fails behind the cut, too", Drill::draw(1_798_770_266)),
-        ("a check that a lone bot has named fails for all", Drill::draw(1_798_985_289)),
-    ];
-    for (case, drill) in cases {
-        let found = kinds(&drill, &play::play(&drill, Detail::Misses));
-        assert!(found.is_disjoint(&[Kind::Unnamed, Kind::NamedLate].into()), "{case}: {found:?}");
-    }
-}
-
-#[test]
 fn a_tier_behind_a_lossy_link_that_dies_sends_no_page_about_its_checks() {
     let uplink = Part::Uplink(0);
     let company = Company {
@@ -362,14 +328,5 @@ fn a_lone_host_of_a_middle_tier_names_its_checks_with_its_cut() {
         let drill = Drill { company: company.clone(), steps, seed, ..dead_host() };
         let (outcome, violations) = drill.judge(&play::play(&drill, Detail::Misses));
         assert!(violations.is_empty(), "{seed}: {violations:#?}\n{}", outcome.script.join("\n"));
-    }
-}
-
-#[test]
-fn a_critical_loss_that_only_lone_spokes_find_wakes_somebody() {
-    let record = play::play(&Drill::draw(1_798_901_709), Detail::Misses);
-    for messages in &record.messages {
-        let mut pages = messages.iter().filter(|message| message.is_page);
-        assert!(pages.any(|page| page.alert.severity == Severity::Critical), "{messages:#?}");
     }
 }
