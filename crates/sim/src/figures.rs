@@ -27,6 +27,15 @@ const FRESH: &str = "crates/sim/figures/fresh.txt";
 /// A log gets a line of progress after so many cases.
 const LOGGED_EVERY: usize = 50;
 
+/// How many cases of each suite a check plays.
+#[derive(Clone, Copy, Debug)]
+pub enum Depth {
+    /// The number that the suite sets.
+    Normal,
+    /// A quarter of that.
+    Quick,
+}
+
 /// One run of some suites in a checkout.
 pub struct Figures<'a> {
     /// The root of the checkout.
@@ -83,7 +92,7 @@ impl Figures<'_> {
     /// # Errors
     ///
     /// If a file cannot be read.
-    pub fn check(&self, out: &mut impl Write) -> Result<bool, Box<dyn Error>> {
+    pub fn check(&self, depth: Depth, out: &mut impl Write) -> Result<bool, Box<dyn Error>> {
         let fixed = Results::read(&self.root.join(FIXED))?;
         let fresh = Results::read(&self.root.join(FRESH))?;
         let mut differences = 0;
@@ -103,7 +112,10 @@ impl Figures<'_> {
                 writeln!(out, "{}: {FRESH} lacks cases; play the suite with --fresh", suite.name)?;
                 differences += 1;
             }
-            sample.trials.truncate(suite.checked);
+            sample.trials.truncate(match depth {
+                Depth::Normal => suite.checked,
+                Depth::Quick => suite.checked.div_ceil(4),
+            });
             let scores = sample.scores.clone();
             let played = self.play(suite, sample)?;
             writeln!(out, "{}: played {} of {} cases", suite.name, played.len(), committed.len())?;
@@ -143,5 +155,35 @@ impl Figures<'_> {
         } else if played == count || (played > 0 && played.is_multiple_of(LOGGED_EVERY)) {
             _ = writeln!(log, "{line}");
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::trial::Outcome;
+
+    #[test]
+    fn the_pager_is_right_in_all_stories_and_their_outcomes_are_the_committed_ones() {
+        let suite = Suite::named("stories").unwrap();
+        let mut played = Vec::new();
+        for story in suite.sample(suite.seed).trials {
+            let Outcome { tally, misses, script, .. } = story.play(Detail::Script);
+            let replay = story.replay();
+            let is_right = misses.is_empty() && !tally.numbers("right").is_empty();
+            assert!(is_right, "canary-sim {replay}\n{}\n{misses:#?}", script.join("\n"));
+            played.push(CaseResult { replay, tally });
+        }
+
+        let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
+        let committed = Results::read(&root.join(FIXED)).unwrap();
+        let mut changes = Vec::new();
+        comparison::print_changes(&suite.scores(), committed.of(suite.name), &played, &mut changes)
+            .unwrap();
+        assert!(
+            changes.is_empty(),
+            "{}If you intend this, run `cargo xtask figures --suite stories` and commit its files.",
+            String::from_utf8_lossy(&changes)
+        );
     }
 }

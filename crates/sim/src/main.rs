@@ -6,7 +6,7 @@ use std::process::ExitCode;
 use std::time::{Duration, Instant, SystemTime};
 
 use canary_sim::drill::{self, Drill, STORIES, Story, past};
-use canary_sim::figures::{Figures, SUITES, Suite};
+use canary_sim::figures::{Depth, Figures, SUITES, Suite};
 use canary_sim::fingerprint;
 use canary_sim::generate::brief::{self, ShortFaults};
 use canary_sim::generate::fabric::{self, Fabric};
@@ -138,6 +138,9 @@ struct Args {
     /// With --figures: plays a part of each suite, writes nothing, and fails if an outcome differs
     #[arg(long, requires = "figures", conflicts_with = "fresh")]
     check: bool,
+    /// With --check: plays only a quarter of those cases, as the short tier of CI does
+    #[arg(long, requires = "check")]
+    quick: bool,
     /// With --insight: nodes have no labels
     #[arg(long)]
     unlabelled: bool,
@@ -187,8 +190,8 @@ fn run(args: &Args) -> Result<bool, Box<dyn std::error::Error>> {
         return figures(args, &clock, &mut out);
     }
     // clap waives a required flag that conflicts with a given one.
-    if args.check || args.fresh.is_some() || !args.suite.is_empty() {
-        return Err("--check, --fresh and --suite need --figures".into());
+    if args.check || args.quick || args.fresh.is_some() || !args.suite.is_empty() {
+        return Err("--check, --quick, --fresh and --suite need --figures".into());
     }
     if args.undiagnosed && !args.pager && args.story.is_empty() {
         return Err("--undiagnosed needs --pager or --story".into());
@@ -261,7 +264,7 @@ fn figures(
     let suites = if args.suite.is_empty() { SUITES.to_vec() } else { args.suite.clone() };
     let figures = Figures { root, suites, clock };
     if args.check {
-        return figures.check(out);
+        return figures.check(if args.quick { Depth::Quick } else { Depth::Normal }, out);
     }
     let fresh = args.fresh.map(|seed| seed.map_or_else(new_seed, u64::from));
     if let Some(seed) = fresh {

@@ -4,8 +4,6 @@
 //! labels and ends those that are not repeated, as Alertmanager does. `CANARY_ALERT_RUNS` sets the
 //! number of runs.
 
-#![allow(clippy::unwrap_used)]
-
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 

@@ -1,7 +1,5 @@
 //! Tests the savings of a large mesh that is calm, and that trouble ends them on all bots.
 
-#![allow(clippy::unwrap_used)]
-
 use std::time::Duration;
 
 use canary_core::{Config, Labels, RowState};

@@ -1,7 +1,5 @@
 //! `canary-sim --figures` in a small checkout, and the sizes of samples.
 
-#![allow(clippy::unwrap_used)]
-
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -52,6 +50,8 @@ fn a_case_with_another_outcome_fails_the_check_until_its_result_is_written() {
     let replay = "canary-sim --insight --scenario \"crash\" --nodes 5 --seed 1 --script";
     let (code, printed) = run(&root, CHECK);
     assert!(code == 1 && printed.contains(replay) && printed.contains(": 0 -> 1"), "{printed}");
+    let (code, printed) = run(&root, &format!("{CHECK} --quick"));
+    assert!(code == 1 && printed.contains("played 1 of 10 cases"), "{printed}");
 
     let (_, printed) = run(&root, PLAY);
     let score = printed.lines().find(|line| line.contains("name in time")).unwrap();

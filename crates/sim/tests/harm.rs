@@ -2,8 +2,6 @@
 //!
 //! All bots have the real core and monitor, and a receiver with the default options.
 
-#![allow(clippy::unwrap_used)]
-
 use std::collections::BTreeSet;
 use std::ops::Range;
 use std::time::Duration;

@@ -1,7 +1,5 @@
 //! Tests that the history of a mesh has every fault that its answers call noticeable, and no other.
 
-#![allow(clippy::unwrap_used)]
-
 use std::ops::RangeInclusive;
 use std::time::Duration;
 

@@ -1,7 +1,5 @@
 //! Simulates faults and scores the reports of the bots.
 
-#![allow(clippy::unwrap_used)]
-
 use std::time::Duration;
 
 use canary_sim::generate::Case;

@@ -1,7 +1,5 @@
 //! Plays heavy packet loss in small companies, also after other faults, and checks the culprit.
 
-#![allow(clippy::unwrap_used)]
-
 use std::sync::Arc;
 use std::time::Duration;
 

@@ -1,7 +1,5 @@
 //! Tests situations that no scenario covers, with fixed seeds.
 
-#![allow(clippy::unwrap_used)]
-
 use std::time::Duration;
 
 use canary_core::{Config, Status};

@@ -1,7 +1,5 @@
 //! Tests meshes of new bots and old (Go) bots with fixed seeds. New bots act as hosts for old ones.
 
-#![allow(clippy::unwrap_used)]
-
 use std::collections::BTreeSet;
 use std::time::Duration;
 

@@ -1,7 +1,5 @@
 //! Large outages, with whole bots and one receiver that shows each message.
 
-#![allow(clippy::unwrap_used)]
-
 use std::time::Duration;
 
 use canary_core::Config;
@@ -41,6 +39,7 @@ fn headlines(messages: &[Message]) -> Vec<&str> {
 }
 
 #[test]
+#[ignore = "full tier: simulates a large mesh of whole bots"]
 fn a_third_of_the_hosts_dies_in_one_alert_and_one_that_dies_again_gets_another() {
     let mut mesh = Mesh::start(300, 6);
     for host in 200..300 {

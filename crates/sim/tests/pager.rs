@@ -1,8 +1,5 @@
 //! The way from a fault to a person, with whole bots.
 
-#![allow(clippy::unwrap_used)]
-
-#[path = "pager/old_faults.rs"]
 mod old_faults;
 
 use std::collections::BTreeSet;

@@ -1,7 +1,5 @@
 //! The pulse in simulated meshes: which faults are breaks, facts or incidents.
 
-#![allow(clippy::unwrap_used)]
-
 use std::time::Duration;
 
 use canary_core::{Config, Labels};

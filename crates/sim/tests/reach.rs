@@ -1,7 +1,5 @@
 //! Plays meshes with rules behind firewalls that enforce them, and checks what the bots say.
 
-#![allow(clippy::unwrap_used)]
-
 use std::collections::BTreeSet;
 use std::time::Duration;
 

@@ -1,7 +1,5 @@
 //! Plays bots that stop for a restart, and checks which of them the mesh misses.
 
-#![allow(clippy::unwrap_used)]
-
 use std::time::Duration;
 
 use canary_core::{Config, Labels, RowEntry, Topic};

@@ -1,7 +1,5 @@
 //! Runs every scenario with fixed seeds, and tests that every checker detects an injected fault.
 
-#![allow(clippy::unwrap_used)]
-
 use std::time::Duration;
 
 use canary_core::Config;
@@ -148,6 +146,7 @@ fn a_mesh_with_little_cpu_time_forms_and_calms_down() {
 
 /// The three targets answered each join after its sender had given up, and no mesh formed.
 #[test]
+#[ignore = "full tier: simulates 300 hosts for minutes"]
 fn a_crowd_is_admitted_by_targets_with_little_cpu_time() {
     let mut stage = Stage::new(setup(300, 1));
     (0..3).for_each(|seed| stage.world.limit_cpu(HostId(seed), Some(0.015)));

@@ -1,8 +1,6 @@
 //! Short outages, one right after the other, as every bot sees them: also the one that had the fault.
 //! `CANARY_SEQUENCE_RUNS` sets the number of runs.
 
-#![allow(clippy::unwrap_used)]
-
 use std::sync::Arc;
 use std::time::Duration;
 

@@ -1,7 +1,5 @@
 //! Plays faults of a service that keeps working, and checks the incidents and the history.
 
-#![allow(clippy::unwrap_used)]
-
 use std::collections::BTreeMap;
 use std::ops::Range;
 use std::time::Duration;

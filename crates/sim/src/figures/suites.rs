@@ -21,7 +21,7 @@ pub struct Suite {
     pub(super) seed: u64,
     /// Whether another seed gives other meshes and faults, and not only another timing.
     pub(super) is_drawn: bool,
-    /// How many of its first cases CI plays.
+    /// How many of its first cases `--check` plays.
     pub(super) checked: usize,
     cases: fn(u64) -> Sample,
 }
@@ -32,7 +32,8 @@ pub const SUITES: [Suite; 14] = [
         name: "stories",
         seed: 1,
         is_drawn: false,
-        checked: STORIES.len(),
+        // A test plays them all, and compares their outcomes too.
+        checked: 0,
         cases: |seed| Sample::new(STORIES.iter().map(|story| story.drill(seed)), drill::scores()),
     },
     Suite { name: "crash-and-cut", seed: 1, is_drawn: false, checked: 4, cases: crashes_and_cuts },

@@ -1,0 +1,24 @@
+//! The tests of the simulator. They are one program, so that they are linked only once.
+
+#![allow(clippy::unwrap_used)]
+
+mod alerts;
+mod calm;
+mod direction;
+mod drills;
+mod fabrics;
+mod figures;
+mod harm;
+mod history;
+mod insight;
+mod loss;
+mod mesh;
+mod mixed;
+mod outages;
+mod pager;
+mod pulse;
+mod reach;
+mod restarts;
+mod scenarios;
+mod sequences;
+mod service_check;
