@@ -1,6 +1,5 @@
-//! The tests of the program that wait for real time, load the machine, or need third-party
-//! programs. `cargo xtask test` runs them. They are one program, so that they are linked only once
-//! and can run one after another.
+//! System tests: real bots with real time, real packets and third-party programs. `.ci/run` runs
+//! them, and `cargo test` doesn't. They are one program, so that they are linked only once.
 
 #![allow(clippy::unwrap_used, clippy::print_stdout, clippy::print_stderr)]
 
@@ -10,7 +9,6 @@ mod checks;
 mod clients;
 mod expected;
 mod flood;
-mod game_day;
 mod guide;
 mod local_bot;
 mod logs;

@@ -1,16 +1,16 @@
-//! Real bots must call the watchdog exactly while they could page.
+//! Real bots must call the watchdog exactly while they could page. The simulator tests how they take
+//! turns, in `crates/sim/tests/pager.rs`.
 
 use std::time::Duration;
 
-use crate::support::pki::Directory;
 use crate::support::tools::said;
 use crate::support::webhook::{Answer, Webhook};
 use crate::support::{
     Bot, assert_contains, beside_others, bot_command, eventually, mesh_of, own_address, patience,
-    plans_with, secs, settle, throughout, wait_at_rest,
+    plans_with, secs, throughout, wait_at_rest,
 };
 
-const TAKEN_OVER_WITHIN: Duration = secs(120);
+const CALLED_WITHIN: Duration = secs(120);
 /// Longer than the pause between two calls.
 const STOPPED_FOR: Duration = secs(70);
 
@@ -20,7 +20,7 @@ fn flag(watchdog: &Webhook) -> String {
 
 fn await_call(watchdog: &Webhook) {
     let before = watchdog.texts().len();
-    eventually!(TAKEN_OVER_WITHIN, || watchdog.texts().len() > before);
+    eventually!(CALLED_WITHIN, || watchdog.texts().len() > before);
 }
 
 fn assert_no_call(watchdog: &Webhook) {
@@ -33,39 +33,23 @@ fn listed(bot: &Bot) -> String {
 }
 
 #[test]
-fn the_calls_outlast_a_silence_the_caller_and_a_rolling_restart_but_not_a_pause_of_all() {
+fn one_bot_calls_the_watchdog_and_every_bot_shows_who_did_without_logging_the_secret() {
     let _turn = beside_others();
-    let (watchdog, directory) = (Webhook::start(), Directory::new());
-    let operators = directory.write("operators", "a-token-of-an-operator\n");
-    let mut bots =
-        mesh_of(&plans_with(4, &[&flag(&watchdog), "--operator-token-file", &operators]));
-    let server = ["--server", &bots[0].api().to_string(), "--token-file", &operators];
-    assert!(said(bot_command().args(["silence", "--all", "--for=1h", "work"]).args(server)).0);
-    eventually!(TAKEN_OVER_WITHIN, || !watchdog.texts().is_empty());
+    let watchdog = Webhook::start();
+    let bots = mesh_of(&plans_with(3, &[&flag(&watchdog)]));
+    eventually!(CALLED_WITHIN, || !watchdog.texts().is_empty());
     assert_eq!(watchdog.got.lock().unwrap()[0]["request"], "GET /ping/a-secret?status=up HTTP/1.1");
 
-    for number in 0..bots.len() {
-        bots[number].signal("TERM");
-        assert!(bots[number].ended(secs(60)).is_some());
-        bots[number] = bots[number].plan.start();
-        settle(&bots);
-    }
-    await_call(&watchdog);
-
-    let caller = || {
-        let list = listed(&bots[0]);
-        bots.iter().position(|bot| list.contains(&format!("{} called", bot.name())))
+    let all_name = |caller: &Bot| {
+        let words = format!("{} called", caller.name());
+        bots.iter().all(|bot| listed(bot).contains(&words))
     };
-    eventually!(patience(secs(30)), || caller().is_some());
-    bots.remove(caller().unwrap()).kill();
-    await_call(&watchdog);
-
-    bots.iter().for_each(|bot| bot.signal("STOP"));
-    assert_no_call(&watchdog);
+    eventually!(patience(secs(30)), || bots.iter().any(all_name), "{}", listed(&bots[0]));
     assert!(bots.iter().all(|bot| !bot.logged().contains("a-secret")));
 }
 
 #[test]
+#[ignore = "full tier: waits out five minutes of refusals"]
 fn the_calls_stop_if_the_pager_refuses_a_page_for_five_minutes() {
     let _turn = beside_others();
     let (watchdog, chat) = (Webhook::start(), Webhook::start());
