@@ -1,6 +1,6 @@
 //! Runs Cargo for the other tasks.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
 /// Runs Cargo with these arguments in a folder. Returns whether it succeeded.
@@ -14,6 +14,11 @@ pub(crate) fn command(folder: &Path, arguments: &[&str]) -> Command {
     let mut command = Command::new(env!("CARGO"));
     command.args(arguments).current_dir(folder);
     command
+}
+
+/// Cargo's target directory.
+pub(crate) fn target(root: &Path) -> PathBuf {
+    root.join(std::env::var_os("CARGO_TARGET_DIR").unwrap_or_else(|| "target".into()))
 }
 
 /// A command of Cargo, such as `test`, for the simulator. Its tests and figures share one build.

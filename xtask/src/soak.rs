@@ -1,5 +1,5 @@
 //! `cargo xtask soak`: long runs that look for growth and for wrong alerts. The one with real bots
-//! is `crates/bot/tests/soak.rs`, the simulated one `crates/sim/benches/soak.rs`.
+//! is `crates/bot/benches/soak.rs`, the simulated one `crates/sim/benches/soak.rs`.
 
 use std::path::{Path, PathBuf};
 
@@ -24,21 +24,20 @@ pub(crate) fn run(root: &Path, arguments: &[String]) -> bool {
 
 fn real(root: &Path, time: &str, program: Option<PathBuf>) -> bool {
     let Some(program) = program.or_else(|| build(root)) else { return false };
-    // Tests run in the folder of their package, where a relative path leads elsewhere.
+    // Benchmarks run in the folder of their package, where a relative path leads elsewhere.
     let program = std::path::absolute(&program).unwrap_or(program);
     if !program.is_file() {
         eprintln!("{} is no file; give the path of a canary-bot", program.display());
         return false;
     }
     println!("==> soak of {} for {time}", program.display());
-    let step = ["test", "-p", "canary-bot", "--test", "soak", "--", "--nocapture"];
-    let mut test = command(root, &step);
-    test.env("CANARY_SOAK_TIME", time).env("CANARY_SOAK_PROGRAM", program);
-    test.status().is_ok_and(|status| status.success())
+    let step = ["bench", "--profile", "dev", "-p", "canary-bot", "--bench", "soak"];
+    let mut soak = command(root, &step);
+    soak.env("CANARY_SOAK_TIME", time).env("CANARY_SOAK_PROGRAM", program);
+    soak.status().is_ok_and(|status| status.success())
 }
 
 fn build(root: &Path) -> Option<PathBuf> {
-    let target = std::env::var_os("CARGO_TARGET_DIR").unwrap_or_else(|| "target".into());
     let is_built = cargo(root, &["build", "--release", "-p", "canary-bot"]);
-    is_built.then(|| root.join(target).join("release/canary-bot"))
+    is_built.then(|| crate::cargo::target(root).join("release/canary-bot"))
 }

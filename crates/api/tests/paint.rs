@@ -16,7 +16,7 @@ use canary_core::{
 };
 use canary_insight::Insight;
 use support::lab::Lab;
-use support::{Shown, TOKEN, pace, serve};
+use support::{Shown, TOKEN, pace, serve, skip};
 
 const SCRIPT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/paint.mjs");
 
@@ -36,13 +36,7 @@ fn browser() -> Option<(PathBuf, PathBuf)> {
         .find(|file| file.is_file());
     let found = tools.zip(chromium);
     if found.is_none() {
-        assert!(
-            std::env::var_os("CANARY_TEST_STRICT").is_none(),
-            "skipped, and CANARY_TEST_STRICT is set: there is no browser"
-        );
-        println!(
-            "skipped: this needs chromium, and playwright-core in the folder that CANARY_TEST_TOOLS names"
-        );
+        skip::missing_tool("Chromium or playwright-core is not installed (see `.ci/tools`)");
     }
     found
 }

@@ -93,6 +93,7 @@ fn the_silence_of_a_host_does_not_mute_a_database_that_fails_with_it() {
 }
 
 #[test]
+#[ignore = "full tier: waits for a minute or more"]
 fn each_dead_host_has_its_own_node_and_zone_until_its_end() {
     let _turn = beside_others();
     let Some(alertmanager) = Alertmanager::start() else { return };
@@ -105,6 +106,7 @@ fn each_dead_host_has_its_own_node_and_zone_until_its_end() {
 }
 
 #[test]
+#[ignore = "full tier: waits for a minute or more"]
 fn a_rack_of_ten_dead_hosts_is_one_notification() {
     let _turn = beside_others();
     let Some(alertmanager) = Alertmanager::start() else { return };

@@ -7,9 +7,10 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use crate::support::lab::{Lab, NameServer, ResolverFile, inside, ip};
+use crate::support::kernel;
+use crate::support::lab::{Lab, NameServer, ResolverFile, ip};
 use crate::support::pki::{Authority, Directory, GOOD};
-use crate::support::tools::{Running, program, said, skip};
+use crate::support::tools::{Running, program, said};
 use crate::support::web::secured;
 use crate::support::webhook::{Answer, Webhook};
 use crate::support::{
@@ -101,6 +102,7 @@ fn alertmanager_shows_one_alert_for_a_fault_also_if_its_sender_dies_and_reports_
 }
 
 #[test]
+#[ignore = "full tier: waits for a minute or more"]
 fn each_receiver_gets_only_the_incidents_that_it_wants() {
     let _turn = beside_others();
     let [all, critical, patient] = [(); 3].map(|()| Webhook::start());
@@ -161,6 +163,7 @@ fn a_webhook_gets_one_message_when_an_incident_opens_and_one_when_it_ends() {
 }
 
 #[test]
+#[ignore = "full tier: waits for a minute or more"]
 fn with_several_receivers_a_bot_that_never_saw_an_incident_ends_its_alert_by_the_same_id() {
     let _turn = beside_others();
     let webhooks = [(); 2].map(|()| Webhook::start());
@@ -344,31 +347,26 @@ pub(crate) fn in_zones(lab: &Lab, zone_a: u8, more: impl Fn(u8) -> Vec<String>) 
     bots
 }
 
-/// Drops all packets between these hosts and those. Returns false if that is not possible.
-pub(crate) fn cut(lab: &Lab, these: &[u8], those: &[u8]) -> bool {
-    let drop_from = |hosts: &[u8], sources: &[u8]| {
+/// Drops all packets between these hosts and those.
+pub(crate) fn cut(lab: &Lab, these: &[u8], those: &[u8]) {
+    for (hosts, sources) in [(these, those), (those, these)] {
         let sources: Vec<_> = sources.iter().map(|host| lab.address(*host).to_string()).collect();
-        let rule = format!("iptables -w -A INPUT -s {} -j DROP", sources.join(","));
+        let rule = &format!("-A INPUT -s {} -j DROP", sources.join(","));
         // All hosts at once: a slow cut would look like several faults.
         std::thread::scope(|scope| {
-            let apply = |host: &u8| {
-                let (host, rule) = (&lab.hosts[usize::from(*host) - 1], &rule);
-                scope.spawn(move || inside(host, rule))
-            };
-            let applied: Vec<_> = hosts.iter().map(apply).collect();
-            applied.into_iter().all(|applied| applied.join().unwrap())
-        })
-    };
-    let is_cut = drop_from(these, those) && drop_from(those, these);
-    if !is_cut {
-        skip("this needs iptables");
+            for host in hosts {
+                scope.spawn(move || lab.iptables(*host, rule));
+            }
+        });
     }
-    is_cut
 }
 
 #[test]
 fn both_sides_of_a_partition_report_it_with_one_id_and_say_where_the_majority_is() {
     let _turn = beside_others();
+    if kernel::lacks(&[kernel::FIREWALL]) {
+        return;
+    }
     let Some(lab) = Lab::build(5) else { return };
     let webhook = Webhook::start_at(lab.address(254), None);
     let bots = in_zones(&lab, 3, |number| {
@@ -378,9 +376,7 @@ fn both_sides_of_a_partition_report_it_with_one_id_and_say_where_the_majority_is
             .chain([format!("--alert-url=http://{}/hook#wait=0s", webhook.address)])
             .collect()
     });
-    if !cut(&lab, &[4, 5], &[1, 2, 3]) {
-        return;
-    }
+    cut(&lab, &[4, 5], &[1, 2, 3]);
     let ends = [
         "zone=a has the majority of etcd (2 of 3 members).",
         "only zone=a can have the majority of etcd (2 of 3 members), and it is not known from here whether it does.",
@@ -412,13 +408,14 @@ fn both_sides_of_a_partition_report_it_with_one_id_and_say_where_the_majority_is
 #[test]
 fn the_alert_about_a_host_that_one_node_still_reaches_ends_with_the_way_in() {
     let _turn = beside_others();
+    if kernel::lacks(&[kernel::FIREWALL]) {
+        return;
+    }
     let Some(lab) = Lab::build(6) else { return };
     let webhook = Webhook::start_at(lab.address(254), None);
     let bots =
         in_zones(&lab, 6, |_| vec![format!("--alert-url=http://{}/hook#wait=0s", webhook.address)]);
-    if !cut(&lab, &[6], &[1, 2, 4, 5]) {
-        return;
-    }
+    cut(&lab, &[6], &[1, 2, 4, 5]);
     let has_way_in =
         |text: &String| text.contains("log in by `ssh -J host-3 host-6`. Open the page");
     let arrived = wait(patience(MINUTE * 2), || webhook.texts().iter().any(has_way_in));
@@ -426,19 +423,21 @@ fn the_alert_about_a_host_that_one_node_still_reaches_ends_with_the_way_in() {
 }
 
 #[test]
+#[ignore = "full tier: waits for a minute or more"]
 fn a_host_whose_cut_ends_while_it_connects_to_the_receiver_does_not_repeat_the_alert() {
     let _turn = beside_others();
+    if kernel::lacks(&[kernel::FIREWALL]) {
+        return;
+    }
     let Some(lab) = Lab::build(3) else { return };
     let webhook = Webhook::start_at(lab.address(254), None);
     let url = format!("--alert-url=http://{}/hook#severity=critical", webhook.address);
     let _bots = in_zones(&lab, 3, |_| vec![url.clone()]);
-    if !inside(&lab.hosts[2], "iptables -w -A INPUT -j DROP") {
-        return skip("this needs iptables");
-    }
+    lab.iptables(3, "-A INPUT -j DROP");
     let count = |start| webhook.texts().iter().filter(|text| text.starts_with(start)).count();
     // At this time, the alert is due for the host that is cut off, too.
     eventually!(patience(MINUTE * 2), || count("Critical: host-3") > 0);
-    assert!(inside(&lab.hosts[2], "iptables -w -F INPUT"));
+    lab.iptables(3, "-F INPUT");
     eventually!(patience(MINUTE * 2), || count("Resolved: host-3") > 0);
     assert_eq!(count("Critical: host-3"), 1, "{:#?}", webhook.texts());
 }
@@ -450,6 +449,11 @@ const SIDE_BY_SIDE: u64 = 6;
 #[test]
 fn alertmanager_shows_one_alert_for_each_fault_while_senders_are_killed_and_the_mesh_is_cut() {
     let _turn = beside_others();
+    if program("prometheus-alertmanager").is_none()
+        || kernel::lacks(&[kernel::NETWORK_NAMESPACES, kernel::FIREWALL])
+    {
+        return;
+    }
     let runs: u64 = std::env::var("CANARY_ALERT_RUNS").map_or(2, |runs| runs.parse().unwrap());
     let (next, broken) = (AtomicU64::new(0), Mutex::new(Vec::new()));
     std::thread::scope(|scope| {
@@ -471,7 +475,8 @@ fn alertmanager_shows_one_alert_for_each_fault_while_senders_are_killed_and_the_
 /// wrong.
 fn broken_promise(seed: u64) -> Option<String> {
     let mut rng = fastrand::Rng::with_seed(seed);
-    let (mut alertmanager, lab) = (program("prometheus-alertmanager")?, Lab::build(6)?);
+    let mut alertmanager = program("prometheus-alertmanager").unwrap();
+    let lab = Lab::build(6).unwrap();
     let (directory, notified) = (Directory::new(), Webhook::start());
     let server = configure(&mut alertmanager, lab.address(254), &directory, &notified, "1s");
     let _alertmanager = Running::start(&mut alertmanager);
@@ -480,7 +485,7 @@ fn broken_promise(seed: u64) -> Option<String> {
     let mut expected = BTreeSet::new();
     let is_cut = seed.is_multiple_of(2);
     if is_cut {
-        cut(&lab, &[1, 2, 3], &[4, 5, 6]).then_some(())?;
+        cut(&lab, &[1, 2, 3], &[4, 5, 6]);
         // The senders begin when they see the incident.
         let is_seen = |bot: &Bot| bot.incidents().iter().any(|it| it["kind"] == "partition");
         wait_at_rest(patience(MINUTE * 2), 3, || bots.iter().any(is_seen));

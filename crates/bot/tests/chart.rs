@@ -456,97 +456,6 @@ fn start_pod(lab: &Lab, number: u8, manifests: &[Value], secrets: &BTreeMap<&str
 }
 
 #[test]
-fn the_pods_of_a_daemon_set_find_each_other_by_the_headless_service_and_measure() {
-    let _turn = alone();
-    if !tools_are_there() || program("setpriv").is_none() {
-        return;
-    }
-    let Some(lab) = Lab::build(3) else { return };
-    let values = [
-        "--set",
-        "auth.existingSecret.name=api,meshToken.existingSecret.name=mesh,tls.shared=true",
-    ];
-    let (done, manifests) = render(&values);
-    assert!(done, "{manifests}");
-    let manifests = parsed(&manifests);
-    let headless = of_kind(&manifests, "Service")
-        .into_iter()
-        .find(|service| service["spec"]["clusterIP"] == "None")
-        .unwrap();
-    assert_eq!(headless["spec"]["publishNotReadyAddresses"], true);
-    assert!(
-        !format!("{manifests:?}").contains("h2c"),
-        "a Service says that the mesh port is plain"
-    );
-    // The name server of the cluster resolves the headless Service only by its full name.
-    let _server = NameServer::start(&lab, |name| {
-        if name == "canary-canary-bot-peers.probes.svc.cluster.local" {
-            vec![1, 2, 3]
-        } else {
-            Vec::new()
-        }
-    });
-    let search =
-        "search probes.svc.cluster.local svc.cluster.local cluster.local\noptions ndots:5\n";
-    let _files: Vec<_> =
-        lab.hosts.iter().map(|host| ResolverFile::write(&lab, host, search)).collect();
-    let made = std::fs::create_dir("/etc/canary-bot").is_ok();
-    let secrets =
-        BTreeMap::from([("api", TOKEN), ("mesh", "a-token-between-the-bots-of-this-test")]);
-    let mut bots: Vec<_> =
-        (1..=3).map(|number| start_pod(&lab, number, &manifests, &secrets)).collect();
-    let whole = wait(secs(30), || {
-        bots.iter().all(|bot| {
-            let verdict = get_json(bot.api(), "/api/v2/verdict").unwrap_or_default();
-            verdict["pairs"]["ok"] == 6 && verdict["nodes"]["known"] == 3
-        })
-    });
-    eprintln!("three pods measure each other after {whole:.1?}");
-    let logs: Vec<_> = bots.iter().map(Bot::logged).collect();
-    if made {
-        let _ = std::fs::remove_dir("/etc/canary-bot");
-    }
-    assert!(whole.is_some(), "{logs:#?}");
-    assert_contains(
-        &logs[0],
-        &["name=node-1", "tls=shared", "mesh_token=\"yes\"", "this is no pod"],
-    );
-    assert!(!logs[0].contains("others on this host may"), "{}", logs[0]);
-    // Kubernetes stops a container with SIGTERM and waits.
-    for bot in &mut bots {
-        bot.signal("TERM");
-        assert!(bot.ended(secs(3)).is_some_and(|status| status.success()), "{}", bot.logged());
-    }
-}
-
-#[test]
-fn a_pod_in_the_network_of_its_node_listens_only_at_the_node_and_on_loopback() {
-    let _turn = alone();
-    if !tools_are_there() || program("setpriv").is_none() {
-        return;
-    }
-    let Some(lab) = Lab::build(1) else { return };
-    let (done, manifests) = render(&["--set", "auth.existingSecret.name=api,hostNetwork=true"]);
-    assert!(done, "{manifests}");
-    let made = std::fs::create_dir("/etc/canary-bot").is_ok();
-    let bot = start_pod(&lab, 1, &parsed(&manifests), &BTreeMap::from([("api", TOKEN)]));
-    let answers = wait(secs(30), || {
-        said(lab.command(1).args(["check", "--server", "http://127.0.0.1:8080"])).0
-    });
-    if made {
-        let _ = std::fs::remove_dir("/etc/canary-bot");
-    }
-    assert!(answers.is_some(), "{}", bot.logged());
-    let (_, sockets) =
-        said(Command::new("ip").args(["netns", "exec", &lab.hosts[0], "ss", "-Hltn"]));
-    let listening: BTreeSet<_> =
-        sockets.lines().filter_map(|line| line.split_whitespace().nth(3)).collect();
-    let node = lab.address(1);
-    let expected = format!("127.0.0.1:8080 {node}:8080 {node}:8081");
-    assert_eq!(listening, expected.split(' ').collect());
-}
-
-#[test]
 fn the_schema_knows_every_variable_of_the_bot_and_no_other() {
     let schema = std::fs::read_to_string(format!("{CHART}/values.schema.json")).unwrap();
     let schema: Value = serde_json::from_str(&schema).unwrap();
@@ -582,4 +491,99 @@ fn the_url_of_the_watchdog_goes_into_a_secret() {
     let mut holders = parsed(&manifests);
     holders.retain(|manifest| manifest.to_string().contains("MESH_WATCHDOG_URL"));
     assert!(!of_kind(&holders, "Secret").is_empty() && of_kind(&holders, "ConfigMap").is_empty());
+}
+
+mod exclusive {
+    use super::*;
+
+    #[test]
+    fn the_pods_of_a_daemon_set_find_each_other_by_the_headless_service_and_measure() {
+        let _turn = alone();
+        if !tools_are_there() || program("setpriv").is_none() {
+            return;
+        }
+        let Some(lab) = Lab::build(3) else { return };
+        let values = [
+            "--set",
+            "auth.existingSecret.name=api,meshToken.existingSecret.name=mesh,tls.shared=true",
+        ];
+        let (done, manifests) = render(&values);
+        assert!(done, "{manifests}");
+        let manifests = parsed(&manifests);
+        let headless = of_kind(&manifests, "Service")
+            .into_iter()
+            .find(|service| service["spec"]["clusterIP"] == "None")
+            .unwrap();
+        assert_eq!(headless["spec"]["publishNotReadyAddresses"], true);
+        assert!(
+            !format!("{manifests:?}").contains("h2c"),
+            "a Service says that the mesh port is plain"
+        );
+        // The name server of the cluster resolves the headless Service only by its full name.
+        let _server = NameServer::start(&lab, |name| {
+            if name == "canary-canary-bot-peers.probes.svc.cluster.local" {
+                vec![1, 2, 3]
+            } else {
+                Vec::new()
+            }
+        });
+        let search =
+            "search probes.svc.cluster.local svc.cluster.local cluster.local\noptions ndots:5\n";
+        let _files: Vec<_> =
+            lab.hosts.iter().map(|host| ResolverFile::write(&lab, host, search)).collect();
+        let made = std::fs::create_dir("/etc/canary-bot").is_ok();
+        let secrets =
+            BTreeMap::from([("api", TOKEN), ("mesh", "a-token-between-the-bots-of-this-test")]);
+        let mut bots: Vec<_> =
+            (1..=3).map(|number| start_pod(&lab, number, &manifests, &secrets)).collect();
+        let whole = wait(secs(30), || {
+            bots.iter().all(|bot| {
+                let verdict = get_json(bot.api(), "/api/v2/verdict").unwrap_or_default();
+                verdict["pairs"]["ok"] == 6 && verdict["nodes"]["known"] == 3
+            })
+        });
+        eprintln!("three pods measure each other after {whole:.1?}");
+        let logs: Vec<_> = bots.iter().map(Bot::logged).collect();
+        if made {
+            let _ = std::fs::remove_dir("/etc/canary-bot");
+        }
+        assert!(whole.is_some(), "{logs:#?}");
+        assert_contains(
+            &logs[0],
+            &["name=node-1", "tls=shared", "mesh_token=\"yes\"", "this is no pod"],
+        );
+        assert!(!logs[0].contains("others on this host may"), "{}", logs[0]);
+        // Kubernetes stops a container with SIGTERM and waits.
+        for bot in &mut bots {
+            bot.signal("TERM");
+            assert!(bot.ended(secs(3)).is_some_and(|status| status.success()), "{}", bot.logged());
+        }
+    }
+
+    #[test]
+    fn a_pod_in_the_network_of_its_node_listens_only_at_the_node_and_on_loopback() {
+        let _turn = alone();
+        if !tools_are_there() || program("setpriv").is_none() {
+            return;
+        }
+        let Some(lab) = Lab::build(1) else { return };
+        let (done, manifests) = render(&["--set", "auth.existingSecret.name=api,hostNetwork=true"]);
+        assert!(done, "{manifests}");
+        let made = std::fs::create_dir("/etc/canary-bot").is_ok();
+        let bot = start_pod(&lab, 1, &parsed(&manifests), &BTreeMap::from([("api", TOKEN)]));
+        let answers = wait(secs(30), || {
+            said(lab.command(1).args(["check", "--server", "http://127.0.0.1:8080"])).0
+        });
+        if made {
+            let _ = std::fs::remove_dir("/etc/canary-bot");
+        }
+        assert!(answers.is_some(), "{}", bot.logged());
+        let (_, sockets) =
+            said(Command::new("ip").args(["netns", "exec", &lab.hosts[0], "ss", "-Hltn"]));
+        let listening: BTreeSet<_> =
+            sockets.lines().filter_map(|line| line.split_whitespace().nth(3)).collect();
+        let node = lab.address(1);
+        let expected = format!("127.0.0.1:8080 {node}:8080 {node}:8081");
+        assert_eq!(listening, expected.split(' ').collect());
+    }
 }

@@ -9,9 +9,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU16, Ordering};
 use std::time::Duration;
 
+use crate::support::kernel;
 use crate::support::lab::{Lab, NameServer, ResolverFile, inside, ip};
 use crate::support::pki::{Authority, Directory, GOOD, Kind};
-use crate::support::tools::skip;
 use crate::support::web::{secured, serve};
 use crate::support::{
     Bot, Plan, beside_others, counted, eventually, free_port_at, get, get_json, own_address,
@@ -48,6 +48,9 @@ fn only(bots: &[Bot], heads: &[String]) {
 #[test]
 fn services_outside_the_mesh_are_measured_and_the_place_of_a_fault_is_named() {
     let _turn = beside_others();
+    if kernel::lacks(&[kernel::FIREWALL]) {
+        return;
+    }
     let Some(lab) = Lab::build(4) else { return };
     let (outside, gateway) = (SocketAddr::new(lab.address(254), 0), lab.address(4));
     let at = |port| SocketAddr::new(outside.ip(), port);
@@ -133,11 +136,10 @@ fn services_outside_the_mesh_are_measured_and_the_place_of_a_fault_is_named() {
     // Only one host does not reach the name server.
     let rule = "OUTPUT -p udp --dport 53 -j DROP";
     let server = format!("the name server {}", outside.ip());
-    if inside(&lab.hosts[2], &format!("iptables -A {rule}")) {
-        only(&bots, &[format!("{server} has failed for host-3 only")]);
-        assert!(inside(&lab.hosts[2], &format!("iptables -D {rule}")));
-        only(&bots, &[]);
-    }
+    lab.iptables(3, &format!("-A {rule}"));
+    only(&bots, &[format!("{server} has failed for host-3 only")]);
+    lab.iptables(3, &format!("-D {rule}"));
+    only(&bots, &[]);
     // One host loses its default route.
     let route = format!("default via {gateway}");
     assert!(ip(&format!("-n {} route del {route}", lab.hosts[1])));
@@ -207,8 +209,12 @@ fn measuring(bot: &Bot, check: &str) -> Vec<String> {
 }
 
 #[test]
+#[ignore = "full tier: waits for a minute or more"]
 fn three_bots_of_a_zone_measure_a_service_and_all_do_when_it_fails_for_another_zone() {
     let _turn = beside_others();
+    if kernel::lacks(&[kernel::FIREWALL]) {
+        return;
+    }
     let Some(lab) = Lab::build(7) else { return };
     let service = SocketAddr::new(lab.address(254), 8000);
     serve(service, None, &Arc::new(AtomicU16::new(200)));
@@ -240,9 +246,8 @@ fn three_bots_of_a_zone_measure_a_service_and_all_do_when_it_fails_for_another_z
     // The services of `host` never worked, so they are left out.
     assert_eq!(states(&bots[0]).into_keys().collect::<Vec<_>>(), [check.as_str()]);
 
-    let rule = "iptables -A OUTPUT -p tcp --dport 8000 -j REJECT";
-    if !lab.hosts[4..6].iter().all(|host| inside(host, rule)) {
-        return skip("this needs iptables");
+    for host in [5, 6] {
+        lab.iptables(host, "-A OUTPUT -p tcp --dport 8000 -j REJECT");
     }
     only(&bots, &[format!("{service} has failed for 2 hosts of zone=b only")]);
     // The last bot was started without checks, and takes none from the mesh.
@@ -270,6 +275,7 @@ fn three_bots_of_a_zone_measure_a_service_and_all_do_when_it_fails_for_another_z
 }
 
 #[test]
+#[ignore = "full tier: waits for a minute or more"]
 fn a_certificate_that_expires_soon_and_one_that_has_expired_are_reported() {
     let _turn = beside_others();
     let (directory, authority) = (Directory::new(), Authority::new("checks"));
@@ -295,8 +301,12 @@ fn a_certificate_that_expires_soon_and_one_that_has_expired_are_reported() {
 }
 
 #[test]
+#[ignore = "full tier: waits for minutes"]
 fn devices_answer_ping_by_name_and_those_that_fail_together_are_one_incident() {
     let _turn = beside_others();
+    if kernel::lacks(&[kernel::FIREWALL, kernel::STATISTIC_MATCH, kernel::LENGTH_MATCH]) {
+        return;
+    }
     let Some(lab) = Lab::build(4) else { return };
     let mut checks = vec![format!("ping:{}#size=1472&name=switch", lab.address(4))];
     for number in 101..=140 {
@@ -334,11 +344,9 @@ fn devices_answer_ping_by_name_and_those_that_fail_together_are_one_incident() {
     lab.cut(4, true);
     only(&bots, &["41 checks (".to_owned()]);
     lab.cut(4, false);
-    assert!(
-        lab.narrow(1, 4, 1400, true)
-            && lab.narrow(2, 4, 1400, true)
-            && lab.narrow(3, 4, 1400, true)
-    );
+    for host in 1..=3 {
+        lab.narrow(host, 4, 1400, true);
+    }
     only(&bots, &[format!("switch ({}) has failed for all 3 hosts", lab.address(4))]);
 }
 
@@ -380,6 +388,7 @@ fn a_device_answers_ping_if_any_address_of_its_name_does() {
 }
 
 #[test]
+#[ignore = "full tier: waits for a minute or more"]
 fn a_slow_service_has_one_state_in_all_views_and_shows_its_phases() {
     let _turn = beside_others();
     let Some(lab) = Lab::build(1) else { return };

@@ -101,6 +101,7 @@ fn restarted_bots_learn_of_a_dead_host_from_a_single_bot() {
 }
 
 #[test]
+#[ignore = "full tier: waits for a minute or more"]
 fn a_host_that_stays_down_after_a_power_failure_is_reported() {
     let _turn = beside_others();
     let directory = Directory::new();
@@ -257,6 +258,7 @@ fn an_operator_removes_a_dead_host_and_every_bot_reports_who_did_it() {
 }
 
 #[test]
+#[ignore = "full tier: waits for minutes"]
 fn a_name_that_decides_who_belongs_to_the_mesh_is_followed() {
     let _turn = beside_others();
     let Some(lab) = Lab::build(4) else { return };

@@ -78,78 +78,6 @@ fn connect_from(number: usize, to: SocketAddr) -> Option<TcpStream> {
     Some(socket.into())
 }
 
-#[test]
-fn floods_do_not_affect_other_clients() {
-    let _turn = alone();
-    raise_file_limit();
-    let (directory, authority) = (Directory::new(), Authority::new("the authority"));
-    let bots = secured_mesh(&directory, &authority);
-    let mesh_port = bots[0].plan.mesh();
-    // The connections come from one address, and then from a hundred. They send nothing, and the
-    // bot closes them after the handshake timeout of five seconds.
-    endure(&bots, "5,000 half-open connections of one address", || {
-        (0..5000).filter_map(|_| connect_from(0, mesh_port)).collect::<Vec<_>>()
-    });
-    endure(&bots, "5,000 half-open connections of a hundred addresses", || {
-        (0..5000).filter_map(|number| connect_from(number % 100, mesh_port)).collect::<Vec<_>>()
-    });
-    let ca = authority.pem();
-    let api = bots[0].api();
-    let session = || tls_stream(api, tls_client(&ca, None)).unwrap();
-    endure(&bots, "50 slow headers and 50 slow bodies", || {
-        let begin = |text: &str| {
-            let mut stream = session();
-            stream.write_all(text.as_bytes()).ok()?;
-            Some(stream)
-        };
-        let headers = (0..50).filter_map(|_| begin("GET /metrics HTTP/1.1\r\nHost: b"));
-        headers
-            .chain((0..50).filter_map(|_| {
-                begin("POST /x HTTP/1.1\r\nHost: bot\r\nContent-Length: 1000000\r\n\r\nx")
-            }))
-            .collect::<Vec<_>>()
-    });
-    endure(&bots, "100,000 wrong tokens", || {
-        let mut stream = session();
-        let request =
-            "GET /api/v1/nodes HTTP/1.1\r\nHost: bot\r\nAuthorization: Bearer wrong\r\n\r\n"
-                .repeat(50);
-        for _ in 0..2000 {
-            stream.write_all(request.as_bytes()).unwrap();
-            read_answers(&mut stream, 50);
-        }
-    });
-    assert!(bots[0].refusals("mesh_handshakes_full") > 0.0);
-    assert!(bots[0].refusals("auth_limited") > 90_000.0);
-    endure(&bots, "100,000 stream resets on the API port", || {
-        reset_streams(api, tls_client(&ca, None), 100_000);
-    });
-    let member = |file: &str| std::fs::read_to_string(directory.path(file)).unwrap();
-    let own = (
-        member(&format!("{}.pem", bots[1].name())),
-        member(&format!("{}-key.pem", bots[1].name())),
-    );
-    let client = || tls_client(&ca, Some(&own));
-    endure(&bots, "100,000 stream resets on the mesh port, by a member", || {
-        reset_streams(mesh_port, client(), 100_000);
-    });
-    endure(&bots, "10,000 joins with hostile targets, by a member", || {
-        let hostile =
-            ["unix:/x", "http://a", "a\x7f:1", "127.0.0.1:1", "", "0.0.0.0:1", ":0", "[::1"];
-        let mut stream = tls_stream(mesh_port, client()).unwrap();
-        for round in 0..200_u64 {
-            let joins = (round * 50..(round + 1) * 50).flat_map(|number| {
-                let target = hostile[number as usize % hostile.len()];
-                let joiner = node(&format!("victim-{number}"), target, 1, number + 1);
-                post("mesh.v2.MeshService/Join", "keep-alive", &join_request(&joiner))
-            });
-            stream.write_all(&joins.collect::<Vec<_>>()).unwrap();
-            read_answers(&mut stream, 50);
-        }
-    });
-    assert_eq!(bots[0].nodes().unwrap().len(), 1, "a hostile joiner was admitted");
-}
-
 /// Reads until this many responses have begun.
 fn read_answers(stream: &mut impl Read, count: usize) {
     let (mut buffer, mut answers) = (vec![0; 1 << 16], 0);
@@ -178,53 +106,6 @@ fn longest_push(round: usize) -> Vec<u8> {
         }
     }
     post("mesh.v1.MeshService/PushSamples", "close", &samples.0)
-}
-
-#[test]
-fn pushes_of_unknown_clients_take_bounded_memory() {
-    let _turn = alone();
-    let plans = plans_with(2, &["--probe-interval", "500ms"]);
-    let bots = mesh_of(&plans);
-    let mesh_port = plans[0].mesh();
-    let swan = OldBot::start_on("swan", plans[0].address, &[plans[0].target()]);
-    let listed = || bots.iter().all(|bot| bot.lists("swan"));
-    eventually!(secs(30), listed);
-    let pushes: Vec<_> = (0..4).map(longest_push).collect();
-    endure(&bots, "400 pushes of 4 MB of forty addresses", || {
-        std::thread::scope(|scope| {
-            for number in 0..40 {
-                let pushes = &pushes;
-                scope.spawn(move || {
-                    for push in pushes.iter().cycle().take(10) {
-                        let Some(mut stream) = connect_from(number, mesh_port) else { continue };
-                        stream.set_read_timeout(Some(SOON)).unwrap();
-                        stream.set_write_timeout(Some(SOON)).unwrap();
-                        // The bot may close the connection before it has received the whole
-                        // request.
-                        let _ = stream.write_all(push);
-                        let _ = stream.read_to_end(&mut Vec::new());
-                    }
-                });
-            }
-        });
-    });
-    endure(&bots, "64 pushes of sixteen addresses that stop half-way", || {
-        let begin = |number: usize| {
-            let mut stream = connect_from(number % 16, mesh_port)?;
-            stream.set_write_timeout(Some(Duration::from_millis(200))).ok()?;
-            let _ = stream.write_all(&pushes[0][..3 * 1024 * 1024]);
-            Some(stream)
-        };
-        (0..64).filter_map(begin).collect::<Vec<_>>()
-    });
-    let peak = bots[0].memory_kb("VmHWM:");
-    eprintln!("{peak} kB at the peak");
-    assert!(peak < RESIDENT_KB_MAX, "{peak} kB at the peak");
-    swan.assert_well();
-    // The bot accepts the samples of the real old bot again.
-    let bot = &bots[0];
-    let arrived = || bot.measured_pairs().iter().filter(|(from, _)| from == "swan").count() == 2;
-    eventually!(secs(60), arrived, "the old bot's own samples are lost");
 }
 
 /// Opens streams and resets each of them immediately, on as many connections as necessary.
@@ -266,4 +147,132 @@ fn raise_file_limit() {
     use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
     let Rlimit { maximum, .. } = getrlimit(Resource::Nofile);
     setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum }).unwrap();
+}
+
+mod exclusive {
+    use super::*;
+
+    #[test]
+    #[ignore = "full tier: loads the whole machine"]
+    fn floods_do_not_affect_other_clients() {
+        let _turn = alone();
+        raise_file_limit();
+        let (directory, authority) = (Directory::new(), Authority::new("the authority"));
+        let bots = secured_mesh(&directory, &authority);
+        let mesh_port = bots[0].plan.mesh();
+        // The connections come from one address, and then from a hundred. They send nothing, and the
+        // bot closes them after the handshake timeout of five seconds.
+        endure(&bots, "5,000 half-open connections of one address", || {
+            (0..5000).filter_map(|_| connect_from(0, mesh_port)).collect::<Vec<_>>()
+        });
+        endure(&bots, "5,000 half-open connections of a hundred addresses", || {
+            (0..5000).filter_map(|number| connect_from(number % 100, mesh_port)).collect::<Vec<_>>()
+        });
+        let ca = authority.pem();
+        let api = bots[0].api();
+        let session = || tls_stream(api, tls_client(&ca, None)).unwrap();
+        endure(&bots, "50 slow headers and 50 slow bodies", || {
+            let begin = |text: &str| {
+                let mut stream = session();
+                stream.write_all(text.as_bytes()).ok()?;
+                Some(stream)
+            };
+            let headers = (0..50).filter_map(|_| begin("GET /metrics HTTP/1.1\r\nHost: b"));
+            headers
+                .chain((0..50).filter_map(|_| {
+                    begin("POST /x HTTP/1.1\r\nHost: bot\r\nContent-Length: 1000000\r\n\r\nx")
+                }))
+                .collect::<Vec<_>>()
+        });
+        endure(&bots, "100,000 wrong tokens", || {
+            let mut stream = session();
+            let request =
+                "GET /api/v1/nodes HTTP/1.1\r\nHost: bot\r\nAuthorization: Bearer wrong\r\n\r\n"
+                    .repeat(50);
+            for _ in 0..2000 {
+                stream.write_all(request.as_bytes()).unwrap();
+                read_answers(&mut stream, 50);
+            }
+        });
+        assert!(bots[0].refusals("mesh_handshakes_full") > 0.0);
+        assert!(bots[0].refusals("auth_limited") > 90_000.0);
+        endure(&bots, "100,000 stream resets on the API port", || {
+            reset_streams(api, tls_client(&ca, None), 100_000);
+        });
+        let member = |file: &str| std::fs::read_to_string(directory.path(file)).unwrap();
+        let own = (
+            member(&format!("{}.pem", bots[1].name())),
+            member(&format!("{}-key.pem", bots[1].name())),
+        );
+        let client = || tls_client(&ca, Some(&own));
+        endure(&bots, "100,000 stream resets on the mesh port, by a member", || {
+            reset_streams(mesh_port, client(), 100_000);
+        });
+        endure(&bots, "10,000 joins with hostile targets, by a member", || {
+            let hostile =
+                ["unix:/x", "http://a", "a\x7f:1", "127.0.0.1:1", "", "0.0.0.0:1", ":0", "[::1"];
+            let mut stream = tls_stream(mesh_port, client()).unwrap();
+            for round in 0..200_u64 {
+                let joins = (round * 50..(round + 1) * 50).flat_map(|number| {
+                    let target = hostile[number as usize % hostile.len()];
+                    let joiner = node(&format!("victim-{number}"), target, 1, number + 1);
+                    post("mesh.v2.MeshService/Join", "keep-alive", &join_request(&joiner))
+                });
+                stream.write_all(&joins.collect::<Vec<_>>()).unwrap();
+                read_answers(&mut stream, 50);
+            }
+        });
+        assert_eq!(bots[0].nodes().unwrap().len(), 1, "a hostile joiner was admitted");
+    }
+
+    #[test]
+    #[ignore = "full tier: loads the whole machine"]
+    fn pushes_of_unknown_clients_take_bounded_memory() {
+        let _turn = alone();
+        let plans = plans_with(2, &["--probe-interval", "500ms"]);
+        let bots = mesh_of(&plans);
+        let mesh_port = plans[0].mesh();
+        let swan = OldBot::start_on("swan", plans[0].address, &[plans[0].target()]);
+        let listed = || bots.iter().all(|bot| bot.lists("swan"));
+        eventually!(secs(30), listed);
+        let pushes: Vec<_> = (0..4).map(longest_push).collect();
+        endure(&bots, "400 pushes of 4 MB of forty addresses", || {
+            std::thread::scope(|scope| {
+                for number in 0..40 {
+                    let pushes = &pushes;
+                    scope.spawn(move || {
+                        for push in pushes.iter().cycle().take(10) {
+                            let Some(mut stream) = connect_from(number, mesh_port) else {
+                                continue;
+                            };
+                            stream.set_read_timeout(Some(SOON)).unwrap();
+                            stream.set_write_timeout(Some(SOON)).unwrap();
+                            // The bot may close the connection before it has received the whole
+                            // request.
+                            let _ = stream.write_all(push);
+                            let _ = stream.read_to_end(&mut Vec::new());
+                        }
+                    });
+                }
+            });
+        });
+        endure(&bots, "64 pushes of sixteen addresses that stop half-way", || {
+            let begin = |number: usize| {
+                let mut stream = connect_from(number % 16, mesh_port)?;
+                stream.set_write_timeout(Some(Duration::from_millis(200))).ok()?;
+                let _ = stream.write_all(&pushes[0][..3 * 1024 * 1024]);
+                Some(stream)
+            };
+            (0..64).filter_map(begin).collect::<Vec<_>>()
+        });
+        let peak = bots[0].memory_kb("VmHWM:");
+        eprintln!("{peak} kB at the peak");
+        assert!(peak < RESIDENT_KB_MAX, "{peak} kB at the peak");
+        swan.assert_well();
+        // The bot accepts the samples of the real old bot again.
+        let bot = &bots[0];
+        let arrived =
+            || bot.measured_pairs().iter().filter(|(from, _)| from == "swan").count() == 2;
+        eventually!(secs(60), arrived, "the old bot's own samples are lost");
+    }
 }

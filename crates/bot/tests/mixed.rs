@@ -92,6 +92,7 @@ fn longest_gap(bot: &Bot) -> f64 {
 /// A mesh has three current and three old bots. The old ones are replaced one after the other, and
 /// the first new bot must have current results for every pair during this time.
 #[test]
+#[ignore = "full tier: waits for a minute or more"]
 fn the_old_are_replaced_one_by_one_and_every_pair_stays_measured() {
     let _turn = beside_others();
     let plans = plans(3);
@@ -124,47 +125,6 @@ fn the_old_are_replaced_one_by_one_and_every_pair_stays_measured() {
         old_bots.iter().for_each(OldBot::assert_well);
     }
     eventually!(PATIENCE, || whole(&bots, &[]));
-}
-
-#[test]
-fn samples_of_250_hosts_reach_an_old_bot_in_pages_that_it_takes() {
-    use crate::support::puppet::{Message, Puppet, heard};
-    let _turn = alone();
-    let plan = Plan { seeds: Vec::new(), ..plans(1).remove(0) };
-    let bot = plan.start();
-    let mesh = plan.mesh();
-    eventually!(secs(10), || bot.nodes().is_some());
-    let puppets: Vec<_> = (1..250)
-        .map(|number| Puppet::start(&format!("host-{number:04}"), plan.address, 1))
-        .collect();
-    let hub = &puppets[0];
-    eventually!(secs(30), || hub.join(mesh) == Some(1));
-    let records = puppets[1..]
-        .iter()
-        .fold(Message::default(), |gossip, puppet| gossip.message(5, &heard(&puppet.node(), 1, 0)));
-    hub.gossip(mesh, &records).unwrap();
-    eventually!(secs(60), || bot.lists_count(249));
-    let mut names: Vec<_> =
-        puppets.iter().map(|puppet| puppet.name.clone()).chain([plan.name.clone()]).collect();
-    names.sort();
-    let now = unix_now().as_millis() as u64;
-    for some in puppets.chunks(20) {
-        hub.gossip(mesh, &crate::support::puppet::rows_of(some, &names, 1, now)).unwrap();
-    }
-    hub.gossip(mesh, &Message::default().bytes(7, &crate::support::puppet::packed_roster(&names)))
-        .unwrap();
-    eventually!(secs(30), || bot.measured() > 249 * 248, "{} pairs", bot.measured());
-    // Two of the 250 hosts serve each old bot. The name of this one is chosen so that one of them
-    // is the only real bot.
-    let old_bot = OldBot::start_on("old-0", plan.address, &[plan.target()]);
-    let arrived = wait(secs(90), || old_bot.state().samples.len() >= 2 * 249 * 248);
-    old_bot.assert_well();
-    let count = old_bot.state().samples.len();
-    let longest = old_bot.state().longest;
-    eprintln!("{count} samples after {arrived:.1?}, in messages of at most {longest} bytes");
-    assert!(arrived.is_some(), "{count} samples");
-    assert!(longest <= 512 * 1024 + 64, "{longest} bytes");
-    assert!(old_bot.nodes().len() >= 200, "{} nodes", old_bot.nodes().len());
 }
 
 #[test]
@@ -436,4 +396,53 @@ fn an_old_bot_that_is_known_by_two_targets_is_one_node() {
         bots.iter().map(Bot::nodes).collect::<Vec<_>>()
     );
     assert!(whole(&bots, std::slice::from_ref(&old_bot)));
+}
+
+mod exclusive {
+    use super::*;
+
+    #[test]
+    #[ignore = "full tier: loads the whole machine"]
+    fn samples_of_250_hosts_reach_an_old_bot_in_pages_that_it_takes() {
+        use crate::support::puppet::{Message, Puppet, heard};
+        let _turn = alone();
+        let plan = Plan { seeds: Vec::new(), ..plans(1).remove(0) };
+        let bot = plan.start();
+        let mesh = plan.mesh();
+        eventually!(secs(10), || bot.nodes().is_some());
+        let puppets: Vec<_> = (1..250)
+            .map(|number| Puppet::start(&format!("host-{number:04}"), plan.address, 1))
+            .collect();
+        let hub = &puppets[0];
+        eventually!(secs(30), || hub.join(mesh) == Some(1));
+        let records = puppets[1..].iter().fold(Message::default(), |gossip, puppet| {
+            gossip.message(5, &heard(&puppet.node(), 1, 0))
+        });
+        hub.gossip(mesh, &records).unwrap();
+        eventually!(secs(60), || bot.lists_count(249));
+        let mut names: Vec<_> =
+            puppets.iter().map(|puppet| puppet.name.clone()).chain([plan.name.clone()]).collect();
+        names.sort();
+        let now = unix_now().as_millis() as u64;
+        for some in puppets.chunks(20) {
+            hub.gossip(mesh, &crate::support::puppet::rows_of(some, &names, 1, now)).unwrap();
+        }
+        hub.gossip(
+            mesh,
+            &Message::default().bytes(7, &crate::support::puppet::packed_roster(&names)),
+        )
+        .unwrap();
+        eventually!(secs(30), || bot.measured() > 249 * 248, "{} pairs", bot.measured());
+        // Two of the 250 hosts serve each old bot. The name of this one is chosen so that one of them
+        // is the only real bot.
+        let old_bot = OldBot::start_on("old-0", plan.address, &[plan.target()]);
+        let arrived = wait(secs(90), || old_bot.state().samples.len() >= 2 * 249 * 248);
+        old_bot.assert_well();
+        let count = old_bot.state().samples.len();
+        let longest = old_bot.state().longest;
+        eprintln!("{count} samples after {arrived:.1?}, in messages of at most {longest} bytes");
+        assert!(arrived.is_some(), "{count} samples");
+        assert!(longest <= 512 * 1024 + 64, "{longest} bytes");
+        assert!(old_bot.nodes().len() >= 200, "{} nodes", old_bot.nodes().len());
+    }
 }

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
+use crate::support::kernel;
 use crate::support::lab::{Lab, inside, ip};
 use crate::support::pki::Directory;
 use crate::support::tools::{node_with, program, said};
@@ -66,6 +67,7 @@ fn wait_for_green(bots: &[Bot], network: &str, nodes: usize) {
 }
 
 #[test]
+#[ignore = "full tier: waits for a minute or more"]
 fn a_lost_address_is_a_fault_of_its_network_even_after_a_restart() {
     let _turn = beside_others();
     let Some(lab) = Lab::build(4) else { return };
@@ -186,8 +188,12 @@ fn counts_name_their_network_and_the_page_shows_the_one_with_the_fault() {
 }
 
 #[test]
+#[ignore = "full tier: waits for a minute or more"]
 fn a_network_that_has_never_worked_fails_the_acceptance_test_and_is_one_incident() {
     let _turn = beside_others();
+    if kernel::lacks(&[kernel::FIREWALL]) {
+        return;
+    }
     let Some(lab) = Lab::build(3) else { return };
     for (number, host) in (1..).zip(&lab.hosts) {
         set_address(&lab, number, "add", "198.19.5.");
@@ -232,8 +238,12 @@ fn with_rules_each_part_of_a_network_that_dies_is_one_incident_that_outlasts_a_r
 }
 
 #[test]
+#[ignore = "full tier: waits for a minute or more"]
 fn callers_that_have_never_reached_their_hub_on_a_network_report_that_themselves() {
     let _turn = beside_others();
+    if kernel::lacks(&[kernel::FIREWALL]) {
+        return;
+    }
     let Some(lab) = Lab::build(4) else { return };
     (1..=4).for_each(|number| set_address(&lab, number, "add", "198.19.5."));
     for host in &lab.hosts[2..] {
@@ -328,8 +338,12 @@ fn addresses_that_all_hosts_share_or_that_are_for_containers_are_not_measured() 
 }
 
 #[test]
+#[ignore = "full tier: waits for a minute or more"]
 fn a_forbidden_pair_is_tested_from_its_network_even_if_no_required_pair_is_there() {
     let _turn = beside_others();
+    if kernel::lacks(&[kernel::FIREWALL]) {
+        return;
+    }
     let Some(lab) = Lab::build(3) else { return };
     set_address(&lab, 3, "add", "198.19.5.");
     set_address(&lab, 2, "add", "198.19.5.");

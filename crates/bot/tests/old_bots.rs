@@ -146,6 +146,7 @@ fn seconds_of_day(ts: &str) -> u64 {
 }
 
 #[test]
+#[ignore = "full tier: waits for a minute or more"]
 fn an_old_bot_that_no_longer_admits_nodes_is_not_suspected() {
     let _turn = beside_others();
     let plans = plans_with(2, &["--debug"]);

@@ -6,48 +6,15 @@
 
 use std::process::Command;
 
+use crate::support::kernel;
 use crate::support::lab::{Lab, NameServer, ResolverFile, inside, ip};
 use crate::support::old_bot::OldBot;
 use crate::support::pki::{Authority, Directory, GOOD, flags};
-use crate::support::tools::{Running, skip};
+use crate::support::tools::Running;
 use crate::support::{
     Bot, Plan, TOKEN, alone, assert_contains, beside_others, calls_dead, counted, eventually,
     only_missing, patience, secs, settle, stderr, stdout, throughout, trust, wait,
 };
-
-/// Whether the neighbour table of the kernel is large enough. All hosts share it, and each of them
-/// needs an entry for every other host.
-fn neighbours_fit(count: u8) -> bool {
-    let most =
-        std::fs::read_to_string("/proc/sys/net/ipv4/neigh/default/gc_thresh3").unwrap_or_default();
-    most.trim()
-        .parse::<u32>()
-        .is_ok_and(|most| most > 2 * u32::from(count) * u32::from(count) || count < 10)
-}
-
-#[test]
-fn a_host_whose_packets_are_dropped_is_known_to_all_and_comes_back() {
-    let _turn = alone();
-    for count in [2, 3, 5, 40] {
-        if !neighbours_fit(count) {
-            skip(&format!(
-                "the kernel's neighbour table is too small for {count} hosts; raise net.ipv4.neigh.default.gc_thresh3"
-            ));
-            continue;
-        }
-        let Some(lab) = Lab::build(count) else { return };
-        let mut bots = lab.mesh();
-        let victim = bots.pop().unwrap();
-        lab.cut(count, true);
-        let limit = patience(secs(6));
-        let dropped = wait(limit, || only_missing(&bots, victim.name()));
-        eprintln!("{count} hosts: the cut one is dropped by all after {dropped:?}");
-        assert!(dropped.is_some(), "{count} hosts: not dropped by all within {limit:?}");
-        lab.cut(count, false);
-        bots.push(victim);
-        settle(&bots);
-    }
-}
 
 /// Simulates an old (Go) bot until the process is killed. The test program calls this in another
 /// namespace. It creates a file when the old bot has dropped a node.
@@ -176,14 +143,14 @@ fn a_bot_follows_its_hosts_address_and_waits_for_the_first_one() {
 #[test]
 fn lost_packets_are_counted_where_no_probe_fails() {
     let _turn = beside_others();
-    let Some(lab) = Lab::build(2) else { return };
-    if !inside(
-        &lab.hosts[1],
-        "iptables -A INPUT -p tcp --dport 8081 -m statistic --mode random --probability 0.1 -j DROP",
-    ) {
-        skip("this needs iptables with the statistic match");
+    if kernel::lacks(&[kernel::STATISTIC_MATCH]) {
         return;
     }
+    let Some(lab) = Lab::build(2) else { return };
+    lab.iptables(
+        2,
+        "-A INPUT -p tcp --dport 8081 -m statistic --mode random --probability 0.1 -j DROP",
+    );
     let bots: Vec<_> = (1..=2).map(|number| lab.start(number)).collect();
     let again = || counted(&bots[0], "canary_probe_retransmissions_total{target=\"host-2\"}");
     eventually!(secs(120), || again() > 0.0, "one packet of ten is lost, and none is counted");
@@ -193,18 +160,16 @@ fn lost_packets_are_counted_where_no_probe_fails() {
 #[test]
 fn a_lost_packet_counts_for_the_direction_in_which_it_was_lost() {
     let _turn = beside_others();
+    if kernel::lacks(&[kernel::STATISTIC_MATCH]) {
+        return;
+    }
     let Some(lab) = Lab::build(2) else { return };
     // Drops some of the packets that host 1 sends: those that open a connection, and those with
     // data.
-    let rules = ["SYN SYN", "PSH PSH"].map(|flags| {
-        format!(
-            "iptables -A INPUT -s {} -p tcp --tcp-flags {flags} -m statistic --mode random --probability 0.15 -j DROP",
-            lab.address(1)
-        )
-    });
-    if !rules.iter().all(|rule| inside(&lab.hosts[1], rule)) {
-        skip("this needs iptables with the statistic match");
-        return;
+    for flags in ["SYN SYN", "PSH PSH"] {
+        let packets = format!("-s {} -p tcp --tcp-flags {flags}", lab.address(1));
+        let some = "-m statistic --mode random --probability 0.15";
+        lab.iptables(2, &format!("-A INPUT {packets} {some} -j DROP"));
     }
     let often = ["--probe-interval", "500ms"].map(str::to_owned);
     let bots: Vec<_> = (1..=2).map(|number| lab.start_with(number, &often)).collect();
@@ -350,6 +315,9 @@ const BREAKAGES: &[Breakage] = &[
 #[test]
 fn five_faults_are_named_with_their_culprit_by_a_bot_that_is_not_it() {
     let _turn = beside_others();
+    if kernel::lacks(&[kernel::FIREWALL]) {
+        return;
+    }
     let Some(lab) = Lab::build(5) else { return };
     let mut bots = lab.mesh();
     let open = Bot::incidents;
@@ -423,9 +391,11 @@ const NARROW: &[Narrow] = &[
 ];
 
 impl Narrow {
-    fn put(&self, lab: &Lab, is_narrow: bool) -> bool {
-        lab.narrow(1, 2, self.bytes_max, is_narrow)
-            && (!self.both_ways || lab.narrow(2, 1, self.bytes_max, is_narrow))
+    fn put(&self, lab: &Lab, is_narrow: bool) {
+        lab.narrow(1, 2, self.bytes_max, is_narrow);
+        if self.both_ways {
+            lab.narrow(2, 1, self.bytes_max, is_narrow);
+        }
     }
 
     /// The flags of each bot.
@@ -447,16 +417,14 @@ impl Narrow {
         let Some(lab) = Lab::build(3) else { return };
         let (directory, authority) = (Directory::new(), Authority::new("the authority"));
         let flags = self.secured(&lab, &directory, &authority);
-        if self.is_early && !self.put(&lab, true) {
-            return skip("this needs iptables with the length match");
+        if self.is_early {
+            self.put(&lab, true);
         }
         let bots: Vec<_> =
             (1..).zip(flags).map(|(number, flags)| lab.start_with(number, &flags)).collect();
         if !self.is_early {
             settle(&bots);
-            if !self.put(&lab, true) {
-                return skip("this needs iptables with the length match");
-            }
+            self.put(&lab, true);
         }
         let verdict = Bot::sentence;
         let size = if self.bytes_max == 600 { "600" } else { "1,400" };
@@ -474,7 +442,7 @@ impl Narrow {
         eprintln!("{self:?}: named after {named:.0?}");
         assert!(named.is_some(), "{self:?}: {}\n{}", verdict(&bots[0]), bots[0].logged());
         assert!(bots.iter().all(|bot| !calls_dead(&bot.logged())), "{self:?}");
-        assert!(self.put(&lab, false));
+        self.put(&lab, false);
         let is_over = || bots.iter().all(|bot| verdict(bot) == "All 3 nodes reach each other.");
         let over = wait(patience(secs(30)), is_over);
         eprintln!("{self:?}: over after {over:.0?}");
@@ -485,13 +453,16 @@ impl Narrow {
 #[test]
 fn a_mesh_forms_and_shares_its_results_although_all_paths_lose_large_packets() {
     let _turn = beside_others();
+    if kernel::lacks(&[kernel::LENGTH_MATCH]) {
+        return;
+    }
     let Some(lab) = Lab::build(3) else { return };
     let narrow = Narrow { bytes_max: 600, both_ways: true, is_secured: true, is_early: true };
     let (directory, authority) = (Directory::new(), Authority::new("the authority"));
     let flags = narrow.secured(&lab, &directory, &authority);
     let paths = [(1, 2), (1, 3), (2, 1), (2, 3), (3, 1), (3, 2)];
-    if !paths.into_iter().all(|(from, to)| lab.narrow(from, to, narrow.bytes_max, true)) {
-        return skip("this needs iptables with the length match");
+    for (from, to) in paths {
+        lab.narrow(from, to, narrow.bytes_max, true);
     }
     let bots: Vec<_> =
         (1..).zip(flags).map(|(number, flags)| lab.start_with(number, &flags)).collect();
@@ -504,9 +475,38 @@ fn a_mesh_forms_and_shares_its_results_although_all_paths_lose_large_packets() {
 #[test]
 fn large_packets_that_are_lost_are_named_with_their_size_and_way() {
     let _turn = beside_others();
+    if kernel::lacks(&[kernel::NETWORK_NAMESPACES, kernel::LENGTH_MATCH]) {
+        return;
+    }
     std::thread::scope(|scope| {
         for narrow in NARROW {
             scope.spawn(|| narrow.run());
         }
     });
+}
+
+mod exclusive {
+    use super::*;
+
+    #[test]
+    #[ignore = "full tier: loads the whole machine"]
+    fn a_host_whose_packets_are_dropped_is_known_to_all_and_comes_back() {
+        let _turn = alone();
+        for count in [2, 3, 5, 40] {
+            if count == 40 && kernel::lacks(&[kernel::LARGE_NEIGHBOUR_TABLE]) {
+                return;
+            }
+            let Some(lab) = Lab::build(count) else { return };
+            let mut bots = lab.mesh();
+            let victim = bots.pop().unwrap();
+            lab.cut(count, true);
+            let limit = patience(secs(6));
+            let dropped = wait(limit, || only_missing(&bots, victim.name()));
+            eprintln!("{count} hosts: the cut one is dropped by all after {dropped:?}");
+            assert!(dropped.is_some(), "{count} hosts: not dropped by all within {limit:?}");
+            lab.cut(count, false);
+            bots.push(victim);
+            settle(&bots);
+        }
+    }
 }

@@ -3,6 +3,7 @@
 use std::net::SocketAddr;
 use std::process::Command;
 
+use crate::support::kernel;
 use crate::support::pki::Directory;
 use crate::support::tools::{Running, node_with, program, said};
 use crate::support::zones::{Zones, on_link};
@@ -47,69 +48,76 @@ fn proxies(
     (Running::start(nginx.args(["-c", &file])), urls)
 }
 
-#[test]
-fn the_page_works_in_a_browser() {
-    let _turn = alone();
-    let (Some(node), Some(chrome), Some(mut nginx)) =
-        (node_with("playwright-core"), program("chromium"), program("nginx"))
-    else {
-        return;
-    };
-    let mut plans = plans(5);
-    plans[1].name = "victim".to_owned();
-    plans[3].name = "<img src=x onerror=alert(1)>".to_owned();
-    for (index, plan) in plans.iter_mut().enumerate() {
-        plan.add(&["--label", if index < 3 { "zone=east" } else { "zone=west" }]);
-        // These names are also keys of JavaScript objects.
-        plan.add(&["--label", if index == 0 { "constructor=x" } else { "__proto__=y" }]);
-    }
-    let bots = mesh_of(&plans);
-    let directory = Directory::new();
-    let (_nginx, proxies) = proxies(&mut nginx, bots[0].api(), &directory);
-    let pictures = std::env::temp_dir().join(format!("canary-page-{}", std::process::id()));
-    std::fs::create_dir_all(&pictures).unwrap();
-    let bot = |bot: &Bot| serde_json::json!({ "name": bot.name(), "url": format!("http://{}", bot.api()), "pid": bot.pid() });
-    let plan = serde_json::json!({
-        "bots": bots.iter().map(bot).collect::<Vec<_>>(),
-        "proxies": proxies,
-        "token": TOKEN,
-        "chrome": chrome.get_program().to_str().unwrap(),
-        "pictures": pictures,
-    });
-    let mut node: Command = node;
-    let (done, text) = said(node.args([SCRIPT, &plan.to_string()]));
-    println!("{text}\npictures: {}", pictures.display());
-    assert!(done, "{text}");
-}
+mod exclusive {
+    use super::*;
 
-#[test]
-fn the_link_of_an_alert_shows_its_incident_during_the_fault_and_after_a_restart() {
-    let _turn = alone();
-    let (Some(node), Some(chrome), Some(_)) =
-        (node_with("playwright-core"), program("chromium"), program("iptables"))
-    else {
-        return;
-    };
-    let Some(zones) = Zones::build() else { return };
-    let (mut hosts, mut bots) = (Vec::new(), Vec::new());
-    for (lab, zone) in zones.0.iter().zip(["a", "b"]) {
-        for number in [1, 2] {
-            hosts.push(lab.hosts[usize::from(number) - 1].clone());
-            bots.push(serde_json::json!({
+    #[test]
+    fn the_page_works_in_a_browser() {
+        let _turn = alone();
+        let (Some(node), Some(chrome), Some(mut nginx)) =
+            (node_with("playwright-core"), program("chromium"), program("nginx"))
+        else {
+            return;
+        };
+        let mut plans = plans(5);
+        plans[1].name = "victim".to_owned();
+        plans[3].name = "<img src=x onerror=alert(1)>".to_owned();
+        for (index, plan) in plans.iter_mut().enumerate() {
+            plan.add(&["--label", if index < 3 { "zone=east" } else { "zone=west" }]);
+            // These names are also keys of JavaScript objects.
+            plan.add(&["--label", if index == 0 { "constructor=x" } else { "__proto__=y" }]);
+        }
+        let bots = mesh_of(&plans);
+        let directory = Directory::new();
+        let (_nginx, proxies) = proxies(&mut nginx, bots[0].api(), &directory);
+        let pictures = std::env::temp_dir().join(format!("canary-page-{}", std::process::id()));
+        std::fs::create_dir_all(&pictures).unwrap();
+        let bot = |bot: &Bot| serde_json::json!({ "name": bot.name(), "url": format!("http://{}", bot.api()), "pid": bot.pid() });
+        let plan = serde_json::json!({
+            "bots": bots.iter().map(bot).collect::<Vec<_>>(),
+            "proxies": proxies,
+            "token": TOKEN,
+            "chrome": chrome.get_program().to_str().unwrap(),
+            "pictures": pictures,
+        });
+        let mut node: Command = node;
+        let (done, text) = said(node.args([SCRIPT, &plan.to_string()]));
+        println!("{text}\npictures: {}", pictures.display());
+        assert!(done, "{text}");
+    }
+
+    #[test]
+    fn the_link_of_an_alert_shows_its_incident_during_the_fault_and_after_a_restart() {
+        let _turn = alone();
+        if kernel::lacks(&[kernel::FIREWALL, kernel::STATISTIC_MATCH]) {
+            return;
+        }
+        let (Some(node), Some(chrome)) = (node_with("playwright-core"), program("chromium")) else {
+            return;
+        };
+        let Some(zones) = Zones::build() else { return };
+        let (mut hosts, mut bots) = (Vec::new(), Vec::new());
+        for (lab, zone) in zones.0.iter().zip(["a", "b"]) {
+            for number in [1, 2] {
+                hosts.push(lab.hosts[usize::from(number) - 1].clone());
+                bots.push(serde_json::json!({
                 "zone": zone, "address": lab.address(number), "cable": lab.link(number), "outside": lab.address(254),
             }));
+            }
         }
+        let pictures =
+            std::env::temp_dir().join(format!("canary-incidents-{}", std::process::id()));
+        std::fs::create_dir_all(&pictures).unwrap();
+        println!("pictures: {}", pictures.display());
+        let plan = serde_json::json!({
+            "bots": bots,
+            "link": { "routers": zones.routers()[..2], "device": "l1", "addresses": [on_link(1, 1), on_link(1, 2)] },
+            "chrome": chrome.get_program().to_str().unwrap(),
+            "pictures": pictures,
+        });
+        let script = SCRIPT.replace("page.mjs", "incidents.mjs");
+        let step =
+            format!("'{}' '{script}' '{plan}' \"${{pids[@]}}\"", node.get_program().display());
+        crate::guide::run_on(&hosts, zones.0[0].network, "incidents", &[&step], "all links last");
     }
-    let pictures = std::env::temp_dir().join(format!("canary-incidents-{}", std::process::id()));
-    std::fs::create_dir_all(&pictures).unwrap();
-    println!("pictures: {}", pictures.display());
-    let plan = serde_json::json!({
-        "bots": bots,
-        "link": { "routers": zones.routers()[..2], "device": "l1", "addresses": [on_link(1, 1), on_link(1, 2)] },
-        "chrome": chrome.get_program().to_str().unwrap(),
-        "pictures": pictures,
-    });
-    let script = SCRIPT.replace("page.mjs", "incidents.mjs");
-    let step = format!("'{}' '{script}' '{plan}' \"${{pids[@]}}\"", node.get_program().display());
-    crate::guide::run_on(&hosts, zones.0[0].network, "incidents", &[&step], "all links last");
 }

@@ -6,9 +6,10 @@ use std::time::Duration;
 
 use serde_json::Value;
 
+use crate::support::kernel;
 use crate::support::lab::{Lab, inside};
 use crate::support::pki::Directory;
-use crate::support::tools::{said, skip};
+use crate::support::tools::said;
 use crate::support::webhook::Webhook;
 use crate::support::{
     Bot, TOKEN, assert_contains, beside_others, bot_command, eventually, free_port_at, mesh_of,
@@ -98,6 +99,7 @@ fn the_survivor_of_three_hosts_pages_about_them_and_later_about_the_database() {
 }
 
 #[test]
+#[ignore = "full tier: waits for a minute or more"]
 fn an_open_alert_about_one_port_hides_neither_another_nor_its_second_failure() {
     let _turn = beside_others();
     let mut company = Company::start(2);
@@ -158,8 +160,12 @@ fn every_bot_says_who_was_notified_and_exports_the_alert_of_a_cut() {
 }
 
 #[test]
+#[ignore = "full tier: waits for minutes"]
 fn a_host_that_dies_after_a_warning_triggers_a_new_key_at_pagerduty() {
     let _turn = beside_others();
+    if kernel::lacks(&[kernel::STATISTIC_MATCH]) {
+        return;
+    }
     let Some(lab) = Lab::build(4) else { return };
     let (pager, directory) = (Webhook::start_at(lab.address(254), None), Directory::new());
     let key = directory.write("key", "an-integration-key\n");
@@ -168,10 +174,7 @@ fn a_host_that_dies_after_a_warning_triggers_a_new_key_at_pagerduty() {
         pager.address
     );
     let _bots = crate::alerts::in_zones(&lab, 4, |_| vec![url.clone()]);
-    let loss = "iptables -w -A INPUT ! -i lo -m statistic --mode random --probability 0.1 -j DROP";
-    if !inside(&lab.hosts[3], loss) {
-        return skip("this needs iptables");
-    }
+    lab.iptables(4, "-A INPUT ! -i lo -m statistic --mode random --probability 0.1 -j DROP");
     // A busy machine may cause further warnings.
     let warning = || {
         let got = pager.got.lock().unwrap();
@@ -204,6 +207,7 @@ fn a_host_that_dies_after_a_warning_triggers_a_new_key_at_pagerduty() {
 }
 
 #[test]
+#[ignore = "full tier: waits for a minute or more"]
 fn the_record_is_written_once_the_disk_works_again_and_its_damage_is_logged() {
     let _turn = beside_others();
     let (pager, directory) = (Webhook::start(), Directory::new());

@@ -4,9 +4,9 @@ use std::path::Path;
 use std::process::Command;
 use std::time::{Duration, Instant, SystemTime};
 
+use crate::support::kernel;
 use crate::support::lab::Lab;
 use crate::support::pki::Directory;
-use crate::support::tools::skip;
 use crate::support::{
     Bot, Plan, beside_others, eventually, get_json, mesh, mesh_of, patience, plans, secs, settle,
     wait,
@@ -115,6 +115,7 @@ fn text_of(at: SystemTime) -> String {
 
 /// `CANARY_TEST_CUT=5m` makes the partition longer.
 #[test]
+#[ignore = "full tier: waits for minutes"]
 fn after_a_partition_both_sides_of_every_second_are_in_the_record() {
     let _turn = beside_others();
     let Some(lab) = Lab::build(4) else { return };
@@ -152,6 +153,13 @@ fn after_a_partition_both_sides_of_every_second_are_in_the_record() {
         wrong.is_empty()
     });
     assert!(wrong.len() <= wrong_max, "{:#}", matrix(&bots[0], wrong[0]));
+    // A missing record is tolerated, but never one that calls a cut path healthy.
+    for (at, bot) in wrong.iter().flat_map(|at| [(at, &bots[0]), (at, &bots[3])]) {
+        let matrix = matrix(bot, *at);
+        for (source, target) in [(0, 3), (1, 3), (2, 3), (3, 0), (3, 1), (3, 2)] {
+            assert_ne!(matrix["rows"][source]["states"][target], "ok", "{matrix:#}");
+        }
+    }
     println!("after {seen:?}, {} seconds have no record", wrong.len());
     let path = format!("/api/v2/history?source=host-4&target=host-2&from={}", text_of(cut));
     let there = get_json(bots[0].api(), &path).unwrap();
@@ -164,6 +172,7 @@ fn after_a_partition_both_sides_of_every_second_are_in_the_record() {
 }
 
 #[test]
+#[ignore = "full tier: waits for a minute or more"]
 fn a_new_bot_finds_the_past_of_a_node_that_is_gone() {
     let _turn = beside_others();
     let plans = plans(3);
@@ -221,8 +230,12 @@ fn a_killed_bot_loses_at_most_a_minute_and_every_bot_gets_the_marks() {
 }
 
 #[test]
+#[ignore = "full tier: waits for minutes"]
 fn a_disk_that_fails_stops_the_storing_and_not_the_bot() {
     let _turn = beside_others();
+    if kernel::lacks(&[kernel::MOUNTS]) {
+        return;
+    }
     let directory = Directory::new();
     let disk = directory.path("disk");
     std::fs::create_dir(&disk).unwrap();
@@ -230,10 +243,7 @@ fn a_disk_that_fails_stops_the_storing_and_not_the_bot() {
         let mut command = Command::new("mount");
         command.args(arguments.split(' ')).arg(&disk).status().is_ok_and(|done| done.success())
     };
-    if !mount("-t tmpfs -o size=256k tmpfs") {
-        skip("this needs root to mount a small file system");
-        return;
-    }
+    assert!(mount("-t tmpfs -o size=256k tmpfs"));
     let _mounted = Mounted(disk.clone());
     let mut plans = plans(2);
     let folder = format!("{disk}/history");

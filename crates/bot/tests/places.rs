@@ -8,6 +8,7 @@
 use std::sync::Mutex;
 use std::time::Duration;
 
+use crate::support::kernel;
 use crate::support::lab::inside;
 use crate::support::zones::{LINKS, Zones, on_link};
 use crate::support::{Bot, alone, patience, secs, settle, wait_at_rest};
@@ -17,6 +18,8 @@ use serde_json::Value;
 const MESHES: usize = 8;
 /// The test pauses for this many times as long as it took to ask the bots.
 const REST: u32 = 40;
+/// Packets are lost at random, so one run in this many may miss its fault. None may mislead.
+const RUNS_PER_MISS: usize = 20;
 
 struct Fault {
     name: &'static str,
@@ -154,8 +157,16 @@ fn text(incident: &Value) -> String {
     format!("{} {}", incident["summary"].as_str().unwrap_or_default(), incident["evidence"])
 }
 
+/// How a run went wrong.
+enum Miss {
+    /// A bot showed this incident, which blames something else.
+    Misleading(String),
+    /// Not every bot named the fault in time. These incidents were open at the end.
+    NotNamed(Vec<String>),
+}
+
 /// Causes a fault in a new mesh. Returns how long it took until every bot named it, or what was wrong.
-fn run(zones: &Zones, fault: &Fault, number: usize) -> Result<Duration, String> {
+fn run(zones: &Zones, fault: &Fault, number: usize) -> Result<Duration, Miss> {
     let bots = zones.start(&[]);
     settle(&bots);
     let is_green = |bot: &Bot| bot.verdict()["green"] == true;
@@ -187,47 +198,105 @@ fn run(zones: &Zones, fault: &Fault, number: usize) -> Result<Duration, String> 
         shown.first().map_or("", |text| text)
     );
     match misleading {
-        Some(text) => Err(format!("misleading: {text}")),
-        None => taken.ok_or_else(|| format!("not named: {shown:#?}")),
+        Some(text) => Err(Miss::Misleading(text)),
+        None => taken.ok_or(Miss::NotNamed(shown)),
     }
 }
 
-#[test]
-fn incidents_name_the_direction_the_link_and_the_hop_of_a_fault() {
-    let _turn = alone();
-    let runs = std::env::var("CANARY_TEST_RUNS").map_or(2, |runs| runs.parse().unwrap());
-    let waiting = (0..runs).flat_map(|number| FAULTS.iter().map(move |fault| (fault, number)));
-    let wanted = std::env::var("CANARY_TEST_FAULT").unwrap_or_default();
-    let waiting = waiting.filter(|(fault, _)| fault.name.contains(&wanted));
-    let (waiting, results) = (Mutex::new(waiting), Mutex::new(Vec::new()));
-    // Each mesh takes a network that is free, so they are built one after the other.
-    let next = || waiting.lock().map(|mut all| Some((all.next()?, Zones::build()?))).unwrap();
+/// The results of all runs of one fault.
+struct Series {
+    fault: &'static Fault,
+    times: Vec<Duration>,
+    misses: Vec<Miss>,
+}
+
+impl Series {
+    fn runs(&self) -> usize {
+        self.times.len() + self.misses.len()
+    }
+
+    fn is_misleading(&self) -> bool {
+        self.misses.iter().any(|miss| matches!(miss, Miss::Misleading(_)))
+    }
+
+    /// Whether it has a single miss, and too few runs to tell bad luck from a bug.
+    fn is_inconclusive(&self) -> bool {
+        self.misses.len() == 1 && !self.is_misleading() && self.runs() < RUNS_PER_MISS
+    }
+
+    fn passes(&self) -> bool {
+        !self.is_misleading() && self.misses.len() <= self.runs() / RUNS_PER_MISS
+    }
+}
+
+/// Extends each series to this many runs.
+fn play(all: Vec<&mut Series>, runs: usize) {
+    let mut queue = Vec::new();
+    for (index, series) in all.iter().enumerate() {
+        queue.extend((series.runs()..runs).map(|number| (index, series.fault, number)));
+    }
+    let (queue, all) = (Mutex::new(queue), Mutex::new(all));
+    // Each mesh takes a free network, so they are built one at a time, under the lock.
+    let next = || {
+        let mut queue = queue.lock().unwrap();
+        Some((queue.pop()?, Zones::build().unwrap()))
+    };
     std::thread::scope(|scope| {
         for _ in 0..MESHES {
             scope.spawn(|| {
-                while let Some(((fault, number), zones)) = next() {
+                while let Some(((index, fault, number), zones)) = next() {
                     let result = run(&zones, fault, number);
-                    results.lock().unwrap().push((fault.name, result));
+                    let series = &mut all.lock().unwrap()[index];
+                    match result {
+                        Ok(time) => series.times.push(time),
+                        Err(miss) => series.misses.push(miss),
+                    }
                 }
             });
         }
     });
-    let results = results.into_inner().unwrap();
-    let mut too_often_wrong: Vec<&str> = Vec::new();
-    for Fault { name, .. } in FAULTS {
-        let of_fault = || results.iter().filter(|(of, _)| of == name).map(|(_, result)| result);
-        let mut times: Vec<_> = of_fault().flatten().collect();
-        times.sort_unstable();
-        let wrong: Vec<_> = of_fault().filter_map(|result| result.as_ref().err()).collect();
-        let (median, worst) = (times.get(times.len() / 2), times.last());
-        eprintln!(
-            "{name}: {} right, median {median:.0?}, worst {worst:.0?}; wrong: {wrong:#?}",
-            times.len()
+}
+
+mod exclusive {
+    use super::*;
+
+    #[test]
+    #[ignore = "full tier: loads the whole machine"]
+    fn incidents_name_the_direction_the_link_and_the_hop_of_a_fault() {
+        let _turn = alone();
+        if kernel::lacks(&[kernel::NETWORK_NAMESPACES, kernel::FIREWALL, kernel::STATISTIC_MATCH]) {
+            return;
+        }
+        let runs = std::env::var("CANARY_TEST_RUNS").map_or(2, |runs| runs.parse().unwrap());
+        let wanted = std::env::var("CANARY_TEST_FAULT").unwrap_or_default();
+        let faults = FAULTS.iter().filter(|fault| fault.name.contains(&wanted));
+        let mut all: Vec<_> =
+            faults.map(|fault| Series { fault, times: Vec::new(), misses: Vec::new() }).collect();
+        assert!(
+            runs > 0 && !all.is_empty(),
+            "CANARY_TEST_RUNS or CANARY_TEST_FAULT selects nothing"
         );
-        // Packets are lost by chance, so one run in twenty may fail. In a series, none may mislead.
-        let is_misleading = runs >= 20 && wrong.iter().any(|why| why.starts_with("misleading"));
-        too_often_wrong
-            .extend((is_misleading || wrong.len() > usize::div_ceil(runs, 20)).then_some(*name));
+
+        play(all.iter_mut().collect(), runs);
+        play(all.iter_mut().filter(|series| series.is_inconclusive()).collect(), RUNS_PER_MISS);
+
+        for Series { fault, times, misses } in &mut all {
+            times.sort_unstable();
+            let (median, worst) = (times.get(times.len() / 2), times.last());
+            eprintln!(
+                "{}: {} right, median {median:.0?}, worst {worst:.0?}",
+                fault.name,
+                times.len()
+            );
+            for miss in misses {
+                match miss {
+                    Miss::Misleading(incident) => eprintln!("  misleading: {incident}"),
+                    Miss::NotNamed(incidents) => eprintln!("  not named: {incidents:#?}"),
+                }
+            }
+        }
+        all.retain(|series| !series.passes());
+        let failed: Vec<_> = all.iter().map(|series| series.fault.name).collect();
+        assert!(failed.is_empty(), "placed wrongly, or missed too often: {failed:?}");
     }
-    assert!(too_often_wrong.is_empty(), "{too_often_wrong:?}");
 }

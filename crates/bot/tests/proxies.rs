@@ -6,9 +6,9 @@
 use std::net::SocketAddr;
 use std::process::{Child, Command, Stdio};
 
+use crate::support::kernel;
 use crate::support::lab::{Lab, inside};
 use crate::support::pki::{Authority, Directory, GOOD};
-use crate::support::tools::skip;
 use crate::support::{beside_others, eventually, free_ports, mesh_of, plans, secs};
 
 /// A proxy process, which is stopped on drop.
@@ -134,14 +134,17 @@ fn behind_caddy() {
 #[test]
 fn behind_a_syn_proxy() {
     let _turn = beside_others();
+    if kernel::lacks(&[kernel::SYNPROXY]) {
+        return;
+    }
     let Some(lab) = Lab::build(2) else { return };
     let rules = [
         "sysctl -q -w net.netfilter.nf_conntrack_tcp_loose=0",
         "iptables -t raw -A PREROUTING -p tcp --dport 8081 --syn -j CT --notrack",
         "iptables -A INPUT -p tcp --dport 8081 -m conntrack --ctstate INVALID,UNTRACKED -j SYNPROXY --sack-perm --timestamp --wscale 7 --mss 1460",
     ];
-    if !rules.iter().all(|rule| inside(&lab.hosts[0], rule)) {
-        return skip("this needs iptables with SYNPROXY");
+    for rule in rules {
+        assert!(inside(&lab.hosts[0], rule), "{rule}");
     }
     let _bot = lab.start(1);
     // A delayed packet would arrive 200 ms later or never.

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use serde_json::Value;
 
+use crate::support::kernel;
 use crate::support::lab::{Lab, inside};
 use crate::support::{
     Bot, assert_contains, beside_others, eventually, get_json, mesh_of, plans_with, secs, settle,
@@ -47,6 +48,9 @@ fn play(bots: &[Bot], kind: &str, node: &str, fault: impl Fn()) -> Value {
 #[test]
 fn breaks_pauses_and_cut_connections_are_distinguished_and_recorded() {
     let _turn = beside_others();
+    if kernel::lacks(&[kernel::FIREWALL]) {
+        return;
+    }
     let Some(lab) = Lab::build(4) else { return };
     let bots = mesh(&lab);
     let iptables =

@@ -165,6 +165,7 @@ fn a_host_that_restarts_with_a_certificate_of_another_authority_is_reported() {
 }
 
 #[test]
+#[ignore = "full tier: waits for a minute or more"]
 fn an_unknown_client_opens_at_most_one_incident_that_is_not_critical() {
     let _turn = beside_others();
     let plans = plans_with(2, &["--mesh-token", "of-the-mesh"]);

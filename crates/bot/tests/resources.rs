@@ -116,49 +116,6 @@ async fn half_uploads(to: SocketAddr, connections: u8, streams: usize, bytes: us
     std::future::pending::<()>().await;
 }
 
-#[test]
-fn half_uploads_take_bounded_memory() {
-    let _turn = alone();
-    let mut victim = Victim::begin();
-    victim.endure(
-        "40 connections with 16 half messages of 570 kB each",
-        "mesh_overdrawn",
-        |port, _| beside(half_uploads(port, 40, 16, 570_000)),
-    );
-    victim.endure("again", "malformed", |port, _| beside(half_uploads(port, 40, 16, 570_000)));
-}
-
-#[test]
-fn rows_of_ghosts_take_bounded_memory() {
-    let _turn = alone();
-    let mut victim = Victim::begin();
-    victim.endure("800 ghosts with a roster of 4,000 names each", "rows_full", |port, _| {
-        let liar = Puppet::start("liar", own_address(), 1);
-        assert_eq!(liar.join(port), Some(1));
-        let nowhere = own_address();
-        for number in 0..800_u64 {
-            let ghost =
-                node(&format!("ghost-{number}"), &format!("{nowhere}:9"), 1, 1 << 40 | number);
-            let names: Vec<_> = (0..4000).map(|index| format!("{number:03x}{index:03x}")).collect();
-            let frame = frame(1, &fingerprint(&names).to_le_bytes(), 1, &refused(4000));
-            let row = Message::default().fixed(1, 1 << 40 | number).message(2, &frame);
-            let gossip = Message::default().message(5, &heard(&ghost, 1, 0)).message(6, &row);
-            let _ = liar.gossip(port, &gossip);
-            let _ = liar.gossip(port, &Message::default().bytes(7, &packed_roster(&names)));
-        }
-        liar
-    });
-    let nodes = victim.bots[0].nodes().unwrap();
-    assert!(
-        !nodes.iter().any(|name| name.starts_with("ghost")),
-        "names that never answered are listed"
-    );
-    assert!(
-        (counted(&victim.bots[0], "canary_probe_interval_seconds") - 0.5).abs() < 0.01,
-        "they stretch the interval"
-    );
-}
-
 /// Requests `path` on many streams of many connections and reads nothing. The flow-control window
 /// has zero bytes or one byte.
 async fn unread(to: SocketAddr, connections: u8, streams: usize, path: &'static str, window: u32) {
@@ -183,63 +140,6 @@ async fn unread(to: SocketAddr, connections: u8, streams: usize, path: &'static 
         }
     }
     std::future::pending::<()>().await;
-}
-
-#[test]
-fn answers_that_are_not_read_end_their_connections() {
-    let _turn = alone();
-    let mut victim = Victim::begin();
-    for (what, path, window) in [
-        ("100 connections that read no /livez", "/livez", 0),
-        ("100 connections that read no /metrics", "/metrics", 1),
-    ] {
-        victim.endure(what, "api_unread", |_, api| {
-            let attack = beside(unread(api, 100, 16, path, window));
-            // The port refuses some clients, and accepts others again after 20 s.
-            let lives = || get(api, "/livez").is_ok_and(|answer| answer.status == 200);
-            eventually!(secs(60), lives, "{what}");
-            attack
-        });
-    }
-}
-
-#[test]
-fn idle_connections_of_one_address_leave_descriptors_for_all_else() {
-    let _turn = alone();
-    let mut victim = Victim::begin();
-    victim.endure("1,100 idle connections", "mesh_address_full", |port, api| {
-        let runtime = runtime();
-        let held = runtime.block_on(async {
-            let mut held = Vec::new();
-            for _ in 0..1100 {
-                held.extend(connect_from(99, port).await);
-            }
-            held
-        });
-        assert_eq!(get(api, "/livez").unwrap().status, 200, "the API has no descriptor");
-        (held, runtime)
-    });
-    let warnings = victim.bots[0].logged().matches("cannot accept").count();
-    assert!(warnings <= 2, "{warnings} lines of one kind");
-}
-
-#[test]
-fn a_flood_of_joins_keeps_no_newcomer_of_another_address_out() {
-    let _turn = alone();
-    let mut victim = Victim::begin();
-    victim.endure("joins of one address, 100 a second", "joins_limited", |port, _| {
-        let unused = own_address();
-        beside(async move {
-            for number in 0_u64.. {
-                tokio::task::spawn_blocking(move || {
-                    let joiner =
-                        node(&format!("flood-{number}"), &format!("{unused}:9"), 1, number + 1);
-                    let _ = call(port, "Join", &join_request(&joiner));
-                });
-                tokio::time::sleep(Duration::from_millis(10)).await;
-            }
-        })
-    });
 }
 
 #[test]
@@ -328,4 +228,114 @@ fn a_bot_without_descriptors_tells_the_others_why_it_does_not_answer() {
     let is_named = || bots[0].sentence().contains("it lacks descriptors");
     eventually!(HELD_FOR, is_named, "{}", bots[0].sentence());
     assert!(!bots[3].logged().contains("no longer has the address"), "{}", bots[3].logged());
+}
+
+mod exclusive {
+    use super::*;
+
+    #[test]
+    #[ignore = "full tier: loads the whole machine"]
+    fn half_uploads_take_bounded_memory() {
+        let _turn = alone();
+        let mut victim = Victim::begin();
+        victim.endure(
+            "40 connections with 16 half messages of 570 kB each",
+            "mesh_overdrawn",
+            |port, _| beside(half_uploads(port, 40, 16, 570_000)),
+        );
+        victim.endure("again", "malformed", |port, _| beside(half_uploads(port, 40, 16, 570_000)));
+    }
+
+    #[test]
+    #[ignore = "full tier: loads the whole machine"]
+    fn rows_of_ghosts_take_bounded_memory() {
+        let _turn = alone();
+        let mut victim = Victim::begin();
+        victim.endure("800 ghosts with a roster of 4,000 names each", "rows_full", |port, _| {
+            let liar = Puppet::start("liar", own_address(), 1);
+            assert_eq!(liar.join(port), Some(1));
+            let nowhere = own_address();
+            for number in 0..800_u64 {
+                let ghost =
+                    node(&format!("ghost-{number}"), &format!("{nowhere}:9"), 1, 1 << 40 | number);
+                let names: Vec<_> =
+                    (0..4000).map(|index| format!("{number:03x}{index:03x}")).collect();
+                let frame = frame(1, &fingerprint(&names).to_le_bytes(), 1, &refused(4000));
+                let row = Message::default().fixed(1, 1 << 40 | number).message(2, &frame);
+                let gossip = Message::default().message(5, &heard(&ghost, 1, 0)).message(6, &row);
+                let _ = liar.gossip(port, &gossip);
+                let _ = liar.gossip(port, &Message::default().bytes(7, &packed_roster(&names)));
+            }
+            liar
+        });
+        let nodes = victim.bots[0].nodes().unwrap();
+        assert!(
+            !nodes.iter().any(|name| name.starts_with("ghost")),
+            "names that never answered are listed"
+        );
+        assert!(
+            (counted(&victim.bots[0], "canary_probe_interval_seconds") - 0.5).abs() < 0.01,
+            "they stretch the interval"
+        );
+    }
+
+    #[test]
+    #[ignore = "full tier: loads the whole machine"]
+    fn answers_that_are_not_read_end_their_connections() {
+        let _turn = alone();
+        let mut victim = Victim::begin();
+        for (what, path, window) in [
+            ("100 connections that read no /livez", "/livez", 0),
+            ("100 connections that read no /metrics", "/metrics", 1),
+        ] {
+            victim.endure(what, "api_unread", |_, api| {
+                let attack = beside(unread(api, 100, 16, path, window));
+                // The port refuses some clients, and accepts others again after 20 s.
+                let lives = || get(api, "/livez").is_ok_and(|answer| answer.status == 200);
+                eventually!(secs(60), lives, "{what}");
+                attack
+            });
+        }
+    }
+
+    #[test]
+    #[ignore = "full tier: loads the whole machine"]
+    fn idle_connections_of_one_address_leave_descriptors_for_all_else() {
+        let _turn = alone();
+        let mut victim = Victim::begin();
+        victim.endure("1,100 idle connections", "mesh_address_full", |port, api| {
+            let runtime = runtime();
+            let held = runtime.block_on(async {
+                let mut held = Vec::new();
+                for _ in 0..1100 {
+                    held.extend(connect_from(99, port).await);
+                }
+                held
+            });
+            assert_eq!(get(api, "/livez").unwrap().status, 200, "the API has no descriptor");
+            (held, runtime)
+        });
+        let warnings = victim.bots[0].logged().matches("cannot accept").count();
+        assert!(warnings <= 2, "{warnings} lines of one kind");
+    }
+
+    #[test]
+    #[ignore = "full tier: loads the whole machine"]
+    fn a_flood_of_joins_keeps_no_newcomer_of_another_address_out() {
+        let _turn = alone();
+        let mut victim = Victim::begin();
+        victim.endure("joins of one address, 100 a second", "joins_limited", |port, _| {
+            let unused = own_address();
+            beside(async move {
+                for number in 0_u64.. {
+                    tokio::task::spawn_blocking(move || {
+                        let joiner =
+                            node(&format!("flood-{number}"), &format!("{unused}:9"), 1, number + 1);
+                        let _ = call(port, "Join", &join_request(&joiner));
+                    });
+                    tokio::time::sleep(Duration::from_millis(10)).await;
+                }
+            })
+        });
+    }
 }

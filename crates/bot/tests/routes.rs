@@ -4,8 +4,8 @@
 
 #![cfg(target_os = "linux")]
 
+use crate::support::kernel;
 use crate::support::routers::Routers;
-use crate::support::tools::skip;
 use crate::support::{Bot, beside_others, eventually, get_json, patience, secs, settle, wait};
 use serde_json::Value;
 
@@ -63,6 +63,9 @@ const FAULTS: &[Fault] = &[
 ];
 
 fn trace_faults(is_ipv6: bool) {
+    if kernel::lacks(&[if is_ipv6 { kernel::IPV6_FIREWALL } else { kernel::FIREWALL }]) {
+        return;
+    }
     let Some(lab) = Routers::build(is_ipv6) else { return };
     let bots = ["swan", "duck", "owl"].map(|host| lab.start(host));
     settle(&bots);
@@ -81,9 +84,7 @@ fn trace_faults(is_ipv6: bool) {
     eventually!(patience(secs(30)), is_whole, "{:#}", route(&bots[0]));
     for Fault { name, rule, rule_ipv6, end, named } in FAULTS {
         let rule = if is_ipv6 { rule_ipv6 } else { rule };
-        if !lab.rule("r2", true, rule) {
-            return skip("this needs iptables with REJECT");
-        }
+        lab.rule("r2", true, rule);
         let named: Vec<_> = named.iter().map(address).collect();
         let is_found = || {
             // The swan reaches both nodes. The duck asks the owl through the swan.
@@ -105,7 +106,7 @@ fn trace_faults(is_ipv6: bool) {
         if *end != "reached" {
             assert_eq!(routers(&route_now["there"]["before"]), whole, "{name}");
         }
-        assert!(lab.rule("r2", false, rule), "{name}");
+        lab.rule("r2", false, rule);
         eventually!(patience(secs(60)), is_whole, "{name} is over: {:#}", route(&bots[0]));
     }
 }
@@ -113,15 +114,16 @@ fn trace_faults(is_ipv6: bool) {
 #[test]
 fn a_lost_packet_of_a_trace_is_no_further_router() {
     let _turn = beside_others();
+    if kernel::lacks(&[kernel::TTL_AND_LIMIT_MATCHES]) {
+        return;
+    }
     let Some(lab) = Routers::build(false) else { return };
     let bots = ["swan", "duck", "owl"].map(|host| lab.start(host));
     settle(&bots);
     // Drops the first packet of the duck that has just enough hops to reach the owl.
     let duck = lab.address("duck");
     let first = "-m ttl --ttl-eq 3 -m limit --limit 1/hour --limit-burst 1";
-    if !lab.rule("r2", true, &format!("PREROUTING -t raw -s {duck} -p tcp {first} -j DROP")) {
-        return skip("this needs iptables with the matches ttl and limit");
-    }
+    lab.rule("r2", true, &format!("PREROUTING -t raw -s {duck} -p tcp {first} -j DROP"));
     let route = route(&bots[0]);
     assert_eq!(route["there"]["now"]["end"], "reached", "{route:#}");
     assert_eq!(routers(&route["there"]["now"]).len(), 3, "{route:#}");
@@ -130,6 +132,9 @@ fn a_lost_packet_of_a_trace_is_no_further_router() {
 #[test]
 fn routers_that_share_an_address_are_a_loop_only_if_packets_expire() {
     let _turn = beside_others();
+    if kernel::lacks(&[kernel::NFTABLES]) {
+        return;
+    }
     let Some(lab) = Routers::build(false) else { return };
     let bots = ["swan", "duck", "owl"].map(|host| lab.start(host));
     settle(&bots);
@@ -138,14 +143,12 @@ fn routers_that_share_an_address_are_a_loop_only_if_packets_expire() {
         "nft add table ip same; add chain ip same out {{ type filter hook postrouting priority 300; }}; \
         add rule ip same out icmp type time-exceeded ip saddr set {shared}"
     );
-    if !lab.run("r1", &rules) {
-        return skip("this needs nftables");
-    }
+    lab.run("r1", &rules);
     let trace = || route(&bots[0])["there"]["now"].clone();
     eventually!(patience(secs(30)), || routers(&trace()) == [&*shared; 3], "{}", trace());
     assert_eq!(trace()["end"], "reached");
     let (owl, back) = (lab.address("owl"), lab.towards("r1", "r2"));
-    assert!(lab.run("r2", &format!("ip route replace {owl}/32 via {back}")));
+    lab.run("r2", &format!("ip route replace {owl}/32 via {back}"));
     eventually!(patience(secs(60)), || trace()["end"] == "loop", "{}", trace());
 }
 

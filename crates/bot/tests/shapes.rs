@@ -4,23 +4,14 @@
 
 #![cfg(target_os = "linux")]
 
+use crate::support::kernel;
 use crate::support::lab::{Lab, inside};
-use crate::support::tools::skip;
 use crate::support::{Bot, beside_others, eventually, patience, secs};
 
 const MESH_TOKEN: &str = "--mesh-token=a-mesh-token-for-tests-that-is-long-enough";
 
 fn start(lab: &Lab, number: u8, flags: &[&str]) -> Bot {
     lab.start_with(number, &flags.iter().map(ToString::to_string).collect::<Vec<_>>())
-}
-
-/// Changes the firewall of a host. Returns false, and reports a skipped test, without iptables.
-fn firewall(lab: &Lab, number: u8, rule: &str) -> bool {
-    let is_changed = inside(&lab.hosts[usize::from(number) - 1], &format!("iptables {rule}"));
-    if !is_changed {
-        skip("this needs iptables");
-    }
-    is_changed
 }
 
 /// Waits until the verdict of each bot has these words.
@@ -34,10 +25,11 @@ fn all_say(bots: &[Bot], words: &str, within: u64) {
 #[test]
 fn hosts_that_only_dial_out_are_never_dialled_and_their_death_is_named() {
     let _turn = beside_others();
-    let Some(lab) = Lab::build(5) else { return };
-    if !firewall(&lab, 3, "-A INPUT -p tcp --dport 8081 -j DROP") {
+    if kernel::lacks(&[kernel::FIREWALL]) {
         return;
     }
+    let Some(lab) = Lab::build(5) else { return };
+    lab.iptables(3, "-A INPUT -p tcp --dport 8081 -j DROP");
     let common = [MESH_TOKEN, "--tls=shared", "--reach=*->role=hub"];
     let behind_nat: &[&str] = &["--join-address=192.168.1.10:8081"];
     let own: [&[&str]; 5] =
@@ -59,33 +51,35 @@ fn hosts_that_only_dial_out_are_never_dialled_and_their_death_is_named() {
 #[test]
 fn a_flushed_firewall_is_critical_until_it_is_back() {
     let _turn = beside_others();
-    let Some(lab) = Lab::build(3) else { return };
-    let wall = format!("-A INPUT -s {} -p tcp --syn -j DROP", lab.address(1));
-    if !firewall(&lab, 3, &wall) {
+    if kernel::lacks(&[kernel::FIREWALL]) {
         return;
     }
+    let Some(lab) = Lab::build(3) else { return };
+    let wall = format!("-A INPUT -s {} -p tcp --syn -j DROP", lab.address(1));
+    lab.iptables(3, &wall);
     let flags = [MESH_TOKEN, "--never=host-1->host-3"];
     let bots: Vec<_> = (1..=3).map(|number| start(&lab, number, &flags)).collect();
     let closed = "All 5 required pairs of 3 nodes work, and 1 forbidden pair is closed";
     all_say(&bots, closed, 60);
 
-    assert!(firewall(&lab, 3, "-F INPUT"));
+    lab.iptables(3, "-F INPUT");
     all_say(&bots, "host-1 can connect to host-3, and must not", 30);
     assert!(bots.iter().all(|bot| bot.incidents()[0]["severity"] == "critical"));
-    assert!(firewall(&lab, 3, &wall));
+    lab.iptables(3, &wall);
     all_say(&bots, closed, 60);
 }
 
 #[test]
 fn a_firewall_that_only_answers_handshakes_is_no_breach() {
     let _turn = beside_others();
+    if kernel::lacks(&[kernel::FIREWALL]) {
+        return;
+    }
     let Some(lab) = Lab::build(3) else { return };
     // Only the handshake passes, and no data.
     let wall =
         format!("-A INPUT -s {} -p tcp --dport 8081 --tcp-flags PSH PSH -j DROP", lab.address(1));
-    if !firewall(&lab, 3, &wall) {
-        return;
-    }
+    lab.iptables(3, &wall);
     let flags = [MESH_TOKEN, "--never=host-1->host-3"];
     let bots: Vec<_> = (1..=3).map(|number| start(&lab, number, &flags)).collect();
     all_say(&bots, "and 1 forbidden pair is closed", 60);
@@ -94,20 +88,17 @@ fn a_firewall_that_only_answers_handshakes_is_no_breach() {
 #[test]
 fn a_private_address_behind_another_nat_is_not_tested() {
     let _turn = beside_others();
+    if kernel::lacks(&[kernel::NAT]) {
+        return;
+    }
     let Some(lab) = Lab::build(3) else { return };
     // host-2 has the private address of host-3 at its own site.
     assert!(inside(&lab.hosts[1], "ip addr add 192.168.1.23/32 dev lo"));
     let public = lab.address(33);
     // The hub gets the connections of host-3 from another address.
-    if !firewall(
-        &lab,
-        1,
-        &format!("-t nat -A INPUT -s {} -j SNAT --to-source {public}", lab.address(3)),
-    ) {
-        return;
-    }
+    lab.iptables(1, &format!("-t nat -A INPUT -s {} -j SNAT --to-source {public}", lab.address(3)));
     // host-2 is a join target, and should not be the one that admits host-3.
-    assert!(firewall(&lab, 2, &format!("-A INPUT -s {} -j DROP", lab.address(3))));
+    lab.iptables(2, &format!("-A INPUT -s {} -j DROP", lab.address(3)));
     let common = [MESH_TOKEN, "--reach=*->host-1", "--never=host-2->host-3:22"];
     let own: [&[&str]; 3] = [&[], &[], &["--join-address=192.168.1.23:8081"]];
     let bots: Vec<_> =

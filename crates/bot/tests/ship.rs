@@ -10,11 +10,12 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 
 use crate::support::pki::Directory;
-use crate::support::tools::{Running, program, said, skip};
+use crate::support::tools::{Running, program, said};
 use crate::support::{
     Bot, TOKEN, beside_others, bot_command, eventually, free_port_at, get, mesh, mesh_of, plans,
     plans_with, secs, wait,
 };
+use crate::support::{kernel, skip};
 use serde_json::Value;
 
 const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
@@ -171,11 +172,11 @@ fn the_service_never_starts_without_a_secret_that_its_unit_names() {
 
 #[test]
 fn the_static_program_loads_no_module_that_the_host_names_for_look_ups() {
+    if kernel::lacks(&[kernel::USER_NAMESPACES]) {
+        return;
+    }
     let (Some(compiler), Some(unshare)) = (program("cc"), program("unshare")) else { return };
     let apart = ["--map-root-user", "--mount", "--net"];
-    if !said(Command::new(unshare.get_program()).args(apart).arg("true")).0 {
-        return skip("no namespaces can be made");
-    }
     let folder = Directory::new();
     let etc = folder.0.join("etc");
     std::fs::create_dir(&etc).unwrap();
@@ -202,7 +203,9 @@ fn the_static_program_loads_no_module_that_the_host_names_for_look_ups() {
         let (done, why) =
             said(Command::new(compiler.get_program()).args(arguments).arg("-o").arg(&path));
         if !done {
-            skip(&format!("the C compiler cannot link against a static glibc: {why}"));
+            skip::missing_tool(&format!(
+                "the C compiler cannot link against a static glibc: {why}"
+            ));
         }
         done.then_some(path)
     };
@@ -229,18 +232,17 @@ fn the_static_program_loads_no_module_that_the_host_names_for_look_ups() {
 
 /// A linker whose programs crash if it gets the option in `CRASHES_WITH`. Others are scripts, so
 /// that the test needs no static C library.
+#[cfg(target_env = "gnu")]
 const LINKER: &str = r#"#!/bin/sh
 case "$*" in *"$CRASHES_WITH"*) action='kill -KILL $$' ;; *) action='echo runs' ;; esac
 while [ "$1" != -o ]; do shift; done
 printf '#!/bin/sh\n%s\n' "$action" >"$2" && chmod +x "$2"
 "#;
 
+#[cfg(target_env = "gnu")]
 #[test]
 fn the_build_hands_out_only_a_program_that_runs() {
     let _turn = beside_others();
-    if !cfg!(target_env = "gnu") {
-        return skip("the static program needs glibc");
-    }
     let folder = Directory::new();
     for name in ["deploy", "src"] {
         std::fs::create_dir(folder.0.join(name)).unwrap();

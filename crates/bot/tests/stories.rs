@@ -1,9 +1,10 @@
 //! Tests the promises of the mesh with real processes on loopback.
 
-use std::process::{Command, Stdio};
+use std::process::Command;
 use std::time::{Duration, Instant};
 
-use crate::support::tools::{Running, skip};
+use crate::support::kernel;
+use crate::support::tools::Running;
 use crate::support::{
     Bot, Plan, all_know_all, alone, beside_others, calls_dead, eventually, fitting, full_matrix,
     get_json, mesh, mesh_of, only_missing, patience, plans, plans_at, plans_with, secs, settle,
@@ -49,48 +50,6 @@ fn start_together(count: usize, limit: Duration) -> (Vec<Bot>, Option<Duration>,
     (bots, known, full.map(|_| started.elapsed()))
 }
 
-#[test]
-fn forty_bots_started_at_one_instant_are_a_whole_mesh_and_survive_faults() {
-    let _turn = alone();
-    let (known_in, full_in) = (patience(secs(3)), patience(secs(6)));
-    let in_time = |known: Option<Duration>, full: Option<Duration>| {
-        known.is_some_and(|known| known <= known_in) && full.is_some_and(|full| full <= full_in)
-    };
-    let start = || {
-        let (bots, known, full) = start_together(40, secs(60));
-        eprintln!("40 bots: all know all after {known:?}, every pair at every bot after {full:?}");
-        (bots, known, full)
-    };
-    // Forty processes share this machine with other programs, so one success in three attempts is
-    // enough.
-    let (mut bots, mut known, mut full) = start();
-    for _ in 0..2 {
-        if !in_time(known, full) {
-            drop(std::mem::take(&mut bots));
-            (bots, known, full) = start();
-        }
-    }
-    assert!(in_time(known, full), "known after {known:?}, full after {full:?}");
-    // All bots must still run.
-    assert!(bots.iter_mut().all(Bot::running));
-    for fault in ["KILL", "STOP"] {
-        fault_is_known_to_all(&mut bots, fault);
-    }
-}
-
-#[test]
-fn a_hundred_bots_started_at_one_instant_are_a_whole_mesh() {
-    let _turn = alone();
-    // All bots share the machine, and each has two threads. The time depends on the machine, and a
-    // slower one runs fewer bots. But all of them must form one mesh.
-    let count = fitting(100);
-    let (mut bots, known, full) = start_together(count, secs(240));
-    eprintln!("{count} bots: all know all after {known:?}, every pair at every bot after {full:?}");
-    assert!(known.is_some() && full.is_some(), "known after {known:?}, full after {full:?}");
-    assert!(bots.iter_mut().all(Bot::running));
-    eventually!(patience(secs(30)), || all_know_all(&bots), "a bot lost a member");
-}
-
 /// Sends a signal to the last bot and removes it from the list. Waits until all other bots have
 /// dropped it, and no other node.
 fn fault_is_known_to_all(bots: &mut Vec<Bot>, signal: &str) {
@@ -107,18 +66,7 @@ fn fault_is_known_to_all(bots: &mut Vec<Bot>, signal: &str) {
 }
 
 #[test]
-fn a_crash_and_a_stop_are_known_to_all_in_small_meshes() {
-    let _turn = alone();
-    std::thread::scope(|scope| {
-        for count in [2, 3, 5] {
-            for signal in ["KILL", "STOP"] {
-                scope.spawn(move || fault_is_known_to_all(&mut mesh(count), signal));
-            }
-        }
-    });
-}
-
-#[test]
+#[ignore = "full tier: waits for a minute or more"]
 fn a_bot_stopped_for_a_minute_comes_back_without_a_false_latency() {
     let _turn = beside_others();
     let bots = mesh(5);
@@ -227,31 +175,6 @@ fn a_terminated_bot_leaves_within_three_seconds_without_a_suspicion() {
 }
 
 #[test]
-fn a_starved_machine_causes_no_false_death() {
-    let _turn = alone();
-    let mut bots = mesh(20);
-    let cores = std::thread::available_parallelism().unwrap().get();
-    let busy = |_| Running::start(Command::new("sh").args(["-c", "while :; do :; done"]));
-    let load: Vec<_> = (0..2 * cores).map(busy).collect();
-    throughout(secs(60), || {
-        for bot in &bots {
-            let known = bot.nodes();
-            assert!(
-                known.as_ref().is_none_or(|known| known.len() == 19),
-                "{} knows only {known:?}",
-                bot.name()
-            );
-        }
-    });
-    drop(load);
-    settle(&bots);
-    for bot in &mut bots {
-        let log = bot.log();
-        assert!(!calls_dead(&log), "{log}");
-    }
-}
-
-#[test]
 fn the_own_address_among_the_targets_is_fine_and_names_are_looked_up() {
     // Old (Go) bots exited if their own address was in the list.
     let _turn = beside_others();
@@ -264,23 +187,17 @@ fn the_own_address_among_the_targets_is_fine_and_names_are_looked_up() {
 #[test]
 fn a_mesh_on_ipv6_is_a_mesh() {
     let _turn = beside_others();
-    let address = std::net::IpAddr::from(std::net::Ipv6Addr::LOCALHOST);
-    if std::net::TcpListener::bind((address, 0)).is_err() {
-        skip("this host has no IPv6 loopback");
+    if kernel::lacks(&[kernel::IPV6_LOOPBACK]) {
         return;
     }
+    let address = std::net::IpAddr::from(std::net::Ipv6Addr::LOCALHOST);
     mesh_of(&plans_at(address, 3));
 }
 
 #[test]
 fn as_the_first_process_of_a_container_a_bot_still_leaves_on_sigterm() {
     let _turn = beside_others();
-    let allowed = Command::new("unshare")
-        .args(["--user", "--map-root-user", "--pid", "--fork", "true"])
-        .stderr(Stdio::null())
-        .status();
-    if !allowed.is_ok_and(|status| status.success()) {
-        skip("this host lets nobody make namespaces");
+    if kernel::lacks(&[kernel::USER_NAMESPACES]) {
         return;
     }
     let plan = plans(1).remove(0);
@@ -295,4 +212,96 @@ fn as_the_first_process_of_a_container_a_bot_still_leaves_on_sigterm() {
     assert!(Command::new("kill").args(["-TERM", inner.trim()]).status().unwrap().success());
     let status = outer.ended(secs(3)).expect("it ends within 3 s");
     assert_eq!(status.code(), Some(0));
+}
+
+mod exclusive {
+    use super::*;
+
+    #[test]
+    #[ignore = "full tier: loads the whole machine"]
+    fn forty_bots_started_at_one_instant_are_a_whole_mesh_and_survive_faults() {
+        let _turn = alone();
+        let (known_in, full_in) = (patience(secs(3)), patience(secs(6)));
+        let in_time = |known: Option<Duration>, full: Option<Duration>| {
+            known.is_some_and(|known| known <= known_in) && full.is_some_and(|full| full <= full_in)
+        };
+        let start = || {
+            let (bots, known, full) = start_together(40, secs(60));
+            eprintln!(
+                "40 bots: all know all after {known:?}, every pair at every bot after {full:?}"
+            );
+            assert!(known.is_some() && full.is_some(), "the mesh did not form");
+            (bots, known, full)
+        };
+        // Every attempt must form a mesh. Only its time is the best of three, because other programs
+        // share this machine.
+        let (mut bots, mut known, mut full) = start();
+        for _ in 0..2 {
+            if !in_time(known, full) {
+                drop(std::mem::take(&mut bots));
+                (bots, known, full) = start();
+            }
+        }
+        assert!(in_time(known, full), "known after {known:?}, full after {full:?}");
+        // All bots must still run.
+        assert!(bots.iter_mut().all(Bot::running));
+        for fault in ["KILL", "STOP"] {
+            fault_is_known_to_all(&mut bots, fault);
+        }
+    }
+
+    #[test]
+    #[ignore = "full tier: loads the whole machine"]
+    fn a_hundred_bots_started_at_one_instant_are_a_whole_mesh() {
+        let _turn = alone();
+        // All bots share the machine, and each has two threads. The time depends on the machine, and a
+        // slower one runs fewer bots. But all of them must form one mesh.
+        let count = fitting(100);
+        let (mut bots, known, full) = start_together(count, secs(240));
+        eprintln!(
+            "{count} bots: all know all after {known:?}, every pair at every bot after {full:?}"
+        );
+        assert!(known.is_some() && full.is_some(), "known after {known:?}, full after {full:?}");
+        assert!(bots.iter_mut().all(Bot::running));
+        eventually!(patience(secs(30)), || all_know_all(&bots), "a bot lost a member");
+    }
+
+    #[test]
+    #[ignore = "full tier: loads the whole machine"]
+    fn a_crash_and_a_stop_are_known_to_all_in_small_meshes() {
+        let _turn = alone();
+        std::thread::scope(|scope| {
+            for count in [2, 3, 5] {
+                for signal in ["KILL", "STOP"] {
+                    scope.spawn(move || fault_is_known_to_all(&mut mesh(count), signal));
+                }
+            }
+        });
+    }
+
+    #[test]
+    #[ignore = "full tier: loads the whole machine"]
+    fn a_starved_machine_causes_no_false_death() {
+        let _turn = alone();
+        let mut bots = mesh(20);
+        let cores = std::thread::available_parallelism().unwrap().get();
+        let busy = |_| Running::start(Command::new("sh").args(["-c", "while :; do :; done"]));
+        let load: Vec<_> = (0..2 * cores).map(busy).collect();
+        throughout(secs(60), || {
+            for bot in &bots {
+                let known = bot.nodes();
+                assert!(
+                    known.as_ref().is_none_or(|known| known.len() == 19),
+                    "{} knows only {known:?}",
+                    bot.name()
+                );
+            }
+        });
+        drop(load);
+        settle(&bots);
+        for bot in &mut bots {
+            let log = bot.log();
+            assert!(!calls_dead(&log), "{log}");
+        }
+    }
 }

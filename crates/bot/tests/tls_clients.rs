@@ -5,8 +5,9 @@ use std::net::{IpAddr, SocketAddr};
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
+use crate::support::kernel;
 use crate::support::pki::{Authority, Directory, GOOD, Kind, flags, mutual};
-use crate::support::tools::{buf, program, python, run_with_input, said, skip};
+use crate::support::tools::{buf, program, python, run_with_input, said};
 use crate::support::{
     Bot, Plan, TOKEN, assert_contains, beside_others, eventually, get, mesh_of, plans, secs,
     settle, stderr, stdout,
@@ -232,11 +233,7 @@ fn captured(directory: &Directory, address: IpAddr, live: impl FnOnce()) -> Vec<
 #[test]
 fn nothing_is_plain_on_the_wire() {
     let _turn = beside_others();
-    if program("tcpdump").is_none() {
-        return;
-    }
-    if !rustix::process::geteuid().is_root() {
-        skip("tcpdump needs root");
+    if kernel::lacks(&[kernel::PACKET_CAPTURE]) {
         return;
     }
     // These texts must not appear in encrypted traffic: the start of HTTP/2 and of a probe, and

@@ -10,7 +10,7 @@ use std::process::Command;
 use std::time::{Duration, Instant};
 
 use crate::support::pki::{Authority, Directory, mutual};
-use crate::support::tools::{said, skip};
+use crate::support::tools::said;
 use crate::support::webhook::Webhook;
 use crate::support::{
     Bot, Plan, TOKEN, beside_others, counted, eventually, failures, get_json, patience, plans,
@@ -71,21 +71,15 @@ impl Program {
     }
 }
 
-/// The path of the released program; none if there is none to test with.
-fn released() -> Option<PathBuf> {
+/// The path of the released program.
+fn released() -> PathBuf {
     let Some(path) = std::env::var_os(RELEASED).map(PathBuf::from) else {
-        eprintln!("skipped: {RELEASED} is not set; run `cargo xtask upgrade`, which sets it");
-        return None;
+        panic!("{RELEASED} is not set; run `cargo xtask upgrade`, which sets it");
     };
     let version = Command::new(&path).arg("--version").output();
     let is_bot = version.is_ok_and(|output| output.stdout.starts_with(b"canary-bot "));
-    if !is_bot {
-        skip(&format!(
-            "{RELEASED}={} is not a program that answers `--version` as canary-bot does",
-            path.display()
-        ));
-    }
-    is_bot.then_some(path)
+    assert!(is_bot, "{RELEASED}={} is not a canary-bot that runs", path.display());
+    path
 }
 
 struct Member {
@@ -319,7 +313,7 @@ impl Mesh {
 /// Replaces all bots one by one by the current program, and then by the released one again.
 fn upgrade_and_roll_back(name: &'static str, mut plans: Vec<Plan>, ca: Option<&str>) {
     let _turn = beside_others();
-    let Some(released) = released() else { return };
+    let released = released();
     let directory = Directory::new();
     let mut secrets = vec![("CANARY_TOKEN_FILE", directory.write("token", TOKEN))];
     secrets.extend(ca.map(|ca| ("CANARY_CA_CERT_PATH", directory.write("ca.pem", ca))));
@@ -338,11 +332,13 @@ fn upgrade_and_roll_back(name: &'static str, mut plans: Vec<Plan>, ca: Option<&s
 }
 
 #[test]
+#[ignore = "full tier: needs the binary of an earlier release"]
 fn an_open_mesh_is_upgraded_and_rolled_back() {
     upgrade_and_roll_back("open", plans(BOTS), None);
 }
 
 #[test]
+#[ignore = "full tier: needs the binary of an earlier release"]
 fn a_mesh_with_mutual_tls_is_upgraded_and_rolled_back() {
     let (directory, authority) = (Directory::new(), Authority::new("the authority"));
     let plans = mutual(&directory, &authority, BOTS);
@@ -350,6 +346,7 @@ fn a_mesh_with_mutual_tls_is_upgraded_and_rolled_back() {
 }
 
 #[test]
+#[ignore = "full tier: needs the binary of an earlier release"]
 fn a_mesh_with_a_token_is_upgraded_and_rolled_back() {
     let directory = Directory::new();
     let token = directory.write("mesh-token", "a-secret-of-the-mesh\n");
@@ -373,7 +370,7 @@ fn messages(receiver: &Webhook) -> Vec<[String; 2]> {
 /// Replaces all living bots while the alert about a dead one is open, and then starts that one.
 fn upgrade_during_an_alert(receivers: usize, directory: Option<&Directory>) {
     let _turn = beside_others();
-    let Some(released) = released() else { return };
+    let released = released();
     if said(Command::new(&released).arg("--version")).1.starts_with("canary-bot 0.1.") {
         return eprintln!("left out: this case needs the receivers of version 0.2");
     }
@@ -427,21 +424,25 @@ fn assert_messages(receivers: &[Webhook], expected: &[&[String; 2]]) {
 }
 
 #[test]
+#[ignore = "full tier: needs the binary of an earlier release"]
 fn an_open_alert_is_neither_repeated_nor_lost() {
     upgrade_during_an_alert(1, None);
 }
 
 #[test]
+#[ignore = "full tier: needs the binary of an earlier release"]
 fn an_open_alert_is_neither_repeated_nor_lost_with_a_data_directory() {
     upgrade_during_an_alert(1, Some(&Directory::new()));
 }
 
 #[test]
+#[ignore = "full tier: needs the binary of an earlier release"]
 fn an_open_alert_is_neither_repeated_nor_lost_for_two_receivers() {
     upgrade_during_an_alert(2, None);
 }
 
 #[test]
+#[ignore = "full tier: needs the binary of an earlier release"]
 fn an_open_alert_is_neither_repeated_nor_lost_for_two_receivers_with_a_data_directory() {
     upgrade_during_an_alert(2, Some(&Directory::new()));
 }

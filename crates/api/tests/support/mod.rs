@@ -4,6 +4,7 @@
     dead_code,
     unreachable_pub,
     clippy::unwrap_used,
+    clippy::print_stderr,
     missing_debug_implementations,
     missing_docs
 )]
@@ -12,6 +13,8 @@
 pub mod lab;
 #[path = "../../../bot/tests/support/pace.rs"]
 pub mod pace;
+#[path = "../../../bot/tests/support/skip.rs"]
+pub mod skip;
 
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};

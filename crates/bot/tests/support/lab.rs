@@ -6,8 +6,7 @@ use std::process::{Command, Stdio};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 
-use super::tools::skip;
-use super::{Bot, Plan, settle};
+use super::{Bot, Plan, kernel, settle};
 
 /// Hosts in network namespaces on one bridge. They are removed on drop.
 pub struct Lab {
@@ -43,6 +42,9 @@ impl Lab {
     /// Returns `None` and reports a skipped test if the system does not allow network namespaces.
     pub fn build(count: u8) -> Option<Self> {
         static BUILT: AtomicU32 = AtomicU32::new(0);
+        if kernel::lacks(&[kernel::NETWORK_NAMESPACES]) {
+            return None;
+        }
         // Names of links have at most 15 characters. The links of an earlier lab may still exist
         // for a moment.
         let built = BUILT.fetch_add(1, Ordering::Relaxed);
@@ -51,13 +53,13 @@ impl Lab {
         let mut lab = Self { bridge: format!("cb{id}"), hosts: Vec::new(), network };
         let [a, b, c] = network;
         let bridge = lab.bridge.clone();
-        if !ip(&format!("link add {bridge} type bridge"))
-            || !ip(&format!("addr add {a}.{b}.{c}.254/24 dev {bridge}"))
-        {
-            skip("this needs root and iproute2 to make network namespaces");
-            return None;
+        for step in [
+            format!("link add {bridge} type bridge"),
+            format!("addr add {a}.{b}.{c}.254/24 dev {bridge}"),
+            format!("link set {bridge} up"),
+        ] {
+            assert!(ip(&step), "ip {step} failed");
         }
-        ip(&format!("link set {bridge} up"));
         for number in 1..=count {
             let (host, outside, inside) =
                 (format!("cb{id}h{number}"), lab.link(number), format!("cb{id}i{number}"));
@@ -71,8 +73,6 @@ impl Lab {
                 format!("-n {host} link set {inside} up"),
                 format!("-n {host} link set lo up"),
             ];
-            // If creating a bridge is allowed, so are all other steps. A failure is then an error
-            // of the test, and not a reason to skip it.
             for step in built {
                 assert!(ip(&step), "ip {step} failed");
             }
@@ -114,21 +114,24 @@ impl Lab {
     }
 
     /// Drops packets from one host to another that are larger than `bytes_max`, or stops doing so.
-    /// Returns false if this is not possible.
-    pub fn narrow(&self, from: u8, to: u8, bytes_max: u16, is_narrow: bool) -> bool {
-        let [host, inside_of] =
-            [from, to].map(|number| self.hosts[usize::from(number) - 1].clone());
+    pub fn narrow(&self, from: u8, to: u8, bytes_max: u16, is_narrow: bool) {
+        let host = &self.hosts[usize::from(from) - 1];
         // Without this setting, hosts pass several packets at once to such a link.
         let device = format!("{}i{from}", self.bridge);
         let act = if is_narrow { "-A" } else { "-D" };
         let (source, first) = (self.address(from), bytes_max + 1);
-        ip(&format!("-n {host} link set dev {device} gso_max_segs 1"))
-            && inside(
-                &inside_of,
-                &format!(
-                    "iptables {act} INPUT -s {source} -m length --length {first}:65535 -j DROP"
-                ),
-            )
+        assert!(ip(&format!("-n {host} link set dev {device} gso_max_segs 1")));
+        self.iptables(
+            to,
+            &format!("{act} INPUT -s {source} -m length --length {first}:65535 -j DROP"),
+        );
+    }
+
+    /// Changes the firewall of a host.
+    #[track_caller]
+    pub fn iptables(&self, number: u8, arguments: &str) {
+        let command = format!("iptables -w {arguments}");
+        assert!(inside(&self.hosts[usize::from(number) - 1], &command), "{command} failed");
     }
 
     /// Number of packets that the firewall of a host has dropped.

@@ -11,6 +11,7 @@
 )]
 
 mod client;
+pub mod kernel;
 pub mod lab;
 pub mod mixed;
 pub mod old_bot;
@@ -18,6 +19,7 @@ pub mod pace;
 pub mod pki;
 pub mod puppet;
 pub mod routers;
+pub mod skip;
 pub mod tools;
 pub mod web;
 pub mod webhook;
@@ -72,9 +74,12 @@ static SLOWNESS: AtomicU32 = AtomicU32::new(1000);
 /// Held by every running test.
 static TURN: RwLock<()> = RwLock::new(());
 
-/// For a test that loads the whole machine. No other test runs at the same time. The test calls
-/// this in its own function, where `cargo xtask test` looks for it.
+/// For a test that loads the whole machine. No other test runs at the same time. The test must be in
+/// a module named `exclusive`, so that test runners can select it by name.
 pub fn alone() -> RwLockWriteGuard<'static, ()> {
+    let is_marked =
+        std::thread::current().name().is_some_and(|test| test.contains("::exclusive::"));
+    assert!(is_marked, "move this test into a module named `exclusive`");
     measure_slowness();
     TURN.write().unwrap_or_else(PoisonError::into_inner)
 }

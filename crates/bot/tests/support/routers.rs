@@ -7,8 +7,8 @@ use std::collections::{BTreeSet, VecDeque};
 use std::net::{IpAddr, Ipv6Addr};
 use std::sync::atomic::{AtomicU32, Ordering};
 
+use super::kernel;
 use super::lab::{bot_inside, free_network, inside, ip};
-use super::tools::skip;
 use super::{Bot, Plan};
 
 /// The namespaces at both ends of each link. `test` is that of the test itself.
@@ -35,15 +35,14 @@ impl Routers {
     /// Returns `None` and reports a skipped test if the system does not allow network namespaces.
     pub fn build(is_ipv6: bool) -> Option<Self> {
         static BUILT: AtomicU32 = AtomicU32::new(0);
-        let id = std::process::id() % 1000 * 100 + BUILT.fetch_add(1, Ordering::Relaxed) % 100;
-        let routers = Self { id, network: free_network(id + 50), is_ipv6 };
-        if !ip(&format!("netns add {}", routers.namespace("r1"))) {
-            skip("this needs root and iproute2 to make network namespaces");
+        if kernel::lacks(&[kernel::NETWORK_NAMESPACES]) {
             return None;
         }
+        let id = std::process::id() % 1000 * 100 + BUILT.fetch_add(1, Ordering::Relaxed) % 100;
+        let routers = Self { id, network: free_network(id + 50), is_ipv6 };
         for name in NAMESPACES {
             let namespace = routers.namespace(name);
-            assert!(name == "r1" || ip(&format!("netns add {namespace}")), "{name}");
+            assert!(ip(&format!("netns add {namespace}")), "{name}");
             assert!(ip(&format!("-n {namespace} link set lo up")), "{name}");
             if ROUTERS.contains(&name) {
                 // Linux routers answer only some packets a second.
@@ -156,17 +155,18 @@ impl Routers {
         plan.start_by(bot_inside(&self.namespace(host)))
     }
 
-    /// Adds a rule to the firewall of a router, or removes it. Returns false if this is not
-    /// possible.
-    pub fn rule(&self, router: &str, is_added: bool, rule: &str) -> bool {
+    /// Adds a rule to the firewall of a router, or removes it.
+    #[track_caller]
+    pub fn rule(&self, router: &str, is_added: bool, rule: &str) {
         let program = if self.is_ipv6 { "ip6tables" } else { "iptables" };
         let act = if is_added { "-I" } else { "-D" };
-        self.run(router, &format!("{program} {act} {rule}"))
+        self.run(router, &format!("{program} {act} {rule}"));
     }
 
-    /// Runs a command on a router. Returns whether it worked.
-    pub fn run(&self, router: &str, command: &str) -> bool {
-        inside(&self.namespace(router), command)
+    /// Runs a command on a router.
+    #[track_caller]
+    pub fn run(&self, router: &str, command: &str) {
+        assert!(inside(&self.namespace(router), command), "{command} failed on {router}");
     }
 }
 

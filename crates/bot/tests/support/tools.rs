@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use std::process::{Child, Command, Output, Stdio};
 
 use super::pki::Directory;
-use super::{Bot, TOKEN, bot_command};
+use super::{Bot, TOKEN, bot_command, skip};
 
 /// A program that is killed on drop.
 pub struct Running(Child);
@@ -30,22 +30,13 @@ impl Drop for Running {
     }
 }
 
-/// Reports why a test or a part of it cannot run. If `CANARY_TEST_STRICT` is set, the test fails.
-pub fn skip(why: &str) {
-    assert!(
-        std::env::var_os("CANARY_TEST_STRICT").is_none(),
-        "skipped, and CANARY_TEST_STRICT is set: {why}"
-    );
-    eprintln!("skipped: {why}");
-}
-
 /// Returns a command for an installed program, such as `openssl`.
 pub fn program(name: &str) -> Option<Command> {
     let path = std::env::var_os("PATH").unwrap_or_default();
     let found =
         std::env::split_paths(&path).map(|folder| folder.join(name)).find(|file| file.is_file());
     if found.is_none() {
-        skip(&format!("{name} is not installed"));
+        skip::missing_tool(&format!("{name} is not installed"));
     }
     found.map(Command::new)
 }
@@ -57,8 +48,8 @@ fn tool(name: &str, path: &str) -> Option<PathBuf> {
         .map(|folder| PathBuf::from(folder).join(path))
         .filter(|file| file.is_file());
     if file.is_none() {
-        skip(&format!(
-            "{name} is not there; `.ci/tools FOLDER` installs it, and CANARY_TEST_TOOLS names the folder"
+        skip::missing_tool(&format!(
+            "{name} is not installed (run `.ci/tools FOLDER`, and set CANARY_TEST_TOOLS to that folder)"
         ));
     }
     file

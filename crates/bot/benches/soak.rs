@@ -1,13 +1,13 @@
 //! Runs a mesh of real bots for a long time, in rounds of faults, restarts and new names. It fails
 //! if a bot grows beyond its limits, or if an alert is false or lost. `cargo xtask soak` runs it.
 
-#![cfg(target_os = "linux")]
-#![allow(clippy::unwrap_used, clippy::print_stdout, clippy::print_stderr)]
+#![allow(clippy::unwrap_used, clippy::print_stdout, clippy::print_stderr, missing_docs)]
 
 #[path = "soak/alerts.rs"]
 mod alerts;
 #[path = "soak/mesh.rs"]
 mod mesh;
+#[path = "../tests/support/mod.rs"]
 mod support;
 #[path = "soak/usage.rs"]
 mod usage;
@@ -18,7 +18,6 @@ use std::time::{Duration, Instant};
 use alerts::{Expected, Message};
 use mesh::{Fault, Mesh, Restart};
 use support::secs;
-use support::tools::skip;
 use usage::Usage;
 
 /// The first round fills caches and pools. Growth counts from its end.
@@ -39,10 +38,10 @@ const FAULTS: [Fault; 6] = [
     Fault::Zone,
 ];
 
-#[test]
-fn a_mesh_does_not_grow_and_sends_the_right_alerts() {
+fn main() {
+    // A plain `cargo bench` must not take over the machine for an hour.
     let Ok(time) = std::env::var("CANARY_SOAK_TIME") else {
-        return skip("this takes a long time: run `cargo xtask soak`");
+        return println!("the soak only runs through `cargo xtask soak`");
     };
     let time = humantime::parse_duration(&time).expect("a time such as 30m or 12h");
     let program = std::env::var_os("CANARY_SOAK_PROGRAM");
