@@ -12,10 +12,6 @@ demo *ARGS:
 test:
     cargo test
 
-# All tests.
-test-all:
-    cargo xtask test
-
 # The part that decides, in seconds.
 quick:
     cargo test -p canary-core
@@ -27,6 +23,6 @@ lint:
     cargo clippy --workspace --test '*' -- -D warnings
     cargo xtask tidy
 
-# What CI runs.
-ci:
-    cargo xtask ci
+# What CI runs. Add `full` for the full tier.
+ci *ARGS:
+    .ci/run {{ARGS}}

@@ -1,131 +1,224 @@
-//! `cargo xtask test` and `cargo xtask ci`: which steps run, and which of them run together.
+//! `cargo xtask ci`: the steps of each job, and which of them run at the same time.
 //!
-//! Most slow tests wait and leave the CPU idle. So the steps that only compute and have no deadline
-//! run beside them, with the CPU time that they leave unused. The tests that load the whole machine
-//! run last, one after the other.
+//! Tests with real bots have deadlines, but mostly wait. Everything that only computes runs beside
+//! them at idle priority, so both cores stay busy and the bots stay on time.
 
-use std::path::Path;
+mod plan;
+mod steps;
+mod test_programs;
+
+use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::thread;
 
+use self::plan::{Job, Plan, Tier};
+use self::steps::Steps;
+use self::test_programs::{LIST, TestProgram};
 use crate::cargo::{command as cargo, simulator};
-use crate::steps::Steps;
-use crate::test_programs::{LIST, TestProgram};
 
-/// How many waiting tests run at the same time. Each has a few bots and polls them, so many more
-/// would fill two cores, and the bots would miss deadlines. The second number is for [`LONGEST`].
-const WAITING_TESTS: (&str, &str) = ("12", "4");
-/// The tests that wait for minutes until files are written. They have a run of their own, so that
-/// they begin at once, beside the fast tests.
-const LONGEST: &str = "past::";
-/// The package that writes the protobuf messages. It is built alone: it links the libraries of
-/// macros, so with it Cargo compiles all macros again, and then the whole product.
+/// How many system tests run at once. Each polls a few bots, so many more would fill two cores.
+const SYSTEM_TEST_THREADS: &str = "16";
+/// Selects the tests that need the whole machine.
+const EXCLUSIVE: &str = "::exclusive::";
+/// The package that generates the protobuf messages. It's built on its own, because it links the
+/// libraries behind macros, which makes Cargo recompile every macro and then the whole product.
 const GENERATOR: &str = "xtask-messages";
+/// `cargo xtask cluster` has the other scenes, which take hours.
+const CLUSTER_SCENES: [&str; 2] = ["helm_test", "overlay_node"];
 
-/// Runs all tests.
-pub(crate) fn test(root: &Path) -> bool {
-    let steps = Steps::new();
-    tests(&steps, root, || ());
-    steps.report()
+/// Runs `[full] [JOB...]`. A failed step doesn't end the run, so one run reports every failure.
+pub(crate) fn run(root: &Path, arguments: &[String]) -> bool {
+    match Ci::new(root, arguments) {
+        Ok(ci) => ci.run(),
+        Err(error) => {
+            eprintln!("{error}");
+            false
+        }
+    }
 }
 
-/// Runs all checks. A failure does not end the run, so that one run reports all failures.
-pub(crate) fn all(root: &Path) -> bool {
-    let steps = Steps::new();
-    steps.run("cargo fmt", &mut cargo(root, &["fmt", "--all", "--check"]));
-    steps.call("cargo xtask tidy", || crate::tidy::run(root));
-    // `--all-targets` does not include the tests that `cargo test` leaves out.
-    let clippy = [
-        ["--workspace", "--exclude", GENERATOR, "--all-targets"].as_slice(),
-        &["--workspace", "--exclude", GENERATOR, "--test", "*"],
-        &["-p", GENERATOR, "--all-targets"],
-    ];
-    let clippy = clippy.map(|targets| {
-        let arguments = [&["clippy"], targets, &["--", "-D", "warnings"]].concat();
-        (format!("cargo clippy {}", targets.join(" ")), cargo(root, &arguments))
-    });
-    tests(&steps, root, || {
-        clippy.iter().for_each(|(name, command)| steps.run_in_background(name, command));
-        let mut figures = crate::figures::command(root);
-        steps.run_in_background("cargo xtask figures --check", figures.arg("--check"));
-    });
-    steps.call("the list of the library", || crate::library::check(root));
-    install(&steps, root);
-    steps.report()
+struct Ci {
+    root: PathBuf,
+    /// Cargo's target directory.
+    target: PathBuf,
+    plan: Plan,
+    steps: Steps,
 }
 
-/// Runs the tests, and calls `checks` beside the waiting ones. The fast tests come first, so that
-/// errors are reported within minutes.
-fn tests(steps: &Steps, root: &Path, checks: impl FnOnce() + Send) {
-    let mut build = cargo(root, &["test", "--lib", "--bins", "--test", "*"]);
-    let Some(built) = steps.read("build the tests of the product", build.args(LIST)) else {
-        return;
-    };
-    let product = TestProgram::all_in(&built);
-    let slow = product.iter().find(|program| program.name == "slow").expect("it was just built");
-    let exclusive = slow.exclusive_tests();
-    let waiting = |name: &str, threads: &str, filter: &[&str]| {
-        let mut command = slow.command();
-        command.args(["--test-threads", threads]).args(filter);
-        steps.run(name, command.args(exclusive.iter().flat_map(|name| ["--skip", name])));
-    };
-    thread::scope(|scope| {
-        let longest =
-            scope.spawn(|| waiting("slow tests of the history", WAITING_TESTS.1, &[LONGEST]));
-        steps.run("cargo test", &mut cargo(root, &["test"]));
-        steps.call("cargo build, which has nothing to do", || builds_nothing_again(root));
-        scope.spawn(|| {
-            scope.spawn(|| test_simulator(steps, root));
-            test_tasks(steps, root);
-            checks();
+impl Ci {
+    fn new(root: &Path, arguments: &[String]) -> Result<Self, String> {
+        let plan = Plan::parse(arguments)?;
+        let root = root.canonicalize().map_err(|error| format!("{}: {error}", root.display()))?;
+        let target = crate::cargo::target(&root);
+        let skipped = target.join("skipped-tests.txt");
+        let steps =
+            Steps::new(skipped).map_err(|error| format!("{}: {error}", target.display()))?;
+        Ok(Self { root, target, plan, steps })
+    }
+
+    fn run(self) -> bool {
+        if self.plan.includes(Job::Lint) {
+            self.quick_lints();
+        }
+        thread::scope(|scope| {
+            // It has its own build directory, so it doesn't hold up the other builds.
+            if self.plan.includes(Job::Simulator) {
+                scope.spawn(|| self.simulator());
+            }
+            let programs = self.build_tests();
+            if self.plan.includes(Job::Test) && !programs.is_empty() {
+                self.fast_tests();
+            }
+            // These lock the build directory, so they start once nothing urgent needs it.
+            scope.spawn(|| self.background_checks());
+            if self.plan.includes(Job::System) && !programs.is_empty() {
+                self.system_tests(&programs);
+            }
         });
-        waiting("slow tests that mostly wait", WAITING_TESTS.0, &["--skip", LONGEST]);
-        longest.join().expect("a step reports its failure, and does not panic");
-        let mut alone = slow.command();
-        alone.args(["--test-threads", "1", "--exact"]).args(&exclusive);
-        steps.run("slow tests that load the whole machine", &mut alone);
-    });
-}
-
-fn test_simulator(steps: &Steps, root: &Path) {
-    let mut build = simulator(root, "test");
-    let built = steps.read_in_background("build the tests of sim", build.args(LIST));
-    for program in TestProgram::all_in(&built.unwrap_or_default()) {
-        steps.run_in_background(&format!("tests of sim: {}", program.name), &program.command());
+        if self.plan.includes(Job::System) && self.plan.tier == Tier::Full {
+            self.upgrade();
+            self.cluster();
+        }
+        if self.plan.includes(Job::Test) {
+            self.install();
+        }
+        self.steps.report()
     }
-    let mut examples = simulator(root, "test");
-    steps.run_in_background("tests of sim: examples in comments", examples.arg("--doc"));
-}
 
-fn test_tasks(steps: &Steps, root: &Path) {
-    for package in ["xtask", GENERATOR] {
-        let name = format!("tests of {package}");
-        steps.run_in_background(&name, &cargo(root, &["test", "-p", package]));
+    fn quick_lints(&self) {
+        self.steps.run("cargo fmt", &mut self.cargo(&["fmt", "--all", "--check"]));
+        self.steps.call("cargo xtask tidy", || crate::tidy::run(&self.root));
+        self.steps.run(".ci/lint-scripts", &mut Command::new(self.root.join(".ci/lint-scripts")));
+
+        // Advisories can change overnight, so the nightly workflow checks those.
+        let tools = std::env::var_os("CANARY_TEST_TOOLS").unwrap_or_default();
+        let mut deny = Command::new(Path::new(&tools).join("python/bin/cargo-deny"));
+        deny.args(["check", "--hide-inclusion-graph", "licenses", "bans", "sources"]);
+        self.steps.run("cargo deny", deny.current_dir(&self.root));
     }
-}
 
-/// Whether a build after the tests has nothing to compile. Otherwise, every build compiles again,
-/// because a build script changes its own input, or because tests enable a feature of a library
-/// that the product uses.
-fn builds_nothing_again(root: &Path) -> bool {
-    let Ok(output) = cargo(root, &["build"]).output() else { return false };
-    let stderr = String::from_utf8_lossy(&output.stderr);
-    let compiled: Vec<_> = stderr.lines().filter(|line| line.contains("Compiling")).collect();
-    if !compiled.is_empty() {
-        eprintln!("a build after `cargo test` compiled again:\n{}", compiled.join("\n"));
+    /// Returns no programs if the build fails, or if no job needs them.
+    fn build_tests(&self) -> Vec<TestProgram> {
+        if !self.plan.includes(Job::Test) && !self.plan.includes(Job::System) {
+            return Vec::new();
+        }
+        let mut build = self.cargo(&["test", "--locked", "--lib", "--bins", "--test", "*"]);
+        let messages = self.steps.read("build the tests", build.args(LIST));
+        TestProgram::all_in(&messages.unwrap_or_default())
     }
-    output.status.success() && compiled.is_empty()
-}
 
-/// Installs the program from another folder, as users do, and runs it.
-fn install(steps: &Steps, root: &Path) {
-    let root = root.canonicalize().expect("Cargo has just worked in this folder");
-    let (installed, elsewhere) = (root.join("target/installed"), std::env::temp_dir());
-    let mut install = cargo(&elsewhere, &["install", "--debug", "--locked", "--force"]);
-    install.arg("--path").arg(root.join("crates/bot")).arg("--root").arg(&installed);
-    if steps.run("cargo install", install.arg("--target-dir").arg(root.join("target"))) {
-        let mut demo = Command::new(installed.join("bin/canary-bot"));
-        demo.args(["demo", "--for", "10s"]).current_dir(&elsewhere);
-        steps.run("canary-bot demo --for 10s", &mut demo);
+    fn fast_tests(&self) {
+        // The test command of the README.
+        self.steps.run("cargo test", &mut self.cargo(&["test", "--no-fail-fast"]));
+        if self.plan.tier == Tier::Full {
+            let mut ignored = self.cargo(&["test", "--no-fail-fast", "--tests", "--", "--ignored"]);
+            self.steps.run("cargo test: the full tier", &mut ignored);
+        }
+        self.steps.call("cargo build has nothing left to do", || self.builds_nothing_again());
+    }
+
+    /// Fails if every build recompiles something. That happens when a build script changes its own
+    /// input, or when tests enable a feature of a library that the product uses.
+    fn builds_nothing_again(&self) -> bool {
+        let Ok(output) = self.cargo(&["build"]).output() else { return false };
+        let stderr = String::from_utf8_lossy(&output.stderr);
+        let compiled: Vec<_> = stderr.lines().filter(|line| line.contains("Compiling")).collect();
+        if !compiled.is_empty() {
+            eprintln!("a build after `cargo test` compiled again:\n{}", compiled.join("\n"));
+        }
+        output.status.success() && compiled.is_empty()
+    }
+
+    fn background_checks(&self) {
+        if self.plan.includes(Job::Lint) {
+            for targets in [
+                ["--workspace", "--exclude", GENERATOR, "--all-targets"].as_slice(),
+                // `--all-targets` leaves out the test programs that `cargo test` doesn't run.
+                &["--workspace", "--exclude", GENERATOR, "--test", "*"],
+                &["-p", GENERATOR, "--all-targets"],
+            ] {
+                let mut clippy = self.cargo(&["clippy"]);
+                clippy.args(targets).args(["--", "-D", "warnings"]);
+                self.steps
+                    .run_in_background(&format!("cargo clippy {}", targets.join(" ")), &clippy);
+            }
+        }
+        if self.plan.includes(Job::Test) {
+            let library = self.cargo(&["xtask", "library", "--check"]);
+            self.steps.run_in_background("cargo xtask library --check", &library);
+            for package in ["xtask", GENERATOR] {
+                let mut test = self.cargo(&["test", "-p", package, "--"]);
+                test.args(self.plan.tier.test_flags());
+                self.steps.run_in_background(&format!("cargo test -p {package}"), &test);
+            }
+        }
+    }
+
+    fn simulator(&self) {
+        let mut build = simulator(&self.root, "test");
+        let Some(messages) = self.steps.read_in_background("build the simulator", build.args(LIST))
+        else {
+            return;
+        };
+        for program in TestProgram::all_in(&messages) {
+            let mut test = program.command();
+            test.args(self.plan.tier.test_flags());
+            self.steps.run_in_background(&format!("simulator tests: {}", program.name), &test);
+        }
+        let mut figures = crate::figures::command(&self.root);
+        figures.arg("--check");
+        if self.plan.tier == Tier::Short {
+            figures.arg("--quick");
+        }
+        self.steps.run_in_background("cargo xtask figures --check", &figures);
+    }
+
+    fn system_tests(&self, programs: &[TestProgram]) {
+        let slow = programs.iter().find(|program| program.name == "slow");
+        let slow = slow.expect("crates/bot/Cargo.toml declares this test program");
+
+        let mut shared = slow.command();
+        shared.args(self.plan.tier.test_flags());
+        shared.args(["--test-threads", SYSTEM_TEST_THREADS, "--skip", EXCLUSIVE]);
+        self.steps.run("system tests", &mut shared);
+
+        let mut exclusive = slow.command();
+        exclusive.args(self.plan.tier.test_flags()).args(["--test-threads", "1", EXCLUSIVE]);
+        self.steps.run("system tests that need the whole machine", &mut exclusive);
+    }
+
+    fn upgrade(&self) {
+        let release = crate::upgrade::LAST_RELEASE;
+        let name = format!("cargo xtask upgrade {release}");
+        self.steps.call(&name, || crate::upgrade::run(&self.root, Some(release)));
+    }
+
+    fn cluster(&self) {
+        let mut probe = Command::new("unshare");
+        probe.args(["--mount", "--pid", "--cgroup", "--net", "--fork", "true"]);
+        let has_namespaces = probe.output().is_ok_and(|output| output.status.success());
+        if !has_namespaces || !Path::new("/sys/fs/cgroup/memory").is_dir() {
+            return self.steps.skip("the Kubernetes cluster: needs root, namespaces and cgroup v1");
+        }
+        let mut play = self.cargo(&["xtask", "cluster"]);
+        // Triples the time limits, so that a slow machine doesn't fail a scene.
+        play.args(CLUSTER_SCENES).env("KK_PATIENCE", "3");
+        self.steps.run("the Kubernetes cluster", &mut play);
+    }
+
+    /// Installs the binary from another directory, as users do, and runs it.
+    fn install(&self) {
+        let (installed, elsewhere) = (self.target.join("installed"), std::env::temp_dir());
+        let mut install = cargo(&elsewhere, &["install", "--debug", "--locked", "--force"]);
+        install.arg("--path").arg(self.root.join("crates/bot")).arg("--root").arg(&installed);
+        if self.steps.run("cargo install", install.arg("--target-dir").arg(&self.target)) {
+            let mut demo = Command::new(installed.join("bin/canary-bot"));
+            demo.args(["demo", "--for", "10s"]).current_dir(&elsewhere);
+            self.steps.run("canary-bot demo --for 10s", &mut demo);
+        }
+    }
+
+    fn cargo(&self, arguments: &[&str]) -> Command {
+        cargo(&self.root, arguments)
     }
 }

@@ -5,8 +5,7 @@ use std::path::Path;
 use std::process::Command;
 
 pub(crate) fn run(root: &Path, scenes: impl Iterator<Item = String>) -> bool {
-    let target = std::env::var_os("CARGO_TARGET_DIR").unwrap_or_else(|| "target".into());
     let mut play = Command::new(root.join("xtask/cluster/play"));
-    play.arg(root.join(target).join("debug/canary-bot")).args(scenes);
+    play.arg(crate::cargo::target(root).join("debug/canary-bot")).args(scenes);
     crate::cargo::cargo(root, &["build"]) && play.status().is_ok_and(|status| status.success())
 }

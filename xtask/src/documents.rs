@@ -38,7 +38,7 @@ const FOLDERS: &[&str] =
 
 /// Flags of third-party programs: cargo with its tests and benchmarks, kubectl, helm, systemctl,
 /// iptables, rpm and Prometheus.
-const FOREIGN_FLAGS: &str = "--bench --bins --example --lib --locked --nocapture --profile --release \
+const FOREIGN_FLAGS: &str = "--bench --bins --example --include-ignored --lib --locked --nocapture --profile --release \
                              --show --test --workspace --from-literal --reuse-values --set --wait --now --web \
                              --api-versions --field-selector --dport --length --patch-file --nosignature";
 

@@ -1,4 +1,4 @@
-//! The commands of the project: `cargo xtask test`, `tidy`, `chart`, `messages`, `library`, `ci`,
+//! The commands of the project: `cargo xtask tidy`, `chart`, `messages`, `library`, `ci`,
 //! `figures`, `upgrade`, `cluster`, `soak` and `bench`.
 
 #![expect(clippy::print_stdout, clippy::print_stderr, reason = "a command for people")]
@@ -16,9 +16,8 @@ mod machines;
 mod package;
 mod size;
 mod soak;
-mod steps;
-mod test_programs;
 mod tidy;
+mod tiers;
 mod upgrade;
 
 use std::path::{Path, PathBuf};
@@ -29,16 +28,16 @@ use cargo::cargo;
 const USAGE: &str = "\
 usage: cargo xtask TASK
 
-  test                    all tests: those of `cargo test`, the simulator, and the long ones
   tidy                    check the arrows between crates and bans that no lint knows, and print the size
   chart                   write the table of values in the chart's README
   messages                write the code of the messages in proto/
   library                 write the list of all that canary_bot exports, and print its changes
-  ci                      everything that CI runs
+  library --check         fail if that list is out of date
+  ci [full] [JOB...]      the checks of CI; use `.ci/run`, which installs their tools first
   figures                 play the simulated suites, compare them with the committed results, and write these
   figures --suite NAME    only this suite; may be repeated
   figures --fresh [SEED]  the same with new seeds, for the figures of the README
-  figures --check         play a part of each suite, and fail if an outcome differs, as CI does
+  figures --check         play a part of each suite, and fail if an outcome differs; add --quick for fewer cases
   upgrade [COMMIT]        a rolling upgrade from the released versions, or from COMMIT, and back
   cluster [SCENE...]      the chart and faults on a real Kubernetes cluster; it needs root and cgroup v1
   soak [TIME [PATH]]      real bots under faults for an hour or TIME, built or from PATH; it needs root
@@ -50,12 +49,14 @@ usage: cargo xtask TASK
 fn main() -> ExitCode {
     let task = std::env::args().nth(1);
     let done = match task.as_deref() {
-        Some("test") => ci::test(&root()),
         Some("tidy") => tidy::run(&root()),
         Some("chart") => chart::write(&root()),
         Some("messages") => cargo(&root(), &["run", "-p", "xtask-messages"]),
+        Some("library") if std::env::args().nth(2).as_deref() == Some("--check") => {
+            library::check(&root())
+        }
         Some("library") => library::write(&root()),
-        Some("ci") => ci::all(&root()),
+        Some("ci") => ci::run(&root(), &Vec::from_iter(std::env::args().skip(2))),
         Some("figures") => figures::run(&root(), std::env::args().skip(2)),
         Some("cluster") => cluster::run(&root(), std::env::args().skip(2)),
         Some("soak") => soak::run(&root(), &Vec::from_iter(std::env::args().skip(2))),

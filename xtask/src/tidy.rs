@@ -86,7 +86,6 @@ const BANS: &[(&str, &str, &str, &str)] = &[
     ),
     ("crates/api/src", "canary_node::", "", "node and api meet in bot"),
     ("crates", "process::exit", "", "only main ends the process"),
-    ("crates", "#[ignore", "", "a test that does not run is no test"),
 ];
 
 /// The maximum number of lines in a source file. A longer file has more than one purpose.
@@ -106,6 +105,7 @@ pub(crate) fn run(root: &Path) -> bool {
     problems.extend(crate::machines::problems(root));
     problems.extend(crate::size::problems(root));
     problems.extend(crate::package::problems(root));
+    problems.extend(crate::tiers::problems(root));
     problems.extend(scripts(root));
     problems.extend(crate::documents::problems(root));
     problems.extend(crate::chart::problems(root));

@@ -5,7 +5,9 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 /// The versions that users run, so an upgrade can start from each. A release adds its commit.
-const RELEASED: &[&str] = &["f71052a", "ca1d42b", "df1bd405", "92cbf698", "79a596d5"];
+const RELEASED: &[&str] = &["f71052a", "ca1d42b", "df1bd405", "92cbf698", "79a596d5", "309c8fcd"];
+/// The full tier of CI upgrades only from this one.
+pub(crate) const LAST_RELEASE: &str = RELEASED[RELEASED.len() - 1];
 
 /// Names the older program. If it is set, nothing is built.
 const PROGRAM: &str = "CANARY_BOT_RELEASED";
@@ -33,13 +35,12 @@ fn upgrade_from(root: &Path, program: PathBuf) -> bool {
             "--test",
             "upgrade",
             "--",
+            "--include-ignored",
             "--nocapture",
             "--test-threads",
             "3",
         ])
         .env(PROGRAM, &program)
-        // A program that does not work is a failure here, and not a reason to skip the test.
-        .env("CANARY_TEST_STRICT", "1")
         .current_dir(root)
         .status();
     status.is_ok_and(|status| status.success())

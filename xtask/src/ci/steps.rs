@@ -1,5 +1,9 @@
-//! Runs the steps of a task, and reports how long each one took.
+//! Runs the steps of a task, and reports how long each one took and which tests were skipped.
 
+use std::collections::BTreeSet;
+use std::fs;
+use std::io;
+use std::path::PathBuf;
 use std::process::{Command, Output, Stdio};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
@@ -9,8 +13,10 @@ use std::time::Instant;
 const LOW_PRIORITY: [(&str, [&str; 2]); 2] = [("chrt", ["--idle", "0"]), ("nice", ["-n", "19"])];
 
 /// The steps of one run. Several threads can add steps at the same time.
-pub(crate) struct Steps {
+pub(super) struct Steps {
     begun: Instant,
+    /// Each test that is skipped appends a line to this file.
+    skipped_tests: PathBuf,
     finished: Mutex<Finished>,
 }
 
@@ -21,16 +27,28 @@ struct Finished {
     /// The output of the steps in the background. It is printed last, so that it does not mix with
     /// other output.
     output: String,
+    skipped_steps: Vec<String>,
     has_failure: bool,
 }
 
 impl Steps {
-    pub(crate) fn new() -> Self {
-        Self { begun: Instant::now(), finished: Mutex::default() }
+    pub(super) fn new(skipped_tests: PathBuf) -> io::Result<Self> {
+        fs::write(&skipped_tests, "")?;
+        Ok(Self { begun: Instant::now(), skipped_tests, finished: Mutex::default() })
+    }
+
+    /// Lists a step as skipped. Only a missing kernel feature or privilege justifies that.
+    pub(super) fn skip(&self, name_and_reason: &str) {
+        self.finished().skipped_steps.push(name_and_reason.to_owned());
+    }
+
+    /// Makes tests fail if a tool is missing, and record any other reason for skipping.
+    fn strict<'a>(&self, command: &'a mut Command) -> &'a mut Command {
+        command.env("CANARY_TEST_STRICT", "1").env("CANARY_TEST_SKIPPED", &self.skipped_tests)
     }
 
     /// Runs a function as a step. Returns whether it succeeded.
-    pub(crate) fn call(&self, name: &str, step: impl FnOnce() -> bool) -> bool {
+    pub(super) fn call(&self, name: &str, step: impl FnOnce() -> bool) -> bool {
         println!("==> {name}");
         let begun = Instant::now();
         let is_ok = step();
@@ -40,12 +58,18 @@ impl Steps {
     }
 
     /// Runs a command as a step. Returns whether it succeeded.
-    pub(crate) fn run(&self, name: &str, command: &mut Command) -> bool {
-        self.call(name, || command.status().is_ok_and(|status| status.success()))
+    pub(super) fn run(&self, name: &str, command: &mut Command) -> bool {
+        self.call(name, || match self.strict(command).status() {
+            Ok(status) => status.success(),
+            Err(error) => {
+                eprintln!("cannot start {}: {error}", command.get_program().display());
+                false
+            }
+        })
     }
 
     /// Runs a command and returns its standard output, or `None` if it fails.
-    pub(crate) fn read(&self, name: &str, command: &mut Command) -> Option<String> {
+    pub(super) fn read(&self, name: &str, command: &mut Command) -> Option<String> {
         let mut stdout = None;
         self.call(name, || {
             stdout = command.stderr(Stdio::inherit()).output().ok().and_then(stdout_if_ok);
@@ -56,18 +80,18 @@ impl Steps {
 
     /// Runs a command with the CPU time that other processes leave unused. Returns its standard
     /// output, or `None` if it fails. Its error output is kept for the report.
-    pub(crate) fn read_in_background(&self, name: &str, command: &Command) -> Option<String> {
+    pub(super) fn read_in_background(&self, name: &str, command: &Command) -> Option<String> {
         self.background(name, command, false).and_then(stdout_if_ok)
     }
 
     /// Like [`Self::read_in_background`], but keeps all output for the report.
-    pub(crate) fn run_in_background(&self, name: &str, command: &Command) {
+    pub(super) fn run_in_background(&self, name: &str, command: &Command) {
         self.background(name, command, true);
     }
 
     fn background(&self, name: &str, command: &Command, keeps_stdout: bool) -> Option<Output> {
         let begun = Instant::now();
-        let output = with_low_priority(command).output();
+        let output = self.strict(&mut with_low_priority(command)).output();
         let text = match &output {
             Ok(Output { stdout, stderr, .. }) => {
                 let stdout = if keeps_stdout { &stdout[..] } else { &[] };
@@ -76,8 +100,12 @@ impl Steps {
             Err(error) => format!("cannot start {command:?}: {error}\n"),
         };
         let name = format!("{name} (in the background)");
+        let is_ok = output.as_ref().is_ok_and(|output| output.status.success());
+        if !is_ok {
+            eprintln!("FAILED: {name}; its output follows at the end");
+        }
         self.finished().output += &format!("==> {name}\n{text}");
-        self.record(&name, begun, output.as_ref().is_ok_and(|output| output.status.success()));
+        self.record(&name, begun, is_ok);
         output.ok()
     }
 
@@ -93,13 +121,49 @@ impl Steps {
         self.finished.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Prints the output of the background and the table of all steps. Returns whether all steps
-    /// succeeded.
-    pub(crate) fn report(self) -> bool {
-        let Finished { table, output, has_failure } = &*self.finished();
+    /// Prints the output of the background steps, and the summary. Returns whether all steps passed.
+    pub(super) fn report(self) -> bool {
+        let summary = self.summary();
+        let finished = self.finished();
+        println!(
+            "{}
+{summary}",
+            finished.output
+        );
+        !finished.has_failure
+    }
+
+    fn summary(&self) -> String {
+        let finished = self.finished();
         let total = self.begun.elapsed().as_secs();
-        println!("{output}\n  start    time  result  step\n{table}{total:13} s  in total");
-        !has_failure
+        let mut summary = format!(
+            "  start    time  result  step
+{}",
+            finished.table
+        );
+        summary += &format!(
+            "{total:13} s  in total
+
+"
+        );
+
+        let tests = fs::read_to_string(&self.skipped_tests).unwrap_or_default();
+        let steps = finished.skipped_steps.iter().map(String::as_str);
+        let skipped: BTreeSet<_> = tests.lines().chain(steps).collect();
+        if skipped.is_empty() {
+            summary += "Nothing was skipped.
+";
+        } else {
+            summary += "Skipped on this machine:
+";
+        }
+        for line in skipped {
+            summary += &format!(
+                "  {line}
+"
+            );
+        }
+        summary + if finished.has_failure { "FAILED" } else { "Passed." }
     }
 }
 
@@ -125,6 +189,25 @@ fn with_low_priority(command: &Command) -> Command {
 mod tests {
     use super::*;
 
+    fn steps(name: &str) -> Steps {
+        Steps::new(std::env::current_exe().unwrap().with_extension(name)).unwrap()
+    }
+
+    #[test]
+    fn steps_are_strict_and_the_summary_lists_what_they_skip() {
+        let steps = steps("skips");
+        assert!(steps.summary().contains("Nothing was skipped"));
+
+        let script =
+            r#"test "$CANARY_TEST_STRICT" && echo "$0: needs root" >>"$CANARY_TEST_SKIPPED""#;
+        steps.run("foreground", Command::new("sh").args(["-c", script, "first"]));
+        steps.run_in_background("background", Command::new("sh").args(["-c", script, "second"]));
+        steps.skip("third: needs cgroup v1");
+
+        let listed = "  first: needs root\n  second: needs root\n  third: needs cgroup v1\nPassed.";
+        assert!(steps.summary().ends_with(listed), "{}", steps.summary());
+    }
+
     #[test]
     fn a_run_fails_if_any_step_fails_also_in_the_background() {
         for (foreground, background, is_ok) in [
@@ -133,7 +216,7 @@ mod tests {
             ("true", "false", false),
             ("true", "no-such-program", false),
         ] {
-            let steps = Steps::new();
+            let steps = steps("failures");
             steps.run(foreground, &mut Command::new(foreground));
             steps.run_in_background(background, &Command::new(background));
             assert_eq!(steps.report(), is_ok, "{foreground} and {background}");
