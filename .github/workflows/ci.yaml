@@ -1,33 +1,68 @@
+# Runs the short tier for every change. full.yaml calls the same jobs for the full tier.
 name: ci
 on:
   push:
     branches: [main]
   pull_request:
+  workflow_call:
+    inputs:
+      full:
+        description: Run the full tier
+        type: boolean
+        default: false
 permissions:
   contents: read
 concurrency:
-  group: ${{ github.workflow }}-${{ github.ref }}
-  cancel-in-progress: true
+  group: ci-${{ github.workflow }}-${{ github.ref }}
+  cancel-in-progress: ${{ github.event_name == 'pull_request' }}
 jobs:
-  all:
+  check:
+    name: ${{ matrix.job }}
+    strategy:
+      fail-fast: false
+      matrix:
+        job: [lint, test, simulator, system]
     runs-on: ubuntu-24.04
-    timeout-minutes: 60
+    timeout-minutes: ${{ inputs.full && 120 || 45 }}
+    env:
+      TIER: ${{ inputs.full && 'full' || '' }}
+      JOB: ${{ matrix.job }}
     steps:
       - uses: actions/checkout@v5
-      # The same command as everywhere: it installs what the tests need.
-      - run: sudo -E env "PATH=$PATH" "HOME=$HOME" bash .ci/run
-  oldest:
+        with:
+          # The upgrade test builds the last release from its commit.
+          fetch-depth: ${{ inputs.full && '0' || '1' }}
+          persist-credentials: false
+      - uses: ./.github/actions/rust
+        with:
+          cache-key: ${{ matrix.job }}
+      - if: matrix.job != 'simulator'
+        uses: azure/setup-helm@v4
+        with:
+          version: v3.19.0
+      - if: matrix.job != 'system'
+        run: .ci/run ${TIER:+"$TIER"} "$JOB"
+      # Only this job needs root, for network namespaces and firewall rules.
+      - if: matrix.job == 'system'
+        run: sudo --preserve-env env "PATH=$PATH" "HOME=$HOME" .ci/run ${TIER:+"$TIER"} "$JOB"
+      - if: always() && matrix.job == 'system'
+        name: Hand the build back, so that it can be cached
+        run: sudo chown -R "$USER" . "$HOME/.cargo"
+  oldest-rust:
     runs-on: ubuntu-24.04
-    timeout-minutes: 60
+    timeout-minutes: 30
     steps:
       - uses: actions/checkout@v5
-      - run: rustup toolchain install 1.88.0 --profile minimal && cargo +1.88.0 check --workspace --all-targets --locked && cargo +1.88.0 check --workspace --test '*' --locked
+      - uses: ./.github/actions/rust
+        with:
+          toolchain: 1.88.0
+      - run: cargo check --workspace --all-targets --locked
+      - run: cargo check --workspace --test '*' --locked
   macos:
     runs-on: macos-15
-    timeout-minutes: 60
+    timeout-minutes: 45
     steps:
       - uses: actions/checkout@v5
+      - uses: ./.github/actions/rust
       - run: cargo test -p canary-core
       - run: cargo run -- demo --for 30s
-  deny:
-    uses: ./.github/workflows/deny.yaml

@@ -1,9 +1,8 @@
-# The cluster of `cargo xtask cluster` needs cgroup v1, which the runners lack. So this one is of kind.
+# Tests the chart on kind, because `cargo xtask cluster` needs cgroup v1 and GitHub's runners have v2.
 name: cluster
 on:
-  push:
-    branches: [main]
-  pull_request:
+  workflow_call:
+  workflow_dispatch:
 permissions:
   contents: read
 jobs:
@@ -12,6 +11,7 @@ jobs:
     timeout-minutes: 45
     steps:
       - uses: actions/checkout@v5
+      - uses: ./.github/actions/rust
       - run: CANARY_ENGINE=docker deploy/image/build canary-bot:local
       - name: Start three nodes
         run: |

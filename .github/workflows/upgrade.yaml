@@ -10,9 +10,10 @@ permissions:
 jobs:
   upgrade:
     runs-on: ubuntu-24.04
-    timeout-minutes: 90
+    timeout-minutes: 120
     steps:
       - uses: actions/checkout@v5
         # With all commits: the released versions are older ones.
         with: { fetch-depth: 0 }
+      - uses: ./.github/actions/rust
       - run: cargo xtask upgrade
