@@ -3,6 +3,8 @@
 
 #![allow(clippy::unwrap_used, clippy::print_stdout, missing_docs)]
 
+#[path = "../../bot/tests/support/skip.rs"]
+mod skip;
 #[path = "../../insight/tests/support/mod.rs"]
 mod support;
 
@@ -30,7 +32,9 @@ fn a_full_history_of_200_hosts_needs_10_megabytes_and_its_answers_are_short() {
     (lab.published_every, lab.measured_every) = (10, 3);
     // The lab has its own memory after every node has published.
     (0..30).for_each(|_| drop(lab.second()));
-    let Some(before) = memory("Anonymous:") else { return };
+    let Some(before) = memory("Anonymous:") else {
+        return skip::missing_feature("needs /proc/self/smaps_rollup");
+    };
 
     let (mut recorder, mut rows) = (Recorder::default(), Vec::new());
     for _ in 0..140 {

@@ -6,6 +6,8 @@
 mod answers;
 mod quality;
 mod recorder;
+#[path = "../../bot/tests/support/skip.rs"]
+mod skip;
 mod store;
 #[path = "../../insight/tests/support/mod.rs"]
 mod support;

@@ -370,7 +370,9 @@ fn recording_200_hosts_needs_at_most_a_thousandth_of_a_core() {
     let (mut spent, mut records) = (0, 0);
     for _ in 0..SECONDS {
         let snapshot = lab.second();
-        let Some(before) = cpu() else { return };
+        let Some(before) = cpu() else {
+            return crate::skip::missing_feature("needs /proc/thread-self/schedstat");
+        };
         records += recorder.observe(&snapshot).len();
         spent += cpu().unwrap() - before;
     }

@@ -4,7 +4,6 @@
     dead_code,
     unreachable_pub,
     clippy::unwrap_used,
-    clippy::print_stderr,
     missing_debug_implementations,
     missing_docs
 )]

@@ -1,5 +1,12 @@
 //! The only two reasons to skip a test: a missing tool, and a missing kernel feature or privilege.
 
+#![allow(
+    dead_code,
+    unreachable_pub,
+    clippy::print_stderr,
+    reason = "several crates include this file"
+)]
+
 use std::fs::OpenOptions;
 use std::io::Write as _;
 
