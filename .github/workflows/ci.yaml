@@ -27,6 +27,8 @@ jobs:
     env:
       TIER: ${{ inputs.full && 'full' || '' }}
       JOB: ${{ matrix.job }}
+      # For network namespaces and firewall rules.
+      NEEDS_ROOT: ${{ matrix.job == 'test' || matrix.job == 'system' }}
     steps:
       - uses: actions/checkout@v5
         with:
@@ -40,12 +42,18 @@ jobs:
         uses: azure/setup-helm@v4
         with:
           version: v3.19.0
-      - if: matrix.job != 'system'
+      - if: matrix.job != 'simulator'
+        uses: actions/setup-node@v4
+        with:
+          node-version: 22
+      - if: env.NEEDS_ROOT != 'true'
         run: .ci/run ${TIER:+"$TIER"} "$JOB"
-      # Only this job needs root, for network namespaces and firewall rules.
-      - if: matrix.job == 'system'
+      - if: env.NEEDS_ROOT == 'true'
         run: sudo --preserve-env env "PATH=$PATH" "HOME=$HOME" .ci/run ${TIER:+"$TIER"} "$JOB"
-      - if: always() && matrix.job == 'system'
+      # These runners have every kernel feature that the tests need, so a skip is a mistake.
+      - name: No test was skipped
+        run: diff /dev/null target/skipped-tests.txt
+      - if: always() && env.NEEDS_ROOT == 'true'
         name: Hand the build back, so that it can be cached
         run: sudo chown -R "$USER" . "$HOME/.cargo"
   oldest-rust:

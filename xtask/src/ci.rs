@@ -15,6 +15,7 @@ use self::plan::{Job, Plan, Tier};
 use self::steps::Steps;
 use self::test_programs::{LIST, TestProgram};
 use crate::cargo::{command as cargo, simulator};
+use crate::upgrade::LAST_RELEASE;
 
 /// How many system tests run at once. Each polls a few bots, so many more would fill two cores.
 const SYSTEM_TEST_THREADS: &str = "16";
@@ -75,7 +76,7 @@ impl Ci {
                 self.system_tests(&programs);
             }
         });
-        if self.plan.includes(Job::System) && self.plan.tier == Tier::Full {
+        if self.includes_upgrade_and_cluster() {
             self.upgrade();
             self.cluster();
         }
@@ -83,6 +84,10 @@ impl Ci {
             self.install();
         }
         self.steps.report()
+    }
+
+    fn includes_upgrade_and_cluster(&self) -> bool {
+        self.plan.includes(Job::System) && self.plan.tier == Tier::Full
     }
 
     fn quick_lints(&self) {
@@ -152,6 +157,11 @@ impl Ci {
                 self.steps.run_in_background(&format!("cargo test -p {package}"), &test);
             }
         }
+        if self.includes_upgrade_and_cluster()
+            && let Some(build) = crate::upgrade::check_out(&self.root, LAST_RELEASE)
+        {
+            self.steps.run_in_background("build the last release", &build);
+        }
     }
 
     fn simulator(&self) {
@@ -165,6 +175,9 @@ impl Ci {
             test.args(self.plan.tier.test_flags());
             self.steps.run_in_background(&format!("simulator tests: {}", program.name), &test);
         }
+        let mut examples = simulator(&self.root, "test");
+        self.steps
+            .run_in_background("simulator tests: examples in comments", examples.arg("--doc"));
         let mut figures = crate::figures::command(&self.root);
         figures.arg("--check");
         if self.plan.tier == Tier::Short {
@@ -188,9 +201,8 @@ impl Ci {
     }
 
     fn upgrade(&self) {
-        let release = crate::upgrade::LAST_RELEASE;
-        let name = format!("cargo xtask upgrade {release}");
-        self.steps.call(&name, || crate::upgrade::run(&self.root, Some(release)));
+        let name = format!("cargo xtask upgrade {LAST_RELEASE}");
+        self.steps.call(&name, || crate::upgrade::run(&self.root, Some(LAST_RELEASE)));
     }
 
     fn cluster(&self) {

@@ -7,6 +7,8 @@ use crate::files::files_below;
 
 /// How a test says that it belongs to the full tier. The reason follows.
 const FULL_TIER: &str = "#[ignore = \"full tier: ";
+/// The test programs that `cargo test` leaves out, and that CI runs in steps of their own.
+const PROGRAMS_WITH_A_STEP: [&str; 2] = ["slow", "upgrade"];
 
 pub(crate) fn problems(root: &Path) -> Vec<String> {
     let mut problems = Vec::new();
@@ -20,7 +22,27 @@ pub(crate) fn problems(root: &Path) -> Vec<String> {
             problems.push(format!("{shown} never runs: add it as a `mod` to a test program"));
         }
     }
+    for path in files_below(root, &["crates"], "toml") {
+        let manifest = fs::read_to_string(&path).unwrap_or_default();
+        for name in programs_without_a_step(&manifest) {
+            problems
+                .push(format!("the test program {name} never runs: add a step to xtask/src/ci.rs"));
+        }
+    }
     problems
+}
+
+/// Returns the test programs of a manifest that neither `cargo test` nor a step of CI runs.
+fn programs_without_a_step(manifest: &str) -> Vec<&str> {
+    let mut names = Vec::new();
+    for section in manifest.split("[[test]]").skip(1) {
+        let section = section.split("\n[").next().unwrap_or_default();
+        let name = section.split('"').nth(1).unwrap_or_default();
+        if section.contains("\ntest = false") && !PROGRAMS_WITH_A_STEP.contains(&name) {
+            names.push(name);
+        }
+    }
+    names
 }
 
 /// Returns the numbers of the lines that ignore a test without naming its tier.
@@ -28,7 +50,8 @@ fn unexplained_ignores(source: &str) -> Vec<usize> {
     let mut numbers = Vec::new();
     for (number, line) in (1..).zip(source.lines()) {
         let line = line.trim_start();
-        if line.starts_with("#[ignore") && !line.starts_with(FULL_TIER) {
+        let is_conditional = line.starts_with("#[cfg_attr(") && line.contains(", ignore");
+        if is_conditional || line.starts_with("#[ignore") && !line.starts_with(FULL_TIER) {
             numbers.push(number);
         }
     }
@@ -64,8 +87,15 @@ mod tests {
 
     #[test]
     fn a_test_may_only_be_ignored_for_the_full_tier() {
-        let source = "#[ignore]\n  #[ignore = \"flaky\"]\n#[ignore = \"full tier: waits\"]\n";
-        assert_eq!(unexplained_ignores(source), [1, 2]);
+        let source = "#[ignore]\n  #[ignore = \"flaky\"]\n#[ignore = \"full tier: waits\"]\n#[cfg_attr(unix, ignore)]";
+        assert_eq!(unexplained_ignores(source), [1, 2, 4]);
+    }
+
+    #[test]
+    fn a_program_that_cargo_test_leaves_out_needs_a_step() {
+        let manifest = "[[test]]\nname = \"quick\"\n[[test]]\nname = \"slow\"\ntest = false\n\
+                        [[test]]\nname = \"new\"\ntest = false\n";
+        assert_eq!(programs_without_a_step(manifest), ["new"]);
     }
 
     #[test]

@@ -9,6 +9,9 @@ const RELEASED: &[&str] = &["f71052a", "ca1d42b", "df1bd405", "92cbf698", "79a59
 /// The full tier of CI upgrades only from this one.
 pub(crate) const LAST_RELEASE: &str = RELEASED[RELEASED.len() - 1];
 
+/// Where older programs are built.
+const TARGET: &str = "target/upgrade/target";
+
 /// Names the older program. If it is set, nothing is built.
 const PROGRAM: &str = "CANARY_BOT_RELEASED";
 
@@ -38,7 +41,7 @@ fn upgrade_from(root: &Path, program: PathBuf) -> bool {
             "--include-ignored",
             "--nocapture",
             "--test-threads",
-            "3",
+            "4",
         ])
         .env(PROGRAM, &program)
         .current_dir(root)
@@ -46,11 +49,18 @@ fn upgrade_from(root: &Path, program: PathBuf) -> bool {
     status.is_ok_and(|status| status.success())
 }
 
-/// Builds the program of a commit in a worktree below `target/`. Both are kept for the next time.
-/// All commits share the compiled dependencies, so each build replaces the previous program.
+/// Builds the program of a commit. All commits share the compiled dependencies, so each build
+/// replaces the previous program.
 fn build(root: &Path, commit: &str) -> Option<PathBuf> {
+    let status = check_out(root, commit)?.status().ok()?;
+    status.success().then(|| root.join(TARGET).join("debug/canary-bot"))
+}
+
+/// Checks out a commit in a worktree below `target/`, and returns the command that builds it. The
+/// worktree and the build are kept for the next time.
+pub(crate) fn check_out(root: &Path, commit: &str) -> Option<Command> {
     let root = root.canonicalize().ok()?;
-    let (source, target) = (root.join("target/upgrade/source"), root.join("target/upgrade/target"));
+    let (source, target) = (root.join("target/upgrade/source"), root.join(TARGET));
     if !git(&root, &["cat-file", "-e", &format!("{commit}^{{commit}}")]) {
         eprintln!(
             "commit {commit} is not in this clone. If the clone is shallow, `git fetch --unshallow` gets it"
@@ -66,8 +76,7 @@ fn build(root: &Path, commit: &str) -> Option<PathBuf> {
         git(&root, &["worktree", "add", "--quiet", "--force", "--detach", path, commit])
     };
     let step = ["build", "--locked", "-p", "canary-bot", "--target-dir", target.to_str()?];
-    let is_built = checked_out && crate::cargo::cargo(&source, &step);
-    is_built.then(|| target.join("debug/canary-bot"))
+    checked_out.then(|| crate::cargo::command(&source, &step))
 }
 
 fn git(folder: &Path, step: &[&str]) -> bool {

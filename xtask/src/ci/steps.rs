@@ -90,6 +90,8 @@ impl Steps {
     }
 
     fn background(&self, name: &str, command: &Command, keeps_stdout: bool) -> Option<Output> {
+        let name = format!("{name} (in the background)");
+        println!("==> {name}");
         let begun = Instant::now();
         let output = self.strict(&mut with_low_priority(command)).output();
         let text = match &output {
@@ -99,7 +101,6 @@ impl Steps {
             }
             Err(error) => format!("cannot start {command:?}: {error}\n"),
         };
-        let name = format!("{name} (in the background)");
         let is_ok = output.as_ref().is_ok_and(|output| output.status.success());
         if !is_ok {
             eprintln!("FAILED: {name}; its output follows at the end");
