@@ -237,7 +237,7 @@ spec:
         sidecar.istio.io/inject: "false"
       annotations:
         # A change of the settings restarts the pods; nothing else does.
-        checksum/config: 773c3f05bed2a22290f72cfe7e832ab8efea947e705078aad731e17ec8af7284
+        checksum/config: e30e52a4c5520a65a4a9fc42e0dd3979234649e80763bbaba1bff8ce66e5bcc8
         checksum/secret: 01ba4719c80b6fe911b091a7c05124b64eeece964e09c058ef8f9805daca546b
         linkerd.io/inject: disabled
     spec:

@@ -377,7 +377,9 @@ fn completions_know_the_values_of_settings_and_the_manual_has_its_sections() {
     let script = stdout(&canary_bot(&["completion", "bash"], &[]));
     assert!(script.contains("none edge mutual"), "{script}");
     for (name, line) in [("man.txt", "man"), ("man-tls.txt", "man tls")] {
-        assert_golden(name, &stdout(&run_line(line)).replace(env!("CARGO_PKG_VERSION"), "VERSION"));
+        // The version on its own would also match inside an IP address.
+        let title = concat!("canary-bot ", env!("CARGO_PKG_VERSION"));
+        assert_golden(name, &stdout(&run_line(line)).replace(title, "canary-bot VERSION"));
     }
 }
 
