@@ -11,7 +11,9 @@ pub(crate) fn cargo(folder: &Path, arguments: &[&str]) -> bool {
 
 /// A command for Cargo with these arguments in a folder.
 pub(crate) fn command(folder: &Path, arguments: &[&str]) -> Command {
-    let mut command = Command::new(env!("CARGO"));
+    // `.ci/run` starts this program without Cargo. Going through rustup then keeps one toolchain for
+    // the whole build, even for a dependency that ships its own `rust-toolchain.toml`.
+    let mut command = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
     command.args(arguments).current_dir(folder);
     command
 }

@@ -3,7 +3,6 @@
 
 use std::fs;
 use std::path::Path;
-use std::process::Command;
 
 use serde_json::Value;
 
@@ -117,10 +116,8 @@ pub(crate) fn run(root: &Path) -> bool {
 }
 
 fn arrows(root: &Path) -> Vec<String> {
-    let output = Command::new(env!("CARGO"))
-        .args(["metadata", "--no-deps", "--format-version", "1"])
-        .current_dir(root)
-        .output();
+    let output =
+        crate::cargo::command(root, &["metadata", "--no-deps", "--format-version", "1"]).output();
     let metadata =
         output.ok().and_then(|output| serde_json::from_slice::<Value>(&output.stdout).ok());
     let Some(packages) = metadata.as_ref().and_then(|metadata| metadata["packages"].as_array())

@@ -30,22 +30,9 @@ fn upgrade_from(root: &Path, program: PathBuf) -> bool {
     // Tests run in the folder of their package, where a relative path leads elsewhere.
     let program = std::path::absolute(&program).unwrap_or(program);
     println!("==> upgrade from {} and back", program.display());
-    let status = Command::new(env!("CARGO"))
-        .args([
-            "test",
-            "-p",
-            "canary-bot",
-            "--test",
-            "upgrade",
-            "--",
-            "--include-ignored",
-            "--nocapture",
-            "--test-threads",
-            "4",
-        ])
-        .env(PROGRAM, &program)
-        .current_dir(root)
-        .status();
+    let mut test = crate::cargo::command(root, &["test", "-p", "canary-bot", "--test", "upgrade"]);
+    test.args(["--", "--include-ignored", "--nocapture", "--test-threads", "4"]);
+    let status = test.env(PROGRAM, &program).status();
     status.is_ok_and(|status| status.success())
 }
 
