@@ -178,7 +178,9 @@ fn an_unknown_client_opens_at_most_one_incident_that_is_not_critical() {
         assert!([401, 429].contains(&asked.unwrap().0));
         false
     };
-    assert!(wait(secs(25), harmless).is_none());
+    // A node that joined within the last minute might be the client, admitted at last. So this also
+    // lets both nodes grow older than that.
+    assert!(wait(secs(60), harmless).is_none());
     for bot in &bots {
         assert_eq!(bot.incidents(), Vec::<Value>::new());
     }
@@ -200,6 +202,9 @@ fn an_unknown_client_opens_at_most_one_incident_that_is_not_critical() {
         assert!(!incident.to_string().contains("buy-now"), "{incident:#}");
         assert_eq!(bot.verdict()["healthy"], true);
     }
-    let over = || bots.iter().all(|bot| bot.incidents().is_empty());
-    eventually!(REPORTED_WITHIN, over, "{:#?}", bots[0].incidents());
+    let is_marked = |bot: &Bot| match &bot.incidents()[..] {
+        [incident] => incident.to_string().contains("it has stopped asking"),
+        _ => false,
+    };
+    eventually!(REPORTED_WITHIN, || bots.iter().all(is_marked), "{:#?}", bots[0].incidents());
 }
