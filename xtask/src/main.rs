@@ -28,7 +28,7 @@ use cargo::cargo;
 const USAGE: &str = "\
 usage: cargo xtask TASK
 
-  tidy                    check the arrows between crates and bans that no lint knows, and print the size
+  tidy                    check crate dependencies and the project's own rules, and print the size
   chart                   write the table of values in the chart's README
   messages                write the code of the messages in proto/
   library                 write the list of all that canary_bot exports, and print its changes

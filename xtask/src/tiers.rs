@@ -16,10 +16,12 @@ pub(crate) fn problems(root: &Path) -> Vec<String> {
         let shown = path.strip_prefix(root).unwrap_or(&path).display();
         let source = fs::read_to_string(&path).unwrap_or_default();
         for line in unexplained_ignores(&source) {
-            problems.push(format!("{shown}:{line}: write it as {FULL_TIER}WHY\"]"));
+            problems.push(format!("{shown}:{line}: remove it, or write it as {FULL_TIER}WHY\"]"));
         }
         if is_orphan(&path) {
-            problems.push(format!("{shown} never runs: add it as a `mod` to a test program"));
+            problems.push(format!(
+                "{shown} never runs: add it as a `mod` to the file beside it that lists the others"
+            ));
         }
     }
     for path in files_below(root, &["crates"], "toml") {
