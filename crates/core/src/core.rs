@@ -606,6 +606,8 @@ impl Core {
                 detector.cancel(slot, cx);
                 if change == StatusChange::Left {
                     gossip.spread_liveness(slot, cx);
+                } else {
+                    self.service_checks.note_death(cx.now.time);
                 }
             }
             Fact::Returned { slot, lost_at } => {

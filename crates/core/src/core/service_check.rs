@@ -45,10 +45,12 @@ impl Snapshot {
             left.extend(checks.others.into_iter().map(|id| (id, record)));
             results.extend(checks.results.into_iter().map(|result| (record, result)));
         }
-        // Each node may have a gateway of its own. If the list is full, working gateways are left
-        // out.
+        // Each node may have a gateway and a NodePort of its own, which can fill the list. Failing
+        // checks get the room first, and then the services that the nodes share.
         results.sort_by_key(|(_, result)| {
-            result.check.kind() == CheckKind::Gateway && !result.state.is_failed()
+            let is_per_node =
+                matches!(result.check.kind(), CheckKind::Gateway | CheckKind::NodePort);
+            (!result.state.is_failed(), is_per_node)
         });
         for (record, result) in results {
             if all.len() >= SERVICE_CHECKS_LISTED_MAX && !all.contains_key(&result.check) {

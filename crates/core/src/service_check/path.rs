@@ -68,6 +68,11 @@ impl Path {
         }
     }
 
+    /// The address of the latest attempt.
+    pub(super) fn address(&self) -> Option<IpAddr> {
+        self.address
+    }
+
     /// Continues with the baselines of the previous run.
     pub(super) fn resume(&mut self, stored: Baselines) {
         self.look_up.resume(stored.look_up);

@@ -7,52 +7,38 @@
 //! Devices and firewalls limit the rate of pings. So a fault adds few, and a loss halves them. A loss
 //! speeds up all other checks, until a refusal follows (`throttle.rs`).
 
+mod own_check;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use fastrand::Rng;
-
-use super::path::Path;
-use super::throttle::Throttle;
+use self::own_check::{OUTAGE_INTERVAL_MAX, OwnCheck, RepeatAfterCut};
 use crate::context::output::Output;
 use crate::context::{Context, PartnerRows};
 use crate::identity::NodeName;
 use crate::limits::{
-    CHECK_FAILURES_MIN, CHECK_INTERVAL, CHECK_INTERVAL_LOSSY, CHECK_INTERVAL_UNSEEN,
-    CHECK_PAUSE_PER_BOT, CHECK_REPEAT, CHECK_RESULT_MAX, NEIGHBOUR_KEPT_MAX, PING_INTERVAL,
-    PING_INTERVAL_MAX, PING_PAUSE_PER_BOT, PING_PAUSE_PER_DEVICE, SERVICE_CHECKERS,
-    SERVICE_CHECKS_MAX,
+    CHECK_INTERVAL, CHECK_REPEAT, NEIGHBOUR_KEPT_MAX, PING_INTERVAL, PING_PAUSE_PER_BOT,
+    PING_PAUSE_PER_DEVICE, SERVICE_CHECKERS, SERVICE_CHECKS_MAX,
 };
-use crate::pair::FailuresInARow;
 use crate::row::Row;
 use crate::row::cell::Failure;
 use crate::row::check_path::{self, CheckReport, Measurement, StoredBaselines};
 use crate::row::entries::RowEntry;
 use crate::row::ping_loss::{self, PingLoss};
-use crate::row::service_check::{
-    CheckId, CheckKind, CheckResult, CheckState, HostChecks, ServiceCheck, entries,
-};
+use crate::row::service_check::{CheckId, CheckKind, HostChecks, ServiceCheck, entries};
 use crate::row::site::Site;
 use crate::util::hash::stable_hash;
 use crate::util::time::Time;
 
 /// The label that names the zone of a node.
 const ZONE: &str = "zone";
-/// A service is measured more often if it has lost so many packets lately, in this share of its
-/// round trips. A working line loses fewer.
-const LOSSY_FROM: u32 = 2;
-const LOSSY_RATIO: f64 = 0.03;
-/// The status with which nginx answers a client that exceeds its rate.
-const UNAVAILABLE: u16 = 503;
-/// With any interval, an outage is measured this often. A page needs a failure after its wait.
-const OUTAGE_INTERVAL_MAX: Duration = Duration::from_secs(30);
 /// The usual wait of a page. The first failure after it does not also wait for a regular frame.
 const OUTAGE_LASTING_FROM: Duration = Duration::from_secs(30);
+/// A slow check is tried this long after another fault began, so that a success is clearly later.
+const RECHECK_AFTER: Duration = Duration::from_secs(5);
 /// A cut makes its nodes dead and its checks fail within this time of each other.
 const SAME_CUT_WITHIN: Duration = Duration::from_secs(15);
-/// Polls are a second apart. One that comes this much too early must not miss a measurement.
-const POLL_ERROR: Duration = Duration::from_millis(250);
 
 /// A check that this bot has.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -74,6 +60,9 @@ pub(crate) struct ServiceChecks {
     published: UrgentResults,
     /// Those of the previous run, until their checks are planned.
     stored: StoredBaselines,
+    /// When a node last died, and when that last happened soon after another death.
+    died_at: Option<Time>,
+    cut_at: Option<Time>,
 }
 
 /// The checks whose results other bots need soon.
@@ -84,52 +73,8 @@ struct UrgentResults {
     lasting: BTreeSet<CheckId>,
     /// Checks that work for this bot while an incident may depend on that.
     working: BTreeSet<CheckId>,
-}
-
-/// A check of this bot, with its schedule and its latest result.
-#[derive(Debug)]
-struct OwnCheck {
-    planned: PlannedCheck,
-    id: CheckId,
-    /// When the latest measurement was ordered, if its result is still missing.
-    ordered_at: Option<Time>,
-    /// When the next measurement is due.
-    due: Time,
-    repeat: RepeatAfterCut,
-    /// The interval that the check sets.
-    interval: Option<Duration>,
-    /// Whether the next measurement comes early because of a loss.
-    is_hurried: bool,
-    throttle: Throttle,
-    /// Whether this bot is one of those that measure it.
-    is_mine: bool,
-    /// How many bots have this check.
-    bots: usize,
-    /// The shortest pause between two pings that the rates of the device and of this bot allow.
-    ping_pause: Duration,
-    /// The recent loss of all bots that have any.
-    loss: PingLoss,
-    path: Path,
-    /// Since when it has failed for any bot. `None` while it works for all.
-    failing_somewhere_since: Option<Time>,
-    /// The latest failures. `None` while the latest measurement succeeded.
-    failing: Option<FailuresInARow>,
-    /// Since when no failure was measured. It continues while other bots measure.
-    working_since: Option<Time>,
-    has_worked: bool,
-    has_failed: bool,
-    has_had_result: bool,
-    result: CheckResult,
-    /// When the result becomes too old.
-    result_expires_at: Time,
-}
-
-/// The one measurement that a failure may get out of turn, and beyond the throttle.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum RepeatAfterCut {
-    Unused,
-    DueAt(Time),
-    Used,
+    /// The successes that can prove a recovery, with their times.
+    recovering: BTreeSet<(CheckId, Time)>,
 }
 
 /// The state of one check in the rows of the other bots.
@@ -196,6 +141,7 @@ impl ServiceChecks {
         self.is_listed = !self.checks.is_empty();
         let now = cx.now.time;
         self.share(rows, own_row, cx);
+        self.recheck_after_faults();
         for own in &mut self.checks {
             if let Some(baselines) = self.stored.0.remove(&own.id) {
                 own.path.resume(baselines);
@@ -204,6 +150,7 @@ impl ServiceChecks {
             own.expire(now);
             if own.is_due(now) {
                 own.ordered_at = Some(now);
+                own.attempted_at = now;
                 if own.repeat != RepeatAfterCut::Unused {
                     own.repeat = RepeatAfterCut::Used;
                 }
@@ -262,6 +209,29 @@ impl ServiceChecks {
             if is_of_cut && own.repeat == RepeatAfterCut::Unused {
                 let turn = cx.now.time + own.pause_of_all().mul_f64(cx.rng.f64());
                 own.repeat = RepeatAfterCut::DueAt(turn);
+            }
+        }
+    }
+
+    /// Notes the death of a node. Several in a row may be a partition, which can hide any service.
+    pub(crate) fn note_death(&mut self, now: Time) {
+        if self.died_at.replace(now).is_some_and(|before| now.since(before) < SAME_CUT_WITHIN) {
+            self.cut_at = Some(now);
+        }
+    }
+
+    /// Brings a check with a long interval forward when a partition begins, or when another check of its
+    /// server begins to fail. The result shows whether that fault broke it, or a later failure is new.
+    fn recheck_after_faults(&mut self) {
+        for position in 0..self.checks.len() {
+            let own = &self.checks[position];
+            if own.interval.is_none_or(|interval| interval <= OUTAGE_INTERVAL_MAX) {
+                continue;
+            }
+            let siblings = self.checks.iter().filter(|other| own.shares_server_with(other));
+            let failing_since = siblings.filter_map(|other| other.failing_somewhere_since).max();
+            if let Some(since) = failing_since.max(self.cut_at) {
+                self.checks[position].recheck_at(since + RECHECK_AFTER);
             }
         }
     }
@@ -326,11 +296,14 @@ impl ServiceChecks {
                 }
             } else if own.result.is_measured() && own.is_success_urgent() {
                 urgent.working.insert(own.id);
+            } else if own.is_mine && own.may_prove_recovery() {
+                urgent.recovering.insert((own.id, own.result.at));
             }
         }
         let is_urgent = urgent.failing != self.published.failing
             || !urgent.lasting.is_subset(&self.published.lasting)
-            || !urgent.working.is_subset(&self.published.working);
+            || !urgent.working.is_subset(&self.published.working)
+            || !urgent.recovering.is_subset(&self.published.recovering);
         self.published = urgent;
         ChecksToPublish { checks, entries: self.entries(publish_interval, now), is_urgent }
     }
@@ -358,283 +331,4 @@ fn is_evidence(check: &ServiceCheck, report: &CheckReport, cx: &Context) -> bool
 /// The weight of a bot for a check in rendezvous hashing.
 fn weight(name: &NodeName, id: CheckId) -> u64 {
     stable_hash(name.as_str().bytes().chain([0xff]).chain(id.to_bytes()))
-}
-
-impl OwnCheck {
-    fn new(planned: PlannedCheck, now: Time) -> Self {
-        let result = CheckResult {
-            check: planned.check.clone(),
-            state: CheckState::Unmeasured,
-            since: now,
-            at: now,
-            status: None,
-            expires: None,
-            has_recovered: false,
-        };
-        Self {
-            id: planned.check.id(),
-            interval: check_path::interval(&planned.check),
-            path: Path::new(&planned.check),
-            planned,
-            is_hurried: false,
-            throttle: Throttle::default(),
-            ordered_at: None,
-            due: now,
-            repeat: RepeatAfterCut::Unused,
-            is_mine: true,
-            bots: 1,
-            ping_pause: PING_INTERVAL,
-            loss: PingLoss::default(),
-            failing_somewhere_since: None,
-            failing: None,
-            working_since: None,
-            has_worked: false,
-            has_failed: false,
-            has_had_result: false,
-            result,
-            result_expires_at: now,
-        }
-    }
-
-    /// Whether a few bots measure it for all. The API server is the same for all hosts, and would
-    /// log each connection.
-    fn is_shared(&self) -> bool {
-        let check = &self.planned.check;
-        let is_of_host = match check.kind() {
-            CheckKind::Gateway | CheckKind::NameServer => true,
-            CheckKind::ApiServer | CheckKind::Node => false,
-            _ => self.planned.is_implied,
-        };
-        !is_of_host && !check.is_of_one_host() && !self.is_of_cluster()
-    }
-
-    /// Whether it goes through a Kubernetes Service, for which each node has rules of its own.
-    fn is_of_cluster(&self) -> bool {
-        self.planned.check.is_of_cluster() && !self.planned.is_implied
-    }
-
-    fn is_ping(&self) -> bool {
-        self.result.check.kind() == CheckKind::Ping
-    }
-
-    /// Adapts to what the other bots publish.
-    fn follow(&mut self, others: OtherBots, now: Time, rng: &mut Rng) {
-        self.bots = others.bots + 1;
-        // Bots without a loss publish no counts. They measure about as often as this one.
-        let clean_bots = others.measuring.saturating_sub(others.lossy);
-        let own = self.path.loss(now);
-        let clean = PingLoss { lost: 0, sent: own.sent.saturating_mul(clean_bots) };
-        self.loss = [others.loss, clean, own].into_iter().sum();
-        self.is_mine = !self.is_shared() || others.ahead < SERVICE_CHECKERS;
-        // Bots of another cluster may report the API server at the same address.
-        let is_same_service = self.planned.check.kind() != CheckKind::ApiServer;
-        if others.bots > 0 && is_same_service && self.is_left_out() {
-            // Bots publish such a check only after it has worked. So a failure that is older than
-            // this bot is published, too.
-            self.has_worked = true;
-            self.due = self.due.min(now);
-        }
-        let fails = others.fails || (!self.is_left_out() && self.result.state.is_failed());
-        if fails && self.failing_somewhere_since.is_none() {
-            // The results of all bots are needed soon. All at once would be too much for a service
-            // that is overloaded.
-            let spread =
-                if self.interval.is_some() { self.pause_min() } else { self.pause_of_all() };
-            let turn = now + spread.mul_f64(rng.f64());
-            self.due = if self.measures() { self.due.min(turn) } else { turn };
-            self.failing_somewhere_since = Some(now);
-        } else if !fails && self.failing_somewhere_since.is_some() {
-            self.failing_somewhere_since = None;
-            // The pause was longer while it failed.
-            let pause = self.interval.unwrap_or(CHECK_INTERVAL.mul_f64(rng.f64()));
-            self.due = self.due.min(now + pause);
-        }
-    }
-
-    /// The shortest pause if all bots measure it.
-    fn pause_of_all(&self) -> Duration {
-        let per_bot = if self.is_ping() { PING_PAUSE_PER_BOT } else { CHECK_PAUSE_PER_BOT };
-        per_bot.saturating_mul(u32::try_from(self.bots).unwrap_or(u32::MAX))
-    }
-
-    /// Whether this bot measures it now. Each bot does so once after its start, so that it knows
-    /// whether the service can be reached from here at all.
-    fn measures(&self) -> bool {
-        if self.interval.is_some() {
-            // The service may allow no more than this rate from three bots.
-            return self.is_mine;
-        }
-        self.is_mine
-            || self.is_ping() && self.failing.is_some()
-            // One ping of each host shows who has lost a device. More could exceed its limit.
-            || self.failing_somewhere_since.is_some_and(|since| !self.is_ping() || self.result.at < since)
-            || !self.has_had_result
-            || self.is_left_out()
-    }
-
-    /// Whether to order a measurement now. One whose result is missing for too long is repeated.
-    fn is_due(&self, now: Time) -> bool {
-        let is_under_way = self.ordered_at.is_some_and(|at| now.since(at) < CHECK_RESULT_MAX);
-        let is_allowed = !self.throttle.is_limited(now) || self.throttle.has_room(now);
-        let is_repeat = matches!(self.repeat, RepeatAfterCut::DueAt(at) if now >= at);
-        self.measures() && !is_under_way && (is_repeat || now >= self.due && is_allowed)
-    }
-
-    /// Whether other bots need to learn soon that it works for this bot.
-    fn is_success_urgent(&self) -> bool {
-        // An earlier success shows nothing about the present failure.
-        let is_news = self.failing_somewhere_since.is_some_and(|since| self.result.at >= since);
-        // If the bot of a node is not reached, the incident waits for the first results.
-        let is_awaited =
-            self.planned.check.kind() == CheckKind::Node && self.bots <= SERVICE_CHECKERS;
-        is_news || is_awaited
-    }
-
-    /// Whether it is not published, because it never worked and no person asked for it.
-    fn is_left_out(&self) -> bool {
-        self.planned.is_implied && !self.has_worked
-    }
-
-    /// The pause between two measurements.
-    fn pause(&self) -> Duration {
-        if self.failing.is_some_and(|failing| failing.count < CHECK_FAILURES_MIN) {
-            return CHECK_REPEAT;
-        }
-        if self.is_left_out() {
-            return CHECK_INTERVAL_UNSEEN;
-        }
-        let fails_somewhere = self.failing_somewhere_since.is_some();
-        if let Some(interval) = self.interval {
-            let pause =
-                if self.failing.is_some() { interval.min(OUTAGE_INTERVAL_MAX) } else { interval };
-            return pause.max(self.pause_min());
-        }
-        if self.is_ping() {
-            // The pings may have caused the loss. If it goes on at a slower rate, they did not.
-            let is_lossy = self.loss.lost > 0 && !fails_somewhere;
-            return (self.ping_pause * if is_lossy { 2 } else { 1 }).min(PING_INTERVAL_MAX);
-        }
-        let usual = CHECK_INTERVAL.max(self.pause_min());
-        if self.is_hurried {
-            CHECK_INTERVAL_LOSSY.max(self.pause_of_all()).min(usual)
-        } else {
-            usual
-        }
-    }
-
-    /// The pause that protects the target from all bots together.
-    fn pause_min(&self) -> Duration {
-        let is_shared_fault = self.failing_somewhere_since.is_some() && self.interval.is_none();
-        if self.is_ping() {
-            self.ping_pause.min(PING_INTERVAL_MAX)
-        } else if self.is_of_cluster() || is_shared_fault && !self.planned.check.is_of_one_host() {
-            self.pause_of_all()
-        } else {
-            Duration::ZERO
-        }
-    }
-
-    /// When the next pause begins. A good repeat does not shift the schedule, and neither does the wait
-    /// for late answers. A given interval includes the measurement.
-    fn pause_from(&self, report: &CheckReport, ordered_at: Time, now: Time) -> Time {
-        let Measurement { phases, lost, given_up, .. } = &report.measurement;
-        let repeated = self.failing.filter(|failing| failing.count < CHECK_FAILURES_MIN);
-        if self.interval.is_some() {
-            let start = repeated.map_or(ordered_at, |failing| failing.since);
-            return if report.outcome.is_ok() { start } else { now }.back(POLL_ERROR);
-        }
-        let Some(took) = phases.total() else { return now };
-        if repeated.is_some() {
-            return ordered_at.back(CHECK_REPEAT);
-        }
-        let has_waited = !self.is_ping() && (*lost > 0 || !given_up.is_empty());
-        if has_waited { now.min(ordered_at + took) } else { now }
-    }
-
-    /// Whether more measurements should show soon if a loss is more than chance.
-    fn needs_hurry(&self, now: Time) -> bool {
-        let is_lossy = self.loss.lost >= LOSSY_FROM && self.loss.ratio() > LOSSY_RATIO;
-        let has_own_rate =
-            self.interval.is_some() || self.is_ping() || self.throttle.is_limited(now);
-        let fails = self.failing.is_some() || self.failing_somewhere_since.is_some();
-        is_lossy && !has_own_rate && !fails && check_path::limits(&self.planned.check).is_some()
-    }
-
-    /// Whether the faster rate may have caused this result. Status 429 gives no report.
-    fn meets_limit(&self, report: Option<&CheckReport>, ordered_at: Time) -> bool {
-        if self.failing.is_some() || !self.throttle.is_exceeded(ordered_at) {
-            return false;
-        }
-        let Some(CheckReport { outcome, status, measurement, .. }) = report else { return true };
-        match outcome {
-            Err(Failure::Refused | Failure::Reset) => true,
-            Err(Failure::Protocol) => status.is_none_or(|status| status == UNAVAILABLE),
-            // Some firewalls drop instead. Later on, the loss is the more probable cause.
-            Err(Failure::Timeout | Failure::Unreachable) => {
-                self.throttle.has_just_sped_up(ordered_at)
-                    && !measurement.phases.has_failed_after_connection()
-            }
-            _ => false,
-        }
-    }
-
-    /// The refusal only counts if the next measurement fails, too. Then it is the begin of that outage.
-    fn back_off(&mut self, failure: Option<Failure>, ordered_at: Time, now: Time) {
-        self.throttle.limit(now);
-        self.failing = failure.map(|_| FailuresInARow { since: ordered_at, count: 1 });
-        if failure == Some(Failure::Timeout) {
-            // The firewall has counted each repeated packet. Until the next one, nothing is known.
-            self.throttle.fill(now);
-            self.result_expires_at = now;
-        }
-    }
-
-    fn record(&mut self, report: &CheckReport, ordered_at: Time, now: Time) {
-        if check_path::has_path(&self.planned.check) {
-            self.path.add(ordered_at, report);
-        }
-        match report.outcome {
-            Ok(took) => {
-                self.failing = None;
-                self.repeat = RepeatAfterCut::Unused;
-                self.has_worked = true;
-                self.result.state = CheckState::Ok(took);
-                self.result.since = *self.working_since.get_or_insert(ordered_at);
-            }
-            Err(failure) => {
-                let failing =
-                    self.failing.get_or_insert(FailuresInARow { since: ordered_at, count: 0 });
-                failing.count += 1;
-                // A single failure may be one lost packet.
-                if failing.count < CHECK_FAILURES_MIN {
-                    return;
-                }
-                self.working_since = None;
-                self.has_failed = true;
-                self.result.state = CheckState::Failed(failure);
-                self.result.since = failing.since;
-            }
-        }
-        self.has_had_result = true;
-        self.result_expires_at =
-            now + check_path::result_max(&self.planned.check).max(self.pause() * 3);
-        self.result.at = now;
-        self.result.status = report.status;
-        self.result.expires = report.expires;
-        self.result.has_recovered = self.has_failed && report.outcome.is_ok();
-    }
-
-    /// Drops an old result, because it shows nothing about the present.
-    fn expire(&mut self, now: Time) {
-        let is_handed_over = self.interval.is_some() && !self.is_mine;
-        self.failing.take_if(|_| is_handed_over);
-        let result = &mut self.result;
-        if result.is_measured() && (now >= self.result_expires_at || is_handed_over) {
-            result.state = CheckState::Unmeasured;
-            result.since = result.at;
-            result.status = None;
-            result.expires = None;
-            result.has_recovered = false;
-        }
-    }
 }
