@@ -1,8 +1,10 @@
 //! One request to a receiver of metrics or alerts, and why it failed.
 
+mod addresses;
+
 use std::collections::BTreeMap;
 use std::io;
-use std::net::SocketAddr;
+use std::net::{SocketAddr, ToSocketAddrs as _};
 use std::time::{Duration, Instant, SystemTime};
 
 use bytes::Bytes;
@@ -17,6 +19,8 @@ use http_body_util::{BodyExt as _, Full, Limited};
 use tokio::task::JoinHandle;
 use tokio::time::{timeout, timeout_at};
 
+use self::addresses::ServerAddresses;
+
 /// The maximum number of bytes to read from a response body, and the time to wait for the body
 /// after the status was received.
 const ANSWER_BYTES_MAX: usize = 64 * 1024;
@@ -27,8 +31,8 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 const READ_TIMEOUT: Duration = Duration::from_secs(5);
 /// A proxy that has not answered after this time may not reach the receiver.
 const PROXY_PATIENCE: Duration = Duration::from_secs(15);
-/// How long to wait for DNS if earlier addresses are known, and if no request waits for them.
-const LOOK_UP_TIMEOUTS: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(6));
+/// How long to wait for DNS if no request needs the answer yet.
+const PREPARE_TIMEOUT: Duration = Duration::from_secs(6);
 
 /// Limits log lines about failures. A new kind of failure is logged immediately, and the same kind
 /// once per minute.
@@ -109,8 +113,8 @@ pub(crate) struct Link {
     connection: Option<Connection>,
     /// Whether the proxy failed, and a direct connection worked.
     avoids_proxy: bool,
-    /// The last known addresses of the receiver and of its proxy.
-    addresses: BTreeMap<String, Vec<SocketAddr>>,
+    /// The receiver and its proxy, by their host and port.
+    servers: BTreeMap<String, ServerAddresses>,
     /// The addresses at which a connection was made and the request failed, the latest last.
     failed_at: Vec<SocketAddr>,
     reading: Option<JoinHandle<Result<Option<Token>, String>>>,
@@ -128,7 +132,7 @@ impl Link {
         let proxy = Proxy::of(receiver).filter(|_| !self.avoids_proxy);
         let server = proxy.as_ref().map_or(receiver, Proxy::server);
         // The request reports a failure.
-        let _ = timeout(LOOK_UP_TIMEOUTS.1, self.look_up(server)).await;
+        let _ = timeout(PREPARE_TIMEOUT, self.look_up(server)).await;
     }
 
     /// Whether a connection to the receiver can be made, with TLS if it needs that.
@@ -194,15 +198,15 @@ impl Link {
         if let Some(address) = server.address() {
             return Ok(vec![address]);
         }
-        let known = self.addresses.entry(server.authority().to_owned()).or_default();
-        let wait = if known.is_empty() { Duration::MAX } else { LOOK_UP_TIMEOUTS.0 };
-        let looking = tokio::net::lookup_host((server.host(), server.port()));
-        match timeout(wait, looking).await {
-            Ok(Ok(found)) => *known = found.take(ADDRESSES_MAX).collect(),
-            Ok(Err(error)) if known.is_empty() => return Err(error),
-            _ => {}
+        let addresses = self.servers.entry(server.authority().to_owned()).or_default();
+        let before = addresses.known().to_vec();
+        let name = (server.host().to_owned(), server.port());
+        let found = addresses.refresh(move || Ok(name.to_socket_addrs()?.collect())).await?;
+        if !found.iter().any(|address| before.contains(address)) {
+            // The server has moved, and its old address may swallow requests.
+            self.connection = None;
         }
-        Ok(known.clone())
+        Ok(found)
     }
 }
 
@@ -285,11 +289,11 @@ impl Post<'_> {
     ) -> Result<Delivered, PostError> {
         let deadline = tokio::time::Instant::now() + CONNECT_TIMEOUT;
         let server = proxy.map_or(self.receiver, Proxy::server);
-        let mut warm = link.connection.take().filter(|sender| !sender.is_closed());
         let found = timeout_at(deadline, link.look_up(server))
             .await
             .unwrap_or_else(|late| Err(late.into()));
         let mut addresses = found.map_err(|source| not_connected(self.receiver, source))?;
+        let mut warm = link.connection.take().filter(|sender| !sender.is_closed());
         // An address may accept connections and serve nothing.
         addresses.sort_by_key(|address| link.failed_at.iter().position(|failed| failed == address));
         let is_for_all = self.is_for_all && proxy.is_none() && addresses.len() > 1;
