@@ -24,6 +24,7 @@ mod tests;
 mod token;
 mod v1;
 mod v2;
+mod version;
 pub mod words;
 
 pub use alerts::released::{read_released_alerts, released_alerts_file};

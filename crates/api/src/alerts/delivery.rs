@@ -8,17 +8,21 @@ use canary_insight::{DueAlert, MessageKind};
 use canary_net::origin::Origin;
 use http::{HeaderMap, HeaderValue, StatusCode};
 use serde_json::Value;
+use tokio::time::timeout;
 
 use super::alertmanager;
 use super::chat::Notice;
 use super::message::Reporter;
-use super::receiver::{AlertProtocol, AlertReceiver};
+use super::receiver::{ALERTMANAGER_PATH, AlertProtocol, AlertReceiver};
 use crate::outbound::{Delivered, Link, Post, PostError};
+use crate::version;
 
 /// The time for an answer. A receiver that is slow has the message, and would show a second one, too.
 const TIMEOUT: Duration = Duration::from_secs(60);
 /// An Alertmanager merges copies, and a replica that hangs must not delay the others.
 const ALERTMANAGER_TIMEOUT: Duration = Duration::from_secs(10);
+/// The query for an Alertmanager's version delays a page by at most this time.
+const STATUS_TIMEOUT: Duration = Duration::from_secs(2);
 /// The most places in one request. By default, nginx refuses a body of more than 1 MB.
 const BATCH_MAX: usize = 100;
 /// A smaller difference between two clocks may come from the `Date` header, which has whole seconds,
@@ -43,7 +47,8 @@ impl AlertReceiver {
     }
 
     /// Alertmanager notifies at once about an alert that began before its `group_wait`, perhaps before
-    /// it has grouped the rest of the request. So it first gets all of them as if they began now.
+    /// it has grouped the rest of the request. So a version that allows it first gets all alerts as if
+    /// they began now, and then their true start.
     async fn send_to_alertmanager(
         &self,
         message: &DueAlert,
@@ -51,12 +56,39 @@ impl AlertReceiver {
         version: &str,
         link: &mut Link,
     ) -> Result<Delivered, PostError> {
-        if message.is_news() && message.routed.len() > 1 {
+        let has_several = message.is_news() && message.routed.len() > 1;
+        if has_several && self.rereads_start(version, link).await {
             let mut fresh = message.clone();
             Arc::make_mut(&mut fresh.incident).since = from.now();
             self.send_batches(&fresh, from, version, link).await?;
         }
         self.send_batches(message, from, version, link).await
+    }
+
+    /// Whether an earlier start in a second request ends `group_wait`. From version 0.30 on, only the
+    /// alert that creates a group can do that. Without a version, the page must not risk the wait.
+    async fn rereads_start(&self, version: &str, link: &mut Link) -> bool {
+        let status = timeout(STATUS_TIMEOUT, self.alertmanager_status(version, link)).await;
+        let status = status.ok().flatten().unwrap_or_default();
+        let text = status["versionInfo"]["version"].as_str().unwrap_or_default();
+        version::is_before(text, [0, 30])
+    }
+
+    async fn alertmanager_status(&self, version: &str, link: &mut Link) -> Option<Value> {
+        let path = self.url.path().replacen(ALERTMANAGER_PATH, "/api/v2/status", 1);
+        let request = Post {
+            method: http::Method::GET,
+            receiver: &self.url_with(&path)?,
+            credentials: &self.tokens(link).await.ok()?,
+            tls: &self.tls,
+            version,
+            headers: HeaderMap::new(),
+            body: Bytes::new(),
+            timeout: STATUS_TIMEOUT,
+            is_temporary: &|_| false,
+            is_for_all: false,
+        };
+        serde_json::from_slice(&request.send(link).await.ok()?.body).ok()
     }
 
     async fn send_batches(
@@ -172,10 +204,15 @@ impl AlertReceiver {
         if self.protocol != AlertProtocol::Discord || path.contains("wait=") {
             return url.clone();
         }
-        let scheme = if url.is_secure() { "https" } else { "http" };
         let separator = if path.contains('?') { '&' } else { '?' };
-        let waiting = format!("{scheme}://{}{path}{separator}wait=true", url.authority()).parse();
-        waiting.map_or_else(|_| url.clone(), Origin::with_secret_path)
+        self.url_with(&format!("{path}{separator}wait=true")).unwrap_or_else(|| url.clone())
+    }
+
+    /// Another path on the same server.
+    fn url_with(&self, path: &str) -> Option<Origin> {
+        let scheme = if self.url.is_secure() { "https" } else { "http" };
+        let url: Origin = format!("{scheme}://{}{path}", self.url.authority()).parse().ok()?;
+        Some(url.with_secret_path())
     }
 }
 

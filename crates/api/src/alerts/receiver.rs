@@ -11,7 +11,7 @@ use canary_net::{Live, Tokens, outbound};
 use crate::outbound::Link;
 
 /// The path of the API that accepts alerts.
-const ALERTMANAGER_PATH: &str = "/api/v2/alerts";
+pub(super) const ALERTMANAGER_PATH: &str = "/api/v2/alerts";
 /// The names of the options in the URL of a receiver.
 const OPTIONS: &[&str] = &["format", "page", "severity", "token-file", "wait"];
 /// A longer wait is probably a mistake, such as `30h` for `30s`, and would hide all incidents.

@@ -178,7 +178,8 @@ async fn mock(
                 );
             }
             let mut stream = lines.into_inner();
-            let mut body = vec![0; headers["content-length"].parse().unwrap()];
+            let mut body =
+                vec![0; headers.get("content-length").map_or(0, |of| of.parse().unwrap())];
             stream.read_exact(&mut body).await.unwrap();
             let got = Got { request, headers, body: String::from_utf8(body).unwrap() };
             let answer = answer(&got);
@@ -435,23 +436,47 @@ async fn pagerduty_gets_a_new_key_for_a_raise_and_an_end_for_both() {
     }
 }
 
-#[tokio::test]
-async fn an_alertmanager_has_all_hosts_of_a_message_before_it_learns_when_they_died() {
+/// Sends 150 hosts to an Alertmanager whose status has this body. Returns the number of alerts in each
+/// request, and whether they have their true start.
+async fn requests_to_alertmanager(status: &'static str) -> Vec<(usize, bool)> {
     let (mesh, node) = (MeshName::default(), "owl".parse().unwrap());
-    let (address, got) = mock(|_| "200 OK".to_owned()).await;
+    let (address, got) = mock(move |got| match got.request.starts_with("GET /am/api/v2/status ") {
+        true => format!("200 OK\n\n{status}"),
+        false => "200 OK".to_owned(),
+    })
+    .await;
     let mut message = message::test(MessageKind::Opened, &node, Wall::default());
     for host in 0..150 {
         let labels = AlertLabels { node: format!("host-{host}"), zone: String::new() };
         let incident = Arc::clone(&message.incident);
         message.routed.push(RoutedAlert { labels, incident, is_new: true, is_over: false });
     }
-    let receiver = AlertReceiver::new(&format!("http://{address}")).unwrap();
+    let receiver = AlertReceiver::new(&format!("http://{address}/am/api/v2/alerts")).unwrap();
     let from = Reporter::new(&mesh, &node, None);
     receiver.send(&message, &from, "1", &mut Link::default()).await.unwrap();
     let mut requests = Vec::new();
-    for alerts in got.lock().unwrap().iter().map(Got::json) {
+    for post in got.lock().unwrap().iter().filter(|got| got.request.starts_with("POST")) {
+        let alerts = post.json();
         let is_dated = alerts[0]["startsAt"].as_str().unwrap().starts_with("1970");
         requests.push((alerts.as_array().unwrap().len(), is_dated));
     }
+    requests
+}
+
+#[tokio::test]
+async fn an_older_alertmanager_has_all_hosts_before_it_learns_when_they_died() {
+    let requests = requests_to_alertmanager(r#"{"versionInfo": {"version": "0.29.0"}}"#).await;
     assert_eq!(requests, [(100, false), (50, false), (100, true), (50, true)]);
+}
+
+#[tokio::test]
+async fn any_other_alertmanager_gets_the_true_start_in_its_first_request() {
+    for status in [
+        r#"{"versionInfo": {"version": "0.30.0"}}"#,
+        r#"{"versionInfo": {"version": "1.0.0"}}"#,
+        r#"{"versionInfo": {"version": ""}}"#,
+        "<html>",
+    ] {
+        assert_eq!(requests_to_alertmanager(status).await, [(100, true), (50, true)], "{status}");
+    }
 }
