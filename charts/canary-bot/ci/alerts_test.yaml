@@ -365,6 +365,23 @@ tests:
       - expr: count(ALERTS{alertname=~"CanaryMeshPartitioned|CanaryBotDown"})
         eval_time: 12m
         exp_samples: [{ labels: "{}", value: 2 }]
+  # Only the warnings about a node are silenced, and it dies.
+  - interval: 30s
+    input_series:
+      - series: 'canary_incident_info{job="canary", instance="a", id="1", kind="node_unreachable", severity="critical", culprit="duck"}'
+        values: "1x30"
+      - series: 'canary_node_warnings_silenced{job="canary", instance="a", node="duck"}'
+        values: "1x30"
+      - series: 'canary_node_info{job="canary", instance="duck:8080", node="duck"}'
+        values: "1 stale"
+      - series: 'up{job="canary", instance="duck:8080"}'
+        values: "1 0x30"
+      - series: 'canary_build_info{job="canary", instance="a", version="0.1.0"}'
+        values: "1x30"
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS)
+        eval_time: 9m
+        exp_samples: [{ labels: '{alertname="CanaryNodeUnreachable"}', value: 1 }]
   # A certificate of one day is reported in its last quarter.
   - interval: 1m
     input_series:

@@ -1,6 +1,6 @@
 # Alerts on what the bots themselves conclude: one for a cause, however many pairs it breaks, and the same from every bot.
 # severity "critical" is to wake somebody; "warning" is for the day. Runbooks: docs/runbooks.md.
-# Incidents and nodes that `canary-bot silence` covers cause no alerts.
+# Incidents and nodes that `canary-bot silence` covers cause no alerts. If only warnings are silenced, critical alerts still fire.
 # The main network has the incidents of all networks, so the scrape of a further one adds none.
 groups:
   - name: canary-bot
@@ -105,7 +105,7 @@ groups:
           description: "Compared with what is usual for each of its pairs, or with the limit of a rule."
           runbook_url: https://github.com/canary-bot/canary-bot/blob/main/docs/runbooks.md#canarypathslow
       - alert: CanarySamplesStale
-        expr: (min by (job, mesh, source) (canary_mesh_row_age_seconds) > 120) unless on (job, mesh, source) (min by (job, mesh, source) (canary_mesh_row_age_seconds) < on (job, mesh) group_left() 3 * max by (job, mesh) (canary_mesh_publish_interval_seconds)) unless on (job, mesh, source) label_replace(max by (job, mesh, node) (canary_mesh_node_up) == 0 or canary_node_silenced, "source", "$1", "node", "(.*)")
+        expr: (min by (job, mesh, source) (canary_mesh_row_age_seconds) > 120) unless on (job, mesh, source) (min by (job, mesh, source) (canary_mesh_row_age_seconds) < on (job, mesh) group_left() 3 * max by (job, mesh) (canary_mesh_publish_interval_seconds)) unless on (job, mesh, source) label_replace(max by (job, mesh, node) (canary_mesh_node_up) == 0 or canary_node_silenced or canary_node_warnings_silenced, "source", "$1", "node", "(.*)")
         for: 2m
         labels:
           severity: warning
@@ -114,7 +114,7 @@ groups:
           description: "Other bots have had no results from it for {{ $value | humanizeDuration }}: its samples are old."
           runbook_url: https://github.com/canary-bot/canary-bot/blob/main/docs/runbooks.md#canarysamplesstale
       - alert: CanaryProberOverloaded
-        expr: (histogram_quantile(0.99, sum by (job, mesh, instance, le) (rate(canary_probe_schedule_delay_seconds_bucket[5m]))) > 1 or histogram_quantile(0.99, sum by (job, mesh, instance) (rate(canary_probe_schedule_delay_seconds[5m]))) > 1) unless on (job, mesh, instance) (canary_node_info and on (job, mesh, node) canary_node_silenced)
+        expr: (histogram_quantile(0.99, sum by (job, mesh, instance, le) (rate(canary_probe_schedule_delay_seconds_bucket[5m]))) > 1 or histogram_quantile(0.99, sum by (job, mesh, instance) (rate(canary_probe_schedule_delay_seconds[5m]))) > 1) unless on (job, mesh, instance) (canary_node_info and on (job, mesh, node) (canary_node_silenced or canary_node_warnings_silenced))
         for: 5m
         labels:
           severity: warning
@@ -151,7 +151,7 @@ groups:
           description: "`canary-bot status` at any bot names the hosts and the remedy."
           runbook_url: https://github.com/canary-bot/canary-bot/blob/main/docs/runbooks.md#canarycannotalert
       - alert: CanaryBotDown
-        expr: up == 0 and on (job) group by (job) (last_over_time(canary_build_info[1d])) unless on (job, instance) (last_over_time(canary_node_info[7d]) and on (job, node) canary_node_silenced)
+        expr: up == 0 and on (job) group by (job) (last_over_time(canary_build_info[1d])) unless on (job, instance) (last_over_time(canary_node_info[7d]) and on (job, node) (canary_node_silenced or canary_node_warnings_silenced))
         for: 5m
         labels:
           severity: warning

@@ -29,6 +29,7 @@ mod resources;
 mod routes;
 mod shapes;
 mod ship;
+mod silences;
 mod stories;
 mod support;
 mod tls;

@@ -1,7 +1,8 @@
 //! Step 6: decides which messages this bot sends to each receiver, and when.
 //!
 //! The promise: **a host or check that is down for `wait`, and not silenced, is named in an open
-//! alert.** The diagnosis words and groups a message, and cannot withhold it.
+//! alert.** The diagnosis words and groups a message, and cannot withhold it. Only a storm
+//! delays it, by up to five minutes.
 //!
 //! An alert *covers* the victims that it has named, each until that one has recovered. Any other
 //! victim is *news*. The *ledger* records the alerts that a receiver has got, and all bots share it. A
@@ -13,9 +14,10 @@
 //! | `scheduler` | the steps of one round |
 //! | `victim`, `down`, `impact` | the hosts and checks that fail, and the incidents that explain them |
 //! | `cases`, `consequences`, `isolation`, `cut`, `news`, `late` | the first message about a victim |
-//! | `watch`, `recovery`, `forms`, `scope` | what an open alert covers, and when it ends |
+//! | `storm`, `missed` | the batches of a storm, and the failures that recover while a page waits |
+//! | `watch`, `recovery`, `stragglers`, `forms`, `scope` | what an open alert covers, and when it ends |
 //! | `alert`, `cover`, `ledger`, `peers`, `share` | the record, and its way through the rows |
-//! | `message`, `labels`, `undiagnosed` | the contents of a message |
+//! | `message`, `labels`, `undiagnosed`, `resolution` | the contents of a message |
 //! | `routing`, `places` | the labels under which an Alertmanager gets it |
 //! | `turn`, `sender` | which bot sends, and its attempts |
 //! | `outbox` | all of this for one receiver, with its file |
@@ -38,6 +40,7 @@ mod labels;
 mod late;
 mod ledger;
 mod message;
+mod missed;
 mod news;
 mod outbox;
 mod overview;
@@ -45,12 +48,15 @@ mod peers;
 mod places;
 mod reasons;
 mod recovery;
+mod resolution;
 mod round;
 mod routing;
 mod scheduler;
 mod scope;
 mod sender;
 mod share;
+mod storm;
+mod stragglers;
 #[cfg(test)]
 mod tests;
 mod turn;
@@ -143,7 +149,7 @@ impl Alerts {
         }
         Self {
             outboxes,
-            down: Down::default(),
+            down: Down::new(Share::new(0, &ids).group),
             journal: Journal::default(),
             published: Latest::default(),
             sent_alerts: None,
@@ -213,7 +219,13 @@ impl Alerts {
     }
 
     pub(crate) fn overview(&self, snapshot: &Snapshot, assessment: &Assessment) -> AlertOverview {
-        AlertOverview::new(&self.outboxes, self.journal.messages(), snapshot, assessment)
+        AlertOverview::new(
+            &self.outboxes,
+            &self.down,
+            self.journal.messages(),
+            snapshot,
+            assessment,
+        )
     }
 
     /// Whether any receiver has lacked a critical message for minutes.

@@ -2,6 +2,7 @@
 
 pub mod declared;
 pub(crate) mod networks;
+pub(crate) mod reboots;
 pub mod setup;
 pub mod silences;
 pub(crate) mod verdict;

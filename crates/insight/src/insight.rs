@@ -8,8 +8,8 @@ use canary_core::{Now, SearchOrder, Snapshot, Wall};
 
 use crate::conclude::networks::name_incidents;
 use crate::conclude::silences::{Silence, SilenceMarker};
-use crate::conclude::verdict;
 use crate::conclude::verdict::PairTally;
+use crate::conclude::{reboots, verdict};
 use crate::find::cluster::Clusters;
 use crate::find::diagnosis::Diagnosis;
 use crate::find::links::Links;
@@ -18,6 +18,7 @@ use crate::find::published::PublishedIncident;
 use crate::find::pulse::Pulses;
 use crate::find::pulse::usual_loss::UsualLoss;
 use crate::find::reach::Reach;
+use crate::find::reported::alone::Goodbyes;
 use crate::find::reported::clocks::Clocks;
 use crate::find::reported::{silent_joiners, unheard};
 use crate::find::service_check::ServiceFaults;
@@ -45,6 +46,7 @@ pub struct Insight {
     pulses: Pulses,
     links: Links,
     tracker: Tracker,
+    goodbyes: Goodbyes,
     marker: SilenceMarker,
 }
 
@@ -156,6 +158,7 @@ impl Insight {
         self.matrix.read(&snapshot);
         self.diagnosis.forget_explained(&mut self.matrix, &snapshot);
         self.clusters.read(&snapshot);
+        self.goodbyes.read(&snapshot);
         snapshot
     }
 
@@ -165,7 +168,7 @@ impl Insight {
     /// comes first: its faults make checks fail, and keep the bots of a cluster from joining.
     fn find(&mut self, snapshot: &Snapshot) -> Findings {
         let mut findings = Findings::default();
-        findings.add(reported::findings(&self.matrix, &self.clocks, snapshot));
+        findings.add(reported::findings(&self.matrix, &self.clocks, &self.goodbyes, snapshot));
         // Together, so that a known reason takes over the pairs of every cause that it explains.
         let mut of_pairs = self.diagnosis.findings(&self.matrix, &self.tracker, snapshot);
         of_pairs.extend(reported::known_reasons(&self.matrix, snapshot));
@@ -218,6 +221,7 @@ impl Insight {
     fn conclude_main(&mut self, snapshot: &Snapshot, around: Surroundings<'_>) -> Assessment {
         let tally = self.tally();
         let mut assessment = self.without_verdict(&tally, snapshot);
+        reboots::add_notes(&mut assessment.open, snapshot);
         self.marker.mark(&mut assessment, around.silences, snapshot);
         let Assessment { open, reach, .. } = &assessment;
         let mut verdict = verdict::decide(open, &tally, reach, &self.clusters, snapshot);
@@ -261,6 +265,7 @@ impl Insight {
             open: self.tracker.open_in_all_networks(),
             closed: self.tracker.closed(),
             waiting: self.tracker.waiting(snapshot.now),
+            dependent_checks: self.services.dependent_checks().to_vec(),
             events: self.tracker.events(),
             sight: tally.sight,
             coverage: tally.coverage,

@@ -75,7 +75,9 @@ pub use monitor::{
     Monitor, NetworkSetting, Observation, Observer, ObserverInput, ObserverOutput, networks,
 };
 pub use released::{AlertMessage, AlertPlanner, Event, Incident, Report};
-pub use types::assessment::{Assessment, NetworkState, NetworkView, WaitingFinding};
+pub use types::assessment::{
+    Assessment, DependentCheck, NetworkState, NetworkView, WaitingFinding,
+};
 pub use types::facts::Hold;
 pub use types::facts::coverage::{Coverage, Sight};
 pub use types::incident::Impairment;

@@ -148,10 +148,11 @@ impl Monitor {
     /// no page depends on the diagnosis.
     pub fn discard_findings(&mut self) {
         if let Some(latest) = &mut self.latest {
-            let Assessment { open, closed, waiting, .. } = Arc::make_mut(latest);
+            let Assessment { open, closed, waiting, dependent_checks, .. } = Arc::make_mut(latest);
             open.clear();
             closed.clear();
             waiting.clear();
+            dependent_checks.clear();
         }
     }
 
@@ -194,6 +195,10 @@ impl Monitor {
         further: &BTreeMap<String, Arc<Snapshot>>,
     ) -> Option<Request> {
         let silences = &self.current_silences(main);
+        // The last incidents of a diagnosis that hangs would keep their alerts open on all bots.
+        if self.latest.as_ref()?.is_outdated(main.now.time) {
+            self.discard_findings();
+        }
         let assessment = self.latest.as_ref()?;
         // The next observation may be far away.
         if self.alerts.has_new_messages() {

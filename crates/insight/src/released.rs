@@ -77,6 +77,7 @@ impl Report {
             open,
             closed: self.closed.iter().map(|incident| incident.to_state()).collect(),
             waiting: Vec::new(),
+            dependent_checks: Vec::new(),
             reach: Arc::default(),
             network: None,
             networks: Vec::new(),

@@ -100,6 +100,29 @@ fn only(report: &Report) -> &Incident {
 }
 
 #[test]
+fn a_failing_check_is_listed_however_many_others_the_mesh_has() {
+    let mut lab = Lab::new(40, 0);
+    let now = lab.now().time;
+    let result = |text: String, state| CheckResult {
+        check: text.parse().unwrap(),
+        state,
+        since: now,
+        at: now,
+        status: None,
+        expires: None,
+        has_recovered: false,
+    };
+    for host in 0..40 {
+        let ports = (0..30).map(|port| result(format!("tcp:10.1.0.{host}:{port}"), WORKS));
+        lab.checks[host].results = ports.collect();
+    }
+    lab.checks[39].results.push(result("tcp:db.test:5432".to_owned(), TIMEOUT));
+    let checks = (0..15).map(|_| lab.second().checks()).last().unwrap();
+    assert_eq!(checks.len(), canary_core::limits::SERVICE_CHECKS_LISTED_MAX);
+    assert!(checks.contains_key(&"tcp:db.test:5432".parse().unwrap()));
+}
+
+#[test]
 fn in_a_cluster_the_check_of_dns_judges_look_ups() {
     for (check, incidents) in [("dns:kubernetes.default.svc.cluster.local", 0), ("dns:db.test", 1)]
     {

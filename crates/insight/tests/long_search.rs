@@ -3,9 +3,11 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use canary_core::Failure;
+use canary_core::{Failure, Status};
 use canary_insight::silences::Silence;
-use canary_insight::{AlertFilter, Copies, Monitor, Observer, Output, Receiver, Request};
+use canary_insight::{
+    AlertFilter, Copies, MessageKind, Monitor, Observer, Output, Receiver, Request,
+};
 
 use crate::support::Lab;
 
@@ -63,4 +65,30 @@ fn a_silence_is_published_and_stored_during_a_search() {
     let mut restarted = Monitor::new(&[]);
     restarted.restore(name, text, main.now);
     assert_eq!(restarted.silences()[0].reason, "new switches");
+}
+
+#[test]
+fn the_last_incident_of_a_diagnosis_that_hangs_keeps_no_alert_open() {
+    let mut lab = Lab::new(6, 0);
+    let mut monitor = searching(&mut lab);
+    let mut observer = Observer::new(Vec::new());
+    let mut kinds = Vec::new();
+    lab.lose(3, Failure::Timeout);
+    for second in 0..600 {
+        let main = lab.second();
+        if second < 60 {
+            monitor.observe(&mut observer, &main, &BTreeMap::new());
+        } else if second == 60 {
+            lab.failing.clear();
+            lab.status[3] = Status::Alive;
+            lab.changed[3] = Some(lab.seconds + 1);
+        }
+        while let Some(request) = monitor.next_request(0, &main, &BTreeMap::new()) {
+            if let Request::Send(message) = request {
+                kinds.push(message.kind);
+            }
+            monitor.answer(0, Ok(()), main.now.time);
+        }
+    }
+    assert_eq!(kinds, [MessageKind::Opened, MessageKind::Ended]);
 }

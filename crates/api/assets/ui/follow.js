@@ -37,6 +37,8 @@ const nothing = () => ({
   checks: [],
   /** The active ones. */
   silences: [],
+  /** The bots that treat a silence of warnings as a full silence. */
+  severityIgnoredBy: [],
   /** `undefined` before the first answer, and `null` if the bot has none. */
   history: undefined,
   pulse: null,
@@ -303,6 +305,7 @@ export class Follower {
     if (!answer || signal.aborted) return;
     this.#bot.keepToken(answer.may_change);
     known.silences = answer.silences.filter(({ state }) => state === "active");
+    known.severityIgnoredBy = answer.severity_ignored_by ?? [];
     this.#on.news();
   }
 

@@ -131,7 +131,8 @@ export class IncidentView {
       class: "primary",
       text: "Silence",
       "data-key": "silence",
-      onclick: () => this.#form.open(incident.id, this.#record.answer?.silence_covers ?? covers),
+      onclick: () =>
+        this.#form.open(incident.id, this.#record.answer?.silence_covers ?? covers, severity),
     });
     if (!maySilence) this.#form.clear();
     const save = bot.network === network && exportButton(bot, incident, "Save as a file to send");

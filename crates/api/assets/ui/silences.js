@@ -5,7 +5,13 @@ import { moment } from "./words.js";
 
 /**
  * @typedef {import("./poll.js").Page} Page
- * @typedef {{ covers: string[], reason: string, by: string, until: string, id: string }} Silence
+ * @typedef {object} Silence
+ * @property {string} id
+ * @property {string[]} covers
+ * @property {Record<string, string>} [severity_limits]
+ * @property {string} reason
+ * @property {string} by
+ * @property {string} until
  */
 
 /** @param {string} id */
@@ -13,6 +19,30 @@ const field = (id) => /** @type {HTMLInputElement} */ (byId(id));
 
 /** @param {string} text */
 const quoted = (text) => `'${text.replaceAll("'", "'\\''")}'`;
+
+/**
+ * The entries of a silence that let critical alerts through.
+ * @param {Silence} silence
+ */
+const forWarnings = ({ covers, severity_limits: limits = {} }) =>
+  covers.filter((entry) => limits[entry] === "warning");
+
+/** @param {Silence} silence */
+function banner(silence) {
+  const { covers, reason, by, until, id } = silence;
+  const warnings = forWarnings(silence);
+  const full = covers.includes("*")
+    ? ["the whole mesh"]
+    : covers.filter((entry) => !warnings.includes(entry));
+  const what = element("b", {});
+  if (full.length) what.append("No alerts about ", name(full.join(", ")));
+  if (warnings.length) {
+    const start = full.length ? ", and no warnings about " : "No warnings about ";
+    what.append(start, name(warnings.join(", ")));
+  }
+  const who = element("span", { class: "small" }, " (", name(by), `, ${id})`);
+  return element("p", {}, what, " until ", moment(until), ": ", name(reason), who);
+}
 
 export class SilencesView {
   #page;
@@ -28,14 +58,13 @@ export class SilencesView {
   }
 
   render() {
-    /** @type {{ silences: Silence[] }} */
-    const { silences } = this.#page.follower.known;
-    const lines = silences.map(({ covers, reason, by, until, id }) => {
-      const subject = covers.includes("*") ? "the whole mesh" : covers.join(", ");
-      const what = element("b", {}, "No alerts about ", name(subject));
-      const who = element("span", { class: "small" }, " (", name(by), `, ${id})`);
-      return element("p", {}, what, " until ", moment(until), ": ", name(reason), who);
-    });
+    /** @type {{ silences: Silence[], severityIgnoredBy: string[] }} */
+    const { silences, severityIgnoredBy } = this.#page.follower.known;
+    const lines = silences.map(banner);
+    if (severityIgnoredBy.length && silences.some((silence) => forWarnings(silence).length)) {
+      const risk = "Bots older than 0.5.0 silence critical alerts too, so an outage may not page: ";
+      lines.push(element("p", {}, risk, name(severityIgnoredBy.join(", ")), "."));
+    }
     this.#card.show(lines);
   }
 }
@@ -43,8 +72,6 @@ export class SilencesView {
 export class SilenceForm {
   #page;
   #id = "";
-  /** @type {string[]} */
-  #covers = [];
 
   /** @param {Page} page */
   constructor(page) {
@@ -65,11 +92,16 @@ export class SilenceForm {
 
   /**
    * @param {string} id That of an open incident.
-   * @param {string[]} covers Its victims.
+   * @param {string[]} covers Its nodes or checks.
+   * @param {string} severity
    */
-  open(id, covers) {
+  open(id, covers, severity) {
     this.#id = id;
-    this.#covers = covers;
+    const scope =
+      severity === "warning"
+        ? "This also silences new warnings there. An outage still pages."
+        : "This also silences new faults there.";
+    field("silence-scope").textContent = scope;
     say(field("silence-covers"), name(covers.join(", ")));
     say(field("silence-host"), name(this.#page.follower.known.verdict.node));
     this.#writeCommand();
@@ -93,7 +125,7 @@ export class SilenceForm {
     field("silence-token").value = "";
     field("silence-send").disabled = true;
     try {
-      await bot.silence({ covers: this.#covers, reason: this.#reason, duration }, token);
+      await bot.silence({ covers: [this.#id], reason: this.#reason, duration }, token);
       this.clear();
       follower.askForEvents();
     } catch (error) {

@@ -71,7 +71,8 @@ export class VerdictView {
   /** A silence that was set after a fault began stops its messages, and does not excuse it. */
   #isPlanned({ planned, since }) {
     const { silences = [] } = this.#page.shown;
-    return planned && silences.some(({ from }) => Date.parse(from) <= Date.parse(since) + EARLY);
+    const windows = silences.filter(({ severity_limits: limits }) => !limits);
+    return planned && windows.some(({ from }) => Date.parse(from) <= Date.parse(since) + EARLY);
   }
 
   /** The sentence for a matrix in which other pairs fail than the older verdict says, or `null`. */

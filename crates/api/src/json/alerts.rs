@@ -47,6 +47,9 @@ pub struct OpenAlert {
     /// `warning` or `critical`. Null if it is not known.
     pub severity: Option<String>,
     pub headline: String,
+    /// The checks that the same fault broke, and that joined the alert without a page of their own.
+    #[serde(default)]
+    pub joined: Vec<String>,
     /// When the fault began.
     pub since: String,
     /// When the alert was opened, or made critical.
@@ -66,8 +69,8 @@ pub struct UnsentAlert {
     pub severity: String,
     /// When the incident began.
     pub since: Option<String>,
-    /// `waiting`, `sending`, `failed`, `covered`, `silenced`, `excepted`, `below_severity` or
-    /// `too_short`.
+    /// `waiting`, `sending`, `failed`, `covered`, `silenced`, `excepted`, `below_severity`,
+    /// `too_short` or `batched`.
     pub reason: String,
     /// The reason in words.
     pub detail: String,

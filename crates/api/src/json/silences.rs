@@ -1,5 +1,7 @@
 //! Planned maintenance.
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 
 /// The silences that are active or scheduled, by their begin.
@@ -9,6 +11,9 @@ pub struct Silences {
     pub silences: Vec<Silence>,
     /// Bots of an older release that send alerts in spite of silences.
     pub ignored_by: Vec<String>,
+    /// Bots of release 0.4 or earlier. They treat a silence of warnings as one of all alerts.
+    #[serde(default)]
+    pub severity_ignored_by: Vec<String>,
     /// Whether the token of the request is that of an operator.
     #[serde(default)]
     pub may_change: bool,
@@ -21,6 +26,10 @@ pub struct Silence {
     pub id: String,
     /// Names of nodes, labels as `key=value`, checks, or `*` for the whole mesh.
     pub covers: Vec<String>,
+    /// The entries of `covers` that came from an incident or alert, each with the highest severity that
+    /// is silenced: `warning` or `critical`. Their downtime is never planned maintenance.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub severity_limits: BTreeMap<String, String>,
     pub reason: String,
     /// Who set it.
     pub by: String,
@@ -39,7 +48,7 @@ pub struct Silence {
 #[serde(deny_unknown_fields)]
 pub struct NewSilence {
     /// Names of nodes, labels as `key=value`, checks, or `*` for the whole mesh. The id of an open incident
-    /// or alert stands for its victims.
+    /// or alert stands for its nodes or checks, at its severity and below.
     pub covers: Vec<String>,
     /// Why, such as "new uplink".
     pub reason: String,

@@ -3,7 +3,7 @@
 use canary_core::reach::RuleKind;
 use canary_core::{BUCKETS_SECONDS, Record, Snapshot, Status, Unmeasured};
 use canary_insight::setup::{self, ProblemKind};
-use canary_insight::silences::covers_node;
+use canary_insight::silences::{covers_node, severity};
 use canary_insight::{Coverage, IncidentState, Kind, Severity, Subkind};
 
 use super::{Nodes, Scrape, counters, gauges, histograms};
@@ -186,11 +186,24 @@ pub(super) fn planned(scrape: &Scrape, out: &mut Exposition) {
     let ids = ids.iter().map(|id| (vec![("id", id.as_str())], 1.0));
     gauges(out, "canary_incident_planned", "Every open incident that a silence covers.", None, ids);
     let everyone = 0..snapshot.members.len();
-    let nodes = scrape.reported(&everyone).map(|member| &member.record).chain([&snapshot.me]);
-    let entries = || active().flat_map(|silence| &silence.covers);
-    let nodes = nodes.filter(|node| entries().any(|entry| covers_node(entry, node)));
-    let nodes = nodes.map(|node| (vec![("node", node.name.as_str())], 1.0));
-    gauges(out, "canary_node_silenced", "Every node that an active silence covers.", None, nodes);
+    let mut silenced = Vec::new();
+    let mut warnings_silenced = Vec::new();
+    for node in scrape.reported(&everyone).map(|member| &member.record).chain([&snapshot.me]) {
+        let highest = Severity::ALL.into_iter().filter(|fault| {
+            let mut entries = active().flat_map(|silence| severity::covering(silence, *fault));
+            entries.any(|entry| covers_node(entry, node))
+        });
+        let series = (vec![("node", node.name.as_str())], 1.0);
+        match highest.max() {
+            Some(Severity::Critical) => silenced.push(series),
+            Some(Severity::Warning) => warnings_silenced.push(series),
+            None => {}
+        }
+    }
+    let help = "Every node for which an active silence covers all alerts.";
+    gauges(out, "canary_node_silenced", help, None, silenced);
+    let help = "Every node for which active silences cover only warnings.";
+    gauges(out, "canary_node_warnings_silenced", help, None, warnings_silenced);
 }
 
 /// The culprit as a label value. It is cut, because a group without a name can have a thousand

@@ -269,7 +269,9 @@ async fn the_reference_of_metrics_is_what_is_served() {
 fn labels_without_series(family: &str) -> &'static [&'static str] {
     match family {
         "canary_incident_planned" => &["id"],
-        "canary_node_silenced" | "canary_node_certificate_lifetime_seconds" => &["node"],
+        "canary_node_silenced"
+        | "canary_node_warnings_silenced"
+        | "canary_node_certificate_lifetime_seconds" => &["node"],
         "canary_check_loss_ratio" | "canary_check_error_ratio" => &["check"],
         "canary_check_phase_seconds" => &["check", "phase"],
         _ => &[],

@@ -303,6 +303,26 @@ async fn a_report_keeps_its_figures_when_the_mesh_changes_later() {
 }
 
 #[tokio::test]
+async fn downtime_under_the_silence_of_an_incident_is_not_planned() {
+    // The second form is what an older bot records.
+    for (covers, limits) in [
+        (json!(["zone=b"]), json!({ "zone=b": "critical" })),
+        (json!(["severity<=warning", "zone=b"]), json!({})),
+    ] {
+        let api = api();
+        let silence = json!({ "id": "1", "covers": covers, "severity_limits": limits, "reason": "known",
+            "by": "ops", "state": "active",
+            "from": crate::json::time(ago(700)), "until": crate::json::time(ago(540)) });
+        let event = json!({ "sequence": 1, "kind": "silence_set", "silence": silence });
+        api.mesh.past.lock().unwrap().push(stored(ago(700), event));
+        api.mesh.show(mesh_of(0, &THEN));
+        let report = api.get("/api/v2/report?from=21:50&to=22:10&source=duck&target=goose").await;
+        let figures = ["down_seconds", "planned_down_seconds"].map(|key| report[key].as_f64());
+        assert_eq!(figures, [Some(100.0), Some(0.0)], "{covers}");
+    }
+}
+
+#[tokio::test]
 async fn a_node_counts_for_a_label_only_while_it_has_it() {
     // The goose moves at 22:04:20, in the middle of the fault.
     let moved = [("owl", "a"), ("duck", "a"), ("goose", "c")];

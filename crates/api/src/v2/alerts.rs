@@ -105,6 +105,7 @@ fn open_alert(alert: &AlertState) -> OpenAlert {
         id: alert.id.to_string(),
         severity: alert.severity.map(|severity| severity.as_str().to_owned()),
         headline: alert.headline.clone(),
+        joined: alert.joined.iter().cloned().collect(),
         since: time(alert.since),
         sent_at: time(alert.sent_at),
         sender: alert.sender.as_ref().map(ToString::to_string),
@@ -130,7 +131,7 @@ fn calls(Watchdog { url, .. }: &Watchdog, calls: WatchdogState, now: Now) -> Wat
         (Some(node), _) => (
             "stopped",
             format!(
-                "{url} is not called, because {node} has had a critical alert for five minutes that no bot could deliver"
+                "{url} is not called, because {node} has had a page due for five minutes that no bot has delivered"
             ),
         ),
         (None, None) => ("starting", format!("no bot has called {url} yet")),

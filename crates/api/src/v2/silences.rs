@@ -3,6 +3,7 @@
 pub(crate) mod events;
 pub(super) mod victims;
 
+use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,12 +12,12 @@ use axum::Json;
 use axum::extract::rejection::{JsonRejection, PathRejection, QueryRejection};
 use axum::extract::{ConnectInfo, Path, Query, State};
 use axum::response::Response;
-use canary_core::Wall;
+use canary_core::{Snapshot, Wall};
 use canary_history::when;
-use canary_insight::networks;
 use canary_insight::silences::{
-    self, AHEAD_MAX, LENGTH_MAX, SILENCES_MAX, TEXT_BYTES_MAX, covers_node,
+    self, AHEAD_MAX, LENGTH_MAX, SILENCES_MAX, TEXT_BYTES_MAX, covers_node, severity,
 };
+use canary_insight::{Severity, networks};
 use http::{HeaderMap, StatusCode};
 
 use super::Problem;
@@ -26,6 +27,7 @@ use super::response::answer;
 use crate::json::{NewSilence, Silence, Silences};
 use crate::state::Api;
 use crate::token::is_operator;
+use crate::version;
 
 /// Long enough to publish a row, and shorter than the timeout of a command.
 const PASSING_ON_MAX: Duration = Duration::from_secs(4);
@@ -36,7 +38,17 @@ pub(super) async fn silences(State(api): State<Arc<Api>>, headers: HeaderMap) ->
     let (snapshot, now) = (api.source.snapshot(), api.source.report().now);
     let silences = lasting(&api).map(|silence| Silence::of(&silence, now)).collect();
     let ignored_by = silences::ignored_by(&snapshot).map(ToString::to_string).collect();
-    answer(&headers, &Silences { silences, ignored_by, may_change: is_operator(&api, &headers) })
+    let severity_ignored_by = severity_ignored_by(&snapshot);
+    let may_change = is_operator(&api, &headers);
+    answer(&headers, &Silences { silences, ignored_by, severity_ignored_by, may_change })
+}
+
+fn severity_ignored_by(snapshot: &Snapshot) -> Vec<String> {
+    let older = snapshot.present().filter(|member| {
+        let release = member.row.as_ref().and_then(|row| row.frame().release());
+        release.is_some_and(|release| version::is_before(release.as_str(), [0, 5]))
+    });
+    older.map(|member| member.record.name.to_string()).collect()
 }
 
 fn lasting(api: &Api) -> impl Iterator<Item = silences::Silence> {
@@ -81,9 +93,9 @@ pub(super) async fn set(
         nodes(&snapshot).any(|node| covers_node(entry, node))
             || checks.keys().any(|check| check.is_called(entry))
     };
-    let covers = with_victims(covers, exists, &api).map_err(invalid)?;
+    let mut entries = Entries::new(covers, exists, &api).map_err(invalid)?;
     // A silence with a typing error would let the alerts through.
-    if let Some(entry) = covers.iter().find(|entry| !exists(entry)) {
+    if let Some(entry) = entries.all().find(|entry| !exists(entry)) {
         return Err(invalid(format!(
             "{entry:?} is no node, label or check of this mesh, and no open incident; canary-bot nodes and canary-bot checks list them. Put a reason of several words in quotes"
         )));
@@ -91,7 +103,7 @@ pub(super) async fn set(
     let reason =
         reason.replace(char::is_whitespace, " ").replace(canary_core::joiners::is_unprintable, "");
     let reason = reason.trim().to_owned();
-    if covers.is_empty() || reason.is_empty() || exists(&reason) {
+    if entries.all().next().is_none() || reason.is_empty() || exists(&reason) {
         return Err(invalid("name the nodes, labels or checks, and then give a reason".to_owned()));
     }
     let length = when::period(&duration)
@@ -104,10 +116,10 @@ pub(super) async fn set(
     let from = now.time + begin.since(now.wall);
     let until = (from + length).back(now.wall.since(begin));
     let id = fastrand::u32(..);
-    let covers = match &report.network {
-        Some(network) => covers.iter().map(|entry| networks::only_in(network, entry)).collect(),
-        None => covers,
-    };
+    if let Some(network) = &report.network {
+        entries = entries.only_in(network);
+    }
+    let covers = severity::pack(entries.named, &entries.limited);
     let silence = silences::Silence { id, covers, reason, by, from, until, ended: None };
     if !silence.has_valid_texts() {
         return Err(invalid(format!(
@@ -123,26 +135,49 @@ pub(super) async fn set(
     Ok((StatusCode::CREATED, Json(shape)))
 }
 
-/// Replaces the ids of incidents among the entries of a silence by their victims.
-fn with_victims(
-    entries: Vec<String>,
-    exists: impl Fn(&str) -> bool,
-    api: &Api,
-) -> Result<Vec<String>, String> {
-    let mut covers = Vec::new();
-    for entry in entries {
-        let is_id = u64::from_str_radix(&entry, 16).is_ok() && !exists(&entry);
-        match is_id.then(|| victims::covers_of_id(&entry, &*api.source)).flatten() {
-            Some(victims) if victims.is_empty() => {
+/// What a new silence covers.
+struct Entries {
+    named: Vec<String>,
+    /// The nodes and checks of incidents, each with the severity of its incident.
+    limited: BTreeMap<String, Severity>,
+}
+
+impl Entries {
+    /// Replaces the ids of incidents and alerts by their nodes and checks.
+    fn new(given: Vec<String>, exists: impl Fn(&str) -> bool, api: &Api) -> Result<Self, String> {
+        let mut named = Vec::new();
+        let mut limited = BTreeMap::new();
+        for entry in given {
+            let is_id = u64::from_str_radix(&entry, 16).is_ok() && !exists(&entry);
+            let found = is_id.then(|| victims::covers_of_id(&entry, &*api.source)).flatten();
+            let Some((victims, severity)) = found else {
+                named.push(entry);
+                continue;
+            };
+            if victims.is_empty() {
                 return Err(format!(
                     "the incident {entry} has no victims of its own; name nodes or labels, or use --all"
                 ));
             }
-            Some(victims) => covers.extend(victims),
-            None => covers.push(entry),
+            for victim in victims {
+                let limit = limited.entry(victim).or_insert(severity);
+                *limit = severity.max(*limit);
+            }
         }
+        limited.retain(|entry, _| !named.contains(entry));
+        Ok(Self { named, limited })
     }
-    Ok(covers)
+
+    fn all(&self) -> impl Iterator<Item = &String> {
+        self.named.iter().chain(self.limited.keys())
+    }
+
+    fn only_in(self, network: &str) -> Self {
+        let named = self.named.iter().map(|entry| networks::only_in(network, entry));
+        let limited =
+            self.limited.iter().map(|(entry, limit)| (networks::only_in(network, entry), *limit));
+        Self { named: named.collect(), limited: limited.collect() }
+    }
 }
 
 /// Adds a silence or its end, and waits until another bot has it. The next command of the operator

@@ -69,7 +69,11 @@ fn sections(receiver: &ReceiverAlerts, alerts: &Alerts) -> [Section; 3] {
     ]
 }
 
-fn open_row(OpenAlert { id, severity, headline, sent_at, sender, .. }: OpenAlert) -> Vec<String> {
+fn open_row(alert: OpenAlert) -> Vec<String> {
+    let OpenAlert { id, severity, mut headline, joined, sent_at, sender, .. } = alert;
+    if !joined.is_empty() {
+        headline += &format!("; also down: {}", joined.join(", "));
+    }
     vec![seconds(&sent_at), id, or_dash(severity), or_dash(sender), headline]
 }
 

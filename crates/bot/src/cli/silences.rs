@@ -54,7 +54,8 @@ pub(super) fn command() -> Command {
         )
         .after_help(
             "Incidents are still measured, recorded and shown, as planned. If one outlasts the \
-             silence, its alert is sent. The token must be in the --operator-token-file of the bot. \
+             silence, its alert is sent. With the id of a warning, critical alerts still go out. \
+             The token must be in the --operator-token-file of the bot. \
              On a host with the package, put sudo before the command.\n\n\
              Examples:\n  canary-bot silence zone=b --for 2h \"new uplink\"\n  \
              canary-bot silence --all --from 22:00 --for 30m \"core router\"\n  \
@@ -103,7 +104,7 @@ fn set(matches: &ArgMatches) -> Result<(), RunError> {
         )),
     };
     print(|out| writeln!(out, "{text}"))?;
-    warn(&all);
+    warn(&all, &[silence]);
     Ok(())
 }
 
@@ -119,7 +120,7 @@ fn show(matches: &ArgMatches) -> Result<(), RunError> {
     let entries = json["silences"].as_array().cloned().unwrap_or_default();
     let list = List::of(columns, shape.silences.iter().map(row), entries);
     print(|out| list.write(form(matches), room(), out))?;
-    warn(&shape);
+    warn(&shape, &shape.silences);
     Ok(())
 }
 
@@ -131,7 +132,16 @@ fn end(matches: &ArgMatches) -> Result<(), RunError> {
     print(|out| writeln!(out, "the silence has ended; incidents that are still open cause alerts"))
 }
 
-fn warn(all: &Silences) {
+/// Names the bots that won't treat the `shown` silences as they should.
+fn warn(all: &Silences, shown: &[Silence]) {
+    let is_for_warnings =
+        shown.iter().any(|one| one.covers.iter().any(|entry| one.is_for_warnings(entry)));
+    if is_for_warnings && !all.severity_ignored_by.is_empty() {
+        log::say(printable(&format!(
+            "canary-bot: warning: bots older than 0.5.0 treat a silence of warnings as a full silence, so an outage may not page: {}; upgrade them",
+            all.severity_ignored_by.join(", ")
+        )));
+    }
     if !all.ignored_by.is_empty() {
         log::say(printable(&format!(
             "canary-bot: warning: bots of an older release ignore silences and still send alerts: {}; upgrade them",

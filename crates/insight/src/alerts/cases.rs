@@ -13,6 +13,7 @@ use super::filter::Copies;
 use super::impact::Impact;
 use super::isolation::Isolation;
 use super::ledger::Ledger;
+use super::missed::Missed;
 use super::round::{LEARNING_TIME, Round};
 use super::scope::near_side;
 use super::turn::long_turn;
@@ -61,6 +62,8 @@ pub(super) struct Candidate {
     pub(super) isolation: Isolation,
     /// Whether other bots should send its message before this one.
     pub(super) is_takeover: bool,
+    /// Whether it has waited for the batch of a storm.
+    pub(super) is_batched: bool,
 }
 
 /// The inputs.
@@ -71,6 +74,9 @@ pub(super) struct Facts<'a> {
     pub(super) ledger: &'a Ledger,
     /// When an alert last covered or named each victim that still fails.
     pub(super) covered_at: &'a BTreeMap<VictimId, Time>,
+    /// Until when a storm holds further pages back.
+    pub(super) batch_at: Option<Time>,
+    pub(super) missed: &'a Missed,
     pub(super) round: &'a Round<'a>,
 }
 
@@ -151,7 +157,9 @@ impl Facts<'_> {
         older_until: Option<Time>,
     ) -> Candidate {
         let cut = cut.filter(|cut| is_harm_of(cut, failure));
-        let is_older = cut.is_some() && older_until.is_some_and(|until| failure.began <= until);
+        let is_older = cut.is_some()
+            && failure.victim.is_down()
+            && older_until.is_some_and(|until| failure.began <= until);
         // Each side has its own incident of the cut, and all need one id.
         let impact = impact.filter(|_| !is_older);
         // After an excuse or the end of its alert, only a new attempt shows that the fault lasts.
@@ -170,6 +178,7 @@ impl Facts<'_> {
             covered_by: self.covering_alert(id),
             excuse: self.excuse(id, failure),
             lasts_at: (!has_lasted || is_minor).then_some(lasts_at),
+            batch_at: None,
             diagnosed_by: impact.is_none().then(|| lasts_at.max(learned_at) + DIAGNOSIS_WAIT),
             delay: (Duration::ZERO, Wait::Turn),
             rank: 0,
@@ -198,6 +207,7 @@ impl Facts<'_> {
             covered_by: open.map(|(_, id)| id).or_else(|| self.ended_alert(impact)),
             excuse: impact.silence(self.round).map(Excuse::Silence),
             lasts_at: due.is_none().then_some(lasts_at),
+            batch_at: None,
             diagnosed_by: None,
             delay: (Duration::ZERO, Wait::Turn),
             rank: 0,
@@ -255,7 +265,15 @@ impl Facts<'_> {
             let left = (ALERT_TURN + CLOSE_AFTER / 2).checked_sub(age);
             case.lasts_at = case.lasts_at.or(left.map(|left| self.round.now.time + left));
         }
-        Candidate { id, case, impact, destination, isolation, is_takeover: false }
+        Candidate {
+            id,
+            case,
+            impact,
+            destination,
+            isolation,
+            is_takeover: false,
+            is_batched: false,
+        }
     }
 
     /// The blamed hosts of all incidents that may need a message. One message may be about several of

@@ -1,14 +1,13 @@
 //! The checks that only fail because of another critical fault. A message names them and does not
 //! cover them, so one that outlasts its cause is news. So is one that no message has named.
 
-use canary_core::{CheckKind, Status};
+use canary_core::CheckKind;
 
 use super::down::{Failure, Origin};
 use super::ledger::Ledger;
 use super::recovery::has_recovered;
 use super::round::Round;
 use super::victim::{Victim, VictimId};
-use crate::types::incident::Severity;
 
 /// Those that the next critical message names.
 pub(super) fn unnamed(ledger: &Ledger, round: &Round<'_>) -> Vec<VictimId> {
@@ -28,21 +27,8 @@ pub(super) fn is_reported(
         Origin::Own | Origin::Silenced(_) => false,
         // A gateway is a part of the cut, and fails up to a minute after the page about it.
         Origin::Consequence if check.kind() == CheckKind::Gateway => true,
-        Origin::Consequence if is_behind_named_link(ledger, round) => true,
         Origin::Consequence | Origin::Unknown => is_named(id, ledger, round),
     }
-}
-
-/// Whether this bot is cut off by a link whose loss has a critical alert. That outage gets no message,
-/// and the larger side judges the service itself.
-fn is_behind_named_link(ledger: &Ledger, round: &Round<'_>) -> bool {
-    let mut losses = ledger.alerts().filter(|alert| alert.is_open && !alert.is_outage);
-    let me = &round.snapshot.me.name;
-    let mut dead = round.snapshot.nodes().filter(|node| node.status == Status::Dead);
-    let is_behind = dead.all(|node| !round.snapshot.dials(&node.record));
-    losses.any(|of| {
-        of.severity == Some(Severity::Critical) && of.scope.cuts_off(me, is_behind, &round.lost)
-    })
 }
 
 /// Whether an open alert has named the present outage of a check. Released bots do not list that.

@@ -1,5 +1,5 @@
 //! Keeps the promise: a host or check that is down for `wait`, and not silenced, is named in an open
-//! alert. [`decide`] is the only place that can hold back a first message.
+//! alert. [`decide`] gives the reason whenever a first message waits.
 
 use std::time::Duration;
 
@@ -43,6 +43,8 @@ pub enum Reason {
 pub enum Wait {
     /// The fault has not lasted for the `wait` of the receiver.
     Lasting,
+    /// The receiver has several recent pages open, so further ones go out together.
+    Batch,
     /// The diagnosis may yet name the cause.
     Diagnosis,
     /// This bot is cut off, and the larger side sends first.
@@ -62,6 +64,8 @@ pub(super) struct Case {
     pub(super) excuse: Option<Excuse>,
     /// When its fault will have lasted for the wait. `None` if it has.
     pub(super) lasts_at: Option<Time>,
+    /// Until when it waits for the next batch of a storm.
+    pub(super) batch_at: Option<Time>,
     /// Until when it waits for the diagnosis. `None` if an incident describes it.
     pub(super) diagnosed_by: Option<Time>,
     /// A further wait, and its reason.
@@ -92,6 +96,9 @@ pub(super) fn decide(case: &Case, severity_min: Severity, turn: Turn, now: Time)
     }
     if let Some(time) = case.lasts_at {
         return Reason::WaitingUntil(time, Wait::Lasting);
+    }
+    if let Some(time) = case.batch_at {
+        return Reason::WaitingUntil(time, Wait::Batch);
     }
     let (delay, wait) = case.delay;
     let diagnosis = case.diagnosed_by.map_or(Duration::ZERO, |time| time.since(turn.due_since()));

@@ -21,7 +21,8 @@ use crate::conclude::silences::Silence;
 use crate::find::service_check::Successes;
 use crate::model::harm::REPEATS_MIN;
 use crate::model::limits::{
-    ALERT_QUIET_MAX, ALERT_QUIET_MIN, ALERT_TURN, CHECKS_READ, REOPENED_WITHIN,
+    ALERT_QUIET_MAX, ALERT_QUIET_MIN, ALERT_TURN, CHECKS_READ, REOPENED_WITHIN, RESUMED_WITHIN,
+    TIME_ERROR,
 };
 use crate::types::assessment::Assessment;
 use crate::types::incident::{Kind, Severity};
@@ -72,8 +73,12 @@ pub(super) struct Failure {
     /// When it had an excuse last.
     pub(super) excused_at: Option<Time>,
     pub(super) origin: Origin,
+    /// When a check last answered in its zone, or for a host for which it fails now.
+    pub(super) worked_at: Option<Time>,
     /// When its alert may end, unless it fails again.
     pub(super) quiet_at: Time,
+    /// Whether a check works again, and no attempt has proved its recovery yet.
+    pub(super) awaits_proof: bool,
 }
 
 impl Failure {
@@ -117,8 +122,9 @@ impl Failure {
 }
 
 /// The past of a host or check.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 struct Health {
+    victim: Victim,
     seen_at: Time,
     /// The latest time in which it worked.
     worked: Option<Range<Time>>,
@@ -129,6 +135,11 @@ struct Health {
 }
 
 impl Health {
+    fn new(victim: &Victim) -> Self {
+        let victim = victim.clone();
+        Self { victim, seen_at: Time::ZERO, worked: None, recovered_at: None, outages: Vec::new() }
+    }
+
     /// For how long it must work to count as recovered, if outages of this length count.
     fn quiet_time(&self, length_min: Duration) -> Duration {
         let counted = self.outages.iter().filter(|one| one.end.since(one.start) >= length_min);
@@ -179,16 +190,40 @@ struct Sighting {
     is_total: bool,
     /// When a check last answered a host for which it fails now.
     worked_at: Option<Time>,
+    /// When it last answered the other hosts of its zone.
+    zone_worked_at: Option<Time>,
     /// Since when all attempts of this bot to reach a host have failed.
     unanswered_since: Option<Time>,
     excuse: Option<Excuse>,
 }
 
+/// A host or check that works in the present snapshots.
+struct Working {
+    victim: Victim,
+    evidence_at: Time,
+    /// `None` for a host.
+    attempts: Option<Attempts>,
+}
+
+/// The latest attempts of a check that works.
+#[derive(Clone, Copy)]
+struct Attempts {
+    failure_ended: Time,
+    success_started: Time,
+}
+
+impl Attempts {
+    /// Old successes prove nothing, because a check that has failed again takes a while to show that.
+    fn prove_recovery_from(self, failure: &Failure) -> bool {
+        self.success_started
+            >= self.failure_ended.max(failure.down.end.back(TIME_ERROR)) + ALERT_QUIET_MIN
+    }
+}
+
 /// The hosts and checks about which the present snapshots say something.
 #[derive(Default)]
 struct Sightings {
-    /// Each with the time of its latest evidence.
-    working: Vec<(VictimId, Time)>,
+    working: Vec<Working>,
     failing: Vec<Sighting>,
 }
 
@@ -196,6 +231,8 @@ struct Sightings {
 #[derive(Debug, Default)]
 pub(crate) struct Down {
     pub(super) failures: BTreeMap<VictimId, Failure>,
+    /// Identifies the receivers of this bot. See [`Share::group`](super::share::Share::group).
+    receivers: u64,
     health: BTreeMap<VictimId, Health>,
     successes: Successes,
     updated_at: Option<Time>,
@@ -203,6 +240,34 @@ pub(crate) struct Down {
 }
 
 impl Down {
+    pub(super) fn new(receivers: u64) -> Self {
+        Self { receivers, ..Self::default() }
+    }
+
+    /// The host or check with this id, if this bot has seen it lately.
+    pub(super) fn victim(&self, id: VictimId) -> Option<&Victim> {
+        Some(&self.health.get(&id)?.victim)
+    }
+
+    pub(super) fn goes_on(&self, victim: VictimId) -> bool {
+        self.failures.get(&victim).is_some_and(Failure::goes_on)
+    }
+
+    /// Whether this bot has ever seen a victim work.
+    pub(super) fn has_worked(&self, victim: VictimId) -> bool {
+        self.health.get(&victim).is_some_and(|health| health.worked.is_some())
+    }
+
+    /// Since when a victim hasn't been known to fail. `None` while it does. Without a repair, its bots
+    /// may be restarting, so they get the time to find it again. This bot `started` at that time.
+    pub(super) fn ended_at(&self, victim: VictimId, started: Time) -> Option<Time> {
+        match self.failures.get(&victim) {
+            Some(failure) if failure.goes_on() => None,
+            Some(failure) if !failure.is_repaired => Some(failure.down.end + RESUMED_WITHIN),
+            _ => Some(self.repaired_at(victim).unwrap_or(started + RESUMED_WITHIN)),
+        }
+    }
+
     /// The latest moment at which a victim had worked for its quiet time.
     pub(super) fn recovered_at(&self, victim: VictimId) -> Option<Time> {
         self.health.get(&victim)?.recovered_at
@@ -234,13 +299,13 @@ impl Down {
         }
         self.updated_at = Some(now);
         let mut sightings = Sightings::default();
-        hosts::read(inputs, &mut sightings);
+        hosts::read(inputs, self.receivers, &mut sightings);
         if self.needs_checks(inputs.main) {
             self.checks_read_at = Some(now);
             checks::read(inputs, &mut self.successes, &mut sightings);
         }
-        for (victim, evidence_at) in sightings.working {
-            self.note_working(victim, evidence_at, now);
+        for working in &sightings.working {
+            self.note_working(working, now);
         }
         let was_paused = pause.is_some_and(|pause| pause > ALERT_TURN);
         let causes = Causes::new(inputs);
@@ -259,8 +324,9 @@ impl Down {
             || main.has_failed_check()
     }
 
-    fn note_working(&mut self, victim: VictimId, evidence_at: Time, now: Time) {
-        let health = self.health.entry(victim).or_default();
+    fn note_working(&mut self, working: &Working, now: Time) {
+        let victim = working.victim.id();
+        let health = self.health.entry(victim).or_insert_with(|| Health::new(&working.victim));
         health.seen_at = now;
         let has_failed = self.failures.get(&victim).is_some_and(|failure| !failure.is_repaired);
         // It may have failed while this bot could not see it.
@@ -268,12 +334,17 @@ impl Down {
             health.worked.take().filter(|of| !has_failed && now.since(of.end) <= ALERT_TURN);
         let since = unbroken.map_or(now, |worked| worked.start);
         health.worked = Some(since..now);
-        if now.since(since) >= health.quiet_time(Duration::ZERO) {
-            health.recovered_at = Some(evidence_at);
+        let awaits_proof = match (self.failures.get(&victim), working.attempts) {
+            (Some(failure), Some(attempts)) => !attempts.prove_recovery_from(failure),
+            _ => false,
+        };
+        if now.since(since) >= health.quiet_time(Duration::ZERO) && !awaits_proof {
+            health.recovered_at = Some(working.evidence_at);
             health.outages.retain(|outage| now.since(outage.end) < REOPENED_WITHIN);
             self.failures.remove(&victim);
         } else if let Some(failure) = self.failures.get_mut(&victim) {
             failure.repair(now);
+            failure.awaits_proof = awaits_proof;
         }
     }
 
@@ -284,11 +355,12 @@ impl Down {
             shows_within,
             is_total,
             worked_at,
+            zone_worked_at,
             unanswered_since,
             excuse,
         } = sighting;
         let id = victim.id();
-        let health = self.health.entry(id).or_default();
+        let health = self.health.entry(id).or_insert_with(|| Health::new(&victim));
         health.seen_at = now;
         // A late packet lets a host seem alive for a moment. Only an answer shows a repair.
         let before = self.failures.remove(&id).filter(|failure| {
@@ -304,7 +376,9 @@ impl Down {
             excuse,
             excused_at: None,
             origin: Origin::Own,
+            worked_at: worked_at.max(zone_worked_at),
             quiet_at: now,
+            awaits_proof: false,
         };
         let is_new = before.is_none();
         if let Some(before) = before {
@@ -312,6 +386,7 @@ impl Down {
             failure.down.start =
                 if is_total { before.down.start } else { before.down.start.max(began) };
             failure.excused_at = before.excused_at;
+            failure.worked_at = failure.worked_at.max(before.worked_at);
             health.outages.pop();
         }
         if let Victim::Check { check, .. } = &failure.victim {
@@ -340,9 +415,12 @@ impl Down {
         self.health.retain(|_, health| now.since(health.seen_at) < REOPENED_WITHIN);
         self.failures.retain(|victim, _| self.health.contains_key(victim));
         for (victim, failure) in &mut self.failures {
-            if self.health[victim].seen_at != now && !failure.is_repaired {
+            let unseen_for = now.since(self.health[victim].seen_at);
+            if !unseen_for.is_zero() && !failure.is_repaired {
                 failure.excuse = Some(Excuse::Exception(Exception::Gone));
             }
+            // A check that was removed will never prove its recovery.
+            failure.awaits_proof &= unseen_for < ALERT_QUIET_MIN;
         }
     }
 }

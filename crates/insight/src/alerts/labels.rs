@@ -8,7 +8,7 @@ use crate::types::incident::{Culprit, Group, packed};
 
 /// The place of a fault, by which Alertmanager routes its alert. With other labels, it would be
 /// another alert.
-#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct AlertLabels {
     /// The blamed nodes, with commas between them. It may be empty.
     pub node: String,

@@ -1,7 +1,6 @@
 //! Reports a fault that ended before the receiver accepted its message. People may otherwise never
 //! learn of a fault that has cut off the receiver.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -9,20 +8,18 @@ use canary_core::{Time, Wall};
 
 use super::alert::Alert;
 use super::decision::Reason;
-use super::down::Failure;
 use super::isolation::Isolation;
 use super::ledger::Ledger;
-use super::message::{DueAlert, MessageKind};
+use super::message::DueAlert;
+use super::missed::Missed;
 use super::news::{News, Pending};
 use super::round::Round;
 use super::scope::{Scope, near_side};
 use super::sender::Outcome;
 use super::turn::Turn;
-use super::victim::VictimId;
 use crate::model::limits::{ALERT_QUIET_MIN, ALERT_TURN, CLOSED_KEPT, CLOSED_MAX};
 use crate::types::clock_step::ClockStep;
-use crate::types::incident::{Id, IncidentState, Severity};
-use crate::wording::alerts::missed_headline;
+use crate::types::incident::Severity;
 
 /// A first message that the receiver has not accepted.
 #[derive(Debug)]
@@ -48,8 +45,7 @@ enum Fate {
 #[derive(Debug, Default)]
 pub(super) struct LateReports {
     unsent: Vec<Unsent>,
-    /// The hosts and checks whose page has failed. Each attempt names only those that are still down.
-    undelivered: BTreeMap<VictimId, Failure>,
+    pub(super) missed: Missed,
     /// How many faults were never reported, because no attempt worked in time.
     pub(super) dropped: u64,
     /// The messages about them that the journal lacks.
@@ -75,6 +71,7 @@ impl LateReports {
         outcome: Outcome,
         now: Time,
     ) {
+        self.missed.fail(message, outcome, now);
         let Some(pending) = pending else {
             for unsent in self.unsent.iter_mut().filter(|unsent| unsent.is_about(message)) {
                 unsent.pending.turn.fail(outcome, now);
@@ -83,8 +80,8 @@ impl LateReports {
         };
         self.remove(message);
         if self.unsent.len() >= CLOSED_MAX {
-            self.lost.push(self.unsent.remove(0).message);
-            self.dropped += 1;
+            let oldest = self.unsent.remove(0);
+            self.drop_message(oldest.message);
         }
         let due_since = pending.turn.due_since();
         let message = message.clone();
@@ -96,74 +93,52 @@ impl LateReports {
         self.unsent.retain(|unsent| !unsent.is_about(message));
     }
 
-    /// The reports that this bot has to send now.
-    pub(super) fn due(&mut self, news: &News, ledger: &Ledger, round: &Round<'_>) -> Vec<DueAlert> {
+    /// The reports that this bot has to send now. `awaits_batch` is whether a storm holds pages back.
+    pub(super) fn due(
+        &mut self,
+        news: &News,
+        awaits_batch: bool,
+        ledger: &Ledger,
+        round: &Round<'_>,
+    ) -> Vec<DueAlert> {
+        self.missed.update(news, ledger, round);
         let mut messages = Vec::new();
         for mut unsent in std::mem::take(&mut self.unsent) {
-            let fate = unsent.fate(news, ledger, round);
-            let named = &unsent.message.cover;
-            let is_accounted = match fate {
-                Fate::Waits => false,
-                Fate::Due(_) | Fate::Dropped => true,
-                Fate::Needless => unsent.has_later_message(ledger, round),
-            };
-            if is_accounted && named.covered().all(|id| !news.decisions.contains_key(&id)) {
-                self.undelivered.retain(|id, _| !named.covers(*id));
-            }
-            match fate {
+            match unsent.fate(news, ledger, round) {
                 Fate::Waits => {}
                 Fate::Due(message) => messages.push(*message),
                 Fate::Needless => continue,
                 Fate::Dropped => {
-                    self.lost.push(unsent.message);
-                    self.dropped += 1;
+                    self.missed.forget(&unsent.message.victims());
+                    self.drop_message(unsent.message);
                     continue;
                 }
             }
             self.unsent.push(unsent);
         }
-        self.drop_left_out(news, ledger, round);
+        if awaits_batch || news.has_page_due() {
+            self.missed.wait();
+        } else {
+            messages.extend(self.report_missed(ledger, round));
+        }
         messages
     }
 
-    /// Gives up the victims that have recovered while the message about others was still under way.
-    fn drop_left_out(&mut self, news: &News, ledger: &Ledger, round: &Round<'_>) {
-        let mut left_out = Vec::new();
-        for (id, failure) in std::mem::take(&mut self.undelivered) {
-            let began = round.wall(failure.began);
-            let is_named = ledger.alerts().any(|of| of.cover.lists(id) && of.sent_at >= began);
-            if is_named || news.decisions.contains_key(&id) {
-                continue;
-            }
-            if self.unsent.iter().any(|unsent| unsent.message.cover.covers(id)) {
-                self.undelivered.insert(id, failure);
-            } else {
-                left_out.push(failure);
-            }
+    /// The report about the failures that no unsent message has any more, or ever had.
+    fn report_missed(&mut self, ledger: &Ledger, round: &Round<'_>) -> Option<DueAlert> {
+        let unsent = self.unsent.iter().flat_map(|unsent| unsent.message.victims()).collect();
+        let report = self.missed.report(&unsent, ledger, round)?;
+        if round.filter.wants_late_reports() {
+            return Some(as_late_report(report, round));
         }
-        for (id, pending) in &news.pending {
-            // The other side of a cut may have sent the page.
-            if pending.turn.has_failed()
-                && pending.isolation == Isolation::None
-                && round.lone_wait.is_none()
-            {
-                let failure = round.down.failures.get(id).filter(|of| of.victim.is_down());
-                self.undelivered.extend(failure.map(|failure| (*id, failure.clone())));
-            }
-        }
-        // The zones of one check recover one after the other.
-        let rest: BTreeSet<_> = self.undelivered.values().map(|of| of.victim.to_string()).collect();
-        left_out.retain(|failure| !rest.contains(&failure.victim.to_string()));
-        let Some(first) = left_out.first() else { return };
-        let incident = IncidentState::unknown(Id(first.victim.id().0), round.wall(first.began));
-        let names: BTreeSet<_> =
-            left_out.iter().map(|failure| failure.victim.to_string()).collect();
+        self.missed.drop_all_but(&unsent);
+        self.drop_message(report);
+        None
+    }
+
+    fn drop_message(&mut self, message: DueAlert) {
+        self.lost.push(message);
         self.dropped += 1;
-        self.lost.push(DueAlert {
-            headline: missed_headline(&names),
-            severity: Severity::Critical,
-            ..DueAlert::new(Arc::new(incident), MessageKind::Opened)
-        });
     }
 }
 
@@ -231,22 +206,20 @@ impl Unsent {
         was_cut_off && alert.scope.has_pairs() || is_recent && is_same
     }
 
-    /// An alert that was open before this message became due has not named its victims.
-    fn has_later_message(&self, ledger: &Ledger, round: &Round<'_>) -> bool {
-        let due_since = round.wall(self.due_since).back(ALERT_TURN);
-        ledger.alerts().any(|alert| alert.sent_at >= due_since && self.is_reported_by(alert, round))
-    }
-
     fn report(&self, closed: Wall, round: &Round<'_>) -> DueAlert {
         let mut message = self.message.clone();
-        // Nothing critical is sent about a fault that is over.
-        if !round.filter.is_at_once() {
-            message.severity = Severity::Warning;
-        }
-        Arc::make_mut(&mut message.incident).severity = message.severity;
-        message.cover.victims.clear();
-        message.raises.clear();
         message.close(closed, &[]);
-        message
+        as_late_report(message, round)
     }
+}
+
+fn as_late_report(mut message: DueAlert, round: &Round<'_>) -> DueAlert {
+    // Nothing critical is sent about a fault that is over.
+    if !round.filter.is_at_once() {
+        message.severity = Severity::Warning;
+    }
+    Arc::make_mut(&mut message.incident).severity = message.severity;
+    message.cover.victims.clear();
+    message.raises.clear();
+    message
 }

@@ -3,13 +3,14 @@
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
+use std::hash::{DefaultHasher, Hash, Hasher as _};
 use std::time::Duration;
 
-use canary_core::{Now, SentAlert, Time, Wall};
+use canary_core::{NodeName, Now, SentAlert, Time, Wall};
 
 use super::alert::Alert;
 use super::cover::Cover;
-use super::peers::{Peers, Sign};
+use super::peers::{Peer, Peers, Sign, read_alerts};
 use super::share::Share;
 use crate::model::limits::{ALERT_KEEPERS, ALERT_TURN, ALERT_TURNS_MAX, ALERTS_MAX};
 use crate::types::finding::wall;
@@ -51,16 +52,59 @@ struct RowCopies {
     has_equal_before: bool,
 }
 
+/// The alerts in the row of another bot. They are unpacked and merged only when they change.
+#[derive(Debug, Default)]
+struct MergedRow {
+    digest: u64,
+    copies: Vec<CopySummary>,
+}
+
+/// All that a bot needs to know about a copy of an alert after merging it.
+#[derive(Clone, Copy, Debug)]
+struct CopySummary {
+    id: Id,
+    version: u64,
+    is_open: bool,
+    sign: Sign,
+    /// `None` if it lists no victims. Released bots list none, and a row may have no room for them.
+    victims_digest: Option<u64>,
+}
+
+impl CopySummary {
+    fn new(sign: Sign, copy: &Alert) -> Self {
+        let Alert { id, version, is_open, ref cover, .. } = *copy;
+        let is_listing = cover.is_complete || !cover.victims.is_empty();
+        Self {
+            id,
+            version,
+            is_open,
+            sign,
+            victims_digest: is_listing.then(|| victims_digest(cover)),
+        }
+    }
+}
+
+fn victims_digest(cover: &Cover) -> u64 {
+    digest(&(&cover.victims, &cover.places))
+}
+
+fn digest(value: &impl Hash) -> u64 {
+    let mut hasher = DefaultHasher::new();
+    value.hash(&mut hasher);
+    hasher.finish()
+}
+
 #[derive(Debug)]
 pub(super) struct Ledger {
     share: Share,
     /// By [`Share::key`].
     pub(super) entries: BTreeMap<Id, Entry>,
+    rows: BTreeMap<NodeName, MergedRow>,
 }
 
 impl Ledger {
     pub(super) fn new(share: Share) -> Self {
-        Self { share, entries: BTreeMap::new() }
+        Self { share, entries: BTreeMap::new(), rows: BTreeMap::new() }
     }
 
     pub(super) fn alert(&self, id: Id) -> Option<&Alert> {
@@ -153,19 +197,53 @@ impl Ledger {
             entry.alert.cover.began = entry.alert.cover.began.min(now.wall);
             entry.alert.cover.listed_at = entry.alert.cover.listed_at.min(now.wall);
         }
+        let mut before = std::mem::take(&mut self.rows);
+        let mut copies = Vec::new();
         for peer in &peers.others {
-            let lines = Vec::from_iter(peer.lines.iter().map(|line| self.read_line(line, now)));
-            for (sign, copy) in peer.alerts.iter().chain(&lines) {
-                self.merge(copy.clone());
-                if let Some(entry) = self.entries.get_mut(&self.share.key(copy.id)) {
-                    entry.count(copy, *sign, peers.is_before_me(peer.name, copy.id));
-                }
-            }
-            // With several receivers, a line lacks the last bits of its id.
-            for id in peer.delivery.incidents.iter().filter(|id| self.share.key(**id) != **id) {
-                self.entries.entry(self.share.key(*id)).and_modify(|entry| entry.alert.id = *id);
+            let row = self.merge_row(peer, before.remove(peer.name).unwrap_or_default());
+            let lines = self.merge_lines(peer, &row, now);
+            copies.extend(row.copies.iter().chain(&lines).map(|copy| (peer.name, *copy)));
+            if !row.copies.is_empty() {
+                self.rows.insert(peer.name.clone(), row);
             }
         }
+        let mut digests = BTreeMap::new();
+        for (peer, copy) in copies {
+            let key = self.share.key(copy.id);
+            let Some(entry) = self.entries.get_mut(&key) else { continue };
+            let own = *digests.entry(key).or_insert_with(|| victims_digest(&entry.alert.cover));
+            entry.count(copy, own, peers.is_before_me(peer, copy.id));
+        }
+    }
+
+    fn merge_row(&mut self, peer: &Peer<'_>, before: MergedRow) -> MergedRow {
+        let digest = digest(&peer.packed);
+        if digest == before.digest {
+            return before;
+        }
+        let mut copies = Vec::new();
+        for (sign, copy) in read_alerts(peer.packed, self.share.position, peer.packed_at) {
+            copies.push(CopySummary::new(sign, &copy));
+            self.merge(copy);
+        }
+        MergedRow { digest, copies }
+    }
+
+    /// Merges the alerts that a peer has only in the list that all releases publish.
+    fn merge_lines(&mut self, peer: &Peer<'_>, row: &MergedRow, now: Now) -> Vec<CopySummary> {
+        let mut copies = Vec::new();
+        for line in &peer.lines {
+            if row.copies.iter().all(|copy| self.share.key(copy.id) != Id(line.incident)) {
+                let (sign, copy) = self.read_line(line, now);
+                copies.push(CopySummary::new(sign, &copy));
+                self.merge(copy);
+            }
+        }
+        // With several receivers, a line lacks the last bits of its id.
+        for id in peer.delivery.incidents.iter().filter(|id| self.share.key(**id) != **id) {
+            self.entries.entry(self.share.key(*id)).and_modify(|entry| entry.alert.id = *id);
+        }
+        copies
     }
 
     /// Makes a copy of an alert from a line that has no version. Its time decides instead.
@@ -221,13 +299,10 @@ impl Ledger {
 }
 
 impl Entry {
-    fn count(&mut self, copy: &Alert, sign: Sign, is_before_me: bool) {
+    fn count(&mut self, copy: CopySummary, own_digest: u64, is_before_me: bool) {
+        let sign = copy.sign;
         let is_current = copy.version == self.alert.version && copy.is_open == self.alert.is_open;
-        // Released bots list no victims, and a row may have no room for them.
-        let victims = &copy.cover.victims;
-        let own = &self.alert.cover;
-        let is_same = *victims == own.victims && copy.cover.places == own.places;
-        let has_victims = is_same || victims.is_empty() && !copy.cover.is_complete;
+        let has_victims = copy.victims_digest.is_none_or(|digest| digest == own_digest);
         let is_equal = is_current && has_victims && (sign >= self.sign || !copy.is_open);
         self.copies.has_older |= !is_current;
         self.copies.has_equal |= is_equal;

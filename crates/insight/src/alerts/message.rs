@@ -117,7 +117,7 @@ impl DueAlert {
         // Any other message is about the present form of the fault.
         if kind == MessageKind::Ended {
             incident.since = alert.since;
-            wording::note_others_in_past(incident, &message.members);
+            incident.text.parts.notes.clear();
             message.raises.clone_from(&alert.raises);
         }
         message.severity = alert.severity.unwrap_or(message.severity);
@@ -177,20 +177,24 @@ impl DueAlert {
 
     /// Writes all that an opening says into the record of its alert.
     pub(super) fn describe(&self, alert: &mut Alert) {
-        let Self { incident, members, labels, .. } = self;
+        let Self { incident, members, .. } = self;
         alert.severity.get_or_insert(self.severity);
         alert.since = incident.since;
         alert.is_outage = incident.course == Course::Outage;
         for member in members {
             alert.scope.add(&Scope::of(member));
         }
-        alert.subject = Some(Subject {
-            kind: incident.kind,
-            subkind: incident.subkind,
-            culprit: incident.culprit.clone(),
+        alert.subject = Some(self.subject());
+    }
+
+    pub(super) fn subject(&self) -> Subject {
+        Subject {
+            kind: self.incident.kind,
+            subkind: self.incident.subkind,
+            culprit: self.incident.culprit.clone(),
             headline: self.headline_in_past().chars().take(HEADLINE_CHARS_MAX).collect(),
-            labels: labels.clone(),
-        });
+            labels: self.labels.clone(),
+        }
     }
 
     /// Its hosts and checks, and the pairs of its incidents.
@@ -215,7 +219,7 @@ impl DueAlert {
         }
     }
 
-    fn headline_in_past(&self) -> String {
+    pub(super) fn headline_in_past(&self) -> String {
         self.past_headline.clone().unwrap_or_else(|| self.fault().headline(Tense::Past))
     }
 
@@ -224,9 +228,16 @@ impl DueAlert {
         Fault { members: &self.members, culprit: &self.incident.culprit }
     }
 
+    /// Lists hosts and checks that work again, unless the headline has room for all of them.
+    pub(super) fn note_recovered(&mut self, victims: &[&Victim]) {
+        let down = victims.iter().filter(|victim| !matches!(victim, Victim::Pairs(_)));
+        let names = down.map(ToString::to_string).collect();
+        wording::add_recovered(Arc::make_mut(&mut self.incident), &self.headline, &names);
+    }
+
     /// Says that the fault was over at this time, apart from a small `rest`.
     pub(super) fn close(&mut self, at: Wall, rest: &[Arc<IncidentState>]) {
-        if !self.members.is_empty() {
+        if !self.members.is_empty() || self.past_headline.is_some() {
             self.headline = self.headline_in_past();
         }
         let incident = Arc::make_mut(&mut self.incident);

@@ -10,7 +10,7 @@ use super::alert::Alert;
 use super::cases::{Candidate, Destination, Facts};
 use super::consequences;
 use super::cut::Cut;
-use super::decision::{Decision, Reason, decide};
+use super::decision::{Decision, Reason, Wait, decide};
 use super::down::{Excuse, Origin};
 use super::filter::Copies;
 use super::impact::Impact;
@@ -20,11 +20,13 @@ use super::message::{DueAlert, MessageKind};
 use super::round::{Round, is_current};
 use super::routing;
 use super::sender::Outcome;
+use super::storm::BATCH_INTERVAL;
 use super::turn::Turn;
 use super::undiagnosed;
 use super::victim::{Victim, VictimId};
 use crate::model::limits::{ALERT_QUIET_MIN, ALERT_TURN};
 use crate::types::incident::{Id, Severity};
+use crate::wording::alerts::{add_batch, add_missed};
 
 /// By then several bots have tried a message, and a receiver has had the time for a restart.
 const OVERDUE_AFTER: Duration = Duration::from_secs(300);
@@ -34,8 +36,38 @@ const OVERDUE_AFTER: Duration = Duration::from_secs(300);
 pub(super) struct Pending {
     pub(super) turn: Turn,
     pub(super) isolation: Isolation,
-    /// If it is critical and this bot has tried it, since when it has been due. A turn may begin again.
-    undelivered_since: Option<Time>,
+    /// If it is critical, since when it has been due. A turn may begin again, and the wait for a batch
+    /// doesn't count.
+    page_due_since: Option<Time>,
+    /// When it began to wait for a batch.
+    batched_at: Option<Time>,
+}
+
+impl Pending {
+    fn new(now: Time) -> Self {
+        let isolation = Isolation::None;
+        Self { turn: Turn::new(now), isolation, page_due_since: None, batched_at: None }
+    }
+
+    /// Lets a page wait for the next batch, and returns when that leaves. Further pages, such as those
+    /// from across a partition, must not put it off again.
+    fn wait_for_batch(&mut self, next: Option<Time>, now: Time) -> Option<Time> {
+        let next = next?;
+        let until = next.min(*self.batched_at.get_or_insert(now) + BATCH_INTERVAL);
+        if until <= now {
+            return None;
+        }
+        self.turn.postpone(now);
+        self.page_due_since = Some(now);
+        Some(until)
+    }
+
+    /// Whether a batch or the receiver has held up a page that no other bot can have sent.
+    pub(super) fn is_delayed(&self, victim: &Victim, round: &Round<'_>) -> bool {
+        let is_cut_off = self.isolation != Isolation::None || round.lone_wait.is_some();
+        let has_failed = victim.is_down() && self.turn.has_failed();
+        !is_cut_off && (self.batched_at.is_some() || has_failed)
+    }
 }
 
 /// The victims that need a message.
@@ -55,7 +87,7 @@ impl News {
         let mut messages: Vec<DueAlert> = Vec::new();
         while let Some(first) = self.first_due(&news) {
             let group = take_group(first, &mut news, facts);
-            let mut message = compose(&group, cut.as_ref(), facts);
+            let Some(mut message) = compose(&group, cut.as_ref(), facts) else { continue };
             if message.severity_before.is_none() {
                 let id = free_id(message.incident.id, &messages, facts);
                 Arc::make_mut(&mut message.incident).id = id;
@@ -73,12 +105,17 @@ impl News {
         let mut news = Vec::new();
         for mut candidate in facts.candidates(cut) {
             let Candidate { id, isolation, impact, .. } = candidate;
-            let turn = match before.get(&id) {
+            let mut pending = before.get(&id).copied().unwrap_or(Pending::new(now.time));
+            if std::mem::replace(&mut pending.isolation, isolation) > isolation {
                 // The nodes come back one after the other, and then say what they have sent.
-                Some(pending) if pending.isolation > isolation => Turn::new(now.time + ALERT_TURN),
-                Some(pending) => pending.turn,
-                None => Turn::new(now.time),
-            };
+                pending.turn = Turn::new(now.time + ALERT_TURN);
+            }
+            if candidate.case.is_due() && candidate.case.severity == Severity::Critical {
+                pending.page_due_since.get_or_insert(now.time);
+                candidate.case.batch_at = pending.wait_for_batch(facts.batch_at, now.time);
+                candidate.is_batched = pending.batched_at.is_some();
+            }
+            let turn = pending.turn;
             let case = &candidate.case;
             if case.is_due() {
                 // Each order takes time for every bot, so the victims of an incident share one.
@@ -96,11 +133,7 @@ impl News {
             let victim = candidate.case.victim.clone();
             if reason.is_news() {
                 if candidate.case.lasts_at.is_none() {
-                    let has_failed =
-                        turn.has_failed() && candidate.case.severity == Severity::Critical;
-                    let earlier = before.get(&id).and_then(|pending| pending.undelivered_since);
-                    let undelivered_since = earlier.or(has_failed.then(|| turn.due_since()));
-                    self.pending.insert(id, Pending { turn, isolation, undelivered_since });
+                    self.pending.insert(id, pending);
                 }
                 news.push(candidate);
             }
@@ -115,21 +148,28 @@ impl News {
         due.rev().max_by_key(|at| news[*at].case.severity)
     }
 
-    /// Whether this bot has tried a critical message that no bot has delivered for minutes.
+    pub(super) fn has_page_due(&self) -> bool {
+        self.pending.values().any(|pending| pending.page_due_since.is_some())
+    }
+
+    /// Whether a page has been due for minutes, and no bot has delivered it.
     pub(super) fn is_overdue(&self, now: Time) -> bool {
-        let mut times = self.pending.values().filter_map(|pending| pending.undelivered_since);
+        let mut times = self.pending.values().filter_map(|pending| pending.page_due_since);
         times.any(|since| now.since(since) >= OVERDUE_AFTER)
     }
 
-    /// Whether a host or check that failed with the fault of an alert is about to get its own.
+    /// Whether a host or check that failed with the fault of an alert is about to get its own. A batch
+    /// may be minutes away, so it doesn't count.
     pub(super) fn has_rest_of(&self, alert: &Alert, round: &Round<'_>) -> bool {
         let times = alert.since.back(ALERT_QUIET_MIN)..=alert.sent_at;
         round.down.failures.iter().any(|(id, failure)| {
             let began = round.wall(failure.began);
             // An alert may outlast several outages of the victims that it lists.
             let is_of_later_outage = alert.cover.lists(*id) && began <= alert.until;
+            let reason = self.decisions.get(id).map(|decision| &decision.reason);
             failure.severity() == Severity::Critical
-                && self.decisions.get(id).is_some_and(|decision| decision.reason.is_news())
+                && reason.is_some_and(Reason::is_news)
+                && !matches!(reason, Some(Reason::WaitingUntil(_, Wait::Batch)))
                 && (times.contains(&began) || is_of_later_outage)
         })
     }
@@ -191,11 +231,11 @@ fn takes_along(first: &Candidate, other: &Candidate, fault: &Alert, facts: &Fact
         is_current(&impact.incident)
             && (impact.began_with(fault, facts.round) || impact.scope.is_same(&fault.scope))
     });
-    facts.round.is_grouping() && (is_down || is_related)
+    facts.round.is_grouping() && (is_down || is_related || other.is_batched)
 }
 
-/// The message about a group of victims.
-fn compose(group: &[Candidate], cut: Option<&Cut>, facts: &Facts<'_>) -> DueAlert {
+/// The message about a group of victims. `None` if nothing describes them.
+fn compose(group: &[Candidate], cut: Option<&Cut>, facts: &Facts<'_>) -> Option<DueAlert> {
     let Facts { impacts, ledger, round, .. } = facts;
     let first = &group[0];
     let positions: BTreeSet<_> = group.iter().filter_map(|candidate| candidate.impact).collect();
@@ -209,6 +249,9 @@ fn compose(group: &[Candidate], cut: Option<&Cut>, facts: &Facts<'_>) -> DueAler
     }
     unworded.extend(&following);
     members.extend(undiagnosed::incidents(unworded.into_iter(), round));
+    if members.is_empty() {
+        return None;
+    }
 
     let raised = match first.destination {
         Destination::Raised(alert) => ledger.alert(alert),
@@ -225,6 +268,7 @@ fn compose(group: &[Candidate], cut: Option<&Cut>, facts: &Facts<'_>) -> DueAler
     message.cover.victims.extend(following.iter().map(|id| (id.as_consequence(), false)));
     let explained = positions.iter().flat_map(|at| &impacts[*at].victims);
     list_victims(&mut message, group, explained.copied().collect(), facts);
+    note_delayed(&mut message, group, facts);
     message.is_of_cut = is_of_cut(first, round);
     let cut = cut.filter(|_| first.destination == Destination::Shared);
     let are_all_upgraded = round.peers.are_all_upgraded(round.snapshot);
@@ -249,7 +293,23 @@ fn compose(group: &[Candidate], cut: Option<&Cut>, facts: &Facts<'_>) -> DueAler
         let incident = Arc::make_mut(&mut message.incident);
         incident.id = Id(stable_hash(format!("{} from a smaller side", incident.id).bytes()));
     }
-    DueAlert { is_takeover: first.is_takeover, ..message }
+    Some(DueAlert { is_takeover: first.is_takeover, ..message })
+}
+
+/// Lists the failures of a batch, and those that have recovered while a page was waiting.
+fn note_delayed(message: &mut DueAlert, group: &[Candidate], facts: &Facts<'_>) {
+    if message.severity < Severity::Critical {
+        return;
+    }
+    let incident = Arc::make_mut(&mut message.incident);
+    if group.iter().any(|candidate| candidate.is_batched) {
+        let down = group.iter().map(|one| &one.case.victim).filter(|victim| victim.is_down());
+        add_batch(incident, &down.map(ToString::to_string).collect());
+    }
+    let (ids, names): (Vec<_>, BTreeSet<_>) =
+        facts.missed.recovered(facts.round).into_iter().unzip();
+    add_missed(incident, &names);
+    message.cover.victims.extend(ids.into_iter().map(|id| (id.as_missed(), false)));
 }
 
 /// Whether a message is about a check or an older fault, whose id the larger side of a cut may need.

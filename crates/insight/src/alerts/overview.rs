@@ -7,10 +7,12 @@ use canary_core::{NodeName, Snapshot, Time, Wall};
 
 use super::alert::Alert;
 use super::decision::Reason;
+use super::down::Down;
 use super::filter::AlertFilter;
 use super::outbox::Outbox;
 use super::peers::Peers;
 use super::share::RECEIVERS_MAX;
+use super::stragglers;
 use crate::model::limits::ALERT_TURN;
 use crate::types::assessment::Assessment;
 use crate::types::facts::setup::DeliveryFailure;
@@ -52,6 +54,8 @@ pub struct AlertState {
     pub severity: Option<Severity>,
     /// Empty in the same case.
     pub headline: String,
+    /// The checks that have joined it since its notification.
+    pub joined: BTreeSet<String>,
     /// When its fault began.
     pub since: Wall,
     /// When its fault ended. `None` while the alert is open.
@@ -76,6 +80,7 @@ pub struct UnsentFault {
 impl AlertOverview {
     pub(super) fn new(
         outboxes: &[Outbox],
+        down: &Down,
         messages: Vec<MessageRecord>,
         snapshot: &Snapshot,
         assessment: &Assessment,
@@ -91,7 +96,7 @@ impl AlertOverview {
             receivers.push(ReceiverState {
                 key: outbox.key,
                 filter: Some(outbox.receiver.filter),
-                alerts: alerts.map(|alert| AlertState::of_record(alert, &own)).collect(),
+                alerts: alerts.map(|alert| AlertState::of_record(alert, &own, down)).collect(),
                 unsent: unsent(outbox, &own, assessment),
                 failures: failures(outbox, snapshot),
             });
@@ -105,17 +110,19 @@ impl AlertOverview {
 }
 
 impl AlertState {
-    fn of_record(alert: &Alert, messages: &[&MessageRecord]) -> Self {
+    fn of_record(alert: &Alert, messages: &[&MessageRecord], down: &Down) -> Self {
         let message = messages.iter().rfind(|message| {
             message.alert == alert.id
                 && message.effect.is_news()
                 && apart(message.at, alert.sent_at) <= ALERT_TURN
         });
         let recorded = alert.subject.as_ref().map(|subject| &subject.headline);
+        let joined = stragglers::covered(alert).filter_map(|id| down.victim(id));
         Self {
             id: alert.id,
             severity: alert.severity,
             headline: message.map(|of| &of.headline).or(recorded).cloned().unwrap_or_default(),
+            joined: joined.map(ToString::to_string).collect(),
             since: alert.since,
             until: (!alert.is_open).then_some(alert.until),
             sent_at: alert.sent_at,
@@ -128,6 +135,7 @@ impl AlertState {
             id: message.alert,
             severity: Some(message.severity),
             headline: message.headline.clone(),
+            joined: BTreeSet::new(),
             since: message.since,
             until: None,
             sent_at: message.at,

@@ -88,8 +88,11 @@ pub(super) fn read_alerts(bytes: &[u8], position: u8, packed_at: Wall) -> Vec<(S
 /// Another bot that has the same receiver.
 pub(super) struct Peer<'a> {
     pub(super) name: &'a NodeName,
-    pub(super) alerts: Vec<(Sign, Alert)>,
-    /// The further alerts in the list that all releases publish. It has only ids and times.
+    /// The packed alerts of all its receivers, and when they were packed. After a total split, they
+    /// are too many to unpack in every round.
+    pub(super) packed: &'a [u8],
+    pub(super) packed_at: Wall,
+    /// The alerts in the list that all releases publish. It has only ids and times.
     pub(super) lines: Vec<SentAlert>,
     pub(super) delivery: DeliveryEntry,
     is_released: bool,
@@ -98,18 +101,20 @@ pub(super) struct Peer<'a> {
 }
 
 impl<'a> Peer<'a> {
-    fn read(name: &'a NodeName, row: &Row, share: Share, now: Now) -> Option<Self> {
+    fn read(name: &'a NodeName, row: &'a Row, share: Share, now: Now) -> Option<Self> {
         let mut lines = row.sent_alerts().filter(|list| list.receiver == share.group)?.alerts;
+        lines.retain(|line| share.key(Id(line.incident)) == Id(line.incident));
         let entry = InnerTopic::Alerts.read(row, now.time);
-        let (bytes, age) = entry.unwrap_or_default();
-        let alerts = read_alerts(bytes, share.position, now.wall.back(age));
-        lines.retain(|line| {
-            let key = Id(line.incident);
-            share.key(key) == key && alerts.iter().all(|(_, alert)| share.key(alert.id) != key)
-        });
-        let delivery = DeliveryEntry::of(row, now.time).unwrap_or_default();
-        let lists_victims = bytes.starts_with(&LISTS_VICTIMS);
-        Some(Self { name, alerts, lines, delivery, is_released: entry.is_none(), lists_victims })
+        let (packed, age) = entry.unwrap_or_default();
+        Some(Self {
+            name,
+            packed,
+            packed_at: now.wall.back(age),
+            lines,
+            delivery: DeliveryEntry::of(row, now.time).unwrap_or_default(),
+            is_released: entry.is_none(),
+            lists_victims: packed.starts_with(&LISTS_VICTIMS),
+        })
     }
 }
 

@@ -14,7 +14,7 @@ const PLACES_MAX: usize = 256;
 const VICTIMS_MAX: usize = 16;
 
 /// It is empty if the alert has only the labels of its subject, as with released bots.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct Places {
     pub(super) all: BTreeMap<AlertLabels, Place>,
     /// Whether each host among the victims is a place, even if it is not recorded here.
@@ -22,7 +22,7 @@ pub(super) struct Places {
 }
 
 /// One set of labels.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Place {
     /// It ends when these have recovered. Without any, it ends with its alert.
     pub(super) victims: BTreeSet<VictimId>,

@@ -12,7 +12,7 @@ use super::impact::Impact;
 use super::round::Round;
 use super::victim::{Victim, VictimId};
 use crate::model::MODEL;
-use crate::model::limits::{ALERT_QUIET_MAX, ALERT_QUIET_MIN, ALERT_TURN, CHECK_ATTEMPT};
+use crate::model::limits::{ALERT_QUIET_MIN, ALERT_TURN, CHECK_ATTEMPT};
 use crate::types::finding::later;
 
 /// Adds the victims that the messages have named without listing them, and releases those that have
@@ -144,8 +144,8 @@ pub(super) fn removed_hosts<'a>(alert: &Alert, round: &Round<'a>) -> BTreeSet<&'
 pub(super) fn is_pending(alert: &Alert, round: &Round<'_>) -> bool {
     let own = alert.cover.covered().filter_map(|victim| round.down.failures.get(&victim));
     own.chain(other_side(alert, round)).any(|failure| {
-        let may_return = !round.filter.is_at_once() && round.now.time < failure.quiet_at;
-        failure.goes_on() || may_return
+        let may_return = round.now.time < failure.quiet_at || failure.awaits_proof;
+        failure.goes_on() || may_return && !round.filter.is_at_once()
     })
 }
 
@@ -201,31 +201,19 @@ fn unlisted(alert: &Alert, members: &[&Impact], forms: &Forms, round: &Round<'_>
             told.extend(impact.victims.iter().copied());
         }
     }
-    let is_victim = own_ids(round).any(|me| alert.cover.lists(me));
-    // The diagnosis may take a while to tell an outage from the loss before it.
-    let is_lost = alert.scope.is_lost(&round.lost, alert.scope.network.as_deref());
     let mut victims = Vec::new();
     for (id, failure) in &round.down.failures {
         let is_candidate = failure.goes_on()
             && failure.excuse.is_none()
             && !failure.is_consequence()
             && !alert.cover.lists(*id)
+            && failure.severity() >= round.filter.severity_min
             && Some(failure.severity()) <= alert.severity;
         if !is_candidate {
             continue;
         }
         let is_in_scope = alert.scope.has_victim(&failure.victim, &round.snapshot.me.name);
-        let is_named = if !alert.is_outage && alert.cover.is_complete {
-            // The loss that it is about has turned into an outage.
-            let has_lasted = failure.down.end.since(failure.down.start) >= round.filter.wait;
-            let is_whole =
-                told.contains(id) || is_lost && members.iter().all(|of| of.victims.is_empty());
-            is_whole
-                && is_in_scope
-                && has_lasted
-                && !is_victim
-                && follows_page(failure, alert, round)
-        } else if alert.is_outage && has_recovered(*id, alert, round) {
+        let is_named = if alert.is_outage && has_recovered(*id, alert, round) {
             false
         } else if !alert.cover.is_complete {
             told.contains(id) || is_in_scope && alert.is_outage
@@ -239,16 +227,18 @@ fn unlisted(alert: &Alert, members: &[&Impact], forms: &Forms, round: &Round<'_>
     victims
 }
 
-/// Whether a victim went down while the page about its loss was still new. People may have put an
-/// older one aside.
-fn follows_page(failure: &Failure, alert: &Alert, round: &Round<'_>) -> bool {
-    round.wall(failure.began) <= later(alert.sent_at, ALERT_QUIET_MAX)
-}
-
 /// Whether a check has failed in a further zone with the others, and only the result is late.
 fn is_late_zone(failure: &Failure, alert: &Alert, round: &Round<'_>) -> bool {
     let Victim::Check { check, .. } = &failure.victim else { return false };
     let interval = check_path::interval(check).unwrap_or(CHECK_INTERVAL);
     let measured_by_all = later(alert.cover.began, interval + CHECK_ATTEMPT);
-    round.wall(failure.began) <= alert.sent_at.max(measured_by_all)
+    let mut listed = Vec::new();
+    for (_, other) in round.down.failures.iter().filter(|(id, _)| alert.cover.lists(**id)) {
+        if let Victim::Check { check, .. } = &other.victim {
+            listed.push(check);
+        }
+    }
+    // The incident may also have other checks of the server, which belong to earlier alerts.
+    let is_own = listed.is_empty() || listed.contains(&check);
+    is_own && round.wall(failure.began) <= alert.sent_at.max(measured_by_all)
 }

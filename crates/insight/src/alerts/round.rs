@@ -41,6 +41,10 @@ impl Round<'_> {
         !self.filter.is_at_once() && !self.peers.has_released
     }
 
+    pub(super) fn is_diagnosis_stuck(&self) -> bool {
+        self.assessment.is_outdated(self.now.time)
+    }
+
     pub(super) fn wall(&self, at: Time) -> Wall {
         later(wall(at, self.now), at.since(self.now.time))
     }

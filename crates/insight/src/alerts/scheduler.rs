@@ -29,13 +29,14 @@ use super::news::News;
 use super::peers::{PeerAttempts, Peers};
 use super::reasons::Reasons;
 use super::round::{LEARNING_TIME, Round, is_current};
-use super::routing;
 use super::scope::LostHosts;
 use super::sender::Outcome;
 use super::share::Share;
+use super::storm::Storm;
 use super::turn::lone_wait;
 use super::victim::VictimId;
 use super::watch::Watch;
+use super::{routing, stragglers};
 use crate::find::cluster::pod_network_id;
 use crate::types::assessment::Assessment;
 use crate::types::clock_step::ClockStep;
@@ -56,6 +57,7 @@ pub struct AlertScheduler {
     /// The keys of the alerts from a file of release 0.2, which has no labels.
     unlabelled: Vec<Id>,
     news: News,
+    storm: Storm,
     late: LateReports,
     pub(super) reasons: Reasons,
     started: Option<Time>,
@@ -83,6 +85,7 @@ impl AlertScheduler {
             covered_at: BTreeMap::new(),
             unlabelled: Vec::new(),
             news: News::default(),
+            storm: Storm::default(),
             late: LateReports::default(),
             reasons: Reasons::default(),
             started: None,
@@ -155,14 +158,23 @@ impl AlertScheduler {
         self.ledger.read(&round.peers, now);
         let impacts = Impact::all(&round);
         let belongings = self.follow(&impacts, &round);
+        stragglers::update(&mut self.ledger, &impacts, &round);
         self.ledger.choose_published(&round.peers, now);
         self.note_covered(down);
         let (ledger, covered_at) = (&self.ledger, &self.covered_at);
-        let facts =
-            Facts { impacts: &impacts, belongings: &belongings, ledger, covered_at, round: &round };
+        let batch_at = self.storm.next_batch_at(ledger, &round);
+        let facts = Facts {
+            impacts: &impacts,
+            belongings: &belongings,
+            ledger,
+            covered_at,
+            batch_at,
+            missed: &self.late.missed,
+            round: &round,
+        };
         let mut messages = self.news.due(&facts);
         self.reasons.update(&impacts, &self.news.decisions, &round);
-        messages.extend(self.late.due(&self.news, ledger, &round));
+        messages.extend(self.late.due(&self.news, batch_at.is_some(), ledger, &round));
         self.add_ends_and_repeats(&mut messages, &round);
         if now.time.since(started) < LEARNING_TIME {
             self.label_restored(snapshot);
@@ -337,6 +349,10 @@ impl AlertScheduler {
             alert.cover.places.merge(&message.cover.places);
             alert.add_raises(&message.raises);
             alert.cover.began = message.cover.began;
+            if message.severity_before.is_some() {
+                // Its resolution must be about the outage, and not about the warning before it.
+                alert.subject = Some(message.subject());
+            }
             alert.advance(message.kind != MessageKind::Ended, sent_at);
             alert.severity = Some(message.severity);
             alert.until = message.incident.closed.unwrap_or(alert.until);

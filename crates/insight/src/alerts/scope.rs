@@ -256,19 +256,6 @@ impl Scope {
         lost.of(network).is_some_and(|lost| self.near.is_within(lost) || self.far.is_within(lost))
     }
 
-    /// Whether it is of the main network, a host is on one of its sides, and the other side is lost.
-    /// That side must be the larger one. A host that `is_behind` the living side has no pair across it.
-    pub(super) fn cuts_off(&self, host: &NodeName, is_behind: bool, lost: &LostHosts) -> bool {
-        let Some(lost) = lost.of(None).filter(|_| self.network.is_none()) else { return false };
-        let sides = [(&self.near, &self.far), (&self.far, &self.near)];
-        sides.iter().any(|(own, other)| {
-            let is_living = !own.hashes.is_empty() && !own.overlaps(lost);
-            (own.has(&hash(host.as_str())) || is_behind && is_living)
-                && own.hashes.len() < other.hashes.len()
-                && other.is_within(lost)
-        })
-    }
-
     /// Whether one of its sides is lost, and has a lost end of an outage. The other side must have all
     /// its living ends.
     pub(super) fn lies_between(&self, ends: &Ends, lost: &LostHosts) -> bool {

@@ -18,7 +18,8 @@ const RETRIED_AFTER: Duration = Duration::from_secs(5);
 const REFUSED_PAUSE_MAX: Duration = Duration::from_secs(600);
 /// The turn of a bot that is alive for the others, and can never learn what they have sent.
 const LONG_TURN: Duration = Duration::from_secs(300);
-/// So many lone bots send to a chat in one long turn.
+/// So many lone bots send to a chat in the first long turn. Each later turn has twice as many, so the
+/// last survivor of 5,000 hosts has its turn within an hour.
 const LONE_SENDERS: usize = 5;
 /// A bot that has lost fewer nodes takes no such turns. It may be the only one that reaches the chat,
 /// and a few further messages are the smaller harm.
@@ -78,8 +79,8 @@ pub(super) fn lone_wait(down: &Down, main: &Snapshot, hidden: &[NodeName]) -> Op
     let lost = down.failures.values().filter(|of| of.goes_on()).filter_map(|of| of.main_host());
     let is_alone = Isolation::new(lost.clone(), main, hidden) == Isolation::Alone;
     let rank = lost.clone().filter(|name| **name < main.me.name).count();
-    let turns = if lost.count() < LONE_TURNS_FROM { 0 } else { rank / LONE_SENDERS };
-    is_alone.then(|| (LONG_TURN + ALERT_TURN) * turns as u32)
+    let turns = if lost.count() < LONE_TURNS_FROM { 0 } else { (rank / LONE_SENDERS + 1).ilog2() };
+    is_alone.then(|| (LONG_TURN + ALERT_TURN) * turns)
 }
 
 /// How long this bot leaves a fault to others that see it, too, and cannot tell it what they have

@@ -14,7 +14,7 @@ use crate::types::finding::Key;
 use crate::types::incident::{
     Confidence, Course, Culprit, IncidentState, Kind, Pairs, Severity, Subkind,
 };
-use crate::wording::alerts::{describe_failing_checks, describe_lost_hosts};
+use crate::wording::alerts::{add_no_cause, describe_failing_checks, describe_lost_hosts};
 
 /// Some hosts of one network, or some checks.
 struct Group<T> {
@@ -33,23 +33,36 @@ impl<T: Ord> Group<T> {
     }
 }
 
-/// An incident for those of these victims that are down: one for each network, and one for all checks.
-/// For one victim, it has the id that the diagnosis would choose.
+/// The incidents of those of these victims that are down.
 pub(super) fn incidents(
     victims: impl Iterator<Item = VictimId>,
+    round: &Round<'_>,
+) -> Vec<Arc<IncidentState>> {
+    let failures = victims.filter_map(|victim| round.down.failures.get(&victim));
+    let down = failures.filter(|failure| failure.goes_on() && failure.victim.is_down());
+    let mut incidents = describe(down.map(|failure| (&failure.victim, failure.began)), round);
+    for incident in &mut incidents {
+        add_no_cause(Arc::make_mut(incident));
+    }
+    incidents
+}
+
+/// The incidents of hosts and checks that failed at these times: one for each network, and one for all
+/// checks. For one victim, it has the id that the diagnosis would choose.
+pub(super) fn describe<'a>(
+    victims: impl Iterator<Item = (&'a Victim, Time)>,
     round: &Round<'_>,
 ) -> Vec<Arc<IncidentState>> {
     let now = round.now.time;
     let mut networks = BTreeMap::new();
     let mut checks = Group::new(now);
-    for failure in victims.filter_map(|victim| round.down.failures.get(&victim)) {
-        match &failure.victim {
-            _ if !failure.goes_on() || failure.severity() < Severity::Critical => {}
+    for (victim, began) in victims {
+        match victim {
             Victim::Host { name, network } => {
                 let hosts = networks.entry(network.as_deref()).or_insert(Group::new(now));
-                hosts.add(name.clone(), failure.began);
+                hosts.add(name.clone(), began);
             }
-            Victim::Check { check, .. } => checks.add(check.clone(), failure.began),
+            Victim::Check { check, .. } => checks.add(check.clone(), began),
             Victim::Pairs(_) => {}
         }
     }

@@ -67,7 +67,7 @@ impl fmt::Display for Victim {
 }
 
 /// The hash by which the ledger knows a victim. Rows and files have it, so it must not change.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) struct VictimId(pub(super) u64);
 
 impl VictimId {
@@ -85,6 +85,21 @@ impl VictimId {
     /// Marks in the list of an alert that its message has named a victim as a consequence.
     pub(super) fn as_consequence(self) -> Self {
         Self::new(&["consequence", &self.0.to_string()])
+    }
+
+    /// Marks a check that has joined the alert after its notification.
+    pub(super) fn as_straggler(self) -> Self {
+        Self::new(&["straggler", &self.0.to_string()])
+    }
+
+    /// Marks a victim whose fault explains such a check.
+    pub(super) fn as_cause(self) -> Self {
+        Self::new(&["cause", &self.0.to_string()])
+    }
+
+    /// Marks a victim that had recovered again when the notification named it.
+    pub(super) fn as_missed(self) -> Self {
+        Self::new(&["missed", &self.0.to_string()])
     }
 
     fn new(words: &[&str]) -> Self {

@@ -13,15 +13,15 @@ use super::isolation::Isolation;
 use super::ledger::Entry;
 use super::message::{DueAlert, MessageKind};
 use super::peers::Sign;
-use super::recovery;
 use super::round::{Round, is_current};
 use super::routing;
 use super::turn::Turn;
 use super::undiagnosed;
+use super::{recovery, resolution};
 use crate::model::MODEL;
 use crate::model::limits::{ALERT_QUIET_MIN, ALERT_TURNS_MAX, CLOSE_AFTER, RESUMED_WITHIN};
 use crate::types::clock_step::ClockStep;
-use crate::types::incident::{Confidence, Course, IncidentState, Kind, Severity};
+use crate::types::incident::{Course, IncidentState, Kind, Severity};
 use crate::wording::alerts::{add_removed, add_unknown_end};
 
 /// An alert ends if no bot has known its fault for this time. By then a restarted bot has found it.
@@ -43,7 +43,7 @@ enum Phase {
     Unseen,
     /// This bot sees the fault, or waits for its return.
     Lasts,
-    /// This bot has lost all other nodes, so it cannot see a repair.
+    /// This bot can't see a repair, because it has lost all other nodes or its diagnosis hangs.
     Blind,
     Over,
     /// The fault from the file has ended while no bot ran, and a new one has begun.
@@ -57,8 +57,10 @@ pub(super) struct Watch {
     forms: Forms,
     /// Its open incidents, the most important first.
     members: Vec<Arc<IncidentState>>,
-    /// Its incidents at their worst. Empty if this bot has had no clear view of them.
-    worst: Vec<Arc<IncidentState>>,
+    /// Its incidents when it was opened or raised. Empty if this bot has had no clear view of them.
+    opening: Vec<Arc<IncidentState>>,
+    /// The highest severity of its incidents.
+    severity_max: Option<Severity>,
     /// When any bot last published or saw that the fault lasts.
     known_at: Time,
     /// See [`recovery::heavy_loss_at`].
@@ -74,7 +76,8 @@ impl Watch {
             phase: Phase::Unseen,
             forms: Forms::default(),
             members: Vec::new(),
-            worst: Vec::new(),
+            opening: Vec::new(),
+            severity_max: None,
             known_at: now,
             lossy_at: None,
             repeated_at: now,
@@ -88,10 +91,7 @@ impl Watch {
 
     /// For an alert that this bot has just opened.
     pub(super) fn opened(opening: &DueAlert, now: Time) -> Self {
-        // The incident of a bot that is cut off may blame a healthy host.
-        let worst =
-            if opening.past_headline.is_some() { Vec::new() } else { opening.members.clone() };
-        Self { phase: Phase::Over, worst, ..Self::new(now) }
+        Self { phase: Phase::Over, opening: opening.members.clone(), ..Self::new(now) }
     }
 
     pub(super) fn follow_clock(&mut self, step: ClockStep) {
@@ -151,7 +151,9 @@ impl Watch {
         self.take_members(alert, &members, is_alone, round);
         self.forms.update(alert, all, round);
         self.phase = match self.phase {
-            _ if victims_last || !self.forms.is_empty() => Phase::Lasts,
+            _ if victims_last => Phase::Lasts,
+            _ if round.is_diagnosis_stuck() && !alert.is_outage => Phase::Blind,
+            _ if !self.forms.is_empty() => Phase::Lasts,
             _ if is_alone => Phase::Blind,
             Phase::Lasts | Phase::Over => Phase::Over,
             Phase::Restored => Phase::Restored,
@@ -180,10 +182,12 @@ impl Watch {
         // A bot that is cut off sees only its own part of the fault, also in the seconds after it.
         let is_clear =
             !is_alone && self.members.iter().all(|one| is_current(one) && !is_own_cut(one, round));
-        // A host that has died since may outlast the alert, whose end must not call it repaired.
-        let is_later = alert.is_outage && self.members.iter().any(|one| one.since > alert.sent_at);
-        if is_clear && !is_later && Extent::of(&self.members) >= Extent::of(&self.worst) {
-            self.worst.clone_from(&self.members);
+        if is_clear {
+            let severities = self.members.iter().map(|member| member.severity);
+            self.severity_max = self.severity_max.max(severities.max());
+            if !are_as_reported(&self.opening, alert) && are_as_reported(&self.members, alert) {
+                self.opening.clone_from(&self.members);
+            }
         }
         for impact in members {
             self.forms.add(impact, round);
@@ -239,14 +243,14 @@ impl Watch {
         let message = if is_over {
             self.end(entry, round).with_rank(rank)
         } else {
-            let shown = if self.members.is_empty() { &self.worst } else { &self.members };
+            let shown = if self.members.is_empty() { &self.opening } else { &self.members };
             DueAlert::of_alert(alert, shown.clone(), MessageKind::Repeated)
         };
         Some(message.with_series(round.filter))
     }
 
     pub(super) fn is_repeat_due(&self, entry: &Entry, round: &Round<'_>) -> bool {
-        let has_words = !self.members.is_empty() || !self.worst.is_empty();
+        let has_words = !self.members.is_empty() || !self.opening.is_empty();
         if round.copies != Copies::Needed || !self.is_held() || !has_words {
             return false;
         }
@@ -273,22 +277,19 @@ impl Watch {
     }
 
     fn end(&self, entry: &Entry, round: &Round<'_>) -> DueAlert {
-        // A host that was cut off may have seen only the loss that followed its outage.
-        let has_missed_outage =
-            entry.alert.is_outage && Extent::of(&self.worst).severity < entry.alert.severity;
-        // A host that has died behind a cut may be all that this bot has seen clearly.
-        let is_outlasted = self.worst.iter().all(|one| is_ongoing_outage(one, round));
-        let worst = if has_missed_outage || is_outlasted { Vec::new() } else { self.worst.clone() };
-        let mut end = DueAlert::of_alert(&entry.alert, worst, MessageKind::Ended);
-        let was_worse = Extent::of(&self.worst).severity > entry.alert.severity;
-        if was_worse && round.peers.are_all_upgraded(round.snapshot) {
+        let mut until = entry.alert.until;
+        let is_from_file = matches!(self.phase, Phase::Restored | Phase::Outdated);
+        let is_unknown = entry.sign.max(entry.sign_of_others) == Sign::Unknown || is_from_file;
+        if is_unknown {
+            until = until.max(round.wall(self.known_at));
+        }
+        let mut end = resolution::message(&entry.alert, &self.opening, until, round);
+        if self.severity_max > entry.alert.severity && round.peers.are_all_upgraded(round.snapshot)
+        {
             // A raise may have arrived although its sender got no answer.
             end.raises.insert(entry.alert.version);
         }
-        let mut until = entry.alert.until;
-        let is_from_file = matches!(self.phase, Phase::Restored | Phase::Outdated);
-        if entry.sign.max(entry.sign_of_others) == Sign::Unknown || is_from_file {
-            until = until.max(round.wall(self.known_at));
+        if is_unknown {
             add_unknown_end(Arc::make_mut(&mut end.incident));
         }
         let removed = recovery::removed_hosts(&entry.alert, round);
@@ -296,7 +297,6 @@ impl Watch {
             end.is_removal = true;
             add_removed(Arc::make_mut(&mut end.incident), &removed);
         }
-        end.close(until, &rest(&entry.alert, round));
         end
     }
 }
@@ -327,20 +327,12 @@ fn complete_record(alert: &mut Alert, members: &[&Impact], round: &Round<'_>) {
     }
 }
 
-/// The incidents that still harm a part of the scope of an alert. They may have their own by now.
-fn rest(alert: &Alert, round: &Round<'_>) -> Vec<Arc<IncidentState>> {
-    let mut impacts = Impact::all(round);
-    impacts.retain(|Impact { incident, scope, .. }| {
-        is_current(incident) && incident.since >= alert.since && scope.resembles(&alert.scope)
-    });
-    impacts.into_iter().map(|impact| impact.incident).collect()
-}
-
-/// Whether an earlier state of an incident describes an outage that goes on.
-fn is_ongoing_outage(earlier: &IncidentState, round: &Round<'_>) -> bool {
-    let mut current = round.assessment.open.iter().filter(|open| is_current(open));
-    earlier.course == Course::Outage
-        && current.any(|open| open.id == earlier.id && open.culprit == earlier.culprit)
+/// Whether some incidents are of the kind and severity that an alert has reported.
+fn are_as_reported(incidents: &[Arc<IncidentState>], alert: &Alert) -> bool {
+    let (Some(first), Some(subject)) = (incidents.first(), &alert.subject) else { return false };
+    first.kind == subject.kind
+        && first.subkind == subject.subkind
+        && Some(first.severity) >= alert.severity
 }
 
 /// The first signs of a loss may come much later.
@@ -357,24 +349,4 @@ fn is_of_other_network(alert: &Alert, round: &Round<'_>) -> bool {
 
 fn is_own_cut(incident: &IncidentState, round: &Round<'_>) -> bool {
     incident.kind == Kind::HostCutOff && incident.culprit.nodes().contains(&round.snapshot.me.name)
-}
-
-/// How bad some incidents are together. The fields are in the order of their importance.
-#[derive(PartialEq, PartialOrd)]
-struct Extent {
-    severity: Option<Severity>,
-    has_lossy_part: bool,
-    is_in_no_doubt: bool,
-    harmed: usize,
-}
-
-impl Extent {
-    fn of(members: &[Arc<IncidentState>]) -> Self {
-        Self {
-            severity: members.iter().map(|member| member.severity).max(),
-            has_lossy_part: members.iter().any(|one| one.lossy_part.is_some()),
-            is_in_no_doubt: members.iter().all(|member| member.confidence > Confidence::Low),
-            harmed: members.iter().map(|one| one.pairs.explained + one.checks.len()).sum(),
-        }
-    }
 }

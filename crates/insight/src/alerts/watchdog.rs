@@ -18,8 +18,6 @@ const INTERVAL: Duration = Duration::from_secs(60);
 const RETRIED_AFTER: Duration = Duration::from_secs(5);
 /// The wait for each bot before this one, which may hang. A call and its publication take less.
 const TURN: Duration = Duration::from_secs(45);
-/// A costly search pauses the diagnosis for less than this.
-const DIAGNOSIS_AGE_MAX: Duration = Duration::from_secs(180);
 
 /// One call of the URL.
 #[derive(Clone, Debug)]
@@ -127,7 +125,7 @@ impl Watchdog {
                 self.note(call);
             }
         }
-        if self.state.stopped_by.is_some() || now.since(assessment.now.time) > DIAGNOSIS_AGE_MAX {
+        if self.state.stopped_by.is_some() || assessment.is_outdated(now) {
             self.due_at = self.due_at.max(now);
             return false;
         }

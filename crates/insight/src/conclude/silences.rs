@@ -10,6 +10,7 @@
 
 mod marker;
 pub(crate) mod networks;
+pub mod severity;
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -49,7 +50,8 @@ pub struct Silence {
     /// A random number.
     pub id: u32,
     /// Names of nodes, labels as `key=value`, checks, or [`EVERYTHING`]. Empty if this bot knows only
-    /// that the silence was ended.
+    /// that the silence was ended. The entry `severity<=warning` or `severity<=critical` limits the
+    /// entries after it to that severity.
     pub covers: Vec<String>,
     /// Why it was set.
     pub reason: String,

@@ -1,7 +1,7 @@
 //! The source of problems that nodes report, and that no pair shows: clocks, certificates, names,
 //! join targets and releases.
 
-mod alone;
+pub(crate) mod alone;
 mod certificates;
 pub(crate) mod clocks;
 mod dns_listings;
@@ -14,6 +14,7 @@ use std::collections::BTreeMap;
 
 use canary_core::{NodeName, Release, Row, Snapshot, Target, Wall};
 
+use self::alone::Goodbyes;
 use self::clocks::Clocks;
 use crate::model::limits::{REPORTED_LASTS_MIN, SETUP_LASTS_MIN, SKEW_LASTS_MIN, STUCK_LASTS_MIN};
 use crate::read::matrix::Matrix;
@@ -22,7 +23,12 @@ use crate::types::finding::{Finding, Key};
 use crate::types::incident::{Culprit, Kind, Subkind};
 
 /// All findings of this source, apart from the [`known_reasons`].
-pub(crate) fn findings(matrix: &Matrix, clocks: &Clocks, snapshot: &Snapshot) -> Vec<Finding> {
+pub(crate) fn findings(
+    matrix: &Matrix,
+    clocks: &Clocks,
+    goodbyes: &Goodbyes,
+    snapshot: &Snapshot,
+) -> Vec<Finding> {
     let stuck = snapshot.stuck();
     let mut findings = late_results(matrix);
     findings.extend(clocks.findings());
@@ -33,7 +39,7 @@ pub(crate) fn findings(matrix: &Matrix, clocks: &Clocks, snapshot: &Snapshot) ->
     findings.extend(version_skew(snapshot));
     findings.extend(unresolved_names(snapshot));
     findings.extend(dns_listings::findings(snapshot));
-    findings.extend(alone::finding(snapshot));
+    findings.extend(alone::finding(goodbyes, snapshot));
     findings
 }
 

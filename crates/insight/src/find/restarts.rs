@@ -11,6 +11,12 @@ use crate::types::facts::reported::Reported;
 use crate::types::finding::{Finding, Key};
 use crate::types::incident::{Culprit, Kind, Subkind};
 
+/// Whether any node has announced a restart, and isn't back yet.
+pub(crate) fn is_any_expected(snapshot: &Snapshot) -> bool {
+    let listed = snapshot.own_row.as_ref().map(|row| Restart::of_row(row, snapshot.now.time));
+    listed.unwrap_or_default().iter().any(|restart| !restart.is_settled)
+}
+
 /// The overdue nodes in the row of this bot. Nodes that left at about the same time are one finding:
 /// they probably got the same change.
 pub(crate) fn findings(earlier: &[Finding], snapshot: &Snapshot) -> Vec<Finding> {

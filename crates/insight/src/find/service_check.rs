@@ -16,6 +16,7 @@ mod finding;
 mod gateways;
 mod impaired;
 mod lasting;
+mod location;
 mod needs;
 mod paths;
 mod repairs;
@@ -35,10 +36,13 @@ use self::failing::FailingCheck;
 use self::impaired::ImpairedPaths;
 use self::lasting::{LastingProblems, works};
 pub(crate) use self::lasting::{culprit_of, leave_out_unable_hosts};
+pub(crate) use self::location::{is_called, node_of};
 use self::needs::LackingHosts;
+pub(crate) use self::needs::SpareServers;
 use self::repairs::Repairs;
 use crate::model::limits::CHECKS_READ;
 use crate::track::Tracker;
+use crate::types::assessment::DependentCheck;
 use crate::types::facts::service_check::{CheckProblem, CheckRemark, FailingChecks};
 use crate::types::facts::{Doubt, Hold, Remark, Statement};
 use crate::types::finding::{Finding, Key, Knowledge, SourceOutput};
@@ -57,6 +61,8 @@ pub(crate) struct ServiceFaults {
     lasting: LastingProblems,
     impaired: ImpairedPaths,
     groups: together::Groups,
+    /// As of the latest reading.
+    dependent_checks: Vec<DependentCheck>,
     /// When all results were read last.
     read_at: Option<Time>,
 }
@@ -108,6 +114,10 @@ impl ServiceFaults {
         output
     }
 
+    pub(crate) fn dependent_checks(&self) -> &[DependentCheck] {
+        &self.dependent_checks
+    }
+
     fn needs_reading(&self, tracker: &Tracker, snapshot: &Snapshot) -> bool {
         self.read_at.is_none_or(|at| snapshot.now.time.since(at) >= CHECKS_READ)
             || !self.columns.is_empty()
@@ -142,7 +152,7 @@ impl ServiceFaults {
         for (check, column) in &self.columns {
             failing.extend(FailingCheck::new(check, &checks[check], column, snapshot));
         }
-        let Crossing { mut explained, hosts } =
+        let Crossing { explained, hosts } =
             crossing::remove_explained(&mut failing, &self.successes, inputs, output);
         self.repairs.add_cut_off(hosts.iter(), snapshot.now.time);
 
@@ -157,6 +167,7 @@ impl ServiceFaults {
             |key| tracker.is_resumed(key),
         );
         let servers = finding::Servers::new(&failing, checks, snapshot);
+        let mut dependent = Vec::new();
         for one in &failing {
             // A check that was known to fail while its gateway worked keeps its incident.
             let follows_gateway = !were_due.contains(one.check) && one.lacks_gateway(&lacking);
@@ -170,7 +181,7 @@ impl ServiceFaults {
                 && is_sporadic
                 && self.impaired.explains_failures(one.check);
             if follows_gateway || one.follows_from_other(&lacking, &failing) {
-                explained.push(one.check.clone());
+                dependent.push(one);
             } else if follows_loss {
                 self.impaired.add_failures(one);
             } else if !is_error && !without_results.contains(one.check) {
@@ -178,11 +189,15 @@ impl ServiceFaults {
                 causes.entry(finding::key(one, leader, &servers)).or_default().push(one);
             }
         }
+        self.dependent_checks = explained;
+        self.dependent_checks.extend(needs::causes_of(&dependent, &causes));
         causes.retain(|key, _| output.findings.iter().all(|repeated| repeated.key != *key));
 
         for (key, together) in causes {
             output.findings.push(self.finding(key, &together, inputs));
         }
+        let mut explained: BTreeSet<_> = dependent.iter().map(|one| one.check.clone()).collect();
+        explained.extend(self.dependent_checks.iter().map(|one| one.check.clone()));
         for check in explained {
             self.columns.entry(check).and_modify(|column| column.clear(snapshot.now.time));
         }

@@ -1,8 +1,9 @@
 //! The result of one observation.
 
 use std::sync::Arc;
+use std::time::Duration;
 
-use canary_core::{NodeName, Now, Wall};
+use canary_core::{NodeName, Now, ServiceCheck, Time, Wall};
 
 use crate::types::facts::Hold;
 use crate::types::facts::coverage::{Coverage, Sight};
@@ -10,6 +11,9 @@ use crate::types::facts::declared::State;
 use crate::types::facts::pulse::View;
 use crate::types::facts::reach::ReachState;
 use crate::types::incident::{Culprit, Id, IncidentEvent, IncidentState, Kind, Pairs, Subkind};
+
+/// A costly search pauses the diagnosis for less than this.
+const AGE_MAX: Duration = Duration::from_secs(180);
 
 /// The problems that one observation found.
 ///
@@ -33,6 +37,8 @@ pub struct Assessment {
     pub closed: Vec<Arc<IncidentState>>,
     /// Findings that are no incidents yet, the oldest first.
     pub waiting: Vec<WaitingFinding>,
+    /// The failing checks that have no incident of their own, because another fault explains them.
+    pub dependent_checks: Vec<DependentCheck>,
     /// Changes of incidents, oldest first.
     pub events: Vec<IncidentEvent>,
     /// How much of the mesh this bot sees.
@@ -45,6 +51,15 @@ pub struct Assessment {
     pub network: Option<String>,
     /// All further networks of this bot.
     pub networks: Vec<NetworkState>,
+}
+
+/// A check that only fails because of another fault, such as a DNS outage.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct DependentCheck {
+    /// The check.
+    pub check: ServiceCheck,
+    /// The id that the incident of the other fault has, or will have.
+    pub cause: Id,
 }
 
 /// All that one observation says about one network.
@@ -76,6 +91,11 @@ pub struct NetworkState {
 }
 
 impl Assessment {
+    /// Whether the next one is so late that the diagnosis probably hangs.
+    pub(crate) fn is_outdated(&self, now: Time) -> bool {
+        now.since(self.now.time) > AGE_MAX
+    }
+
     /// The open incidents, and then the closed ones.
     pub fn incidents(&self) -> impl Iterator<Item = &Arc<IncidentState>> {
         self.open.iter().chain(&self.closed)

@@ -14,6 +14,9 @@ use crate::types::incident::{
     Confidence, Course, Culprit, Impairment, IncidentState, IncidentText, Kind,
 };
 
+/// With longer lists, chat tools would cut off the rest of a notification.
+const FULL_LIST_MAX: usize = 20;
+
 /// The incidents of one alert.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Fault<'a> {
@@ -64,9 +67,9 @@ impl Fault<'_> {
     }
 
     /// The sentence about all incidents after the first, if there are any.
-    fn others(self, tense: Tense) -> Option<String> {
+    fn others(self) -> Option<String> {
         let others = self.members.get(1..).filter(|others| !others.is_empty())?;
-        let named = others.iter().take(NAMES_LISTED).map(|other| other.headline(tense));
+        let named = others.iter().take(NAMES_LISTED).map(|other| other.headline(Tense::Present));
         let named = Vec::from_iter(named).join("; ");
         Some(match others.len().saturating_sub(NAMES_LISTED) {
             0 => format!("At the same time: {named}."),
@@ -83,7 +86,7 @@ impl Fault<'_> {
             text.summary =
                 format!("{}. The best guess: {}", harm(first, Tense::Present), text.summary);
         }
-        if let Some(note) = self.others(Tense::Present) {
+        if let Some(note) = self.others() {
             text.add_note(note);
         }
         for other in others.iter().take(CHECKS_LISTED) {
@@ -98,12 +101,6 @@ impl IncidentText {
         self.summary += &format!(" {note}");
         self.parts.notes.push(note);
     }
-}
-
-/// Puts the note about the further `members` of an alert into the past tense.
-pub(crate) fn note_others_in_past(incident: &mut IncidentState, members: &[Arc<IncidentState>]) {
-    let fault = Fault { members, culprit: &incident.culprit };
-    incident.text.parts.notes = Vec::from_iter(fault.others(Tense::Past));
 }
 
 /// The words below the headline of an incident: its times, further facts, and what to do.
@@ -208,20 +205,19 @@ pub(crate) fn describe_lost_hosts(incident: &mut IncidentState, now: Wall) {
     let have = inflect(hosts.len(), "has", "have");
     let on = incident.network.as_deref().map(on_network).unwrap_or_default();
     let since = clock(incident.since, now);
-    incident.text.summary =
-        format!("{} {have} been unreachable{on} since {since}. {NO_CAUSE}", list(hosts));
-    incident.text.parts.notes.push(NO_CAUSE.to_owned());
+    incident.text.summary = format!("{} {have} been unreachable{on} since {since}.", list(hosts));
 }
 
 /// Describes failing checks that have no incident of their own.
 pub(crate) fn describe_failing_checks(incident: &mut IncidentState, now: Wall) {
     let have = inflect(incident.checks.len(), "has", "have");
     let since = clock(incident.since, now);
-    incident.text.summary = format!("{} {have} failed since {since}. {NO_CAUSE}", incident.culprit);
-    incident.text.parts.notes.push(NO_CAUSE.to_owned());
+    incident.text.summary = format!("{} {have} failed since {since}.", incident.culprit);
 }
 
-const NO_CAUSE: &str = "No separate cause is known.";
+pub(crate) fn add_no_cause(incident: &mut IncidentState) {
+    incident.text.add_note("No separate cause is known.".to_owned());
+}
 
 /// The headline of a bot that has lost most nodes. It cannot tell whether its own `side` is cut off, or
 /// the others are dead.
@@ -231,9 +227,53 @@ pub(crate) fn cut_headline(side: &[NodeName], lost: &[NodeName], tense: Tense) -
     format!("{} {reach} none of the other {others} ({})", list(side), list(lost))
 }
 
-/// The headline about hosts and checks that no message has named while they were down.
-pub(crate) fn missed_headline(names: &BTreeSet<String>) -> String {
-    format!("{} {} down", list(names), inflect(names.len(), "was", "were"))
+/// Lists all hosts and checks that an operator will have to look at, up to the size of a notification.
+fn full_list(names: &BTreeSet<String>) -> String {
+    let shown = Vec::from_iter(names.iter().take(FULL_LIST_MAX).map(String::as_str)).join(", ");
+    match names.len().saturating_sub(FULL_LIST_MAX) {
+        0 => shown,
+        more => format!("{shown} and {more} more"),
+    }
+}
+
+/// Says why a page comes late, and lists the hosts and checks that are `down`.
+pub(crate) fn add_batch(incident: &mut IncidentState, down: &BTreeSet<String>) {
+    let why = "Batched because three recent critical alerts were still open";
+    incident.text.add_note(match down.len() {
+        0 | 1 => format!("{why}."),
+        _ => format!("{why}: {}.", full_list(down)),
+    });
+}
+
+/// Lists the failures that were over before a page about them could go out.
+pub(crate) fn add_missed(incident: &mut IncidentState, names: &BTreeSet<String>) {
+    if !names.is_empty() {
+        incident.text.add_note(format!("Also failed, and recovered since: {}.", full_list(names)));
+    }
+}
+
+/// Lists the hosts and checks of a fault that is over, unless its `headline` names them all.
+pub(crate) fn add_recovered(
+    incident: &mut IncidentState,
+    headline: &str,
+    names: &BTreeSet<String>,
+) {
+    let words = Vec::from_iter(headline.split(' ').map(|word| word.trim_end_matches([',', ':'])));
+    if names.iter().any(|name| !words.contains(&name.as_str())) {
+        incident.text.add_note(format!("This covers {}.", full_list(names)));
+    }
+}
+
+/// Keeps a Resolved from reading as an all-clear. It must not name what is still down.
+pub(crate) fn add_still_down(incident: &mut IncidentState) {
+    incident.text.add_note("Part of this outage goes on; see `canary-bot alert list`.".to_owned());
+}
+
+pub(crate) fn add_rebooting(incident: &mut IncidentState, host: &NodeName, at: Wall, now: Wall) {
+    let at = clock(at, now);
+    incident
+        .text
+        .add_note(format!("Its host {host} is rebooting: it announced a restart at {at}."));
 }
 
 /// Names the victims that are new, if others of the same incident have an alert or a silence.
@@ -244,7 +284,11 @@ pub(crate) fn add_new(
     now: Wall,
 ) {
     *headline += &format!(" (new: {})", list(new));
-    incident.text.add_note(format!("New since {}: {}.", clock(incident.since, now), list(new)));
+    incident.text.add_note(format!(
+        "New since {}: {}.",
+        clock(incident.since, now),
+        full_list(new)
+    ));
 }
 
 /// Describes a fault that this bot has not seen, and returns its headline.

@@ -12,6 +12,10 @@ pub(super) fn unsent(fault: &UnsentFault, now: Time) -> UnsentAlert {
         Reason::WaitingUntil(_, Wait::Lasting) if is_over => {
             ("too_short", "it ended within the wait of this receiver".to_owned())
         }
+        Reason::WaitingUntil(_, Wait::Batch) if is_over => (
+            "batched",
+            "it recovered during a storm, so the next batch or a late report names it".to_owned(),
+        ),
         Reason::WaitingUntil(..) if is_over => {
             ("too_short", "it ended before the turn of this bot".to_owned())
         }
@@ -56,6 +60,9 @@ fn time_left(until: Time, now: Time) -> String {
 fn of_wait(wait: Wait) -> &'static str {
     match wait {
         Wait::Lasting => "this bot has not yet seen it last for the wait of this receiver",
+        Wait::Batch => {
+            "three recent critical alerts are still open, so it goes out with the next batch"
+        }
         Wait::Diagnosis => "the diagnosis may yet name its cause",
         Wait::LargerSide => "this bot is cut off, and the larger side sends first",
         Wait::LoneBots => "bots that cannot hear each other take turns",

@@ -7,13 +7,14 @@ use std::sync::Arc;
 use canary_core::check_path::target_name;
 use canary_core::{NodeName, Record, Snapshot, Wall};
 use canary_history::{CheckHistory, Maintenance, Outage, Planned, Spans, when};
-use canary_insight::silences::{covers_node, covers_service};
+use canary_insight::silences::{covers_node, covers_service, severity};
 use canary_insight::{Impairment, Subkind};
 
 use super::episodes::{Episode, parse_all};
 use super::layout::Layout;
 use super::past::FAILING;
 use super::stored_events;
+use crate::json::Silence;
 
 /// The known nodes, and this bot.
 pub(crate) fn nodes(snapshot: &Snapshot) -> impl Iterator<Item = &Arc<Record>> {
@@ -23,11 +24,26 @@ pub(crate) fn nodes(snapshot: &Snapshot) -> impl Iterator<Item = &Arc<Record>> {
 /// A recorded silence.
 pub(super) struct PastSilence {
     pub(super) covers: Vec<String>,
+    /// The entries that a person named. Only their downtime can be planned maintenance.
+    planned: Vec<String>,
     pub(super) reason: String,
     pub(super) whole: Maintenance,
 }
 
 impl PastSilence {
+    fn new(silence: Silence, whole: Maintenance) -> Self {
+        let mut covers = Vec::new();
+        let mut planned = Vec::new();
+        // An older bot has recorded the limits among the entries.
+        for (entry, limit) in severity::unpack(&silence.covers) {
+            covers.push(entry.to_owned());
+            if limit.is_none() && !silence.severity_limits.contains_key(entry) {
+                planned.push(entry.to_owned());
+            }
+        }
+        Self { covers, planned, reason: silence.reason, whole }
+    }
+
     /// Those that apply in a period.
     pub(super) fn all(records: &[canary_history::Record], period: &Range<Wall>) -> Vec<Self> {
         let mut all: BTreeMap<String, Self> = BTreeMap::new();
@@ -37,24 +53,27 @@ impl PastSilence {
                 [&silence.from, &silence.until].map(|at| when::parse(at, period.end));
             let (Ok(from), Ok(until)) = (from, until) else { continue };
             let whole = Maintenance { set_at: from, time: Spans::from_iter([from..until]) };
-            let known = &mut all
-                .entry(silence.id)
-                .or_insert(Self { covers: silence.covers, reason: silence.reason, whole })
-                .whole;
+            let known =
+                &mut all.entry(silence.id.clone()).or_insert(Self::new(*silence, whole)).whole;
             known.set_at = known.set_at.min(at);
             known.time = known.time.within(&(period.start..until.min(period.end))).collect();
         }
         all.into_values().filter(|silence| !silence.whole.time.is_empty()).collect()
     }
 
-    /// Whether it was set before a fault began.
+    /// Whether it is planned maintenance that was set before a fault began.
     pub(super) fn precedes(&self, episode: &Episode) -> bool {
-        self.whole.precedes(episode.since)
+        !self.planned.is_empty()
+            && self.whole.precedes(episode.since)
             && self.whole.time.periods().any(|time| episode.overlaps((time.start, time.end)))
     }
 
     pub(super) fn covers_node(&self, node: &Record) -> bool {
         self.covers.iter().any(|entry| covers_node(entry, node))
+    }
+
+    pub(super) fn plans_downtime_of(&self, node: &Record) -> bool {
+        self.planned.iter().any(|entry| covers_node(entry, node))
     }
 }
 
@@ -73,8 +92,8 @@ pub(super) fn planned(
     let mut covered: BTreeMap<NodeName, Vec<Maintenance>> = BTreeMap::new();
     for silence @ PastSilence { whole, .. } in silences {
         let all = nodes.iter().map(|node| (node.clone(), whole.time.clone())).collect();
-        let mut times = layout.passing(&all, |node| silence.covers_node(node));
-        if checks.iter().any(|check| covers_service(&silence.covers, check, snapshot)) {
+        let mut times = layout.passing(&all, |node| silence.plans_downtime_of(node));
+        if checks.iter().any(|check| covers_service(&silence.planned, check, snapshot)) {
             times.extend(service.clone().map(|name| (name, whole.time.clone())));
         }
         for (name, time) in times {

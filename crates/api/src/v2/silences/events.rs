@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 
 use canary_core::{Now, Time, Wall};
 use canary_history::when;
-use canary_insight::silences;
+use canary_insight::Severity;
+use canary_insight::silences::{self, severity};
 
 use crate::json::{Event, Silence};
 use crate::v2::views::time;
@@ -20,9 +21,17 @@ impl Silence {
             false if silence.ended.is_none() && now.time < silence.from => "scheduled",
             false => "ended",
         };
+        let mut covers = Vec::new();
+        let mut severity_limits = BTreeMap::new();
+        for (entry, limit) in severity::unpack(&silence.covers) {
+            covers.push(entry.to_owned());
+            severity_limits
+                .extend(limit.map(|limit| (entry.to_owned(), limit.as_str().to_owned())));
+        }
         Self {
             id: format!("{:08x}", silence.id),
-            covers: silence.covers.clone(),
+            covers,
+            severity_limits,
             reason: silence.reason.clone(),
             by: silence.by.clone(),
             from: wall(silence.from),
@@ -34,10 +43,24 @@ impl Silence {
 
     /// The covered parts of the mesh, in words.
     pub fn subject(&self) -> String {
-        match self.covers.iter().any(|entry| entry == silences::EVERYTHING) {
-            true => "the whole mesh".to_owned(),
-            false => self.covers.join(", "),
+        if self.covers.iter().any(|entry| entry == silences::EVERYTHING) {
+            return "the whole mesh".to_owned();
         }
+        let (warnings, mut parts): (Vec<_>, Vec<_>) =
+            self.covers.iter().cloned().partition(|entry| self.is_for_warnings(entry));
+        if !warnings.is_empty() {
+            let warnings = warnings.join(", ");
+            parts.push(match parts.is_empty() {
+                true => format!("{warnings} (warnings only)"),
+                false => format!("and {warnings} (warnings only)"),
+            });
+        }
+        parts.join(", ")
+    }
+
+    /// Whether an entry of `covers` lets critical alerts through.
+    pub fn is_for_warnings(&self, entry: &str) -> bool {
+        self.severity_limits.get(entry).is_some_and(|limit| limit == Severity::Warning.as_str())
     }
 
     /// The begin and the end, as `2026-12-21 10:42:00`.

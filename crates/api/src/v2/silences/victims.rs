@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use canary_core::Snapshot;
+use canary_insight::Severity;
 use canary_insight::networks::only_in;
 use canary_insight::silences::covers_node;
 
@@ -62,15 +63,20 @@ fn entries(group: &Group, snapshot: &Snapshot) -> Vec<String> {
     if is_exact { vec![label.clone()] } else { group.nodes.clone() }
 }
 
-/// The same for the id of an open incident, or of an alert about some. `None` for any other text.
-pub(super) fn covers_of_id(id: &str, bot: &dyn Source) -> Option<BTreeSet<String>> {
-    let (snapshot, report) = (bot.snapshot(), bot.report());
+/// The same for the id of an open incident, or of an alert about some, with the severity to silence.
+/// `None` for any other text.
+pub(super) fn covers_of_id(id: &str, bot: &dyn Source) -> Option<(BTreeSet<String>, Severity)> {
+    let (snapshot, report, overview) = (bot.snapshot(), bot.report(), bot.alert_overview());
     let mut own: Vec<_> = report.open.iter().filter(|open| open.id.to_string() == id).collect();
     if own.is_empty() {
-        let mut messages = bot.alert_overview().messages.into_iter();
-        let latest = messages.rfind(|message| message.alert.to_string() == id)?;
+        let latest = overview.messages.iter().rfind(|message| message.alert.to_string() == id)?;
         own.extend(report.open.iter().filter(|open| latest.incidents.contains(&open.id)));
     }
+    let of_incidents = own.iter().map(|open| open.severity).max()?;
+    // The person may have seen only a warning, although the incident is critical by now.
+    let alerts = overview.receivers.iter().flat_map(|receiver| &receiver.alerts);
+    let open_alerts = alerts.filter(|alert| alert.until.is_none() && alert.id.to_string() == id);
+    let of_alert = open_alerts.filter_map(|alert| alert.severity).max().unwrap_or(of_incidents);
     let entries = own.iter().flat_map(|open| covers(&Incident::of(open), &snapshot));
-    (!own.is_empty()).then(|| entries.collect())
+    Some((entries.collect(), of_incidents.min(of_alert)))
 }

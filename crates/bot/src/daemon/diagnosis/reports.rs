@@ -92,6 +92,7 @@ mod tests {
                 quoted: None,
                 silence: None,
                 waiting: Vec::new(),
+                dependent_checks: Vec::new(),
                 reach: Arc::default(),
                 network: None,
                 networks: Vec::new(),

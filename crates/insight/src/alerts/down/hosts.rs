@@ -2,14 +2,15 @@
 
 use canary_core::{MemberView, NodeName, Snapshot, Status};
 
-use super::{Exception, Excuse, Inputs, Sighting, Sightings};
+use super::{Exception, Excuse, Inputs, Sighting, Sightings, Working};
 use crate::alerts::isolation::{Isolation, side};
-use crate::alerts::victim::{Victim, VictimId};
+use crate::alerts::victim::Victim;
 use crate::conclude::silences::networks::silences_in;
 use crate::conclude::silences::{ActiveSilences, Silence};
 use crate::find::cluster::Clusters;
 use crate::find::roll::Participant;
 use crate::model::limits::{ALERT_TURN, CHECKS_READ, REPAIR_KNOWN_WITHIN};
+use crate::types::deliveries::DeliveryEntry;
 use crate::types::incident::Severity;
 
 /// One network of this bot.
@@ -20,18 +21,20 @@ struct Network<'a> {
     silences: &'a [Silence],
     /// The nodes to which only dead ones lead, sorted.
     hidden: &'a [NodeName],
+    /// Identifies the receivers of this bot.
+    receivers: u64,
 }
 
 /// Adds the hosts of all networks.
-pub(super) fn read(inputs: Inputs<'_>, sightings: &mut Sightings) {
+pub(super) fn read(inputs: Inputs<'_>, receivers: u64, sightings: &mut Sightings) {
     let Inputs { main, silences, assessment, .. } = inputs;
     let hidden = &assessment.reach.hidden;
-    Network { name: None, snapshot: main, silences, hidden }.read(inputs, sightings);
+    Network { name: None, snapshot: main, silences, hidden, receivers }.read(inputs, sightings);
     for (name, snapshot) in inputs.further {
         let silences = &silences_in(name, silences);
         let state = assessment.networks.iter().find(|state| state.name == *name);
         let hidden = state.map_or(&[][..], |state| &state.hidden);
-        Network { name: Some(name), snapshot, silences, hidden }.read(inputs, sightings);
+        Network { name: Some(name), snapshot, silences, hidden, receivers }.read(inputs, sightings);
     }
 }
 
@@ -45,13 +48,19 @@ impl Network<'_> {
                 lost.push(node);
             } else if node.status == Status::Alive && now.since(node.evidence_at) <= ALERT_TURN {
                 // A bot that was cut off may not have learned of a death.
-                working.push((VictimId::of_host(&node.record.name, self.name), node.evidence_at));
+                let victim = self.victim(node);
+                working.push(Working { victim, evidence_at: node.evidence_at, attempts: None });
             }
         }
         if lost.is_empty() {
             return sightings.working.extend(working);
         }
-        let silences = ActiveSilences::new(self.silences, self.snapshot, inputs.assessment.now);
+        let silences = ActiveSilences::new(
+            self.silences,
+            Severity::Critical,
+            self.snapshot,
+            inputs.assessment.now,
+        );
         let of_all = self.exception_of_all(&lost, &silences, inputs);
         // The hosts of this side may be down for the side that counts.
         if of_all.is_none() {
@@ -72,15 +81,28 @@ impl Network<'_> {
             };
             let silence = silences.of_node(&node.record).map(Excuse::Silence);
             sightings.failing.push(Sighting {
-                victim: Victim::Host { name: name.clone(), network: self.name.map(str::to_owned) },
+                victim: self.victim(node),
                 failed: since..now.back(REPAIR_KNOWN_WITHIN),
                 shows_within: CHECKS_READ,
                 is_total: true,
                 worked_at: None,
+                zone_worked_at: None,
                 unanswered_since: node.pair.failing_since(),
                 excuse: exception.map(Excuse::Exception).or(silence),
             });
         }
+    }
+
+    fn victim(&self, node: &MemberView) -> Victim {
+        Victim::Host { name: node.record.name.clone(), network: self.name.map(str::to_owned) }
+    }
+
+    /// Whether a node of the main network has the receivers of this bot, and no trouble with them.
+    fn can_notify(&self, node: &MemberView) -> bool {
+        let Some(row) = &node.row else { return false };
+        let delivery = DeliveryEntry::of(row, self.snapshot.now.time).unwrap_or_default();
+        row.sent_alerts().is_some_and(|list| list.receiver == self.receivers)
+            && delivery.failure.is_none()
     }
 
     fn is_hidden(&self, node: &MemberView) -> bool {
@@ -113,7 +135,7 @@ impl Network<'_> {
 
     /// The sides of a further network hear each other through the main one, so a smaller side leaves
     /// the message to the incident. Without one, a side that is not alone sends, the first by name.
-    /// A silenced node sends nothing.
+    /// A node that is silenced, or can't reach the receivers, sends nothing.
     fn has_better_witness(
         &self,
         lost: &[&MemberView],
@@ -135,7 +157,9 @@ impl Network<'_> {
                 && incident.severity == Severity::Critical
                 && incident.pairs.have_node(&own_side[0])
         });
-        let mut witnesses = heard.iter().filter(|one| silences.of_node(&one.record).is_none());
+        let mut witnesses = heard
+            .iter()
+            .filter(|one| silences.of_node(&one.record).is_none() && self.can_notify(one));
         witnesses.any(|member| {
             let is_first = member.record.name < own_side[0];
             match Participant::of(member, network).map(|participant| participant.contact.is_alone())

@@ -9,11 +9,12 @@ use canary_core::{
     CheckedBy, NodeName, Now, Record, Row, ServiceCheck, Snapshot, Target, Wall, addresses,
 };
 
-use super::{KEPT_MAX, Silence};
+use super::{KEPT_MAX, Silence, severity};
+use crate::find::service_check::is_called;
 use crate::model::limits::{CHECK_ATTEMPT, RESOLVING_HOSTS_MAX};
 use crate::types::assessment::Assessment;
 use crate::types::finding::wall;
-use crate::types::incident::{Culprit, Group, Id, IncidentState, Subkind};
+use crate::types::incident::{Culprit, Group, Id, IncidentState, Severity, Subkind};
 use crate::wording::silences as wording;
 
 /// Covers the whole mesh.
@@ -39,7 +40,8 @@ pub fn covers_service(entries: &[String], check: &ServiceCheck, snapshot: &Snaps
         until: snapshot.now.time,
         ended: None,
     };
-    let part = SilencedPart { silences: &[&silence], snapshot, hidden: &[], was_planned: false };
+    let silences = [&silence];
+    let part = SilencedPart::new(&silences, Severity::Critical, snapshot);
     part.has_service(check, &snapshot.checks().remove(check).unwrap_or_default())
 }
 
@@ -95,7 +97,11 @@ impl SilenceMarker {
             let silences: Vec<_> =
                 self.recent.iter().filter(|one| has_no_later_sign(incident, one, now)).collect();
             let hidden = &assessment.reach.hidden;
-            let all = SilencedPart { silences: &silences, snapshot, hidden, was_planned };
+            let all = SilencedPart {
+                hidden,
+                was_planned,
+                ..SilencedPart::new(&silences, incident.severity, snapshot)
+            };
             if let Some(silence) = all.silence_of(incident) {
                 self.marks.insert(opening, describe(silence, now));
             }
@@ -124,31 +130,31 @@ fn has_no_later_sign(incident: &IncidentState, silence: &Silence, now: Now) -> b
     now.time < silence.until || incident.last_sign.since(wall(silence.until, now)) <= CHECK_ATTEMPT
 }
 
-/// Whether this is the name of a node, or the host of its target.
-fn is_called(node: &Record, host: &str) -> bool {
-    let host = host.trim_end_matches('.');
-    let names = [node.target.host(), node.name.as_str()];
-    names.iter().any(|name| name.trim_end_matches('.').eq_ignore_ascii_case(host))
-}
-
 fn describe(silence: &Silence, now: Now) -> String {
     let left_millis = silence.until.since(now.time).as_millis() as u64;
     let until = Wall::from_unix_millis(wall(silence.until, now).unix_millis() + left_millis);
     wording::silence(&silence.reason, &silence.by, until, now.wall)
 }
 
-/// The silences that are active now. Each method returns the description of the one that applies.
+/// The active silences, as they apply to faults of one severity. Each method returns the description
+/// of the one that applies.
 pub(crate) struct ActiveSilences<'a> {
     silences: Vec<&'a Silence>,
+    severity: Severity,
     snapshot: &'a Snapshot,
     /// With the clock of the mesh.
     now: Now,
 }
 
 impl<'a> ActiveSilences<'a> {
-    pub(crate) fn new(all: &'a [Silence], snapshot: &'a Snapshot, now: Now) -> Self {
+    pub(crate) fn new(
+        all: &'a [Silence],
+        severity: Severity,
+        snapshot: &'a Snapshot,
+        now: Now,
+    ) -> Self {
         let silences = all.iter().filter(|one| one.is_active(snapshot.now.time)).collect();
-        Self { silences, snapshot, now }
+        Self { silences, severity, snapshot, now }
     }
 
     pub(crate) fn of_node(&self, node: &Record) -> Option<String> {
@@ -170,7 +176,7 @@ impl<'a> ActiveSilences<'a> {
     }
 
     fn part<'b>(&'b self, silences: &'b [&'b Silence]) -> SilencedPart<'b> {
-        SilencedPart { silences, snapshot: self.snapshot, hidden: &[], was_planned: false }
+        SilencedPart::new(silences, self.severity, self.snapshot)
     }
 }
 
@@ -178,6 +184,8 @@ impl<'a> ActiveSilences<'a> {
 #[derive(Clone, Copy)]
 struct SilencedPart<'a> {
     silences: &'a [&'a Silence],
+    /// That of the fault.
+    severity: Severity,
     snapshot: &'a Snapshot,
     /// The nodes that only dead ones connect with this bot, sorted.
     hidden: &'a [NodeName],
@@ -186,6 +194,10 @@ struct SilencedPart<'a> {
 }
 
 impl<'a> SilencedPart<'a> {
+    fn new(silences: &'a [&'a Silence], severity: Severity, snapshot: &'a Snapshot) -> Self {
+        Self { silences, severity, snapshot, hidden: &[], was_planned: false }
+    }
+
     /// The first silence that covers an incident alone. If only all together do, it is the last.
     fn silence_of(self, incident: &IncidentState) -> Option<&'a Silence> {
         for one in self.silences.chunks(1) {
@@ -256,7 +268,7 @@ impl<'a> SilencedPart<'a> {
     }
 
     fn entries(&self) -> impl Iterator<Item = &str> {
-        self.silences.iter().flat_map(|silence| &silence.covers).map(String::as_str)
+        self.silences.iter().flat_map(|silence| severity::covering(silence, self.severity))
     }
 
     fn has_entry(&self, text: &str) -> bool {

@@ -3,6 +3,7 @@
 use canary_core::{Failure, Snapshot, Status};
 
 use crate::find::cluster::{NEW_SERVICE_WAIT, is_service};
+use crate::find::restarts;
 use crate::model::Layer;
 use crate::model::limits::ALONE_LASTS_MIN;
 use crate::types::facts::reported::{JoinProblem, Reported, WhyAlone};
@@ -12,14 +13,39 @@ use crate::types::incident::{Confidence, Culprit, Kind};
 /// The most join errors that the evidence lists. Most targets fail for the same reason.
 const REASONS_SHOWN: usize = 8;
 
+/// Remembers whether the peers of this bot said goodbye, also after the mesh has forgotten them.
+#[derive(Debug, Default)]
+pub(crate) struct Goodbyes {
+    have_all_left: bool,
+}
+
+impl Goodbyes {
+    pub(crate) fn read(&mut self, snapshot: &Snapshot) {
+        if snapshot.nodes().next().is_some() {
+            self.have_all_left = snapshot.nodes().all(|member| member.status == Status::Left);
+        }
+    }
+
+    /// Whether silent targets are expected. A bot that has restarted knows only the announced reboots.
+    fn explain_silence(&self, snapshot: &Snapshot) -> bool {
+        self.have_all_left || restarts::is_any_expected(snapshot)
+    }
+}
+
 /// Reports a bot that reaches no other node, if no target has admitted it for a while. A bot
 /// without a target waits until another bot connects to it. That is no fault.
-pub(super) fn finding(snapshot: &Snapshot) -> Option<Finding> {
+pub(super) fn finding(goodbyes: &Goodbyes, snapshot: &Snapshot) -> Option<Finding> {
     let failures = &snapshot.join_failures;
     let since = failures.iter().map(|failure| failure.since).max()?;
     let may_be_new = failures.iter().any(|failure| is_service(failure.target.host()));
     let wait = if may_be_new { NEW_SERVICE_WAIT } else { ALONE_LASTS_MIN };
     if !is_alone(snapshot) || snapshot.now.time.since(since) < wait {
+        return None;
+    }
+    // A peer that is back with another token or certificate is a fault, whatever it announced.
+    let is_refused =
+        failures.iter().any(|join| matches!(join.failure, Some(Failure::Auth | Failure::Tls)));
+    if goodbyes.explain_silence(snapshot) && !is_refused {
         return None;
     }
     // A better reason than silence: a bot refuses this one, a proxy answers with a web page, or the

@@ -11,6 +11,7 @@ use super::failing::FailingCheck;
 use super::{CheckInputs, CheckResults, remark};
 use crate::model::limits::{CHECK_ATTEMPT, CHECKS_MISSING_MAX};
 use crate::model::{Layer, MODEL};
+use crate::types::assessment::DependentCheck;
 use crate::types::facts::service_check::{CheckLocation, CheckRemark};
 use crate::types::facts::{Hold, Statement};
 use crate::types::finding::{Finding, SourceOutput, apart, wall};
@@ -105,7 +106,7 @@ impl Successes {
 #[derive(Debug, Default)]
 pub(super) struct Crossing {
     /// Their failures must not count after the repair.
-    pub(super) explained: Vec<ServiceCheck>,
+    pub(super) explained: Vec<DependentCheck>,
     /// The hosts whose checks cross a fault that does not cut these hosts off.
     pub(super) hosts: BTreeSet<NodeName>,
 }
@@ -125,9 +126,11 @@ pub(super) fn remove_explained(
         }
         let mut causes =
             (0..faults.len()).filter(|at| successes.began_with(&one, &faults[*at], snapshot));
-        let mut cuts = causes.clone().filter_map(|position| cut_off[position].as_ref());
-        if cuts.any(|hosts| one.names().all(|host| hosts.contains(host))) {
-            crossing.explained.push(one.check.clone());
+        let cut = causes.clone().find(|at| {
+            cut_off[*at].as_ref().is_some_and(|hosts| one.names().all(|host| hosts.contains(host)))
+        });
+        if let Some(position) = cut {
+            crossing.explained.push(one.depending_on(&faults[position].key));
             continue;
         }
         let Some(position) = causes.find(|at| crosses(&one, &faults[*at], snapshot.now)) else {
@@ -136,7 +139,7 @@ pub(super) fn remove_explained(
         };
         // Further results may show more failures than a mild loss explains.
         if !is_mild_loss(&faults[position]) {
-            crossing.explained.push(one.check.clone());
+            crossing.explained.push(one.depending_on(&faults[position].key));
         }
         let hosts = Some(one.hosts.len());
         remark(output, position, CheckRemark::AlsoFails { check: one.check.clone(), hosts });

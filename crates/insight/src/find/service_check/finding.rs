@@ -9,6 +9,7 @@ use canary_core::{CheckKind, NodeName, ServiceCheck, Snapshot};
 use super::CheckResults;
 use super::failing::FailingCheck;
 use super::lasting::{culprit_of, note, row};
+use super::needs::SpareServers;
 use super::together::{self, Leader};
 use crate::model::MODEL;
 use crate::model::limits::{LASTS_MIN, RESOLVING_HOSTS_MAX};
@@ -94,10 +95,7 @@ pub(super) fn from_checks(
     let facts = facts(together, checks, snapshot);
     let since = together.iter().map(|one| one.since).min().unwrap_or(now.time);
     let culprit = culprit(together, &facts.hosts);
-    let is_critical = together.iter().any(|one| {
-        let is_for_all = one.hosts.len() == one.measured + one.missing;
-        one.fails_often && (facts.hosts.len() > 1 || is_for_all)
-    });
+    let is_critical = is_critical(together, &SpareServers::new(checks));
     let failures = together.iter().flat_map(|one| &one.hosts);
     let mut finding = Finding {
         key,
@@ -142,6 +140,23 @@ pub(super) fn from_checks(
         finding.doubt(Doubt::HostsUnclear);
     }
     finding
+}
+
+/// Whether a check is down for several hosts, or for all. Hosts with a spare DNS server don't count.
+fn is_critical(together: &[&FailingCheck<'_>], spares: &SpareServers<'_>) -> bool {
+    let mut all_hosts = BTreeSet::new();
+    let mut fails_often = false;
+    let mut is_down_for_all = false;
+    for one in together {
+        let mut hosts = Vec::from_iter(one.names());
+        hosts.retain(|host| spares.working(one.check, host).is_none());
+        if one.fails_often && !hosts.is_empty() {
+            fails_often = true;
+            is_down_for_all |= hosts.len() == one.measured + one.missing;
+        }
+        all_hosts.extend(hosts);
+    }
+    is_down_for_all || fails_often && all_hosts.len() > 1
 }
 
 /// Without these results, a fault of the service looks like one of the first hosts that measured

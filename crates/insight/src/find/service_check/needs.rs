@@ -3,11 +3,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use canary_core::{CheckKind, Failure, NodeName, ServiceCheck, Time};
+use canary_core::{CheckKind, CheckResult, Failure, NodeName, ServiceCheck, Time};
 
 use super::CheckResults;
 use super::failing::FailingCheck;
 use crate::model::limits::TIME_ERROR;
+use crate::types::assessment::DependentCheck;
+use crate::types::finding::Key;
 
 /// The hosts that lack a service which others need.
 #[derive(Debug, Default)]
@@ -55,7 +57,58 @@ fn latest_name_server_answers(checks: &CheckResults) -> BTreeMap<&NodeName, Time
     answered
 }
 
+/// The DNS servers of each host. While one of them answers, the failure of another is only a warning.
+#[derive(Debug)]
+pub(crate) struct SpareServers<'a>(BTreeMap<&'a NodeName, Vec<&'a CheckResult>>);
+
+impl<'a> SpareServers<'a> {
+    pub(crate) fn new(checks: &'a CheckResults) -> Self {
+        let mut hosts: BTreeMap<_, Vec<_>> = BTreeMap::new();
+        let servers = checks.iter().filter(|(check, _)| check.kind() == CheckKind::NameServer);
+        for (host, result) in servers.flat_map(|(_, by)| &by.results) {
+            hosts.entry(&host.name).or_default().push(result);
+        }
+        Self(hosts)
+    }
+
+    /// If the check is of a DNS server, the latest results of the host's other servers.
+    pub(crate) fn others(
+        &self,
+        check: &ServiceCheck,
+        host: &NodeName,
+    ) -> impl Iterator<Item = &'a CheckResult> {
+        let servers = self.0.get(host).filter(|_| check.kind() == CheckKind::NameServer);
+        servers.into_iter().flatten().copied().filter(move |result| result.check != *check)
+    }
+
+    /// The good result of a server that stands in for this one.
+    pub(crate) fn working(&self, check: &ServiceCheck, host: &NodeName) -> Option<&'a CheckResult> {
+        self.others(check, host).find(|result| !result.state.is_failed())
+    }
+}
+
+/// Pairs each `dependent` check with the findings about services that it needs.
+pub(super) fn causes_of(
+    dependent: &[&FailingCheck<'_>],
+    findings: &BTreeMap<Key, Vec<&FailingCheck<'_>>>,
+) -> Vec<DependentCheck> {
+    let mut causes = Vec::new();
+    for one in dependent {
+        for (key, together) in findings {
+            let mut needed = together.iter().filter(|other| one.needs(other.check));
+            if needed.any(|other| one.names().any(|host| other.fails_for(host))) {
+                causes.push(one.depending_on(key));
+            }
+        }
+    }
+    causes
+}
+
 impl FailingCheck<'_> {
+    pub(super) fn depending_on(&self, cause: &Key) -> DependentCheck {
+        DependentCheck { check: self.check.clone(), cause: cause.id() }
+    }
+
     /// Whether a fault of another service can be the cause.
     pub(super) fn needs(&self, other: &ServiceCheck) -> bool {
         match other.kind() {

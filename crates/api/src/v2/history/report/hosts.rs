@@ -44,7 +44,7 @@ impl Lost {
                 outages.all.extend(Spans::periods(&time));
                 let Some(node) = layout.node(name, episode.since) else { continue };
                 for silence in
-                    silences.iter().filter(|of| of.precedes(episode) && of.covers_node(node))
+                    silences.iter().filter(|of| of.precedes(episode) && of.plans_downtime_of(node))
                 {
                     outages.planned.extend(silence.whole.time.and(&time).periods());
                 }

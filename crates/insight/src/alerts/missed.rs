@@ -1,0 +1,160 @@
+//! Remembers the failures that recovered while their page waited for a batch or for the receiver.
+//!
+//! The next page names them. If nothing is still down, they get a late report of their own.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use canary_core::{Time, stable_hash};
+
+use super::alert::Alert;
+use super::ledger::Ledger;
+use super::message::{DueAlert, MessageKind};
+use super::news::News;
+use super::round::{Round, is_current};
+use super::sender::Outcome;
+use super::turn::Turn;
+use super::undiagnosed;
+use super::victim::{Victim, VictimId};
+use crate::model::limits::{ALERT_QUIET_MIN, ALERT_TURN, CLOSED_KEPT};
+use crate::types::incident::{Id, IncidentState};
+use crate::wording::Tense;
+
+/// A failure that was due for a page.
+#[derive(Debug)]
+struct Outage {
+    victim: Victim,
+    began: Time,
+    due_since: Time,
+    /// When it was last due.
+    seen_at: Time,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Missed {
+    outages: BTreeMap<VictimId, Outage>,
+    /// The wait for the late report.
+    turn: Option<Turn>,
+}
+
+/// All bots give the late report this id, so that one bot's report settles it for the others.
+fn report_id() -> Id {
+    Id(stable_hash("recovered before its page".bytes()))
+}
+
+impl Missed {
+    /// Adds the failures whose page is delayed, and forgets those that need no notification any more.
+    pub(super) fn update(&mut self, news: &News, ledger: &Ledger, round: &Round<'_>) {
+        let now = round.now.time;
+        for (id, pending) in &news.pending {
+            let victim = &news.decisions[id].victim;
+            if pending.is_delayed(victim, round) {
+                let due_since = pending.turn.due_since();
+                let began = round.down.failures.get(id).map_or(due_since, |failure| failure.began);
+                let outage = Outage { victim: victim.clone(), began, due_since, seen_at: now };
+                self.outages.entry(*id).or_insert(outage).seen_at = now;
+            }
+        }
+        self.outages.retain(|id, outage| {
+            let is_excused = news.decisions.get(id).is_some_and(|of| !of.reason.is_news());
+            !is_excused
+                && now.since(outage.seen_at) < CLOSED_KEPT
+                && !ledger.alerts().any(|alert| outage.is_named_by(alert, round))
+        });
+    }
+
+    /// Forgets failures that another late report has dealt with.
+    pub(super) fn forget(&mut self, victims: &BTreeSet<VictimId>) {
+        self.outages.retain(|id, _| !victims.contains(id));
+    }
+
+    /// Those that have recovered, each with its name.
+    pub(super) fn recovered(&self, round: &Round<'_>) -> Vec<(VictimId, String)> {
+        let mut recovered = Vec::new();
+        for (id, outage) in self.outages.iter().filter(|(id, _)| !round.down.goes_on(**id)) {
+            match (&outage.victim, outage.incident(round)) {
+                (Victim::Pairs(_), None) => {}
+                (Victim::Pairs(_), Some(incident)) => {
+                    recovered.push((*id, incident.headline(Tense::Past)));
+                }
+                (victim, _) => recovered.push((*id, victim.to_string())),
+            }
+        }
+        recovered
+    }
+
+    /// The late report, if it is this bot's turn to send it. Others report the victims to `leave_out`.
+    pub(super) fn report(
+        &mut self,
+        leave_out: &BTreeSet<VictimId>,
+        ledger: &Ledger,
+        round: &Round<'_>,
+    ) -> Option<DueAlert> {
+        let now = round.now.time;
+        let mut over = Vec::new();
+        for (id, outage) in self.outages.iter().filter(|(id, _)| !leave_out.contains(id)) {
+            let is_quiet =
+                round.filter.is_at_once() || now.since(outage.seen_at) >= ALERT_QUIET_MIN;
+            if !is_quiet || round.down.goes_on(*id) {
+                over.clear();
+                break;
+            }
+            over.push(outage);
+        }
+        let mut members =
+            undiagnosed::describe(over.iter().map(|of| (&of.victim, of.began)), round);
+        members.extend(over.iter().filter_map(|outage| outage.incident(round)).cloned());
+        if members.is_empty() || ledger.alert(report_id()).is_some_and(|alert| alert.is_open) {
+            self.turn = None;
+            return None;
+        }
+        let rank = round.peers.rank_among_connected(report_id(), &[], &[]);
+        if now < self.turn.get_or_insert(Turn::new(now)).begins_at(rank, Duration::ZERO) {
+            return None;
+        }
+        let ended = over.iter().map(|outage| outage.seen_at).max()?;
+        let mut message = DueAlert::about(members, MessageKind::Opened, round.snapshot);
+        Arc::make_mut(&mut message.incident).id = report_id();
+        message.close(round.wall(ended), &[]);
+        message.note_recovered(&over.iter().map(|outage| &outage.victim).collect::<Vec<_>>());
+        Some(message.with_rank(rank))
+    }
+
+    /// Lets the turns for the late report begin again.
+    pub(super) fn wait(&mut self) {
+        self.turn = None;
+    }
+
+    /// Notes that the receiver didn't accept a notification, which may be the late report.
+    pub(super) fn fail(&mut self, message: &DueAlert, outcome: Outcome, now: Time) {
+        if let Some(turn) = self.turn.as_mut().filter(|_| message.incident.id == report_id()) {
+            turn.fail(outcome, now);
+        }
+    }
+
+    /// Gives up all failures, apart from those to `keep`.
+    pub(super) fn drop_all_but(&mut self, keep: &BTreeSet<VictimId>) {
+        self.outages.retain(|id, _| keep.contains(id));
+    }
+}
+
+impl Outage {
+    /// The incident of a victim that is no host or check, once it is over.
+    fn incident<'a>(&self, round: &Round<'a>) -> Option<&'a Arc<IncidentState>> {
+        let Victim::Pairs(id) = self.victim else { return None };
+        let latest = round.assessment.incidents().find(|incident| incident.id == id);
+        latest.filter(|incident| !is_current(incident) && !incident.is_replaced)
+    }
+
+    fn is_named_by(&self, alert: &Alert, round: &Round<'_>) -> bool {
+        let id = self.victim.id();
+        if alert.id == report_id() {
+            return alert.sent_at > round.wall(self.seen_at);
+        }
+        // Only the scope has it if the alert is a late report, is resolved, or is from across a partition.
+        let is_in_scope = alert.scope.has_victim(&self.victim, &round.snapshot.me.name);
+        alert.sent_at >= round.wall(self.due_since).back(ALERT_TURN)
+            && (alert.cover.lists(id) || alert.cover.lists(id.as_missed()) || is_in_scope)
+    }
+}

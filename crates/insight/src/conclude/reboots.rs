@@ -1,0 +1,36 @@
+//! Says so when a failing check connects to a host that has announced a reboot.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use canary_core::{MemberView, Snapshot, Status, Time, Topic};
+
+use crate::find::service_check::node_of;
+use crate::model::limits::RESTART_WAIT;
+use crate::types::finding::wall;
+use crate::types::incident::IncidentState;
+use crate::wording::alerts::add_rebooting;
+
+pub(crate) fn add_notes(open: &mut [Arc<IncidentState>], snapshot: &Snapshot) {
+    let now = snapshot.now;
+    if !snapshot.nodes().any(|node| is_rebooting(node, now.time)) {
+        return;
+    }
+    for incident in open {
+        let nodes = incident.checks.iter().filter_map(|check| node_of(check, snapshot));
+        let rebooting: BTreeMap<_, _> = nodes
+            .filter(|node| is_rebooting(node, now.time))
+            .map(|node| (&node.record.name, wall(node.since, now)))
+            .collect();
+        for (name, since) in rebooting {
+            add_rebooting(Arc::make_mut(incident), name, since, now.wall);
+        }
+    }
+}
+
+/// A node that is overdue has an incident of its own, which says that it didn't come back.
+fn is_rebooting(node: &MemberView, now: Time) -> bool {
+    node.status == Status::Left
+        && now.since(node.since) < RESTART_WAIT
+        && node.row.as_ref().is_some_and(|row| row.entry(Topic::Returning, now).is_some())
+}
