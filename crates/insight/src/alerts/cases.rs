@@ -13,7 +13,6 @@ use super::filter::Copies;
 use super::impact::Impact;
 use super::isolation::Isolation;
 use super::ledger::Ledger;
-use super::missed::Missed;
 use super::round::{LEARNING_TIME, Round};
 use super::scope::near_side;
 use super::turn::long_turn;
@@ -76,7 +75,8 @@ pub(super) struct Facts<'a> {
     pub(super) covered_at: &'a BTreeMap<VictimId, Time>,
     /// Until when a storm holds further pages back.
     pub(super) batch_at: Option<Time>,
-    pub(super) missed: &'a Missed,
+    /// The failures that recovered while their page waited, each with its name.
+    pub(super) missed: &'a [(VictimId, String)],
     pub(super) round: &'a Round<'a>,
 }
 

@@ -215,8 +215,11 @@ struct Attempts {
 impl Attempts {
     /// Old successes prove nothing, because a check that has failed again takes a while to show that.
     fn prove_recovery_from(self, failure: &Failure) -> bool {
-        self.success_started
-            >= self.failure_ended.max(failure.down.end.back(TIME_ERROR)) + ALERT_QUIET_MIN
+        // One host that keeps failing now and then is a warning, and must not hold the page open.
+        let outage_ended = failure.down.end;
+        let failure_ended =
+            self.failure_ended.clamp(outage_ended.back(TIME_ERROR), outage_ended + ALERT_QUIET_MAX);
+        self.success_started >= failure_ended + ALERT_QUIET_MIN
     }
 }
 

@@ -117,7 +117,7 @@ impl DueAlert {
         // Any other message is about the present form of the fault.
         if kind == MessageKind::Ended {
             incident.since = alert.since;
-            incident.text.parts.notes.clear();
+            wording::clear_notes(incident);
             message.raises.clone_from(&alert.raises);
         }
         message.severity = alert.severity.unwrap_or(message.severity);

@@ -18,7 +18,7 @@ use super::turn::Turn;
 use super::undiagnosed;
 use super::victim::{Victim, VictimId};
 use crate::model::limits::{ALERT_QUIET_MIN, ALERT_TURN, CLOSED_KEPT};
-use crate::types::incident::{Id, IncidentState};
+use crate::types::incident::{Id, IncidentState, Severity};
 use crate::wording::Tense;
 
 /// A failure that was due for a page.
@@ -153,7 +153,11 @@ impl Outage {
             return alert.sent_at > round.wall(self.seen_at);
         }
         // Only the scope has it if the alert is a late report, is resolved, or is from across a partition.
-        let is_in_scope = alert.scope.has_victim(&self.victim, &round.snapshot.me.name);
+        // A warning about loss or latency in the same place says nothing about an outage.
+        let is_severe_enough =
+            !self.victim.is_down() || alert.is_outage || alert.severity == Some(Severity::Critical);
+        let is_in_scope =
+            is_severe_enough && alert.scope.has_victim(&self.victim, &round.snapshot.me.name);
         alert.sent_at >= round.wall(self.due_since).back(ALERT_TURN)
             && (alert.cover.lists(id) || alert.cover.lists(id.as_missed()) || is_in_scope)
     }

@@ -306,8 +306,7 @@ fn note_delayed(message: &mut DueAlert, group: &[Candidate], facts: &Facts<'_>) 
         let down = group.iter().map(|one| &one.case.victim).filter(|victim| victim.is_down());
         add_batch(incident, &down.map(ToString::to_string).collect());
     }
-    let (ids, names): (Vec<_>, BTreeSet<_>) =
-        facts.missed.recovered(facts.round).into_iter().unzip();
+    let (ids, names): (Vec<_>, BTreeSet<_>) = facts.missed.iter().cloned().unzip();
     add_missed(incident, &names);
     message.cover.victims.extend(ids.into_iter().map(|id| (id.as_missed(), false)));
 }

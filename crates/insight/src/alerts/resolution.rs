@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use canary_core::{NodeName, ServiceCheck, Wall};
+use canary_core::{CheckKind, NodeName, ServiceCheck, Wall};
 
 use super::alert::{Alert, Subject};
 use super::impact::Impact;
@@ -13,8 +13,9 @@ use super::round::{Round, is_current};
 use super::undiagnosed;
 use super::victim::{Victim, VictimId};
 use crate::find::service_check::culprit_of;
-use crate::types::incident::{Course, Culprit, IncidentState, Kind, Subkind};
-use crate::wording::alerts::add_still_down;
+use crate::model::limits::ALERT_QUIET_MIN;
+use crate::types::incident::{Course, Culprit, IncidentState, Kind, Severity, Subkind};
+use crate::wording::alerts::{add_still_down, describe_earlier_outage};
 
 /// The hosts and checks of an alert.
 struct OwnVictims<'a> {
@@ -36,6 +37,10 @@ pub(super) fn message(
     let mut end = DueAlert::of_alert(alert, opening.to_vec(), MessageKind::Ended);
     let own = OwnVictims::of(alert, round);
     match &alert.subject {
+        _ if own.recovered.is_empty() && own.has_rest => {
+            end.members.clear();
+            end.past_headline = Some(describe_earlier_outage(Arc::make_mut(&mut end.incident)));
+        }
         Some(subject) if own.recovered.is_empty() || own.fit(subject, alert, round) => {
             end.past_headline = Some(subject.headline.clone());
             Arc::make_mut(&mut end.incident).culprit = subject.culprit.clone();
@@ -47,6 +52,7 @@ pub(super) fn message(
             let listing = DueAlert::of_alert(alert, members, MessageKind::Ended);
             end.past_headline = Some(listing.headline_in_past());
             end.incident = listing.incident;
+            end.members = listing.members;
         }
     }
     let checks = own.checks();
@@ -71,7 +77,7 @@ impl<'a> OwnVictims<'a> {
             let Some(victim) = round.down.victim(*id).filter(|victim| victim.is_down()) else {
                 continue;
             };
-            if round.down.goes_on(*id) {
+            if round.down.goes_on(*id) || is_dead_spare(victim, round) {
                 own.has_rest = true;
             } else if alert.cover.lists(id.as_straggler()) {
                 own.stragglers.push(victim);
@@ -115,6 +121,15 @@ impl<'a> OwnVictims<'a> {
         }
         is_own && !self.has_rest
     }
+}
+
+/// Whether it is a DNS server that only stopped being critical because another one is back.
+fn is_dead_spare(victim: &Victim, round: &Round<'_>) -> bool {
+    let Victim::Check { check, zone, .. } = victim else { return false };
+    let id = VictimId::of_check(check, zone, Severity::Warning);
+    let Some(warning) = round.down.failures.get(&id) else { return false };
+    let answers = warning.worked_at.is_some_and(|at| round.now.time.since(at) < ALERT_QUIET_MIN);
+    check.kind() == CheckKind::NameServer && warning.goes_on() && !answers
 }
 
 fn host_id(name: &NodeName, alert: &Alert) -> VictimId {

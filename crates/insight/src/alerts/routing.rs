@@ -118,9 +118,17 @@ fn place_late_checks(cover: &mut Cover, round: &Round<'_>) {
             && cover.covers(*id)
             && !placed.contains(id)
         {
-            cover.places.add(AlertLabels::default(), [*id]);
+            cover.places.add(labels_of_cause(*id, cover).unwrap_or_default(), [*id]);
         }
     }
+}
+
+/// A straggler shares the labels of its cause, because new labels could page again.
+fn labels_of_cause(check: VictimId, cover: &Cover) -> Option<AlertLabels> {
+    let mut places = cover.places.all.iter();
+    let (labels, _) =
+        places.find(|(_, place)| place.victims.iter().any(|id| cover.lists(id.as_cause())))?;
+    cover.lists(check.as_straggler()).then(|| labels.clone())
 }
 
 /// Lists the places of a message. `open` is the record of its alert, unless the message opens that.

@@ -169,7 +169,7 @@ impl AlertScheduler {
             ledger,
             covered_at,
             batch_at,
-            missed: &self.late.missed,
+            missed: &self.late.missed.recovered(&round),
             round: &round,
         };
         let mut messages = self.news.due(&facts);

@@ -5,7 +5,7 @@
 //! again if it outlasts that fault.
 
 use canary_core::limits::CHECK_INTERVAL;
-use canary_core::{ServiceCheck, Time, check_path};
+use canary_core::{CheckKind, ServiceCheck, Time, check_path};
 
 use super::alert::Alert;
 use super::down::Failure;
@@ -90,15 +90,19 @@ impl Straggler<'_> {
             false => self.diagnosed_causes(impacts, round),
         };
         for alert in pages.iter_mut().filter(|alert| !alert.cover.lists(self.id)) {
-            let own = still_down(&causes, alert, round);
+            let mut own = still_down(&causes, alert, round);
+            // No page has named a straggler, so the same check in another zone can't rely on it.
+            own.retain(|cause| !is_new_in_zone || !alert.cover.lists(cause.as_straggler()));
             let failures = own.iter().map(|cause| &round.down.failures[cause]);
             let Some(first) = failures.min_by_key(|cause| cause.began) else { continue };
             // The page about a partition has named the checks behind it, and doesn't wait for them.
             let is_named =
                 first.main_host().is_some() && alert.cover.lists(self.id.as_consequence());
+            let is_as_old =
+                self.has_failed_since(first.began, round) || self.lacks_dns(first, round);
             if is_new_in_zone {
                 return self.join(alert, round);
-            } else if !is_named && self.has_failed_since(first.began, round) {
+            } else if !is_named && is_as_old {
                 self.mark(alert, &own);
                 return self.join(alert, round);
             }
@@ -159,6 +163,14 @@ impl Straggler<'_> {
     fn depends_on(&self, impact: &Impact, round: &Round<'_>) -> bool {
         let mut dependents = round.assessment.dependent_checks.iter();
         dependents.any(|of| of.check == *self.check && of.cause == impact.incident.id)
+    }
+
+    /// Whether its lookups fail because of this DNS outage. Its last successes don't count then: while
+    /// a lookup hangs, the bot connects to the address that it found before.
+    fn lacks_dns(&self, cause: &Failure, round: &Round<'_>) -> bool {
+        let Victim::Check { check: cause, .. } = &cause.victim else { return false };
+        matches!(cause.kind(), CheckKind::NameServer | CheckKind::Dns)
+            && round.assessment.dependent_checks.iter().any(|of| of.check == *self.check)
     }
 
     /// Whether its first attempt after this time failed, and so did all later ones.

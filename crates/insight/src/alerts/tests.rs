@@ -436,7 +436,8 @@ fn a_better_culprit_of_the_same_fault_needs_no_second_alert() {
     };
     assert_eq!(next(&[first(true)], &[]), [(1, Opened, "culprit 1".to_owned())]);
     assert_eq!(next(&[better(true)], &[first(false)]), []);
-    assert_eq!(next(&[], &[better(false), first(false)]), [(1, Ended, "culprit 2".to_owned())]);
+    // The end repeats the opening, so that people can match the two.
+    assert_eq!(next(&[], &[better(false), first(false)]), [(1, Ended, "culprit 1".to_owned())]);
     assert_eq!(next(&[], &[better(false), first(false)]), []);
     // The node asks to join only after it has lost the others.
     let (since, subkind) = (Wall::from_unix_millis(5000), Some(Subkind::NodeRefused));

@@ -11,10 +11,10 @@ use crate::types::facts::reported::Reported;
 use crate::types::finding::{Finding, Key};
 use crate::types::incident::{Culprit, Kind, Subkind};
 
-/// Whether any node has announced a restart, and isn't back yet.
+/// Whether any node has announced a restart, and is neither back nor overdue.
 pub(crate) fn is_any_expected(snapshot: &Snapshot) -> bool {
     let listed = snapshot.own_row.as_ref().map(|row| Restart::of_row(row, snapshot.now.time));
-    listed.unwrap_or_default().iter().any(|restart| !restart.is_settled)
+    listed.iter().flatten().any(|restart| !restart.is_settled && restart.away < RESTART_WAIT)
 }
 
 /// The overdue nodes in the row of this bot. Nodes that left at about the same time are one finding:

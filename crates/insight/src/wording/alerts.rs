@@ -298,6 +298,20 @@ pub(crate) fn describe_unseen(recorded: Option<&str>, incident: &mut IncidentSta
     headline
 }
 
+/// Removes the notes of a page, which may be out of date in its Resolved.
+pub(crate) fn clear_notes(incident: &mut IncidentState) {
+    incident.text.parts.notes.clear();
+}
+
+/// Describes an outage whose Resolved can't name any of its hosts and checks, because all are down.
+/// Returns the headline.
+pub(crate) fn describe_earlier_outage(incident: &mut IncidentState) -> String {
+    let headline = "An earlier outage ended".to_owned();
+    incident.checks.clear();
+    incident.text = IncidentText { summary: format!("{headline}."), ..IncidentText::default() };
+    headline
+}
+
 /// Says why an alert ends although no bot has seen a repair.
 pub(crate) fn add_unknown_end(incident: &mut IncidentState) {
     let why = "No bot reports it now: it is over, or its check or rule was removed.";

@@ -14,7 +14,7 @@ pub(super) fn unsent(fault: &UnsentFault, now: Time) -> UnsentAlert {
         }
         Reason::WaitingUntil(_, Wait::Batch) if is_over => (
             "batched",
-            "it recovered during a storm, so the next batch or a late report names it".to_owned(),
+            "it recovered while it waited for a batch, so it gets no page of its own".to_owned(),
         ),
         Reason::WaitingUntil(..) if is_over => {
             ("too_short", "it ended before the turn of this bot".to_owned())
