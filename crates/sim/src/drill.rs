@@ -1,11 +1,12 @@
 //! Tests the whole way from a fault to the pager. A drill breaks the network of a small company,
 //! whose bots all send alerts, and judges the messages that each receiver gets.
 //!
-//! Five invariants must hold:
+//! These invariants must hold:
 //!
-//! 1. A page names each host and check that is down and not silenced, within `wait` and 30 s.
+//! 1. A page names each host and check that is down and not silenced, within `wait` and 30 s. In a
+//!    storm, the next batch does.
 //! 2. Each opening gets one end, with the same id and labels.
-//! 3. No two open alerts of one side of a cut cover the same harm.
+//! 3. No end names a host or check that is down.
 //! 4. Lasting harm that is not silenced has an open alert.
 //! 5. Each bot lists every accepted message whose sender it has heard since, and no other.
 //!
@@ -25,6 +26,7 @@ mod record;
 mod regressions;
 mod step;
 mod stories;
+mod storm;
 #[cfg(test)]
 mod tests;
 mod victims;
@@ -124,7 +126,7 @@ impl Drill {
     ) -> Vec<Violation> {
         let alerts = alert::read_alerts(&self.company, record, receiver);
         let naming = victims::judge(&self.company, record, receiver, &alerts);
-        naming.in_time().for_each(|is_in_time| tally.add("named", is_in_time));
+        naming.in_time.iter().for_each(|is_in_time| tally.add("named", *is_in_time));
         naming.delays.iter().flatten().for_each(|delay| tally.add("named-after", *delay as u64));
         tally.count("pages", naming.pages);
         tally.count("too-many", naming.pages_too_many);

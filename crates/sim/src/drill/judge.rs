@@ -9,6 +9,7 @@ use super::alert::{Alert, blamed_paths, second};
 use super::company::Company;
 use super::record::{Fault, Moment, Record};
 use super::step::Damage;
+use super::storm::batch_deadline;
 use super::violation::{Kind, Violation};
 use super::wiring::Paths;
 use crate::bots::Behaviour;
@@ -123,6 +124,11 @@ impl Judge<'_> {
         }
         for (index, opening) in alert.openings.iter().enumerate() {
             let sent = second(opening.sent);
+            if opening.alert.severity == Severity::Warning
+                && fault.warnings_silenced.contains(&sent)
+            {
+                self.report_unless_forgotten(Kind::PageInSilence, sent, alert);
+            }
             if opening.alert.severity == Severity::Critical && !self.seems_to_last(number, sent) {
                 self.report(Kind::CriticalWhenOver, sent, alert);
             }
@@ -290,7 +296,8 @@ impl Judge<'_> {
         let Some(harm) = moment.harm_of(number) else { return Paths::new() };
         let takes_warnings =
             self.company.receivers[self.receiver].behaviour != Behaviour::CriticalOnly;
-        if !takes_warnings && harm.damage.loss() < 1.0 {
+        let is_silenced = fault.warnings_silenced.contains(&at);
+        if (!takes_warnings || is_silenced) && harm.damage.loss() < 1.0 {
             return Paths::new();
         }
         let mut own = harm.paths.clone();
@@ -308,7 +315,8 @@ impl Judge<'_> {
         let mut lasted = 0;
         for at in fault.began..fault.repaired {
             let paths = self.tellable(number, at);
-            if paths.is_empty() {
+            let behaviour = self.company.receivers[self.receiver].behaviour;
+            if paths.is_empty() || batch_deadline(self.alerts, behaviour, at).is_some() {
                 lasted = 0;
             } else if self.seems_to_last(number, at) {
                 lasted += 1;

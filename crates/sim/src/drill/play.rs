@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use canary_api::Source;
 use canary_core::{Config, Failure, Target, Wall};
-use canary_insight::silences::Silence;
-use canary_insight::{Decision, Id, Reason};
+use canary_insight::silences::{Silence, severity};
+use canary_insight::{Decision, Id, Reason, Severity};
 use fastrand::Rng;
 
 use super::Drill;
@@ -121,7 +121,7 @@ fn impairment(company: &Company, broken: Broken, path: fn(usize, usize) -> Path)
             packets[host][other] = broken.carries(path(host, other), company);
         }
         // A dead device fails by itself, because the world has one way to all of them.
-        let is_on_the_way = !matches!(broken.part, Part::Device(_))
+        let is_on_the_way = !broken.part.is_service()
             && broken.carries(Path::Check(host, Service::Printer), company);
         packets[host][devices] = is_on_the_way;
         packets[devices][host] = is_on_the_way;
@@ -195,6 +195,7 @@ impl<'a> Player<'a> {
             }
             Step::RestartTogether => self.restart(&self.running()),
             Step::Silence(part, seconds) => self.silence(part, seconds),
+            Step::SilenceWarning(part, seconds) => self.silence_warning(part, seconds),
             Step::Receiver(number, condition) => {
                 self.bots.pagers[number].condition = condition;
                 self.moment = None;
@@ -448,6 +449,21 @@ impl<'a> Player<'a> {
     }
 
     fn silence(&mut self, part: Part, seconds: usize) {
+        self.add_silence(self.entries(part), seconds);
+        self.silences.push((part, self.now() + seconds));
+        self.moment = None;
+    }
+
+    fn silence_warning(&mut self, part: Part, seconds: usize) {
+        let entries = self.entries(part).into_iter().map(|entry| (entry, Severity::Warning));
+        self.add_silence(severity::pack(Vec::new(), &entries.collect()), seconds);
+        let broken = self.broken.iter().find(|broken| broken.part == part);
+        let fault = broken.expect("only a broken part has a warning").fault;
+        self.record.faults[fault].warnings_silenced = self.now()..self.now() + seconds;
+    }
+
+    /// The nodes and checks that an operator names to silence a part.
+    fn entries(&self, part: Part) -> Vec<String> {
         let company = self.company;
         let mut covers: Vec<_> = part.hosts(company).map(|host| company.name(host)).collect();
         for device in company.device_services() {
@@ -456,6 +472,10 @@ impl<'a> Player<'a> {
                 covers.push(device.check().to_string());
             }
         }
+        covers
+    }
+
+    fn add_silence(&mut self, covers: Vec<String>, seconds: usize) {
         let host = HostId(self.running()[0]);
         let from = self.world.snapshot(host).expect("the bot runs").now.time;
         let silence = Silence {
@@ -468,7 +488,5 @@ impl<'a> Player<'a> {
             ended: None,
         };
         self.bots.monitor(host).expect("the bot runs").add_silence(silence);
-        self.silences.push((part, self.now() + seconds));
-        self.moment = None;
     }
 }

@@ -1,5 +1,6 @@
 //! The record of a played drill: the truth in each second, and the messages that each receiver got.
 
+use std::ops::Range;
 use std::sync::Arc;
 
 use canary_insight::MessageRecord;
@@ -53,6 +54,8 @@ pub(super) struct Fault {
     pub(super) resized: Option<usize>,
     /// The end of the silence in which it began. Zero without one.
     pub(super) silenced_until: usize,
+    /// The time in which only its warnings are silenced. An outage must still page.
+    pub(super) warnings_silenced: Range<usize>,
 }
 
 /// The truth in one second.
@@ -127,13 +130,14 @@ impl Fault {
             has_flapped: false,
             resized: None,
             silenced_until,
+            warnings_silenced: 0..0,
         }
     }
 
     /// Whether a path can show this fault. A fault of the network counts by its pairs, although
     /// checks fail with them.
     pub(super) fn counts(&self, path: Path) -> bool {
-        path.is_check() == matches!(self.part, Part::Device(_))
+        path.is_check() == self.part.is_service()
     }
 }
 

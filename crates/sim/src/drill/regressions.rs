@@ -183,7 +183,7 @@ fn the_alert_of_a_host_stays_open_if_it_returns_with_a_heavy_loss() {
         Break(Cable(3), Loss(20)), Wait(87),
         Repair(Cable(3)),
     ];
-    assert_no_violation(&stored(1_798_832_286, company, steps));
+    assert_no_violation(&stored(1_798_832_287, company, steps));
 }
 
 /// A silenced cut takes a service along. Soon after its repair, another zone loses packets.

@@ -25,6 +25,8 @@ pub(super) enum Part {
     /// The port of a host to the storage network.
     StoragePort(usize),
     Device(Service),
+    /// The database server, with all its ports.
+    Server,
 }
 
 /// How badly a part is broken.
@@ -56,6 +58,8 @@ pub(super) enum Step {
     RestartTogether,
     /// An operator silences a part for so many seconds.
     Silence(Part, usize),
+    /// An operator silences the warning about a broken part for so many seconds.
+    SilenceWarning(Part, usize),
     /// The receiver with this number changes its condition.
     Receiver(usize, Condition),
 }
@@ -71,8 +75,13 @@ impl Part {
             Self::Switch(site) => company.switch_hosts(site),
             Self::Uplink(site) | Self::Site(site) => company.hosts_in(site),
             Self::Fabric => company.hosts(),
-            Self::Device(_) => 0..0,
+            Self::Device(_) | Self::Server => 0..0,
         }
+    }
+
+    /// Whether only checks show its fault.
+    pub(super) fn is_service(self) -> bool {
+        matches!(self, Self::Device(_) | Self::Server)
     }
 
     /// The hosts that lose their power with the part.
@@ -94,6 +103,7 @@ impl Part {
             Self::Uplink(site) => format!("uplink {}", site_name(site)),
             Self::StoragePort(host) => format!("storage port {}", company.name(host)),
             Self::Device(service) => format!("device {}", service.check()),
+            Self::Server => "database server".to_owned(),
         }
     }
 }
@@ -120,6 +130,9 @@ impl Step {
             Self::RestartTogether => "restart all bots together".to_owned(),
             Self::Silence(part, seconds) => {
                 format!("silence {} for {seconds} s", part.describe(company))
+            }
+            Self::SilenceWarning(part, seconds) => {
+                format!("silence the warning about {} for {seconds} s", part.describe(company))
             }
             Self::Receiver(number, condition) => format!("receiver {number}: {condition:?}"),
         })

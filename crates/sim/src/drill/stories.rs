@@ -2,7 +2,7 @@
 
 use super::company::{Attachment, Company, Design, Labelling, Receiver, Service};
 use super::step::Damage::{Loss, Starved, Total};
-use super::step::Step::{Break, Repair, Silence, Wait};
+use super::step::Step::{Break, Repair, Silence, SilenceWarning, Wait};
 use super::step::{Part, Step, even_cuts, flaps};
 use super::{Drill, Origin};
 use crate::bots::Behaviour;
@@ -22,7 +22,7 @@ pub struct Story {
 }
 
 /// All stories.
-pub const STORIES: [Story; 27] = [
+pub const STORIES: [Story; 31] = [
     Story {
         name: "host-outlasts-cut",
         about: "a host loses its cable during a cut, and stays away after the repair",
@@ -207,6 +207,44 @@ pub const STORIES: [Story; 27] = [
             let mut steps = vec![Break(Part::Process(2), Starved), Wait(100)];
             steps.extend(outage(Part::Host(4), 90));
             steps.push(Repair(Part::Process(2)));
+            steps
+        },
+    },
+    Story {
+        name: "database-relapses",
+        about: "the database fails three times for 50 s, with pauses of 15 s",
+        company: || on_call(&[3]),
+        steps: || flaps(DATABASE, [0..50, 65..115, 130..180]),
+    },
+    Story {
+        name: "server-dies",
+        about: "a server with two checked ports dies",
+        company: || Company { has_exporter: true, ..on_call(&[3]) },
+        steps: || outage(Part::Server, 120),
+    },
+    Story {
+        name: "hosts-die-one-by-one",
+        about: "five of twelve hosts die a minute apart",
+        company: || on_call(&[7, 5]),
+        steps: || {
+            let hosts = (7..12).map(Part::Host);
+            let mut steps =
+                Vec::from_iter(hosts.clone().flat_map(|host| [Break(host, Total), Wait(60)]));
+            steps.push(Wait(240));
+            steps.extend(hosts.map(Repair));
+            steps
+        },
+    },
+    Story {
+        name: "silenced-warning",
+        about: "the warning about a lossy uplink is silenced, and a host behind it dies",
+        company: || out_of_band(&[3, 2]),
+        steps: || {
+            let uplink = Part::Uplink(1);
+            let mut steps = vec![Break(uplink, Loss(6)), Wait(150), SilenceWarning(uplink, 900)];
+            steps.push(Wait(10));
+            steps.extend(outage(Part::Host(4), 120));
+            steps.push(Repair(uplink));
             steps
         },
     },

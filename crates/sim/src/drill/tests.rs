@@ -7,12 +7,12 @@ use std::time::Duration;
 
 use canary_insight::{Culprit, Id, IncidentState, MessageKind, Severity};
 
-use super::company::{Attachment, Company, Design, Labelling, Receiver};
+use super::company::{Attachment, Company, Design, Labelling, Receiver, Service};
 use super::record::Record;
 use super::step::{Damage, Part, Step, even_cuts, flaps};
-use super::{Drill, Kind, Origin, play};
+use super::{Drill, Kind, Origin, Story, play};
 use crate::bots::Message;
-use crate::trial::{Detail, Trial as _};
+use crate::trial::Detail;
 use crate::world::HostId;
 
 /// The fault lasts from the second 60 to the second 200.
@@ -80,7 +80,7 @@ const MISTAKES: [(&[Kind], Mistake); 22] = [
         messages.iter_mut().for_each(|message| message.alert.severity = Severity::Warning);
     }),
     (&[Kind::NamedLate, Kind::Untold], |messages| send_at(&mut messages[OPENING], 170)),
-    (&[Kind::EarlyEnd], |messages| send_at(&mut messages[END], 150)),
+    (&[Kind::EarlyEnd, Kind::ResolvedWhileDown], |messages| send_at(&mut messages[END], 150)),
     (&[Kind::Stuck], |messages| send_at(&mut messages[END], REPAIRED + 130)),
     (&[Kind::Unnamed, Kind::WrongHosts], |messages| blame(&mut messages[OPENING], "a2")),
     (&[Kind::Unnamed, Kind::PageWithoutFault, Kind::Untold], |messages| {
@@ -89,7 +89,7 @@ const MISTAKES: [(&[Kind], Mistake); 22] = [
     (&[Kind::EndWithoutSubject], |messages| blame(&mut messages[END], "unknown")),
     (&[Kind::PageAfterRepair], |messages| add_alert(messages, 1, 0, [250, 260])),
     (&[Kind::Repeated], |messages| messages.push(messages[OPENING].clone())),
-    (&[Kind::PagedAgain], |messages| {
+    (&[Kind::PagedAgain, Kind::ResolvedWhileDown], |messages| {
         add_alert(messages, 1, 0, [151, 220]);
         send_at(&mut messages[END], 150);
     }),
@@ -173,26 +173,58 @@ fn an_open_alert_covers_a_second_outage_only_if_its_victim_has_not_recovered() {
     }
 }
 
+fn story(name: &str) -> (Drill, Record) {
+    let drill = Story::named(name).unwrap().drill(1);
+    let honest = play::play(&drill, Detail::Misses);
+    assert_eq!(kinds(&drill, &honest), [].into(), "{name}");
+    (drill, honest)
+}
+
 #[test]
-fn a_tier_behind_a_lossy_link_that_dies_sends_no_page_about_its_checks() {
-    let uplink = Part::Uplink(0);
-    let company = Company {
-        design: Design::Tiers,
-        devices: Some(0),
-        receivers: vec![Receiver::chat(Attachment::OutOfBand)],
-        ..Company::new(&[5, 2, 2])
-    };
-    let steps = vec![
-        Step::Break(uplink, Damage::Loss(30)),
-        Step::Wait(80),
-        Step::Break(uplink, Damage::Total),
-        Step::Wait(70),
-        Step::Repair(uplink),
+fn an_end_early_in_a_relapse_is_found() {
+    let (drill, honest) = story("database-relapses");
+    let early = planted(&honest, |messages| send_at(&mut messages[END], 60 + 70));
+    assert!(kinds(&drill, &early).contains(&Kind::ResolvedWhileDown));
+}
+
+#[test]
+fn a_check_needs_no_page_of_its_own_only_if_the_same_fault_broke_it() {
+    let [database, exporter] = [Service::Database, Service::Exporter].map(Part::Device);
+    let (server, _) = story("server-dies");
+    let mut steps = [database, exporter].map(|part| Step::Break(part, Damage::Total)).to_vec();
+    steps.extend([Step::Wait(120), Step::Repair(database), Step::Repair(exporter)]);
+    let two_ports = Drill { steps, ..server.clone() };
+    for (drill, is_excused) in [(server, true), (two_ports, false)] {
+        let only_exporter = planted(&play::play(&drill, Detail::Misses), |messages| {
+            incident(&mut messages[OPENING]).checks = vec![Service::Exporter.check()];
+        });
+        assert_eq!(!kinds(&drill, &only_exporter).contains(&Kind::Unnamed), is_excused);
+    }
+}
+
+#[test]
+fn a_batch_may_wait_for_five_minutes_but_only_in_a_storm() {
+    const BATCH: usize = 3;
+    let (drill, honest) = story("hosts-die-one-by-one");
+    let mistakes: [Mistake; 2] = [
+        |messages| {
+            let too_late = messages[BATCH].arrived.as_secs() + 40;
+            send_at(&mut messages[BATCH], too_late);
+        },
+        |messages| drop(messages.remove(0)),
     ];
-    let script = Drill { company, steps, ..dead_host() }.play(Detail::Misses).script;
-    let mut pages = script.iter().filter(|line| line.contains("#0") && line.contains("critical"));
-    assert!(pages.next().is_some(), "{script:#?}");
-    assert!(pages.all(|line| !line.contains(": A check fails")), "{script:#?}");
+    for mistake in mistakes {
+        assert!(kinds(&drill, &planted(&honest, mistake)).contains(&Kind::NamedLate));
+    }
+}
+
+#[test]
+fn a_silenced_warning_excuses_no_missing_page() {
+    let (drill, honest) = story("silenced-warning");
+    let no_page = planted(&honest, |messages| {
+        messages.retain(|message| message.alert.severity == Severity::Warning);
+    });
+    assert!(kinds(&drill, &no_page).contains(&Kind::Unnamed));
 }
 
 #[test]

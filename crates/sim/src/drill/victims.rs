@@ -11,12 +11,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::Arc;
 
-use canary_insight::Severity;
+use canary_insight::{Culprit, IncidentState, Kind as IncidentKind, Severity};
 
 use super::alert::{Alert, blamed_paths, second};
 use super::company::{Company, Service};
 use super::record::{Moment, Record};
-use super::step::{Damage, Part};
+use super::step::Damage;
+use super::storm::batch_deadline;
 use super::violation::{Kind, Violation};
 use super::wiring::{Path, Paths};
 use crate::bots::{Behaviour, Message};
@@ -40,6 +41,11 @@ const FLAPS_WITHIN: usize = 600;
 const COPIES_WITHIN: usize = 10;
 /// Bots learn of a repair within this time.
 const REPAIR_KNOWN: usize = 5;
+/// Bots learn of an outage within this time: a pause between two attempts, and two timeouts.
+const OUTAGE_KNOWN: usize = 25;
+/// A check has recovered if it works 30 s after its last failed attempt, which may have ended 11 s
+/// before the repair. So a shorter pause between two outages is no recovery.
+const RECOVERY_MIN: usize = 19;
 
 /// Something that can be down.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -64,6 +70,27 @@ impl Victim {
             Self::Port(host) => format!("storage port {}", company.name(host)),
             Self::Check(service) => format!("check {}", service.check()),
         }
+    }
+
+    /// Whether the subject of an end is this victim, among others.
+    fn is_named_by(self, end: &IncidentState, company: &Company) -> bool {
+        let (host, is_of_storage) = match self {
+            Self::Check(service) => {
+                let check = service.check();
+                let Culprit::Target(names) = &end.culprit else { return false };
+                return end.checks.contains(&check) || names.contains(check.as_str());
+            }
+            Self::Host(host) => (host, false),
+            Self::Port(host) => (host, true),
+        };
+        let names = match &end.culprit {
+            Culprit::Node(name) => std::slice::from_ref(name),
+            Culprit::Nodes(group) => &group.nodes,
+            _ => &[],
+        };
+        matches!(end.kind, IncidentKind::BotDown | IncidentKind::NodeUnreachable)
+            && end.network.is_some() == is_of_storage
+            && names.iter().any(|name| company.host(name) == Some(host))
     }
 
     /// The paths by which the side of a bot measures it, without those of paused or starved bots.
@@ -107,19 +134,14 @@ struct Outage {
 pub(super) struct Naming {
     /// For each outage that needed a page, the seconds until the first one. `None` if none came.
     pub(super) delays: Vec<Option<usize>>,
+    /// For each of them, whether that was in time.
+    pub(super) in_time: Vec<bool>,
     pub(super) violations: Vec<Violation>,
     pub(super) pages: usize,
     /// The seconds in which a page was the first about a victim.
     pub(super) first_pages: BTreeSet<usize>,
     /// The pages that were the first neither about a victim nor about a fault.
     pub(super) pages_too_many: usize,
-}
-
-impl Naming {
-    /// For each outage that needed a page, whether one came in time.
-    pub(super) fn in_time(&self) -> impl Iterator<Item = bool> {
-        self.delays.iter().map(|delay| delay.is_some_and(|delay| delay <= NAMED_WITHIN))
-    }
 }
 
 /// A message that notified a person.
@@ -165,12 +187,19 @@ pub(super) fn judge(
     let mut naming = Naming { pages: judge.pages.len(), ..Naming::default() };
     let mut needed = judge.first_pages_of_faults();
     for outage in judge.lasting_outages() {
-        let page = judge.first_page(&outage);
+        let page = judge.first_page(&outage).or_else(|| judge.joined_page(&outage));
+        if page.is_none() && judge.is_settled_in_storm(&outage) {
+            continue;
+        }
         needed.extend(page);
         naming.first_pages.extend(page.map(|page| judge.pages[page].arrived()));
         let delay = page.map(|page| judge.pages[page].arrived().saturating_sub(outage.since));
         naming.delays.push(delay);
+        naming.in_time.push(delay.is_some_and(|delay| delay <= judge.named_within(&outage)));
         naming.violations.extend(judge.violation(&outage, delay));
+    }
+    for alert in alerts {
+        naming.violations.extend(judge.resolved_while_down(alert));
     }
     naming.pages_too_many = naming.pages - needed.len();
     naming
@@ -220,8 +249,7 @@ impl Judge<'_> {
         for harm in moment.harms.iter().filter(|harm| !harm.paths.is_disjoint(&paths)) {
             let fault = &self.record.faults[harm.fault];
             // A check that fails because of a cut is a consequence of that cut.
-            let is_consequence =
-                matches!(victim, Victim::Check(_)) && !matches!(fault.part, Part::Device(_));
+            let is_consequence = matches!(victim, Victim::Check(_)) && !fault.part.is_service();
             if at < fault.silenced_until || is_consequence {
                 return None;
             }
@@ -234,13 +262,76 @@ impl Judge<'_> {
         Some(Outage { victim, since: at, viewer, paths, fault })
     }
 
+    /// The seconds within which a page must name an outage.
+    fn named_within(&self, outage: &Outage) -> usize {
+        let behaviour = self.company.receivers[self.receiver].behaviour;
+        let due = outage.since + WAIT..=outage.since + NAMED_WITHIN;
+        let deadline = due.filter_map(|at| batch_deadline(self.alerts, behaviour, at)).min();
+        deadline.map_or(NAMED_WITHIN, |deadline| NAMED_WITHIN.max(deadline - outage.since))
+    }
+
+    fn over_at(&self, outage: &Outage) -> usize {
+        let mut seconds = outage.since..self.record.moments.len();
+        seconds.find(|at| !self.are_harmed(&outage.paths, *at)).unwrap_or(self.record.moments.len())
+    }
+
+    /// Whether an outage ended while its page waited for a batch, and a later message has its name. If
+    /// nothing else is down, that is a late report, which a receiver of only critical alerts doesn't get.
+    fn is_settled_in_storm(&self, outage: &Outage) -> bool {
+        let named_within = self.named_within(outage);
+        if named_within == NAMED_WITHIN || self.over_at(outage) > outage.since + named_within {
+            return false;
+        }
+        let name = match outage.victim {
+            Victim::Host(host) | Victim::Port(host) => self.company.name(host),
+            Victim::Check(service) => service.check().to_string(),
+        };
+        let mut later = self.pages.iter().filter(|page| page.arrived() > outage.since);
+        self.company.receivers[self.receiver].behaviour == Behaviour::CriticalOnly
+            || later.any(|page| page.message.alert.incident.text.summary.contains(&name))
+    }
+
+    /// The position of the page whose alert a check may join. The same fault must have broken it.
+    fn joined_page(&self, outage: &Outage) -> Option<usize> {
+        let began = self.record.faults[outage.fault].began;
+        self.pages.iter().position(|page| {
+            matches!(outage.victim, Victim::Check(_))
+                && began == outage.since
+                && page.alert.fault == Some(outage.fault)
+                && page.alert.closed() >= self.over_at(outage)
+                && self.wakes(page)
+        })
+    }
+
+    /// The mistake, if the end of an alert names a victim that its sender should know to be down.
+    fn resolved_while_down(&self, alert: &Alert<'_>) -> Option<Violation> {
+        let end = alert.ends.first().filter(|end| end.alert.severity == Severity::Critical)?;
+        let at = second(end.sent);
+        if self.record.has_memory_loss(alert.opened(), at) {
+            return None;
+        }
+        let mut named = Victim::all(self.company);
+        named.retain(|victim| victim.is_named_by(&end.alert.incident, self.company));
+        let outage = named.into_iter().find_map(|victim| {
+            let outage = self.outage(victim, end.sender.0, at)?;
+            let is_known =
+                self.outage(victim, end.sender.0, at.saturating_sub(OUTAGE_KNOWN)).is_some();
+            let failures = self.failures(&outage);
+            let is_relapse = matches!(victim, Victim::Check(_))
+                && matches!(&failures[..], [.., one, next] if next.start < one.end + RECOVERY_MIN);
+            let has_lasted = failures.last().is_some_and(|latest| latest.len() > OUTAGE_KNOWN);
+            (is_known && has_lasted || is_relapse).then_some(outage)
+        })?;
+        let text = format!("{}, in {}", outage.victim.describe(self.company), end.describe());
+        let fault = Some(outage.fault);
+        Some(Violation { kind: Kind::ResolvedWhileDown, at, receiver: self.receiver, fault, text })
+    }
+
     /// The position of the first page about an outage. One from before it counts only if the victim
     /// has not recovered since, and its alert is still open.
     fn first_page(&self, outage: &Outage) -> Option<usize> {
         let failing_since = self.failing_since(outage);
-        let over_at = (outage.since..self.record.moments.len())
-            .find(|at| !self.are_harmed(&outage.paths, *at))
-            .unwrap_or(self.record.moments.len());
+        let over_at = self.over_at(outage);
         self.pages.iter().position(|page| {
             (failing_since..over_at + NAMED_WITHIN).contains(&page.arrived())
                 && page.alert.closed() >= outage.since + NEEDS_PAGE
@@ -271,9 +362,12 @@ impl Judge<'_> {
         }
         // A message has the sides of the time before it was sent. Some hosts may be back by now.
         let written = second(page.message.sent).max(outage.since).saturating_sub(REPAIR_KNOWN);
-        [outage.since, written.min(outage.since)]
-            .into_iter()
-            .any(|at| self.names_host(page, outage, at))
+        let mut times = vec![outage.since, written.min(outage.since)];
+        // Further hosts may have died while it waited for a batch.
+        if self.named_within(outage) > NAMED_WITHIN {
+            times.push(written);
+        }
+        times.into_iter().any(|at| self.names_host(page, outage, at))
     }
 
     /// Whether a page blames all paths by which the sides of one second measure a host.
@@ -340,13 +434,14 @@ impl Judge<'_> {
 
     fn violation(&self, outage: &Outage, delay: Option<usize>) -> Option<Violation> {
         let name = outage.victim.describe(self.company);
+        let named_within = self.named_within(outage);
         let (kind, text) = match delay {
-            Some(..=NAMED_WITHIN) => return None,
+            Some(delay) if delay <= named_within => return None,
             _ if self.is_ignored_after_memory_loss(outage) => (Kind::IdLeftOpen, name),
             Some(delay) => (Kind::NamedLate, format!("{name}, after {delay} s")),
             None => (Kind::Unnamed, name),
         };
-        let at = outage.since + NAMED_WITHIN;
+        let at = outage.since + named_within;
         Some(Violation { kind, at, receiver: self.receiver, fault: Some(outage.fault), text })
     }
 

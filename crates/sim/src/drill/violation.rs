@@ -4,7 +4,7 @@ use std::fmt;
 
 use crate::trial::{Form, Score};
 
-/// A kind of violation. The first ten break an invariant.
+/// A kind of violation. [`scores`] says which of them break an invariant.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Kind {
     /// A host or check is down, and no page names it.
@@ -19,6 +19,8 @@ pub enum Kind {
     OtherLabels,
     /// Two open alerts of one side cover the same harm.
     Duplicate,
+    /// An end names a host or check that is down, or a check that never worked for long enough.
+    ResolvedWhileDown,
     /// Lasting harm that is not silenced has no open alert.
     Untold,
     /// The last alert about a fault ended before the repair.
@@ -66,13 +68,14 @@ pub(super) fn scores() -> Vec<Score> {
         (Kind::NoEnd, "alerts without an end"),
         (Kind::ExtraEnd, "ends without an open alert"),
         (Kind::OtherLabels, "ends with other labels than their opening"),
-        (Kind::Duplicate, "second alerts about the same harm"),
+        (Kind::ResolvedWhileDown, "ends that name a host or check that is down"),
         (Kind::Untold, "lasting harm without an open alert"),
         (Kind::EarlyEnd, "ends that come too early"),
         (Kind::NotListed, "accepted messages that a bot does not list"),
         (Kind::ListedUnsent, "listed messages that were not sent"),
     ];
     let others = [
+        (Kind::Duplicate, "second alerts about the same harm"),
         (
             Kind::IdLeftOpen,
             "pages that are ignored, because bots without a data directory left their id open",

@@ -63,7 +63,7 @@ impl Broken {
             (Path::Main(one, other), Part::Uplink(_)) => {
                 hosts.contains(&one) != hosts.contains(&other)
             }
-            (Path::Main(..), Part::StoragePort(_) | Part::Device(_)) => false,
+            (Path::Main(..), Part::StoragePort(_) | Part::Device(_) | Part::Server) => false,
             (Path::Main(one, other), _)
             | (
                 Path::Storage(one, other),
@@ -71,6 +71,9 @@ impl Broken {
             ) => hosts.contains(&one) || hosts.contains(&other),
             (Path::Storage(..), _) => false,
             (Path::Check(_, service), Part::Device(device)) => service == device,
+            (Path::Check(_, service), Part::Server) => {
+                matches!(service, Service::Database | Service::Exporter)
+            }
             (Path::Check(host, Service::Gateway(site)), _) => self.leads_to(host, site, company),
             (Path::Check(host, _), _) => {
                 company.devices.is_some_and(|site| self.leads_to(host, site, company))
@@ -84,7 +87,11 @@ impl Broken {
         match self.part {
             Part::Host(_) | Part::Site(_) | Part::Cable(_) | Part::Switch(_) => is_behind,
             Part::Uplink(own) => is_behind != (own == site),
-            Part::Process(_) | Part::Fabric | Part::StoragePort(_) | Part::Device(_) => false,
+            Part::Process(_)
+            | Part::Fabric
+            | Part::StoragePort(_)
+            | Part::Device(_)
+            | Part::Server => false,
         }
     }
 }
