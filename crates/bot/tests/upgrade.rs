@@ -13,8 +13,8 @@ use crate::support::pki::{Authority, Directory, mutual};
 use crate::support::tools::said;
 use crate::support::webhook::Webhook;
 use crate::support::{
-    Bot, Plan, TOKEN, beside_others, counted, eventually, failures, get_json, patience, plans,
-    plans_with, secs, settle, throughout, wait,
+    Bot, Plan, TOKEN, beside_others, bot_command, counted, eventually, failures, get_json,
+    patience, plans, plans_with, secs, settle, throughout, wait,
 };
 use serde_json::{Value, json};
 
@@ -367,13 +367,25 @@ fn messages(receiver: &Webhook) -> Vec<[String; 2]> {
     messages
 }
 
+fn released_with_receivers() -> Option<PathBuf> {
+    let released = released();
+    if said(Command::new(&released).arg("--version")).1.starts_with("canary-bot 0.1.") {
+        eprintln!("left out: this case needs the receivers of version 0.2");
+        return None;
+    }
+    Some(released)
+}
+
+fn restart_as_current(bot: &mut Bot) {
+    bot.signal("TERM");
+    assert!(bot.ended(patience(STEP)).is_some(), "{} does not end", bot.name());
+    *bot = bot.plan.start();
+}
+
 /// Replaces all living bots while the alert about a dead one is open, and then starts that one.
 fn upgrade_during_an_alert(receivers: usize, directory: Option<&Directory>) {
     let _turn = beside_others();
-    let released = released();
-    if said(Command::new(&released).arg("--version")).1.starts_with("canary-bot 0.1.") {
-        return eprintln!("left out: this case needs the receivers of version 0.2");
-    }
+    let Some(released) = released_with_receivers() else { return };
     let receivers: Vec<_> = (0..receivers).map(|_| Webhook::start()).collect();
     let mut plans = plans(4);
     for plan in &mut plans {
@@ -397,9 +409,7 @@ fn upgrade_during_an_alert(receivers: usize, directory: Option<&Directory>) {
     throughout(STEP / 3, || assert_messages(&receivers, &[&opened]));
 
     for bot in &mut bots {
-        bot.signal("TERM");
-        assert!(bot.ended(patience(STEP)).is_some(), "{} does not end", bot.name());
-        *bot = bot.plan.start();
+        restart_as_current(bot);
         let has_it = || bot.incidents().iter().any(|incident| incident["id"] == id);
         eventually!(patience(MESSAGE), has_it, "{} has lost the incident", bot.name());
     }
@@ -445,4 +455,73 @@ fn an_open_alert_is_neither_repeated_nor_lost_for_two_receivers() {
 #[ignore = "full tier: needs the binary of an earlier release"]
 fn an_open_alert_is_neither_repeated_nor_lost_for_two_receivers_with_a_data_directory() {
     upgrade_during_an_alert(2, Some(&Directory::new()));
+}
+
+/// Silences a node or an incident for an hour, and returns what the command printed.
+fn silence(bot: &Bot, subject: &str, token_file: &str) -> String {
+    let server = ["--server", &bot.api().to_string(), "--token-file", token_file];
+    let words = ["silence", subject, "--for=1h", "new disks"];
+    let (is_set, text) = said(bot_command().args(words).args(server));
+    assert!(is_set, "{text}");
+    text
+}
+
+fn silences(bot: &Bot) -> Vec<Value> {
+    let answer = get_json(bot.api(), "/api/v2/silences").unwrap_or_default();
+    answer["silences"].as_array().cloned().unwrap_or_default()
+}
+
+#[test]
+#[ignore = "full tier: needs the binary of an earlier release"]
+fn a_silence_and_an_open_alert_beside_it_survive_the_upgrade() {
+    let _turn = beside_others();
+    let Some(released) = released_with_receivers() else { return };
+    let (directory, receivers) = (Directory::new(), [Webhook::start()]);
+    let operators = directory.write("operators", "a-token-of-an-operator\n");
+    let url = format!("http://{}/hook", receivers[0].address);
+    let plans = plans_with(5, &["--operator-token-file", &operators, "--alert-url", &url]);
+    let mut bots: Vec<_> =
+        plans.iter().map(|plan| plan.start_by(Command::new(&released))).collect();
+    settle(&bots);
+
+    bots.pop().unwrap().kill();
+    wait_for_messages(&receivers, 1);
+    let opened = messages(&receivers[0]).remove(0);
+    let mut silenced = bots.pop().unwrap();
+    silence(&bots[0], silenced.name(), &operators);
+    let expected = json!({ "id": silences(&bots[0])[0]["id"], "covers": [silenced.name()] });
+    silenced.kill();
+    throughout(STEP / 3, || assert_messages(&receivers, &[&opened]));
+
+    for bot in &mut bots {
+        restart_as_current(bot);
+        let has_it = || matches!(&silences(bot)[..], [only] if includes(only, &expected));
+        eventually!(patience(STEP), has_it, "{} has lost the silence", bot.name());
+    }
+    throughout(REPEATED_WITHIN, || assert_messages(&receivers, &[&opened]));
+}
+
+#[test]
+#[ignore = "full tier: needs the binary of an earlier release"]
+fn a_released_bot_relays_the_severity_of_a_silence() {
+    let _turn = beside_others();
+    let Some(released) = released_with_receivers() else { return };
+    let directory = Directory::new();
+    let operators = directory.write("operators", "a-token-of-an-operator\n");
+    let plans = plans_with(3, &["--operator-token-file", &operators]);
+    let mut bots = [plans[0].start(), plans[1].start_by(Command::new(&released)), plans[2].start()];
+    settle(&bots);
+    let [current, relay, dead] = &mut bots;
+    dead.kill();
+    let critical = || current.incidents().into_iter().find(|one| one["severity"] == "critical");
+    eventually!(patience(MESSAGE), || critical().is_some());
+    silence(current, critical().unwrap()["id"].as_str().unwrap(), &operators);
+    eventually!(patience(STEP), || !silences(relay).is_empty());
+
+    // Without a data directory, it can get the silence back only from the released bot.
+    restart_as_current(current);
+    eventually!(patience(STEP), || !silences(current).is_empty());
+    assert_eq!(silences(current)[0]["severity_limits"], json!({ dead.name(): "critical" }));
+    let answer = get_json(current.api(), "/api/v2/silences").unwrap();
+    assert_eq!(answer["severity_ignored_by"], json!([relay.name()]));
 }

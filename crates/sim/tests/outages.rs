@@ -63,7 +63,7 @@ fn a_third_of_the_hosts_dies_in_one_alert_and_one_that_dies_again_gets_another()
 }
 
 #[test]
-fn lone_bots_send_five_messages_to_a_chat_in_five_minutes() {
+fn lone_bots_send_five_messages_to_a_chat_and_ten_more_after_five_minutes() {
     const HOSTS: usize = 24;
     let mut mesh = Mesh::start(HOSTS, HOSTS);
     for host in 0..HOSTS {
@@ -78,5 +78,5 @@ fn lone_bots_send_five_messages_to_a_chat_in_five_minutes() {
         assert_eq!(message.alert.incident.id, first[0].alert.incident.id);
     }
     assert_eq!(headlines(&mesh.pass(285)), [""; 0]);
-    assert_eq!(mesh.pass(30).len(), 5);
+    assert_eq!(mesh.pass(30).len(), 10);
 }

@@ -1,6 +1,10 @@
 //! The way from a fault to a person, with whole bots.
 
 mod old_faults;
+mod quiet;
+mod resolutions;
+mod storms;
+mod stragglers;
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -22,6 +26,10 @@ struct Mesh {
 
 fn database() -> ServiceCheck {
     "tcp:10.0.0.9:5432#name=database".parse().unwrap()
+}
+
+fn check(text: &str) -> ServiceCheck {
+    text.parse().unwrap()
 }
 
 fn pager(wait: u64) -> Bots {
@@ -123,8 +131,23 @@ impl Mesh {
     }
 
     fn set_database(&mut self, failure: Option<Failure>) {
+        self.set_checks_failing(&[database()], failure);
+    }
+
+    /// Gives all hosts these checks, and lets them work for a while.
+    fn with_checks(mut self, checks: &[ServiceCheck]) -> Self {
         for host in self.world.ids() {
-            self.world.fail_service(host, &database(), failure);
+            self.world.set_checks(host, checks.to_vec());
+        }
+        assert!(self.pass(90).is_empty());
+        self
+    }
+
+    fn set_checks_failing(&mut self, checks: &[ServiceCheck], failure: Option<Failure>) {
+        for host in self.world.ids() {
+            for check in checks {
+                self.world.fail_service(host, check, failure);
+            }
         }
     }
 
@@ -133,10 +156,14 @@ impl Mesh {
     }
 
     fn silence_for(&mut self, covers: &str, length: Duration) {
+        self.add_silence(vec![covers.to_owned()], length);
+    }
+
+    fn add_silence(&mut self, covers: Vec<String>, length: Duration) {
         let from = self.world.snapshot(HostId(0)).unwrap().now.time;
         self.bots.monitor(HostId(0)).unwrap().add_silence(Silence {
             id: 1,
-            covers: vec![covers.to_owned()],
+            covers,
             reason: "planned work".to_owned(),
             by: "an operator".to_owned(),
             from,
@@ -153,7 +180,7 @@ fn pages_about_database(messages: &[Message]) -> usize {
 }
 
 #[test]
-fn a_page_names_a_check_that_fails_at_any_time_after_a_cut() {
+fn an_alert_names_a_check_that_fails_at_any_time_after_a_cut() {
     for hosts in ["a1 b1 b2", "a1 a2 a3 b1 b2"] {
         for (wait, failure) in
             [(10, Failure::Refused), (10, Failure::Timeout), (30, Failure::Timeout)]
@@ -165,7 +192,13 @@ fn a_page_names_a_check_that_fails_at_any_time_after_a_cut() {
                 mesh.set_database(Some(failure));
                 let case = format!("{hosts}: {failure:?} after {gap} s, with a wait of {wait} s");
                 // The check may need 15 s to find the fault.
-                assert_eq!(pages_about_database(&mesh.pass(15 + wait + 30)), 1, "{case}");
+                let pages = pages_about_database(&mesh.pass(15 + wait + 30));
+                let alerts = mesh.overview("a1").receivers.remove(0).alerts;
+                let joined =
+                    alerts.iter().filter(|alert| alert.joined.contains("database")).count();
+                assert_eq!(pages + joined, 1, "{case}");
+                // It may only join if it had no turn between the cut and its own failure.
+                assert!(joined == 0 || gap <= 11, "{case}");
                 assert!(mesh.pass(60).is_empty(), "{case}");
             }
         }
@@ -185,9 +218,9 @@ fn the_page_of_a_check_follows_its_wait_closely_and_so_does_its_end() {
         let end = (1..90).find(|_| !mesh.pass(1).is_empty()).unwrap();
         times.push((page, end));
     }
-    // The first measurement of a change may take 11 s.
+    // The first measurement of a change may take 11 s, and so may the one that proves a recovery.
     assert!(times.iter().all(|(page, _)| (30..=45).contains(page)), "{times:?}");
-    assert!(times.iter().all(|(_, end)| (25..=38).contains(end)), "{times:?}");
+    assert!(times.iter().all(|(_, end)| (25..=48).contains(end)), "{times:?}");
 }
 
 #[test]
@@ -389,7 +422,7 @@ fn a_check_that_fails_from_the_start_gets_one_page() {
 }
 
 #[test]
-fn faults_that_come_and_go_beside_a_refused_page_are_counted_and_do_not_reset_the_watchdog() {
+fn faults_that_come_and_go_beside_a_refused_page_are_named_and_do_not_reset_the_watchdog() {
     let mut mesh = Mesh::start("a1 a2 a3 a4", pager(30));
     mesh.bots.pagers[0].condition = Condition::Failing;
     mesh.kill("a2");
@@ -405,13 +438,10 @@ fn faults_that_come_and_go_beside_a_refused_page_are_counted_and_do_not_reset_th
     mesh.pass(90);
     assert_eq!(mesh.callers(120), []);
     mesh.bots.pagers[0].condition = Condition::Working;
-    assert_eq!(mesh.pass(120).len(), 1);
-    let messages = mesh.overview("a3").messages;
-    let listed = Vec::from_iter(messages.iter().map(|of| (of.effect, of.headline.as_str())));
-    assert_eq!(
-        listed,
-        [(Effect::Dropped, "database was down"), (Effect::Opened, "a2 is unreachable")]
-    );
+    let pages = texts(&mesh.pass(120));
+    let [page] = &pages[..] else { panic!("{pages:?}") };
+    assert!(page.starts_with("a2 is unreachable."), "{page}");
+    assert!(page.contains("recovered since: database."), "{page}");
 }
 
 #[test]
@@ -568,6 +598,15 @@ fn meshes_with_a_cut() -> impl Iterator<Item = Mesh> {
         mesh.put_on_island("ax ay", 2);
         mesh
     })
+}
+
+/// All that a person reads in a notification.
+fn text(message: &Message) -> String {
+    format!("{}. {}", message.alert.headline, message.alert.details(message.wall))
+}
+
+fn texts(messages: &[Message]) -> Vec<String> {
+    messages.iter().map(text).collect()
 }
 
 fn headlines(messages: &[Message]) -> Vec<&str> {

@@ -285,7 +285,7 @@ fn a_service_with_the_habits_of_real_ones_gets_exactly_the_alert_that_it_deserve
         (Habit::Plain, Event::Outage(Failure::Refused), Some(300)),
     ] {
         for hosts in [1, 3] {
-            let outcome = Target { seed: 1, hosts, interval, habit, event }.play(Detail::Script);
+            let outcome = Target { seed: 2, hosts, interval, habit, event }.play(Detail::Script);
             assert!(outcome.misses.is_empty(), "{outcome:#?}");
         }
     }

@@ -5,10 +5,10 @@ use std::collections::BTreeSet;
 use canary_core::reach::{Rule, RuleKind, Rules};
 use canary_core::{Config, Failure, Labels, ServiceCheck, Target};
 use canary_insight::MessageKind;
-use canary_sim::bots::{Condition, FurtherNetwork, Message};
+use canary_sim::bots::{Behaviour, Bots, Condition, FurtherNetwork, Message, Pager};
 use canary_sim::{Effect, HostId, Impairment, Link, World};
 
-use super::{Mesh, database, headlines, pager, pages_about_database};
+use super::{Mesh, check, database, headlines, pager, pages_about_database};
 
 const HOUR_MILLIS: i64 = 3_600_000;
 /// The wait, the 30 s of the promise, and the 15 s that a check may need to find its fault.
@@ -81,10 +81,6 @@ fn an_old_page_about_a_loss_covers_no_host_that_dies() {
             assert_eq!(pages.count(), 1, "{dying} after {:?}", headlines(&earlier));
         }
     }
-}
-
-fn check(text: &str) -> ServiceCheck {
-    text.parse().unwrap()
 }
 
 /// A cluster in which one of two DNS pods has failed for some seconds.
@@ -373,5 +369,38 @@ fn a_check_that_fails_around_the_page_about_a_host_pages_once() {
         messages.extend(mesh.pass(CHECK_PAGES_WITHIN));
         let pages = pages_about_database(&messages);
         assert_eq!(pages, 1, "after {gap} s: {:?}", headlines(&messages));
+    }
+}
+
+#[test]
+fn a_dead_further_network_pages_whichever_host_cannot_reach_the_receiver() {
+    for unrouted in 0..3 {
+        let mut bots = pager(30);
+        bots.further = Some(storage_network("a1 a2 a3"));
+        bots.find_nothing = true;
+        let mut mesh = Mesh::start("a1 a2 a3", bots);
+        mesh.bots.pagers[0].unrouted.insert(HostId(unrouted));
+        let storage = &mut mesh.bots.further.as_mut().unwrap().world;
+        for host in 0..3 {
+            storage.put_on_island(HostId(host), host as u32 + 1);
+        }
+        assert!(!mesh.pass(120).is_empty(), "a{} has no route", unrouted + 1);
+    }
+}
+
+#[test]
+fn a_collapse_while_two_pages_are_failing_still_pages() {
+    for gap in (0..=24).step_by(6) {
+        let bots = Bots::new(vec![Pager::new(0, Behaviour::IgnoresOpen)]);
+        let mut mesh = Mesh::start("a1 a2 a3 a4 a5", bots);
+        mesh.bots.pagers[0].condition = Condition::Down;
+        mesh.kill("a5");
+        mesh.pass(gap);
+        mesh.set_database(Some(Failure::Timeout));
+        mesh.pass(60);
+        mesh.kill("a2 a3 a4");
+        mesh.pass(120);
+        mesh.bots.pagers[0].condition = Condition::Working;
+        assert!(pages_about_database(&mesh.pass(150)) > 0, "after {gap} s");
     }
 }
