@@ -8,6 +8,7 @@ pub(crate) mod entries;
 mod error;
 pub(crate) mod invitation;
 mod plan;
+mod receiver_secrets;
 pub(crate) mod rotation;
 mod service;
 

@@ -68,7 +68,7 @@ impl List {
 
     /// The parts that tell an entry from others. Its further options may change. `None` if it is invalid.
     fn identity(self, entry: &str) -> Option<String> {
-        let (address, options) = entry.split_once('#').unwrap_or((entry, ""));
+        let address = entry.split('#').next().unwrap_or_default();
         let (key, address) = match self {
             // The services of a pager differ only in their keys.
             Self::Receivers => ("token-file=", address.to_owned()),
@@ -78,17 +78,27 @@ impl List {
             }
             Self::Rules(_) => return self.shown(address),
         };
-        let option = options.split('&').find(|option| option.starts_with(key));
-        Some(format!("{address}#{}", option.unwrap_or_default()))
+        Some(format!("{address}#{}", option(entry, key).unwrap_or_default()))
     }
 
     fn is_same(self, one: &str, other: &str) -> bool {
-        one == other || self.identity(one).is_some_and(|one| Some(one) == self.identity(other))
+        let has_same_identity =
+            self.identity(one).is_some_and(|one| Some(one) == self.identity(other));
+        one == other || has_same_identity && !self.are_separate_checks(one, other)
+    }
+
+    /// Checks with different names can share a URL, as for two virtual hosts behind one address.
+    fn are_separate_checks(self, one: &str, other: &str) -> bool {
+        let names = [one, other].map(|entry| option(entry, "name="));
+        self == Self::Checks && matches!(names, [Some(one), Some(other)] if one != other)
     }
 
     /// Whether people may mean an entry by a shorter text: as it is listed, by its name, or without options.
     fn is_called(self, entry: &str, text: &str) -> bool {
         let Some(shown) = self.shown(entry) else { return entry == text };
+        if self.are_separate_checks(entry, text) {
+            return false;
+        }
         let bare = entry.split('#').next().unwrap_or_default();
         let check = shown.parse::<ServiceCheck>().ok().filter(|_| self == Self::Checks);
         shown == text
@@ -119,15 +129,27 @@ impl List {
     }
 
     /// Adds an entry, or replaces the same one in its place. All bots need one order of receivers.
-    pub(super) fn add(self, entries: &mut Vec<String>, text: &str) {
+    pub(super) fn add(self, entries: &mut Vec<String>, text: &str) -> Result<(), SettingError> {
         if entries.iter().any(|entry| entry == text) {
-            return;
+            return Ok(());
+        }
+        if entries.iter().filter(|entry| self.is_same(entry, text)).count() > 1 {
+            return Err(SettingError(format!(
+                "--{}: several checks have this address; add #name= to say which one it replaces",
+                self.flag()
+            )));
         }
         match entries.iter_mut().find(|entry| self.is_same(entry, text)) {
             Some(same) => text.clone_into(same),
             None => entries.push(text.to_owned()),
         }
+        Ok(())
     }
+}
+
+/// The option of an entry that begins with this key.
+fn option<'a>(entry: &'a str, key: &str) -> Option<&'a str> {
+    entry.split_once('#')?.1.split('&').find(|option| option.starts_with(key))
 }
 
 /// The entries that `one` has and `other` lacks, in words.
@@ -140,4 +162,21 @@ pub(super) fn difference(one: &Sources, other: &Sources) -> Vec<String> {
         lacking.extend(entries.iter().map(|entry| list.describe(entry)));
     }
     lacking
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn checks_with_one_url_replace_each_other_unless_their_names_differ() {
+        let mut entries = Vec::new();
+        for options in ["name=shop&every=60s", "name=api", "name=shop"] {
+            List::Checks.add(&mut entries, &format!("http://lb.example/#{options}")).unwrap();
+        }
+        assert!(List::Checks.add(&mut entries, "http://lb.example/").is_err());
+        assert_eq!(entries, ["http://lb.example/#name=shop", "http://lb.example/#name=api"]);
+        assert_eq!(List::Checks.find(&entries, "api"), Ok(Some(1)));
+        assert_eq!(List::Checks.find(&entries[..1], "http://lb.example/#name=api"), Ok(None));
+    }
 }

@@ -10,12 +10,12 @@ use super::changes::{PRIVATE, PUBLIC};
 use super::entries::{Edit, List, difference};
 use super::error::SetupError;
 use super::invitation::Invitation;
-use super::service;
+use super::{receiver_secrets, service};
 use crate::client::local_bot::{CONFIG, TOKEN};
 use crate::daemon::log;
 use crate::settings::flags::{FLAGS, Flag, FlagValues};
 use crate::settings::named_files::{self, NamedFiles, counted};
-use crate::settings::sources::environment::{ADDED_CHECKS, with_variable};
+use crate::settings::sources::environment::{ADDED_CHECKS, variable_value, with_variable};
 use crate::settings::sources::{
     Given, Origin, SettingError, Sources, file, variables_beside, written_beside,
 };
@@ -93,7 +93,7 @@ impl Plan {
     /// `flags` replace the settings of an earlier run. Without an invitation, the host keeps its
     /// tokens or gets new ones.
     pub(super) fn new(
-        flags: Vec<(&'static Flag, Given)>,
+        mut flags: Vec<(&'static Flag, Given)>,
         invitation: Option<Invitation>,
         has_systemd: bool,
     ) -> Result<Self, SetupError> {
@@ -105,6 +105,8 @@ impl Plan {
         let mut stored = Stored::read(&mut problems)?;
         stored.review_config(&mut problems);
         let before = stored.sources();
+        let removed_secrets = receiver_secrets::follow(&mut flags, &before, &stored.written)
+            .map_err(|problem| SetupError::Settings(vec![problem]))?;
         let may_be_frozen =
             stored.is_released && flags.iter().all(|(flag, _)| flag.name != "listen-address");
         let mut sources = Sources::default();
@@ -157,7 +159,8 @@ impl Plan {
         let added = difference(&sources, &before).into_iter().map(|entry| format!("Added {entry}"));
         let removed =
             difference(&before, &sources).into_iter().map(|entry| format!("Removed {entry}"));
-        Ok(Self { settings, invitation, files, inputs, entries: removed.chain(added).collect() })
+        let entries = removed.chain(added).chain(removed_secrets).collect();
+        Ok(Self { settings, invitation, files, inputs, entries })
     }
 }
 
@@ -175,19 +178,34 @@ pub(crate) fn edited(list: List, edit: Edit, given: Given) -> Result<Given, Setu
             let is_theirs =
                 edit == Edit::Remove && list.find(values, text).map_err(refusal)?.is_some();
             if is_theirs || list != List::Checks {
+                let has_secret =
+                    list == List::Receivers && sources.get("alert-token-file").is_some();
+                let warning = match has_secret {
+                    true => {
+                        ". Whichever receiver comes first there gets the secret of --alert-token-file"
+                    }
+                    false => "",
+                };
                 return Err(refusal(SettingError(format!(
-                    "this command does not change {origin}; edit that file, and run sudo canary-bot init"
+                    "this command does not change {origin}; edit that file, and run sudo canary-bot init{warning}"
                 ))));
             }
         }
         if edit == Edit::Add {
-            list.add(&mut values, text);
+            list.add(&mut values, text).map_err(refusal)?;
         } else if let Some(position) = list.find(&values, text).map_err(refusal)? {
             values.remove(position);
         } else {
             let (flag, all) = (list.flag(), list.describe_all(&values));
             log::say(format!("canary-bot: warning: this host has no such --{flag}; it has {all}"));
         }
+    }
+    if edit == Edit::Add && given.values.iter().any(|text| !values.contains(text)) {
+        return Err(refusal(SettingError(format!(
+            "--{}: two of these entries are the same apart from their options, so one would replace \
+             the other; give only one of them",
+            list.flag()
+        ))));
     }
     Ok(Given { values, ..given })
 }
@@ -225,16 +243,14 @@ impl Stored {
     /// Puts a flag into its file. A URL may contain a secret, so it becomes a variable.
     fn set(&mut self, flag: &Flag, given: &Given) -> Result<(), SettingError> {
         if flag.name == "check" {
-            self.set_variable(ADDED_CHECKS, &given.values);
-            return Ok(());
+            return self.set_variable(ADDED_CHECKS, flag, &given.values);
         }
         contradiction(&self.config, flag.name, given)?;
         if flag.value_name == "URL" {
             // A variable would hide later changes of the user's file.
             let is_needless = is_removal(given) || self.config.get(flag.name).is_some();
             let values = if is_needless { &[] } else { counted(flag, given) };
-            self.set_variable(&flag.variable(), values);
-            return Ok(());
+            return self.set_variable(&flag.variable(), flag, values);
         }
         let mut variables = Sources::default();
         variables.add_variables(&environment(), &self.variables);
@@ -246,9 +262,22 @@ impl Stored {
         Ok(())
     }
 
-    fn set_variable(&mut self, name: &str, values: &[String]) {
-        self.variables = with_variable(&self.variables, name, values);
+    fn set_variable(
+        &mut self,
+        name: &str,
+        flag: &Flag,
+        values: &[String],
+    ) -> Result<(), SettingError> {
+        let value = variable_value(values, flag.takes == FlagValues::Many);
+        self.variables = with_variable(&self.variables, name, value.as_deref()).ok_or_else(|| {
+            let path = environment();
+            SettingError(format!(
+                "{} has a quote that is never closed, so a new line would have no effect; close it",
+                path.display()
+            ))
+        })?;
         self.has_new_variables = environment().exists() || !self.variables.is_empty();
+        Ok(())
     }
 
     /// All of them.

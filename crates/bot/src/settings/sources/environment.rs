@@ -47,24 +47,44 @@ fn read_value(rest: &mut std::str::Chars<'_>) -> String {
     value.trim_end().to_owned()
 }
 
-/// The text with these values for a variable, or without the variable if there are none. All other
-/// lines stay.
-pub(crate) fn with_variable(text: &str, name: &str, values: &[String]) -> String {
-    let list = serde_json::json!(values).to_string().replace('\'', "\\u0027");
-    let mut line = match values {
-        [] => String::new(),
-        [only] if !only.contains(['\'', ',', ';', ' ']) => format!("{name}='{only}'\n"),
-        _ => format!("{name}='{list}'\n"),
-    };
+/// The value of a variable for a setting that `is_list` or not. `None` if there are no values.
+pub(crate) fn variable_value(values: &[String], is_list: bool) -> Option<String> {
+    match values {
+        [] => None,
+        [only] if !is_list || !only.contains(['\'', ',', ';', ' ']) => Some(only.clone()),
+        _ => Some(serde_json::json!(values).to_string().replace('\'', "\\u0027")),
+    }
+}
+
+/// The text with this value for a variable, or without the variable. All other lines stay. `None` if
+/// an earlier line would swallow the new one.
+pub(crate) fn with_variable(text: &str, name: &str, value: Option<&str>) -> Option<String> {
+    let mut line = value.map_or_else(String::new, |value| format!("{name}={}\n", quoted(value)));
     let mut new = text.to_owned();
     // The last assignment counts, so the line takes its place.
     for former in assignments(text).into_iter().rev().filter(|former| former.name == name) {
         new.replace_range(former.span, &std::mem::take(&mut line));
     }
-    if !line.is_empty() && !new.is_empty() && !new.ends_with('\n') {
-        new.push('\n');
+    if !line.is_empty() {
+        if !new.is_empty() && !new.ends_with('\n') {
+            new.push('\n');
+        }
+        // A backslash joins the next line to its own.
+        if new.trim_end_matches(['\r', '\n']).ends_with('\\') {
+            new.push('\n');
+        }
+        new += &line;
     }
-    new + &line
+    let is_set = assignments(&new).iter().any(|one| one.name == name);
+    (is_set == value.is_some()).then_some(new)
+}
+
+fn quoted(value: &str) -> String {
+    if value.contains('\'') {
+        format!("\"{}\"", value.replace('\\', "\\\\").replace('"', "\\\""))
+    } else {
+        format!("'{value}'")
+    }
 }
 
 #[cfg(test)]
@@ -83,11 +103,29 @@ mod tests {
             let text = format!("# A=it's\n{written}B=1");
             let all = assignments(&text);
             assert_eq!(all[all.len() - 2].value, value, "{written:?}");
-            let new = with_variable(&text, "A", &["z".to_owned()]);
-            assert_eq!(new, "# A=it's\nA='z'\nB=1");
-            assert_eq!(with_variable(&text, "A", &[]), "# A=it's\nB=1");
+            let new = with_variable(&text, "A", Some("z"));
+            assert_eq!(new.unwrap(), "# A=it's\nA='z'\nB=1");
+            assert_eq!(with_variable(&text, "A", None).unwrap(), "# A=it's\nB=1");
         }
-        let values = ["it's".to_owned(), "b".to_owned()];
-        assert_eq!(with_variable("B=1", "A", &values), "B=1\nA='[\"it\\u0027s\",\"b\"]'\n");
+        let list = variable_value(&["it's".to_owned(), "b".to_owned()], true);
+        let new = with_variable("B=1", "A", list.as_deref());
+        assert_eq!(new.unwrap(), "B=1\nA='[\"it\\u0027s\",\"b\"]'\n");
+    }
+
+    #[test]
+    fn a_single_value_reads_back_as_it_was_given_whatever_the_file_ends_with() {
+        for text in ["", "B=1", "B=1\\", "B=1\\\n", "# a note \\\n"] {
+            for url in ["http://a/?msg=OK,fine", "http://a/it's \"so\"\\;"] {
+                let value = variable_value(&[url.to_owned()], false);
+                let new = with_variable(text, "A", value.as_deref()).unwrap();
+                let last = assignments(&new).pop().unwrap();
+                assert_eq!((last.name, &*last.value), ("A", url), "{new:?}");
+            }
+        }
+    }
+
+    #[test]
+    fn nothing_is_added_after_a_quote_that_is_never_closed() {
+        assert_eq!(with_variable("B=\"1\n", "A", Some("z")), None);
     }
 }

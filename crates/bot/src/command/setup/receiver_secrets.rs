@@ -1,0 +1,125 @@
+//! Keeps a secret with its receiver when `init`, `join` or `config` change the receivers.
+//!
+//! A setting such as `alert-token-file` belongs to the first URL of another setting. If that URL moves
+//! or goes away, the next one must not inherit the secret.
+
+use crate::settings::flags::{FLAGS, Flag};
+use crate::settings::named_files::counted;
+use crate::settings::sources::{Given, Origin, SettingError, Sources};
+
+/// Each setting with URLs, and the setting with the secret of its first one.
+const PAIRS: [(&str, &str); 3] = [
+    ("alert-url", "alert-token-file"),
+    ("remote-write-url", "remote-write-token-file"),
+    ("otlp-url", "otlp-token-file"),
+];
+
+/// Adds the removal of orphaned secrets to the `flags`, and returns a sentence about each. `before` has all
+/// settings of the host, and `written` those that a command may change.
+pub(super) fn follow(
+    flags: &mut Vec<(&'static Flag, Given)>,
+    before: &Sources,
+    written: &Sources,
+) -> Result<Vec<String>, SettingError> {
+    let mut notes = Vec::new();
+    for (url_name, secret_name) in PAIRS {
+        let Some(secret) = before.get(secret_name) else { continue };
+        if flags.iter().any(|(flag, _)| flag.name == secret_name) {
+            continue;
+        }
+        let Some((flag, urls)) = flags.iter().find(|(flag, _)| flag.name == url_name) else {
+            continue;
+        };
+        let owner = before.get(url_name).and_then(|given| counted(flag, given).first());
+        let (Some(owner), Some(path)) = (owner, secret.values.last()) else { continue };
+        let position = counted(flag, urls).iter().position(|url| can_keep_secret(url, owner));
+        let remedy = match position {
+            Some(0) => continue,
+            None if written.get(secret_name) == Some(secret) => {
+                notes.push(format!(
+                    "Removed --{secret_name} {path} together with its receiver. If a new receiver needs \
+                     that secret, give the flag again"
+                ));
+                flags.extend(removal(secret_name));
+                continue;
+            }
+            None => "remove that line first".to_owned(),
+            Some(_) => format!(
+                "keep its receiver first, or add #token-file={path} to that URL and remove the setting"
+            ),
+        };
+        return Err(SettingError(format!(
+            "{} holds the secret of the first --{url_name}, and after this change another \
+             receiver could get it; {remedy}",
+            secret.origin
+        )));
+    }
+    Ok(notes)
+}
+
+/// Whether a URL is that of the `owner`, and has no secret of its own.
+fn can_keep_secret(url: &str, owner: &str) -> bool {
+    let (address, options) = url.split_once('#').unwrap_or((url, ""));
+    Some(address) == owner.split('#').next()
+        && !options.split('&').any(|option| option.starts_with("token-file="))
+}
+
+/// The flag that removes a setting.
+fn removal(name: &'static str) -> Option<(&'static Flag, Given)> {
+    let flag = FLAGS.iter().find(|flag| flag.name == name)?;
+    Some((flag, Given { values: vec![String::new()], origin: Origin::Flag(name) }))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const PAGER: &str = "https://pager.example/#format=pagerduty";
+    const CHAT: &str = "https://chat.example/";
+
+    fn given(name: &'static str, values: &[&str]) -> Given {
+        let values = values.iter().map(ToString::to_string).collect();
+        Given { values, origin: Origin::Flag(name) }
+    }
+
+    /// A host whose pager comes first, and has the secret.
+    fn host() -> Sources {
+        let mut sources = Sources::default();
+        sources.set("alert-url", given("alert-url", &[PAGER, CHAT]));
+        sources.set("alert-token-file", given("alert-token-file", &["/etc/key"]));
+        sources
+    }
+
+    /// The values of the flags after a command that sets these receivers.
+    fn change(urls: &[&str], written: &Sources) -> Result<Vec<Vec<String>>, SettingError> {
+        let flag = FLAGS.iter().find(|flag| flag.name == "alert-url").unwrap();
+        let mut flags = vec![(flag, given("alert-url", urls))];
+        let notes = follow(&mut flags, &host(), written)?;
+        assert_eq!(notes.len(), flags.len() - 1, "each adjustment is reported");
+        Ok(flags.into_iter().map(|(_, given)| given.values).collect())
+    }
+
+    #[test]
+    fn a_secret_stays_while_its_receiver_is_first() {
+        for urls in
+            [&[PAGER][..], &["https://pager.example/#wait=1m", CHAT, "https://new.example/"]]
+        {
+            assert_eq!(change(urls, &host()).unwrap(), [urls]);
+        }
+    }
+
+    #[test]
+    fn a_secret_goes_away_with_its_receiver() {
+        for urls in [&[CHAT][..], &[""], &["https://pager.example/#token-file=/etc/other"]] {
+            assert_eq!(change(urls, &host()).unwrap(), [urls, &[""]]);
+        }
+    }
+
+    #[test]
+    fn a_change_is_refused_if_it_moves_the_receiver_or_the_secret_is_in_a_file_of_the_user() {
+        for (urls, written) in [(&[CHAT, PAGER][..], host()), (&[CHAT], Sources::default())] {
+            let refusal = change(urls, &written).unwrap_err();
+            assert!(refusal.0.contains("another receiver could get it"), "{refusal}");
+        }
+    }
+}
