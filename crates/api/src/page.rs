@@ -18,9 +18,10 @@ use crate::html::escape;
 use crate::state::Api;
 use crate::v2;
 
-/// The content security policy: scripts, styles and data come only from this bot. Inline scripts
-/// and styles, embedded objects and frames are forbidden.
-const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; base-uri 'none'; \
+/// The content security policy: scripts, styles and data come only from this bot. Inline styles,
+/// embedded objects and frames are forbidden. The hash allows the one inline script of `index.html`.
+const POLICY: &str = "default-src 'none'; script-src 'self' 'sha256-0NAKjqqMPXYoB/xCVlQHG40q53Et9Mzq41DsImDnRBE='; \
+                      style-src 'self'; img-src 'self'; connect-src 'self'; base-uri 'none'; \
                       form-action 'none'; frame-ancestors 'none'";
 
 /// Embeds files of the page by their names.
@@ -88,13 +89,17 @@ pub(crate) async fn index(
     Extension(list): List,
     headers: HeaderMap,
 ) -> Response {
-    let accepts =
-        headers.get(header::ACCEPT).and_then(|accept| accept.to_str().ok()).unwrap_or_default();
-    if api.has_page && accepts.contains("text/html") {
+    if api.has_page && is_wanted(&headers) {
         let html = include_str!("../assets/ui/index.html");
         return page(html.replace("=\"ui/", &format!("=\"ui/{}/", *EDITION)));
     }
     words(&list).into_response()
+}
+
+/// Whether a browser asks for a page.
+pub(crate) fn is_wanted(headers: &HeaderMap) -> bool {
+    let accept = headers.get(header::ACCEPT).and_then(|accept| accept.to_str().ok());
+    accept.is_some_and(|accept| accept.contains("text/html"))
 }
 
 /// Formats the list of endpoints as text.

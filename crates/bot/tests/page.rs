@@ -30,7 +30,8 @@ fn proxies(
          server {{ listen {password}; auth_basic proxy; auth_basic_user_file {users};
            location / {{ proxy_pass http://{bot}; }} }}
          server {{ listen {buffering};
-           location /net/canary/ {{ proxy_pass http://{bot}/; proxy_buffering on; 
+           location /net/canary {{ rewrite ^/net/canary/?(.*) /$1 break;
+             proxy_pass http://{bot}; proxy_buffering on;
              proxy_ignore_headers X-Accel-Buffering; proxy_set_header Canary-Authorization ''; }} }}"
     );
     let file = directory.write(

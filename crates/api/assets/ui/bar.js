@@ -1,6 +1,6 @@
 // The bar at the top: which mesh, how old the data is, and why there is no new data.
 
-import { byId, say } from "./dom.js";
+import { byId, say, setTitle } from "./dom.js";
 import { networkName } from "./networks.js";
 import { clock, count, date, lasted, time } from "./words.js";
 
@@ -25,8 +25,7 @@ export class Bar {
   render() {
     const { address, follower } = this.#page;
     const { problem, verdict, mesh, main, matrix } = follower.known;
-    const sign = problem ? "? " : verdict?.severity ? "● " : "";
-    document.title = `${sign}${verdict ? `${verdict.node} – ` : ""}canary-bot`;
+    setTitle(verdict?.node, follower.known);
     const nodes = matrix ? count(matrix.n, "node") : "";
     const version = mesh ? `version ${mesh.version}` : "";
     const parts = [main?.mesh.mesh, networkName(follower.known), nodes, version];

@@ -1,6 +1,7 @@
 // Says why there is no page, if there is none. This file has to run where the others do not, so it
 // uses only what very old browsers know.
 (function () {
+  window.hasCanaryFiles = true;
   var RELOADS = "canary-reloads";
   var RELOADS_MAX = 2;
   var missing = "";

@@ -179,3 +179,15 @@ export class CardView {
     this.card.clear();
   }
 }
+
+/**
+ * Sets the title of the tab. It begins with a dot during an incident, and with a question mark if
+ * the bot doesn't answer.
+ * @param {string | undefined} subject
+ * @param {any} known What the follower knows.
+ */
+export function setTitle(subject, known) {
+  const { problem, verdict } = known.whileHidden ?? known;
+  const sign = problem ? "? " : verdict?.severity ? "● " : "";
+  document.title = `${sign}${subject ? `${subject} – ` : ""}canary-bot`;
+}

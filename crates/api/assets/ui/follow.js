@@ -10,6 +10,8 @@ import { Recent } from "./recent.js";
 import { SPANS } from "./timeline.js";
 
 const LOOK = 2000;
+/** A tab in the background only keeps its title up to date. */
+const HIDDEN_EVERY = 20_000;
 /** Events, checks and addresses change seldom. */
 const EVENTS_EVERY = 6000;
 const CHECKS_EVERY = 6000;
@@ -46,6 +48,8 @@ const nothing = () => ({
   matrix: null,
   recent: new Recent(),
   problem: null,
+  /** The latest verdict of a hidden tab, or its problem. `null` while the rest is as new. */
+  whileHidden: null,
 });
 
 /** The latest events. Breaks and pauses can be many, so each sort has its own limit. */
@@ -157,6 +161,7 @@ export class Follower {
     // The bot may have been restarted, which leaves a gap in its record.
     this.#askedAt = {};
     this.known.problem = problem;
+    this.known.whileHidden = null;
     this.#on.news();
   }
 
@@ -170,6 +175,7 @@ export class Follower {
         await this.#look(signal, isWanted);
         hasFailed = false;
         this.known.problem = null;
+        this.known.whileHidden = null;
         this.#on.news();
         await this.#lookAside(signal);
       } catch (error) {
@@ -187,10 +193,14 @@ export class Follower {
     }
   }
 
-  /** Waits until it is time to ask again. A page that is not visible asks nothing. */
+  /** Waits until it is time to ask again. A hidden page asks only for the verdict, and seldom. */
   async #rest(signal) {
     const until = performance.now() + LOOK;
+    this.#askedAt.verdict = performance.now();
     while (!signal.aborted && !this.#isWanted) {
+      if (document.hidden && !this.#address.paused && this.#isDue("verdict", HIDDEN_EVERY)) {
+        this.#lookAtVerdict(signal);
+      }
       const isResting = document.hidden || (this.#address.paused && !this.known.problem);
       const left = isResting ? LOOK : until - performance.now();
       if (left <= 0) return;
@@ -200,6 +210,19 @@ export class Follower {
         setTimeout(done, left);
       });
     }
+  }
+
+  /** @param {AbortSignal} signal */
+  async #lookAtVerdict(signal) {
+    const { known } = this;
+    this.#askedAt.verdict = performance.now();
+    try {
+      const verdict = await this.#bot.json("verdict", "verdict", signal, { network: null });
+      known.whileHidden = { verdict, problem: null };
+    } catch (error) {
+      known.whileHidden = { verdict: known.verdict, problem: diagnose({ error }) };
+    }
+    if (!signal.aborted) this.#on.news();
   }
 
   async #askAbout(network, signal) {

@@ -1,7 +1,7 @@
 // The page of one incident, during the fault and after it.
 
 import { Charts } from "./charts.js";
-import { byId, Card, element, link, say } from "./dom.js";
+import { byId, Card, element, link, say, setTitle } from "./dom.js";
 import { routes, told, victims } from "./evidence.js";
 import { markdown } from "./markdown.js";
 import { Poll } from "./poll.js";
@@ -143,7 +143,7 @@ export class IncidentView {
       words,
       element("div", { class: "buttons" }, maySilence && silence, save),
     );
-    document.title = `${incident.headline} – canary-bot`;
+    setTitle(incident.headline, this.#page.follower.known);
   }
 
   /**

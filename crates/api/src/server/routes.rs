@@ -3,8 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use axum::extract::Request;
 use axum::extract::{DefaultBodyLimit, State};
-use axum::middleware::{from_fn, from_fn_with_state, map_response};
+use axum::middleware::{Next, from_fn, from_fn_with_state, map_response};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{MethodRouter, any, get};
 use axum::{Extension, Json, Router};
@@ -105,11 +106,12 @@ pub(crate) fn router(parts: Parts) -> Router {
         .layer(Extension(receivers))
         .layer(DefaultBodyLimit::max(v2::BODY_BYTES_MAX))
         .layer(packed.clone());
+    let unknown = behind_token(Dialect::V1, Router::new().fallback(no_such_path));
     let mut router = Router::new()
         .route_service("/grpc.health.v1.Health/{method}", health)
         .merge(behind_token(Dialect::Call, calls))
         .merge(behind_token(Dialect::Problem, second))
-        .merge(behind_token(Dialect::V1, Router::new().fallback(no_such_path)));
+        .merge(unknown.layer(from_fn(explain_path_to_browser)));
     for (dialect, Endpoint { path, about, handler }) in authenticated(&exporter) {
         listed.push(Listed { path, about, is_open: false });
         let route = Router::new().route(path, handler).layer(packed.clone());
@@ -181,6 +183,19 @@ async fn program_version(State(api): State<Arc<Api>>) -> Response {
 
 async fn no_such_path(headers: HeaderMap) -> Response {
     Refusal::NoSuchPath.answer(Dialect::V1, &headers)
+}
+
+/// A browser has no token, so a proxy that forwards a wrong path would look like a problem with tokens.
+async fn explain_path_to_browser(request: Request, next: Next) -> Response {
+    if !page::is_wanted(request.headers()) || request.headers().contains_key(header::AUTHORIZATION)
+    {
+        return next.run(request).await;
+    }
+    let text = format!(
+        "Canary Bot has nothing at {}. Its dashboard is at /, so a proxy in front of it must strip its own prefix.\n",
+        request.uri().path()
+    );
+    (StatusCode::NOT_FOUND, text).into_response()
 }
 
 /// Responds to a method that the path does not support.

@@ -347,3 +347,14 @@ async fn a_list_of_pairs_waits_while_many_others_are_not_sent() {
     unread.pop();
     next.await;
 }
+
+#[tokio::test]
+async fn a_browser_learns_that_a_path_is_unknown_and_other_clients_need_a_token_first() {
+    let api = Api::new();
+    let response = api.send(Request::get("/canary/").header(header::ACCEPT, "text/html")).await;
+    assert_eq!(response.status(), StatusCode::NOT_FOUND);
+    assert!(text_of(response).await.contains("nothing at /canary/"));
+    assert_eq!(api.send(Request::get("/canary/")).await.status(), StatusCode::UNAUTHORIZED);
+    let known = Request::get("/metrics").header(header::ACCEPT, "text/html");
+    assert_eq!(api.send(known).await.status(), StatusCode::UNAUTHORIZED);
+}

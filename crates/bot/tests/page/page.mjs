@@ -202,7 +202,7 @@ await step("a host that stands still turns the verdict and its column red, and b
     const now = Date.now;
     Date.now = () => now() + 5 * 3600 * 1000;
   });
-  await late.goto(`${proxies.buffering}/#token=${token}`);
+  await late.goto(`${proxies.buffering}#token=${token}`);
   await until(late, "verdict-text", `${victim.name} is unreachable`);
   await until(late, "incidents", "Open incidents (1)");
   assert.match(await text(late, "verdict-more"), /^Since \d\d:\d\d:\d\d UTC \(\d+ s\)\. /);
@@ -247,6 +247,11 @@ await step("a page that is paused or hidden asks nothing", async () => {
     if (late.length === 0) break;
   }
   assert.deepEqual(late, []);
+  // It only asks for the verdict, to keep its title true.
+  await hidden.route("**/api/v2/verdict", (route) =>
+    route.fulfill({ json: { verdict: "a fault", severity: "critical" } }),
+  );
+  await hidden.waitForFunction(() => document.title.startsWith("● "), null, { polling: 200 });
   await Promise.all([
     hidden.waitForRequest((request) => request.url().includes("matrix")),
     show(false),
