@@ -5,6 +5,7 @@ global:
 rule_files: [/etc/prometheus/alerts.yaml]
 scrape_configs:
   - job_name: canary-bot
+    honor_labels: true
     authorization:
       credentials_file: /run/secrets/api-token
     static_configs:

@@ -16,6 +16,8 @@ spec:
       {{- include "canary-bot.selectorLabels" . | nindent 6 }}
   podMetricsEndpoints:
     - port: apiport
+      # The label "node" names the node that a series is about, which is often not the scraped one.
+      honorLabels: true
       path: /metrics
       interval: {{ .Values.podMonitor.interval }}
       {{- include "canary-bot.scheme" . | nindent 6 }}
@@ -40,6 +42,8 @@ spec:
       app.kubernetes.io/component: api
   endpoints:
     - port: apiport
+      # The label "node" names the node that a series is about, which is often not the scraped one.
+      honorLabels: true
       path: {{ .Values.serviceMonitor.path }}
       interval: {{ .Values.serviceMonitor.interval }}
       {{- include "canary-bot.scheme" . | nindent 6 }}

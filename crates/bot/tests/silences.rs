@@ -1,4 +1,4 @@
-//! Silencing a warning must not hide an outage.
+//! Silences, as the pager and Prometheus see them.
 
 use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpListener};
@@ -51,4 +51,19 @@ fn a_service_whose_warning_was_silenced_by_its_id_pages_when_it_goes_down() {
     is_down.store(true, Relaxed);
     let has_page = || chat.texts().iter().any(|text| text.starts_with("Critical"));
     eventually!(patience(secs(90)), has_page, "{:?}", chat.texts());
+}
+
+#[test]
+fn prometheus_still_sees_the_silence_of_a_host_that_was_shut_down() {
+    let directory = Directory::new();
+    let operators = directory.write("operators", "a-token-of-an-operator\n");
+    let mut bots = mesh_of(&plans_with(2, &["--operator-token-file", &operators]));
+    let server = ["--server", &bots[0].api().to_string(), "--token-file", &operators];
+    let (is_set, text) =
+        said(bot_command().args(["silence", "bot-01", "--for=1h", "work"]).args(server));
+    assert!(is_set, "{text}");
+    bots[1].signal("TERM");
+    assert!(bots[1].ended(patience(secs(30))).is_some());
+    eventually!(patience(secs(30)), || bots[0].omits("bot-01"));
+    assert_eq!(bots[0].metric("canary_node_silenced", "bot-01"), 1.0);
 }

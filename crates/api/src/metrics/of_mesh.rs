@@ -188,7 +188,10 @@ pub(super) fn planned(scrape: &Scrape, out: &mut Exposition) {
     let everyone = 0..snapshot.members.len();
     let mut silenced = Vec::new();
     let mut warnings_silenced = Vec::new();
-    for node in scrape.reported(&everyone).map(|member| &member.record).chain([&snapshot.me]) {
+    // A host that was shut down for its maintenance has left, and Prometheus still tries to scrape it.
+    let left = snapshot.nodes().filter(|member| member.status == Status::Left);
+    let members = scrape.reported(&everyone).filter(|member| member.status != Status::Left);
+    for node in members.chain(left).map(|member| &member.record).chain([&snapshot.me]) {
         let highest = Severity::ALL.into_iter().filter(|fault| {
             let mut entries = active().flat_map(|silence| severity::covering(silence, *fault));
             entries.any(|entry| covers_node(entry, node))
