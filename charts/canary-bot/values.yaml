@@ -66,7 +66,7 @@ meshToken:
     key: token
 operatorToken:
   existingSecret:
-    # Secret that holds the token with which `canary-bot forget` may remove a dead node. Without it nobody can.
+    # Secret that holds the token for setting silences and removing dead nodes. Without it nobody can.
     name: ""
     # Its key. The value has one token a line.
     key: token
@@ -94,7 +94,7 @@ caRootGlobalCert: ""
 
 # Bots of a Deployment; null if an autoscaler decides. More than one need names of their own: leave mesh.MESH_NAME out.
 replicaCount: 1
-# How a DaemonSet is updated. An upgrade raises 10% to two pods in a small cluster, and adds the pods that are down.
+# How a DaemonSet is updated. Helm raises 10% to two pods in a small cluster, and an upgrade adds the pods that are down.
 updateStrategy:
   type: RollingUpdate
   rollingUpdate:

@@ -30,6 +30,7 @@ data:
   CANARY_DAEMON_SET: "canary/canary-canary-bot"
   CANARY_DNS_SERVICE: "kube-system/kube-dns"
   CANARY_SERVICE: "canary-canary-bot-mesh.canary.svc:8081"
+  CANARY_WORKLOAD: "canary/daemonset/canary-canary-bot"
   MESH_CHECK: "host"
   MESH_LISTEN_ADDRESS: "0.0.0.0"
   MESH_REMOVE_UNLISTED: "true"
@@ -237,7 +238,7 @@ spec:
         sidecar.istio.io/inject: "false"
       annotations:
         # A change of the settings restarts the pods; nothing else does.
-        checksum/config: e30e52a4c5520a65a4a9fc42e0dd3979234649e80763bbaba1bff8ce66e5bcc8
+        checksum/config: cde21c112e6178c39e3731efe54be23e4be0267632f1690f1e3a39c4eda9babd
         checksum/secret: 01ba4719c80b6fe911b091a7c05124b64eeece964e09c058ef8f9805daca546b
         linkerd.io/inject: disabled
     spec:

@@ -71,6 +71,19 @@ are_upgraded() {
         jq -e "[.items[] | select(.metadata.annotations.step == \"dead\" and .status.containerStatuses[0].ready)] | length == $1" >/dev/null
 }
 
+# After a first installation, a dead node doesn't block `rollout restart`.
+scene_restart_beside_dead_node() {
+    local status=0
+    helm uninstall canary -n canary --wait >/dev/null && upgrade && cluster off n2 &&
+        kubectl wait node/n2 --for condition=Ready=Unknown --timeout 120s >/dev/null &&
+        kubectl -n canary rollout restart ds/canary-canary-bot >/dev/null && within 240 are_restarted 3 || status=1
+    cluster on n2 && rolled_out && is_green && return "$status"
+}
+are_restarted() {
+    kubectl -n canary get pods -o json |
+        jq -e "[.items[] | select(.metadata.annotations[\"kubectl.kubernetes.io/restartedAt\"] and .status.containerStatuses[0].ready)] | length == $1" >/dev/null
+}
+
 # The mesh switches from plain text to shared TLS, gets a new token, and switches back.
 scene_shared_tls() { without_incident shared_tls; }
 shared_tls() {

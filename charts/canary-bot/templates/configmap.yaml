@@ -25,6 +25,7 @@
 {{- $_ := set $public "MESH_NETWORK" (join "," $networks) }}
 {{- end }}
 {{- /* Released bots refuse MESH_ variables that they do not know, so these have another prefix. */}}
+{{- $_ := set $public "CANARY_WORKLOAD" (printf "%s/%s/%s" .Release.Namespace (include "canary-bot.kind" . | lower) (include "canary-bot.fullname" .)) }}
 {{- if include "canary-bot.expectsNodes" . }}
 {{- $_ := set $public "CANARY_DAEMON_SET" (printf "%s/%s" .Release.Namespace (include "canary-bot.fullname" .)) }}
 {{- $_ := set $public "CANARY_SERVICE" (printf "%s-mesh.%s.svc:%d" (include "canary-bot.fullname" .) .Release.Namespace (int .Values.service.mesh.port)) }}

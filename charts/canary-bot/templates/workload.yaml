@@ -14,6 +14,10 @@ spec:
   {{- if and (eq .type "RollingUpdate") (eq (toString .rollingUpdate.maxUnavailable) "10%") }}
   {{- $running := lookup "apps/v1" "DaemonSet" $.Release.Namespace (include "canary-bot.fullname" $) }}
   {{- $nodes := int (dig "status" "desiredNumberScheduled" 0 $running) }}
+  {{- /* A first installation has no DaemonSet yet. Its user may list nodes, or couldn't grant that right. */}}
+  {{- if and (not $running) $.Values.rbac.create (include "canary-bot.expectsNodes" $) }}
+  {{- $nodes = len (dig "items" list (lookup "v1" "Node" "" "")) }}
+  {{- end }}
   {{- $down := int (dig "status" "numberUnavailable" 0 $running) }}
   {{- if or (gt $down 0) (and (ge $nodes 3) (le $nodes 10)) }}
   {{- $_ := set .rollingUpdate "maxUnavailable" (max 2 (add $down (div (add $nodes 9) 10))) }}

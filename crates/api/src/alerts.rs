@@ -113,6 +113,7 @@ impl Courier<'_> {
         let snapshot = api.source.snapshot();
         let page = receiver.page().or_else(|| self.own_page(&snapshot));
         let from = Reporter {
+            tunnel: self.tunnel().filter(|_| receiver.page().is_none()),
             checks: snapshot.checks().into_keys().collect(),
             clock_behind_millis: message::behind_millis(snapshot.now, api.source.report().now),
             ..Reporter::new(&snapshot.me.mesh, &snapshot.me.name, page)
@@ -153,9 +154,18 @@ impl Courier<'_> {
 
     /// The URL of the page of this bot, at the host at which other bots reach it.
     fn own_page(&self, snapshot: &Snapshot) -> Option<String> {
+        self.page_at(snapshot.me.target.host())
+    }
+
+    fn tunnel(&self) -> Option<message::Tunnel> {
+        let command = format!("kubectl {} {}", self.api.port_forward.as_ref()?, self.port?.port());
+        Some(message::Tunnel { command, page: self.page_at("localhost")? })
+    }
+
+    fn page_at(&self, host: &str) -> Option<String> {
         let port = self.port.filter(|_| self.api.has_page)?.port();
         let scheme = if self.api.guard.tls.get().api.is_some() { "https" } else { "http" };
-        let target = canary_core::Target::new(snapshot.me.target.host(), port).ok()?;
+        let target = canary_core::Target::new(host, port).ok()?;
         Some(format!("{scheme}://{target}/"))
     }
 }

@@ -73,11 +73,14 @@ pub struct Config {
     pub watchdog: Option<Watchdog>,
     /// The version of the program, for `/version` and the metrics.
     pub version: &'static str,
+    /// In Kubernetes, the arguments of `kubectl` that forward a port to the bots, such as
+    /// `-n canary port-forward daemonset/canary-bot`.
+    pub port_forward: Option<String>,
 }
 
 impl Config {
     /// One without a watchdog.
     pub fn new(guard: Guard, content: Content, version: &'static str) -> Self {
-        Self { guard, content, watchdog: None, version }
+        Self { guard, content, watchdog: None, version, port_forward: None }
     }
 }

@@ -20,6 +20,8 @@ pub(crate) struct Api {
     /// Tokens that also allow changes to the mesh.
     pub(crate) operators: canary_net::Live<canary_net::Tokens>,
     pub(crate) has_page: bool,
+    /// See [`Config::port_forward`](crate::Config::port_forward).
+    pub(crate) port_forward: Option<String>,
     pub(crate) version: &'static str,
     pub(crate) requests: Requests,
     pub(crate) port: Arc<Stats>,

@@ -16,6 +16,7 @@ mod self_test;
 mod setup;
 mod shared_args;
 mod silences;
+mod start;
 mod tokens;
 
 use std::io::{self, Write as _};
@@ -26,8 +27,8 @@ use clap::ArgMatches;
 
 use crate::cli::args::command;
 use crate::cli::invocation::{
-    FAILED, NAME_TAKEN, UNHEALTHY, UNKNOWN, USAGE, author, chosen, columns, drive, form, node_name,
-    print, refuse, request, room, server,
+    FAILED, UNHEALTHY, UNKNOWN, USAGE, author, chosen, columns, drive, form, node_name, print,
+    refuse, request, room, server,
 };
 use crate::client::local_bot::Access;
 use crate::client::older::Older;
@@ -42,13 +43,10 @@ use crate::command::setup::entries::Edit;
 use crate::command::setup::uncopied_files;
 use crate::command::status::Status;
 use crate::command::{assets, config, credentials, demo, top};
-use crate::daemon::error::DaemonError;
-use crate::daemon::{self, Ended, log};
+use crate::daemon::log;
 use crate::render::matrix::Grid;
 use crate::render::service_check::Services;
 use crate::render::short_names::folded;
-use crate::settings::changes::ConfigFiles;
-use crate::settings::sources::Sources;
 use crate::settings::{Settings, flags};
 use crate::text::escaped;
 use crate::url::query;
@@ -108,9 +106,9 @@ pub fn main() -> ExitCode {
         Some(("assets", matches)) => assets(matches),
         Some(("completion", matches)) => complete(matches),
         Some(("man", matches)) => man(matches),
-        Some(("run", matches)) => start(matches, false),
+        Some(("run", matches)) => start::run(matches),
         Some((name, matches)) => history::run(name, matches).expect("the parser knows the command"),
-        None => start(&matches, false),
+        None => start::run(&matches),
     };
     result.unwrap_or_else(|error| {
         // The reader has closed the pipe because it needs no more output.
@@ -309,54 +307,10 @@ fn config(matches: &ArgMatches) -> Result<ExitCode, RunError> {
             }
             return put(&config::list(&sources), form(matches));
         }
-        Some((_, matches)) => return start(matches, true),
+        Some((_, matches)) => return Ok(start::check(matches)),
         None => return Ok(ExitCode::from(USAGE)),
     }
     Ok(ExitCode::SUCCESS)
-}
-
-/// Runs a bot, or only checks its configuration.
-fn start(matches: &ArgMatches, checks: bool) -> Result<ExitCode, RunError> {
-    let mut problems = Vec::new();
-    let sources = match checks {
-        true => local_bot::sources(matches, &mut problems),
-        false => Sources::collect(matches, std::env::vars_os(), &mut problems),
-    };
-    let settings = match Settings::parse(&sources, problems) {
-        Ok(settings) => settings,
-        // A collector that reads the log as JSON should also receive the reason why the bot did not
-        // start.
-        Err(problems) if !checks && logs_json(&sources) => {
-            let lines: Vec<_> =
-                problems.iter().map(|problem| log::as_json(&problem.to_string())).collect();
-            log::say(lines.join("\n"));
-            return Ok(ExitCode::from(USAGE));
-        }
-        Err(problems) => return Ok(refuse(&problems)),
-    };
-    if checks || settings.dry_run {
-        return Ok(self_test::conclude_check(&sources, settings.with_tested_directory(), checks));
-    }
-    let json = settings.log.json;
-    let ended = {
-        let _logs = log::start(settings.log).map_err(DaemonError::Thread)?;
-        drive(async { Ok(daemon::run(settings, ConfigFiles::of(&sources)).await?) })
-    };
-    match ended {
-        Ok(Ended::Well) => Ok(ExitCode::SUCCESS),
-        Ok(Ended::NameTaken) => Ok(ExitCode::from(NAME_TAKEN)),
-        Err(error) if json => {
-            log::say(log::as_json(&canary_net::with_causes(&error)));
-            Ok(ExitCode::from(FAILED))
-        }
-        Err(error) => Err(error),
-    }
-}
-
-/// Whether the settings ask for a JSON log. Other settings may be invalid.
-fn logs_json(sources: &Sources) -> bool {
-    let given = sources.get("log-format").and_then(|given| given.values.last());
-    given.is_some_and(|format| log::is_json(format))
 }
 
 fn doctor(matches: &ArgMatches) -> Result<ExitCode, RunError> {

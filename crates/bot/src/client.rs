@@ -15,7 +15,7 @@ use bytes::Bytes;
 use canary_api::json::{NewMark, Problem, Verdict};
 use canary_net::Token;
 use canary_net::origin::{DialError, Origin};
-use canary_net::tls::{Material, Materials, Mode, TlsError};
+use canary_net::tls::{Material, Materials, Mode, TlsError, local_client};
 use http::{HeaderMap, HeaderName, HeaderValue, Method, Request, Response, StatusCode, header};
 use http_body_util::{BodyExt as _, Collected, Full, LengthLimitError, Limited};
 use hyper::body::Incoming;
@@ -23,6 +23,7 @@ use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 use crate::client::older::Older;
+use crate::settings::api_address::Api;
 use crate::settings::flags;
 use crate::settings::tokens::{TOKEN_FILE_BYTES_MAX, TokenSource};
 use crate::text::printable;
@@ -46,6 +47,8 @@ pub(crate) struct Server {
     advice: String,
     /// The authorities to trust with `https`; the system's authorities if empty.
     ca: Vec<Material>,
+    /// See [`Api::is_unverified`]. It applies only to endpoints on this host.
+    is_unverified: bool,
     /// Other possible reasons why no bot was found.
     warnings: Vec<String>,
     /// The longest time until a response is complete.
@@ -100,8 +103,8 @@ pub(crate) enum AskError {
     Tls { url: String, why: io::Error },
     #[error(transparent)]
     Trust(#[from] TlsError),
-    #[error("{url} did not answer within {} s: the bot hangs, or its host is overloaded; ask another one by --server HOST:PORT", TIMEOUT.as_secs())]
-    Late { url: String },
+    #[error("{url} did not answer within {} s: the bot hangs, or its host is overloaded; ask another one by --server HOST:PORT", timeout.as_secs())]
+    Late { url: String, timeout: Duration },
     #[error("no answer from {url}: {why}; is that its API port, and is it https?")]
     Broken { url: String, why: Box<dyn std::error::Error + Send + Sync> },
     #[error("the answer of {url} has more than {} MB; look at a mesh of this size in the page", ANSWER_BYTES_MAX >> 20)]
@@ -143,6 +146,7 @@ impl Server {
             proxy_login: None,
             advice: WANTS_TOKEN.to_owned(),
             ca: Vec::new(),
+            is_unverified: false,
             warnings: Vec::new(),
             timeout: TIMEOUT,
             network: None,
@@ -205,7 +209,11 @@ impl Server {
     /// Sets the authorities to trust.
     #[must_use]
     pub(crate) fn trusting(self, ca: Vec<Material>) -> Self {
-        Self { ca, ..self }
+        Self { ca, is_unverified: false, ..self }
+    }
+
+    pub(crate) fn trusting_api(self, api: Api) -> Self {
+        Self { ca: api.ca, is_unverified: api.is_unverified, ..self }
     }
 
     /// Sets other possible reasons why no bot is found.
@@ -378,7 +386,7 @@ impl Server {
         &self,
         request: impl Future<Output = Result<T, AskError>>,
     ) -> Result<T, AskError> {
-        let late = |_| AskError::Late { url: self.url() };
+        let late = |_| AskError::Late { url: self.url(), timeout: self.timeout };
         tokio::time::timeout(self.timeout, request).await.map_err(late)?
     }
 
@@ -472,7 +480,11 @@ impl Server {
         };
         let materials =
             || Materials { mode: Mode::Edge, ca: self.ca.clone(), ..Materials::default() };
-        let tls = if origin.is_secure() { materials().load()?.client } else { None };
+        let tls = match origin.is_secure() {
+            false => None,
+            true if self.is_unverified && endpoint.address.is_some() => Some(local_client()?),
+            true => materials().load()?.client,
+        };
         let broken =
             |why: Box<dyn std::error::Error + Send + Sync>| AskError::Broken { url: url(), why };
         let mut dialled = origin.dial(tls).await.map_err(|error| match error {

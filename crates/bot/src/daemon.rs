@@ -5,6 +5,7 @@ pub(crate) mod api_source;
 pub(crate) mod cluster;
 pub(crate) mod diagnosis;
 pub(crate) mod error;
+mod held_name;
 pub(crate) mod history;
 mod join_targets;
 pub(crate) mod kept;
@@ -45,6 +46,9 @@ use crate::settings::{Join, Settings};
 /// The longest time to wait until a generated token is written.
 const STDOUT_TIMEOUT: Duration = Duration::from_secs(2);
 
+/// How long a bot waits before it asks for its name again. It's less than the watchdog of the unit.
+const NAME_RETRY_INTERVAL: Duration = Duration::from_secs(10);
+
 /// How a run ended, with the exit code.
 #[derive(Debug)]
 pub(crate) enum Ended {
@@ -57,6 +61,8 @@ pub(crate) enum Ended {
 /// Why one run of the bot ended.
 enum Stop {
     Ended(Ended),
+    /// Another node has taken the name that this host had, and may give it back.
+    AwaitsName,
     /// An address of this host has changed.
     Moved {
         to: Destination,
@@ -128,7 +134,7 @@ async fn run_at_each_address(
         match run_at(
             settings.clone(),
             files.clone(),
-            former_members,
+            former_members.take(),
             &addresses,
             &cluster,
             &mut signals,
@@ -136,6 +142,11 @@ async fn run_at_each_address(
         .await?
         {
             Stop::Ended(ended) => return Ok(ended),
+            Stop::AwaitsName => tokio::select! {
+                () = tokio::time::sleep(NAME_RETRY_INTERVAL) => {}
+                _ = signals.terminate.recv() => return Ok(Ended::Well),
+                _ = signals.interrupt.recv() => return Ok(Ended::Well),
+            },
             Stop::Moved { to, members } => {
                 match to {
                     Destination::Main(address) => {
@@ -219,7 +230,13 @@ async fn run_at(
     let serving = api_source::serve_with_reviews(
         bot.reader(),
         api,
-        canary_api::Config { guard: guards.api, content, watchdog, version: crate::VERSION },
+        canary_api::Config {
+            guard: guards.api,
+            content,
+            watchdog,
+            version: crate::VERSION,
+            port_forward: cluster::port_forward(),
+        },
         Some(reviews),
         further,
         stop.clone(),
@@ -239,7 +256,10 @@ async fn run_at(
         run_apart("loopback", forwarding)?;
     }
     systemd::ready();
-    let storing = join_targets::store(again.clone(), bot.reader());
+    let has_held_name = held_name::was_held(&me, &again);
+    let storing_targets = join_targets::store(again.clone(), bot.reader());
+    let storing_name = held_name::store(again.clone(), bot.reader());
+    let storing = async { tokio::join!(storing_targets, storing_name) };
     let storing = stop.clone().run_until_cancelled_owned(storing);
     run_apart("join targets", storing)?;
     let moved_further = addresses.clone().changed(again.clone(), bot.reader());
@@ -285,6 +305,12 @@ async fn run_at(
         End::Left => {
             info!("left the mesh");
             Ok(Stop::Ended(Ended::Well))
+        }
+        End::NameTaken(holder) if has_held_name && holder.target != me.target => {
+            let why = "waiting for this host's name, which another node has taken; if that is a clone, rename it with --name";
+            warn!(name = %settings.name, target = %holder.target, "{why}");
+            systemd::waiting(why);
+            Ok(Stop::AwaitsName)
         }
         End::NameTaken(holder) => {
             error!(

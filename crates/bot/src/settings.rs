@@ -28,7 +28,7 @@ use canary_core::reach::Rules;
 use canary_core::{Config, Kind, Labels, MeshName, NodeName, Setting, Target, Value};
 use canary_net::IpNet;
 use canary_net::origin::Origin;
-use canary_net::tls::{Materials, PlainText};
+use canary_net::tls::{Materials, PlainText, Set, TlsError};
 use canary_node::{Check, CheckSetting, Protocol, Seed};
 
 use crate::settings::directory::test_directory;
@@ -153,6 +153,11 @@ impl Settings {
         self
     }
 
+    /// How to read the certificates. With shared TLS, they only serve the API port.
+    pub(crate) fn certificate_loader(&self) -> fn(&Materials) -> Result<Set, TlsError> {
+        security::certificate_loader(self.shared.is_some())
+    }
+
     /// The settings for another address of this host. Configured addresses stay as they are.
     #[must_use]
     pub(crate) fn moved_to(mut self, address: IpAddr) -> Self {
@@ -175,7 +180,17 @@ impl Settings {
 struct Parser<'a> {
     sources: &'a Sources,
     problems: Vec<SettingError>,
+    /// How many of the problems may clear by themselves.
+    temporary: usize,
     warnings: Vec<String>,
+}
+
+/// Everything that is wrong with some settings.
+#[derive(Debug)]
+pub(crate) struct Rejection {
+    pub(crate) problems: Vec<SettingError>,
+    /// Whether all of it may clear by itself, such as a clock that isn't set yet.
+    pub(crate) is_temporary: bool,
 }
 
 impl Settings {
@@ -184,7 +199,16 @@ impl Settings {
         sources: &Sources,
         problems: Vec<SettingError>,
     ) -> Result<Self, Vec<SettingError>> {
-        let mut parser = Parser { sources, problems, warnings: sources.warnings.clone() };
+        Self::parse_for_start(sources, problems).map_err(|rejection| rejection.problems)
+    }
+
+    /// The same for a bot, which can wait until a temporary problem has cleared.
+    pub(crate) fn parse_for_start(
+        sources: &Sources,
+        problems: Vec<SettingError>,
+    ) -> Result<Self, Rejection> {
+        let warnings = sources.warnings.clone();
+        let mut parser = Parser { sources, problems, temporary: 0, warnings };
         let name = parser.name();
         let listen_port = parser.port("listen-port");
         let api_port = parser.port("api-port");
@@ -209,7 +233,8 @@ impl Settings {
         // Without a network, this host has no address yet that its certificate could name.
         let is_offline =
             derived.join && outbound.is_loopback() && !own_address::any_on_loopback(&seeds);
-        let tls = parser.tls(mode, (!is_offline).then_some(&join));
+        let has_address = !is_offline && parser.temporary == 0;
+        let tls = parser.tls(mode, has_address.then_some(&join));
         let labels = parser.labels();
         let kubernetes_node = parser.given("kubernetes-node").map(|(_, name)| name);
         let routes = parser.routes();
@@ -261,7 +286,7 @@ impl Settings {
                 .problems
                 .push(SettingError(format!("the mesh and the API cannot both listen on {listen}; change --listen-port or --api-port")));
         }
-        let Parser { problems, warnings, .. } = parser;
+        let Parser { problems, temporary, warnings, .. } = parser;
         match name {
             Some(name) if problems.is_empty() => Ok(Self {
                 name,
@@ -296,7 +321,7 @@ impl Settings {
                 derived,
                 warnings,
             }),
-            _ => Err(problems),
+            _ => Err(Rejection { is_temporary: temporary == problems.len(), problems }),
         }
     }
 }
@@ -419,7 +444,14 @@ impl Parser<'_> {
     }
 
     fn address(&mut self, name: &str) -> Option<IpAddr> {
-        self.one(name, parse::address)
+        let mut is_temporary = false;
+        let address = self.one(name, |value| {
+            parse::address(value).inspect_err(|error| {
+                is_temporary = matches!(error, parse::NoAddress::DnsFails(_));
+            })
+        });
+        self.temporary += usize::from(is_temporary);
+        address
     }
 
     fn join(&mut self, reachable: IpAddr) -> Join {

@@ -16,6 +16,7 @@ mod mixed;
 mod networks;
 mod old_bots;
 mod old_bots_load;
+mod operations;
 mod packets;
 mod page;
 mod pager;

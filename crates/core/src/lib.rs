@@ -109,7 +109,7 @@ pub use row::section::failure_detail::FailureDetail;
 pub use row::section::lost::Lost;
 pub use row::section::pending_joins::PendingJoin;
 pub use row::section::reach::{Breach, NeverOutcome, ReachOutcome};
-pub use row::section::refused_hosts::{Client, RefusedFor, RefusedHost};
+pub use row::section::refused_hosts::{Client, RefusedFor, RefusedHost, name_taken};
 pub use row::section::release::Release;
 pub use row::section::removal::End;
 pub use row::section::slower::Delay;

@@ -10,7 +10,7 @@ use std::fmt;
 use std::io;
 use std::ops::RangeInclusive;
 
-use canary_core::{NodeName, Wall, stable_hash};
+use canary_core::{Wall, stable_hash};
 
 use crate::gather::moved;
 use crate::members::Members;
@@ -438,9 +438,9 @@ impl Store {
         let _ = write(&mut self.memory);
     }
 
-    /// The latest list of members that this bot stored. A directory that was copied from another
-    /// bot has none.
-    pub fn members(&self, me: &NodeName, now: Wall) -> Option<Members> {
+    /// The latest list of members in the directory. If the host was renamed or cloned, a bot with
+    /// another name has stored it.
+    pub fn members(&self, now: Wall) -> Option<Members> {
         let disk = self.disk.as_ref()?;
         let minute = Minute::of(now);
         // The names are in the order of time. While the clock ran ahead, it named files after a time
@@ -453,9 +453,8 @@ impl Store {
             let bytes = disk.files.read(name).ok()?;
             let (members, last) = segment::members_and_last_row(&bytes).ok()?;
             last_row = last_row.max(last);
-            let members = members.filter(|members| members.by == *me)?;
             // A bot that stops records its last minute before that is over.
-            Some(members.alive_until(last_row.plus(1).start().min(now).max(last_row.start())))
+            Some(members?.alive_until(last_row.plus(1).start().min(now).max(last_row.start())))
         })
     }
 

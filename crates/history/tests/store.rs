@@ -314,12 +314,11 @@ fn the_next_run_of_a_bot_gets_the_members_back() {
     write_minutes(&mut store, 0, &written);
     // It ran until the end of minute 4, and starts again in minute 10.
     let store = disk.open();
-    let found = store.members(&name(1), at(10, 0)).unwrap();
+    let found = store.members(at(10, 0)).unwrap();
     assert_eq!(found.at, at(5, 0));
     assert_eq!(silences(&found.clone().aged(at(10, 0))), [300, 3600 + 600]);
     assert_eq!(silences(&found.aged(at(0, 0))), [0, 3600 + 300], "the clock was set back");
-    assert_eq!(store.members(&name(1), at(4, 30)).unwrap().at, at(4, 30), "it starts at once");
-    assert_eq!(store.members(&name(3), at(10, 0)), None, "the directory is a copy");
+    assert_eq!(store.members(at(4, 30)).unwrap().at, at(4, 30), "it starts at once");
     // Only readers that want the nodes get them.
     assert_eq!(stored(&store, &all())[0], Record::Members(members(1, at(0, 0))));
     assert_eq!(stored(&store, &Wanted { nodes: false, ..all() }), written.concat());
@@ -333,7 +332,7 @@ fn a_list_of_members_is_valid_until_the_last_measurement_in_a_later_file() {
     write_minutes(&mut store, 0, &minutes(95, 1, 5, 9));
     assert_eq!(disk.list().unwrap().len(), 2);
     let store = disk.open();
-    let found = store.members(&name(1), at(96, 0)).unwrap();
+    let found = store.members(at(96, 0)).unwrap();
     assert_eq!(found.at, at(95, 0));
     assert_eq!(silences(&found.aged(at(96, 0))), [60, 3600 + 96 * 60]);
 }
@@ -363,9 +362,9 @@ fn a_clock_that_ran_ahead_does_not_hide_later_members() {
         store.write(at(minute, 59), &[Record::Members(members(1, at(minute, second)))]);
     }
     let store = disk.open();
-    assert_eq!(store.members(&name(1), at(12, 0)).unwrap().at, at(10, 2));
+    assert_eq!(store.members(at(12, 0)).unwrap().at, at(10, 2));
     // At the start of a host, its clock may be behind all files.
-    assert_eq!(store.members(&name(1), at(0, 0)).unwrap().at, at(300, 1));
+    assert_eq!(store.members(at(0, 0)).unwrap().at, at(300, 1));
 }
 
 #[test]

@@ -17,6 +17,7 @@ mod publisher;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 use canary_core::{NodeName, Now, Snapshot, Time, Wall};
 
@@ -176,6 +177,11 @@ impl Monitor {
     /// Adds a silence, or its end.
     pub fn add_silence(&mut self, silence: Silence) {
         self.silences.silences.add(silence);
+    }
+
+    /// For how long a node has been away, if it's expected back from a restart.
+    pub fn away_for(&self, node: &NodeName, now: Now) -> Option<Duration> {
+        self.restarts.restarts.away_for(node, now.time)
     }
 
     /// Stops expecting a node back from a restart. Returns whether it was expected.

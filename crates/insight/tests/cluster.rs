@@ -58,6 +58,21 @@ fn a_dead_node_is_an_incident_unless_it_was_drained_before() {
 }
 
 #[test]
+fn a_drained_node_is_no_incident_between_its_return_and_the_recovery_of_its_paths() {
+    let (mut lab, mut insight) = (Lab::new(4, 0), Insight::new());
+    publish(&mut lab, 4, &[], None);
+    watch(&mut lab, &mut insight, 5);
+    lab.lose(3, Failure::Timeout);
+    publish(&mut lab, 4, &[(3, Phase::Excused)], None);
+    watch(&mut lab, &mut insight, 60);
+    (lab.status[3], lab.changed[3]) = (Status::Alive, Some(lab.seconds));
+    publish(&mut lab, 4, &[], None);
+    let report = watch(&mut lab, &mut insight, 2);
+    assert!(report.open.is_empty(), "{}", report.verdict);
+    assert_eq!(watch(&mut lab, &mut insight, 30).open.len(), 1, "the paths have stayed broken");
+}
+
+#[test]
 fn a_delayed_node_is_a_warning_until_it_is_overdue() {
     for node in [3, 4] {
         let (mut lab, mut insight) = (Lab::new(4, 0), Insight::new());

@@ -87,6 +87,7 @@ fn the_reason_says_what_to_do_and_a_stranger_is_a_warning() {
         (RefusedFor::Impostor, "names another host"),
         (RefusedFor::OtherMesh, "compare --mesh-name"),
         (RefusedFor::Unreachable, "open its mesh port"),
+        (canary_core::name_taken(&name(2)), "it's called host-0002, and so is the node at "),
         (RefusedFor::Other, "a later release"),
     ];
     for (why, expected) in table {

@@ -3,6 +3,7 @@
 //!
 //! Every problem with a file is an error that names the file. There is no fallback to plain text.
 
+mod api_only;
 mod certificate;
 mod pem;
 mod sessions;
@@ -24,6 +25,7 @@ use rustls::server::danger::ClientCertVerifier;
 use rustls::server::{NoServerSessionStorage, WebPkiClientVerifier};
 use rustls::{CertificateError, ClientConfig, Error, RootCertStore, ServerConfig};
 
+pub use api_only::{certified_names, load_for_api, local_client};
 pub use certificate::{Facts, PeerNames, Validity};
 use pem::Certificates;
 pub use rustls::pki_types::CertificateDer;
@@ -155,7 +157,9 @@ pub enum TlsError {
     Mismatch { key: String, certificate: String, subject: String },
     #[error("the certificate in {file} ({subject}) expired on {date}")]
     Expired { file: String, subject: String, date: String },
-    #[error("the certificate in {file} ({subject}) is not valid before {date}")]
+    #[error(
+        "the certificate in {file} ({subject}) is not valid before {date}; is the clock of this host right?"
+    )]
     NotYet { file: String, subject: String, date: String },
     #[error(
         "the certificate in {file} ({subject}) is not signed by the CA in {ca}; other bots would refuse it"
@@ -314,31 +318,15 @@ impl Materials {
         let own = Own::read(certificate, key)?;
         let verifier = self.client_verifier(&trusted, &provider)?;
         own.check(self, &trusted, &servers, verifier.as_ref())?;
-        let serving = |verifier: Option<Arc<dyn ClientCertVerifier>>, alpn: &[&[u8]]| {
-            let builder = ServerConfig::builder_with_provider(Arc::clone(&provider))
-                .with_safe_default_protocol_versions()
-                .map_err(|_| TlsError::Library)?;
-            let builder = match verifier {
-                Some(verifier) => builder.with_client_cert_verifier(verifier),
-                None => builder.with_no_client_auth(),
-            };
-            let mut config = builder
-                .with_single_cert(own.chain.clone(), own.key.clone_key())
-                .map_err(|error| own.explain(error))?;
-            config.alpn_protocols = alpn.iter().map(|protocol| protocol.to_vec()).collect();
-            config.session_storage = Arc::new(NoServerSessionStorage {});
-            config.send_tls13_tickets = 0;
-            Ok(config)
-        };
         let asked = (self.client_auth != ClientAuth::Off).then_some(verifier);
-        let mut mesh = serving(asked, &[b"h2", b"http/1.1"])?;
+        let mut mesh = own.server_config(asked, Arc::clone(&provider))?;
         // Peers connect every few seconds, so let them resume sessions. New settings start without
         // sessions, so a peer that is no longer trusted has to present its certificate at once.
         let sessions = Sessions::default();
         mesh.session_storage = sessions.tickets();
         mesh.send_tls13_tickets = 1;
         let (mesh, api) =
-            (Some(Arc::new(mesh)), Some(Arc::new(serving(None, &[b"h2", b"http/1.1"])?)));
+            (Some(Arc::new(mesh)), Some(Arc::new(own.server_config(None, provider)?)));
         let client = clients
             .with_client_auth_cert(own.chain.clone(), own.key.clone_key())
             .map_err(|error| own.explain(error))?;
@@ -527,12 +515,34 @@ impl Own {
         if facts.is_authority && chain.iter().any(is_leaf) {
             return Err(TlsError::Order { file, subject: facts.subject });
         }
-        in_time(&facts, certificate)?;
         let key = pem::key(&key.read()?)
             .map_err(|why| TlsError::Pem { file: key_file.clone(), why })?
             .ok_or_else(|| TlsError::NoKey { file: key_file.clone() })?;
+        in_time(&facts, certificate)?;
         let left_out = left_out(certificate, &skipped);
         Ok(Self { chain, key, facts, file, key_file, left_out })
+    }
+
+    /// The settings of a port that presents it. With a `verifier`, the port asks clients for theirs.
+    fn server_config(
+        &self,
+        verifier: Option<Arc<dyn ClientCertVerifier>>,
+        provider: Arc<CryptoProvider>,
+    ) -> Result<ServerConfig, TlsError> {
+        let builder = ServerConfig::builder_with_provider(provider)
+            .with_safe_default_protocol_versions()
+            .map_err(|_| TlsError::Library)?;
+        let builder = match verifier {
+            Some(verifier) => builder.with_client_cert_verifier(verifier),
+            None => builder.with_no_client_auth(),
+        };
+        let mut config = builder
+            .with_single_cert(self.chain.clone(), self.key.clone_key())
+            .map_err(|error| self.explain(error))?;
+        config.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
+        config.session_storage = Arc::new(NoServerSessionStorage {});
+        config.send_tls13_tickets = 0;
+        Ok(config)
     }
 
     /// Verifies the bot's own certificate as other bots will: as that of a client, and as that of a
@@ -620,6 +630,10 @@ impl Own {
             CertificateError::Expired | CertificateError::ExpiredContext { .. } => {
                 let expired = self.out_of_time().unwrap_or_else(|| self.facts.clone());
                 TlsError::Expired { file, subject: expired.subject, date: expired.dates.1 }
+            }
+            CertificateError::NotValidYet | CertificateError::NotValidYetContext { .. } => {
+                let early = self.out_of_time().unwrap_or_else(|| self.facts.clone());
+                TlsError::NotYet { file, subject: early.subject, date: early.dates.0 }
             }
             _ => TlsError::Other { file, subject, purpose, why: refused_for(kind) },
         }

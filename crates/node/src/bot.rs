@@ -38,7 +38,7 @@ use crate::service_check::setting::{Check, CheckSetting};
 use crate::transport::traffic::Traffic;
 use crate::transport::{IncomingRequest, Links, MeshService, serve};
 
-pub use reader::{Reader, order_search, resume_baselines};
+pub use reader::{Reader, order_search, restore_after_rename, resume_baselines};
 pub use way_back::WayBack;
 
 /// Most requests of peers that wait for the driver. Further requests are refused and counted.

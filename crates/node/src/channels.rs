@@ -20,6 +20,8 @@ pub(crate) enum Command {
     Pending(Vec<PendingJoin>),
     /// The members that this bot stored before it was restarted.
     Stored(MemberList),
+    /// The same, if it had another name then.
+    StoredBeforeRename(MemberList),
     /// The nodes of a further network, as the main mesh lists them.
     Roll(Vec<Arc<Record>>),
     /// An operator removes a dead node.

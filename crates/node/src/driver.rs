@@ -329,6 +329,9 @@ impl Driver {
             }
             Command::Pending(pending) => self.parts.core.handle_pending(pending, clock::now()),
             Command::Stored(list) => self.parts.core.handle_stored(list, clock::now()),
+            Command::StoredBeforeRename(list) => {
+                self.parts.core.handle_stored_before_rename(list, clock::now());
+            }
             Command::Roll(nodes) => self.parts.core.handle_roll(nodes, clock::now()),
             Command::Remove { name, by, reply } => {
                 // The caller may have gone away.

@@ -28,7 +28,9 @@ mod query;
 mod service_check;
 mod transport;
 
-pub use bot::{Bot, Builder, Reader, StartError, WayBack, order_search, resume_baselines};
+pub use bot::{
+    Bot, Builder, Reader, StartError, WayBack, order_search, restore_after_rename, resume_baselines,
+};
 pub use channels::End;
 pub use cluster::{Part, Platform};
 #[doc(hidden)]

@@ -72,6 +72,9 @@ fn alert(message: &DueAlert, routed: &RoutedAlert, from: &Reporter<'_>) -> Value
     if let Some(link) = from.link(message) {
         alert["generatorURL"] = json!(link);
     }
+    if let Some((command, link)) = from.tunnel(message) {
+        alert["annotations"]["dashboard"] = json!(format!("Run {command}, and open {link}"));
+    }
     alert
 }
 

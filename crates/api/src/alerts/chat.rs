@@ -35,8 +35,14 @@ impl<'a> Notice<'a> {
             (_, Severity::Warning) => "Warning",
         };
         let subject = &message.headline;
-        let summary = message.details(from.now());
-        let page = from.link(message).map(|link| ("Open the page", link));
+        let mut summary = cut(from.plain(&message.details(from.now())), SUMMARY_BYTES_MAX);
+        let mut links = Vec::from_iter(from.link(message).map(|link| ("Open the page", link)));
+        if let Some((command, link)) = from.tunnel(message) {
+            let hint = format!(" From outside the cluster, first run: {command}");
+            summary = cut(summary, SUMMARY_BYTES_MAX.saturating_sub(hint.len())) + &hint;
+            links.push(("Open it through port-forward", link));
+        }
+        links.push(("Runbook", runbook_url(incident)));
         Self {
             message,
             from,
@@ -44,8 +50,8 @@ impl<'a> Notice<'a> {
                 from.plain(&format!("{state}{}: {subject}", from.location())),
                 TITLE_BYTES_MAX,
             ),
-            summary: cut(from.plain(&summary), SUMMARY_BYTES_MAX),
-            links: page.into_iter().chain([("Runbook", runbook_url(incident))]).collect(),
+            summary,
+            links,
         }
     }
 

@@ -18,14 +18,24 @@ pub(super) struct Reporter<'a> {
     pub(super) node: &'a NodeName,
     /// The URL of the page.
     pub(super) page: Option<String>,
+    /// How to reach the page if that URL only works inside a cluster.
+    pub(super) tunnel: Option<Tunnel>,
     pub(super) checks: Vec<ServiceCheck>,
     /// How far the clock of this host is behind that of the mesh, which incidents use.
     pub(super) clock_behind_millis: i64,
 }
 
+/// A forwarded port that leads to the page of a pod.
+#[derive(Clone, Debug)]
+pub(super) struct Tunnel {
+    pub(super) command: String,
+    /// The URL of the page while the command runs.
+    pub(super) page: String,
+}
+
 impl<'a> Reporter<'a> {
     pub(super) fn new(mesh: &'a MeshName, node: &'a NodeName, page: Option<String>) -> Self {
-        Self { mesh, node, page, checks: Vec::new(), clock_behind_millis: 0 }
+        Self { mesh, node, page, tunnel: None, checks: Vec::new(), clock_behind_millis: 0 }
     }
 
     /// The time on the clock of the mesh.
@@ -41,16 +51,13 @@ impl<'a> Reporter<'a> {
 
     /// The link to an incident of a message on the page: the one with its id, or else the first.
     pub(super) fn link(&self, message: &DueAlert) -> Option<String> {
-        let page = self.page.as_ref()?;
-        let own = message.members.iter().find(|member| member.id == message.incident.id);
-        let incident = own.or(message.members.first()).unwrap_or(&message.incident);
-        if incident.id == TEST {
-            return Some(page.clone());
-        }
-        // A fault that comes back has the same id, so the link has a time within this one.
-        let opened = time(incident.opened);
-        let second = opened.split('.').next().unwrap_or_default();
-        Some(format!("{page}?incident={}&time={second}Z", incident.id))
+        Some(link_on(self.page.as_ref()?, message))
+    }
+
+    /// The command that opens a tunnel, and the link that works through it. A Resolved needs neither.
+    pub(super) fn tunnel(&self, message: &DueAlert) -> Option<(&str, String)> {
+        let tunnel = self.tunnel.as_ref().filter(|_| message.kind != MessageKind::Ended)?;
+        Some((&tunnel.command, link_on(&tunnel.page, message)))
     }
 
     /// Makes a text harmless, because hosts choose their names and labels. Characters with which chat
@@ -81,6 +88,18 @@ impl<'a> Reporter<'a> {
         };
         text.char_indices().map(plain).collect()
     }
+}
+
+fn link_on(page: &str, message: &DueAlert) -> String {
+    let own = message.members.iter().find(|member| member.id == message.incident.id);
+    let incident = own.or(message.members.first()).unwrap_or(&message.incident);
+    if incident.id == TEST {
+        return page.to_owned();
+    }
+    // A fault that comes back has the same id, so the link has a time within this one.
+    let opened = time(incident.opened);
+    let second = opened.split('.').next().unwrap_or_default();
+    format!("{page}?incident={}&time={second}Z", incident.id)
 }
 
 /// The link to the steps for the kind of an incident.

@@ -480,3 +480,24 @@ async fn any_other_alertmanager_gets_the_true_start_in_its_first_request() {
         assert_eq!(requests_to_alertmanager(status).await, [(100, true), (50, true)], "{status}");
     }
 }
+
+#[test]
+fn a_page_from_a_pod_says_how_to_reach_the_dashboard_and_keeps_its_page_url() {
+    let (mesh, node) = (MeshName::default(), "owl".parse().unwrap());
+    let command = "kubectl -n canary port-forward daemonset/bots 8080".to_owned();
+    let from = Reporter {
+        tunnel: Some(message::Tunnel {
+            command: command.clone(),
+            page: "http://localhost:8080/".to_owned(),
+        }),
+        ..Reporter::new(&mesh, &node, Some("http://10.244.4.5:8080/".to_owned()))
+    };
+    for kind in [MessageKind::Opened, MessageKind::Ended] {
+        let message = message::test(kind, &node, Wall::default());
+        let sent = chat::Notice::of(&message, &from).for_webhook();
+        assert_eq!(sent["page_url"], "http://10.244.4.5:8080/");
+        let text = sent["text"].as_str().unwrap();
+        let has_hint = text.contains(&command) && text.contains("http://localhost:8080/");
+        assert_eq!(has_hint, kind == MessageKind::Opened, "{text}");
+    }
+}

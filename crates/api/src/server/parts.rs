@@ -28,11 +28,20 @@ impl Parts {
         live: Arc<Live>,
         port: Arc<Stats>,
     ) -> Self {
-        let Config { guard, content, watchdog, version } = config;
+        let Config { guard, content, watchdog, version, port_forward } = config;
         let Content { metrics, operators, page: has_page, pins, pushes, alerts, history: _ } =
             content;
         let requests = Requests::default();
-        let api = Arc::new(Api { source, guard, operators, has_page, version, requests, port });
+        let api = Arc::new(Api {
+            source,
+            guard,
+            operators,
+            has_page,
+            port_forward,
+            version,
+            requests,
+            port,
+        });
         let exporter = Arc::new(Exporter {
             api: Arc::clone(&api),
             metrics,

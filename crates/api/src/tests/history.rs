@@ -174,7 +174,14 @@ async fn without_a_record_of_incidents_no_earlier_time_is_green() {
         [(&[][..], 1, 0), (&["owl"][..], 1, 0), (&["owl", "duck", NAMES[3]][..], 0, 1)]
     {
         *api.mesh.replaced.lock().unwrap() = replaced.to_vec();
-        let found = api.get("/api/v2/incidents?at=22:04").await;
+        let found = api.get("/api/v2/incidents?at=22:04&state=open").await;
+        assert_eq!(
+            count(&api.get("/api/v2/incidents?at=22:04&state=closed").await, "incidents"),
+            0
+        );
+        for ignored in ["from=22:00", "to=22:05"] {
+            api.refuses(&format!("/api/v2/incidents?at=22:04&{ignored}"), 400, "leave out").await;
+        }
         assert_eq!((count(&found, "incidents"), count(&found, "gaps")), (incidents, gaps));
         let verdict = api.get("/api/v2/verdict?at=21:40").await;
         assert_eq!(verdict["green"], gaps == 0, "{verdict:#}");

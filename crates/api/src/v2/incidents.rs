@@ -43,7 +43,7 @@ pub(super) struct Filter {
     #[cfg_attr(test, param(inline, required = false))]
     state: Wanted,
     /// Only incidents that were open at this time, such as `10:42`, `yesterday 10:42`, `-2h` or RFC
-    /// 3339. Times without an offset are UTC.
+    /// 3339. Times without an offset are UTC. It excludes `from` and `to`.
     #[cfg_attr(test, param(example = "-2h"))]
     at: Option<String>,
     /// Only incidents that were open during a part of the period that begins here.
@@ -118,9 +118,17 @@ pub(super) async fn incidents(
     let Query(Filter { state, at, from, to }) = filter?;
     let now = api.source.snapshot().now.wall;
     if let Some(at) = at {
+        if from.is_some() || to.is_some() {
+            return Err(Problem::bad_request(
+                "at lists the incidents that were open at one time; leave out from and to"
+                    .to_owned(),
+            ));
+        }
         let at = time_of(&at, now)?;
         let work = |reading| async move {
             let (mut incidents, gaps) = incidents_at(&reading, at).await;
+            // All of them were open at that time.
+            incidents.retain(|_| state != Wanted::Closed);
             incidents.iter_mut().for_each(|episode| episode.incident.write_headline(true));
             Ok(answer(&headers, &recorded(incidents, gaps)))
         };

@@ -82,7 +82,9 @@ pub(super) fn operator(
         return Ok(by);
     }
     let detail = if api.operators.get().is_empty() {
-        format!("this bot does not allow {change}; start it with --operator-token-file")
+        format!(
+            "this bot does not allow {change}; start it with --operator-token-file, or set operatorToken.existingSecret.name in the Helm chart"
+        )
     } else {
         "this token allows reading alone; use one of --operator-token-file".to_owned()
     };

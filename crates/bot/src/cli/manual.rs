@@ -23,7 +23,9 @@ pub(crate) fn answer(error: &clap::Error, is_json: bool, usage: u8) -> ExitCode 
         text = text.replacen("\nUsage: ", &format!("\n  tip: use --server {index}\n\nUsage: "), 1);
     }
     let _ = match text.strip_prefix("error: ").map(in_one_line) {
-        Some(mistake) if is_json => writeln!(io::stderr(), "{}", log::as_json(&mistake)),
+        Some(mistake) if is_json => {
+            writeln!(io::stderr(), "{}", log::as_json(tracing::Level::ERROR, &mistake))
+        }
         Some(mistake) => writeln!(io::stderr(), "canary-bot: {mistake}"),
         // If a command needs a further command, its help is printed.
         None => write!(io::stderr(), "{text}"),

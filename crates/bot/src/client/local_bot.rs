@@ -90,7 +90,7 @@ pub(crate) fn server(access: Access) -> Server {
     let is_known = problems.is_empty();
     let warnings = problems.iter().map(ToString::to_string).collect();
     let server = Server::new(endpoints(&api, || listeners(api.listen.port())));
-    let server = server.with_warnings(warnings).trusting(api.ca);
+    let server = server.with_warnings(warnings).trusting_api(api);
     match access {
         Access::Open => server,
         _ if !is_known => server.with_token(None, "wants a token, and the settings of this host have mistakes (canary-bot config check); give a token by --token-file".to_owned()),
@@ -119,7 +119,7 @@ pub(crate) fn described(settings: &Settings) -> Server {
     if let Some(address) = other_address(&api) {
         api.listen.set_ip(address);
     }
-    let server = Server::new(endpoints(&api, Vec::new)).trusting(api.ca);
+    let server = Server::new(endpoints(&api, Vec::new)).trusting_api(api);
     with_token(server, or_kept(settings.api_tokens.clone()))
 }
 
@@ -261,6 +261,7 @@ mod tests {
 
     fn api(listen: &str, is_derived: bool) -> Api {
         Api {
+            is_unverified: false,
             listen: listen.parse().unwrap(),
             is_derived,
             mesh_port: 81,

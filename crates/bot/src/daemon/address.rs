@@ -58,7 +58,8 @@ pub(super) async fn changed(settings: Settings, reader: Reader) -> IpAddr {
         let Some(found) = found.filter(|found| *found != current && !found.is_loopback()) else {
             continue;
         };
-        let Err(error) = settings.clone().moved_to(found).tls.load() else { return found };
+        let moved = settings.clone().moved_to(found);
+        let Err(error) = moved.certificate_loader()(&moved.tls) else { return found };
         if let Some(left_out) = unusable.allows() {
             error!(address = %found, %error, left_out, "this host has a new address, but the bot cannot use it there");
         }

@@ -113,10 +113,14 @@ pub(crate) async fn serve(
         source.networks.push((network.name, NetworkSource::Own(Arc::new(own))));
     }
     tasks.spawn(facts);
+    if let Some(archive) = source.archive.clone() {
+        tasks.spawn(archive.retire_former_name());
+    }
     for archive in &archives {
         tasks.spawn(Arc::clone(archive).follow_marks());
         tasks.spawn(Arc::clone(archive).complete_copies());
         tasks.spawn(Arc::clone(archive).restore());
+        tasks.spawn(Arc::clone(archive).resume_open_incidents());
     }
     tokio::select! {
         () = canary_api::serve(listener, config, Arc::new(source), stop) => {}

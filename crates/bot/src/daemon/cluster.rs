@@ -40,6 +40,16 @@ const CA_PAUSE: Duration = Duration::from_secs(2);
 const KEYS: [(&str, &str); 2] =
     [("topology.kubernetes.io/zone", "zone"), ("topology.kubernetes.io/region", "region")];
 
+/// The arguments of `kubectl` that forward a port to the bots. The chart gives their workload as
+/// `NAMESPACE/KIND/NAME`.
+pub(super) fn port_forward() -> Option<String> {
+    let workload = std::env::var("CANARY_WORKLOAD").ok()?;
+    // People paste the command into a shell.
+    let is_plain = workload.chars().all(|c| c.is_ascii_alphanumeric() || "/.-".contains(c));
+    let (namespace, name) = workload.split_once('/').filter(|_| is_plain)?;
+    Some(format!("-n {namespace} port-forward {name}"))
+}
+
 /// The connection of a bot to its cluster. Outside a pod it does nothing.
 #[derive(Clone, Debug)]
 pub(crate) struct Kubernetes {

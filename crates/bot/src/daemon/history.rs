@@ -3,10 +3,12 @@
 
 mod answerer;
 mod files;
+mod former_name;
 mod keeper;
 mod marks;
 mod missed_copies;
 mod missed_marks;
+mod open_incidents;
 mod restore;
 
 use std::collections::BTreeMap;
@@ -53,6 +55,7 @@ type Failed = Arc<Mutex<BTreeMap<NodeName, RecallError>>>;
 #[derive(Debug)]
 pub(crate) struct Archive {
     reader: Reader,
+    explained: Explained,
     orders: SyncSender<Order>,
     shared: Arc<Mutex<Shared>>,
     marks: Arc<Mutex<Marks>>,
@@ -76,12 +79,13 @@ impl Archive {
         canary_net::lock(&shared).state.is_restoring = true;
         let (bot, config, of_keeper) = (reader.clone(), config.clone(), Arc::clone(&shared));
         // Opening the store may take time on a slow disk, so the thread does it.
-        let run = move || Keeper::open(bot, config, explained, of_keeper).run(&received);
+        let of_bot = explained.clone();
+        let run = move || Keeper::open(bot, config, of_bot, of_keeper).run(&received);
         std::thread::Builder::new().name("history".to_owned()).spawn(run)?;
         let marks = Arc::<Mutex<Marks>>::default();
         let answerer = Answerer { orders: orders.clone(), marks: Arc::clone(&marks) };
         reader.answer_from(Arc::new(answerer));
-        Ok(Arc::new(Self { reader, orders, shared, marks }))
+        Ok(Arc::new(Self { reader, explained, orders, shared, marks }))
     }
 
     /// Writes what was recorded, and stops recording.

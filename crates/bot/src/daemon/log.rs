@@ -5,15 +5,15 @@
 //! also dropped and counted.
 
 use std::io::{self, IsTerminal, Write};
-use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::mpsc::{Receiver, Sender, SyncSender, channel, sync_channel};
+use std::sync::{LazyLock, OnceLock};
 use std::time::Duration;
 
 use canary_core::limits::Rate;
 use canary_net::Rates;
 use tracing::callsite::Identifier;
-use tracing::{Event, Level, Subscriber};
+use tracing::{Event, Level, Metadata, Subscriber};
 use tracing_subscriber::filter::{LevelFilter, Targets};
 use tracing_subscriber::fmt;
 use tracing_subscriber::fmt::MakeWriter;
@@ -107,7 +107,7 @@ pub(crate) fn start(settings: LogSettings) -> io::Result<Logs> {
     let _ = RAISE.set(Box::new(raise));
     // A failed write is counted. A message about it would go to the stream that has just failed.
     let lines = fmt::layer()
-        .with_writer(Queue(queue.clone()))
+        .with_writer(Queue { lines: queue.clone(), prefix: "" })
         .log_internal_errors(false)
         .with_target(false);
     let lines: Box<dyn Layer<_> + Send + Sync> = if settings.json {
@@ -129,10 +129,35 @@ pub(crate) fn is_json(format: &str) -> bool {
     unquoted(format).eq_ignore_ascii_case("json")
 }
 
-/// An error as a line of the JSON log.
-pub(crate) fn as_json(what: &str) -> String {
+/// Writes a line of a bot whose log hasn't started, or has ended. A collector that reads JSON must
+/// also learn why a bot didn't start.
+pub(crate) fn say_at(level: Level, what: &str, is_json: bool) {
+    let text = if is_json { as_json(level, what) } else { format!("canary-bot: {what}") };
+    say(format!("{}{text}", journal_prefix(level)));
+}
+
+/// A message as a line of the JSON log.
+pub(crate) fn as_json(level: Level, what: &str) -> String {
     let now = humantime::format_rfc3339_micros(std::time::SystemTime::now()).to_string();
-    serde_json::json!({ "timestamp": now, "level": "ERROR", "message": what }).to_string()
+    serde_json::json!({ "timestamp": now, "level": level.as_str(), "message": what }).to_string()
+}
+
+/// The syslog priority that journald reads from the start of a line (sd-daemon(3)). It's empty if
+/// stderr isn't the journal.
+fn journal_prefix(level: Level) -> &'static str {
+    static IS_JOURNAL: LazyLock<bool> = LazyLock::new(|| {
+        // A process inherits the variable even if its stderr was redirected.
+        let stream = std::env::var("JOURNAL_STREAM").unwrap_or_default();
+        rustix::fs::fstat(io::stderr())
+            .is_ok_and(|stderr| stream == format!("{}:{}", stderr.st_dev, stderr.st_ino))
+    });
+    match level {
+        _ if !*IS_JOURNAL => "",
+        Level::ERROR => "<3>",
+        Level::WARN => "<4>",
+        Level::INFO => "<6>",
+        _ => "<7>",
+    }
 }
 
 /// Writes a last line to stderr, and waits only a moment for it. The process must end even if
@@ -172,11 +197,14 @@ fn write(lines: &Receiver<Message>, out: &mut impl Write) {
 
 /// Accepts a line in one call, and never blocks.
 #[derive(Clone)]
-struct Queue(SyncSender<Message>);
+struct Queue {
+    lines: SyncSender<Message>,
+    prefix: &'static str,
+}
 
 impl Write for Queue {
     fn write(&mut self, line: &[u8]) -> io::Result<usize> {
-        if self.0.try_send(Message::Line(line.to_vec())).is_err() {
+        if self.lines.try_send(Message::Line([self.prefix.as_bytes(), line].concat())).is_err() {
             UNREAD.fetch_add(1, Ordering::Relaxed);
         }
         Ok(line.len())
@@ -192,6 +220,10 @@ impl<'a> MakeWriter<'a> for Queue {
 
     fn make_writer(&'a self) -> Self {
         self.clone()
+    }
+
+    fn make_writer_for(&'a self, event: &Metadata<'_>) -> Self {
+        Self { prefix: journal_prefix(*event.level()), ..self.clone() }
     }
 }
 

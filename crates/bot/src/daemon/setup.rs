@@ -1,6 +1,7 @@
 //! Publishes the settings that a bot runs with, and whether its files have changed.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use canary_api::FileReview;
@@ -19,6 +20,9 @@ use crate::settings::secrets::Guards;
 
 /// The file with the fingerprint of the latest API token that was the only one of this bot.
 const SOLE_TOKEN: &str = "api-token-fingerprint";
+/// The bot keeps its old secrets in this case, so it would only fail at its next start.
+const FAILED_RELOAD: &str =
+    "a changed certificate, key or token file doesn't work; the log of the bot says why";
 /// How often the files are read again.
 const INTERVAL: Duration = Duration::from_secs(5);
 /// How long a request waits for a new review. A lost mount may block it.
@@ -63,7 +67,10 @@ pub(crate) fn follow(
         let mut sole_token = stored.read(SOLE_TOKEN).parse().unwrap_or(0);
         let mut alarm = Alarm::default();
         loop {
-            let review = files.as_ref().map(|files| files.review()).unwrap_or_default();
+            let mut review = files.as_ref().map(|files| files.review()).unwrap_or_default();
+            if review.errors.is_empty() && guards.api.reloads.broken.load(Relaxed) {
+                review.errors.push(FAILED_RELOAD.to_owned());
+            }
             let needs_restart = review.needs_restart;
             let would_not_start = !review.errors.is_empty();
             let entry = SettingsEntry {

@@ -13,7 +13,12 @@ const HANGS: Duration = Duration::from_secs(5);
 
 /// Reports that the bot listens on both ports.
 pub(crate) fn ready() {
-    notify(&[NotifyState::Ready]);
+    notify(&[NotifyState::Ready, NotifyState::Status("")]);
+}
+
+/// Shows in `systemctl status` what the bot is waiting for.
+pub(crate) fn waiting(why: &str) {
+    notify(&[NotifyState::Status(why)]);
 }
 
 /// Reports that the bot is leaving the mesh.

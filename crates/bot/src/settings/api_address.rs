@@ -6,7 +6,7 @@
 use std::net::{IpAddr, SocketAddr};
 
 use canary_net::Token;
-use canary_net::tls::{Material, Mode};
+use canary_net::tls::{Material, Mode, certified_names};
 
 use super::{Parser, Settings};
 use crate::settings::own_address;
@@ -27,12 +27,16 @@ pub(crate) struct Api {
     pub(crate) certified: Option<String>,
     /// The authorities that a client must trust in this case.
     pub(crate) ca: Vec<Material>,
+    /// Whether the settings name no CA for its certificate. The file is no substitute, because after a
+    /// renewal the bot may still serve the old one.
+    pub(crate) is_unverified: bool,
 }
 
 impl Api {
     /// Reads the address from these settings. Also returns the errors in them.
     pub(crate) fn read(sources: &Sources) -> (Self, Vec<SettingError>) {
-        let mut parser = Parser { sources, problems: Vec::new(), warnings: Vec::new() };
+        let mut parser =
+            Parser { sources, problems: Vec::new(), temporary: 0, warnings: Vec::new() };
         let port = parser.port("api-port");
         let listen_ip = parser.address("listen-address");
         let api_ip = parser.address("api-address").or(listen_ip);
@@ -59,20 +63,42 @@ impl Api {
             mesh_port,
             certified,
             ca,
+            is_unverified: false,
         };
+        if sources.chooses("tls", "shared") {
+            let certificate = parser.material("server-cert-path", "server-cert");
+            return (api.with_own_certificate(certificate), problems);
+        }
         (api, problems)
     }
 
     /// The same for valid settings.
     pub(crate) fn of(settings: &Settings) -> Self {
         let is_secure = settings.tls.mode == Mode::Mutual;
-        Self {
+        let api = Self {
             listen: settings.api_listen,
             is_derived: settings.derived.api,
             mesh_port: settings.listen.port(),
             certified: is_secure.then(|| settings.join.host()),
             ca: if is_secure { settings.tls.ca.clone() } else { Vec::new() },
+            is_unverified: false,
+        };
+        api.with_own_certificate(
+            settings.tls.certificate.clone().filter(|_| settings.shared.is_some()),
+        )
+    }
+
+    /// With shared TLS, the certificate of the API port needs no CA, and may have any name.
+    fn with_own_certificate(mut self, certificate: Option<Material>) -> Self {
+        let Some(certificate) = certificate else { return self };
+        self.is_unverified = self.ca.is_empty();
+        if let Ok(names) = certified_names(&certificate)
+            && !self.certified.as_ref().is_some_and(|host| names.cover(host))
+        {
+            let name = names.iter().next().map(|name| name.replace('*', "localhost"));
+            self.certified = name.or(self.certified);
         }
+        self
     }
 
     /// The URL of the API at one of the addresses of this host.

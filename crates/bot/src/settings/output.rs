@@ -10,7 +10,7 @@ use canary_net::tls::{Material, Materials, Mode};
 
 use super::{Destination, LogSettings, Parser, parse, time};
 use crate::settings::certificate_expiry;
-use crate::settings::sources::{Given, SettingError};
+use crate::settings::sources::Given;
 use crate::settings::tokens::{Purpose, TokenSource};
 use crate::{AlertReceiver, Content, HistoryConfig, Metrics, MetricsLevel, PushProtocol};
 use canary_core::NodeName;
@@ -210,7 +210,7 @@ impl Parser<'_> {
             (_, false) => return Materials::default(),
             (_, true) => match trust.load() {
                 Ok(set) => self.warnings.extend(certificate_expiry::warnings(&set)),
-                Err(error) => self.problems.push(SettingError(error.to_string())),
+                Err(error) => self.unusable(&error),
             },
         }
         trust

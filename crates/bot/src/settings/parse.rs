@@ -2,13 +2,14 @@
 //! data of other bots, and accept everything that released bots accept.
 
 use std::borrow::Cow;
-use std::net::{IpAddr, Ipv4Addr, SocketAddr, ToSocketAddrs as _};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::time::Duration;
 
 use canary_core::{CheckKind, ServiceCheck, Target};
 use canary_net::IpNet;
 use canary_net::origin::OriginError;
 use canary_node::{CheckSetting, Seed};
+use dns_lookup::LookupErrorKind;
 
 use crate::settings::flags;
 use crate::settings::text::{trimmed, unquoted};
@@ -174,24 +175,39 @@ pub(super) fn check(text: &str) -> Result<CheckSetting, String> {
 
 /// Parses an address to listen on. If a name has several addresses, an IPv4 address is preferred,
 /// as in the Go program.
-pub(super) fn address(text: &str) -> Result<IpAddr, String> {
+pub(super) fn address(text: &str) -> Result<IpAddr, NoAddress> {
     let bare = text.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')).unwrap_or(text);
     if let Ok(ip) = bare.parse::<IpAddr>() {
         return Ok(ip);
     }
     if bare.parse::<SocketAddr>().is_ok() {
-        return Err("write the address alone; ports have settings of their own".to_owned());
+        let why = "write the address alone; ports have settings of their own";
+        return Err(NoAddress::Mistake(why.to_owned()));
     }
-    check_host(bare)?;
-    let found: Vec<_> = (bare, 0)
-        .to_socket_addrs()
-        .map_err(|error| {
-            format!("it is no address, and no name that this host knows ({error}); write an address of this host, or 0.0.0.0 or :: for all")
-        })?
-        .map(|address| address.ip())
-        .collect();
+    check_host(bare).map_err(NoAddress::Mistake)?;
+    let answers =
+        dns_lookup::getaddrinfo(Some(bare), None, None).map_err(|error| match error.kind() {
+            LookupErrorKind::Again | LookupErrorKind::System => NoAddress::DnsFails(error.into()),
+            _ => NoAddress::Unknown(error.into()),
+        })?;
+    let found: Vec<_> = answers.flatten().map(|answer| answer.sockaddr.ip()).collect();
     let found = found.iter().find(|ip| ip.is_ipv4()).or(found.first());
-    found.copied().ok_or_else(|| "the name has no address".to_owned())
+    found.copied().ok_or_else(|| NoAddress::Mistake("the name has no address".to_owned()))
+}
+
+/// Why a setting gives no address to listen on.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum NoAddress {
+    #[error("{0}")]
+    Mistake(String),
+    #[error(
+        "it is no address, and no name that this host knows ({0}); write an address of this host, or 0.0.0.0 or :: for all"
+    )]
+    Unknown(std::io::Error),
+    #[error(
+        "no DNS server answers for this name ({0}); check the resolver, or write an address of this host, or 0.0.0.0 or :: for all"
+    )]
+    DnsFails(std::io::Error),
 }
 
 /// Parses an address, or a network with its prefix length.
@@ -263,7 +279,7 @@ mod tests {
                 seed(&format!("{host}:8081")).map(drop),
                 seed(&format!("dns:{host}:8081")).map(drop),
                 target(&format!("{host}:8081")).map(drop),
-                address(host).map(drop),
+                address(host).map(drop).map_err(|error| error.to_string()),
                 network(host).map(drop),
                 url(&format!("http://{host}:8080/x")),
             ];

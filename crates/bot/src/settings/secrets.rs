@@ -183,7 +183,8 @@ impl Secrets {
     /// Reads everything for the first time.
     pub(crate) fn load(settings: &Settings) -> Result<(Self, Guards, Receivers), SecretsError> {
         let mut secrets = Self::default();
-        secrets.in_force = secrets.add_set("certificates", &settings.tls, Materials::load)?;
+        secrets.in_force =
+            secrets.add_set("certificates", &settings.tls, settings.certificate_loader())?;
         let (tls, tokens) = match settings.shared {
             Some(plain_text) => secrets.add_shared(&settings.mesh_tokens, plain_text)?,
             None => {

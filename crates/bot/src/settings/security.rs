@@ -2,13 +2,19 @@
 
 use base64::Engine as _;
 use canary_net::Token;
-use canary_net::tls::{ClientAuth, Material, Materials, Mode, PlainText, Set, TlsError};
+use canary_net::tls::{
+    ClientAuth, Material, Materials, Mode, PlainText, Set, TlsError, load_for_api,
+};
 use canary_node::Seed;
 
 use super::{Join, Parser, parse};
 use crate::settings::sources::{Origin, SettingError};
 use crate::settings::tokens::{Purpose, TOKEN_LENGTH_MIN, TokenSource};
 use crate::settings::{certificate_expiry, flags};
+
+pub(super) fn certificate_loader(is_shared: bool) -> fn(&Materials) -> Result<Set, TlsError> {
+    if is_shared { load_for_api } else { Materials::load }
+}
 
 impl Parser<'_> {
     pub(super) fn tokens(&mut self, name: &str, file: &str, purpose: Purpose) -> TokenSource {
@@ -111,7 +117,7 @@ impl Parser<'_> {
         }
     }
 
-    fn material(&mut self, path: &str, inline: &str) -> Option<Material> {
+    pub(super) fn material(&mut self, path: &str, inline: &str) -> Option<Material> {
         let file = self.given(path).map(|(_, path)| Material::File(path.into()));
         let text = self.inline(inline);
         if file.is_some() && text.is_some() {
@@ -240,9 +246,10 @@ impl Parser<'_> {
         let (authority, pair) = (!ca.is_empty(), certificate.is_some() || key.is_some());
         let is_shared = self.sources.chooses("tls", "shared");
         match (pinned, authority, pair) {
-            _ if is_shared && authority != pair => say(
-                "with --tls shared, certificates are only for the API port, which needs a CA, a certificate and a key; give all three, or none",
+            (_, true, false) if is_shared => say(
+                "with --tls shared, certificates are only for the API port, which needs a certificate and its key; add them, or remove the CA",
             ),
+            _ if is_shared => {}
             (None, _, false) | (None | Some(Mode::Mutual), true, true) => {}
             (Some(Mode::None), false, false) | (Some(Mode::Edge), _, false) => {}
             (None, false, true) => say(
@@ -277,7 +284,7 @@ impl Parser<'_> {
         let materials =
             Materials { mode, client_auth, ca, certificate, key, host: join.map(Join::host) };
         if self.problems.len() == before {
-            match materials.load() {
+            match certificate_loader(is_shared)(&materials) {
                 Ok(set) => self.warnings.extend(certificate_expiry::warnings(&set)),
                 Err(error) => self.unusable(&error),
             }
@@ -287,7 +294,9 @@ impl Parser<'_> {
 
     /// Reports certificates that do not work. If a file cannot be read, its value may not be a
     /// path. Then the name of the setting helps more than the path.
-    fn unusable(&mut self, error: &TlsError) {
+    pub(super) fn unusable(&mut self, error: &TlsError) {
+        // A host without a battery-backed clock starts in the past.
+        self.temporary += usize::from(matches!(error, TlsError::NotYet { .. }));
         let is_given = |name: &&&str| {
             let values = self.sources.get(name).map(|given| given.values.as_slice());
             let is_it = |value: &String| matches!(error, TlsError::Read { file, .. } if Material::File(value.into()).to_string() == *file);

@@ -52,6 +52,13 @@ impl Core {
         self.follow();
     }
 
+    /// The same for members that this host stored under another name. They count only if it still has
+    /// the same join targets, because its directory may be a copy that was taken to another mesh.
+    pub fn handle_stored_before_rename(&mut self, list: MemberList, now: Now) {
+        let is_trusted = self.membership.trust_stored_after_rename();
+        self.handle_stored(if is_trusted { list } else { MemberList::default() }, now);
+    }
+
     /// Handles the nodes that belong to this mesh by the word of another one. Call it every few
     /// seconds. This bot joins at those that it does not know, and misses those that stay absent.
     #[doc(hidden)]

@@ -7,8 +7,8 @@
 //! the meantime. So the stored list counts only if no such member reports its own one.
 //!
 //! The bot may have moved to another mesh, and both may have no name. So the list counts only if a
-//! member or a join target is one of the stored nodes, or if the bot is alone and still has the join
-//! targets of its last run. Otherwise this bot would join the two meshes.
+//! member or a join target is one of the stored nodes, or if the bot still has the join targets of its
+//! last run and is alone or renamed. Otherwise this bot would join the two meshes.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -34,6 +34,8 @@ pub(crate) struct Stored {
     is_awaited: bool,
     /// Whether the join targets of this run led to the stored nodes before.
     has_same_targets: bool,
+    /// Whether this bot stored them under another name. The others may have new names and addresses, too.
+    is_renamed: bool,
     /// The nodes, each with the time of the latest evidence of it.
     nodes: Vec<(Arc<Record>, Time)>,
     /// Whether a member that ran all the time has reported which nodes it misses.
@@ -62,6 +64,12 @@ impl Membership {
     /// From now on, this bot calls the stored nodes if no join target admits it.
     pub(crate) fn trust_stored(&mut self) {
         self.stored.has_same_targets = true;
+    }
+
+    /// Notes that the bot has a new name, and returns whether its stored nodes count.
+    pub(crate) fn trust_stored_after_rename(&mut self) -> bool {
+        self.stored.is_renamed = true;
+        self.stored.has_same_targets
     }
 
     /// Handles the members that this bot stored before it was restarted.
@@ -124,7 +132,8 @@ impl Membership {
 
     /// Whether the stored list is of the mesh in which this bot is now, as far as it can tell.
     fn is_of_this_mesh(&self, cx: &Context) -> bool {
-        if self.stored.has_same_targets && cx.members.present_known() == 0 {
+        let is_alone = cx.members.present_known() == 0;
+        if self.stored.has_same_targets && (is_alone || self.stored.is_renamed) {
             return true;
         }
         let present = cx.members.others().filter(|(_, member)| member.known && member.is_present());

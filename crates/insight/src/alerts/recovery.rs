@@ -127,17 +127,26 @@ fn is_back(host: VictimId, alert: &Alert, round: &Round<'_>) -> bool {
 }
 
 /// The hosts of an alert that have not come back, and that the mesh no longer expects.
-pub(super) fn removed_hosts<'a>(alert: &Alert, round: &Round<'a>) -> BTreeSet<&'a NodeName> {
+pub(super) fn removed_hosts<'a>(alert: &'a Alert, round: &Round<'a>) -> BTreeSet<&'a NodeName> {
     let failures = alert.cover.covered().filter_map(|victim| round.down.failures.get(&victim));
-    let mut removed = BTreeSet::new();
+    let mut hosts = BTreeSet::new();
     for failure in failures.filter(|failure| !failure.is_repaired) {
-        let Victim::Host { name, .. } = &failure.victim else { continue };
-        let node = round.snapshot.member(name);
-        if node.is_none_or(|node| !node.expected && !node.status.is_present()) {
-            removed.insert(name);
+        if let Victim::Host { name, .. } = &failure.victim {
+            hosts.insert(name);
         }
     }
-    removed
+    // A bot that started after the removal, such as the replacement, has only the record of the alert.
+    for name in alert.subject.iter().flat_map(|subject| subject.culprit.nodes()) {
+        let id = VictimId::of_host(name, alert.scope.network.as_deref());
+        if alert.cover.covers(id) && !round.down.has_worked(id) && *name != round.snapshot.me.name {
+            hosts.insert(name);
+        }
+    }
+    hosts.retain(|name| {
+        let node = round.snapshot.member(name);
+        node.is_none_or(|node| !node.expected && !node.status.is_present())
+    });
+    hosts
 }
 
 /// Whether a victim of an alert fails, or may soon do so again.

@@ -106,6 +106,9 @@ fn why(Missing { state, reason, .. }: &Missing) -> String {
         State::NotReady => "Kubernetes reports that the node is not ready",
         State::NoPod => "no pod was made for it, perhaps because of Pod Security or a quota",
         State::Pending => "its pod has not started",
+        State::Stopped if is_crashing(reason) => {
+            "its bot fails to start or keeps crashing; after an upgrade, check the new values"
+        }
         State::Stopped => "its bot has stopped",
         State::Terminating => "its old pod does not end, perhaps because of the CNI plugin",
         State::Running => {
@@ -115,9 +118,19 @@ fn why(Missing { state, reason, .. }: &Missing) -> String {
     if reason.is_empty() { why.to_owned() } else { format!("{why} ({reason})") }
 }
 
+/// Between two back-offs, Kubernetes gives the reason for which the container last ended.
+fn is_crashing(reason: &str) -> bool {
+    matches!(reason, "CrashLoopBackOff" | "Error")
+}
+
 /// The command that shows why a node has no bot.
-fn inspect_missing(namespace: &str, Missing { node, state, .. }: &Missing) -> String {
+fn inspect_missing(namespace: &str, Missing { node, state, reason, .. }: &Missing) -> String {
     match state {
+        State::Stopped if is_crashing(reason) => {
+            format!(
+                "`kubectl -n {namespace} logs -l app.kubernetes.io/name=canary-bot --tail 3 --prefix`"
+            )
+        }
         State::NotReady => format!("`kubectl describe node {node}`"),
         State::NoPod | State::Pending | State::Terminating => {
             format!("`kubectl -n {namespace} events --types Warning`")

@@ -169,7 +169,10 @@ fn inbound_broken(node: &NodeFacts, summary: &FailureSummary) -> Draft {
         0 => format!("no other node has been able to connect to {name}"),
         _ => format!("{failing} of {all} others have not been able to connect to {name}"),
     };
-    let known = if !node.is_alive {
+    // A forwarder without a bot behind it closes each connection, which looks like a failed handshake.
+    let known = if !node.is_alive && summary.main_failure() == Some(Failure::Tls) {
+        "its port answers, but the bot may be down behind a proxy or port forwarder"
+    } else if !node.is_alive {
         "it answers"
     } else if node.has_tried && node.shortage.is_none() {
         "it is alive and reaches others"

@@ -177,7 +177,10 @@ fn refused_host(joiner: &RefusedJoiner, now: Wall) -> Draft {
         JoinerIdentity::Unknown => format!("a host at {address}"),
     };
     let mut draft = Draft::new(format!("{host} has been refused"), refusal_remedy(joiner.why));
-    draft.prepend(Clause::Found(refusal_reason(joiner.why, now)));
+    draft.prepend(Clause::Found(match &joiner.name_holder {
+        Some((name, target)) => format!("it's called {name}, and so is the node at {target}"),
+        None => refusal_reason(joiner.why, now),
+    }));
     draft.evidence.push(format!("it asks to be admitted, and is refused by {}", list(&joiner.by)));
     if joiner.last_request.is_some() {
         draft.append("it has stopped asking, and was never admitted");
@@ -202,6 +205,7 @@ fn refusal_reason(why: RefusedFor, now: Wall) -> String {
         RefusedFor::Impostor => "its certificate names another host",
         RefusedFor::OtherMesh => "it belongs to another mesh",
         RefusedFor::Unreachable => "the others cannot connect to it",
+        RefusedFor::NameTaken(_) => "another node has its name",
         _ => "a node of a later release knows the reason",
     };
     reason.to_owned()
@@ -220,6 +224,7 @@ fn refusal_remedy(why: RefusedFor) -> &'static str {
         RefusedFor::Impostor => "compare its --name and --join-address with it",
         RefusedFor::OtherMesh => "compare --mesh-name",
         RefusedFor::Unreachable => "open its mesh port, or correct its --join-address",
+        RefusedFor::NameTaken(_) => "if one is a clone, rename it with --name",
         _ => "its log has it",
     }
 }

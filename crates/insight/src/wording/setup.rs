@@ -19,7 +19,7 @@ impl SetupProblem {
                 )
             }
             ProblemKind::WouldNotStart => format!(
-                "The settings on {nodes} have changed, and the {bot} would not start with them. \
+                "The settings or certificates on {nodes} have changed, and the {bot} would not start with them. \
                  Run `canary-bot config check` there."
             ),
             ProblemKind::NeedsRestart => format!(

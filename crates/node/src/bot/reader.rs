@@ -32,6 +32,12 @@ pub struct Reader {
     pub(super) is_idle_test_due: Arc<AtomicBool>,
 }
 
+/// Like [`Reader::restore`], for members that this host stored under another name.
+pub fn restore_after_rename(reader: &Reader, members: MemberList) {
+    // If the driver has ended, nothing needs them.
+    let _ = reader.commands.blocking_send(Command::StoredBeforeRename(members));
+}
+
 /// Begins or changes the part of a bot in the search for a lossy link. `None` ends it. Returns false
 /// if the bot is too busy. It is no method, because the library exports all methods of [`Reader`].
 pub fn order_search(reader: &Reader, order: Option<SearchOrder>) -> bool {

@@ -467,6 +467,7 @@ impl MeshService {
         let client = address
             .filter(|address| !self.proxies.iter().any(|proxy| proxy.contains(address)))
             .map(Client::of);
+        let target = record.target.clone();
         let answer = if client.is_none_or(|client| self.joins.take(client)) {
             let request = Request::Join(record);
             let Response::Join(answer) = self.ask_driver(&call.context, request).await? else {
@@ -481,6 +482,10 @@ impl MeshService {
             // Other hosts may share the address, and still be refused.
             (JoinAnswer::Admitted(_), Some(peer)) if !is_member => {
                 self.clients.forget(peer.0.ip());
+            }
+            // At the same address, it's the same host after a crash.
+            (JoinAnswer::NameTaken(holder), _) if holder.target != target => {
+                self.record_refused(peer.as_ref(), canary_core::name_taken(&holder.name));
             }
             (JoinAnswer::OtherMesh(_), _) => {
                 self.record_refused(peer.as_ref(), RefusedFor::OtherMesh);

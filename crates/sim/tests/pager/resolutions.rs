@@ -199,3 +199,18 @@ fn dead_dns_servers_are_not_named_when_a_new_one_resolves_their_page() {
     let [end] = &ends[..] else { panic!("{ends:?}") };
     assert!(end.starts_with("An earlier outage ended.") && !end.contains("10.0.0."), "{end}");
 }
+
+#[test]
+fn a_removed_host_ends_as_removed_even_if_the_sender_never_saw_it() {
+    let mut mesh = Mesh::start("a1 a2 a3 a4", pager(30));
+    mesh.kill("a4");
+    assert_eq!(mesh.pass(60).len(), 1);
+    mesh.world.remove(mesh.host("a1"), mesh.host("a4"));
+    assert!(mesh.pass(10).is_empty());
+    for name in ["a1", "a2", "a3"] {
+        mesh.kill(name);
+        mesh.repair(name);
+    }
+    let ends = mesh.pass(600);
+    assert!(matches!(&ends[..], [end] if end.alert.is_removal), "{:?}", texts(&ends));
+}

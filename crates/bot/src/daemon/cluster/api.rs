@@ -45,7 +45,7 @@ fn reason(error: AskError) -> String {
         AskError::Tls { url, why } => {
             format!("no secure channel to the API server at {url}: {why}")
         }
-        AskError::Late { url } => format!("the API server at {url} did not answer in time"),
+        AskError::Late { url, .. } => format!("the API server at {url} did not answer in time"),
         AskError::Broken { url, why } => format!("no answer from the API server at {url}: {why}"),
         AskError::Answer { url, why } => {
             format!("the answer of the API server at {url} cannot be read: {why}")

@@ -10,8 +10,8 @@ use std::time::{Duration, Instant};
 use canary_api::{HistoryConfig, HistoryState};
 use canary_core::{NodeName, Now, Snapshot, Wall};
 use canary_history::{
-    FormatError, Minute, Moving, ReadError, RecentFiles, Record, Recorder, Store, StoredEvent,
-    Summary, Tally, Visitor, Wanted, moved, packed,
+    FormatError, Members, Minute, Moving, ReadError, RecentFiles, Record, Recorder, Store,
+    StoredEvent, Summary, Tally, Visitor, Wanted, moved, packed,
 };
 use canary_net::LogThrottle;
 use canary_node::Reader;
@@ -19,6 +19,7 @@ use tokio::sync::oneshot;
 use tracing::{info, warn};
 
 use super::files::Directory;
+use super::former_name::FormerName;
 use crate::daemon::diagnosis::Explained;
 
 /// How often a snapshot is recorded. Pairs are measured at most once a second.
@@ -57,6 +58,9 @@ pub(super) struct Shared {
     pub(super) lost: Vec<Range<Wall>>,
     /// The minutes in which the copies of other nodes have gaps.
     pub(super) missed: BTreeMap<NodeName, RangeInclusive<Minute>>,
+    pub(super) former_name: Option<FormerName>,
+    /// Whether the bot has looked for the files of a previous run under its name, and found none.
+    pub(super) is_without_files: bool,
 }
 
 /// The store has the times of the clock that most nodes agree on. So its records stay right when the
@@ -128,6 +132,8 @@ impl Keeper {
         if self.directory.is_some() {
             self.report();
             self.resume();
+        } else {
+            canary_net::lock(&self.shared).is_without_files = true;
         }
         self.find_lost();
         let mut due = Instant::now();
@@ -182,9 +188,17 @@ impl Keeper {
     /// Passes on what the last run of this bot knew.
     fn resume(&self) {
         let (me, now) = (&self.latest.me.name, self.now());
-        let members = self.store.members(me, now);
-        let stopped = members.as_ref().map(|members| members.at);
-        self.reader.restore(members.map(|members| members.aged(now)).unwrap_or_default());
+        let members = self.store.members(now);
+        let stopped = members.as_ref().filter(|of| of.by == *me).map(|members| members.at);
+        canary_net::lock(&self.shared).is_without_files = stopped.is_none();
+        match members {
+            Some(members) if members.by != *me => {
+                let former = FormerName { name: members.by.clone(), stopped_at: members.at };
+                canary_net::lock(&self.shared).former_name = Some(former);
+                canary_node::restore_after_rename(&self.reader, members.aged(now));
+            }
+            own => self.reader.restore(own.map(|members| members.aged(now)).unwrap_or_default()),
+        }
         if stopped.is_none_or(|stopped| now.back(RESTART_MAX) > stopped) {
             return;
         }
@@ -304,7 +318,16 @@ impl Keeper {
 
     fn finish(&mut self) {
         self.latest = self.reader.snapshot();
-        let records = self.recorder.finish(&self.latest);
+        let mut records = self.recorder.finish(&self.latest);
+        // Bots that stopped earlier have missed this goodbye. If the host comes back under another name,
+        // nothing else tells them that this run has ended.
+        if self.latest.settled {
+            let mut list = self.latest.member_list();
+            list.ended.push((self.latest.me.instance, Duration::ZERO));
+            let (at, by) = (self.latest.now.wall, self.latest.me.name.clone());
+            records.retain(|record| !matches!(record, Record::Members(_)));
+            records.push(Record::Members(Members { at, by, list }));
+        }
         self.keep(records);
         self.write();
     }

@@ -1,11 +1,12 @@
 //! Completes the copies of a node that was cut off. Otherwise its record of the fault would be lost
 //! when the node leaves the mesh.
 
+use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::Duration;
 
-use canary_core::MemberView;
+use canary_core::{MemberView, NodeName};
 use canary_history::{Minute, Wanted, lacking};
 
 use super::answerer::ROW_MINUTES_MAX;
@@ -13,11 +14,14 @@ use super::keeper::Order;
 use super::{Archive, can_ask, must_wait};
 
 const LOOK_INTERVAL: Duration = Duration::from_secs(10);
+/// A link that has just come back may still lose a request.
+const ATTEMPTS_MAX: u32 = 5;
 
 impl Archive {
     /// Fetches the missed minutes of each node when it answers again. Never returns.
     pub(crate) async fn complete_copies(self: Arc<Self>) {
         let mut alarm = canary_net::Alarm::default();
+        let mut failures = BTreeMap::new();
         loop {
             alarm.tick(LOOK_INTERVAL).await;
             let snapshot = self.reader.snapshot();
@@ -35,9 +39,23 @@ impl Archive {
                 !is_due
             });
             for (member, minutes) in due {
-                self.complete_copy(member, minutes).await;
+                let source = &member.record.name;
+                let attempts = failures.remove(source).unwrap_or(0) + 1;
+                let has_failed = self.complete_copy(member, minutes.clone()).await.is_none();
+                if has_failed && attempts < ATTEMPTS_MAX {
+                    failures.insert(source.clone(), attempts);
+                    self.miss_again(source, minutes);
+                }
             }
+            failures.retain(|source, _| snapshot.member(source).is_some());
         }
+    }
+
+    fn miss_again(&self, source: &NodeName, minutes: RangeInclusive<Minute>) {
+        let missed = &mut canary_net::lock(&self.shared).missed;
+        let (first, last) = minutes.into_inner();
+        let last = missed.get(source).map_or(last, |later| *later.end());
+        missed.insert(source.clone(), first..=last);
     }
 
     /// Fetches at most the last hour of these minutes.

@@ -40,6 +40,13 @@ pub enum RefusedFor {
     OtherMesh,
     /// No node with its identity answers at the target that it reports.
     Unreachable,
+    /// Another living node has its name. The number is a hash of that name.
+    NameTaken(u32),
+}
+
+/// The reason for a host that claims the name of this living node.
+pub fn name_taken(name: &NodeName) -> RefusedFor {
+    RefusedFor::NameTaken(crate::stable_hash(name.as_str().bytes()) as u32)
 }
 
 impl RefusedFor {
@@ -59,14 +66,15 @@ impl RefusedFor {
             Self::Impostor => 10,
             Self::OtherMesh => 11,
             Self::Unreachable => 12,
+            Self::NameTaken(_) => 13,
         }
     }
 
-    fn of(code: u8, expired: u64) -> Self {
+    fn of(code: u8, detail: u64) -> Self {
         match code {
             1 => Self::TokenMissing,
             2 => Self::TokenWrong,
-            3 => Self::CertificateExpired(Wall::from_unix_millis(expired.saturating_mul(1000))),
+            3 => Self::CertificateExpired(Wall::from_unix_millis(detail.saturating_mul(1000))),
             4 => Self::CertificateEarly,
             5 => Self::CertificateMissing,
             6 => Self::AuthorityUnknown,
@@ -76,6 +84,7 @@ impl RefusedFor {
             10 => Self::Impostor,
             11 => Self::OtherMesh,
             12 => Self::Unreachable,
+            13 => Self::NameTaken(detail as u32),
             _ => Self::Other,
         }
     }
@@ -161,11 +170,12 @@ impl RefusedHost {
             }
         }
         out.push(self.why.code());
-        let expired = match self.why {
+        let detail = match self.why {
             RefusedFor::CertificateExpired(at) => at.unix_millis() / 1000,
+            RefusedFor::NameTaken(name) => name.into(),
             _ => 0,
         };
-        put_varint(&mut out, expired);
+        put_varint(&mut out, detail);
         put_varint(&mut out, now.since(self.since).as_secs());
         let name = self.node.as_ref().map_or("", NodeName::as_str);
         put_varint(&mut out, name.len() as u64);
@@ -225,7 +235,7 @@ mod tests {
     #[test]
     fn packed_hosts_are_unpacked_with_their_age() {
         let expired = RefusedFor::CertificateExpired(Wall::from_unix_millis(1_700_000_000_000));
-        let whys = (0..=12).map(|code| RefusedFor::of(code, 1_700_000_000));
+        let whys = (0..=13).map(|code| RefusedFor::of(code, 1_700_000_000));
         let mut all: Vec<_> = whys.map(|why| host("10.66.1.12", why, Some("web-2"))).collect();
         assert_eq!(all[3].why, expired);
         all.push(host("2001:db8::7", RefusedFor::TokenWrong, None));

@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use canary_core::{CheckKind, Failure, NodeName, Snapshot, Time};
+use canary_core::{CheckKind, Failure, NodeName, Snapshot, Status, Time};
 
 use super::entry::is_plain;
 use super::{CENSUS_WAIT, Clusters, ListedNode};
@@ -85,6 +85,10 @@ impl Clusters {
             return;
         }
         if !outage.nodes_answer && outage.found_for < NODE_WAIT {
+            finding.hold(Hold::NodeNotChecked);
+        }
+        // A node leaves the census as soon as its bot is back, which is before its paths recover.
+        if matches!(&finding.culprit, Culprit::Node(node) if has_just_returned(node, snapshot)) {
             finding.hold(Hold::NodeNotChecked);
         }
         let lost = lost_nodes(finding);
@@ -181,6 +185,12 @@ impl Clusters {
         let sure = self.censuses().filter(|census| census.problem.is_none());
         sure.flat_map(|census| &census.missing).any(|missing| missing.state == State::Running)
     }
+}
+
+fn has_just_returned(node: &NodeName, snapshot: &Snapshot) -> bool {
+    snapshot.member(node).is_some_and(|member| {
+        member.status == Status::Alive && snapshot.now.time.since(member.since) < LASTS_MIN
+    })
 }
 
 /// The nodes that an outage blames, if it looks the same as their removal from the cluster.

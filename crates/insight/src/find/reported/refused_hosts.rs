@@ -2,7 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use canary_core::{Client, NodeName, RefusedFor, RefusedHost, Snapshot, Status};
+use canary_core::{
+    Client, NodeName, RefusedFor, RefusedHost, Snapshot, Status, Target, name_taken,
+};
 
 use super::{NamedRow, rows};
 use crate::find::cluster::{NEW_SERVICE_WAIT, is_service};
@@ -56,6 +58,7 @@ fn finding(
         address: host.client,
         identity: identity(host, name, snapshot)?,
         why: host.why,
+        name_holder: name_holder(host.why, snapshot),
         by: by.into_iter().collect(),
         last_request: None,
     };
@@ -76,6 +79,12 @@ fn finding(
         finding.hold(Hold::ServiceMayBeNew);
     }
     Some(finding)
+}
+
+fn name_holder(why: RefusedFor, snapshot: &Snapshot) -> Option<(NodeName, Target)> {
+    let mut nodes = snapshot.nodes().map(|member| &member.record).chain([&snapshot.me]);
+    let holder = nodes.find(|node| name_taken(&node.name) == why)?;
+    Some((holder.name.clone(), holder.target.clone()))
 }
 
 /// `None` if the host is a present member.

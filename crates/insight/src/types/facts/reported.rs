@@ -76,6 +76,8 @@ pub(crate) struct RefusedJoiner {
     pub(crate) address: Client,
     pub(crate) identity: JoinerIdentity,
     pub(crate) why: RefusedFor,
+    /// The name that it claims and the address of the node that has it, if that's the reason.
+    pub(crate) name_holder: Option<(NodeName, Target)>,
     /// The nodes that refuse it, sorted by name.
     pub(crate) by: Vec<NodeName>,
     /// Set once it has stopped asking.

@@ -180,7 +180,10 @@ fn a_key_shows_the_checks_as_columns_if_there_are_any() {
 #[test]
 fn a_bot_that_does_not_answer_is_shown_as_such() {
     let mut screen = Screen::new(loaded(false), true);
-    screen.fail(&AskError::Late { url: "http://owl:8080".to_owned() });
+    screen.fail(&AskError::Late {
+        url: "http://owl:8080".to_owned(),
+        timeout: std::time::Duration::from_secs(10),
+    });
     assert_drawn(&screen, "BROKEN, shown is what it knew 0 s ago: http://owl:8080 did not answer");
     screen.load(loaded(false));
     assert!(!drawn(&screen).contains("BROKEN"));
