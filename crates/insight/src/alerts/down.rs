@@ -6,13 +6,13 @@ mod checks;
 mod hosts;
 mod origin;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
 use canary_core::limits::CHECK_INTERVAL;
-use canary_core::{NodeName, Snapshot, Time};
+use canary_core::{NodeName, ServiceCheck, Snapshot, Time};
 
 pub(super) use self::origin::Origin;
 use self::origin::{Causes, Onset};
@@ -228,6 +228,8 @@ impl Attempts {
 struct Sightings {
     working: Vec<Working>,
     failing: Vec<Sighting>,
+    /// The checks that living hosts still have, and that work for none of them. They may have no result.
+    unproven: BTreeSet<ServiceCheck>,
 }
 
 /// The hosts and checks that fail, as the side of this bot sees them.
@@ -318,7 +320,7 @@ impl Down {
             }
             self.note_failing(sighting, &causes, now);
         }
-        self.forget(now);
+        self.forget(&sightings.unproven, now);
     }
 
     fn needs_checks(&self, main: &Snapshot) -> bool {
@@ -414,7 +416,7 @@ impl Down {
     }
 
     /// Marks the victims about which nothing is known now, and forgets them some time later.
-    fn forget(&mut self, now: Time) {
+    fn forget(&mut self, unproven: &BTreeSet<ServiceCheck>, now: Time) {
         self.health.retain(|_, health| now.since(health.seen_at) < REOPENED_WITHIN);
         self.failures.retain(|victim, _| self.health.contains_key(victim));
         for (victim, failure) in &mut self.failures {
@@ -422,8 +424,15 @@ impl Down {
             if !unseen_for.is_zero() && !failure.is_repaired {
                 failure.excuse = Some(Excuse::Exception(Exception::Gone));
             }
-            // A check that was removed will never prove its recovery.
-            failure.awaits_proof &= unseen_for < ALERT_QUIET_MIN;
+            // A check that was removed will never prove its recovery. One that only lacks results may
+            // be down again: after a timeout that looks like a rate limit, bots pause.
+            let lacks_results = matches!(
+                &failure.victim,
+                Victim::Check { check, severity: Severity::Critical, .. } if unproven.contains(check)
+            );
+            if unseen_for >= ALERT_QUIET_MIN || lacks_results && !unseen_for.is_zero() {
+                failure.awaits_proof = lacks_results;
+            }
         }
     }
 }

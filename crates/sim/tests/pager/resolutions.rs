@@ -3,6 +3,7 @@
 use canary_core::{Failure, ServiceCheck};
 use canary_insight::MessageKind;
 use canary_sim::bots::{Bots, Condition};
+use canary_sim::{Effect, Impairment};
 
 use super::{Mesh, check, database, pager, texts};
 
@@ -213,4 +214,23 @@ fn a_removed_host_ends_as_removed_even_if_the_sender_never_saw_it() {
     }
     let ends = mesh.pass(600);
     assert!(matches!(&ends[..], [end] if end.alert.is_removal), "{:?}", texts(&ends));
+}
+
+/// After lost packets, bots measure faster. A timeout then looks like a rate limit, so they pause.
+#[test]
+fn a_relapse_that_leaves_no_results_for_a_while_is_not_resolved() {
+    let to_service = (0..4).map(|from| (0..4).map(|to| from.max(to) == 3).collect());
+    let loss = Impairment { packets: to_service.collect(), effect: Effect::Drop(0.3), share: 1.0 };
+    for seed in 0..30 {
+        let mut mesh = Mesh::boot("a1 a2 a3", pager(30), seed);
+        mesh.pass(40);
+        mesh.set_database(Some(Failure::Timeout));
+        assert_eq!(mesh.pass(50).len(), 1, "seed {seed}");
+        mesh.set_database(None);
+        mesh.world.impair(vec![loss.clone()]);
+        let mut ends = mesh.pass(27);
+        mesh.set_database(Some(Failure::Timeout));
+        ends.extend(mesh.pass(120));
+        assert_eq!(texts(&ends), [""; 0], "seed {seed}");
+    }
 }

@@ -88,6 +88,9 @@ pub(super) fn read(inputs: Inputs<'_>, successes: &mut Successes, sightings: &mu
             let is_look_up = matches!(check.kind(), CheckKind::NameServer | CheckKind::Dns);
             results.follows_dns_pod =
                 has_changing_dns_pod && is_look_up && !results.good.is_empty();
+            if severity == Severity::Critical && results.good.is_empty() {
+                sightings.unproven.insert(check.clone());
+            }
             let all = results.failed.iter().chain(&results.good);
             let zones: BTreeSet<_> = all.map(|one| zone(one.host)).collect();
             let worked_at =
