@@ -124,10 +124,10 @@ fn a_rolling_restart_without_files_keeps_the_start_of_an_incident() {
     };
     eventually!(patience(LIMIT), || bots.iter().all(|bot| since(bot).is_some()));
     let latest = bots.iter().filter_map(since).max().unwrap();
-    for index in 0..bots.len() {
-        stop(&mut bots[index]);
-        bots[index] = bots[index].plan.start();
-        eventually!(patience(LIMIT), || since(&bots[index]).is_some());
+    for bot in &mut bots {
+        stop(bot);
+        *bot = bot.plan.start();
+        eventually!(patience(LIMIT), || since(bot).is_some());
     }
     let starts = Vec::from_iter(bots.iter().filter_map(since));
     assert!(starts.iter().all(|start| *start <= latest), "{starts:?} after {latest:?}");

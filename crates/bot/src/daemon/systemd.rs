@@ -2,6 +2,7 @@
 //! that it stops. Without a supervisor, this does nothing.
 
 use std::path::Path;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
 
 use canary_node::Reader;
@@ -11,13 +12,20 @@ use tokio_util::sync::CancellationToken;
 /// A loop that has published no snapshot for this long hangs: it publishes one every second.
 const HANGS: Duration = Duration::from_secs(5);
 
+/// Whether the supervisor shows a status that must be cleared.
+static IS_WAITING: AtomicBool = AtomicBool::new(false);
+
 /// Reports that the bot listens on both ports.
 pub(crate) fn ready() {
-    notify(&[NotifyState::Ready, NotifyState::Status("")]);
+    notify(&[NotifyState::Ready]);
+    if IS_WAITING.swap(false, Relaxed) {
+        notify(&[NotifyState::Status("")]);
+    }
 }
 
 /// Shows in `systemctl status` what the bot is waiting for.
 pub(crate) fn waiting(why: &str) {
+    IS_WAITING.store(true, Relaxed);
     notify(&[NotifyState::Status(why)]);
 }
 
