@@ -31,29 +31,65 @@ pub(super) fn check(matches: &ArgMatches) -> ExitCode {
 }
 
 pub(super) fn run(matches: &ArgMatches) -> Result<ExitCode, RunError> {
-    let mut awaited = Vec::new();
-    loop {
-        let mut problems = Vec::new();
-        let sources = Sources::collect(matches, std::env::vars_os(), &mut problems);
-        match Settings::parse_for_start(&sources, problems) {
-            Ok(settings) => return run_with(settings, &sources),
-            Err(Rejection { problems, is_temporary: true }) if !is_dry_run(&sources) => {
-                if problems != awaited {
-                    report_wait(&problems, &sources);
-                    awaited = problems;
-                }
-                if drive(is_stopped_within(RETRY_INTERVAL))? {
-                    return Ok(ExitCode::SUCCESS);
-                }
+    let mut attempt = Attempt::new(matches);
+    if attempt.temporary_problems().is_some() {
+        let Some(later) = drive(wait_until_cleared(attempt, matches))? else {
+            return Ok(ExitCode::SUCCESS);
+        };
+        attempt = later;
+    }
+    match attempt.settings {
+        Ok(settings) => run_with(settings, &attempt.sources),
+        Err(Rejection { problems, .. }) => {
+            for problem in problems {
+                log::say_at(Level::ERROR, &problem.0, logs_json(&attempt.sources));
             }
-            Err(Rejection { problems, .. }) => {
-                for problem in problems {
-                    log::say_at(Level::ERROR, &problem.0, logs_json(&sources));
-                }
-                return Ok(ExitCode::from(USAGE));
-            }
+            Ok(ExitCode::from(USAGE))
         }
     }
+}
+
+/// One reading of the settings.
+struct Attempt {
+    sources: Sources,
+    settings: Result<Settings, Rejection>,
+}
+
+impl Attempt {
+    fn new(matches: &ArgMatches) -> Self {
+        let mut problems = Vec::new();
+        let sources = Sources::collect(matches, std::env::vars_os(), &mut problems);
+        Self { settings: Settings::parse_for_start(&sources, problems), sources }
+    }
+
+    /// The problems, if the bot should wait for all of them to clear.
+    fn temporary_problems(&self) -> Option<&[SettingError]> {
+        let rejection = self.settings.as_ref().err()?;
+        (rejection.is_temporary && !is_dry_run(&self.sources)).then_some(&rejection.problems[..])
+    }
+}
+
+/// Returns the first attempt without a temporary problem, or `None` if a signal stops the bot first.
+async fn wait_until_cleared(
+    mut attempt: Attempt,
+    matches: &ArgMatches,
+) -> Result<Option<Attempt>, RunError> {
+    // The first process of a container ignores signals for which it has no handler.
+    let mut terminate = signal(SignalKind::terminate()).map_err(DaemonError::Signal)?;
+    let mut interrupt = signal(SignalKind::interrupt()).map_err(DaemonError::Signal)?;
+    let mut reported = Vec::new();
+    while let Some(problems) = attempt.temporary_problems() {
+        if problems != reported {
+            report_wait(problems, &attempt.sources);
+            reported = problems.to_vec();
+        }
+        tokio::select! {
+            _ = terminate.recv() => return Ok(None),
+            _ = interrupt.recv() => return Ok(None),
+            () = tokio::time::sleep(RETRY_INTERVAL) => attempt = Attempt::new(matches),
+        }
+    }
+    Ok(Some(attempt))
 }
 
 fn run_with(settings: Settings, sources: &Sources) -> Result<ExitCode, RunError> {
@@ -81,17 +117,6 @@ fn report_wait(problems: &[SettingError], sources: &Sources) {
         log::say_at(Level::WARN, &text, logs_json(sources));
         systemd::waiting(&text);
     }
-}
-
-/// The first process of a container ignores signals for which it has no handler.
-async fn is_stopped_within(time: Duration) -> Result<bool, RunError> {
-    let mut terminate = signal(SignalKind::terminate()).map_err(DaemonError::Signal)?;
-    let mut interrupt = signal(SignalKind::interrupt()).map_err(DaemonError::Signal)?;
-    Ok(tokio::select! {
-        _ = terminate.recv() => true,
-        _ = interrupt.recv() => true,
-        () = tokio::time::sleep(time) => false,
-    })
 }
 
 /// These two work while other settings are invalid.
