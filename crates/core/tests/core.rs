@@ -26,5 +26,6 @@ mod routes;
 mod rows;
 mod schedule;
 mod sent_alerts;
+mod stable_ids;
 mod support;
 mod suspicion;

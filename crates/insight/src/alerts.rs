@@ -33,6 +33,7 @@ mod decision;
 mod down;
 mod filter;
 mod forms;
+mod ids;
 mod impact;
 mod isolation;
 mod journal;

@@ -125,4 +125,11 @@ mod tests {
         assert_eq!(text(b"owl\ns\xfcd\n"), Err(NotText { line: 2 }));
         assert_eq!(text(b"\xff\xfeo\0\n\0w"), Err(NotText { line: 2 }));
     }
+
+    /// Installed systemd units contain these names.
+    #[test]
+    fn the_name_of_a_copy_never_changes() {
+        assert_eq!(copy_name(Path::new("/etc/canary-bot/mesh-token")), "mesh-token");
+        assert_eq!(copy_name(Path::new("/etc/ssl/bot.key")), "file-3896eb3a133161f1");
+    }
 }

@@ -181,4 +181,9 @@ mod tests {
             assert_eq!(text, "hello");
         }
     }
+
+    #[test]
+    fn the_preamble_of_a_network_never_changes() {
+        assert_eq!(Preamble::new("storage").bytes(), [0, 246, 5, 79, 39, 89, 224, 230]);
+    }
 }

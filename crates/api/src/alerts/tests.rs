@@ -501,3 +501,15 @@ fn a_page_from_a_pod_says_how_to_reach_the_dashboard_and_keeps_its_page_url() {
         assert_eq!(has_hint, kind == MessageKind::Opened, "{text}");
     }
 }
+
+/// Don't update these values: bots compare them, and the name of a stored ledger contains one.
+#[test]
+fn the_ids_of_receivers_never_change() {
+    let url = "https://chat:8443/hooks/secret";
+    let receiver = AlertReceiver::new(&format!("{url}#format=slack&token-file=/t")).unwrap();
+    let settings = receiver_settings(Some(&receiver))[0];
+    assert_eq!(settings.id, 0xa76a_3869_d5a3_daff);
+    assert_eq!(settings.ledger_file(), "alerts-ledger-f96ed10f389e4212");
+    assert_eq!(receivers_digest(Some(&receiver)), 0xe5c6_ebf6);
+    assert_eq!(watchdog::Watchdog::new(url).unwrap().digest(), 0xd5a3_daff);
+}

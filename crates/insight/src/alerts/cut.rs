@@ -2,9 +2,10 @@
 
 use std::time::Duration;
 
-use canary_core::{NodeName, Snapshot, Time, stable_hash};
+use canary_core::{NodeName, Snapshot, Time};
 
 use super::down::Down;
+use super::ids;
 use super::isolation::{Isolation, side};
 use crate::model::MODEL;
 use crate::types::incident::Id;
@@ -39,22 +40,9 @@ impl Cut {
         lost.sort_unstable();
         lost_before.sort_unstable();
         times.sort_unstable();
-        // A bot that was cut off earlier may still hold the id of its own cut.
-        let mut text = "cut off from most nodes".to_owned();
-        for name in lost_before {
-            text += &format!(" {name}");
-        }
         let isolation = Isolation::new(lost.iter(), main, hidden);
         let nodes = lost.len() + side(main, hidden).len();
-        Self { isolation, from, lost, shared_id: Id(stable_hash(text.bytes())), times, nodes }
-    }
-
-    /// The same for a series of short cuts. Its message does not wait, so under the shared id it would
-    /// hide that of a larger side which has lost more. Each side counts its own outages, so a lone bot
-    /// may also be far ahead of a side of several, and has another id than they do.
-    pub(super) fn series_id(&self) -> Id {
-        let sender = if self.isolation == Isolation::Alone { "one" } else { "several" };
-        Id(stable_hash(format!("series of {} from {sender}", self.shared_id).bytes()))
+        Self { isolation, from, lost, shared_id: ids::partition(&lost_before), times, nodes }
     }
 
     /// If this bot lost some hosts, and most nodes only after a `pause`, the latest begin of that

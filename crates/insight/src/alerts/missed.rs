@@ -6,9 +6,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use canary_core::{Time, stable_hash};
+use canary_core::Time;
 
 use super::alert::Alert;
+use super::ids;
 use super::ledger::Ledger;
 use super::message::{DueAlert, MessageKind};
 use super::news::News;
@@ -18,7 +19,7 @@ use super::turn::Turn;
 use super::undiagnosed;
 use super::victim::{Victim, VictimId};
 use crate::model::limits::{ALERT_QUIET_MIN, ALERT_TURN, CLOSED_KEPT};
-use crate::types::incident::{Id, IncidentState, Severity};
+use crate::types::incident::{IncidentState, Severity};
 use crate::wording::Tense;
 
 /// A failure that was due for a page.
@@ -36,11 +37,6 @@ pub(super) struct Missed {
     outages: BTreeMap<VictimId, Outage>,
     /// The wait for the late report.
     turn: Option<Turn>,
-}
-
-/// All bots give the late report this id, so that one bot's report settles it for the others.
-fn report_id() -> Id {
-    Id(stable_hash("recovered before its page".bytes()))
 }
 
 impl Missed {
@@ -105,17 +101,19 @@ impl Missed {
         let mut members =
             undiagnosed::describe(over.iter().map(|of| (&of.victim, of.began)), round);
         members.extend(over.iter().filter_map(|outage| outage.incident(round)).cloned());
-        if members.is_empty() || ledger.alert(report_id()).is_some_and(|alert| alert.is_open) {
+        if members.is_empty()
+            || ledger.alert(ids::missed_failures()).is_some_and(|alert| alert.is_open)
+        {
             self.turn = None;
             return None;
         }
-        let rank = round.peers.rank_among_connected(report_id(), &[], &[]);
+        let rank = round.peers.rank_among_connected(ids::missed_failures(), &[], &[]);
         if now < self.turn.get_or_insert(Turn::new(now)).begins_at(rank, Duration::ZERO) {
             return None;
         }
         let ended = over.iter().map(|outage| outage.seen_at).max()?;
         let mut message = DueAlert::about(members, MessageKind::Opened, round.snapshot);
-        Arc::make_mut(&mut message.incident).id = report_id();
+        Arc::make_mut(&mut message.incident).id = ids::missed_failures();
         message.close(round.wall(ended), &[]);
         message.note_recovered(&over.iter().map(|outage| &outage.victim).collect::<Vec<_>>());
         Some(message.with_rank(rank))
@@ -128,7 +126,9 @@ impl Missed {
 
     /// Notes that the receiver didn't accept a notification, which may be the late report.
     pub(super) fn fail(&mut self, message: &DueAlert, outcome: Outcome, now: Time) {
-        if let Some(turn) = self.turn.as_mut().filter(|_| message.incident.id == report_id()) {
+        if let Some(turn) =
+            self.turn.as_mut().filter(|_| message.incident.id == ids::missed_failures())
+        {
             turn.fail(outcome, now);
         }
     }
@@ -149,7 +149,7 @@ impl Outage {
 
     fn is_named_by(&self, alert: &Alert, round: &Round<'_>) -> bool {
         let id = self.victim.id();
-        if alert.id == report_id() {
+        if alert.id == ids::missed_failures() {
             return alert.sent_at > round.wall(self.seen_at);
         }
         // Only the scope has it if the alert is a late report, is resolved, or is from across a partition.

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use canary_core::{Time, Wall, stable_hash};
+use canary_core::{Time, Wall};
 
 use super::alert::Alert;
 use super::cases::{Candidate, Destination, Facts};
@@ -13,6 +13,7 @@ use super::cut::Cut;
 use super::decision::{Decision, Reason, Wait, decide};
 use super::down::{Excuse, Origin};
 use super::filter::Copies;
+use super::ids;
 use super::impact::Impact;
 use super::isolation::{Isolation, side};
 use super::labels::AlertLabels;
@@ -287,11 +288,14 @@ fn compose(group: &[Candidate], cut: Option<&Cut>, facts: &Facts<'_>) -> Option<
         message.describe_cut(&side, &cut.lost);
         message.labels = AlertLabels::default();
         let has_lasted = group.iter().any(|candidate| has_lasted(candidate, facts));
-        let id = if has_lasted { cut.shared_id } else { cut.series_id() };
+        let id = match has_lasted {
+            true => cut.shared_id,
+            false => ids::flapping_partition(cut.shared_id, cut.isolation == Isolation::Alone),
+        };
         Arc::make_mut(&mut message.incident).id = id;
     } else if raised.is_none() && is_of_smaller_side(first, &message, round) {
         let incident = Arc::make_mut(&mut message.incident);
-        incident.id = Id(stable_hash(format!("{} from a smaller side", incident.id).bytes()));
+        incident.id = ids::from_smaller_side(incident.id);
     }
     Some(DueAlert { is_takeover: first.is_takeover, ..message })
 }
@@ -388,7 +392,7 @@ fn free_id(mut id: Id, others: &[DueAlert], Facts { ledger, round, .. }: &Facts<
     while ledger.alert(id).is_some_and(|alert| alert.is_open)
         || others.iter().any(|other| round.share.key(other.incident.id) == round.share.key(id))
     {
-        id = Id(stable_hash(id.0.to_le_bytes().into_iter()));
+        id = ids::next_after(id);
     }
     id
 }

@@ -107,3 +107,30 @@ impl VictimId {
         Self(stable_hash(bytes) >> (u64::BITS - Self::BITS))
     }
 }
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+    use super::*;
+
+    /// Don't update these values: rows and stored ledgers contain them.
+    #[test]
+    fn ids_in_the_ledger_never_change() {
+        let name = "a1".parse().unwrap();
+        let check = "tcp://db:5432".parse().unwrap();
+        let host = VictimId::of_host(&name, None);
+        for (id, expected) in [
+            (host, 0x0013_3b70_c1ab),
+            (VictimId::of_host(&name, Some("storage")), 0x00d4_03bf_070b),
+            (VictimId::of_check(&check, "a", Severity::Critical), 0x0036_fbe6_5b49),
+            (VictimId::of_check(&check, "", Severity::Warning), 0x00c2_e4da_d5eb),
+            (Victim::Pairs(Id(7)).id(), 0x0034_95ef_b588),
+            (host.as_consequence(), 0x0022_2bf4_9336),
+            (host.as_straggler(), 0x0011_cf07_d6a6),
+            (host.as_cause(), 0x00f2_a1c0_fb9a),
+            (host.as_missed(), 0x0067_2534_5a61),
+        ] {
+            assert_eq!(id, VictimId(expected));
+        }
+    }
+}

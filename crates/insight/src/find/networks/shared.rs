@@ -6,12 +6,12 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use canary_core::{NodeName, stable_hash};
+use canary_core::NodeName;
 
 use super::{MainNetwork, MeasuredNetwork, OUTAGE_WAIT};
 use crate::find::roll::island::Island;
 use crate::types::facts::networks::{Extent, Origin};
-use crate::types::finding::Finding;
+use crate::types::finding::{Finding, Key};
 use crate::types::incident::{Confidence, Course, Culprit, Group, Id, IncidentState, Kind, Pairs};
 use crate::wording;
 
@@ -130,11 +130,5 @@ fn culprit(extent: &Extent, hosts: &[NodeName]) -> Culprit {
 
 /// The id that all bots of an island give to its outage.
 fn new_id(network: &str, island: &Island<'_>, extent: &Extent) -> Id {
-    let kind = match extent {
-        Extent::All | Extent::Hub(_) => "all alone",
-        Extent::Unheard => "unheard",
-    };
-    let first = island.first_of_several().map_or("", NodeName::as_str);
-    let key = format!("{kind} {first}");
-    Id(stable_hash(key.bytes())).translate(network)
+    Key::island(extent, island.first_of_several()).id().translate(network)
 }

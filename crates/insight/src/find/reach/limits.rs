@@ -124,7 +124,7 @@ impl Excesses {
     ) -> Vec<Finding> {
         let mut findings = Vec::new();
         for (position, rule) in matrix.required().rules().all().iter().enumerate() {
-            let is_loss_open = tracker.is_open(&Key::rule("loss", rule.id()));
+            let is_loss_open = tracker.is_open(&Key::rule_loss(rule.id()));
             let found =
                 [self.rtt_excess(position, matrix), loss(position, rule, is_loss_open, matrix)];
             findings
@@ -293,14 +293,14 @@ impl FoundExcess {
         let mut listed: Vec<_> =
             self.pairs.iter().filter_map(|pair| matrix.named_pair(*pair)).collect();
         listed.sort_unstable();
-        let (limit, kind) = match self.exceeded {
-            Exceeded::Rtt(_) => ("rtt", Kind::GroupSlow),
-            Exceeded::Loss(_) => ("loss", Kind::GroupLossy),
+        let (key, kind) = match self.exceeded {
+            Exceeded::Rtt(_) => (Key::rule_rtt(rule.id()), Kind::GroupSlow),
+            Exceeded::Loss(_) => (Key::rule_loss(rule.id()), Kind::GroupLossy),
         };
         let (culprit, pairs) = (Culprit::from_pairs(&listed), Pairs::around(&listed));
         let excess = Excess { rule: rule.clone(), exceeded: self.exceeded, listed, all: self.all };
         Finding {
-            key: Key::rule(limit, rule.id()),
+            key,
             subkind: Some(Subkind::LimitExceeded),
             since: Some(wall(self.since, snapshot.now)),
             last_sign: Some(wall(self.latest, snapshot.now)),

@@ -90,7 +90,7 @@ fn finding(
     let culprit = Culprit::from_pairs(&breaches.listed);
     let statement = Statement::Reach(ReachProblem::Breaches(breaches));
     Some(Finding {
-        key: Key::rule("never", id),
+        key: Key::rule_never(id),
         subkind: Some(Subkind::ForbiddenConnection),
         severity: Severity::Critical,
         since: Some(wall(since, snapshot.now)),

@@ -9,6 +9,7 @@ use canary_core::reach::RuleId;
 use canary_core::{NodeName, Release, ServiceCheck, stable_hash};
 
 use crate::model::Layer;
+use crate::types::facts::networks::Extent;
 use crate::types::incident::{Culprit, Id, Impairment, Kind, Subkind};
 
 /// Names a culprit and its problem. It stays the same when the kind of the incident changes.
@@ -54,9 +55,27 @@ impl Key {
         Self::new(subkind.as_str().to_owned())
     }
 
-    /// One way in which a rule is broken, whichever pairs do that.
-    pub(crate) fn rule(broken: &str, rule: RuleId) -> Self {
-        Self::new(format!("rule {broken} {}", rule.0))
+    /// A rule whose limit on packet loss is exceeded, on whichever paths.
+    pub(crate) fn rule_loss(rule: RuleId) -> Self {
+        Self::new(format!("rule loss {}", rule.0))
+    }
+
+    pub(crate) fn rule_rtt(rule: RuleId) -> Self {
+        Self::new(format!("rule rtt {}", rule.0))
+    }
+
+    pub(crate) fn rule_never(rule: RuleId) -> Self {
+        Self::new(format!("rule never {}", rule.0))
+    }
+
+    /// The outage of several bots that are alone in an additional network. `first` names their
+    /// island, if the network has several.
+    pub(crate) fn island(extent: &Extent, first: Option<&NodeName>) -> Self {
+        let extent = match extent {
+            Extent::All | Extent::Hub(_) => "all alone",
+            Extent::Unheard => "unheard",
+        };
+        Self::new(format!("{extent} {}", first.map_or("", NodeName::as_str)))
     }
 
     pub(crate) fn busy_host(node: &NodeName) -> Self {
@@ -131,3 +150,6 @@ impl Key {
         Self::new("failing network of the pods".to_owned())
     }
 }
+
+#[cfg(test)]
+mod tests;
