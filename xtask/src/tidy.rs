@@ -13,21 +13,37 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("canary-core", &[]),
     ("canary-old-bots", &["canary-core"]),
     ("canary-insight", &["canary-core"]),
+    ("canary-alerts", &["canary-core", "canary-insight"]),
     ("canary-history", &["canary-core", "canary-insight"]),
     ("canary-net", &["canary-core"]),
     ("canary-rpc", &["canary-net"]),
     ("canary-node", &["canary-core", "canary-old-bots", "canary-net", "canary-rpc"]),
     (
         "canary-api",
-        &["canary-core", "canary-history", "canary-insight", "canary-net", "canary-rpc"],
+        &[
+            "canary-alerts",
+            "canary-core",
+            "canary-history",
+            "canary-insight",
+            "canary-net",
+            "canary-rpc",
+        ],
     ),
     (
         "canary-sim",
-        &["canary-api", "canary-core", "canary-old-bots", "canary-insight", "canary-history"],
+        &[
+            "canary-alerts",
+            "canary-api",
+            "canary-core",
+            "canary-old-bots",
+            "canary-insight",
+            "canary-history",
+        ],
     ),
     (
         "canary-bot",
         &[
+            "canary-alerts",
             "canary-core",
             "canary-history",
             "canary-insight",
@@ -45,6 +61,7 @@ const DECIDES: &[(&str, &[&str])] = &[
     ("canary-core", &["fastrand", "thiserror", "tracing"]),
     ("canary-old-bots", &["tokio"]),
     ("canary-insight", &["base64", "fixedbitset", "humantime"]),
+    ("canary-alerts", &["base64"]),
     ("canary-history", &["jiff", "thiserror"]),
 ];
 
@@ -81,6 +98,12 @@ const BANS: &[(&str, &str, &str, &str)] = &[
         "crates/insight/src",
         ".text.",
         "/wording,/released",
+        "decisions read the fields of an incident, and not its sentences",
+    ),
+    (
+        "crates/alerts/src",
+        ".text.",
+        "/wording",
         "decisions read the fields of an incident, and not its sentences",
     ),
     ("crates/api/src", "canary_node::", "", "node and api meet in bot"),

@@ -1,6 +1,6 @@
 //! Brings alerts to Alertmanagers, chat tools, pagers and webhooks.
 //!
-//! [`canary_insight::Monitor`] decides what is sent, and when. This module carries out its requests.
+//! [`canary_alerts::Monitor`] decides what is sent, and when. This module carries out its requests.
 //!
 //! One bot sends a message to all receivers at the same moment. The replicas of an Alertmanager need
 //! that: each starts its timer when an alert arrives. If their timers differ, one replica reports
@@ -22,9 +22,9 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use canary_alerts::{Answer, DueAlert, Request, Undelivered};
 use canary_core::Snapshot;
 use canary_insight::setup::DeliveryFailure;
-use canary_insight::{Answer, DueAlert, Request, Undelivered};
 use tokio_util::sync::CancellationToken;
 
 use crate::outbound::{FailureThrottle, Link, PostError};

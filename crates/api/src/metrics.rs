@@ -25,11 +25,12 @@ use axum::body::Body;
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
+use canary_alerts::AlertCounts;
 use canary_core::{
     BUCKETS_SECONDS, Histogram, MemberView, NodeName, Pair, ServiceCheck, Snapshot, Status,
 };
+use canary_insight::Assessment;
 use canary_insight::silences::Silence;
-use canary_insight::{AlertCounts, Assessment};
 use canary_net::Guard;
 use canary_rpc::messages::exposition::MetricFamily;
 use http::{HeaderMap, header};

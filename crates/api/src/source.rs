@@ -5,13 +5,12 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
+use canary_alerts::{AlertCounts, AlertOverview, Answer, Request, WatchdogState};
 use canary_core::{Detail, MemberView, NoTrace, NodeName, NotRemoved, Route, Snapshot, Wall};
 use canary_history::{Minute, Record, StoredEvent, Summary, Wanted};
 use canary_insight::setup::DeliveryFailure;
 use canary_insight::silences::Silence;
-use canary_insight::{
-    AlertCounts, AlertOverview, Answer, Assessment, MessageRecord, Request, WatchdogState,
-};
+use canary_insight::{Assessment, MessageRecord};
 use canary_net::Boxed;
 
 use crate::permit::Permit;
@@ -63,15 +62,15 @@ pub trait Source: Send + Sync + 'static {
     fn spread_mark(&self, text: &str) {
         let _ = text;
     }
-    /// See [`canary_insight::Monitor::next_request`].
+    /// See [`canary_alerts::Monitor::next_request`].
     fn next_alert_request(&self, _receiver: usize) -> Option<Request> {
         None
     }
 
-    /// See [`canary_insight::Monitor::answer`].
+    /// See [`canary_alerts::Monitor::answer`].
     fn answer_alert_request(&self, _receiver: usize, _answer: Answer) {}
 
-    /// See [`canary_insight::Monitor::record_test`].
+    /// See [`canary_alerts::Monitor::record_test`].
     fn record_alert_test(&self, _receiver: usize, _failure: Option<DeliveryFailure>) {}
 
     /// The counters of the messages to the receivers of alerts.
@@ -84,25 +83,25 @@ pub trait Source: Send + Sync + 'static {
         Box::pin(async { None })
     }
 
-    /// See [`canary_insight::Monitor::alert_overview`].
+    /// See [`canary_alerts::Monitor::alert_overview`].
     fn alert_overview(&self) -> AlertOverview {
         AlertOverview::default()
     }
 
-    /// See [`canary_insight::Monitor::new_messages`].
+    /// See [`canary_alerts::Monitor::new_messages`].
     fn new_messages(&self, _cursor: &mut u64) -> Vec<MessageRecord> {
         Vec::new()
     }
 
-    /// See [`canary_insight::Monitor::is_watchdog_due`].
+    /// See [`canary_alerts::Monitor::is_watchdog_due`].
     fn is_watchdog_due(&self, _url: u64) -> bool {
         false
     }
 
-    /// See [`canary_insight::Monitor::record_watchdog_call`].
+    /// See [`canary_alerts::Monitor::record_watchdog_call`].
     fn record_watchdog_call(&self, _failure: Option<DeliveryFailure>) {}
 
-    /// See [`canary_insight::Monitor::watchdog_state`].
+    /// See [`canary_alerts::Monitor::watchdog_state`].
     fn watchdog_state(&self) -> WatchdogState {
         WatchdogState::default()
     }

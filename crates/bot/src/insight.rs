@@ -6,7 +6,7 @@
 //! same report, whichever bot they come from.
 
 #[doc(hidden)]
-pub use canary_insight::{AlertMessage, AlertPlanner, MessageKind};
+pub use canary_alerts::{AlertMessage, AlertPlanner, MessageKind};
 pub use canary_insight::{
     Change, Confidence, Coverage, Culprit, Event, Group, Id, Incident, Insight, Kind, Pairs,
     Report, Severity, Sight, Subkind, pause_after, route_text,

@@ -5,8 +5,9 @@ use std::path::{Path, PathBuf};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use canary_alerts::MessageKind;
 use canary_bot::fuzz::monitor::{Effects, play};
-use canary_insight::{IncidentState, Kind, MessageKind, Subkind};
+use canary_insight::{IncidentState, Kind, Subkind};
 
 fn corpus(target: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../../fuzz/corpus").join(target)

@@ -16,4 +16,4 @@ pub mod restarts;
 pub mod roll;
 mod route;
 mod search;
-pub(crate) mod service_check;
+pub mod service_check;

@@ -40,19 +40,18 @@
 //! | `refine` | step 3: adds holds and remarks |
 //! | `track` | step 4: opens and closes incidents |
 //! | `conclude` | step 5: applies the silences, and gives the verdict |
-//! | `alerts` | step 6: decides which messages this bot sends |
-//! | `monitor` | drives all steps |
+//! | `observer` | runs the steps for every network of a bot |
 //! | `types` | the data that one step passes to the next |
 //! | `model` | the parameters, the limits and the measure of harm |
 //! | `wording` | makes all sentences |
 //! | `released` | converts to the frozen types of the library |
 
-mod alerts;
+pub mod blame;
 mod conclude;
 mod find;
 mod insight;
 mod model;
-mod monitor;
+mod observer;
 mod read;
 mod refine;
 pub mod released;
@@ -60,31 +59,28 @@ mod track;
 mod types;
 mod wording;
 
-pub use alerts::{
-    AlertCounts, AlertFilter, AlertLabels, AlertOverview, AlertScheduler, AlertState, Answer,
-    Copies, Cover, Decision, DueAlert, Exception, MessageKind, RECEIVERS_MAX, Reason, Receiver,
-    ReceiverState, ReleasedAlerts, Request, RoutedAlert, Undelivered, UnsentFault, Victim, Wait,
-    WatchdogCall, WatchdogState,
-};
 pub use conclude::{declared, setup, silences};
-pub use find::{cluster, links, pulse, reach, restarts, roll};
+pub use find::{cluster, links, pulse, reach, restarts, roll, service_check};
 pub use insight::{Insight, assess};
 pub use model::pace::pause_after;
-pub use model::{expiry, limits, recorded};
-pub use monitor::{
-    Monitor, NetworkSetting, Observation, Observer, ObserverInput, ObserverOutput, networks,
+pub use model::{COUNTING_WINDOW, STARTED_TOGETHER, expiry, harm, limits, recorded};
+pub use observer::networks::{self, NetworkSetting};
+pub use observer::{
+    Observation, Observer, ObserverInput, ObserverOutput, Restored, USUAL_LOSS_FILE,
 };
-pub use released::{AlertMessage, AlertPlanner, Event, Incident, Report};
+pub use released::{Event, Incident, Report};
 pub use types::assessment::{
     Assessment, DependentCheck, NetworkState, NetworkView, WaitingFinding,
 };
+pub use types::clock;
+pub use types::deliveries::DeliveryEntry;
 pub use types::facts::Hold;
 pub use types::facts::coverage::{Coverage, Sight};
-pub use types::incident::Impairment;
+pub use types::finding::{check_outage_id, outage_id};
 pub use types::incident::{
-    Change, Confidence, Course, Culprit, Group, Id, IncidentEvent, IncidentState, IncidentText,
-    Kind, Pairs, SUBKINDS, Severity, Subkind, SummaryParts, Way,
+    Change, Confidence, Course, Culprit, Group, Id, Impairment, IncidentEvent, IncidentState,
+    IncidentText, Kind, Pairs, SUBKINDS, Severity, Subkind, SummaryParts, Way, packed,
 };
-pub use types::messages::{Effect, MessageRecord};
-pub use types::output::Output;
-pub use wording::{Headline, Tense, route_text};
+pub use types::messages::{Effect, HEADLINE_CHARS_MAX, INCIDENTS_MAX, MessageRecord};
+pub use types::output::{Latest, Output};
+pub use wording::{Headline, Tense, on_network, phrase, route_text};

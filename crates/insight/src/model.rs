@@ -5,7 +5,7 @@
 //! It is the length of its description, and is subtracted from its evidence.
 
 pub mod expiry;
-pub(crate) mod harm;
+pub mod harm;
 pub mod limits;
 pub(crate) mod pace;
 pub mod recorded;
@@ -177,6 +177,10 @@ pub(crate) const MODEL: Model = Model {
 
 /// The number of steps in the window.
 pub(crate) const STEPS: usize = (MODEL.window.as_secs() / MODEL.step.as_secs()) as usize;
+/// How far back the diagnosis looks for packet loss and latency.
+pub const COUNTING_WINDOW: Duration = MODEL.window;
+/// Failures that start within this time of each other started together.
+pub const STARTED_TOGETHER: Duration = MODEL.together;
 
 /// The evidence of `bad` among `all` attempts for the rate `with` against the rate `without`.
 pub(crate) fn nats(bad: f64, all: f64, with: f64, without: f64) -> f64 {

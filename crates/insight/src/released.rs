@@ -3,7 +3,6 @@
 //! Programs have literals and patterns of these structs, so no field may be added. Their methods
 //! convert, and call the inner types.
 
-mod alerts;
 pub mod sentences;
 
 use std::sync::Arc;
@@ -11,7 +10,6 @@ use std::time::Duration;
 
 use canary_core::{Now, Snapshot, Wall};
 
-pub use self::alerts::{AlertMessage, AlertPlanner};
 use crate::conclude::silences::{Silence, SilenceMarker};
 use crate::types::assessment::Assessment;
 use crate::types::facts::coverage::{Coverage, Sight};
@@ -244,4 +242,19 @@ impl Planned {
         }
         *report = Report::from_assessment(&assessment);
     }
+}
+
+/// The inner form of a report. Like the next two, it isn't a method, because the library would export it.
+pub fn to_assessment(report: &Report) -> Assessment {
+    report.to_assessment()
+}
+
+/// The inner form of an incident.
+pub fn to_state(incident: &Incident) -> Arc<IncidentState> {
+    incident.to_state()
+}
+
+/// The frozen form of an incident.
+pub fn from_state(state: &IncidentState) -> Arc<Incident> {
+    Incident::from_state(state)
 }

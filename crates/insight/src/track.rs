@@ -21,16 +21,16 @@ use canary_core::limits::LARGE_EVERY_LOST;
 use canary_core::{Events, Now, Time, Wall};
 
 use self::brief::BriefOutages;
+use self::same_fault::{FaultFacts, Link, is_same_fault};
 use self::tracked::{Returns, TrackedFinding};
 use crate::model::limits::{
-    ALERT_REPLACED, CLOSE_AFTER_MAX, CLOSED_KEPT, CLOSED_MAX, EVENTS_MAX, GAP, OPEN_MAX,
-    REOPENED_WITHIN, RESUMED_WITHIN,
+    CLOSE_AFTER_MAX, CLOSED_KEPT, CLOSED_MAX, EVENTS_MAX, GAP, OPEN_MAX, REOPENED_WITHIN,
+    REPLACED_WITHIN, RESUMED_WITHIN,
 };
 use crate::model::{Layer, MODEL};
-use crate::track::same_fault::{FaultFacts, Link, is_same_fault};
 use crate::types::assessment::WaitingFinding;
 use crate::types::cause::Cause;
-use crate::types::clock_step::ClockSteps;
+use crate::types::clock::ClockSteps;
 use crate::types::facts::networks::{NetworkIncident, Origin};
 use crate::types::facts::{Doubt, Hold};
 use crate::types::finding::{Finding, Key};
@@ -433,7 +433,7 @@ impl Tracker {
             }
             Fate::Replaced
                 if self.has_successor(tracked, seen)
-                    || gone_for >= tracked.close_after().max(ALERT_REPLACED) =>
+                    || gone_for >= tracked.close_after().max(REPLACED_WITHIN) =>
             {
                 self.close(key, Ending::Replaced, now);
             }

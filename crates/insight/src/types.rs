@@ -5,7 +5,7 @@
 
 pub(crate) mod assessment;
 pub(crate) mod cause;
-pub(crate) mod clock_step;
+pub mod clock;
 pub(crate) mod deliveries;
 pub(crate) mod facts;
 pub(crate) mod finding;

@@ -3,7 +3,6 @@
 //! No decision depends on this folder, so any sentence can be reworded. [`describe`] is the start:
 //! the statement of a finding gives its sentence, and each remark adds to it.
 
-pub(crate) mod alerts;
 mod cluster;
 pub(crate) mod declared;
 mod doubt;
@@ -13,7 +12,7 @@ mod links;
 pub(crate) mod networks;
 mod node;
 mod pairs;
-mod phrase;
+pub mod phrase;
 pub(crate) mod pulse;
 mod quorum;
 mod rates;
@@ -27,11 +26,11 @@ pub(crate) mod silences;
 mod trace;
 pub(crate) mod verdict;
 
-use canary_core::Wall;
+use canary_core::{NodeName, Wall};
 
-pub use self::headline::{Headline, Tense};
+pub use self::headline::{Headline, Tense, on_network};
 pub(crate) use self::pairs::latency_notice;
-use self::phrase::count;
+use self::phrase::{clock, count};
 use self::sentence::Draft;
 pub use self::trace::route_text;
 use crate::types::facts::{Remark, Statement};
@@ -92,4 +91,18 @@ pub(crate) fn add_seems_over(text: &mut IncidentText) {
 /// Says that an incident is closed although its pairs still fail.
 pub(crate) fn add_replaced(text: &mut IncidentText) {
     text.summary.push_str(" Another incident explains it now.");
+}
+
+/// Says that the host of a failing check announced a restart.
+pub(crate) fn add_rebooting(text: &mut IncidentText, host: &NodeName, at: Wall, now: Wall) {
+    let at = clock(at, now);
+    text.add_note(format!("Its host {host} is rebooting: it announced a restart at {at}."));
+}
+
+impl IncidentText {
+    /// Adds a sentence to the summary, which notifications also show below their headline.
+    pub fn add_note(&mut self, note: String) {
+        self.summary += &format!(" {note}");
+        self.parts.notes.push(note);
+    }
 }

@@ -2,11 +2,9 @@
 
 use std::sync::Arc;
 
+use canary_alerts::{AlertFilter, AlertScheduler, MessageKind};
 use canary_core::Failure;
-use canary_insight::{
-    AlertFilter, AlertScheduler, Assessment, Culprit, Hold, IncidentText, Insight, Kind,
-    MessageKind, Severity, assess,
-};
+use canary_insight::{Assessment, Culprit, Hold, IncidentText, Insight, Kind, Severity, assess};
 
 use crate::support::{Lab, name, watch};
 

@@ -3,11 +3,10 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use canary_alerts::{AlertFilter, Copies, MessageKind, Monitor, Receiver, Request};
 use canary_core::{Failure, Status};
 use canary_insight::silences::Silence;
-use canary_insight::{
-    AlertFilter, Copies, MessageKind, Monitor, Observer, Output, Receiver, Request,
-};
+use canary_insight::{Observer, Output};
 
 use crate::support::Lab;
 

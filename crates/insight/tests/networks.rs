@@ -5,8 +5,9 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
+use canary_alerts::Monitor;
 use canary_core::{Failure, Frame, InnerTopic, Roster, Row, RowEntry, Status, Time, Wall};
-use canary_insight::{Assessment, Change, Monitor, NetworkSetting, Observation, Observer, Output};
+use canary_insight::{Assessment, Change, NetworkSetting, Observation, Observer, Output};
 
 use crate::support::Lab;
 

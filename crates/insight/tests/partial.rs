@@ -2,8 +2,9 @@
 
 use std::ops::Range;
 
+use canary_alerts::{AlertPlanner, MessageKind};
 use canary_core::{Failure, stable_hash};
-use canary_insight::{AlertPlanner, Insight, Kind, MessageKind};
+use canary_insight::{Insight, Kind};
 
 use crate::support::{Lab, watch};
 

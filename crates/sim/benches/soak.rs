@@ -18,9 +18,10 @@ use std::ops::Range;
 use std::process::ExitCode;
 use std::time::Duration;
 
+use canary_alerts::{DueAlert, MessageKind};
 use canary_core::{Config, NodeName, Wall};
 use canary_history::{Answer, History, Question, Wanted, answer, minutes};
-use canary_insight::{Culprit, DueAlert, MessageKind};
+use canary_insight::Culprit;
 use canary_sim::HostId;
 use fastrand::Rng;
 use mesh::{Fault, Mesh, RENAMED, RESTARTING, ZONES};

@@ -13,9 +13,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use canary_alerts::Monitor;
 use canary_api::Source;
 use canary_core::{Core, MemberList, RowEntry, Topic};
-use canary_insight::{Assessment, Monitor, NetworkSetting, Observation, Observer};
+use canary_insight::{Assessment, NetworkSetting, Observation, Observer};
 
 use self::archive::Stores;
 use self::bot::Bot;

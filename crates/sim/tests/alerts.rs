@@ -7,8 +7,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use canary_alerts::{AlertMessage, AlertPlanner, MessageKind};
 use canary_core::{Config, Failure, Labels, SentAlerts};
-use canary_insight::{AlertMessage, AlertPlanner, Culprit, Id, Insight, MessageKind, Severity};
+use canary_insight::{Culprit, Id, Insight, Severity};
 use canary_sim::score::ten_checks;
 use canary_sim::{HostId, Link, World, invariant};
 use fastrand::Rng;

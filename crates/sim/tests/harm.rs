@@ -6,9 +6,10 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 use std::time::Duration;
 
+use canary_alerts::MessageKind;
 use canary_core::{Config, Labels};
 use canary_insight::pulse::FactKind;
-use canary_insight::{MessageKind, Observation, Severity};
+use canary_insight::{Observation, Severity};
 use canary_sim::bots::{Behaviour, Bots, Message, Pager};
 use canary_sim::{Clock, Effect, HostId, Impairment, Line, Link, World};
 

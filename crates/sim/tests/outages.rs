@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
+use canary_alerts::MessageKind;
 use canary_core::Config;
-use canary_insight::{MessageKind, Severity};
+use canary_insight::Severity;
 use canary_sim::bots::{Bots, Message};
 use canary_sim::{HostId, Link, World, invariant};
 

@@ -9,10 +9,11 @@ mod stragglers;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use canary_alerts::{AlertOverview, MessageKind};
 use canary_core::reach::{Rule, RuleKind, Rules};
 use canary_core::{Config, Failure, Labels, ServiceCheck};
+use canary_insight::Effect;
 use canary_insight::silences::{EVERYTHING, Silence};
-use canary_insight::{AlertOverview, Effect, MessageKind};
 use canary_sim::bots::{Behaviour, Bots, Condition, Message, Pager, Watchdog};
 use canary_sim::generate::Case;
 use canary_sim::trial::{Detail, Outcome, Trial};

@@ -3,8 +3,8 @@
 
 use std::sync::Arc;
 
+use canary_alerts::{DueAlert, MessageKind, RoutedAlert};
 use canary_core::Wall;
-use canary_insight::{DueAlert, MessageKind, RoutedAlert};
 use serde_json::{Value, json};
 
 use super::message::{Reporter, runbook_url};

@@ -1,7 +1,8 @@
 //! The messages to chat tools and pagers, each in the format that the tool documents.
 
 use base64::Engine as _;
-use canary_insight::{DueAlert, MessageKind, Severity};
+use canary_alerts::{DueAlert, MessageKind};
+use canary_insight::Severity;
 use serde_json::{Value, json};
 
 use super::message::{Reporter, cut, runbook_url};

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
 use bytes::Bytes;
-use canary_insight::{DueAlert, MessageKind};
+use canary_alerts::{DueAlert, MessageKind};
 use canary_net::origin::Origin;
 use http::{HeaderMap, HeaderValue, StatusCode};
 use serde_json::Value;

@@ -2,8 +2,9 @@
 
 use std::sync::Arc;
 
+use canary_alerts::{DueAlert, MessageKind};
 use canary_core::{MeshName, NodeName, Now, ServiceCheck, Wall};
-use canary_insight::{Confidence, Culprit, DueAlert, Id, IncidentState, IncidentText, MessageKind};
+use canary_insight::{Confidence, Culprit, Id, IncidentState, IncidentText};
 
 use crate::json::{Incident, time};
 use crate::runbook::{self, Runbook};

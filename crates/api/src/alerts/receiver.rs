@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
+use canary_alerts::{AlertFilter, Copies, RECEIVERS_MAX, Receiver};
 use canary_core::stable_hash;
-use canary_insight::{AlertFilter, Copies, RECEIVERS_MAX, Receiver, Severity};
+use canary_insight::Severity;
 use canary_net::origin::{Origin, OriginError};
 use canary_net::tls::Set;
 use canary_net::{Live, Tokens, outbound};
@@ -253,7 +254,7 @@ impl AlertReceiver {
     }
 }
 
-/// The settings of all receivers, for [`canary_insight::Monitor::new`].
+/// The settings of all receivers, for [`canary_alerts::Monitor::new`].
 pub fn receiver_settings(receivers: Option<&AlertReceiver>) -> Vec<Receiver> {
     let all = receivers.map(AlertReceiver::in_order).unwrap_or_default();
     all.into_iter().map(AlertReceiver::settings).collect()

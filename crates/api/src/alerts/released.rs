@@ -2,9 +2,10 @@
 
 use std::collections::BTreeMap;
 
+use canary_alerts::{RECEIVERS_MAX, Receiver, ReleasedAlerts};
 use canary_core::Wall;
 use canary_insight::setup::DeliveryFailure;
-use canary_insight::{Id, IncidentState, RECEIVERS_MAX, Receiver, ReleasedAlerts};
+use canary_insight::{Id, IncidentState};
 use serde::Deserialize;
 
 use crate::json::Incident;

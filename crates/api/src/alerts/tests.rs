@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use std::sync::Mutex;
 use std::sync::atomic::Ordering::Relaxed;
 
+use canary_alerts::{AlertLabels, MessageKind, RoutedAlert};
 use canary_core::{MeshName, NodeName, Wall};
-use canary_insight::{AlertLabels, MessageKind, RoutedAlert};
 use futures_util::FutureExt as _;
 use serde_json::{Value, json};
 use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader};

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
+use canary_alerts::{DueAlert, MessageKind};
 use canary_core::{MeshName, NodeName};
-use canary_insight::{DueAlert, MessageKind};
 use http::StatusCode;
 use tokio::sync::Semaphore;
 

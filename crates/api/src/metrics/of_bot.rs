@@ -183,7 +183,7 @@ fn pushed(scrape: &Scrape, out: &mut Exposition) {
 }
 
 /// The results of sending alerts.
-fn alerts(counts: &canary_insight::AlertCounts, out: &mut Exposition) {
+fn alerts(counts: &canary_alerts::AlertCounts, out: &mut Exposition) {
     let results = [("sent", counts.sent), ("failed", counts.failed), ("dropped", counts.dropped)];
     let results = results.map(|(result, count)| (vec![("result", result)], count));
     let help = "Messages of this bot to the receiver of alerts: sent, failed (and tried again) or dropped (because no attempt worked in time).";

@@ -9,7 +9,7 @@ use super::*;
 struct BrokenAlerts(Arc<Mesh>);
 
 impl Source for BrokenAlerts {
-    fn next_alert_request(&self, _receiver: usize) -> Option<canary_insight::Request> {
+    fn next_alert_request(&self, _receiver: usize) -> Option<canary_alerts::Request> {
         panic!("a bug in the alerts");
     }
 

@@ -7,9 +7,10 @@ use std::time::Duration;
 
 use axum::extract::State;
 use axum::{Extension, Json};
+use canary_alerts::{AlertOverview, AlertState, WatchdogState};
 use canary_core::Now;
 use canary_insight::setup::is_ledger_volatile;
-use canary_insight::{AlertOverview, AlertState, Effect, MessageRecord, WatchdogState};
+use canary_insight::{Effect, MessageRecord};
 
 use crate::alerts::trial::Receivers;
 use crate::alerts::watchdog::Watchdog;

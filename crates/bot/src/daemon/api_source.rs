@@ -4,6 +4,7 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::Duration;
 
+use canary_alerts::{AlertCounts, AlertOverview, Answer, Monitor, Request, WatchdogState};
 use canary_api::{
     Config, Content, DetailFuture, FileReview, HistoryConfig, HistoryState, Messages,
     NetworkSource, PeerMark, Recalled, Recalling, Removing, Routing, Source, Summarizing,
@@ -15,9 +16,7 @@ use canary_insight::networks::silences_in;
 use canary_insight::roll::NETWORKS_MAX;
 use canary_insight::setup::DeliveryFailure;
 use canary_insight::silences::Silence;
-use canary_insight::{
-    AlertCounts, AlertOverview, Answer, Assessment, MessageRecord, Monitor, Request, WatchdogState,
-};
+use canary_insight::{Assessment, MessageRecord};
 use canary_net::{Boxed, Guard};
 use canary_node::{Direction, Kind, Reader};
 use tokio::net::TcpListener;

@@ -10,6 +10,9 @@ use std::time::Duration;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use canary_alerts::{
+    AlertFilter, Answer, Copies, DueAlert, Monitor, Receiver, Request, Undelivered,
+};
 use canary_core::{
     Attempt, Cell, Events, Failure, Frame, Histogram, Incarnation, Instance, Labels, LatencyCode,
     MemberView, MeshName, Now, Pair, Patch, Record, Refusals, Roster, Row, RowEntry, Snapshot,
@@ -17,10 +20,7 @@ use canary_core::{
 };
 use canary_insight::setup::DeliveryFailure;
 use canary_insight::silences::Silence;
-use canary_insight::{
-    AlertFilter, Answer, Copies, DueAlert, Monitor, NetworkSetting, Observation, Observer, Output,
-    Receiver, Request, Undelivered,
-};
+use canary_insight::{NetworkSetting, Observation, Observer, Output};
 
 /// The names and zones of the nodes, sorted by name. The first one is this bot.
 const NODES: [(&str, &str); 5] =

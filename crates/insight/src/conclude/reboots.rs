@@ -7,9 +7,9 @@ use canary_core::{MemberView, Snapshot, Status, Time, Topic};
 
 use crate::find::service_check::node_of;
 use crate::model::limits::RESTART_WAIT;
-use crate::types::finding::wall;
+use crate::types::clock::wall;
 use crate::types::incident::IncidentState;
-use crate::wording::alerts::add_rebooting;
+use crate::wording::add_rebooting;
 
 pub(crate) fn add_notes(open: &mut [Arc<IncidentState>], snapshot: &Snapshot) {
     let now = snapshot.now;
@@ -23,7 +23,7 @@ pub(crate) fn add_notes(open: &mut [Arc<IncidentState>], snapshot: &Snapshot) {
             .map(|node| (&node.record.name, wall(node.since, now)))
             .collect();
         for (name, since) in rebooting {
-            add_rebooting(Arc::make_mut(incident), name, since, now.wall);
+            add_rebooting(&mut Arc::make_mut(incident).text, name, since, now.wall);
         }
     }
 }

@@ -19,8 +19,7 @@ use std::time::Duration;
 use canary_core::limits::ENTRY_BYTES_MAX;
 use canary_core::{NodeName, Now, Snapshot, Time, Topic, Wall, is_invisible, joiners, stable_hash};
 
-pub(crate) use self::marker::ActiveSilences;
-pub use self::marker::{EVERYTHING, SilenceMarker, covers_node, covers_service};
+pub use self::marker::{ActiveSilences, EVERYTHING, SilenceMarker, covers_node, covers_service};
 
 /// The longest silence. One that is forgotten must not hide faults for long.
 pub const LENGTH_MAX: Duration = Duration::from_secs(7 * 24 * 3600);

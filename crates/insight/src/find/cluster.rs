@@ -32,7 +32,7 @@ pub fn pod_network_id() -> Id {
 }
 
 /// How many of the bots that this one lost at about this time come before it by name.
-pub(crate) fn rank_among_lost(snapshot: &Snapshot, at: Time) -> usize {
+pub fn rank_among_lost(snapshot: &Snapshot, at: Time) -> usize {
     let entry = snapshot.own_row.as_ref().and_then(|row| Entry::of(row, snapshot.now.time));
     let census = entry.and_then(|entry| entry.census).unwrap_or_default();
     let running = census.missing.iter().filter(|missing| missing.state == State::Running);
@@ -53,7 +53,7 @@ pub(crate) fn is_service(host: &str) -> bool {
 
 /// The clusters whose DaemonSets have bots in the mesh.
 #[derive(Debug, Default)]
-pub(crate) struct Clusters {
+pub struct Clusters {
     /// The best census of each cluster.
     censuses: Vec<AgedCensus>,
     /// The nodes whose bots run in a DaemonSet.
@@ -81,7 +81,7 @@ struct ListedNode<'a> {
 
 impl Clusters {
     /// Reads the entries of all rows.
-    pub(crate) fn read(&mut self, snapshot: &Snapshot) {
+    pub fn read(&mut self, snapshot: &Snapshot) {
         self.censuses.clear();
         self.nodes.clear();
         let now = snapshot.now.time;

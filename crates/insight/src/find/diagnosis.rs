@@ -29,7 +29,7 @@ use self::assess::failing::Background;
 use self::ended::{CauseWithPairs, EndedCauses};
 use self::intermittent::IntermittentLayers;
 use self::pattern::PairSet;
-use crate::find::search::OutageSearch;
+use super::search::OutageSearch;
 use crate::model::limits::{ATTEMPT, COMPARED_PAIRS_MAX};
 use crate::model::{Layer, MODEL};
 use crate::read::Evidence;
@@ -40,9 +40,10 @@ use crate::read::matrix::{FailingPair, Index, Matrix};
 use crate::read::outages::{KnownOutages, OpenOutage};
 use crate::track::{Fate, Tracker};
 use crate::types::cause::Cause;
+use crate::types::clock::apart;
 use crate::types::facts::pulse::Fact;
 use crate::types::facts::{Doubt, Hold, Remark};
-use crate::types::finding::{Finding, Key, MatrixCause, apart};
+use crate::types::finding::{Finding, Key, MatrixCause};
 use crate::types::incident::{Confidence, Kind, Pairs, Subkind};
 
 /// The state that one observation of the matrix passes on to the next.

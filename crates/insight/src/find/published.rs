@@ -10,7 +10,7 @@ use std::time::Duration;
 use canary_core::{InnerTopic, MemberView, NodeName, Now, Reader, Snapshot, Wall, put_varint};
 
 use crate::model::limits::{CLOCK_WRONG, OPEN_MAX};
-use crate::types::finding::apart;
+use crate::types::clock::apart;
 use crate::types::incident::packed::{
     put_bytes, put_state, put_text, read_bytes, read_flag, read_state, read_text, shifted,
 };

@@ -32,9 +32,10 @@ use self::sources::PulseSources;
 use self::usual_loss::UsualLoss;
 use crate::read::matrix::Matrix;
 use crate::track::Tracker;
+use crate::types::clock::wall;
 use crate::types::facts::pulse::LastingFault;
 pub use crate::types::facts::pulse::{Break, BreakKind, Fact, FactKind, Location, View};
-use crate::types::finding::{Finding, wall};
+use crate::types::finding::Finding;
 pub use crate::wording::pulse::{break_without_count, hindrance_text, idle_text};
 
 /// The pause between two judgements grows with the mesh, so that their cost does not.

@@ -22,7 +22,7 @@ const PUBLISHED_AFTER: Duration = Duration::from_secs(6);
 
 /// The bot of one node in one network.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Participant {
+pub struct Participant {
     network: String,
     pub(crate) target: Target,
     incarnation: Incarnation,
@@ -35,6 +35,11 @@ pub(crate) struct Participant {
 }
 
 impl Participant {
+    /// Whether it reaches none of its peers in that network.
+    pub fn is_alone(&self) -> bool {
+        self.contact.is_alone()
+    }
+
     /// This bot. `own` is its snapshot of that network.
     pub(crate) fn new(network: &str, own: &Snapshot, contact: Contact, has_incident: bool) -> Self {
         let me = &own.me;
@@ -90,7 +95,7 @@ impl Participant {
     }
 
     /// A member of the main mesh.
-    pub(crate) fn of(member: &MemberView, network: &str) -> Option<Self> {
+    pub fn of(member: &MemberView, network: &str) -> Option<Self> {
         Self::in_row(member.row.as_ref()?, network)
     }
 

@@ -65,7 +65,7 @@ const HURT_CRITICAL: f64 = 0.2;
 /// connections. A link that loses a fifth of its packets makes one in five of them fail.
 const FAILS_ONE_IN: f64 = 4.0;
 /// So many breaks or short outages are a series. A failover and its way back are two.
-pub(crate) const REPEATS_MIN: usize = 3;
+pub const REPEATS_MIN: usize = 3;
 /// The usual round trips of about so many paths of a fault are read. Each takes time for a whole row.
 pub(crate) const SAMPLED_PATHS: usize = 24;
 /// So many connections in one direction may fail by chance, if only some first packets are lost.
@@ -167,12 +167,13 @@ pub(crate) fn answer_lasting(took: Duration, usual: Duration) -> Duration {
 
 /// When a fault was active.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Activity {
+pub struct Activity {
     /// The length of all its episodes together.
-    pub(crate) active: Duration,
+    pub active: Duration,
     /// The time from the first one to the end of the last one.
-    pub(crate) span: Duration,
-    pub(crate) episodes: u32,
+    pub span: Duration,
+    /// How many times it started.
+    pub episodes: u32,
 }
 
 impl Activity {
@@ -188,7 +189,7 @@ impl Activity {
 
 /// The effect of a fault on the new connections while it was active.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Harm {
+pub struct Harm {
     /// All connections.
     pub(crate) attempts: f64,
     /// Those that failed.
@@ -208,7 +209,7 @@ pub(crate) struct Harm {
 
 impl Harm {
     /// All connections fail while the fault is active.
-    pub(crate) fn of_outages(activity: Activity) -> Self {
+    pub fn of_outages(activity: Activity) -> Self {
         Self { attempts: 1.0, failed: 1.0, activity, ..Self::default() }
     }
 
@@ -243,7 +244,7 @@ impl Harm {
     }
 
     /// Whether many connections fail, with the pauses of the fault.
-    pub(crate) fn is_critical(&self) -> bool {
+    pub fn is_critical(&self) -> bool {
         self.fails_often() && self.hurt() >= self.hurt_critical()
     }
 

@@ -55,13 +55,13 @@ pub(crate) const ALIVE_AFTER: Duration = Duration::from_secs(2);
 /// So if a failure stands for longer than this, the next attempt failed, too.
 pub(crate) const PROPAGATION: Duration = Duration::from_secs(2);
 /// Cells, counts and checks round their times, so the times of one attempt differ by up to this much.
-pub(crate) const TIME_ERROR: Duration = Duration::from_secs(1);
+pub const TIME_ERROR: Duration = Duration::from_secs(1);
 /// After this time a cause is stated even if results are still missing, with low confidence.
 pub(crate) const RESULTS_MISSING_MAX: Duration = Duration::from_secs(120);
 /// The longest time that an attempt to measure a pair takes, by default.
 pub(crate) const ATTEMPT: Duration = Duration::from_secs(3);
 /// A repair is known within this time: the next attempt has ended by then, and is published.
-pub(crate) const REPAIR_KNOWN_WITHIN: Duration = ATTEMPT.saturating_add(PROPAGATION);
+pub const REPAIR_KNOWN_WITHIN: Duration = ATTEMPT.saturating_add(PROPAGATION);
 /// After a failure, the source repeats the attempt twice within this time.
 pub(crate) const REPEATED_WITHIN: Duration = Duration::from_millis(2500);
 
@@ -75,32 +75,21 @@ pub(crate) const GAP: Duration = Duration::from_secs(3);
 /// Like [`LASTS_MIN`], for what nodes report about themselves with their next frame.
 pub(crate) const REPORTED_LASTS_MIN: Duration = Duration::from_secs(8);
 /// An incident is closed after this time without evidence.
-pub(crate) const CLOSE_AFTER: Duration = Duration::from_secs(10);
+pub const CLOSE_AFTER: Duration = Duration::from_secs(10);
 /// An incident that comes back within this time after it was closed is the same one.
-pub(crate) const REOPENED_WITHIN: Duration = Duration::from_secs(600);
+pub const REOPENED_WITHIN: Duration = Duration::from_secs(600);
 /// After a restart of the bot, an incident that is found within this time is the one from before.
 /// By then all rows have arrived.
-pub(crate) const RESUMED_WITHIN: Duration = Duration::from_secs(60);
+pub const RESUMED_WITHIN: Duration = Duration::from_secs(60);
 /// The longest time without evidence before an incident that keeps coming back is closed.
-pub(crate) const CLOSE_AFTER_MAX: Duration = Duration::from_secs(120);
+pub const CLOSE_AFTER_MAX: Duration = Duration::from_secs(120);
 
-/// How long a bot waits for each bot before it in the order, which should send an alert first. By
-/// then the bot before has sent it, or has given up, and the others know.
-pub(crate) const ALERT_TURN: Duration = Duration::from_secs(15);
-/// No bot waits for more than this many others. Only some bots see the incident, perhaps one alone.
-pub(crate) const ALERT_TURNS_MAX: usize = 8;
-/// An alert ends once its pairs have been healthy for this long. An outage that turns into a loss
-/// shows as one by then.
-pub(crate) const ALERT_QUIET_MIN: Duration = Duration::from_secs(30);
-/// The end of an alert about a fault that may come back waits for at most this time.
-pub(crate) const ALERT_QUIET_MAX: Duration = Duration::from_secs(300);
+/// A host or check has recovered once it has worked for this long. An outage that turns into packet
+/// loss shows as such by then.
+pub const RECOVERY_TIME: Duration = Duration::from_secs(30);
 /// How long an incident waits for the one that replaces it. The times of the two may differ by as
 /// much.
-pub(crate) const ALERT_REPLACED: Duration = Duration::from_secs(30);
-/// How many bots publish what was sent about an incident, so that a restart does not lose it.
-pub(crate) const ALERT_KEEPERS: usize = 3;
-/// The most alerts that a bot remembers.
-pub(crate) const ALERTS_MAX: usize = 256;
+pub const REPLACED_WITHIN: Duration = Duration::from_secs(30);
 
 /// How long ended causes are remembered. In a mesh of up to 1,000 nodes, every pair has been
 /// measured again and published by then.
@@ -131,14 +120,14 @@ pub(crate) const SETUP_LASTS_MIN: Duration = Duration::from_secs(60);
 
 /// A service outside the mesh that fails is stated after this time even if some hosts have not measured
 /// it since. By then each host has measured it twice, and has published that.
-pub(crate) const CHECKS_MISSING_MAX: Duration = Duration::from_secs(30);
+pub const CHECKS_MISSING_MAX: Duration = Duration::from_secs(30);
 /// The most results of one such service that are counted: those of six minutes, if all bots measure it.
 pub(crate) const CHECK_RESULTS_MAX: usize = 7_200;
 /// How often all results of such services are read while none fails. They change no more often, and
 /// reading them doubles the cost of an observation.
-pub(crate) const CHECKS_READ: Duration = Duration::from_secs(10);
+pub const CHECKS_READ: Duration = Duration::from_secs(10);
 /// The longest time that a measurement of such a service takes, with the error of its time.
-pub(crate) const CHECK_ATTEMPT: Duration = Duration::from_secs(6);
+pub const CHECK_ATTEMPT: Duration = Duration::from_secs(6);
 /// The addresses of a service are read from so many hosts. That is enough for names whose addresses
 /// change in turn, and cheap in a large mesh.
 pub(crate) const RESOLVING_HOSTS_MAX: usize = 8;
@@ -162,6 +151,6 @@ pub(crate) const SKEW_LASTS_MIN: Duration = Duration::from_secs(3600);
 /// Quorums whose majority a sentence names. Each takes ten words, and hosts choose their labels.
 pub(crate) const QUORUMS_LISTED: usize = 4;
 /// Checks that a culprit or the evidence of an incident lists.
-pub(crate) const CHECKS_LISTED: usize = 8;
+pub const CHECKS_LISTED: usize = 8;
 /// Names that a sentence lists before it counts the rest.
-pub(crate) const NAMES_LISTED: usize = 3;
+pub const NAMES_LISTED: usize = 3;

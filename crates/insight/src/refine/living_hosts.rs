@@ -3,8 +3,9 @@
 use canary_core::{Now, Status};
 
 use crate::find::networks::{MeasuredNetwork, OUTAGE_WAIT};
+use crate::types::clock::wall;
 use crate::types::facts::Remark;
-use crate::types::finding::{Finding, wall};
+use crate::types::finding::Finding;
 use crate::types::incident::{Culprit, Kind};
 
 /// Adds the remark that such a host is up.

@@ -10,7 +10,7 @@ use canary_core::Wall;
 
 use super::tracked::TrackedFinding;
 use crate::model::limits::{CLOSED_MAX, REOPENED_WITHIN};
-use crate::types::clock_step::ClockStep;
+use crate::types::clock::ClockStep;
 use crate::types::finding::{Finding, Key};
 use crate::types::incident::Pairs;
 

@@ -6,7 +6,7 @@
 use canary_core::{ServiceCheck, Wall};
 
 use crate::model::Layer;
-use crate::model::limits::ALERT_REPLACED;
+use crate::model::limits::REPLACED_WITHIN;
 use crate::types::finding::{Finding, Key};
 use crate::types::incident::{Culprit, Id, IncidentState, Pairs, Severity};
 
@@ -104,7 +104,7 @@ fn is_better_culprit(earlier: FaultFacts<'_>, later: FaultFacts<'_>) -> bool {
 
 /// A less severe part is another fault. The alert would stay open for it, and hide the next outage.
 fn is_remainder(whole: FaultFacts<'_>, part: FaultFacts<'_>) -> bool {
-    let beginning = whole.since.back(ALERT_REPLACED)..=whole.opened;
+    let beginning = whole.since.back(REPLACED_WITHIN)..=whole.opened;
     whole.layer == Some(Layer::Failing)
         && part.layer == Some(Layer::Failing)
         && part.opened > whole.opened

@@ -6,23 +6,23 @@ use std::time::Duration;
 
 use canary_core::{Now, Time, Wall};
 
+use super::same_fault::FaultFacts;
 use crate::model::Layer;
 use crate::model::harm::REPEATS_MIN;
 use crate::model::limits::{
-    ALERT_QUIET_MIN, CLOSE_AFTER, CLOSE_AFTER_MAX, GAP, LASTS_MIN, REOPENED_WITHIN,
+    CLOSE_AFTER, CLOSE_AFTER_MAX, GAP, LASTS_MIN, RECOVERY_TIME, REOPENED_WITHIN,
     REPAIR_KNOWN_WITHIN, UNSETTLED_FACTOR,
 };
-use crate::track::same_fault::FaultFacts;
 use crate::types::assessment::WaitingFinding;
-use crate::types::clock_step::ClockStep;
+use crate::types::clock::{ClockStep, later, wall};
 use crate::types::facts::Hold;
 use crate::types::facts::networks::NetworkIncident;
-use crate::types::finding::{Finding, later, wall};
+use crate::types::finding::Finding;
 use crate::types::incident::{Change, Course, IncidentState, Kind, Severity, Subkind};
 use crate::wording;
 
 /// The length of a brief outage. Between hosts that probe each other, it would have an incident.
-const BRIEF: Range<Duration> = Duration::from_secs(10)..ALERT_QUIET_MIN;
+const BRIEF: Range<Duration> = Duration::from_secs(10)..RECOVERY_TIME;
 
 /// A finding, and its incident once that is open.
 #[derive(Debug)]
@@ -86,7 +86,7 @@ impl Extent {
 
 impl IncidentState {
     /// Until when its fault may have lasted. Its record and its alert end with this time.
-    pub(crate) fn lasts_until(&self, now: Wall) -> Wall {
+    pub fn lasts_until(&self, now: Wall) -> Wall {
         later(self.last_sign, REPAIR_KNOWN_WITHIN).min(now)
     }
 }

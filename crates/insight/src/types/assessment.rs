@@ -92,7 +92,7 @@ pub struct NetworkState {
 
 impl Assessment {
     /// Whether the next one is so late that the diagnosis probably hangs.
-    pub(crate) fn is_outdated(&self, now: Time) -> bool {
+    pub fn is_outdated(&self, now: Time) -> bool {
         now.since(self.now.time) > AGE_MAX
     }
 
@@ -127,7 +127,7 @@ pub struct WaitingFinding {
 
 impl WaitingFinding {
     /// Stands for an incident of a further network.
-    pub(crate) fn of(incident: &IncidentState) -> Self {
+    pub fn of(incident: &IncidentState) -> Self {
         Self {
             id: incident.id,
             kind: incident.kind,

@@ -14,33 +14,35 @@ const WAITING_MAX: Duration = Duration::from_secs(150);
 
 /// The state of the deliveries of one bot.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct DeliveryEntry {
+pub struct DeliveryEntry {
     /// Why the latest delivery to a receiver failed.
-    pub(crate) failure: Option<DeliveryFailure>,
+    pub failure: Option<DeliveryFailure>,
     /// One bit for each receiver to which this bot is about to send, or that is slow to answer.
-    pub(crate) waiting: u16,
+    pub waiting: u16,
     /// The incidents of its open alerts. With several receivers, the list of sent alerts lacks the
     /// last bits of their ids.
-    pub(crate) incidents: BTreeSet<Id>,
+    pub incidents: BTreeSet<Id>,
     /// The failure of each receiver, by its position. Released bots publish none.
-    pub(crate) failures: BTreeMap<u8, DeliveryFailure>,
+    pub failures: BTreeMap<u8, DeliveryFailure>,
     /// Whether a receiver has lacked a critical message for so long that the watchdog must page.
-    pub(crate) is_overdue: bool,
+    pub is_overdue: bool,
     /// One bit for each receiver to which this bot cannot send now, so that it gets no turn.
-    pub(crate) blocked: u16,
+    pub blocked: u16,
 }
 
 impl DeliveryEntry {
-    pub(crate) fn connects(&self) -> bool {
+    /// Whether its latest delivery could connect.
+    pub fn connects(&self) -> bool {
         self.failure != Some(DeliveryFailure::NoConnection)
     }
 
-    pub(crate) fn is_blocked(&self, position: u8) -> bool {
+    /// Whether it can't send to the receiver at this position.
+    pub fn is_blocked(&self, position: u8) -> bool {
         self.blocked >> position & 1 == 1
     }
 
     /// The form for a row. It is empty while all is well.
-    pub(crate) fn pack(&self) -> Option<RowEntry> {
+    pub fn pack(&self) -> Option<RowEntry> {
         let mut packed = Vec::new();
         if *self != Self::default() {
             put_varint(&mut packed, self.failure.map_or(0, DeliveryFailure::code).into());
@@ -58,7 +60,8 @@ impl DeliveryEntry {
         RowEntry::new(Topic::Deliveries, packed)
     }
 
-    pub(crate) fn of(row: &Row, now: Time) -> Option<Self> {
+    /// Reads the entry from a row. `None` if it is absent or malformed.
+    pub fn of(row: &Row, now: Time) -> Option<Self> {
         let (packed, age) = row.entry(Topic::Deliveries, now)?;
         let mut reader = Reader(packed);
         let failure = DeliveryFailure::of_code(reader.varint().ok()?.try_into().ok()?);

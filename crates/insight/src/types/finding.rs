@@ -5,22 +5,23 @@ mod key;
 
 use std::time::Duration;
 
-use canary_core::{Failure, NodeName, Now, ServiceCheck, Time, Wall};
+use canary_core::{Failure, NodeName, ServiceCheck, Wall};
 
 pub(crate) use self::absorb::{Findings, Knowledge, SourceOutput};
 pub(crate) use self::key::Key;
-use crate::model::Layer;
-use crate::types::cause::Cause;
-use crate::types::facts::links::{LossSearch, LossyPart};
-use crate::types::facts::networks::{NetworkIncident, Origin};
-use crate::types::facts::pulse::Direction;
-use crate::types::facts::reach::ReachProblem;
-use crate::types::facts::reported::Reported;
-use crate::types::facts::service_check::CheckProblem;
-use crate::types::facts::{Doubt, Hold, Remark, Statement};
-use crate::types::incident::{
+pub use self::key::{check_outage_id, outage_id};
+use super::cause::Cause;
+use super::facts::links::{LossSearch, LossyPart};
+use super::facts::networks::{NetworkIncident, Origin};
+use super::facts::pulse::Direction;
+use super::facts::reach::ReachProblem;
+use super::facts::reported::Reported;
+use super::facts::service_check::CheckProblem;
+use super::facts::{Doubt, Hold, Remark, Statement};
+use super::incident::{
     Confidence, Course, Culprit, Impairment, IncidentState, Kind, Pairs, Severity, Subkind, Way,
 };
+use crate::model::Layer;
 
 /// A problem that one observation found.
 #[derive(Clone, Debug)]
@@ -233,23 +234,4 @@ impl Finding {
             _ => Vec::new(),
         }
     }
-}
-
-/// The wall-clock time of a point in time.
-pub(crate) fn wall(at: Time, now: Now) -> Wall {
-    now.wall.back(now.time.since(at))
-}
-
-pub(crate) fn later(time: Wall, by: Duration) -> Wall {
-    Wall::from_unix_millis(time.unix_millis().saturating_add(by.as_millis() as u64))
-}
-
-/// The clocks of `now` at a later time.
-pub(crate) fn advanced(now: Now, time: Time) -> Now {
-    Now { time: time.max(now.time), wall: later(now.wall, time.since(now.time)) }
-}
-
-/// The time between two times, in either order.
-pub(crate) fn apart(one: Wall, other: Wall) -> Duration {
-    one.since(other).max(other.since(one))
 }

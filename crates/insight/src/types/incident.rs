@@ -3,7 +3,7 @@
 mod culprit;
 mod impairment;
 mod kind;
-pub(crate) mod packed;
+pub mod packed;
 mod part;
 
 use std::fmt;

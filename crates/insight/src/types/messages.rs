@@ -5,9 +5,9 @@ use canary_core::{NodeName, Reader, Wall, put_varint};
 use super::incident::{Id, Severity, packed};
 
 /// The longest headline in a record.
-pub(crate) const HEADLINE_CHARS_MAX: usize = 200;
+pub const HEADLINE_CHARS_MAX: usize = 200;
 /// The most incidents of one message that are recorded.
-pub(crate) const INCIDENTS_MAX: usize = 8;
+pub const INCIDENTS_MAX: usize = 8;
 
 /// A message that a receiver has accepted, or never got. Its times are of the clock of this bot.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -68,7 +68,7 @@ impl Effect {
 
 impl MessageRecord {
     /// Later releases may append to it.
-    pub(crate) fn pack(&self, out: &mut Vec<u8>, now: Wall) {
+    pub fn pack(&self, out: &mut Vec<u8>, now: Wall) {
         let mut bytes = vec![self.effect as u8];
         packed::put_text(&mut bytes, self.sender.as_str());
         for number in [self.serial, self.receiver, self.alert.0] {
@@ -86,7 +86,7 @@ impl MessageRecord {
     }
 
     /// `None` if it is malformed.
-    pub(crate) fn read(bytes: &[u8], packed_at: Wall) -> Option<Self> {
+    pub fn read(bytes: &[u8], packed_at: Wall) -> Option<Self> {
         let reader = &mut Reader(bytes);
         let mut record = Self {
             effect: *Effect::ALL.get(usize::from(reader.byte().ok()?))?,

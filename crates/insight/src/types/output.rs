@@ -3,7 +3,7 @@
 use canary_core::check_path::StoredBaselines;
 use canary_core::{RowEntry, SearchOrder, SentAlerts};
 
-/// Something that the driver of a [`crate::Monitor`] has to carry out.
+/// Something that the bot has to carry out.
 #[derive(Clone, Debug)]
 pub enum Output {
     /// Replace an entry in the row of the main network.
@@ -35,22 +35,23 @@ pub enum Output {
 
 impl Output {
     /// `None` if there is no entry, because its data was too long.
-    pub(crate) fn entry(entry: Option<RowEntry>, is_urgent: bool) -> Option<Self> {
+    pub fn entry(entry: Option<RowEntry>, is_urgent: bool) -> Option<Self> {
         Some(Self::Entry { entry: entry?, is_urgent })
     }
 }
 
 /// The latest value that was published or stored.
 #[derive(Debug, Default)]
-pub(crate) struct Latest<T>(T);
+pub struct Latest<T>(T);
 
 impl<T: PartialEq> Latest<T> {
     /// Returns whether the new value is another one.
-    pub(crate) fn replace(&mut self, new: T) -> bool {
+    pub fn replace(&mut self, new: T) -> bool {
         std::mem::replace(&mut self.0, new) != self.0
     }
 
-    pub(crate) fn value(&self) -> &T {
+    /// The stored value.
+    pub fn value(&self) -> &T {
         &self.0
     }
 }

@@ -15,7 +15,8 @@ pub enum Tense {
 }
 
 impl Tense {
-    pub(super) fn verb(self, present: &'static str, past: &'static str) -> &'static str {
+    /// Picks the form of a verb.
+    pub fn verb(self, present: &'static str, past: &'static str) -> &'static str {
         if self == Self::Present { present } else { past }
     }
 }
@@ -34,7 +35,8 @@ pub struct Headline<'a> {
 }
 
 impl IncidentState {
-    pub(crate) fn headline(&self, tense: Tense) -> String {
+    /// The incident in about ten words.
+    pub fn headline(&self, tense: Tense) -> String {
         let Self { kind, subkind, culprit, text, .. } = self;
         let headline =
             Headline { kind: Some(*kind), subkind: *subkind, culprit, parts: &text.parts };
@@ -173,7 +175,7 @@ impl Headline<'_> {
 }
 
 /// The words that name a further network.
-pub(super) fn on_network(network: &str) -> String {
+pub fn on_network(network: &str) -> String {
     format!(" on the network {network}")
 }
 

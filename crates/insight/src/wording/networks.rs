@@ -43,7 +43,7 @@ pub(crate) fn add_to_incident(network: &str, main_works: bool, incident: &mut In
 impl IncidentState {
     /// Prepares an incident of a further network for the list of the main one. Its headline then names
     /// that network.
-    pub(crate) fn set_network(&mut self, network: &str) {
+    pub fn set_network(&mut self, network: &str) {
         self.network = Some(network.to_owned());
         self.text.parts.network = Some(network.to_owned());
     }

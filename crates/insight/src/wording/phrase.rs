@@ -13,7 +13,7 @@ const DAY_MILLIS: u64 = 24 * 3600 * 1000;
 const MILLIS_MAX: u64 = 253_402_300_799_999;
 
 /// A time of day in UTC, with the date if `now` is far away.
-pub(super) fn clock(at: Wall, now: Wall) -> String {
+pub fn clock(at: Wall, now: Wall) -> String {
     format!("{}:{:02} UTC", minute(at, now), shown_millis(at) / 1000 % 60)
 }
 
@@ -63,7 +63,7 @@ pub(super) fn nearest(steps: &[f64], difference: impl Fn(f64) -> f64) -> f64 {
 }
 
 /// A few names, and how many more there are.
-pub(super) fn list(names: impl IntoIterator<Item: ToString>) -> String {
+pub fn list(names: impl IntoIterator<Item: ToString>) -> String {
     let mut names = names.into_iter();
     let shown: Vec<_> = names.by_ref().take(NAMES_LISTED).map(|name| name.to_string()).collect();
     match names.count() {
@@ -73,12 +73,12 @@ pub(super) fn list(names: impl IntoIterator<Item: ToString>) -> String {
 }
 
 /// A number with a noun, such as `2 nodes`.
-pub(super) fn count(number: usize, noun: &str) -> String {
+pub fn count(number: usize, noun: &str) -> String {
     if number == 1 { format!("1 {noun}") } else { format!("{number} {noun}s") }
 }
 
 /// The form of a word that fits a number.
-pub(super) fn inflect(number: usize, one: &'static str, many: &'static str) -> &'static str {
+pub fn inflect(number: usize, one: &'static str, many: &'static str) -> &'static str {
     if number == 1 { one } else { many }
 }
 
@@ -91,7 +91,7 @@ pub(super) fn grouped(number: u64) -> String {
 }
 
 /// The same text with a capital first letter. It must not begin with a name.
-pub(super) fn capitalized(mut text: String) -> String {
+pub fn capitalized(mut text: String) -> String {
     if let Some(first) = text.get_mut(..1) {
         first.make_ascii_uppercase();
     }

@@ -1,7 +1,7 @@
 //! Tests faults of a service whose hosts change.
 
+use canary_alerts::AlertPlanner;
 use canary_core::Status;
-use canary_insight::AlertPlanner;
 
 use super::*;
 

@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
+use canary_alerts::DueAlert;
 use canary_core::{Config, Failure, Labels, ServiceCheck};
-use canary_insight::{Assessment, Culprit, DueAlert, Group, Kind};
+use canary_insight::{Assessment, Culprit, Group, Kind};
 use canary_sim::bots::{Behaviour, Bots, Pager};
 use canary_sim::{Clock, HostId, Link, World, target_of};
 

@@ -4,10 +4,11 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use canary_alerts::Monitor;
 use canary_api::{NetworkSource, Source};
 use canary_core::{Now, Snapshot};
 use canary_history::Minute;
-use canary_insight::{Monitor, Observation, Observer, Output, roll};
+use canary_insight::{Observation, Observer, Output, roll};
 
 use super::archive::{Recording, Stores};
 use super::directory::DataDirectory;

@@ -4,9 +4,10 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use canary_alerts::Monitor;
 use canary_core::{MemberList, Now, Snapshot, Wall};
 use canary_history::Members;
-use canary_insight::{Assessment, Id, Monitor};
+use canary_insight::{Assessment, Id};
 
 /// After a longer stop, the daemon does not resume incidents.
 const RESTART_MAX: Duration = Duration::from_secs(600);

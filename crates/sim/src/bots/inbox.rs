@@ -3,8 +3,9 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use canary_alerts::{DueAlert, MessageKind};
 use canary_core::Wall;
-use canary_insight::{DueAlert, Id, MessageKind};
+use canary_insight::Id;
 
 use crate::world::HostId;
 
@@ -115,7 +116,7 @@ impl Inbox {
 mod tests {
     use std::sync::Arc;
 
-    use canary_insight::MessageKind::{Ended, Opened, Repeated};
+    use canary_alerts::MessageKind::{Ended, Opened, Repeated};
     use canary_insight::Severity::{Critical, Warning};
     use canary_insight::{IncidentState, Severity};
 

@@ -3,11 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use canary_alerts::{AlertFilter, Answer, Copies, DueAlert, Receiver, Request, Undelivered};
 use canary_core::Wall;
+use canary_insight::Severity;
 use canary_insight::setup::DeliveryFailure;
-use canary_insight::{
-    AlertFilter, Answer, Copies, DueAlert, Receiver, Request, Severity, Undelivered,
-};
 use fastrand::Rng;
 
 use super::inbox::{Behaviour, Inbox, Message};

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use canary_insight::Monitor;
+use canary_alerts::Monitor;
 use canary_insight::setup::DeliveryFailure;
 
 use crate::world::{HostId, World};

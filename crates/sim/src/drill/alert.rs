@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
+use canary_alerts::{DueAlert, MessageKind};
 use canary_core::NodeName;
-use canary_insight::{Culprit, DueAlert, Group, IncidentState, MessageKind, Subkind};
+use canary_insight::{Culprit, Group, IncidentState, Subkind};
 
 use super::company::Company;
 use super::record::{Fault, Record};

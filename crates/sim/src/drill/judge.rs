@@ -3,7 +3,8 @@
 
 use std::collections::BTreeMap;
 
-use canary_insight::{MessageKind, Severity};
+use canary_alerts::MessageKind;
+use canary_insight::Severity;
 
 use super::alert::{Alert, blamed_paths, second};
 use super::company::Company;

@@ -4,10 +4,11 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use canary_alerts::{Decision, Reason};
 use canary_api::Source;
 use canary_core::{Config, Failure, Target, Wall};
 use canary_insight::silences::{Silence, severity};
-use canary_insight::{Decision, Id, Reason, Severity};
+use canary_insight::{Id, Severity};
 use fastrand::Rng;
 
 use super::Drill;

@@ -5,7 +5,8 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
-use canary_insight::{Culprit, Id, IncidentState, MessageKind, Severity};
+use canary_alerts::MessageKind;
+use canary_insight::{Culprit, Id, IncidentState, Severity};
 
 use super::company::{Attachment, Company, Design, Labelling, Receiver, Service};
 use super::record::Record;

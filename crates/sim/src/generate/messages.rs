@@ -8,7 +8,8 @@ mod sides;
 
 use std::time::Duration;
 
-use canary_insight::{Culprit, IncidentState, Kind, MessageKind, Severity, Subkind, Way};
+use canary_alerts::MessageKind;
+use canary_insight::{Culprit, IncidentState, Kind, Severity, Subkind, Way};
 
 use self::sides::{SentMessage, SideMessages};
 use super::case::{Case, Location, Planted};

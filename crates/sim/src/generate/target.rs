@@ -4,8 +4,9 @@
 use std::net::{IpAddr, Ipv6Addr};
 use std::time::Duration;
 
+use canary_alerts::MessageKind;
 use canary_core::{Config, Failure, Labels, ServiceCheck};
-use canary_insight::{MessageKind, Severity};
+use canary_insight::Severity;
 use fastrand::Rng;
 
 use crate::bots::{Bots, Message};

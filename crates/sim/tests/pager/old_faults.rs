@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
+use canary_alerts::MessageKind;
 use canary_core::reach::{Rule, RuleKind, Rules};
 use canary_core::{Config, Failure, Labels, ServiceCheck, Target};
-use canary_insight::MessageKind;
 use canary_sim::bots::{Behaviour, Bots, Condition, FurtherNetwork, Message, Pager};
 use canary_sim::{Effect, HostId, Impairment, Link, World};
 

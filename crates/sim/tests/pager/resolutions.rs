@@ -1,7 +1,7 @@
 //! Resolved means that it works now, and names only what has recovered.
 
+use canary_alerts::MessageKind;
 use canary_core::{Failure, ServiceCheck};
-use canary_insight::MessageKind;
 use canary_sim::bots::{Bots, Condition};
 use canary_sim::{Effect, Impairment};
 

@@ -3,9 +3,10 @@
 use std::ops::Range;
 use std::time::Duration;
 
+use canary_alerts::{MessageKind, Reason, Wait};
 use canary_core::reach::{Rule, RuleKind, Rules};
 use canary_core::{Config, Failure, Labels};
-use canary_insight::{Effect, MessageKind, Reason, Severity, Wait};
+use canary_insight::{Effect, Severity};
 use canary_sim::bots::Bots;
 use canary_sim::{HostId, Link, World};
 

@@ -1,7 +1,8 @@
 //! The reasons why a fault got no message, in words.
 
+use canary_alerts::{Exception, Reason, UnsentFault, Wait};
 use canary_core::Time;
-use canary_insight::{Exception, Reason, Severity, UnsentFault, Wait};
+use canary_insight::Severity;
 
 use crate::json::{UnsentAlert, time};
 

@@ -13,7 +13,7 @@ use super::{KEPT_MAX, Silence, severity};
 use crate::find::service_check::is_called;
 use crate::model::limits::{CHECK_ATTEMPT, RESOLVING_HOSTS_MAX};
 use crate::types::assessment::Assessment;
-use crate::types::finding::wall;
+use crate::types::clock::wall;
 use crate::types::incident::{Culprit, Group, Id, IncidentState, Severity, Subkind};
 use crate::wording::silences as wording;
 
@@ -138,7 +138,7 @@ fn describe(silence: &Silence, now: Now) -> String {
 
 /// The active silences, as they apply to faults of one severity. Each method returns the description
 /// of the one that applies.
-pub(crate) struct ActiveSilences<'a> {
+pub struct ActiveSilences<'a> {
     silences: Vec<&'a Silence>,
     severity: Severity,
     snapshot: &'a Snapshot,
@@ -147,23 +147,20 @@ pub(crate) struct ActiveSilences<'a> {
 }
 
 impl<'a> ActiveSilences<'a> {
-    pub(crate) fn new(
-        all: &'a [Silence],
-        severity: Severity,
-        snapshot: &'a Snapshot,
-        now: Now,
-    ) -> Self {
+    /// Selects those that are active now.
+    pub fn new(all: &'a [Silence], severity: Severity, snapshot: &'a Snapshot, now: Now) -> Self {
         let silences = all.iter().filter(|one| one.is_active(snapshot.now.time)).collect();
         Self { silences, severity, snapshot, now }
     }
 
-    pub(crate) fn of_node(&self, node: &Record) -> Option<String> {
+    /// The silence that covers a node.
+    pub fn of_node(&self, node: &Record) -> Option<String> {
         let found = self.silences.chunks(1).find(|one| self.part(one).has_node(node))?;
         Some(describe(found[0], self.now))
     }
 
     /// That of the check itself, or of the nodes on which its service runs.
-    pub(crate) fn of_check(&self, check: &ServiceCheck, by: &CheckedBy) -> Option<String> {
+    pub fn of_check(&self, check: &ServiceCheck, by: &CheckedBy) -> Option<String> {
         let last = self.silences.last()?;
         let own = self.silences.chunks(1).find(|one| self.part(one).has_service(check, by));
         let is_covered = self.part(&self.silences).has_service(check, by);
@@ -171,7 +168,7 @@ impl<'a> ActiveSilences<'a> {
     }
 
     /// Whether this bot hears only nodes that are covered. It does not hear the `hidden` ones.
-    pub(crate) fn cover_side(&self, hidden: &[NodeName]) -> bool {
+    pub fn cover_side(&self, hidden: &[NodeName]) -> bool {
         SilencedPart { hidden, ..self.part(&self.silences) }.has_side()
     }
 

@@ -113,7 +113,7 @@ impl Clusters {
     }
 
     /// Whether Kubernetes may be removing a node that has been unreachable for this long.
-    pub(crate) fn may_remove(&self, node: &NodeName, time: Duration, snapshot: &Snapshot) -> bool {
+    pub fn may_remove(&self, node: &NodeName, time: Duration, snapshot: &Snapshot) -> bool {
         let is_in_cluster = self.nodes.contains(node) || self.listed(node).is_some();
         is_in_cluster && !self.is_expected(node, time, snapshot)
     }

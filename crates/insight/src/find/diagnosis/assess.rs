@@ -17,9 +17,10 @@ use crate::model::Layer;
 use crate::read::Evidence;
 use crate::read::groups::LabelGroups;
 use crate::types::cause::Cause;
+use crate::types::clock::wall;
 use crate::types::facts::pairs::{CulpritFacts, FailureSummary, PairsRemark};
 use crate::types::facts::{Doubt, Remark, Statement};
-use crate::types::finding::{Finding, Key, MatrixCause, wall};
+use crate::types::finding::{Finding, Key, MatrixCause};
 use crate::types::incident::{Culprit, Kind, Pairs, Severity, Subkind};
 
 /// The inputs for the findings of one layer.

@@ -10,7 +10,7 @@ use std::collections::BTreeSet;
 
 use canary_core::Time;
 
-use crate::model::limits::{ALERT_REPLACED, ENDED_KEPT, ENDED_MAX, LASTS_MIN};
+use crate::model::limits::{ENDED_KEPT, ENDED_MAX, LASTS_MIN, REPLACED_WITHIN};
 use crate::read::block::{Block, Direction};
 use crate::read::matrix::{FailingPair, Index, Matrix};
 use crate::types::cause::Cause;
@@ -94,7 +94,7 @@ impl EndedCauses {
     /// measured again. The repair may be partial. Rows that are known to be late do not count.
     pub(crate) fn unconfirmed(&self, matrix: &Matrix) -> Vec<&EndedCause> {
         let recent =
-            self.ended.iter().filter(|ended| matrix.now().since(ended.at) < ALERT_REPLACED);
+            self.ended.iter().filter(|ended| matrix.now().since(ended.at) < REPLACED_WITHIN);
         recent.filter(|ended| ended.awaits_results(matrix)).collect()
     }
 

@@ -15,10 +15,11 @@ use crate::model::limits::{ATTEMPT, LASTS_MIN, PROPAGATION};
 use crate::read::block::Block;
 use crate::read::matrix::{FailingPair, Index, Matrix};
 use crate::read::{Evidence, empty};
+use crate::types::clock::wall;
 use crate::types::facts::pairs::FailureCount;
 use crate::types::facts::reach::Pattern;
 use crate::types::facts::{Doubt, Hold, Statement};
-use crate::types::finding::{Finding, Key, wall};
+use crate::types::finding::{Finding, Key};
 use crate::types::incident::{Culprit, Group, Kind, Pairs, Subkind};
 
 /// A pair fails steadily after so many failures in a row.

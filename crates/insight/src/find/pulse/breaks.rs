@@ -22,8 +22,8 @@ use self::stalls::StallSearch;
 use super::graph::ConnectionGraph;
 use super::locate::Locator;
 use super::sources::WINDOW;
+use crate::types::clock::wall;
 use crate::types::facts::pulse::{Break, BreakKind, Location, Repetition};
-use crate::types::finding::wall;
 use crate::wording::pulse as wording;
 
 /// Pauses of processes are no faults of the network, and must not crowd those out.

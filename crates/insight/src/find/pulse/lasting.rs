@@ -20,9 +20,10 @@ use crate::find::search::fit::{Fit, TimedCount};
 use crate::model::MODEL;
 use crate::model::harm::{Harm, SAMPLED_PATHS, Tolerance};
 use crate::read::matrix::Matrix;
+use crate::types::clock::wall;
 use crate::types::facts::pulse::{FactKind, LastingFault, Location, PulseSymptom};
 use crate::types::facts::{Doubt, Hold, Statement};
-use crate::types::finding::{Finding, wall};
+use crate::types::finding::Finding;
 use crate::types::incident::Subkind;
 
 /// From this loss on, bursts are not judged: single packets are lost too, and the probes find the

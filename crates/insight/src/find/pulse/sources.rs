@@ -13,7 +13,7 @@ use canary_core::pulse::{Connection, Counter, Entry, Pause, Rise, Stall};
 use canary_core::{NodeName, Now, Record, Row, Snapshot, Status, Time, Topic, Version, Wall};
 
 use crate::model::MODEL;
-use crate::types::finding::wall;
+use crate::types::clock::wall;
 
 /// How far back beats and stalls show a location. At a loss of 0.5 %, a host loses 18 beats in it.
 pub(super) const WINDOW: Duration = Duration::from_secs(120);

@@ -18,9 +18,10 @@ use crate::read::attempts::FlawedAttempt;
 use crate::read::empty;
 use crate::read::matrix::{Index, Matrix};
 use crate::track::Tracker;
+use crate::types::clock::wall;
 use crate::types::facts::Statement;
 use crate::types::facts::reach::{Exceeded, Excess, ReachProblem};
-use crate::types::finding::{Finding, Key, wall};
+use crate::types::finding::{Finding, Key};
 use crate::types::incident::{Culprit, Kind, Pairs, Subkind};
 
 /// A slow probe adds 1 to the score of its pair, and any other takes off this. So more than two

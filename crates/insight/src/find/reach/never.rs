@@ -13,9 +13,10 @@ use crate::read::NamedPair;
 use crate::read::matrix::{Matrix, NodeState};
 use crate::read::removals::is_removed;
 use crate::track::Tracker;
+use crate::types::clock::wall;
 use crate::types::facts::Statement;
 use crate::types::facts::reach::{Breaches, ReachProblem};
-use crate::types::finding::{Finding, Key, wall};
+use crate::types::finding::{Finding, Key};
 use crate::types::incident::{Culprit, Kind, Severity, Subkind};
 
 /// A breach stays open for this long after one of its nodes has left. That covers a reboot.

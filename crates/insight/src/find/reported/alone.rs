@@ -6,8 +6,9 @@ use crate::find::cluster::{NEW_SERVICE_WAIT, is_service};
 use crate::find::restarts;
 use crate::model::Layer;
 use crate::model::limits::ALONE_LASTS_MIN;
+use crate::types::clock::wall;
 use crate::types::facts::reported::{JoinProblem, Reported, WhyAlone};
-use crate::types::finding::{Finding, Key, wall};
+use crate::types::finding::{Finding, Key};
 use crate::types::incident::{Confidence, Culprit, Kind};
 
 /// The most join errors that the evidence lists. Most targets fail for the same reason.

@@ -5,8 +5,9 @@ use std::time::Duration;
 use canary_core::{SilentAddress, Snapshot};
 
 use crate::model::limits::{LEFT_LISTED_LASTS_MIN, SETUP_LASTS_MIN};
+use crate::types::clock::wall;
 use crate::types::facts::reported::Reported;
-use crate::types::finding::{Finding, wall};
+use crate::types::finding::Finding;
 use crate::types::incident::{Culprit, Kind};
 
 /// One finding for each address.

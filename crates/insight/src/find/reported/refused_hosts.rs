@@ -8,9 +8,10 @@ use canary_core::{
 
 use super::{NamedRow, rows};
 use crate::find::cluster::{NEW_SERVICE_WAIT, is_service};
+use crate::types::clock::wall;
 use crate::types::facts::Hold;
 use crate::types::facts::reported::{JoinerIdentity, RefusedJoiner, Reported};
-use crate::types::finding::{Finding, Key, wall};
+use crate::types::finding::{Finding, Key};
 use crate::types::incident::{Culprit, Kind, Severity, Subkind};
 
 /// One node refuses one host.

@@ -159,7 +159,7 @@ impl Restarts {
     }
 
     /// For how long a node has been away, if it's expected.
-    pub(crate) fn away_for(&self, name: &NodeName, now: Time) -> Option<Duration> {
+    pub fn away_for(&self, name: &NodeName, now: Time) -> Option<Duration> {
         let runs = self.runs.values().filter(|run| run.name == *name && !run.is_settled);
         runs.map(|run| run.away(now)).min()
     }

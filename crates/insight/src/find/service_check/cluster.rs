@@ -21,7 +21,7 @@ use crate::types::incident::{Culprit, Kind, Severity};
 
 /// Pods of DNS and kube-proxy are replaced, and it takes time until the bots know that. So a fault
 /// that may be such a change must last this long.
-pub(crate) const POD_CHANGE_MAX: Duration = Duration::from_secs(40);
+pub const POD_CHANGE_MAX: Duration = Duration::from_secs(40);
 
 /// The state of the checks in a cluster.
 #[derive(Debug, Default)]
@@ -73,7 +73,7 @@ impl ClusterChecks {
             self.is_dns_broken = true;
         }
         leave_out_hosts_without_services(checks);
-        join_node_ports(checks, faults, snapshot);
+        join_node_ports_except(checks, faults, snapshot);
     }
 
     fn read_look_ups(&mut self, checks: &CheckResults) {
@@ -171,7 +171,12 @@ fn leave_out_hosts_without_services(checks: &mut CheckResults) {
 
 /// Makes one check of each NodePort. Its results are about the nodes that have the port, and not
 /// about the bots that measure.
-pub(crate) fn join_node_ports(checks: &mut CheckResults, faults: &[Finding], snapshot: &Snapshot) {
+pub fn join_node_ports(checks: &mut CheckResults, snapshot: &Snapshot) {
+    join_node_ports_except(checks, &[], snapshot);
+}
+
+/// The same without the nodes that these faults have cut off.
+fn join_node_ports_except(checks: &mut CheckResults, faults: &[Finding], snapshot: &Snapshot) {
     let mut ports = CheckResults::new();
     for (check, by) in checks.iter().filter(|(check, _)| check.kind() == NodePort) {
         if !is_behind_cut(check, faults)

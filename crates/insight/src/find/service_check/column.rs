@@ -14,7 +14,7 @@ use crate::find::search::fit::Fit;
 use crate::model::MODEL;
 use crate::model::harm::Harm;
 use crate::model::limits::{
-    ALERT_QUIET_MIN, CHECK_ATTEMPT, CHECKS_MISSING_MAX, CLOSE_AFTER_MAX, TIME_ERROR,
+    CHECK_ATTEMPT, CHECKS_MISSING_MAX, CLOSE_AFTER_MAX, RECOVERY_TIME, TIME_ERROR,
 };
 
 /// A host that has measured the check recently.
@@ -90,7 +90,7 @@ impl CheckColumn {
         let was_down =
             failures.any(|of| of.at.since(of.since) + CHECK_INTERVAL >= CHECKS_MISSING_MAX);
         let goes_on = by.results.iter().any(|(_, of)| of.state.is_failed() && of.since <= last);
-        was_down && !goes_on && !self.comes_and_goes && now.since(last) >= ALERT_QUIET_MIN
+        was_down && !goes_on && !self.comes_and_goes && now.since(last) >= RECOVERY_TIME
     }
 
     /// Forgets the results that it has read, because another fault explains them.

@@ -12,9 +12,10 @@ use super::{CheckInputs, CheckResults, remark};
 use crate::model::limits::{CHECK_ATTEMPT, CHECKS_MISSING_MAX};
 use crate::model::{Layer, MODEL};
 use crate::types::assessment::DependentCheck;
+use crate::types::clock::{apart, wall};
 use crate::types::facts::service_check::{CheckLocation, CheckRemark};
 use crate::types::facts::{Hold, Statement};
-use crate::types::finding::{Finding, SourceOutput, apart, wall};
+use crate::types::finding::{Finding, SourceOutput};
 use crate::types::incident::{Culprit, Kind, Pairs, Subkind};
 
 /// The hosts whose network a fault breaks. All services must fail for them, too.
@@ -36,7 +37,7 @@ pub(super) fn cut_off_hosts(fault: &Finding) -> Option<BTreeSet<NodeName>> {
 }
 
 /// When each dead node of an outage was lost.
-pub(crate) fn loss_times(pairs: &Pairs, snapshot: &Snapshot, now: Now) -> Vec<Wall> {
+pub fn loss_times(pairs: &Pairs, snapshot: &Snapshot, now: Now) -> Vec<Wall> {
     let lost = snapshot.nodes().filter(|node| node.status == Status::Dead);
     let own = lost.filter(|node| pairs.have_node(&node.record.name));
     own.map(|node| wall(node.evidence_at, now)).collect()
@@ -44,16 +45,17 @@ pub(crate) fn loss_times(pairs: &Pairs, snapshot: &Snapshot, now: Now) -> Vec<Wa
 
 /// The latest of the `times` at which an outage has grown since its `start`, and before a check
 /// `began` to fail.
-pub(crate) fn grown_at(times: &[Wall], start: Wall, began: Wall) -> Wall {
+pub fn grown_at(times: &[Wall], start: Wall, began: Wall) -> Wall {
     times.iter().copied().filter(|time| time.since(began) <= CHECK_ATTEMPT).fold(start, Wall::max)
 }
 
 /// When each check last worked for each host that has it.
 #[derive(Debug, Default)]
-pub(crate) struct Successes(BTreeMap<ServiceCheck, BTreeMap<NodeName, Time>>);
+pub struct Successes(BTreeMap<ServiceCheck, BTreeMap<NodeName, Time>>);
 
 impl Successes {
-    pub(crate) fn read(&mut self, checks: &CheckResults) {
+    /// Records the successes among the current results.
+    pub fn read(&mut self, checks: &CheckResults) {
         let mut before = std::mem::take(&mut self.0);
         for (check, by) in checks {
             let mut known = before.remove(check).unwrap_or_default();
@@ -73,7 +75,7 @@ impl Successes {
     }
 
     /// When a check last worked for any of these hosts.
-    pub(crate) fn latest<'a>(
+    pub fn latest<'a>(
         &self,
         check: &ServiceCheck,
         hosts: impl Iterator<Item = &'a NodeName>,

@@ -13,11 +13,12 @@ use super::needs::SpareServers;
 use super::together::{self, Leader};
 use crate::model::MODEL;
 use crate::model::limits::{LASTS_MIN, RESOLVING_HOSTS_MAX};
+use crate::types::clock::wall;
 use crate::types::facts::service_check::{
     CheckFailure, CheckLocation, CheckProblem, FailingChecks, RecentResults, RequestError,
 };
 use crate::types::facts::{Doubt, Hold, Statement};
-use crate::types::finding::{Finding, Key, wall};
+use crate::types::finding::{Finding, Key};
 use crate::types::incident::{Culprit, Group, Kind, Severity, Subkind};
 
 /// Checks with the same key have one cause. A check that began to fail together with others has the

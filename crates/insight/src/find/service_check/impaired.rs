@@ -16,11 +16,12 @@ use super::{CheckInputs, CheckResults, remark};
 use crate::model::limits::LASTS_MIN;
 use crate::model::{Layer, MODEL};
 use crate::track::Tracker;
+use crate::types::clock::wall;
 use crate::types::facts::service_check::{
     CheckLocation, CheckProblem, CheckRemark, FailingChecks, ImpairedChecks,
 };
 use crate::types::facts::{Doubt, Hold, Statement};
-use crate::types::finding::{Finding, Key, SourceOutput, wall};
+use crate::types::finding::{Finding, Key, SourceOutput};
 use crate::types::incident::{Culprit, Impairment, Kind, Pairs, Severity, Subkind};
 
 /// The paths behind one lossy link lose their first packets within this time of each other.

@@ -12,9 +12,10 @@ use super::CheckResults;
 use crate::model::expiry;
 use crate::model::limits::{CHECKS_LISTED, LASTS_MIN, NAMES_LISTED, SETUP_LASTS_MIN};
 use crate::track::Tracker;
+use crate::types::clock::wall;
 use crate::types::facts::Statement;
 use crate::types::facts::service_check::CheckProblem;
-use crate::types::finding::{Finding, Key, wall};
+use crate::types::finding::{Finding, Key};
 use crate::types::incident::{Culprit, Kind, Severity, Subkind};
 
 /// A check without any result is an incident after this time. Each host has tried several times.
@@ -36,7 +37,7 @@ pub(super) fn row<'a>(host: &Record, snapshot: &'a Snapshot) -> Option<&'a Row> 
 
 /// Leaves out the hosts that say why they cannot measure a failing check. Their results will not
 /// come, so it can fail for all hosts without them.
-pub(crate) fn leave_out_unable_hosts(checks: &mut CheckResults, snapshot: &Snapshot) {
+pub fn leave_out_unable_hosts(checks: &mut CheckResults, snapshot: &Snapshot) {
     for (check, by) in checks {
         if by.results.iter().any(|(_, result)| result.state.is_failed()) {
             by.others
@@ -130,7 +131,7 @@ impl LastingProblems {
 }
 
 /// Blames checks by their names. It is the label of an alert, so many are only counted.
-pub(crate) fn culprit_of<'a>(checks: impl IntoIterator<Item = &'a ServiceCheck>) -> Culprit {
+pub fn culprit_of<'a>(checks: impl IntoIterator<Item = &'a ServiceCheck>) -> Culprit {
     let titles: Vec<_> = checks.into_iter().map(ServiceCheck::title).collect();
     Culprit::Target(match titles.len() {
         ..=CHECKS_LISTED => titles.join(", "),

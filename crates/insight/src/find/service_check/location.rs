@@ -7,7 +7,7 @@ use canary_core::{MemberView, Record, ServiceCheck, Snapshot, addresses};
 use crate::model::limits::RESOLVING_HOSTS_MAX;
 
 /// The one other node that a check connects to, by its name or by any of its addresses.
-pub(crate) fn node_of<'a>(check: &ServiceCheck, snapshot: &'a Snapshot) -> Option<&'a MemberView> {
+pub fn node_of<'a>(check: &ServiceCheck, snapshot: &'a Snapshot) -> Option<&'a MemberView> {
     if check.is_of_one_host() {
         return None;
     }

@@ -59,10 +59,11 @@ fn latest_name_server_answers(checks: &CheckResults) -> BTreeMap<&NodeName, Time
 
 /// The DNS servers of each host. While one of them answers, the failure of another is only a warning.
 #[derive(Debug)]
-pub(crate) struct SpareServers<'a>(BTreeMap<&'a NodeName, Vec<&'a CheckResult>>);
+pub struct SpareServers<'a>(BTreeMap<&'a NodeName, Vec<&'a CheckResult>>);
 
 impl<'a> SpareServers<'a> {
-    pub(crate) fn new(checks: &'a CheckResults) -> Self {
+    /// Finds the DNS servers of each host among these results.
+    pub fn new(checks: &'a CheckResults) -> Self {
         let mut hosts: BTreeMap<_, Vec<_>> = BTreeMap::new();
         let servers = checks.iter().filter(|(check, _)| check.kind() == CheckKind::NameServer);
         for (host, result) in servers.flat_map(|(_, by)| &by.results) {
@@ -72,7 +73,7 @@ impl<'a> SpareServers<'a> {
     }
 
     /// If the check is of a DNS server, the latest results of the host's other servers.
-    pub(crate) fn others(
+    pub fn others(
         &self,
         check: &ServiceCheck,
         host: &NodeName,
@@ -82,7 +83,7 @@ impl<'a> SpareServers<'a> {
     }
 
     /// The good result of a server that stands in for this one.
-    pub(crate) fn working(&self, check: &ServiceCheck, host: &NodeName) -> Option<&'a CheckResult> {
+    pub fn working(&self, check: &ServiceCheck, host: &NodeName) -> Option<&'a CheckResult> {
         self.others(check, host).find(|result| !result.state.is_failed())
     }
 }

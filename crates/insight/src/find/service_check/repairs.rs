@@ -10,8 +10,9 @@ use super::failing::FailingCheck;
 use super::{CheckResults, remark};
 use crate::model::MODEL;
 use crate::model::limits::{CHECK_ATTEMPT, CHECKS_MISSING_MAX, ENDED_KEPT};
+use crate::types::clock::apart;
 use crate::types::facts::service_check::CheckRemark;
-use crate::types::finding::{Finding, Key, Knowledge, SourceOutput, apart};
+use crate::types::finding::{Finding, Key, Knowledge, SourceOutput};
 use crate::types::incident::{Kind, Subkind};
 
 /// The recent faults of the network.

@@ -85,7 +85,7 @@ pub enum DeliveryFailure {
 
 impl DeliveryFailure {
     /// Whether the receiver itself was down, so that the next attempt of any bot may work.
-    pub(crate) fn is_outage(self) -> bool {
+    pub fn is_outage(self) -> bool {
         matches!(self, Self::Refused(429 | 500..))
     }
 

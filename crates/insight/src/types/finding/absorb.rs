@@ -13,9 +13,10 @@ use std::collections::BTreeSet;
 
 use canary_core::{NodeName, Wall};
 
-use super::{Finding, apart};
+use super::Finding;
 use crate::model::Layer;
 use crate::model::limits::CHECKS_MISSING_MAX;
+use crate::types::clock::apart;
 use crate::types::facts::reported::Reported;
 use crate::types::facts::{Remark, Statement};
 use crate::types::incident::{Culprit, Pairs, Subkind};

@@ -19,6 +19,17 @@ pub(crate) struct Key {
     id: Id,
 }
 
+/// The id that the diagnosis gives to the outage of a culprit's paths. `None` is the main network.
+pub fn outage_id(culprit: &Culprit, network: Option<&str>) -> Id {
+    let id = Key::pairs(Layer::Failing, culprit).id();
+    network.map_or(id, |name| id.translate(name))
+}
+
+/// The id that the diagnosis gives to the outage of a check.
+pub fn check_outage_id(check: &ServiceCheck) -> Id {
+    Key::checks(check).id()
+}
+
 impl Key {
     fn new(text: String) -> Self {
         Self { id: Id(stable_hash(text.bytes())), text }

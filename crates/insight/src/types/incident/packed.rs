@@ -11,42 +11,47 @@ use canary_core::{NodeName, Reader, Wall, put_varint};
 pub(crate) use self::state::{put_state, read_state, shifted};
 use super::{Culprit, Group, Kind, SUBKINDS, Severity, Subkind};
 
-pub(crate) fn put_bytes(out: &mut Vec<u8>, bytes: &[u8]) {
+/// Writes bytes after their length.
+pub fn put_bytes(out: &mut Vec<u8>, bytes: &[u8]) {
     put_varint(out, bytes.len() as u64);
     out.extend(bytes);
 }
 
-pub(crate) fn read_bytes<'a>(reader: &mut Reader<'a>) -> Option<&'a [u8]> {
+/// Reads what [`put_bytes`] wrote.
+pub fn read_bytes<'a>(reader: &mut Reader<'a>) -> Option<&'a [u8]> {
     let length = reader.varint().ok()?.try_into().ok()?;
     reader.take(length).ok()
 }
 
-pub(crate) fn put_text(out: &mut Vec<u8>, text: &str) {
+/// Writes a text after its length.
+pub fn put_text(out: &mut Vec<u8>, text: &str) {
     put_bytes(out, text.as_bytes());
 }
 
 /// Refuses invisible characters, because the text may reach a terminal.
-pub(crate) fn read_text<'a>(reader: &mut Reader<'a>) -> Option<&'a str> {
+pub fn read_text<'a>(reader: &mut Reader<'a>) -> Option<&'a str> {
     let text = std::str::from_utf8(read_bytes(reader)?).ok()?;
     (!text.contains(canary_core::is_invisible)).then_some(text)
 }
 
 /// Reads a text that is empty if it is absent.
-pub(crate) fn read_optional_text(reader: &mut Reader<'_>) -> Option<Option<String>> {
+pub fn read_optional_text(reader: &mut Reader<'_>) -> Option<Option<String>> {
     let text = read_text(reader)?;
     Some((!text.is_empty()).then(|| text.to_owned()))
 }
 
-pub(crate) fn read_flag(reader: &mut Reader<'_>) -> Option<bool> {
+/// Reads a byte that is 0 or 1.
+pub fn read_flag(reader: &mut Reader<'_>) -> Option<bool> {
     Some(reader.byte().ok()? != 0)
 }
 
 /// A time travels as its age, so wrong clocks do not matter.
-pub(crate) fn put_age(out: &mut Vec<u8>, time: Wall, now: Wall) {
+pub fn put_age(out: &mut Vec<u8>, time: Wall, now: Wall) {
     put_varint(out, now.since(time).as_millis() as u64);
 }
 
-pub(crate) fn read_age(reader: &mut Reader<'_>, packed_at: Wall) -> Option<Wall> {
+/// Reads what [`put_age`] wrote.
+pub fn read_age(reader: &mut Reader<'_>, packed_at: Wall) -> Option<Wall> {
     Some(packed_at.back(Duration::from_millis(reader.varint().ok()?)))
 }
 
@@ -71,21 +76,24 @@ fn read_name(reader: &mut Reader<'_>) -> Option<NodeName> {
     read_text(reader)?.parse().ok()
 }
 
-pub(crate) fn put_severity(out: &mut Vec<u8>, severity: Severity) {
+/// Writes a severity as one byte.
+pub fn put_severity(out: &mut Vec<u8>, severity: Severity) {
     out.push((severity == Severity::Critical).into());
 }
 
-pub(crate) fn read_severity(reader: &mut Reader<'_>) -> Option<Severity> {
+/// Reads what [`put_severity`] wrote.
+pub fn read_severity(reader: &mut Reader<'_>) -> Option<Severity> {
     Some(if read_flag(reader)? { Severity::Critical } else { Severity::Warning })
 }
 
-pub(crate) fn put_kind(out: &mut Vec<u8>, kind: Kind, subkind: Option<Subkind>) {
+/// Writes a kind and its subkind.
+pub fn put_kind(out: &mut Vec<u8>, kind: Kind, subkind: Option<Subkind>) {
     put_text(out, kind.as_str());
     put_text(out, subkind.map_or("", Subkind::as_str));
 }
 
 /// A subkind of a later release is left out.
-pub(crate) fn read_kind(reader: &mut Reader<'_>) -> Option<(Kind, Option<Subkind>)> {
+pub fn read_kind(reader: &mut Reader<'_>) -> Option<(Kind, Option<Subkind>)> {
     let name = read_text(reader)?;
     let kind = Kind::all().find(|kind| kind.as_str() == name)?;
     let name = read_text(reader)?;
@@ -93,7 +101,7 @@ pub(crate) fn read_kind(reader: &mut Reader<'_>) -> Option<(Kind, Option<Subkind
 }
 
 /// Writes at most `names_max` names of each group.
-pub(crate) fn put_culprit(out: &mut Vec<u8>, culprit: &Culprit, names_max: usize) {
+pub fn put_culprit(out: &mut Vec<u8>, culprit: &Culprit, names_max: usize) {
     match culprit {
         Culprit::Node(node) => {
             out.push(0);
@@ -122,7 +130,8 @@ pub(crate) fn put_culprit(out: &mut Vec<u8>, culprit: &Culprit, names_max: usize
     }
 }
 
-pub(crate) fn read_culprit(reader: &mut Reader<'_>) -> Option<Culprit> {
+/// Reads what [`put_culprit`] wrote.
+pub fn read_culprit(reader: &mut Reader<'_>) -> Option<Culprit> {
     Some(match reader.byte().ok()? {
         0 => Culprit::Node(read_name(reader)?),
         1 => Culprit::Nodes(read_group(reader)?),

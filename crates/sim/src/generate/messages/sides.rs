@@ -3,7 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use canary_insight::{IncidentState, MessageKind};
+use canary_alerts::MessageKind;
+use canary_insight::IncidentState;
 
 use crate::bots::Message;
 use crate::generate::case::{Case, Pattern};

@@ -14,9 +14,10 @@ use crate::read::block::{Block, Direction};
 use crate::read::counts::AttemptCounts;
 use crate::read::matrix::Index;
 use crate::types::cause::Cause;
+use crate::types::clock::wall;
 use crate::types::facts::pairs::{FailureSummary, FlawRates, PairsRemark};
 use crate::types::facts::{Doubt, Hold, Remark};
-use crate::types::finding::{Finding, Key, wall};
+use crate::types::finding::{Finding, Key};
 use crate::types::incident::{Culprit, Kind};
 
 // The thresholds are in nats, as are the `value` of a cause and its `lead` over its rivals.

@@ -1,0 +1,209 @@
+//! The latest messages of all bots, so that any bot can say who was notified. No decision reads it.
+//!
+//! A bot publishes its messages for some minutes. It does so again whenever a node joins or returns.
+//! Then the bots that have run longest also publish those of the others, whose senders may be gone.
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use canary_core::{InnerTopic, Instance, Now, Reader, Snapshot, Time, Version, Wall, put_varint};
+use canary_insight::clock::{ClockSteps, apart};
+use canary_insight::limits::RECOVERY_TIME;
+use canary_insight::{Effect, Latest, MessageRecord, Output, packed};
+
+use crate::types::limits::KEEPERS;
+
+pub(crate) const FILE: &str = "messages";
+/// The first byte of the file.
+const FORMAT: u8 = 1;
+/// Older messages are only in the events of the history.
+const MESSAGES_MAX: usize = 256;
+/// Every frame repeats the entry, so it has room for only about 70 messages.
+const ENTRY_BYTES_MAX: usize = 8 * 1024;
+/// Even a large mesh has spread a row by then.
+const PUBLISHED_FOR: Duration = Duration::from_secs(180);
+
+#[derive(Debug)]
+struct Line {
+    /// Counts up in the order in which this bot has learned of the messages.
+    number: u64,
+    message: MessageRecord,
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Journal {
+    /// The messages of open alerts first, and then the latest.
+    lines: Vec<Line>,
+    /// The number of the latest line, and of the latest one from the file.
+    latest: u64,
+    restored: u64,
+    /// The frames that were read.
+    frames: BTreeMap<Instance, Version>,
+    /// The runs that were present at the previous look, in the order of their names.
+    present: Vec<Instance>,
+    /// When a further one came.
+    joined_at: Option<Time>,
+    clock: ClockSteps,
+    published: Latest<Vec<u64>>,
+    stored: Latest<Vec<u64>>,
+}
+
+impl Journal {
+    /// All messages, the oldest first.
+    pub(crate) fn messages(&self) -> Vec<MessageRecord> {
+        let mut all: Vec<_> = self.lines.iter().map(|line| line.message.clone()).collect();
+        all.sort_by_key(|message| (message.at, message.serial));
+        all
+    }
+
+    /// The messages that this run has learned of since the previous call with the same `cursor`.
+    pub(crate) fn news(&self, cursor: &mut u64) -> Vec<MessageRecord> {
+        let after = std::mem::replace(cursor, self.latest).max(self.restored);
+        let new = self.lines.iter().filter(|line| line.number > after);
+        let mut news: Vec<_> = new.map(|line| line.message.clone()).collect();
+        news.sort_by_key(|message| (message.at, message.serial));
+        news
+    }
+
+    pub(crate) fn add(&mut self, message: MessageRecord) {
+        if self.lines.iter().any(|line| is_same(&line.message, &message)) {
+            return;
+        }
+        self.latest += 1;
+        self.lines.push(Line { number: self.latest, message });
+        self.lines.sort_by_key(|line| Reverse((line.message.at, line.message.serial)));
+        let mut alerts = BTreeSet::new();
+        let mut open = BTreeSet::new();
+        for Line { number, message } in &self.lines {
+            let is_latest = alerts.insert((message.receiver, message.alert));
+            // Released bots end alerts without a record, so these must not fill the list.
+            if is_latest && message.effect.is_news() && open.len() < MESSAGES_MAX / 8 {
+                open.insert(*number);
+            }
+        }
+        self.lines.sort_by_key(|line| !open.contains(&line.number));
+        self.lines.truncate(MESSAGES_MAX);
+    }
+
+    /// Returns false if some of the bytes are malformed.
+    fn add_packed(&mut self, mut reader: Reader<'_>, packed_at: Wall) -> bool {
+        let mut is_whole = true;
+        while !reader.0.is_empty() {
+            let Some(bytes) = packed::read_bytes(&mut reader) else { return false };
+            match MessageRecord::read(bytes, packed_at) {
+                Some(message) => self.add(message),
+                None => is_whole = false,
+            }
+        }
+        is_whole
+    }
+
+    /// `None` if the file is damaged.
+    pub(crate) fn restore(&mut self, text: &str) -> Option<()> {
+        let bytes = STANDARD.decode(text.trim()).ok()?;
+        let mut reader = Reader(bytes.strip_prefix(&[FORMAT])?);
+        let stored_at = Wall::from_unix_millis(reader.varint().ok()?);
+        let is_whole = self.add_packed(reader, stored_at);
+        self.restored = self.latest;
+        is_whole.then_some(())
+    }
+
+    /// Reads the rows of the other bots, and adds the entry and the file if they have changed.
+    pub(crate) fn exchange(&mut self, snapshot: &Snapshot, now: Now, outputs: &mut Vec<Output>) {
+        if let Some(step) = self.clock.read(now) {
+            for Line { message, .. } in &mut self.lines {
+                step.apply([&mut message.at, &mut message.since]);
+            }
+        }
+        self.read_rows(snapshot, now);
+        if !self.lines.is_empty() {
+            outputs.extend(self.entry(snapshot, now));
+            outputs.extend(self.file(now.wall));
+        }
+    }
+
+    fn read_rows(&mut self, snapshot: &Snapshot, now: Now) {
+        let before = std::mem::take(&mut self.frames);
+        for node in snapshot.nodes() {
+            let Some(row) = &node.row else { continue };
+            let Some((bytes, age)) = InnerTopic::Messages.read(row, now.time) else { continue };
+            let version = row.frame().version();
+            self.frames.insert(node.record.instance, version);
+            if before.get(&node.record.instance) != Some(&version) {
+                self.add_packed(Reader(bytes), now.wall.back(age));
+            }
+        }
+    }
+
+    /// Returns whether a node has joined or returned lately. A suspicion does not count: rows must stay
+    /// small under a loss.
+    fn note_present(&mut self, snapshot: &Snapshot) -> bool {
+        let now = snapshot.now.time;
+        let present: Vec<_> = snapshot.present().map(|node| node.record.instance).collect();
+        if present != self.present {
+            let before = BTreeSet::from_iter(std::mem::replace(&mut self.present, present));
+            if self.present.iter().any(|run| !before.contains(run)) {
+                self.joined_at = Some(now);
+            }
+        }
+        self.joined_at.is_some_and(|at| now.since(at) < PUBLISHED_FOR)
+    }
+
+    fn entry(&mut self, snapshot: &Snapshot, now: Now) -> Option<Output> {
+        let me = &snapshot.me;
+        let has_newcomer = self.note_present(snapshot);
+        let is_keeper = has_newcomer && is_keeper(snapshot);
+        let mut bytes = Vec::new();
+        let mut numbers = Vec::new();
+        for Line { number, message } in &self.lines {
+            let is_needed = has_newcomer || apart(now.wall, message.at) < PUBLISHED_FOR;
+            if is_needed
+                && (is_keeper || message.sender == me.name)
+                && bytes.len() < ENTRY_BYTES_MAX
+            {
+                message.pack(&mut bytes, now.wall);
+                numbers.push(*number);
+            }
+        }
+        let is_urgent = numbers.iter().any(|number| !self.published.value().contains(number));
+        if !self.published.replace(numbers) {
+            return None;
+        }
+        Output::entry(InnerTopic::Messages.entry(bytes), is_urgent)
+    }
+
+    fn file(&mut self, now: Wall) -> Option<Output> {
+        if !self.stored.replace(self.lines.iter().map(|line| line.number).collect()) {
+            return None;
+        }
+        // After a start, the clock may be behind the stored times.
+        let stored_at = self.lines.iter().map(|line| line.message.at).fold(now, Wall::max);
+        let mut bytes = vec![FORMAT];
+        put_varint(&mut bytes, stored_at.unix_millis());
+        for line in &self.lines {
+            line.message.pack(&mut bytes, stored_at);
+        }
+        Some(Output::File { name: FILE.to_owned(), text: STANDARD.encode(bytes) })
+    }
+}
+
+/// Each bot that has tried a message gives it up by itself, and that is one loss.
+fn is_same(one: &MessageRecord, other: &MessageRecord) -> bool {
+    let is_copy = one.sender == other.sender && one.serial == other.serial;
+    let is_same_loss =
+        one.effect == Effect::Dropped && apart(one.since, other.since) < RECOVERY_TIME;
+    one.alert == other.alert
+        && one.receiver == other.receiver
+        && one.effect == other.effect
+        && (is_copy || is_same_loss)
+}
+
+fn is_keeper(snapshot: &Snapshot) -> bool {
+    let me = &snapshot.me;
+    let others = snapshot.present().filter(|node| node.takes_part).map(|node| &node.record);
+    let older = others.filter(|of| (of.incarnation, &of.name) < (me.incarnation, &me.name));
+    older.count() < KEEPERS
+}

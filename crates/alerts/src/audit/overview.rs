@@ -1,0 +1,214 @@
+//! The state of each receiver for people: its open alerts, and why other faults got no message.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use canary_core::{NodeName, Snapshot, Time, Wall};
+use canary_insight::clock::apart;
+use canary_insight::setup::DeliveryFailure;
+use canary_insight::{Assessment, Effect, Id, IncidentState, MessageRecord, Severity, Tense};
+
+use crate::delivery::outbox::Outbox;
+use crate::down::Down;
+use crate::holds::Reason;
+use crate::ledger::alert::Alert;
+use crate::ledger::peers::Peers;
+use crate::resolve::stragglers;
+use crate::types::filter::AlertFilter;
+use crate::types::limits::TURN_LENGTH;
+use crate::types::slot::RECEIVERS_MAX;
+
+/// All that one bot knows about the messages of the mesh.
+#[derive(Clone, Debug, Default)]
+pub struct AlertOverview {
+    /// Those of this bot by their positions, and then those that only other bots have.
+    pub receivers: Vec<ReceiverState>,
+    /// The latest messages, the oldest first.
+    pub messages: Vec<MessageRecord>,
+}
+
+/// One receiver.
+#[derive(Clone, Debug, Default)]
+pub struct ReceiverState {
+    /// See [`MessageRecord::receiver`].
+    pub key: u64,
+    /// The incidents that it wants. `None` if only other bots have it.
+    pub filter: Option<AlertFilter>,
+    /// Its open alerts, and those that have ended lately.
+    pub alerts: Vec<AlertState>,
+    /// The faults about which it got no message.
+    pub unsent: Vec<UnsentFault>,
+    /// The bots whose latest delivery to it failed.
+    pub failures: BTreeMap<NodeName, DeliveryFailure>,
+}
+
+/// An alert at one receiver.
+#[derive(Clone, Debug)]
+pub struct AlertState {
+    /// Its id.
+    pub id: Id,
+    /// `None` if a released bot has sent it, and no bot has seen its incident since.
+    pub severity: Option<Severity>,
+    /// Empty in the same case.
+    pub headline: String,
+    /// The checks that have joined it since its notification.
+    pub joined: BTreeSet<String>,
+    /// When its fault began.
+    pub since: Wall,
+    /// When its fault ended. `None` while the alert is open.
+    pub until: Option<Wall>,
+    /// When its latest message was sent.
+    pub sent_at: Wall,
+    /// The sender of that message. Released bots do not record it.
+    pub sender: Option<NodeName>,
+}
+
+/// An incident, or a host or check, about which a receiver got no message.
+#[derive(Clone, Debug)]
+pub struct UnsentFault {
+    /// `None` for a host or check.
+    pub incident: Option<Arc<IncidentState>>,
+    /// The name of that host or check, or the headline of the incident.
+    pub subject: String,
+    /// The latest decision of this bot about it.
+    pub reason: Reason,
+}
+
+impl AlertOverview {
+    pub(crate) fn new(
+        outboxes: &[Outbox],
+        down: &Down,
+        messages: Vec<MessageRecord>,
+        snapshot: &Snapshot,
+        assessment: &Assessment,
+    ) -> Self {
+        let mut by_receiver: BTreeMap<_, Vec<_>> = BTreeMap::new();
+        for message in &messages {
+            by_receiver.entry(message.receiver).or_default().push(message);
+        }
+        let mut receivers = Vec::new();
+        for outbox in outboxes {
+            let own = by_receiver.remove(&outbox.key).unwrap_or_default();
+            let alerts = outbox.scheduler.ledger.alerts();
+            receivers.push(ReceiverState {
+                key: outbox.key,
+                filter: Some(outbox.receiver.filter),
+                alerts: alerts.map(|alert| AlertState::of_record(alert, &own, down)).collect(),
+                unsent: unsent(outbox, &own, assessment),
+                failures: failures(outbox, snapshot),
+            });
+        }
+        for (key, own) in by_receiver {
+            let alerts = open_at_other_receiver(&own, snapshot);
+            receivers.push(ReceiverState { key, alerts, ..ReceiverState::default() });
+        }
+        Self { receivers, messages }
+    }
+}
+
+impl AlertState {
+    fn of_record(alert: &Alert, messages: &[&MessageRecord], down: &Down) -> Self {
+        let message = messages.iter().rfind(|message| {
+            message.alert == alert.id
+                && message.effect.is_news()
+                && apart(message.at, alert.sent_at) <= TURN_LENGTH
+        });
+        let recorded = alert.subject.as_ref().map(|subject| &subject.headline);
+        let joined = stragglers::covered(alert).filter_map(|id| down.victim(id));
+        Self {
+            id: alert.id,
+            severity: alert.severity,
+            headline: message.map(|of| &of.headline).or(recorded).cloned().unwrap_or_default(),
+            joined: joined.map(ToString::to_string).collect(),
+            since: alert.since,
+            until: (!alert.is_open).then_some(alert.until),
+            sent_at: alert.sent_at,
+            sender: message.map(|message| message.sender.clone()),
+        }
+    }
+
+    fn of_opening(message: &MessageRecord) -> Self {
+        Self {
+            id: message.alert,
+            severity: Some(message.severity),
+            headline: message.headline.clone(),
+            joined: BTreeSet::new(),
+            since: message.since,
+            until: None,
+            sent_at: message.at,
+            sender: Some(message.sender.clone()),
+        }
+    }
+}
+
+/// This bot has no ledger of that receiver, so the rows must confirm that an alert is open. Their ids
+/// may lack the last bits.
+fn open_at_other_receiver(messages: &[&MessageRecord], snapshot: &Snapshot) -> Vec<AlertState> {
+    let lists = snapshot.present().filter_map(|node| node.row.as_ref()?.sent_alerts());
+    let lines = lists.flat_map(|list| list.alerts).filter(|line| line.is_open);
+    let open: BTreeSet<_> = lines.map(|line| line.incident / RECEIVERS_MAX as u64).collect();
+    let mut latest: BTreeMap<_, _> =
+        messages.iter().map(|message| (message.alert, *message)).collect();
+    latest.retain(|id, of| of.effect.is_news() && open.contains(&(id.0 / RECEIVERS_MAX as u64)));
+    latest.into_values().map(AlertState::of_opening).collect()
+}
+
+fn unsent(
+    outbox: &Outbox,
+    messages: &[&MessageRecord],
+    assessment: &Assessment,
+) -> Vec<UnsentFault> {
+    let reasons = &outbox.scheduler.reasons;
+    let mut faults = Vec::new();
+    let mut subjects = BTreeSet::new();
+    for decision in &reasons.of_victims {
+        let subject = decision.victim.to_string();
+        // A check is one victim in each zone.
+        if subjects.insert((subject.clone(), decision.reason.name())) {
+            faults.push(UnsentFault { incident: None, subject, reason: decision.reason.clone() });
+        }
+    }
+    for incident in assessment.incidents() {
+        let Some(mut reason) = reasons.of(incident) else { continue };
+        let mut own = messages.iter().filter(|message| has_named(message, incident));
+        let was_sent = own.clone().any(|message| message.effect.is_news());
+        // The fault may have ended before the turn of this bot.
+        if !incident.is_open() && own.any(|message| message.effect == Effect::Dropped) {
+            reason = &Reason::Failed(Time::ZERO);
+        }
+        let is_reported = match reason {
+            Reason::CoveredBy(alert) => was_sent || *alert == incident.id,
+            // An open one may have become more severe since.
+            _ => was_sent && !incident.is_open(),
+        };
+        if !is_reported && !incident.is_replaced {
+            let tense = if incident.is_open() { Tense::Present } else { Tense::Past };
+            let subject = incident.headline(tense);
+            faults.push(UnsentFault {
+                incident: Some(Arc::clone(incident)),
+                subject,
+                reason: reason.clone(),
+            });
+        }
+    }
+    faults
+}
+
+/// An incident that comes back has the same id.
+fn has_named(message: &MessageRecord, incident: &IncidentState) -> bool {
+    message.incidents.contains(&incident.id)
+        && message.at >= incident.since
+        && incident.closed.is_none_or(|closed| message.since <= closed)
+}
+
+fn failures(outbox: &Outbox, snapshot: &Snapshot) -> BTreeMap<NodeName, DeliveryFailure> {
+    let share = outbox.scheduler.share;
+    let mut failures = BTreeMap::new();
+    for peer in Peers::read(snapshot, &[], share, snapshot.now).others {
+        failures.extend(
+            peer.delivery.failures.get(&share.position).map(|how| (peer.name.clone(), *how)),
+        );
+    }
+    failures.extend(outbox.sender.failure.map(|how| (snapshot.me.name.clone(), how)));
+    failures
+}

@@ -1,0 +1,242 @@
+//! The alerts of one receiver: which messages it lacks, their delivery, and their file.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use canary_core::{NodeName, Now, Reader, Snapshot, Time, Wall, put_varint};
+use canary_insight::clock::{ClockSteps, advanced, wall};
+use canary_insight::setup::DeliveryFailure;
+use canary_insight::{
+    Assessment, Effect, HEADLINE_CHARS_MAX, INCIDENTS_MAX, IncidentState, Latest, MessageRecord,
+    Output, Severity, blame, packed,
+};
+
+use super::sender::{Answer, Request, Sender};
+use crate::down::{Down, Inputs};
+use crate::holds::turn::Outcome;
+use crate::ledger::alert::Alert;
+use crate::ledger::peers::{PackedAlerts, Sign, read_alerts};
+use crate::ledger::revision;
+use crate::notification::{DueAlert, MessageKind};
+use crate::scheduler::AlertScheduler;
+use crate::types::filter::{AlertFilter, Copies};
+use crate::types::slot::Share;
+
+/// The first byte of the file.
+const FORMAT: u8 = 1;
+/// The shortest time between two rounds. A driver may ask more often.
+const ROUND_MIN: Duration = Duration::from_millis(500);
+/// How often, and after which pause, an end is sent to an Alertmanager again. A replica that missed
+/// it would notify people again.
+const END_REPEATS: u32 = 4;
+const END_REPEATED_AFTER: Duration = Duration::from_secs(10);
+
+/// The settings of one receiver.
+#[derive(Clone, Copy, Debug)]
+pub struct Receiver {
+    /// Identifies it among the bots.
+    pub id: u64,
+    /// Identifies it on this host, also among receivers with the same URL.
+    pub file_id: u64,
+    /// How it treats several messages with one id.
+    pub copies: Copies,
+    /// The incidents that it wants.
+    pub filter: AlertFilter,
+}
+
+impl Receiver {
+    /// The name of the file with its alerts. It stays the same if other receivers are added.
+    pub fn ledger_file(&self) -> String {
+        format!("alerts-ledger-{:016x}", self.file_id)
+    }
+}
+
+#[derive(Debug)]
+pub(crate) struct Outbox {
+    pub(crate) receiver: Receiver,
+    /// See [`MessageRecord::receiver`].
+    pub(crate) key: u64,
+    pub(crate) scheduler: AlertScheduler,
+    pub(crate) sender: Sender,
+    /// Ends to repeat, and when.
+    ends: Vec<(Time, DueAlert)>,
+    /// The messages that the journal lacks.
+    finished: Vec<Finished>,
+    round_at: Option<Time>,
+    clock: ClockSteps,
+    stored: Latest<(Option<DeliveryFailure>, Vec<Alert>)>,
+}
+
+/// A message that was accepted or given up.
+#[derive(Debug)]
+struct Finished {
+    message: DueAlert,
+    effect: Effect,
+    at: Time,
+}
+
+impl Outbox {
+    pub(crate) fn new(receiver: Receiver, key: u64, share: Share) -> Self {
+        Self {
+            receiver,
+            key,
+            finished: Vec::new(),
+            scheduler: AlertScheduler::with_share(share, receiver.filter, receiver.copies),
+            sender: Sender::default(),
+            ends: Vec::new(),
+            round_at: None,
+            clock: ClockSteps::default(),
+            stored: Latest::default(),
+        }
+    }
+
+    /// `None` if the file is damaged. Its whole alerts still count.
+    pub(crate) fn restore(&mut self, text: &str, now: Now) -> Option<()> {
+        let bytes = STANDARD.decode(text.trim()).ok()?;
+        let mut reader = Reader(bytes.strip_prefix(&[FORMAT])?);
+        let stored_at = Wall::from_unix_millis(reader.varint().ok()?);
+        self.sender.failure = DeliveryFailure::of_code(reader.varint().ok()?.try_into().ok()?);
+        let alerts = read_alerts(reader.0, 0, stored_at).into_iter().map(|(_, alert)| alert);
+        for _ in 0..alerts.len() {
+            packed::read_bytes(&mut reader)?;
+        }
+        self.scheduler.restore(alerts.collect(), now);
+        self.stored.replace(self.contents());
+        reader.0.is_empty().then_some(())
+    }
+
+    /// These have the lowest version, so each message that another bot knows is newer.
+    pub(crate) fn restore_released(&mut self, incidents: Vec<IncidentState>, now: Now) {
+        let mut alerts = Vec::new();
+        for incident in incidents {
+            let mut alert =
+                Alert { version: 0, sent_at: Wall::default(), ..Alert::new(incident.id, now.wall) };
+            if incident.culprit != blame::unknown() {
+                DueAlert::new(Arc::new(incident), MessageKind::Opened).describe(&mut alert);
+                alert.sent_at = alert.since;
+                // The file has the first severity, which may have been raised since.
+                alert.severity.take_if(|severity| *severity == Severity::Warning);
+            }
+            alerts.push(alert);
+        }
+        self.scheduler.restore(alerts, now);
+    }
+
+    pub(crate) fn next_request(&mut self, inputs: Inputs<'_>, down: &Down) -> Option<Request> {
+        let now = inputs.main.now.time;
+        if self.sender.is_idle() && self.round_at.is_none_or(|at| now.since(at) >= ROUND_MIN) {
+            self.round_at = Some(now);
+            self.begin_round(inputs.main, inputs.assessment, down);
+        }
+        let request = self.sender.next_request(now);
+        self.record_outcomes(now);
+        request
+    }
+
+    fn begin_round(&mut self, snapshot: &Snapshot, assessment: &Assessment, down: &Down) {
+        let now = snapshot.now.time;
+        if let Some(step) = self.clock.read(assessment.now) {
+            self.scheduler.follow_clock(step);
+            // The file has a time of the former clock.
+            self.stored = Latest::default();
+        }
+        let Self { scheduler, sender, ends, .. } = self;
+        let had_waiting = scheduler.waiting() > 0;
+        let dropped = scheduler.dropped();
+        let mut messages = scheduler.due_with(snapshot, assessment, down);
+        // If the receiver itself was down, another bot has shown that it is back.
+        if had_waiting && scheduler.waiting() == 0 && dropped == scheduler.dropped() {
+            sender.failure.take_if(|failure| failure.is_outage());
+        }
+        ends.retain(|(_, end)| {
+            let id = end.incident.id;
+            scheduler.ledger.alert(id).is_some_and(|alert| !alert.is_open)
+                && messages.iter().all(|message| message.incident.id != id)
+        });
+        messages.extend(ends.extract_if(.., |(at, _)| *at <= now).map(|(_, end)| end));
+        sender.seed = snapshot.me.instance.0;
+        sender.follow_cut(assessment.sight, scheduler.attempts, now);
+        if self.receiver.copies == Copies::Needed {
+            sender.begin(messages);
+        } else {
+            sender.begin_alone(messages, scheduler.attempts, now);
+        }
+    }
+
+    pub(crate) fn answer(&mut self, answer: Answer, now: Time) {
+        self.sender.answer(answer, now);
+        self.record_outcomes(now);
+    }
+
+    fn record_outcomes(&mut self, now: Time) {
+        for (message, outcome) in self.sender.take_outcomes() {
+            let was_open =
+                self.scheduler.ledger.alert(message.incident.id).is_some_and(|of| of.is_open);
+            self.scheduler.record(&message, outcome, now);
+            let has_ended =
+                was_open && outcome == Outcome::Accepted && message.kind == MessageKind::Ended;
+            if has_ended && self.receiver.copies == Copies::Needed {
+                let end = DueAlert { is_repeated_end: true, ..message.clone() };
+                let times = (1..=END_REPEATS).map(|times| now + END_REPEATED_AFTER * times);
+                self.ends.extend(times.map(|at| (at, end.clone())));
+            }
+            if let Some(effect) = message.effect().filter(|_| outcome == Outcome::Accepted) {
+                self.finished.push(Finished { message, effect, at: now });
+            }
+        }
+        for message in self.scheduler.take_lost() {
+            self.finished.push(Finished { message, effect: Effect::Dropped, at: now });
+        }
+    }
+
+    pub(crate) fn has_records(&self) -> bool {
+        !self.finished.is_empty()
+    }
+
+    /// The messages of this bot since the previous call.
+    pub(crate) fn take_records(&mut self, me: &NodeName) -> Vec<MessageRecord> {
+        let mut records = Vec::new();
+        for Finished { message, effect, at } in self.finished.drain(..) {
+            let at = wall(at, advanced(self.scheduler.now, at));
+            records.push(MessageRecord {
+                sender: me.clone(),
+                serial: at.unix_millis(),
+                receiver: self.key,
+                alert: message.incident.id,
+                effect,
+                severity: message.severity,
+                at,
+                since: message.incident.since,
+                headline: message.headline.chars().take(HEADLINE_CHARS_MAX).collect(),
+                incidents: message.members.iter().take(INCIDENTS_MAX).map(|of| of.id).collect(),
+            });
+        }
+        records
+    }
+
+    fn contents(&self) -> (Option<DeliveryFailure>, Vec<Alert>) {
+        let lasting = self.sender.failure.filter(|failure| !failure.is_outage());
+        (lasting, self.scheduler.ledger.alerts().map(revision).collect())
+    }
+
+    /// The file, if its contents have changed.
+    pub(crate) fn file(&mut self) -> Option<Output> {
+        if self.round_at.is_none() || !self.stored.replace(self.contents()) {
+            return None;
+        }
+        let now = self.scheduler.now;
+        let mut bytes = vec![FORMAT];
+        put_varint(&mut bytes, now.wall.unix_millis());
+        put_varint(&mut bytes, self.stored.value().0.map_or(0, DeliveryFailure::code).into());
+        let mut packed = PackedAlerts::after(bytes);
+        for alert in self.scheduler.ledger.alerts() {
+            packed.add(0, Sign::Unknown, alert, now, usize::MAX);
+        }
+        Some(Output::File {
+            name: self.receiver.ledger_file(),
+            text: STANDARD.encode(packed.bytes),
+        })
+    }
+}

@@ -1,0 +1,315 @@
+//! Decides when the messages for one receiver leave this bot.
+//!
+//! The driver carries out one [`Request`] at a time, and passes in its [`Answer`]. A message that is
+//! not delivered stays due, so only the messages of one round wait here.
+
+use std::collections::VecDeque;
+use std::time::Duration;
+
+use canary_core::{Time, stable_hash};
+use canary_insight::Sight;
+use canary_insight::setup::DeliveryFailure;
+
+use crate::holds::turn::Outcome;
+use crate::ledger::peers::PeerAttempts;
+use crate::notification::DueAlert;
+
+/// If an answer takes longer, the other bots learn that this one waits for it.
+const ANSWER_LATE: Duration = Duration::from_secs(4);
+/// An announcement has reached the other bots within this time, and their messages this one.
+const ANNOUNCED_FOR: Duration = Duration::from_secs(3);
+/// The first pause after a failure. It doubles up to the longest one.
+const PAUSE_MIN: Duration = Duration::from_secs(1);
+const PAUSE_MAX: Duration = Duration::from_secs(30);
+/// The longest pause that a receiver may request.
+const PAUSE_ASKED_MAX: Duration = Duration::from_secs(300);
+/// How often the bot prepares. Alerts may be months apart, and the address must be known when DNS
+/// fails.
+const PREPARE_INTERVAL: Duration = Duration::from_secs(60);
+/// How long a bot that was cut off waits after the repair. By then it knows what the others sent.
+const REJOIN_PAUSE: Duration = Duration::from_secs(30);
+
+/// Something that the driver has to do for one receiver.
+#[derive(Clone, Debug)]
+pub enum Request {
+    /// Send a message.
+    Send(Box<DueAlert>),
+    /// Try to connect, and send nothing.
+    Connect,
+    /// Resolve the name of the receiver, and read its credentials.
+    Prepare,
+}
+
+/// The result of a [`Request`].
+pub type Answer = Result<(), Undelivered>;
+
+/// Why a [`Request`] failed.
+#[derive(Clone, Copy, Debug)]
+pub struct Undelivered {
+    /// How it failed.
+    pub failure: DeliveryFailure,
+    /// Whether the same request may work later. Otherwise the receiver has refused it.
+    pub is_temporary: bool,
+    /// The pause that the receiver asks for, or zero.
+    pub pause: Duration,
+}
+
+impl Undelivered {
+    /// A failure that may end at any time.
+    pub fn temporary(failure: DeliveryFailure) -> Self {
+        Self { failure, is_temporary: true, pause: Duration::ZERO }
+    }
+}
+
+/// Where this bot and the receiver are in a cut.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+enum Side {
+    /// This bot hears all nodes.
+    #[default]
+    Whole,
+    /// It hears most, and has no reason to doubt that it reaches the receiver.
+    Larger,
+    Untested,
+    WithReceiver,
+    /// It reaches neither the receiver nor all nodes.
+    CutOff,
+}
+
+#[derive(Debug)]
+struct Running {
+    request: Request,
+    since: Time,
+}
+
+/// The deliveries to one receiver.
+#[derive(Debug, Default)]
+pub(crate) struct Sender {
+    /// Why the latest delivery failed.
+    pub(crate) failure: Option<DeliveryFailure>,
+    pub(crate) sent: u64,
+    pub(crate) failed: u64,
+    queue: VecDeque<DueAlert>,
+    running: Option<Running>,
+    outcomes: Vec<(DueAlert, Outcome)>,
+    side: Side,
+    /// How many nodes this bot heard in the latest round.
+    visible: usize,
+    /// Whether a connection has worked since the latest failure.
+    has_connected: bool,
+    /// Whether to test that a failure to connect is over, although no message is due.
+    is_test_due: bool,
+    /// Whether the latest answer was late. The next one probably is, too.
+    is_slow: bool,
+    /// How many attempts in a row have failed.
+    failures: u32,
+    paused_until: Time,
+    /// The end of the pause after the repair of a cut.
+    rejoined_at: Time,
+    prepare_at: Time,
+    /// Since when this bot has published that it is about to send.
+    announced_at: Option<Time>,
+    /// Makes the pauses of the bots differ.
+    pub(crate) seed: u64,
+}
+
+impl Sender {
+    /// Whether the messages of the latest round are done.
+    pub(crate) fn is_idle(&self) -> bool {
+        self.queue.is_empty() && self.running.is_none()
+    }
+
+    /// Begins a round with the messages that are due.
+    pub(crate) fn begin(&mut self, messages: Vec<DueAlert>) {
+        self.queue = messages.into();
+    }
+
+    /// The same for a receiver that would show each copy of a message. Messages become due at
+    /// different times for the bots, so two turns may begin at once. A bot that is not the first
+    /// therefore announces its message, and the others wait.
+    pub(crate) fn begin_alone(&mut self, messages: Vec<DueAlert>, others: PeerAttempts, now: Time) {
+        self.begin(messages);
+        let announced_at = self.announced_at.take();
+        if others.is_sending_before_me || others.is_sending && announced_at.is_none() {
+            return self.queue.clear();
+        }
+        let may_send = self.side != Side::CutOff && now >= self.paused_until;
+        if may_send && self.queue.iter().any(|message| message.is_takeover) {
+            let at = announced_at.unwrap_or(now);
+            self.announced_at = Some(at);
+            if now.since(at) < ANNOUNCED_FOR {
+                self.queue.clear();
+            }
+        }
+    }
+
+    /// Tests the connection if a cut may lie between this bot and the receiver. An attempt to send
+    /// would not show one that ends while the bot connects.
+    pub(crate) fn follow_cut(&mut self, sight: Sight, others: PeerAttempts, now: Time) {
+        let cannot_connect =
+            others.cannot_connect || self.failure == Some(DeliveryFailure::NoConnection);
+        if sight.visible == sight.nodes {
+            self.rejoin(Side::Whole, now);
+        } else if sight.visible * 2 > sight.nodes && !cannot_connect {
+            self.rejoin(Side::Larger, now);
+        } else if matches!(self.side, Side::Whole | Side::Larger) {
+            self.side = Side::Untested;
+        } else if self.side == Side::CutOff && sight.visible > self.visible {
+            // The cut may be over, although a node stays lost. Otherwise the next page would find
+            // that out, and then wait for the whole pause.
+            self.is_test_due = true;
+        }
+        self.visible = sight.visible;
+    }
+
+    /// Puts off the messages of this round.
+    fn postpone(&mut self, until: Time) {
+        let outcome = Outcome::PausedUntil(until);
+        self.outcomes.extend(self.queue.drain(..).map(|message| (message, outcome)));
+    }
+
+    /// Returns the messages that have got a result since the latest call, with their results.
+    pub(crate) fn take_outcomes(&mut self) -> Vec<(DueAlert, Outcome)> {
+        std::mem::take(&mut self.outcomes)
+    }
+
+    /// `None` while a request runs.
+    pub(crate) fn next_request(&mut self, now: Time) -> Option<Request> {
+        if self.running.is_some() {
+            return None;
+        }
+        if now < self.paused_until {
+            self.postpone(self.paused_until);
+        }
+        let request = if self.needs_connection_test() {
+            Request::Connect
+        } else if let Some(message) = self.queue.pop_front() {
+            Request::Send(Box::new(message))
+        } else if now >= self.prepare_at {
+            self.prepare_at = now + PREPARE_INTERVAL;
+            Request::Prepare
+        } else {
+            return None;
+        };
+        self.running = Some(Running { request: request.clone(), since: now });
+        Some(request)
+    }
+
+    fn needs_connection_test(&self) -> bool {
+        let had_no_connection = self.failure == Some(DeliveryFailure::NoConnection);
+        let may_fail = self.side == Side::CutOff || had_no_connection && !self.has_connected;
+        self.side == Side::Untested || self.is_test_due || may_fail && !self.queue.is_empty()
+    }
+
+    /// Takes the result of the request that runs.
+    pub(crate) fn answer(&mut self, answer: Answer, now: Time) {
+        let Some(Running { request, since }) = self.running.take() else { return };
+        match request {
+            Request::Send(message) => {
+                self.is_slow = now.since(since) >= ANSWER_LATE;
+                self.record_delivery(*message, answer, now);
+            }
+            Request::Connect => self.record_connection(answer, now),
+            Request::Prepare => self.record_preparation(answer),
+        }
+        // Other bots may have sent the remaining messages by now.
+        if now.since(since) >= ANSWER_LATE {
+            self.queue.clear();
+        }
+    }
+
+    fn record_delivery(&mut self, message: DueAlert, answer: Answer, now: Time) {
+        let outcome = match answer {
+            Ok(()) => {
+                self.sent += 1;
+                self.failure = None;
+                self.failures = 0;
+                Outcome::Accepted
+            }
+            Err(problem) => self.record_failure(problem, now),
+        };
+        self.outcomes.push((message, outcome));
+    }
+
+    fn record_connection(&mut self, answer: Answer, now: Time) {
+        let was_test = std::mem::take(&mut self.is_test_due);
+        match answer {
+            Ok(()) => {
+                self.has_connected = true;
+                self.failure
+                    .take_if(|failure| was_test && *failure == DeliveryFailure::NoConnection);
+                if self.side != Side::Whole {
+                    self.rejoin(Side::WithReceiver, now);
+                }
+            }
+            Err(problem) if !self.queue.is_empty() => {
+                self.record_failure(problem, now);
+                self.postpone(self.paused_until);
+            }
+            Err(_) => self.lose_connection(),
+        }
+    }
+
+    fn record_preparation(&mut self, answer: Answer) {
+        match answer {
+            Ok(()) => {
+                self.failure.take_if(|failure| *failure == DeliveryFailure::Credentials);
+                self.is_test_due = self.failure == Some(DeliveryFailure::NoConnection);
+            }
+            Err(problem) => self.failure = Some(problem.failure),
+        }
+    }
+
+    fn record_failure(&mut self, problem: Undelivered, now: Time) -> Outcome {
+        self.failed += 1;
+        self.failure = Some(problem.failure);
+        if problem.failure == DeliveryFailure::NoConnection {
+            self.lose_connection();
+        }
+        if !problem.is_temporary {
+            return Outcome::Refused;
+        }
+        let pause = (PAUSE_MIN * 2_u32.pow(self.failures.min(8))).min(PAUSE_MAX);
+        let percent = 50 + stable_hash((self.seed ^ self.failed).to_le_bytes().into_iter()) % 100;
+        let pause = (pause * percent as u32 / 100).max(problem.pause.min(PAUSE_ASKED_MAX));
+        self.failures = self.failures.saturating_add(1);
+        self.paused_until = now + pause;
+        Outcome::PausedUntil(self.paused_until)
+    }
+
+    fn lose_connection(&mut self) {
+        self.has_connected = false;
+        if self.side != Side::Whole {
+            self.side = Side::CutOff;
+        }
+    }
+
+    fn rejoin(&mut self, side: Side, now: Time) {
+        if std::mem::replace(&mut self.side, side) == Side::CutOff {
+            self.rejoined_at = now + REJOIN_PAUSE;
+            self.paused_until = self.rejoined_at;
+        }
+    }
+
+    /// Whether a turn of this bot would pass unused, because it cannot connect or has just rejoined.
+    pub(crate) fn is_blocked(&self, now: Time) -> bool {
+        self.side == Side::CutOff
+            || self.failure == Some(DeliveryFailure::NoConnection)
+            || now < self.rejoined_at
+    }
+
+    /// Whether the other bots should wait for the answer to a message, and not send it, too. A bot
+    /// that never gets an answer must not hold them up.
+    pub(crate) fn is_waiting(&self, now: Time) -> bool {
+        let since = match &self.running {
+            Some(Running { request: Request::Send(_), since }) => since,
+            Some(Running { request: Request::Connect, .. }) => return false,
+            _ => return self.announced_at.is_some() && now >= self.paused_until,
+        };
+        match self.failure {
+            None => self.announced_at.is_some() || self.is_slow || now.since(*since) >= ANSWER_LATE,
+            Some(DeliveryFailure::NoAnswer) => false,
+            // The other bots are about to try again, too.
+            Some(_) => now > *since,
+        }
+    }
+}

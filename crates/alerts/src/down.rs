@@ -1,0 +1,439 @@
+//! Follows the hosts and checks that fail, and notes when they have recovered.
+//!
+//! It reads the snapshots themselves. So it goes on while the diagnosis pauses or finds nothing.
+
+mod checks;
+mod hosts;
+pub(crate) mod isolation;
+pub(crate) mod origin;
+pub(crate) mod partition;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+use std::sync::Arc;
+use std::time::Duration;
+
+use canary_core::limits::CHECK_INTERVAL;
+use canary_core::{NodeName, ServiceCheck, Snapshot, Time};
+use canary_insight::harm::REPEATS_MIN;
+use canary_insight::limits::{
+    CHECKS_READ, RECOVERY_TIME, REOPENED_WITHIN, RESUMED_WITHIN, TIME_ERROR,
+};
+use canary_insight::service_check::Successes;
+use canary_insight::silences::Silence;
+use canary_insight::{Assessment, Kind, Severity, blame};
+
+use self::origin::{Causes, Onset, Origin};
+use crate::types::component::{Victim, VictimId};
+use crate::types::limits::{RECOVERY_TIME_MAX, TURN_LENGTH};
+
+/// The pause between two updates for each member. An update reads the checks of all rows.
+const PAUSE_PER_MEMBER: Duration = Duration::from_millis(1);
+
+/// The reasons why a host or check that fails is not down. There are no others.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Exception {
+    /// The node has left or restarts, or the check has no recent result.
+    Gone,
+    /// Kubernetes may be adding, draining or deleting the node.
+    NodeMayBeRemoved,
+    /// Kubernetes may be replacing the pod.
+    PodMayBeReplaced,
+    /// The only way to it leads over a dead host.
+    Hidden,
+    /// This bot was paused, or lacks the CPU time to measure.
+    Unreliable,
+    /// This bot reaches only silenced nodes, so their outage looks like that of all others.
+    SilencedSide,
+    /// This bot is cut off in a further network, and a bot that it hears reports that.
+    OtherSide,
+    /// The check began to fail with a critical incident, and a message names it as a consequence.
+    Consequence,
+}
+
+/// Why a failure needs no message.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Excuse {
+    /// With the description of the silence.
+    Silence(String),
+    Exception(Exception),
+}
+
+/// A host or check that has failed, and has not recovered.
+#[derive(Clone, Debug)]
+pub(crate) struct Failure {
+    pub(crate) victim: Victim,
+    /// Whether it works again.
+    pub(crate) is_repaired: bool,
+    /// When its latest outage began.
+    pub(crate) began: Time,
+    /// From when until when it is known to have been down without a pause.
+    pub(crate) down: Range<Time>,
+    pub(crate) excuse: Option<Excuse>,
+    /// When it had an excuse last.
+    pub(crate) excused_at: Option<Time>,
+    pub(crate) origin: Origin,
+    /// When a check last answered in its zone, or for a host for which it fails now.
+    pub(crate) worked_at: Option<Time>,
+    /// When its alert may end, unless it fails again.
+    pub(crate) quiet_at: Time,
+    /// Whether a check works again, and no attempt has proved its recovery yet.
+    pub(crate) awaits_proof: bool,
+}
+
+impl Failure {
+    /// Whether it is known to fail now, with or without an excuse.
+    pub(crate) fn goes_on(&self) -> bool {
+        !self.is_repaired && !self.has_exception(Exception::Gone)
+    }
+
+    /// A check seems to fail until its last host has measured the repair. That wait was quiet, too.
+    fn repair(&mut self, now: Time) {
+        if self.goes_on() && matches!(self.victim, Victim::Check { .. }) {
+            let waited = now.since(self.down.end).min(CHECK_INTERVAL);
+            self.quiet_at = self.quiet_at.back(waited);
+        }
+        self.is_repaired = true;
+    }
+
+    pub(crate) fn has_exception(&self, exception: Exception) -> bool {
+        self.excuse == Some(Excuse::Exception(exception))
+    }
+
+    pub(crate) fn severity(&self) -> Severity {
+        match self.victim {
+            Victim::Check { severity, .. } => severity,
+            Victim::Host { .. } | Victim::Pairs(_) => Severity::Critical,
+        }
+    }
+
+    /// Whether it is a check that fails with a critical incident, and has no other excuse.
+    pub(crate) fn is_consequence(&self) -> bool {
+        self.origin == Origin::Consequence && self.excuse.is_none() && !self.is_repaired
+    }
+
+    /// Its name, if it is a host of the main network.
+    pub(crate) fn main_host(&self) -> Option<&NodeName> {
+        match &self.victim {
+            Victim::Host { name, network: None } => Some(name),
+            _ => None,
+        }
+    }
+}
+
+/// The past of a host or check.
+#[derive(Debug)]
+struct Health {
+    victim: Victim,
+    seen_at: Time,
+    /// The latest time in which it worked.
+    worked: Option<Range<Time>>,
+    /// The latest moment at which it counted as recovered.
+    recovered_at: Option<Time>,
+    /// Its outages of the last ten minutes, each from the end of its latest excuse.
+    outages: Vec<Range<Time>>,
+}
+
+impl Health {
+    fn new(victim: &Victim) -> Self {
+        let victim = victim.clone();
+        Self { victim, seen_at: Time::ZERO, worked: None, recovered_at: None, outages: Vec::new() }
+    }
+
+    /// For how long it must work to count as recovered, if outages of this length count.
+    fn quiet_time(&self, length_min: Duration) -> Duration {
+        let counted = self.outages.iter().filter(|one| one.end.since(one.start) >= length_min);
+        if counted.count() >= REPEATS_MIN { RECOVERY_TIME_MAX } else { RECOVERY_TIME }
+    }
+
+    /// Whether this bot learns of a failure so late that it may be over. The end of a cut brings such
+    /// reports about the hosts and zones that it has hidden.
+    fn may_be_old_report(&self, failure: &Failure, now: Time) -> bool {
+        let unseen_since = match &self.worked {
+            _ if failure.main_host().is_some() => failure.began,
+            Some(worked) if failure.origin == Origin::Consequence => failure.began.max(worked.end),
+            _ => return false,
+        };
+        now.since(unseen_since) > TURN_LENGTH + CHECKS_READ
+    }
+}
+
+/// All that an update reads.
+#[derive(Clone, Copy)]
+pub(crate) struct Inputs<'a> {
+    pub(crate) main: &'a Snapshot,
+    /// The snapshot of each further network in which this host takes part.
+    pub(crate) further: &'a BTreeMap<String, Arc<Snapshot>>,
+    pub(crate) silences: &'a [Silence],
+    /// It may be old. Only exceptions depend on it.
+    pub(crate) assessment: &'a Assessment,
+}
+
+impl Inputs<'_> {
+    fn is_starved(&self, host: &NodeName) -> bool {
+        self.assessment.open.iter().any(|incident| {
+            // Its subkinds, such as a wrong clock, do not keep a bot from measuring.
+            let is_busy = incident.kind == Kind::ObserverUnreliable && incident.subkind.is_none();
+            is_busy && blame::nodes(&incident.culprit).contains(host)
+        })
+    }
+}
+
+/// A host or check that fails in the present snapshots.
+struct Sighting {
+    victim: Victim,
+    /// From its first to its latest failed result.
+    failed: Range<Time>,
+    /// For how long it may seem to work after it went down. An earlier failure did not make it down.
+    shows_within: Duration,
+    /// Whether nothing of it works, so that an earlier outage may be going on.
+    is_total: bool,
+    /// When a check last answered a host for which it fails now.
+    worked_at: Option<Time>,
+    /// When it last answered the other hosts of its zone.
+    zone_worked_at: Option<Time>,
+    /// Since when all attempts of this bot to reach a host have failed.
+    unanswered_since: Option<Time>,
+    excuse: Option<Excuse>,
+}
+
+/// A host or check that works in the present snapshots.
+struct Working {
+    victim: Victim,
+    evidence_at: Time,
+    /// `None` for a host.
+    attempts: Option<Attempts>,
+}
+
+/// The latest attempts of a check that works.
+#[derive(Clone, Copy)]
+struct Attempts {
+    failure_ended: Time,
+    success_started: Time,
+}
+
+impl Attempts {
+    /// Old successes prove nothing, because a check that has failed again takes a while to show that.
+    fn prove_recovery_from(self, failure: &Failure) -> bool {
+        // One host that keeps failing now and then is a warning, and must not hold the page open.
+        let outage_ended = failure.down.end;
+        let failure_ended = self
+            .failure_ended
+            .clamp(outage_ended.back(TIME_ERROR), outage_ended + RECOVERY_TIME_MAX);
+        self.success_started >= failure_ended + RECOVERY_TIME
+    }
+}
+
+/// The hosts and checks about which the present snapshots say something.
+#[derive(Default)]
+struct Sightings {
+    working: Vec<Working>,
+    failing: Vec<Sighting>,
+    /// The checks that living hosts still have, and that work for none of them. They may have no result.
+    unproven: BTreeSet<ServiceCheck>,
+}
+
+/// The hosts and checks that fail, as the side of this bot sees them.
+#[derive(Debug, Default)]
+pub(crate) struct Down {
+    pub(crate) failures: BTreeMap<VictimId, Failure>,
+    /// Identifies the receivers of this bot. See [`Share::group`](super::share::Share::group).
+    receivers: u64,
+    health: BTreeMap<VictimId, Health>,
+    successes: Successes,
+    updated_at: Option<Time>,
+    checks_read_at: Option<Time>,
+}
+
+impl Down {
+    pub(crate) fn new(receivers: u64) -> Self {
+        Self { receivers, ..Self::default() }
+    }
+
+    /// The host or check with this id, if this bot has seen it lately.
+    pub(crate) fn victim(&self, id: VictimId) -> Option<&Victim> {
+        Some(&self.health.get(&id)?.victim)
+    }
+
+    pub(crate) fn goes_on(&self, victim: VictimId) -> bool {
+        self.failures.get(&victim).is_some_and(Failure::goes_on)
+    }
+
+    /// Whether this bot has ever seen a victim work.
+    pub(crate) fn has_worked(&self, victim: VictimId) -> bool {
+        self.health.get(&victim).is_some_and(|health| health.worked.is_some())
+    }
+
+    /// Since when a victim hasn't been known to fail. `None` while it does. Without a repair, its bots
+    /// may be restarting, so they get the time to find it again. This bot `started` at that time.
+    pub(crate) fn ended_at(&self, victim: VictimId, started: Time) -> Option<Time> {
+        match self.failures.get(&victim) {
+            Some(failure) if failure.goes_on() => None,
+            Some(failure) if !failure.is_repaired => Some(failure.down.end + RESUMED_WITHIN),
+            _ => Some(self.repaired_at(victim).unwrap_or(started + RESUMED_WITHIN)),
+        }
+    }
+
+    /// The latest moment at which a victim had worked for its quiet time.
+    pub(crate) fn recovered_at(&self, victim: VictimId) -> Option<Time> {
+        self.health.get(&victim)?.recovered_at
+    }
+
+    /// The latest time in which a victim is known to have worked without a pause.
+    pub(crate) fn healthy_time(&self, victim: VictimId) -> Option<Range<Time>> {
+        let health = self.health.get(&victim)?;
+        Some(health.worked.as_ref()?.start..health.recovered_at?)
+    }
+
+    /// When the latest outage of a victim ended. `None` while it goes on.
+    pub(crate) fn repaired_at(&self, victim: VictimId) -> Option<Time> {
+        let goes_on = self.failures.get(&victim).is_some_and(|failure| !failure.is_repaired);
+        Some(self.health.get(&victim)?.outages.last().filter(|_| !goes_on)?.end)
+    }
+
+    /// The recent outages of a victim. Empty if they are too few for a series.
+    pub(crate) fn repeated_outages(&self, victim: VictimId) -> &[Range<Time>] {
+        let health = self.health.get(&victim).filter(|of| of.outages.len() >= REPEATS_MIN);
+        health.map_or(&[], |health| &health.outages)
+    }
+
+    pub(crate) fn update(&mut self, inputs: Inputs<'_>) {
+        let now = inputs.main.now.time;
+        let pause = self.updated_at.map(|at| now.since(at));
+        if pause.is_some_and(|pause| pause <= PAUSE_PER_MEMBER * inputs.main.members.len() as u32) {
+            return;
+        }
+        self.updated_at = Some(now);
+        let mut sightings = Sightings::default();
+        hosts::read(inputs, self.receivers, &mut sightings);
+        if self.needs_checks(inputs.main) {
+            self.checks_read_at = Some(now);
+            checks::read(inputs, &mut self.successes, &mut sightings);
+        }
+        for working in &sightings.working {
+            self.note_working(working, now);
+        }
+        let was_paused = pause.is_some_and(|pause| pause > TURN_LENGTH);
+        let causes = Causes::new(inputs);
+        for mut sighting in sightings.failing {
+            if was_paused {
+                sighting.excuse = Some(Excuse::Exception(Exception::Unreliable));
+            }
+            self.note_failing(sighting, &causes, now);
+        }
+        self.forget(&sightings.unproven, now);
+    }
+
+    fn needs_checks(&self, main: &Snapshot) -> bool {
+        self.checks_read_at.is_none_or(|at| main.now.time.since(at) >= CHECKS_READ)
+            || self.failures.values().any(|one| matches!(one.victim, Victim::Check { .. }))
+            || main.has_failed_check()
+    }
+
+    fn note_working(&mut self, working: &Working, now: Time) {
+        let victim = working.victim.id();
+        let health = self.health.entry(victim).or_insert_with(|| Health::new(&working.victim));
+        health.seen_at = now;
+        let has_failed = self.failures.get(&victim).is_some_and(|failure| !failure.is_repaired);
+        // It may have failed while this bot could not see it.
+        let unbroken =
+            health.worked.take().filter(|of| !has_failed && now.since(of.end) <= TURN_LENGTH);
+        let since = unbroken.map_or(now, |worked| worked.start);
+        health.worked = Some(since..now);
+        let awaits_proof = match (self.failures.get(&victim), working.attempts) {
+            (Some(failure), Some(attempts)) => !attempts.prove_recovery_from(failure),
+            _ => false,
+        };
+        if now.since(since) >= health.quiet_time(Duration::ZERO) && !awaits_proof {
+            health.recovered_at = Some(working.evidence_at);
+            health.outages.retain(|outage| now.since(outage.end) < REOPENED_WITHIN);
+            self.failures.remove(&victim);
+        } else if let Some(failure) = self.failures.get_mut(&victim) {
+            failure.repair(now);
+            failure.awaits_proof = awaits_proof;
+        }
+    }
+
+    fn note_failing(&mut self, sighting: Sighting, causes: &Causes<'_>, now: Time) {
+        let Sighting {
+            victim,
+            failed,
+            shows_within,
+            is_total,
+            worked_at,
+            zone_worked_at,
+            unanswered_since,
+            excuse,
+        } = sighting;
+        let id = victim.id();
+        let health = self.health.entry(id).or_insert_with(|| Health::new(&victim));
+        health.seen_at = now;
+        // A late packet lets a host seem alive for a moment. Only an answer shows a repair.
+        let before = self.failures.remove(&id).filter(|failure| {
+            !failure.is_repaired || unanswered_since.is_some_and(|since| since <= failure.down.end)
+        });
+        let earliest = health.worked.as_ref().map(|worked| worked.end.back(shows_within));
+        let began = earliest.map_or(failed.start, |earliest| failed.start.max(earliest));
+        let mut failure = Failure {
+            victim,
+            is_repaired: false,
+            began,
+            down: began..failed.end,
+            excuse,
+            excused_at: None,
+            origin: Origin::Own,
+            worked_at: worked_at.max(zone_worked_at),
+            quiet_at: now,
+            awaits_proof: false,
+        };
+        let is_new = before.is_none();
+        if let Some(before) = before {
+            failure.began = before.began;
+            failure.down.start =
+                if is_total { before.down.start } else { before.down.start.max(began) };
+            failure.excused_at = before.excused_at;
+            failure.worked_at = failure.worked_at.max(before.worked_at);
+            health.outages.pop();
+        }
+        if let Victim::Check { check, .. } = &failure.victim {
+            let has_worked = health.worked.is_some();
+            let onset = Onset { began: failure.began, worked_at, has_worked };
+            failure.origin = causes.origin(check, onset);
+        }
+        if let Origin::Silenced(silence) = &failure.origin {
+            failure.excuse.get_or_insert_with(|| Excuse::Silence(silence.clone()));
+        }
+        if failure.excuse.is_some() || is_new && health.may_be_old_report(&failure, now) {
+            failure.excused_at = Some(now);
+        }
+        if failure.has_exception(Exception::Hidden) {
+            failure.down.start = now;
+        }
+        health.outages.retain(|outage| now.since(outage.end) < REOPENED_WITHIN);
+        health.outages.push(failure.excused_at.unwrap_or(failure.began)..now);
+        // The alert about shorter outages ends by the rules for its incident.
+        failure.quiet_at = now + health.quiet_time(RECOVERY_TIME);
+        self.failures.insert(id, failure);
+    }
+
+    /// Marks the victims about which nothing is known now, and forgets them some time later.
+    fn forget(&mut self, unproven: &BTreeSet<ServiceCheck>, now: Time) {
+        self.health.retain(|_, health| now.since(health.seen_at) < REOPENED_WITHIN);
+        self.failures.retain(|victim, _| self.health.contains_key(victim));
+        for (victim, failure) in &mut self.failures {
+            let unseen_for = now.since(self.health[victim].seen_at);
+            if !unseen_for.is_zero() && !failure.is_repaired {
+                failure.excuse = Some(Excuse::Exception(Exception::Gone));
+            }
+            // A check that was removed will never prove its recovery. One that only lacks results may
+            // be down again: after a timeout that looks like a rate limit, bots pause.
+            let lacks_results = matches!(
+                &failure.victim,
+                Victim::Check { check, severity: Severity::Critical, .. } if unproven.contains(check)
+            );
+            if unseen_for >= RECOVERY_TIME || lacks_results && !unseen_for.is_zero() {
+                failure.awaits_proof = lacks_results;
+            }
+        }
+    }
+}

@@ -1,0 +1,272 @@
+//! A check is down if it fails for several hosts, or for all living hosts that have it.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use canary_core::limits::{CHECK_FAILURES_MIN, CHECK_INTERVAL, PING_INTERVAL};
+use canary_core::{
+    CheckKind, CheckResult, CheckState, CheckedBy, Failure, Record, ServiceCheck, Snapshot, Time,
+    check_path,
+};
+use canary_insight::Severity;
+use canary_insight::limits::{CHECK_ATTEMPT, CHECKS_MISSING_MAX, RECOVERY_TIME, TIME_ERROR};
+use canary_insight::service_check::{
+    POD_CHANGE_MAX, SpareServers, Successes, join_node_ports, leave_out_unable_hosts,
+};
+use canary_insight::silences::ActiveSilences;
+
+use super::{Attempts, Exception, Excuse, Inputs, Sighting, Sightings, Working};
+use crate::types::component::Victim;
+
+/// With the default timeout, the failure of a host shows so long after its begin: an attempt, its
+/// repeat, and their publication.
+const FAILURE_SHOWS: Duration = CHECK_ATTEMPT.saturating_mul(CHECK_FAILURES_MIN + 1);
+/// For so long a failing DNS pod may still get look-ups. Kubernetes needs up to 50 s to give up a lost
+/// node, and then takes its pod out of the Service.
+const DNS_POD_ASKED_MAX: Duration = POD_CHANGE_MAX.saturating_mul(2);
+
+/// The latest result of one host.
+#[derive(Clone, Copy)]
+struct HostResult<'a> {
+    host: &'a Record,
+    result: &'a CheckResult,
+    /// Since when it has been in this state.
+    since: Time,
+}
+
+impl HostResult<'_> {
+    /// When its latest failed attempt ended. A row has only the latest result, so after a recovery it
+    /// is the shortest pause before the first success.
+    fn failure_ended(&self) -> Option<Time> {
+        let CheckResult { check, state, since, at, has_recovered, .. } = self.result;
+        let usual = if check.kind() == CheckKind::Ping { PING_INTERVAL } else { CHECK_INTERVAL };
+        let pause = match check_path::interval(check) {
+            Some(interval) => interval.min(RECOVERY_TIME),
+            None => usual.saturating_sub(TIME_ERROR),
+        };
+        if state.is_failed() { Some(*at) } else { has_recovered.then(|| since.back(pause)) }
+    }
+
+    /// When its latest attempt started, at the earliest.
+    fn attempt_started(&self) -> Time {
+        let took = match self.result.state {
+            CheckState::Ok(Some(took)) => took + TIME_ERROR,
+            _ => CHECK_ATTEMPT,
+        };
+        self.result.at.back(took).max(self.result.since)
+    }
+}
+
+/// The results of one check, as they count for one severity.
+struct Results<'a> {
+    check: &'a ServiceCheck,
+    severity: Severity,
+    failed: Vec<HostResult<'a>>,
+    good: Vec<HostResult<'a>>,
+    /// Whether a living host has the check, and no result that counts.
+    lacks_any: bool,
+    /// Whether it works for some hosts, and is a look-up while a DNS pod may be replaced.
+    follows_dns_pod: bool,
+}
+
+/// Adds each check in each zone that has a result.
+pub(super) fn read(inputs: Inputs<'_>, successes: &mut Successes, sightings: &mut Sightings) {
+    let Inputs { main, silences, assessment, .. } = inputs;
+    let mut checks = main.checks();
+    // These only explain faults of the mesh.
+    checks.retain(|check, _| check.kind() != CheckKind::Node);
+    join_node_ports(&mut checks, main);
+    leave_out_unable_hosts(&mut checks, main);
+    successes.read(&checks);
+    let has_changing_dns_pod =
+        checks.iter().any(|(check, by)| is_changing_dns_pod(check, by, main));
+    let spares = SpareServers::new(&checks);
+    for severity in Severity::ALL {
+        let silences = ActiveSilences::new(silences, severity, main, assessment.now);
+        for (check, by) in &checks {
+            let mut results = Results::new(check, by, severity, &spares, inputs);
+            let is_look_up = matches!(check.kind(), CheckKind::NameServer | CheckKind::Dns);
+            results.follows_dns_pod =
+                has_changing_dns_pod && is_look_up && !results.good.is_empty();
+            if severity == Severity::Critical && results.good.is_empty() {
+                sightings.unproven.insert(check.clone());
+            }
+            let all = results.failed.iter().chain(&results.good);
+            let zones: BTreeSet<_> = all.map(|one| zone(one.host)).collect();
+            let worked_at =
+                successes.latest(check, results.failed.iter().map(|one| &one.host.name));
+            let since = results.failing_since(&results.failed);
+            let excuse = since.and_then(|_| results.excuse(by, &silences, inputs));
+            for zone in zones {
+                match since.and_then(|since| results.sighting(zone, since)) {
+                    Some(sighting) => {
+                        let excuse = excuse.clone().or(results.silence(zone, &silences));
+                        sightings.failing.push(Sighting { worked_at, excuse, ..sighting });
+                    }
+                    None => sightings.working.extend(results.working(zone, main.now.time)),
+                }
+            }
+        }
+    }
+}
+
+/// Whether a check is of a DNS pod that has just begun to fail. Kubernetes may be replacing it.
+fn is_changing_dns_pod(check: &ServiceCheck, by: &CheckedBy, main: &Snapshot) -> bool {
+    let failed = by.results.iter().filter(|(_, result)| result.state.is_failed());
+    let began = failed.map(|(_, result)| result.since).min();
+    check.kind() == CheckKind::DnsPod
+        && began.is_some_and(|began| main.now.time.since(began) < DNS_POD_ASKED_MAX)
+}
+
+fn zone(host: &Record) -> &str {
+    host.labels.value("zone").unwrap_or_default()
+}
+
+impl<'a> Results<'a> {
+    fn new(
+        check: &'a ServiceCheck,
+        by: &'a CheckedBy,
+        severity: Severity,
+        spares: &SpareServers<'a>,
+        inputs: Inputs<'_>,
+    ) -> Self {
+        let mut results = Self {
+            check,
+            severity,
+            failed: Vec::new(),
+            good: Vec::new(),
+            lacks_any: !by.others.is_empty(),
+            follows_dns_pod: false,
+        };
+        for (host, result) in by.results.iter().filter(|(host, _)| !inputs.is_starved(&host.name)) {
+            // An attempt that began while its host was cut off says nothing about the service.
+            let member = inputs.main.member(&host.name);
+            let is_old = member.is_some_and(|member| result.at <= member.since + CHECK_ATTEMPT);
+            let own = HostResult { host, result, since: result.since };
+            if is_old {
+                results.lacks_any = true;
+            } else if !result.state.is_failed() {
+                results.good.push(own);
+            } else if severity == Severity::Warning {
+                results.failed.push(own);
+            } else if let Some(result) = spares.working(check, &host.name) {
+                results.good.push(HostResult { host, result, since: result.since });
+            } else {
+                // DNS has been down since its last server failed.
+                let others = spares.others(check, &host.name).map(|other| other.since);
+                results.failed.push(HostResult { since: others.fold(own.since, Time::max), ..own });
+            }
+        }
+        results
+    }
+
+    fn victim(&self, zone: &str) -> Victim {
+        Victim::Check { check: self.check.clone(), zone: zone.to_owned(), severity: self.severity }
+    }
+
+    /// `None` if it works for no host at all.
+    fn working(&self, name: &str, now: Time) -> Option<Working> {
+        let mut good = Vec::from_iter(self.good.iter().filter(|one| zone(one.host) == name));
+        if good.is_empty() {
+            good.extend(&self.good);
+        }
+        let success_started = good.iter().map(|one| one.attempt_started()).max()?;
+        // If it goes on failing for a single host, that is a warning.
+        let failed = self
+            .failed
+            .iter()
+            .filter(|one| zone(one.host) == name && one.result.at.since(one.since) < RECOVERY_TIME);
+        let ends = good.into_iter().chain(failed).filter_map(HostResult::failure_ended);
+        let attempts =
+            Attempts { failure_ended: ends.max().unwrap_or(Time::ZERO), success_started };
+        Some(Working { victim: self.victim(name), evidence_at: now, attempts: Some(attempts) })
+    }
+
+    /// Since when these failed results have been enough for the severity.
+    fn failing_since(&self, failed: &[HostResult<'_>]) -> Option<Time> {
+        if self.severity == Severity::Warning {
+            return failed.iter().map(|one| one.since).min();
+        }
+        let unanswered = failed.iter().filter(|one| !is_impaired(one.result));
+        let mut times: Vec<_> = unanswered.map(|one| one.since).collect();
+        times.sort_unstable();
+        match times[..] {
+            // One outage has hit both between two of their measurements.
+            [first, second, ..] if second.since(first) <= CHECK_INTERVAL + CHECK_ATTEMPT => {
+                Some(first)
+            }
+            [_, second, ..] => Some(second),
+            [only] if self.good.is_empty() && !self.lacks_any => Some(only),
+            _ => None,
+        }
+    }
+
+    /// `None` if it fails for no host of this zone.
+    fn sighting(&self, name: &str, since: Time) -> Option<Sighting> {
+        let own = self.failed.iter().filter(|one| zone(one.host) == name);
+        let first = own.clone().map(|one| one.since).min()?;
+        let latest = own.map(|one| one.result.at).max()?;
+        // A single host may have failed long before it became the only one.
+        let shows_within = if self.failed.len() > 1 { CHECKS_MISSING_MAX } else { FAILURE_SHOWS };
+        let good = self.good.iter().filter(|one| zone(one.host) == name);
+        Some(Sighting {
+            victim: self.victim(name),
+            failed: first.max(since)..latest,
+            shows_within,
+            is_total: self.good.is_empty(),
+            worked_at: None,
+            zone_worked_at: good.map(|one| one.result.at).max(),
+            unanswered_since: None,
+            excuse: None,
+        })
+    }
+
+    /// The excuse of the check in all zones.
+    fn excuse(
+        &self,
+        by: &CheckedBy,
+        silences: &ActiveSilences<'_>,
+        Inputs { main, assessment, .. }: Inputs<'_>,
+    ) -> Option<Excuse> {
+        if let Some(silence) = silences.of_check(self.check, by) {
+            return Some(Excuse::Silence(silence));
+        }
+        if silences.cover_side(&assessment.reach.hidden) {
+            return Some(Excuse::Exception(Exception::SilencedSide));
+        }
+        let mut unsilenced = self.failed.clone();
+        unsilenced.retain(|one| silences.of_node(one.host).is_none());
+        let Some(since) = self.failing_since(&unsilenced) else {
+            let silence = self.failed.iter().find_map(|one| silences.of_node(one.host));
+            return silence.map(Excuse::Silence);
+        };
+        self.exception_of_pod(since, main).map(Excuse::Exception)
+    }
+
+    fn exception_of_pod(&self, since: Time, main: &Snapshot) -> Option<Exception> {
+        let node = self.check.node().and_then(|node| main.member(&node));
+        if node.is_some_and(|node| !node.status.is_present()) {
+            return Some(Exception::Hidden);
+        }
+        let is_of_pod = matches!(
+            self.check.kind(),
+            CheckKind::DnsPod | CheckKind::KubeProxy | CheckKind::NodePort
+        );
+        let is_new = main.now.time.since(since) < POD_CHANGE_MAX;
+        (is_of_pod && is_new || self.follows_dns_pod).then_some(Exception::PodMayBeReplaced)
+    }
+
+    /// The silence of the hosts of a zone for which it fails, if all of them have one.
+    fn silence(&self, name: &str, silences: &ActiveSilences<'_>) -> Option<Excuse> {
+        let mut silence = None;
+        for one in self.failed.iter().filter(|one| zone(one.host) == name) {
+            silence = Some(silences.of_node(one.host)?);
+        }
+        silence.map(Excuse::Silence)
+    }
+}
+
+/// Whether a device answers, but loses large packets.
+fn is_impaired(result: &CheckResult) -> bool {
+    result.check.kind() == CheckKind::Ping && result.state == CheckState::Failed(Failure::Other)
+}

@@ -1,0 +1,348 @@
+//! The record of the messages that one receiver got. Every bot has a copy, which it merges with its file and
+//! with the rows of the others. For each alert, the latest message wins.
+
+pub(crate) mod alert;
+pub(crate) mod cover;
+pub(crate) mod label_sets;
+pub(crate) mod labels;
+pub(crate) mod peers;
+pub(crate) mod scope;
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+use std::hash::{DefaultHasher, Hash, Hasher as _};
+use std::time::Duration;
+
+use canary_core::limits::SENT_ALERTS_MAX;
+use canary_core::{NodeName, Now, SentAlert, SentAlerts, Time, Wall};
+use canary_insight::clock::wall;
+use canary_insight::{Id, Severity};
+
+use self::alert::Alert;
+use self::cover::Cover;
+use self::peers::{Peer, Peers, Sign, read_alerts};
+use crate::types::limits::{ALERTS_MAX, KEEPERS, TURN_LENGTH, TURNS_MAX};
+use crate::types::slot::Share;
+
+/// How long an end stays in the rows. Later, it is published only for a bot that has missed it.
+const END_PUBLISHED: Duration = Duration::from_secs(3600);
+/// How long an end is remembered for such a bot. A node that is off for longer is forgotten by default.
+const END_KEPT: Duration = Duration::from_secs(7 * 24 * 3600);
+/// How long a bot waits for each one before it to publish an alert that no row has.
+const PUBLISH_TURN: Duration = Duration::from_secs(2);
+
+/// An alert, and who publishes it.
+#[derive(Debug)]
+pub(crate) struct Entry {
+    pub(crate) alert: Alert,
+    /// That of this bot.
+    pub(crate) sign: Sign,
+    /// The strongest one in the rows of the others.
+    pub(crate) sign_of_others: Sign,
+    /// Whether this bot has sent the latest message.
+    pub(crate) is_mine: bool,
+    /// Whether its sign rests on results that no other bot has yet.
+    pub(crate) is_witness: bool,
+    is_published: bool,
+    /// Since when no row has said all that this bot knows.
+    lacking_since: Option<Time>,
+    /// How many victims it listed and covered in the round before.
+    victim_counts: (usize, usize),
+    copies: RowCopies,
+}
+
+/// The copies of one alert in the rows of the other bots.
+#[derive(Clone, Copy, Debug, Default)]
+struct RowCopies {
+    has_older: bool,
+    /// Whether any says all that this bot would, and whether that of a bot before this one does.
+    has_equal: bool,
+    has_equal_before: bool,
+}
+
+/// The alerts in the row of another bot. They are unpacked and merged only when they change.
+#[derive(Debug, Default)]
+struct MergedRow {
+    digest: u64,
+    copies: Vec<CopySummary>,
+}
+
+/// All that a bot needs to know about a copy of an alert after merging it.
+#[derive(Clone, Copy, Debug)]
+struct CopySummary {
+    id: Id,
+    version: u64,
+    is_open: bool,
+    sign: Sign,
+    /// `None` if it lists no victims. Released bots list none, and a row may have no room for them.
+    victims_digest: Option<u64>,
+}
+
+impl CopySummary {
+    fn new(sign: Sign, copy: &Alert) -> Self {
+        let Alert { id, version, is_open, ref cover, .. } = *copy;
+        let is_listing = cover.is_complete || !cover.victims.is_empty();
+        Self {
+            id,
+            version,
+            is_open,
+            sign,
+            victims_digest: is_listing.then(|| victims_digest(cover)),
+        }
+    }
+}
+
+fn victims_digest(cover: &Cover) -> u64 {
+    digest(&(&cover.victims, &cover.places))
+}
+
+fn digest(value: &impl Hash) -> u64 {
+    let mut hasher = DefaultHasher::new();
+    value.hash(&mut hasher);
+    hasher.finish()
+}
+
+#[derive(Debug)]
+pub(crate) struct Ledger {
+    share: Share,
+    /// By [`Share::key`].
+    pub(crate) entries: BTreeMap<Id, Entry>,
+    rows: BTreeMap<NodeName, MergedRow>,
+}
+
+impl Ledger {
+    pub(crate) fn new(share: Share) -> Self {
+        Self { share, entries: BTreeMap::new(), rows: BTreeMap::new() }
+    }
+
+    pub(crate) fn alert(&self, id: Id) -> Option<&Alert> {
+        Some(&self.entries.get(&self.share.key(id))?.alert)
+    }
+
+    pub(crate) fn alerts(&self) -> impl Iterator<Item = &Alert> {
+        self.entries.values().map(|entry| &entry.alert)
+    }
+
+    /// Notes a message of this bot.
+    pub(crate) fn record(&mut self, alert: Alert) {
+        let key = self.share.key(alert.id);
+        self.merge(alert);
+        if let Some(entry) = self.entries.get_mut(&key) {
+            entry.is_mine = true;
+            entry.is_published = true;
+            entry.sign = if entry.alert.is_open { Sign::Lasts } else { Sign::Unknown };
+        }
+    }
+
+    /// Takes over a copy of an alert, unless it is older.
+    pub(crate) fn merge(&mut self, mut copy: Alert) {
+        let key = self.share.key(copy.id);
+        let Some(Entry { alert, is_mine, .. }) = self.entries.get_mut(&key) else {
+            return self.insert(key, copy);
+        };
+        let is_same_state = copy.is_open == alert.is_open;
+        if copy.is_open && alert.is_open {
+            alert.add_raises(&copy.raises);
+            copy.raises.clone_from(&alert.raises);
+        }
+        if copy.version == alert.version && is_same_state && alert.subject.is_some() {
+            alert.scope.add(&copy.scope);
+            alert.until = alert.until.max(copy.until);
+            alert.cover.merge(&copy.cover);
+            return;
+        }
+        if !copy.supersedes(alert) {
+            if alert.has_fault_of(&copy) {
+                alert.cover.extend(&copy.cover);
+            }
+            return;
+        }
+        *is_mine &= copy.version == alert.version;
+        if copy.subject.is_none() && alert.subject.is_some() && alert.is_open {
+            alert.advance(copy.is_open, copy.sent_at);
+            alert.version = copy.version;
+            alert.severity = alert.severity.max(copy.severity);
+            // A released bot may have named further victims.
+            alert.cover.is_complete = false;
+            return;
+        }
+        if copy.has_fault_of(alert) {
+            copy.cover.extend(&alert.cover);
+        }
+        *alert = copy;
+    }
+
+    /// If there is no room, the oldest end is forgotten.
+    fn insert(&mut self, key: Id, alert: Alert) {
+        let entry = Entry {
+            alert,
+            sign: Sign::Unknown,
+            sign_of_others: Sign::Unknown,
+            is_mine: false,
+            is_witness: false,
+            is_published: false,
+            lacking_since: None,
+            victim_counts: (0, 0),
+            copies: RowCopies::default(),
+        };
+        self.entries.insert(key, entry);
+        if self.entries.len() > ALERTS_MAX {
+            let oldest = self.alerts().min_by_key(|alert| (alert.is_open, alert.sent_at));
+            self.entries.remove(&oldest.map_or(key, |alert| self.share.key(alert.id)));
+        }
+    }
+
+    /// Merges the rows of the other bots.
+    pub(crate) fn read(&mut self, peers: &Peers<'_>, now: Now) {
+        self.entries
+            .retain(|_, of| of.alert.is_open || now.wall.since(of.alert.sent_at) < END_KEPT);
+        for entry in self.entries.values_mut() {
+            entry.copies = RowCopies::default();
+            entry.sign_of_others = Sign::Unknown;
+            // The clock may have been set back.
+            entry.alert.until = entry.alert.until.min(now.wall);
+            entry.alert.sent_at = entry.alert.sent_at.min(now.wall);
+            entry.alert.cover.began = entry.alert.cover.began.min(now.wall);
+            entry.alert.cover.listed_at = entry.alert.cover.listed_at.min(now.wall);
+        }
+        let mut before = std::mem::take(&mut self.rows);
+        let mut copies = Vec::new();
+        for peer in &peers.others {
+            let row = self.merge_row(peer, before.remove(peer.name).unwrap_or_default());
+            let lines = self.merge_lines(peer, &row, now);
+            copies.extend(row.copies.iter().chain(&lines).map(|copy| (peer.name, *copy)));
+            if !row.copies.is_empty() {
+                self.rows.insert(peer.name.clone(), row);
+            }
+        }
+        let mut digests = BTreeMap::new();
+        for (peer, copy) in copies {
+            let key = self.share.key(copy.id);
+            let Some(entry) = self.entries.get_mut(&key) else { continue };
+            let own = *digests.entry(key).or_insert_with(|| victims_digest(&entry.alert.cover));
+            entry.count(copy, own, peers.is_before_me(peer, copy.id));
+        }
+    }
+
+    fn merge_row(&mut self, peer: &Peer<'_>, before: MergedRow) -> MergedRow {
+        let digest = digest(&peer.packed);
+        if digest == before.digest {
+            return before;
+        }
+        let mut copies = Vec::new();
+        for (sign, copy) in read_alerts(peer.packed, self.share.position, peer.packed_at) {
+            copies.push(CopySummary::new(sign, &copy));
+            self.merge(copy);
+        }
+        MergedRow { digest, copies }
+    }
+
+    /// Merges the alerts that a peer has only in the list that all releases publish.
+    fn merge_lines(&mut self, peer: &Peer<'_>, row: &MergedRow, now: Now) -> Vec<CopySummary> {
+        let mut copies = Vec::new();
+        for line in &peer.lines {
+            if row.copies.iter().all(|copy| self.share.key(copy.id) != Id(line.incident)) {
+                let (sign, copy) = self.read_line(line, now);
+                copies.push(CopySummary::new(sign, &copy));
+                self.merge(copy);
+            }
+        }
+        // With several receivers, a line lacks the last bits of its id.
+        for id in peer.delivery.incidents.iter().filter(|id| self.share.key(**id) != **id) {
+            self.entries.entry(self.share.key(*id)).and_modify(|entry| entry.alert.id = *id);
+        }
+        copies
+    }
+
+    /// Makes a copy of an alert from a line that has no version. Its time decides instead.
+    fn read_line(&self, line: &SentAlert, now: Now) -> (Sign, Alert) {
+        let sign = if line.is_seen { Sign::Lasts } else { Sign::Unknown };
+        let sent_at = wall(line.at, now);
+        let mut copy = Alert { is_open: line.is_open, ..Alert::new(Id(line.incident), sent_at) };
+        let Some(known) = self.alert(copy.id) else { return (sign, copy) };
+        copy.id = known.id;
+        let is_same_state = known.is_open == copy.is_open;
+        // The times of one message differ a little, because each bot estimates them.
+        let error = if is_same_state { TURN_LENGTH } else { Duration::ZERO };
+        if sent_at.since(known.sent_at) > error {
+            copy.version = copy.version.max(known.version.saturating_add(1));
+            // A second opening has made the alert more severe. A file has no time of a message.
+            let is_raised = is_same_state && known.is_open && known.version > 0;
+            copy.severity = is_raised.then_some(Severity::Critical);
+        } else if is_same_state && known.sent_at.since(sent_at) <= error {
+            copy = known.clone();
+        } else {
+            copy.version = 0;
+        }
+        (sign, copy)
+    }
+
+    /// Decides which alerts this bot publishes. A few keepers publish all, so that a restart loses
+    /// none. Any other bot publishes only what no row before its own has.
+    pub(crate) fn choose_published(&mut self, peers: &Peers<'_>, now: Now) {
+        for entry in self.entries.values_mut() {
+            let Entry { alert, copies, .. } = entry;
+            let is_needed =
+                alert.is_open || now.wall.since(alert.sent_at) < END_PUBLISHED || copies.has_older;
+            let rank = if is_needed { peers.rank(alert.id, &[]) } else { 0 };
+            // All bots see a victim recover, and the keepers publish that first.
+            let counts = (alert.cover.victims.len(), alert.cover.covered().count());
+            let has_changed = std::mem::replace(&mut entry.victim_counts, counts) != counts;
+            let since = entry.lacking_since.filter(|_| !has_changed).unwrap_or(now.time);
+            entry.lacking_since = (is_needed && !copies.has_equal).then_some(since);
+            let turn = PUBLISH_TURN * rank.min(TURNS_MAX) as u32;
+            let is_due = entry.lacking_since.is_some_and(|since| now.time.since(since) >= turn);
+            let knows_best = alert.is_open && (entry.is_mine || entry.is_witness);
+            let goes_on = entry.is_published && !copies.has_equal_before || knows_best;
+            entry.is_published = is_needed && (rank < KEEPERS || is_due || goes_on);
+        }
+    }
+
+    /// The alerts for the row of this bot, the most important first.
+    pub(crate) fn published(&self) -> Vec<&Entry> {
+        let mut published: Vec<_> = self.entries.values().filter(|one| one.is_published).collect();
+        published.sort_by_key(|entry| Reverse((entry.alert.is_open, entry.alert.sent_at)));
+        published
+    }
+}
+
+impl Entry {
+    fn count(&mut self, copy: CopySummary, own_digest: u64, is_before_me: bool) {
+        let sign = copy.sign;
+        let is_current = copy.version == self.alert.version && copy.is_open == self.alert.is_open;
+        let has_victims = copy.victims_digest.is_none_or(|digest| digest == own_digest);
+        let is_equal = is_current && has_victims && (sign >= self.sign || !copy.is_open);
+        self.copies.has_older |= !is_current;
+        self.copies.has_equal |= is_equal;
+        self.copies.has_equal_before |= is_equal && is_before_me;
+        if copy.is_open && (is_current || sign == Sign::Lasts) {
+            self.sign_of_others = self.sign_of_others.max(sign);
+        }
+    }
+
+    /// The alert in the list that released bots read.
+    pub(crate) fn line(&self, share: Share, now: Now) -> SentAlert {
+        SentAlert {
+            incident: share.key(self.alert.id).0,
+            at: now.time.back(now.wall.since(self.alert.sent_at)),
+            is_open: self.alert.is_open,
+            is_seen: self.sign == Sign::Lasts,
+        }
+    }
+}
+
+/// The parts of an alert whose change must reach the rows and the file.
+pub(crate) fn revision(alert: &Alert) -> Alert {
+    let time = Wall::default();
+    let cover = Cover { began: time, listed_at: time, ..alert.cover.clone() };
+    Alert { sent_at: time, since: time, until: time, cover, ..alert.clone() }
+}
+
+/// The list that released bots read. If it has no room for all, open alerts and the latest count.
+pub(crate) fn sent_alerts(receiver: u64, lines: impl Iterator<Item = SentAlert>) -> SentAlerts {
+    let mut alerts: Vec<_> = lines.collect();
+    alerts.sort_by_key(|alert| Reverse((alert.is_open, alert.at)));
+    alerts.truncate(SENT_ALERTS_MAX);
+    alerts.sort_unstable_by_key(|alert| alert.incident);
+    SentAlerts { receiver, alerts }
+}

@@ -1,0 +1,186 @@
+//! One alert, as all bots record it: its harm, its subject, and the latest message about it.
+
+use std::collections::BTreeSet;
+
+use canary_core::{Reader, Wall, put_varint};
+use canary_insight::clock::apart;
+use canary_insight::{Culprit, Id, IncidentState, Kind, Severity, Subkind, packed};
+
+use super::cover::{Cover, VictimList};
+use super::label_sets::Places;
+use super::labels::AlertLabels;
+use super::scope::Scope;
+use crate::types::limits::TURN_LENGTH;
+
+/// The most names of one group of a culprit in a row.
+const NAMES_MAX: usize = 12;
+/// Each side of a cut may raise a warning of its own. More sides than this rarely reach a pager.
+const RAISES_MAX: usize = 8;
+
+/// An alert that a receiver has got. Its times are of the clock of this bot.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Alert {
+    /// That of its first incident. It never changes.
+    pub(crate) id: Id,
+    /// Orders the messages about it. It is the time of the latest one in milliseconds, unless the
+    /// one before had a higher version.
+    pub(crate) version: u64,
+    /// When that message was sent.
+    pub(crate) sent_at: Wall,
+    /// Whether it was no end.
+    pub(crate) is_open: bool,
+    /// `None` if a released bot has sent it, and no bot has seen its incident since.
+    pub(crate) severity: Option<Severity>,
+    /// When the fault began.
+    pub(crate) since: Wall,
+    /// Until when it is known to have lasted.
+    pub(crate) until: Wall,
+    /// Whether all connections failed at first.
+    pub(crate) is_outage: bool,
+    pub(crate) scope: Scope,
+    /// `None` in the same case.
+    pub(crate) subject: Option<Subject>,
+    pub(crate) cover: Cover,
+    /// The versions at which it became critical. PagerDuty has a further key for each.
+    pub(crate) raises: BTreeSet<u64>,
+}
+
+/// Lets a bot end an alert whose incident it has not seen.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Subject {
+    pub(crate) kind: Kind,
+    pub(crate) subkind: Option<Subkind>,
+    pub(crate) culprit: Culprit,
+    /// In the past tense.
+    pub(crate) headline: String,
+    pub(crate) labels: AlertLabels,
+}
+
+impl Alert {
+    /// An open alert of which only the id is known.
+    pub(crate) fn new(id: Id, sent_at: Wall) -> Self {
+        Self {
+            id,
+            version: sent_at.unix_millis(),
+            sent_at,
+            is_open: true,
+            severity: None,
+            since: sent_at,
+            until: sent_at,
+            is_outage: false,
+            scope: Scope::default(),
+            subject: None,
+            cover: Cover::default(),
+            raises: BTreeSet::new(),
+        }
+    }
+
+    /// Notes a further message.
+    pub(crate) fn advance(&mut self, is_open: bool, sent_at: Wall) {
+        self.version = sent_at.unix_millis().max(self.version.saturating_add(1));
+        self.sent_at = sent_at;
+        self.is_open = is_open;
+        if !is_open {
+            self.cover = Cover::default();
+            self.raises.clear();
+        }
+    }
+
+    pub(crate) fn add_raises(&mut self, raises: &BTreeSet<u64>) {
+        self.raises = self.raises.union(raises).take(RAISES_MAX).copied().collect();
+    }
+
+    /// Whether this copy records a later message than another one, or the same.
+    pub(crate) fn supersedes(&self, other: &Self) -> bool {
+        if self.version == other.version {
+            return other.is_open || !self.is_open;
+        }
+        self.version > other.version
+    }
+
+    /// Whether both copies are open, and about one fault. Each side of a cut may have sent one.
+    pub(crate) fn has_fault_of(&self, other: &Self) -> bool {
+        self.is_open && other.is_open && apart(self.since, other.since) <= TURN_LENGTH
+    }
+
+    /// Stands for its incidents.
+    pub(crate) fn incident(&self) -> IncidentState {
+        let mut incident = IncidentState::unknown(self.id, self.since);
+        incident.network.clone_from(&self.scope.network);
+        if let Some(subject) = &self.subject {
+            incident.kind = subject.kind;
+            incident.subkind = subject.subkind;
+            incident.culprit = subject.culprit.clone();
+        }
+        incident
+    }
+
+    /// Later releases may append to it. `previous` is the latest list of victims before it.
+    pub(crate) fn pack(&self, out: &mut Vec<u8>, previous: &VictimList, now: Wall) {
+        put_varint(out, self.id.0);
+        put_varint(out, self.version);
+        for time in [self.sent_at, self.since, self.until] {
+            packed::put_age(out, time, now);
+        }
+        out.extend([self.is_open, self.is_outage].map(u8::from));
+        self.scope.pack(out);
+        let Some(subject) = &self.subject else { return };
+        packed::put_severity(out, self.severity.unwrap_or(Severity::Warning));
+        subject.pack(out);
+        self.cover.pack(out, previous, now);
+        out.extend([self.severity.is_none().into(), self.raises.len() as u8]);
+        for version in &self.raises {
+            put_varint(out, *version);
+        }
+        self.cover.places.pack(out);
+    }
+
+    /// Reads an alert that was packed at `packed_at`. `None` if it is malformed.
+    pub(crate) fn read(
+        reader: &mut Reader<'_>,
+        previous: &VictimList,
+        packed_at: Wall,
+    ) -> Option<Self> {
+        let mut alert = Self {
+            id: Id(reader.varint().ok()?),
+            // A higher one would leave no room for the next message.
+            version: reader.varint().ok().filter(|version| *version < u64::MAX / 2)?,
+            sent_at: packed::read_age(reader, packed_at)?,
+            since: packed::read_age(reader, packed_at)?,
+            until: packed::read_age(reader, packed_at)?,
+            is_open: packed::read_flag(reader)?,
+            is_outage: packed::read_flag(reader)?,
+            scope: Scope::read(reader)?,
+            severity: packed::read_severity(reader),
+            subject: Subject::read(reader),
+            cover: Cover::read(reader, previous, packed_at).unwrap_or_default(),
+            raises: BTreeSet::new(),
+        };
+        let lacks_severity = packed::read_flag(reader).unwrap_or_default();
+        alert.severity.take_if(|_| lacks_severity);
+        let raises = 0..reader.byte().unwrap_or_default();
+        alert.add_raises(&raises.map_while(|_| reader.varint().ok()).collect());
+        alert.cover.places = Places::read(reader).unwrap_or_default();
+        Some(alert)
+    }
+}
+
+impl Subject {
+    fn pack(&self, out: &mut Vec<u8>) {
+        packed::put_kind(out, self.kind, self.subkind);
+        packed::put_culprit(out, &self.culprit, NAMES_MAX);
+        packed::put_text(out, &self.headline);
+        self.labels.pack(out);
+    }
+
+    fn read(reader: &mut Reader<'_>) -> Option<Self> {
+        let (kind, subkind) = packed::read_kind(reader)?;
+        Some(Self {
+            kind,
+            subkind,
+            culprit: packed::read_culprit(reader)?,
+            headline: packed::read_text(reader)?.to_owned(),
+            labels: AlertLabels::read(reader)?,
+        })
+    }
+}

@@ -1,0 +1,238 @@
+//! The bots that send alerts to the same receiver: the alerts in their rows, and their order.
+
+use canary_core::{InnerTopic, NodeName, Now, Reader, Row, SentAlert, Snapshot, Wall, stable_hash};
+use canary_insight::{DeliveryEntry, Id, packed};
+
+use super::alert::Alert;
+use super::cover::{VICTIMS_MAX, VictimList};
+use crate::types::slot::{RECEIVERS_MAX, Share};
+
+/// The state of the fault of an open alert, as one bot knows it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Sign {
+    /// It has not seen the fault, perhaps because it has just started.
+    #[default]
+    Unknown,
+    /// It has seen the fault end.
+    Over,
+    /// It sees the fault, or waits for its return.
+    Lasts,
+}
+
+/// Begins the entry of a bot that lists victims. Released bots skip it as a malformed alert.
+pub(crate) const LISTS_VICTIMS: [u8; 2] = [1, 1];
+
+/// The alerts of all receivers in the entry of a row, or those of one in a file.
+#[derive(Debug, Default)]
+pub(crate) struct PackedAlerts {
+    pub(crate) bytes: Vec<u8>,
+    /// The latest list of victims that was not empty.
+    previous: VictimList,
+}
+
+impl PackedAlerts {
+    pub(crate) fn after(bytes: Vec<u8>) -> Self {
+        Self { bytes, previous: VictimList::new() }
+    }
+
+    /// Adds one alert of the receiver at a position, if the bytes then stay within a limit.
+    pub(crate) fn add(
+        &mut self,
+        position: u8,
+        sign: Sign,
+        alert: &Alert,
+        now: Now,
+        max: usize,
+    ) -> bool {
+        let mut bytes = vec![position, sign as u8];
+        alert.pack(&mut bytes, &self.previous, now.wall);
+        let length = self.bytes.len();
+        packed::put_bytes(&mut self.bytes, &bytes);
+        if self.bytes.len() > max {
+            self.bytes.truncate(length);
+            return false;
+        }
+        if alert.subject.is_some() && !alert.cover.victims.is_empty() {
+            self.previous.clone_from(&alert.cover.victims);
+        }
+        true
+    }
+}
+
+/// The valid alerts of one receiver in these bytes.
+pub(crate) fn read_alerts(bytes: &[u8], position: u8, packed_at: Wall) -> Vec<(Sign, Alert)> {
+    let mut reader = Reader(bytes);
+    let mut alerts = Vec::new();
+    let mut previous = VictimList::new();
+    let mut victims = 0;
+    while let Some(bytes) = packed::read_bytes(&mut reader) {
+        let [receiver, sign, alert @ ..] = bytes else { continue };
+        let Some(alert) = Alert::read(&mut Reader(alert), &previous, packed_at) else { continue };
+        if !alert.cover.victims.is_empty() {
+            previous.clone_from(&alert.cover.victims);
+        }
+        // A few bytes can repeat a long list.
+        victims += alert.cover.victims.len();
+        if victims > VICTIMS_MAX * RECEIVERS_MAX {
+            break;
+        }
+        if *receiver == position {
+            let sign = [Sign::Over, Sign::Lasts].into_iter().find(|known| *known as u8 == *sign);
+            alerts.push((sign.unwrap_or_default(), alert));
+        }
+    }
+    alerts
+}
+
+/// Another bot that has the same receiver.
+pub(crate) struct Peer<'a> {
+    pub(crate) name: &'a NodeName,
+    /// The packed alerts of all its receivers, and when they were packed. After a total split, they
+    /// are too many to unpack in every round.
+    pub(crate) packed: &'a [u8],
+    pub(crate) packed_at: Wall,
+    /// The alerts in the list that all releases publish. It has only ids and times.
+    pub(crate) lines: Vec<SentAlert>,
+    pub(crate) delivery: DeliveryEntry,
+    is_released: bool,
+    /// Whether it sends a message about each host and check that is down.
+    lists_victims: bool,
+}
+
+impl<'a> Peer<'a> {
+    fn read(name: &'a NodeName, row: &'a Row, share: Share, now: Now) -> Option<Self> {
+        let mut lines = row.sent_alerts().filter(|list| list.receiver == share.group)?.alerts;
+        lines.retain(|line| share.key(Id(line.incident)) == Id(line.incident));
+        let entry = InnerTopic::Alerts.read(row, now.time);
+        let (packed, age) = entry.unwrap_or_default();
+        Some(Self {
+            name,
+            packed,
+            packed_at: now.wall.back(age),
+            lines,
+            delivery: DeliveryEntry::of(row, now.time).unwrap_or_default(),
+            is_released: entry.is_none(),
+            lists_victims: packed.starts_with(&LISTS_VICTIMS),
+        })
+    }
+}
+
+/// The reports of the other bots about their attempts to reach the receiver.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct PeerAttempts {
+    /// Whether one is about to send, or waits for an answer.
+    pub(crate) is_sending: bool,
+    pub(crate) is_sending_before_me: bool,
+    pub(crate) cannot_connect: bool,
+}
+
+/// This bot, and the others that have the same receiver.
+pub(crate) struct Peers<'a> {
+    me: &'a NodeName,
+    share: Share,
+    /// Whether this bot has published that it cannot send to the receiver.
+    is_blocked: bool,
+    pub(crate) others: Vec<Peer<'a>>,
+    /// Whether one of them is of a release that sends one alert for each incident.
+    pub(crate) has_released: bool,
+}
+
+impl<'a> Peers<'a> {
+    /// The `hidden` nodes, which are sorted, are left out. Their rows do not arrive.
+    pub(crate) fn read(
+        snapshot: &'a Snapshot,
+        hidden: &[NodeName],
+        share: Share,
+        now: Now,
+    ) -> Self {
+        let mut others = Vec::new();
+        for member in snapshot.present().filter(|of| hidden.binary_search(&of.record.name).is_err())
+        {
+            let row = member.row.as_deref();
+            others.extend(row.and_then(|row| Peer::read(&member.record.name, row, share, now)));
+        }
+        let has_released = others.iter().any(|peer| peer.is_released);
+        let own = snapshot.own_row.as_ref().and_then(|row| DeliveryEntry::of(row, now.time));
+        let is_blocked = own.is_some_and(|own| own.is_blocked(share.position));
+        Self { me: &snapshot.me.name, share, is_blocked, others, has_released }
+    }
+
+    /// Whether no node with this receiver runs release 0.3 or earlier. Such a bot ends an alert only
+    /// by its id and by the labels of its subject. A dead one may return, and do that.
+    pub(crate) fn are_all_upgraded(&self, snapshot: &Snapshot) -> bool {
+        let nodes = snapshot.nodes().filter(|node| node.expected || node.status.is_present());
+        let mut rows = nodes.filter_map(|node| node.row.as_deref());
+        rows.all(|row| {
+            let entry = InnerTopic::Alerts.read(row, snapshot.now.time);
+            entry.is_some_and(|(bytes, _)| bytes.starts_with(&LISTS_VICTIMS))
+                || row.sent_alerts().is_none_or(|list| list.receiver != self.share.group)
+        })
+    }
+
+    pub(crate) fn attempts(&self) -> PeerAttempts {
+        let mut attempts = PeerAttempts::default();
+        for Peer { name, delivery, .. } in &self.others {
+            let is_sending = delivery.waiting >> self.share.position & 1 == 1;
+            attempts.is_sending |= is_sending;
+            attempts.is_sending_before_me |= is_sending && self.is_before_me(name, Id(0));
+            attempts.cannot_connect |= !delivery.connects();
+        }
+        attempts
+    }
+
+    /// How many of the others come before this bot for one alert. The `victims` of its fault, which
+    /// are sorted, come last: they may not be able to publish what they have sent.
+    pub(crate) fn rank(&self, alert: Id, victims: &[NodeName]) -> usize {
+        self.count_before(self.others.iter(), alert, victims, &[])
+    }
+
+    /// The same without the bots that cannot send to the receiver, unless this one cannot either. The
+    /// `returned` ones, which are sorted, were lost while the fault began.
+    pub(crate) fn rank_among_connected(
+        &self,
+        alert: Id,
+        victims: &[NodeName],
+        returned: &[&NodeName],
+    ) -> usize {
+        let connected = self
+            .others
+            .iter()
+            .filter(|peer| self.is_blocked || !peer.delivery.is_blocked(self.share.position));
+        self.count_before(connected, alert, victims, returned)
+    }
+
+    fn count_before<'p>(
+        &self,
+        peers: impl Iterator<Item = &'p Peer<'p>>,
+        alert: Id,
+        victims: &[NodeName],
+        returned: &[&NodeName],
+    ) -> usize {
+        let own = self.priority(self.me, alert, victims);
+        let before = peers.filter(|peer| self.priority(peer.name, alert, victims) > own);
+        // Bots that list no victims or have just returned may all lack a message, so together they get
+        // one turn.
+        let (counted, others): (Vec<_>, Vec<_>) = before.partition(|peer| {
+            (peer.lists_victims || peer.is_released) && returned.binary_search(&peer.name).is_err()
+        });
+        counted.len() + others.len().min(1)
+    }
+
+    pub(crate) fn is_before_me(&self, peer: &NodeName, alert: Id) -> bool {
+        self.priority(peer, alert, &[]) > self.priority(self.me, alert, &[])
+    }
+
+    /// All alerts have the same order, so two bots that give one fault different ids do not both
+    /// send. Released bots order by the id.
+    fn priority<'n>(
+        &self,
+        name: &'n NodeName,
+        alert: Id,
+        victims: &[NodeName],
+    ) -> (bool, u64, &'n NodeName) {
+        let id =
+            if self.has_released { alert.0 & !self.share.ignored_bits } else { self.share.group };
+        let hash = stable_hash(name.as_str().bytes().chain([0xff]).chain(id.to_le_bytes()));
+        (self.has_released || victims.binary_search(name).is_err(), hash, name)
+    }
+}

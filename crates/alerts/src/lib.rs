@@ -1,0 +1,37 @@
+//! Decides which notifications a bot sends, and when. It does no I/O, and reads no clock.
+//!
+//! `README.md` explains the model, and [`Monitor`] is the entry point.
+
+mod audit;
+mod delivery;
+mod down;
+mod holds;
+mod ledger;
+mod monitor;
+mod notification;
+mod notify;
+mod planner;
+mod receivers;
+mod resolve;
+mod round;
+mod scheduler;
+#[cfg(test)]
+mod tests;
+mod types;
+
+pub use audit::overview::{AlertOverview, AlertState, ReceiverState, UnsentFault};
+pub use delivery::outbox::Receiver;
+pub use delivery::sender::{Answer, Request, Undelivered};
+pub use delivery::watchdog::{WatchdogCall, WatchdogState};
+pub use down::Exception;
+pub use holds::{Decision, Reason, Wait};
+pub use ledger::cover::Cover;
+pub use ledger::labels::AlertLabels;
+pub use monitor::Monitor;
+pub use notification::{DueAlert, MessageKind, RoutedAlert};
+pub use planner::{AlertMessage, AlertPlanner};
+pub use receivers::{AlertCounts, ReleasedAlerts};
+pub use scheduler::AlertScheduler;
+pub use types::component::Victim;
+pub use types::filter::{AlertFilter, Copies};
+pub use types::slot::RECEIVERS_MAX;

@@ -1,0 +1,100 @@
+//! Decides when the lists of silences, of restarts and of usual losses are published and stored.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use canary_core::{Instance, Now, RowEntry, Snapshot, Time, Topic};
+use canary_insight::clock::apart;
+use canary_insight::restarts::Restarts;
+use canary_insight::silences::{Silence, Silences};
+use canary_insight::{Latest, Output};
+
+pub(super) const SILENCES_FILE: &str = "silences";
+pub(super) const RESTARTS_FILE: &str = "restarts";
+/// The file of silences has a time of the wall clock. It is written again if that clock jumps by more.
+const CLOCK_JUMP_MAX: Duration = Duration::from_secs(5);
+/// The longest pause between two exchanges of silences. Most observations come sooner.
+const EXCHANGE_PAUSE_MAX: Duration = Duration::from_secs(2);
+
+/// The silences of one bot.
+#[derive(Debug, Default)]
+pub(super) struct SilenceList {
+    pub(super) silences: Silences,
+    published: Latest<Option<BTreeSet<(u32, bool)>>>,
+    stored: Latest<Vec<Silence>>,
+    stored_at: Option<Now>,
+    exchanged_at: Time,
+}
+
+impl SilenceList {
+    pub(super) fn restore(&mut self, text: &str, now: Now) -> bool {
+        self.silences.restore(text, now);
+        self.stored.replace(self.silences.all());
+        text.split_once('\n').is_some_and(|(stored_at, _)| stored_at.parse::<u64>().is_ok())
+    }
+
+    pub(super) fn is_overdue(&self, now: Time) -> bool {
+        now.since(self.exchanged_at) >= EXCHANGE_PAUSE_MAX
+    }
+
+    /// Exchanges silences with the other bots.
+    pub(super) fn exchange(&mut self, snapshot: &Snapshot) -> Option<Output> {
+        self.exchanged_at = snapshot.now.time;
+        // The first entry only says that this bot knows silences.
+        let is_urgent = self.published.value().is_some();
+        if !self.published.replace(Some(self.silences.exchange(snapshot))) {
+            return None;
+        }
+        let packed = self.silences.entry(snapshot.now.time);
+        Output::entry(RowEntry::new(Topic::Silences, packed), is_urgent)
+    }
+
+    /// `now` has the clock of most bots, which later decide whether a stored silence has expired.
+    pub(super) fn store(&mut self, now: Now) -> Option<Output> {
+        let has_jumped = self.stored_at.is_some_and(|before| {
+            apart(now.wall.back(now.time.since(before.time)), before.wall) > CLOCK_JUMP_MAX
+        });
+        let has_changed = self.stored.replace(self.silences.all());
+        if has_changed || has_jumped && !self.stored.value().is_empty() {
+            self.stored_at = Some(now);
+            return Some(Output::File {
+                name: SILENCES_FILE.to_owned(),
+                text: self.silences.stored(now),
+            });
+        }
+        None
+    }
+}
+
+/// The nodes that one bot expects back.
+#[derive(Debug, Default)]
+pub(super) struct RestartList {
+    pub(super) restarts: Restarts,
+    published: Latest<Vec<(Instance, bool, u64)>>,
+    /// The first look may settle all stored runs. The file must be written then, too.
+    is_restored: bool,
+}
+
+impl RestartList {
+    pub(super) fn restore(&mut self, text: &str, now: Now) -> bool {
+        let Ok(packed) = STANDARD.decode(text.trim()) else { return false };
+        self.restarts.restore(&packed, now.time);
+        self.is_restored = !packed.is_empty();
+        true
+    }
+
+    /// Exchanges the list with the other bots, and stores it.
+    pub(super) fn exchange(&mut self, snapshot: &Snapshot, outputs: &mut Vec<Output>) {
+        let now = snapshot.now.time;
+        self.restarts.observe(snapshot);
+        let is_restored = std::mem::take(&mut self.is_restored);
+        if self.published.replace(self.restarts.version(now)) || is_restored {
+            let packed = self.restarts.pack(now);
+            let text = STANDARD.encode(&packed);
+            outputs.push(Output::File { name: RESTARTS_FILE.to_owned(), text });
+            outputs.extend(Output::entry(RowEntry::new(Topic::Restarts, packed), false));
+        }
+    }
+}

@@ -1,0 +1,300 @@
+//! A message to a receiver.
+
+pub(crate) mod alertmanager;
+pub(crate) mod undiagnosed;
+pub(crate) mod wording;
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use canary_core::{NodeName, Snapshot, Wall};
+use canary_insight::cluster::pod_network_id;
+use canary_insight::{
+    Course, Culprit, Effect, HEADLINE_CHARS_MAX, IncidentState, Severity, Tense, blame,
+};
+
+use self::wording::Fault;
+use crate::ledger::alert::{Alert, Subject};
+use crate::ledger::cover::Cover;
+use crate::ledger::labels::AlertLabels;
+use crate::ledger::scope::Scope;
+use crate::types::component::{Victim, VictimId};
+use crate::types::filter::AlertFilter;
+
+/// The kind of a message about an incident.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum MessageKind {
+    /// The incident was opened.
+    Opened,
+    /// The incident is still open. Only for receivers that forget alerts.
+    Repeated,
+    /// The incident is over.
+    Ended,
+}
+
+/// A message that a receiver needs.
+#[derive(Clone, Debug)]
+pub struct DueAlert {
+    /// Describes the fault. Its id is that of the alert.
+    pub incident: Arc<IncidentState>,
+    /// The incidents that the message is about, the most important first. There are none if this
+    /// bot has not seen the fault.
+    pub members: Vec<Arc<IncidentState>>,
+    /// The fault in about ten words.
+    pub headline: String,
+    /// The same in the past tense, if its incidents do not give it.
+    pub past_headline: Option<String>,
+    /// All messages of an alert have the same ones.
+    pub labels: AlertLabels,
+    /// The kind of the message.
+    pub kind: MessageKind,
+    /// The highest severity that the fault had since the alert was opened.
+    pub severity: Severity,
+    /// The severity that the alert has at the receiver, if it was lower.
+    pub severity_before: Option<Severity>,
+    /// Whether other bots should have sent it before this one.
+    pub is_takeover: bool,
+    /// Whether its sender is cut off from most nodes.
+    pub is_of_cut: bool,
+    /// Whether it repeats an end that the receiver has accepted.
+    pub is_repeated_end: bool,
+    /// Whether it ends its alert because a host that is still down was removed.
+    pub is_removal: bool,
+    /// The hosts and checks that it adds to its alert.
+    pub cover: Cover,
+    /// A number for each time that its alert became critical, which no other alert with this id has.
+    /// Empty while released bots send.
+    pub raises: BTreeSet<u64>,
+    /// The alerts that an Alertmanager gets. If there are none, it gets one with the `labels`.
+    pub routed: Vec<RoutedAlert>,
+}
+
+/// The part of a message that has one set of labels.
+#[derive(Clone, Debug)]
+pub struct RoutedAlert {
+    /// Those of a dead host, a zone or an incident.
+    pub labels: AlertLabels,
+    /// Describes its fault.
+    pub incident: Arc<IncidentState>,
+    /// Whether no earlier message of the alert had these labels.
+    pub is_new: bool,
+    /// Whether its victims have recovered before the others.
+    pub is_over: bool,
+}
+
+impl DueAlert {
+    /// A message about one incident, without labels.
+    pub fn new(incident: Arc<IncidentState>, kind: MessageKind) -> Self {
+        Self::of_members(vec![incident], kind)
+    }
+
+    /// The first message about some incidents. It has the id and the labels of the first.
+    pub(crate) fn about(
+        members: Vec<Arc<IncidentState>>,
+        kind: MessageKind,
+        snapshot: &Snapshot,
+    ) -> Self {
+        let mut message = Self::of_members(members, kind);
+        // Each bot blames its own node in this incident, and all must give it the same labels.
+        if message.incident.id != pod_network_id() {
+            message.labels = AlertLabels::of(&message.members[0].culprit, snapshot);
+        }
+        message
+    }
+
+    /// A further message of an alert. Without `members`, the record of the alert describes it.
+    pub(crate) fn of_alert(
+        alert: &Alert,
+        members: Vec<Arc<IncidentState>>,
+        kind: MessageKind,
+    ) -> Self {
+        let mut message = if members.is_empty() {
+            let mut incident = alert.incident();
+            let headline = alert.subject.as_ref().map(|subject| subject.headline.as_str());
+            let headline = wording::describe_unseen(headline, &mut incident);
+            Self { members, headline, ..Self::new(Arc::new(incident), kind) }
+        } else {
+            Self::of_members(members, kind)
+        };
+        let incident = Arc::make_mut(&mut message.incident);
+        incident.id = alert.id;
+        // Any other message is about the present form of the fault.
+        if kind == MessageKind::Ended {
+            incident.since = alert.since;
+            wording::clear_notes(incident);
+            message.raises.clone_from(&alert.raises);
+        }
+        message.severity = alert.severity.unwrap_or(message.severity);
+        message.labels = alert.subject.as_ref().map(|of| of.labels.clone()).unwrap_or_default();
+        message
+    }
+
+    /// There must be a member.
+    pub(crate) fn of_members(members: Vec<Arc<IncidentState>>, kind: MessageKind) -> Self {
+        let mut incident = IncidentState::clone(&members[0]);
+        if let Some(culprit) = common_culprit(&members) {
+            incident.culprit = culprit;
+        }
+        let fault = Fault { members: &members, culprit: &incident.culprit };
+        let headline =
+            fault.headline(if incident.is_open() { Tense::Present } else { Tense::Past });
+        incident.text = fault.text();
+        Self {
+            headline,
+            past_headline: None,
+            members,
+            labels: AlertLabels::default(),
+            kind,
+            severity: incident.severity,
+            severity_before: None,
+            is_takeover: false,
+            is_of_cut: false,
+            is_repeated_end: false,
+            is_removal: false,
+            cover: Cover::default(),
+            raises: BTreeSet::new(),
+            routed: Vec::new(),
+            incident: Arc::new(incident),
+        }
+    }
+
+    /// The words that follow its headline, without repeating it.
+    pub fn details(&self, now: Wall) -> String {
+        // The headline of a cut is not that of its incident.
+        wording::details(&self.incident, self.past_headline.is_none(), now)
+    }
+
+    /// Whether it opens its alert, or makes it critical.
+    pub fn is_news(&self) -> bool {
+        self.kind == MessageKind::Opened || self.severity_before.is_some()
+    }
+
+    /// Its effect if it is accepted. `None` if it only repeats an earlier one.
+    pub fn effect(&self) -> Option<Effect> {
+        match self.kind {
+            _ if self.severity_before.is_some() => Some(Effect::Raised),
+            MessageKind::Opened => Some(Effect::Opened),
+            MessageKind::Ended if !self.is_repeated_end => Some(Effect::Ended),
+            MessageKind::Ended | MessageKind::Repeated => None,
+        }
+    }
+
+    /// Writes all that an opening says into the record of its alert.
+    pub(crate) fn describe(&self, alert: &mut Alert) {
+        let Self { incident, members, .. } = self;
+        alert.severity.get_or_insert(self.severity);
+        alert.since = incident.since;
+        alert.is_outage = incident.course == Course::Outage;
+        for member in members {
+            alert.scope.add(&Scope::of(member));
+        }
+        alert.subject = Some(self.subject());
+    }
+
+    pub(crate) fn subject(&self) -> Subject {
+        Subject {
+            kind: self.incident.kind,
+            subkind: self.incident.subkind,
+            culprit: self.incident.culprit.clone(),
+            headline: self.headline_in_past().chars().take(HEADLINE_CHARS_MAX).collect(),
+            labels: self.labels.clone(),
+        }
+    }
+
+    /// Its hosts and checks, and the pairs of its incidents.
+    pub(crate) fn victims(&self) -> BTreeSet<VictimId> {
+        let pairs = self.members.iter().map(|member| Victim::Pairs(member.id).id());
+        self.cover.covered().chain(pairs).collect()
+    }
+
+    /// Gives it a headline that is true on each side of a cut, and if the `lost` nodes are dead.
+    pub(crate) fn describe_cut(&mut self, side: &[NodeName], lost: &[NodeName]) {
+        self.headline = wording::cut_headline(side, lost, Tense::Present);
+        self.past_headline = Some(wording::cut_headline(side, lost, Tense::Past));
+    }
+
+    /// Says which victims of its incidents it is about, and `since` when they have failed.
+    pub(crate) fn describe_new(&mut self, victims: &[&Victim], since: Wall, now: Wall) {
+        let names: BTreeSet<_> = victims.iter().map(ToString::to_string).collect();
+        if !names.is_empty() {
+            let incident = Arc::make_mut(&mut self.incident);
+            incident.since = since;
+            wording::add_new(&mut self.headline, incident, &names, now);
+        }
+    }
+
+    pub(crate) fn headline_in_past(&self) -> String {
+        self.past_headline.clone().unwrap_or_else(|| self.fault().headline(Tense::Past))
+    }
+
+    /// The fault of a message that has members.
+    fn fault(&self) -> Fault<'_> {
+        Fault { members: &self.members, culprit: &self.incident.culprit }
+    }
+
+    /// Lists hosts and checks that work again, unless the headline has room for all of them.
+    pub(crate) fn note_recovered(&mut self, victims: &[&Victim]) {
+        let down = victims.iter().filter(|victim| !matches!(victim, Victim::Pairs(_)));
+        let names = down.map(ToString::to_string).collect();
+        wording::add_recovered(Arc::make_mut(&mut self.incident), &self.headline, &names);
+    }
+
+    /// Says that the fault was over at this time, apart from a small `rest`.
+    pub(crate) fn close(&mut self, at: Wall, rest: &[Arc<IncidentState>]) {
+        if !self.members.is_empty() || self.past_headline.is_some() {
+            self.headline = self.headline_in_past();
+        }
+        let incident = Arc::make_mut(&mut self.incident);
+        incident.closed = Some(at.max(incident.since));
+        if self.kind == MessageKind::Opened {
+            wording::add_late(incident);
+        }
+        wording::add_rest(&mut self.headline, rest);
+    }
+
+    /// So many bots come before this one.
+    pub(crate) fn with_rank(self, rank: usize) -> Self {
+        Self { is_takeover: rank > 0, ..self }
+    }
+
+    /// Says whether the fault flaps, and gives it the severity of the message.
+    pub(crate) fn with_series(mut self, filter: AlertFilter) -> Self {
+        let incident = Arc::make_mut(&mut self.incident);
+        incident.severity = self.severity;
+        if let Some(series) = filter.series(incident).filter(|_| !filter.has_lasted(incident)) {
+            wording::add_series(incident, series);
+        }
+        self
+    }
+}
+
+/// The culprit of several incidents. `None` if that of the first one stands for all.
+fn common_culprit(members: &[Arc<IncidentState>]) -> Option<Culprit> {
+    let first = &members[0];
+    let mut nodes = BTreeSet::new();
+    let mut targets = BTreeSet::new();
+    let mut has_more_pairs = false;
+    for member in members {
+        match &member.culprit {
+            Culprit::Target(target) => targets.extend([target.as_str()]),
+            Culprit::Path { source, target, .. } => nodes.extend([source, target]),
+            Culprit::Groups { from, to, .. } => {
+                nodes.extend(if from.nodes.len() <= to.nodes.len() {
+                    &from.nodes
+                } else {
+                    &to.nodes
+                });
+            }
+            culprit => nodes.extend(blame::nodes(culprit)),
+        }
+        has_more_pairs |= !Arc::ptr_eq(member, first)
+            && !member.pairs.sources.is_empty()
+            && !Scope::of(member).is_within(&Scope::of(first));
+    }
+    if has_more_pairs && !nodes.is_empty() {
+        return Some(blame::on_nodes(nodes.into_iter().cloned().collect()));
+    }
+    let are_all_targets = members.iter().all(|member| matches!(member.culprit, Culprit::Target(_)));
+    (are_all_targets && targets.len() > 1)
+        .then(|| Culprit::Target(Vec::from_iter(targets).join(", ")))
+}

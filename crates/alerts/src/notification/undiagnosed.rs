@@ -1,0 +1,114 @@
+//! Describes the hosts and checks that are down, and that no incident explains.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use canary_core::{NodeName, ServiceCheck, Time};
+use canary_insight::service_check::culprit_of;
+use canary_insight::{
+    Confidence, Course, Culprit, Id, IncidentState, Kind, Pairs, Severity, Subkind, blame,
+    check_outage_id, outage_id,
+};
+
+use super::wording::{add_no_cause, describe_failing_checks, describe_lost_hosts};
+use crate::down::isolation::side;
+use crate::round::Round;
+use crate::types::component::{Victim, VictimId};
+
+/// Some hosts of one network, or some checks.
+struct Group<T> {
+    members: BTreeSet<T>,
+    since: Time,
+}
+
+impl<T: Ord> Group<T> {
+    fn new(since: Time) -> Self {
+        Self { members: BTreeSet::new(), since }
+    }
+
+    fn add(&mut self, member: T, since: Time) {
+        self.members.insert(member);
+        self.since = self.since.min(since);
+    }
+}
+
+/// The incidents of those of these victims that are down.
+pub(crate) fn incidents(
+    victims: impl Iterator<Item = VictimId>,
+    round: &Round<'_>,
+) -> Vec<Arc<IncidentState>> {
+    let failures = victims.filter_map(|victim| round.down.failures.get(&victim));
+    let down = failures.filter(|failure| failure.goes_on() && failure.victim.is_down());
+    let mut incidents = describe(down.map(|failure| (&failure.victim, failure.began)), round);
+    for incident in &mut incidents {
+        add_no_cause(Arc::make_mut(incident));
+    }
+    incidents
+}
+
+/// The incidents of hosts and checks that failed at these times: one for each network, and one for all
+/// checks. For one victim, it has the id that the diagnosis would choose.
+pub(crate) fn describe<'a>(
+    victims: impl Iterator<Item = (&'a Victim, Time)>,
+    round: &Round<'_>,
+) -> Vec<Arc<IncidentState>> {
+    let now = round.now.time;
+    let mut networks = BTreeMap::new();
+    let mut checks = Group::new(now);
+    for (victim, began) in victims {
+        match victim {
+            Victim::Host { name, network } => {
+                let hosts = networks.entry(network.as_deref()).or_insert(Group::new(now));
+                hosts.add(name.clone(), began);
+            }
+            Victim::Check { check, .. } => checks.add(check.clone(), began),
+            Victim::Pairs(_) => {}
+        }
+    }
+    let mut incidents = Vec::new();
+    incidents.extend(networks.into_iter().map(|(network, hosts)| of_hosts(hosts, network, round)));
+    incidents.extend(of_checks(checks, round));
+    incidents.into_iter().map(Arc::new).collect()
+}
+
+fn of_hosts(hosts: Group<NodeName>, network: Option<&str>, round: &Round<'_>) -> IncidentState {
+    let targets = Vec::from_iter(hosts.members);
+    let mut sources = side(round.snapshot, &round.assessment.reach.hidden);
+    sources.retain(|name| targets.binary_search(name).is_err());
+    let culprit = blame::on_nodes(targets.clone());
+    let mut incident = IncidentState {
+        kind: Kind::NodeUnreachable,
+        pairs: Pairs { sources, targets, both_ways: true, ..Pairs::default() },
+        ..outage(outage_id(&culprit, network), culprit, hosts.since, round)
+    };
+    if let Some(network) = network {
+        incident.set_network(network);
+    }
+    describe_lost_hosts(&mut incident, round.now.wall);
+    incident
+}
+
+fn of_checks(checks: Group<ServiceCheck>, round: &Round<'_>) -> Option<IncidentState> {
+    let id = check_outage_id(checks.members.first()?);
+    let culprit = culprit_of(&checks.members);
+    let mut incident = IncidentState {
+        subkind: Some(Subkind::CheckFailed),
+        checks: Vec::from_iter(checks.members),
+        ..outage(id, culprit, checks.since, round)
+    };
+    describe_failing_checks(&mut incident, round.now.wall);
+    Some(incident)
+}
+
+fn outage(id: Id, culprit: Culprit, since: Time, round: &Round<'_>) -> IncidentState {
+    IncidentState {
+        culprit,
+        last_sign: round.now.wall,
+        opened: round.now.wall,
+        course: Course::Outage,
+        severity: Severity::Critical,
+        // The failure is measured, and its cause is not.
+        confidence: Confidence::Medium,
+        ..IncidentState::unknown(id, round.wall(since))
+    }
+}

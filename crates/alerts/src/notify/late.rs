@@ -1,0 +1,225 @@
+//! Reports a fault that ended before the receiver accepted its message. People may otherwise never
+//! learn of a fault that has cut off the receiver.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use canary_core::{Time, Wall};
+use canary_insight::Severity;
+use canary_insight::clock::ClockStep;
+use canary_insight::limits::{CLOSED_KEPT, CLOSED_MAX, RECOVERY_TIME};
+
+use super::missed::Missed;
+use super::new_failures::{News, Pending};
+use crate::down::isolation::Isolation;
+use crate::holds::Reason;
+use crate::holds::turn::{Outcome, Turn};
+use crate::ledger::Ledger;
+use crate::ledger::alert::Alert;
+use crate::ledger::scope::{Scope, near_side};
+use crate::notification::DueAlert;
+use crate::round::Round;
+use crate::types::limits::TURN_LENGTH;
+
+/// A first message that the receiver has not accepted.
+#[derive(Debug)]
+struct Unsent {
+    message: DueAlert,
+    pending: Pending,
+    due_since: Time,
+    /// When its fault was news for the last time.
+    seen_at: Time,
+    /// Whether an incident of the diagnosis describes it.
+    is_diagnosed: bool,
+}
+
+/// What becomes of an unsent message in one round.
+enum Fate {
+    Waits,
+    Due(Box<DueAlert>),
+    /// The receiver has learned of the fault in another way, or need not.
+    Needless,
+    Dropped,
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct LateReports {
+    unsent: Vec<Unsent>,
+    pub(crate) missed: Missed,
+    /// How many faults were never reported, because no attempt worked in time.
+    pub(crate) dropped: u64,
+    /// The messages about them that the journal lacks.
+    pub(crate) lost: Vec<DueAlert>,
+}
+
+impl LateReports {
+    pub(crate) fn waiting(&self) -> usize {
+        self.unsent.len()
+    }
+
+    pub(crate) fn follow_clock(&mut self, step: ClockStep) {
+        for unsent in &mut self.unsent {
+            step.apply([&mut Arc::make_mut(&mut unsent.message.incident).since]);
+        }
+    }
+
+    /// Notes that the receiver did not accept a message. It has a `pending` wait if its fault lasts.
+    pub(crate) fn fail(
+        &mut self,
+        message: &DueAlert,
+        pending: Option<Pending>,
+        outcome: Outcome,
+        now: Time,
+    ) {
+        self.missed.fail(message, outcome, now);
+        let Some(pending) = pending else {
+            for unsent in self.unsent.iter_mut().filter(|unsent| unsent.is_about(message)) {
+                unsent.pending.turn.fail(outcome, now);
+            }
+            return;
+        };
+        self.remove(message);
+        if self.unsent.len() >= CLOSED_MAX {
+            let oldest = self.unsent.remove(0);
+            self.drop_message(oldest.message);
+        }
+        let due_since = pending.turn.due_since();
+        let message = message.clone();
+        self.unsent.push(Unsent { message, pending, due_since, seen_at: now, is_diagnosed: false });
+    }
+
+    /// Forgets all that a message repeats.
+    pub(crate) fn remove(&mut self, message: &DueAlert) {
+        self.unsent.retain(|unsent| !unsent.is_about(message));
+    }
+
+    /// The reports that this bot has to send now. `awaits_batch` is whether a storm holds pages back.
+    pub(crate) fn due(
+        &mut self,
+        news: &News,
+        awaits_batch: bool,
+        ledger: &Ledger,
+        round: &Round<'_>,
+    ) -> Vec<DueAlert> {
+        self.missed.update(news, ledger, round);
+        let mut messages = Vec::new();
+        for mut unsent in std::mem::take(&mut self.unsent) {
+            match unsent.fate(news, ledger, round) {
+                Fate::Waits => {}
+                Fate::Due(message) => messages.push(*message),
+                Fate::Needless => continue,
+                Fate::Dropped => {
+                    self.missed.forget(&unsent.message.victims());
+                    self.drop_message(unsent.message);
+                    continue;
+                }
+            }
+            self.unsent.push(unsent);
+        }
+        if awaits_batch || news.has_page_due() {
+            self.missed.wait();
+        } else {
+            messages.extend(self.report_missed(ledger, round));
+        }
+        messages
+    }
+
+    /// The report about the failures that no unsent message has any more, or ever had.
+    fn report_missed(&mut self, ledger: &Ledger, round: &Round<'_>) -> Option<DueAlert> {
+        let unsent = self.unsent.iter().flat_map(|unsent| unsent.message.victims()).collect();
+        let report = self.missed.report(&unsent, ledger, round)?;
+        if round.filter.wants_late_reports() {
+            return Some(as_late_report(report, round));
+        }
+        self.missed.drop_all_but(&unsent);
+        self.drop_message(report);
+        None
+    }
+
+    fn drop_message(&mut self, message: DueAlert) {
+        self.lost.push(message);
+        self.dropped += 1;
+    }
+}
+
+impl Unsent {
+    fn is_about(&self, message: &DueAlert) -> bool {
+        let own = self.message.victims();
+        let scope = Scope::of(&self.message.members[0]);
+        !own.is_disjoint(&message.victims())
+            || message.members.iter().any(|member| scope.is_within(&Scope::of(member)))
+    }
+
+    fn fate(&mut self, news: &News, ledger: &Ledger, round: &Round<'_>) -> Fate {
+        let now = round.now.time;
+        let first = &self.message.members[0];
+        let latest = round.assessment.incidents().find(|one| one.id == first.id);
+        self.is_diagnosed |= latest.is_some();
+        let victims = self.message.victims();
+        if let Some(pending) = victims.iter().find_map(|victim| news.pending.get(victim)) {
+            self.pending.turn = pending.turn;
+            self.seen_at = now;
+            return Fate::Waits;
+        }
+        let mut decisions = victims.iter().filter_map(|victim| news.decisions.get(victim));
+        let is_settled =
+            decisions.any(|of| matches!(of.reason, Reason::CoveredBy(_) | Reason::SilencedBy(_)));
+        let is_reported = ledger.alerts().any(|alert| self.is_reported_by(alert, round));
+        if is_settled || is_reported || latest.is_some_and(|latest| latest.is_replaced) {
+            return Fate::Needless;
+        }
+        let closed = match latest {
+            Some(latest) => latest.closed,
+            None if self.is_diagnosed || now.since(self.seen_at) > CLOSED_KEPT => {
+                return Fate::Dropped;
+            }
+            None => Some(round.wall(self.seen_at)),
+        };
+        let Some(closed) = closed else { return Fate::Waits };
+        // The fault may go on in another form, which is then news.
+        if !round.filter.is_at_once() && round.now.wall.since(closed) < RECOVERY_TIME {
+            self.pending.turn.postpone(now);
+            return Fate::Waits;
+        }
+        if std::mem::take(&mut self.pending.isolation) > Isolation::Half {
+            // The others need one turn to say what they have sent.
+            self.pending.turn = Turn::new(now + TURN_LENGTH);
+        }
+        let rank = round.peers.rank(first.id, near_side(&first.culprit, &first.pairs));
+        if now < self.pending.turn.begins_at(rank, Duration::ZERO) {
+            return Fate::Waits;
+        }
+        if !round.filter.wants_late_reports() {
+            return Fate::Dropped;
+        }
+        Fate::Due(Box::new(self.report(closed, round).with_rank(rank)))
+    }
+
+    /// A bot that was cut off has seen the fault differently from all others. Any message about pairs
+    /// since it began has also told this.
+    fn is_reported_by(&self, alert: &Alert, round: &Round<'_>) -> bool {
+        let first = &self.message.members[0];
+        let was_cut_off = self.message.is_of_cut && alert.sent_at >= first.since;
+        let is_recent = alert.is_open || alert.sent_at >= round.wall(self.due_since);
+        let is_same = round.share.key(alert.id) == round.share.key(self.message.incident.id)
+            || Scope::of(first).resembles(&alert.scope);
+        was_cut_off && alert.scope.has_pairs() || is_recent && is_same
+    }
+
+    fn report(&self, closed: Wall, round: &Round<'_>) -> DueAlert {
+        let mut message = self.message.clone();
+        message.close(closed, &[]);
+        as_late_report(message, round)
+    }
+}
+
+fn as_late_report(mut message: DueAlert, round: &Round<'_>) -> DueAlert {
+    // Nothing critical is sent about a fault that is over.
+    if !round.filter.is_at_once() {
+        message.severity = Severity::Warning;
+    }
+    Arc::make_mut(&mut message.incident).severity = message.severity;
+    message.cover.victims.clear();
+    message.raises.clear();
+    message
+}

@@ -1,0 +1,229 @@
+//! The alerts of one bot for all its receivers, and the row entries and files that they share.
+
+use canary_core::limits::{ENTRY_BYTES_MAX, SENT_ALERTS_MAX};
+use canary_core::{InnerTopic, Now, SentAlerts, Snapshot, Time};
+use canary_insight::clock::advanced;
+use canary_insight::setup::DeliveryFailure;
+use canary_insight::{Assessment, DeliveryEntry, IncidentState, Latest, Output};
+
+use crate::audit::journal::{self, Journal};
+use crate::audit::overview::AlertOverview;
+use crate::delivery::outbox::{Outbox, Receiver};
+use crate::delivery::sender::{Answer, Request};
+use crate::down::{Down, Inputs};
+use crate::holds::Decision;
+use crate::ledger::alert::Alert;
+use crate::ledger::cover::Cover;
+use crate::ledger::peers::{LISTS_VICTIMS, PackedAlerts, Sign};
+use crate::ledger::{revision, sent_alerts};
+use crate::types::slot::{RECEIVERS_MAX, Share};
+
+/// A long list of victims leaves so many bytes of a row for each further open alert.
+const ROOM_PER_ALERT: usize = 200;
+const _: () = assert!(ROOM_PER_ALERT * SENT_ALERTS_MAX < ENTRY_BYTES_MAX);
+
+/// The messages of this bot to all receivers together.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct AlertCounts {
+    /// Those that a receiver accepted.
+    pub sent: u64,
+    /// The attempts that failed.
+    pub failed: u64,
+    /// The faults that were never reported, because no attempt worked in time.
+    pub dropped: u64,
+    /// Those that a receiver has not accepted yet.
+    pub waiting: u64,
+}
+
+/// The open alerts that release 0.2 has stored for one receiver.
+#[derive(Clone, Debug, Default)]
+pub struct ReleasedAlerts {
+    /// Their incidents. Some may have only an id.
+    pub incidents: Vec<IncidentState>,
+    /// Why the latest delivery failed.
+    pub failure: Option<DeliveryFailure>,
+}
+
+/// The alerts of one bot. A receiver is known by its position.
+#[derive(Debug)]
+pub(crate) struct Alerts {
+    pub(crate) outboxes: Vec<Outbox>,
+    down: Down,
+    pub(crate) journal: Journal,
+    published: Latest<Option<Vec<(Sign, Alert)>>>,
+    sent_alerts: Option<SentAlerts>,
+    deliveries: Latest<DeliveryEntry>,
+}
+
+impl Alerts {
+    pub(crate) fn new(receivers: &[Receiver]) -> Self {
+        let ids: Vec<_> = receivers.iter().take(RECEIVERS_MAX).map(|one| one.id).collect();
+        let mut outboxes = Vec::new();
+        for (position, receiver) in receivers.iter().take(RECEIVERS_MAX).enumerate() {
+            // Several services of PagerDuty have one URL.
+            let namesakes = ids[..position].iter().filter(|id| **id == receiver.id).count();
+            let key = receiver.id.wrapping_add(namesakes as u64);
+            outboxes.push(Outbox::new(*receiver, key, Share::new(position, &ids)));
+        }
+        Self {
+            outboxes,
+            down: Down::new(Share::new(0, &ids).group),
+            journal: Journal::default(),
+            published: Latest::default(),
+            sent_alerts: None,
+            deliveries: Latest::default(),
+        }
+    }
+
+    pub(crate) fn files(&self) -> impl Iterator<Item = String> {
+        let ledgers = self.outboxes.iter().map(|outbox| outbox.receiver.ledger_file());
+        ledgers.chain([journal::FILE.to_owned()])
+    }
+
+    /// Returns false if the file is damaged.
+    pub(crate) fn restore(&mut self, name: &str, text: &str, now: Now) -> bool {
+        if name == journal::FILE {
+            return self.journal.restore(text).is_some();
+        }
+        let mut is_whole = true;
+        for outbox in self.outboxes.iter_mut().filter(|of| of.receiver.ledger_file() == name) {
+            is_whole &= outbox.restore(text, now).is_some();
+        }
+        is_whole
+    }
+
+    pub(crate) fn restore_released(&mut self, receiver: usize, stored: ReleasedAlerts, now: Now) {
+        if let Some(outbox) = self.outboxes.get_mut(receiver) {
+            outbox.sender.failure = stored.failure;
+            outbox.restore_released(stored.incidents, now);
+        }
+    }
+
+    pub(crate) fn next_request(&mut self, receiver: usize, inputs: Inputs<'_>) -> Option<Request> {
+        let outbox = self.outboxes.get_mut(receiver)?;
+        self.down.update(inputs);
+        outbox.next_request(inputs, &self.down)
+    }
+
+    pub(crate) fn decisions(&self, receiver: usize) -> impl Iterator<Item = &Decision> {
+        self.outboxes.get(receiver).into_iter().flat_map(|outbox| outbox.scheduler.decisions())
+    }
+
+    pub(crate) fn answer(&mut self, receiver: usize, answer: Answer, now: Time) {
+        if let Some(outbox) = self.outboxes.get_mut(receiver) {
+            outbox.answer(answer, now);
+        }
+    }
+
+    pub(crate) fn record_test(&mut self, receiver: usize, failure: Option<DeliveryFailure>) {
+        if let Some(outbox) = self.outboxes.get_mut(receiver) {
+            outbox.sender.failure = failure;
+        }
+    }
+
+    /// Whether the journal lacks a message of this bot.
+    pub(crate) fn has_new_messages(&self) -> bool {
+        self.outboxes.iter().any(Outbox::has_records)
+    }
+
+    /// Exchanges the latest messages with the other bots. `now` has the clock of most nodes.
+    pub(crate) fn exchange(&mut self, snapshot: &Snapshot, now: Now, outputs: &mut Vec<Output>) {
+        for outbox in &mut self.outboxes {
+            for record in outbox.take_records(&snapshot.me.name) {
+                self.journal.add(record);
+            }
+        }
+        self.journal.exchange(snapshot, now, outputs);
+    }
+
+    pub(crate) fn overview(&self, snapshot: &Snapshot, assessment: &Assessment) -> AlertOverview {
+        AlertOverview::new(
+            &self.outboxes,
+            &self.down,
+            self.journal.messages(),
+            snapshot,
+            assessment,
+        )
+    }
+
+    /// Whether any receiver has lacked a critical message for minutes.
+    pub(crate) fn is_overdue(&self, now: Time) -> bool {
+        self.outboxes.iter().any(|outbox| outbox.scheduler.is_overdue(now))
+    }
+
+    pub(crate) fn counts(&self) -> AlertCounts {
+        let mut counts = AlertCounts::default();
+        for Outbox { sender, scheduler, .. } in &self.outboxes {
+            counts.sent += sender.sent;
+            counts.failed += sender.failed;
+            counts.dropped += scheduler.dropped();
+            counts.waiting += scheduler.waiting() as u64;
+        }
+        counts
+    }
+
+    /// Adds the entries and the files that have changed.
+    pub(crate) fn write(&mut self, now: Time, outputs: &mut Vec<Output>) {
+        let Some(first) = self.outboxes.first() else { return };
+        let group = first.scheduler.share.group;
+        outputs.extend(self.outboxes.iter_mut().filter_map(Outbox::file));
+        // The ledger comes first: a row that has only the list looks like that of a released bot.
+        outputs.extend(self.ledger_entry(now));
+        let list = sent_alerts(group, self.outboxes.iter().flat_map(|of| of.scheduler.lines()));
+        if !self.sent_alerts.as_ref().is_some_and(|before| before.says_the_same(&list)) {
+            self.sent_alerts = Some(list.clone());
+            outputs.push(Output::SentAlerts(list));
+        }
+        if self.deliveries.replace(self.delivery_entry(now)) {
+            outputs.extend(Output::entry(self.deliveries.value().pack(), true));
+        }
+    }
+
+    /// The alerts that this bot publishes, if they have changed. Open ones get the room first.
+    pub(crate) fn ledger_entry(&mut self, now: Time) -> Option<Output> {
+        let mut all = Vec::new();
+        for Outbox { scheduler, .. } in &self.outboxes {
+            all.extend(scheduler.ledger.published().into_iter().map(|entry| (scheduler, entry)));
+        }
+        all.sort_by_key(|(_, entry)| !entry.alert.is_open);
+        all.truncate(SENT_ALERTS_MAX);
+        let revisions = all.iter().map(|(_, entry)| (entry.sign, revision(&entry.alert)));
+        if !self.published.replace(Some(revisions.collect())) {
+            return None;
+        }
+        let open = all.iter().filter(|(_, entry)| entry.alert.is_open).count();
+        let mut packed = PackedAlerts::after(LISTS_VICTIMS.to_vec());
+        // The copies of one alert for several receivers share their list of victims.
+        all[..open].sort_by_key(|(_, entry)| entry.alert.id);
+        for (position, (scheduler, entry)) in all.iter().enumerate() {
+            let now = advanced(scheduler.now, now);
+            let receiver = scheduler.share.position;
+            let room = ENTRY_BYTES_MAX - ROOM_PER_ALERT * (open.saturating_sub(position + 1));
+            if packed.add(receiver, entry.sign, &entry.alert, now, room) {
+                continue;
+            }
+            let mut bare = Alert { cover: Cover::default(), ..entry.alert.clone() };
+            bare.cover.places.clone_from(&entry.alert.cover.places);
+            if !packed.add(receiver, entry.sign, &bare, now, room) {
+                bare.cover = Cover::default();
+                packed.add(receiver, entry.sign, &bare, now, ENTRY_BYTES_MAX);
+            }
+        }
+        Output::entry(InnerTopic::Alerts.entry(packed.bytes), true)
+    }
+
+    fn delivery_entry(&self, now: Time) -> DeliveryEntry {
+        let mut entry =
+            DeliveryEntry { is_overdue: self.is_overdue(now), ..DeliveryEntry::default() };
+        for Outbox { sender, scheduler, .. } in &self.outboxes {
+            entry.failure = entry.failure.or(sender.failure);
+            entry.failures.extend(sender.failure.map(|how| (scheduler.share.position, how)));
+            entry.waiting |= u16::from(sender.is_waiting(now)) << scheduler.share.position;
+            entry.blocked |= u16::from(sender.is_blocked(now)) << scheduler.share.position;
+            let alerts = scheduler.ledger.published().into_iter().map(|one| &one.alert);
+            let open = alerts.filter(|alert| alert.is_open && self.outboxes.len() > 1);
+            entry.incidents.extend(open.map(|alert| alert.id));
+        }
+        entry
+    }
+}

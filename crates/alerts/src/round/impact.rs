@@ -1,0 +1,240 @@
+//! Joins each incident with the hosts and checks whose failure it explains.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use canary_core::limits::CHECK_INTERVAL;
+use canary_core::reach::{Need, Role};
+use canary_core::{NodeName, Snapshot, Wall};
+use canary_insight::clock::apart;
+use canary_insight::limits::RECOVERY_TIME;
+use canary_insight::{Course, IncidentState, Pairs, STARTED_TOGETHER, Severity, Subkind, blame};
+
+use super::{Round, is_current};
+use crate::down::{Exception, Excuse, Failure};
+use crate::ledger::alert::Alert;
+use crate::ledger::labels::label_of;
+use crate::ledger::scope::{Ends, Scope};
+use crate::types::component::{Victim, VictimId};
+
+/// An incident, with all that suffers from it.
+#[derive(Clone, Debug)]
+pub(crate) struct Impact {
+    pub(crate) incident: Arc<IncidentState>,
+    pub(crate) scope: Scope,
+    /// The hosts and checks that it explains, also those that work again.
+    pub(crate) victims: Vec<VictimId>,
+    /// Empty without victims.
+    pub(crate) ends: Ends,
+    /// Whether it is an outage of these victims, and of nothing else. Then they decide about its alert.
+    pub(crate) is_of_victims: bool,
+}
+
+impl Impact {
+    /// Those of the open incidents, and of the closed ones that are short outages of a series.
+    pub(crate) fn all(round: &Round<'_>) -> Vec<Self> {
+        let Round { assessment, filter, now, .. } = round;
+        let paused = assessment.closed.iter().filter(|incident| {
+            !incident.is_replaced
+                && filter.series(incident).is_some()
+                && now.wall.since(incident.last_sign) < filter.quiet_time(incident)
+        });
+        assessment.open.iter().chain(paused).map(|incident| Self::new(incident, round)).collect()
+    }
+
+    /// A culprit may have nodes that the rules connect with none of its other side. They do not
+    /// suffer, and are left out of the pairs.
+    pub(crate) fn new(incident: &Arc<IncidentState>, round: &Round<'_>) -> Self {
+        let snapshot = round.snapshot;
+        let mut incident = Arc::clone(incident);
+        if !snapshot.rules().is_empty() && incident.subkind != Some(Subkind::ForbiddenConnection) {
+            let pairs = &mut Arc::make_mut(&mut incident).pairs;
+            keep_connected(&mut pairs.sources, &pairs.targets, snapshot);
+            keep_connected(&mut pairs.targets, &pairs.sources, snapshot);
+        }
+        let victims = match incident.subkind {
+            Some(Subkind::CheckFailed) => explained_checks(&incident, round),
+            _ => explained_hosts(&incident, round),
+        };
+        let mut failures = victims.iter().map(|victim| &round.down.failures[victim]);
+        let is_of_victims = incident.course == Course::Outage
+            && failures.any(|failure| stands_for(failure, &incident, round));
+        let ends = if victims.is_empty() { Ends::default() } else { round.lost.ends(&incident) };
+        Self { scope: Scope::of(&incident), incident, victims, ends, is_of_victims }
+    }
+
+    /// The severity of an alert about its pairs. `None` if it is too early or too late for one.
+    pub(crate) fn severity(&self, round: &Round<'_>) -> Option<Severity> {
+        let Self { incident, .. } = self;
+        let of_series = round.filter.severity_of_series(incident);
+        if !is_current(incident) {
+            // Nothing critical is sent about a fault that is over.
+            return of_series.map(|_| Severity::Warning);
+        }
+        if self.is_of_victims { of_series } else { round.filter.severity(incident) }
+    }
+
+    /// Its own silence, or that of the victims that stand for it. A spoke that has lost its silenced
+    /// hubs blames itself, so its incident has none.
+    pub(crate) fn silence(&self, round: &Round<'_>) -> Option<String> {
+        if self.incident.silence.is_some() || !self.is_of_victims {
+            return self.incident.silence.clone();
+        }
+        let mut found = None;
+        for victim in &self.victims {
+            match &round.down.failures[victim].excuse {
+                Some(Excuse::Silence(silence)) => found = Some(silence),
+                Some(Excuse::Exception(Exception::Hidden | Exception::Gone)) => {}
+                Some(Excuse::Exception(_)) | None => return None,
+            }
+        }
+        found.cloned()
+    }
+
+    /// Whether it is an outage in a further network, and this bot does not see its hosts as down.
+    pub(crate) fn has_unseen_victims(&self) -> bool {
+        self.incident.network.is_some()
+            && self.incident.course == Course::Outage
+            && !self.is_of_victims
+    }
+
+    /// The victims that its checks are about to become. The diagnosis may find an outage critical
+    /// before the results that make it down have arrived.
+    pub(crate) fn checks_not_yet_down(&self, round: &Round<'_>) -> Vec<VictimId> {
+        let mut victims = Vec::new();
+        if self.is_of_victims || self.incident.course != Course::Outage {
+            return victims;
+        }
+        for id in &self.victims {
+            if let Victim::Check { check, zone, .. } = &round.down.failures[id].victim {
+                victims.push(VictimId::of_check(check, zone, Severity::Critical));
+            }
+        }
+        victims
+    }
+
+    /// Whether a message can describe its victims with it.
+    pub(crate) fn has_words(&self) -> bool {
+        is_current(&self.incident) && self.incident.silence.is_none()
+    }
+
+    /// Whether it is a series of short outages of the pairs that an alert has named. It may outlast
+    /// the loss as which it began.
+    pub(crate) fn is_series_of(&self, alert: &Alert, round: &Round<'_>) -> bool {
+        let Self { incident, scope, .. } = self;
+        round.filter.series(incident).is_some()
+            && !round.filter.has_lasted(incident)
+            && scope.has_pairs()
+            && (alert.id == incident.id || alert.scope.is_same(scope))
+    }
+
+    /// Whether it began with the fault of an alert, and may have the same cause. An outage here and a
+    /// slow path there have two causes.
+    pub(crate) fn began_with(&self, alert: &Alert, round: &Round<'_>) -> bool {
+        let Self { incident, scope, .. } = self;
+        let is_alike = (incident.course == Course::Outage) == alert.is_outage
+            || !scope.has_pairs()
+            || !alert.scope.has_pairs()
+            || scope.has_sides() && alert.scope.has_sides() && scope.resembles(&alert.scope);
+        self.began_at(alert.since, round)
+            && is_alike
+            && !scope.is_empty()
+            && !alert.scope.is_empty()
+            && scope.network == alert.scope.network
+            && incident.silence.is_none()
+    }
+
+    /// Whether it began at about this time. Checks are measured less often than pairs.
+    pub(crate) fn began_at(&self, time: Wall, round: &Round<'_>) -> bool {
+        let later = if self.scope.has_pairs() { Duration::ZERO } else { CHECK_INTERVAL };
+        apart(self.incident.since, time) <= STARTED_TOGETHER + round.snapshot.pair_interval + later
+    }
+}
+
+/// Whether a victim gets the message that an incident would get. One that has worked for a while
+/// does not, and neither do most with an exception.
+fn stands_for(failure: &Failure, incident: &IncidentState, round: &Round<'_>) -> bool {
+    let outlasts = incident.last_sign.since(round.wall(failure.down.end));
+    let leaves_it = match failure.excuse {
+        // The incident has the same doubtful view as its victims.
+        Some(Excuse::Exception(Exception::SilencedSide | Exception::Unreliable)) => false,
+        // The incident is out of date, or this bot is about to find the victim down.
+        Some(Excuse::Exception(Exception::Gone)) => false,
+        Some(Excuse::Exception(_)) => true,
+        Some(Excuse::Silence(_)) | None => false,
+    };
+    failure.severity() >= incident.severity
+        && !leaves_it
+        && (!failure.is_repaired || outlasts < RECOVERY_TIME)
+}
+
+/// The hosts on one side of the pairs of an incident, if all of them have failed.
+fn explained_hosts(incident: &IncidentState, round: &Round<'_>) -> Vec<VictimId> {
+    let mut sides = Vec::new();
+    if matches!(incident.subkind, Some(Subkind::NodeRefused | Subkind::CertificateExpired)) {
+        sides.push(blame::nodes(&incident.culprit));
+    }
+    let is_outage = incident.severity == Severity::Critical
+        && incident.course != Course::Impairment
+        && incident.subkind != Some(Subkind::ForbiddenConnection);
+    if is_outage {
+        let Pairs { sources, targets, .. } = &incident.pairs;
+        // The side of this bot is lost only if all pairs fail.
+        let both = [&sources[..], &targets[..]].into_iter();
+        sides.extend(
+            both.filter(|side| sources == targets || !side.contains(&round.snapshot.me.name)),
+        );
+    }
+    let mut victims = BTreeSet::new();
+    for side in sides {
+        let others = side.iter().filter(|name| **name != round.snapshot.me.name);
+        let ids = others.map(|name| VictimId::of_host(name, incident.network.as_deref()));
+        if ids.clone().all(|id| round.down.failures.contains_key(&id)) {
+            victims.extend(ids);
+        }
+    }
+    victims.into_iter().collect()
+}
+
+/// The checks of an incident, in the zones of the hosts that it blames.
+fn explained_checks(incident: &IncidentState, round: &Round<'_>) -> Vec<VictimId> {
+    let blamed = blame::nodes(&incident.culprit).iter();
+    let zones: BTreeSet<_> =
+        blamed.map(|host| label_of(host, "zone", round.snapshot).unwrap_or_default()).collect();
+    let is_failure = incident.course == Course::Outage || incident.severity == Severity::Critical;
+    let mut victims = Vec::new();
+    for (id, failure) in &round.down.failures {
+        if let Victim::Check { check, zone, severity } = &failure.victim
+            && is_failure
+            && *severity <= incident.severity
+            && incident.checks.contains(check)
+            && (zones.is_empty() || zones.contains(zone.as_str()))
+        {
+            victims.push(*id);
+        }
+    }
+    victims
+}
+
+/// Keeps the nodes that have a required pair with one of the `others`, if there are any.
+fn keep_connected(nodes: &mut Vec<NodeName>, others: &[NodeName], snapshot: &Snapshot) {
+    let roles: BTreeSet<_> = others.iter().filter_map(|other| role(other, snapshot)).collect();
+    let rules = snapshot.rules();
+    let mut connected = nodes.clone();
+    connected.retain(|node| {
+        let Some(own) = role(node, snapshot) else { return true };
+        roles.iter().any(|other| {
+            [rules.need(&own, other), rules.need(other, &own)].contains(&Need::Required)
+        })
+    });
+    if !connected.is_empty() {
+        *nodes = connected;
+    }
+}
+
+fn role(node: &NodeName, snapshot: &Snapshot) -> Option<Role> {
+    let record =
+        if *node == snapshot.me.name { &snapshot.me } else { &snapshot.member(node)?.record };
+    Some(snapshot.rules().role(record))
+}

@@ -1,0 +1,15 @@
+//! The times and limits that several stages share.
+
+use std::time::Duration;
+
+/// How long a bot waits for each sender before it. By then that bot has sent the notification or given
+/// up, and the others know.
+pub(crate) const TURN_LENGTH: Duration = Duration::from_secs(15);
+/// No bot waits for more senders than this, because the others may not see the incident at all.
+pub(crate) const TURNS_MAX: usize = 8;
+/// The recovery time of a fault that keeps coming back.
+pub(crate) const RECOVERY_TIME_MAX: Duration = Duration::from_secs(300);
+/// How many bots publish the whole ledger and journal, so that a restart loses nothing.
+pub(crate) const KEEPERS: usize = 3;
+/// The most alerts that a bot remembers for one receiver.
+pub(crate) const ALERTS_MAX: usize = 256;
