@@ -24,7 +24,7 @@ use canary_insight::silences::Silence;
 use canary_insight::{Assessment, Kind, Severity, blame};
 
 use self::origin::{Causes, Onset, Origin};
-use crate::types::component::{Victim, VictimId};
+use crate::types::component::{Component, ComponentId};
 use crate::types::limits::{RECOVERY_TIME_MAX, TURN_LENGTH};
 
 /// The pause between two updates for each member. An update reads the checks of all rows.
@@ -53,7 +53,7 @@ pub enum Exception {
 
 /// Why a failure needs no message.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Excuse {
+pub(crate) enum Suppression {
     /// With the description of the silence.
     Silence(String),
     Exception(Exception),
@@ -62,16 +62,16 @@ pub(crate) enum Excuse {
 /// A host or check that has failed, and has not recovered.
 #[derive(Clone, Debug)]
 pub(crate) struct Failure {
-    pub(crate) victim: Victim,
+    pub(crate) component: Component,
     /// Whether it works again.
     pub(crate) is_repaired: bool,
     /// When its latest outage began.
     pub(crate) began: Time,
     /// From when until when it is known to have been down without a pause.
     pub(crate) down: Range<Time>,
-    pub(crate) excuse: Option<Excuse>,
+    pub(crate) suppression: Option<Suppression>,
     /// When it had an excuse last.
-    pub(crate) excused_at: Option<Time>,
+    pub(crate) suppressed_at: Option<Time>,
     pub(crate) origin: Origin,
     /// When a check last answered in its zone, or for a host for which it fails now.
     pub(crate) worked_at: Option<Time>,
@@ -89,7 +89,7 @@ impl Failure {
 
     /// A check seems to fail until its last host has measured the repair. That wait was quiet, too.
     fn repair(&mut self, now: Time) {
-        if self.goes_on() && matches!(self.victim, Victim::Check { .. }) {
+        if self.goes_on() && matches!(self.component, Component::Check { .. }) {
             let waited = now.since(self.down.end).min(CHECK_INTERVAL);
             self.quiet_at = self.quiet_at.back(waited);
         }
@@ -97,25 +97,25 @@ impl Failure {
     }
 
     pub(crate) fn has_exception(&self, exception: Exception) -> bool {
-        self.excuse == Some(Excuse::Exception(exception))
+        self.suppression == Some(Suppression::Exception(exception))
     }
 
     pub(crate) fn severity(&self) -> Severity {
-        match self.victim {
-            Victim::Check { severity, .. } => severity,
-            Victim::Host { .. } | Victim::Pairs(_) => Severity::Critical,
+        match self.component {
+            Component::Check { severity, .. } => severity,
+            Component::Host { .. } | Component::Paths(_) => Severity::Critical,
         }
     }
 
     /// Whether it is a check that fails with a critical incident, and has no other excuse.
     pub(crate) fn is_consequence(&self) -> bool {
-        self.origin == Origin::Consequence && self.excuse.is_none() && !self.is_repaired
+        self.origin == Origin::Consequence && self.suppression.is_none() && !self.is_repaired
     }
 
     /// Its name, if it is a host of the main network.
     pub(crate) fn main_host(&self) -> Option<&NodeName> {
-        match &self.victim {
-            Victim::Host { name, network: None } => Some(name),
+        match &self.component {
+            Component::Host { name, network: None } => Some(name),
             _ => None,
         }
     }
@@ -124,7 +124,7 @@ impl Failure {
 /// The past of a host or check.
 #[derive(Debug)]
 struct Health {
-    victim: Victim,
+    component: Component,
     seen_at: Time,
     /// The latest time in which it worked.
     worked: Option<Range<Time>>,
@@ -135,9 +135,15 @@ struct Health {
 }
 
 impl Health {
-    fn new(victim: &Victim) -> Self {
-        let victim = victim.clone();
-        Self { victim, seen_at: Time::ZERO, worked: None, recovered_at: None, outages: Vec::new() }
+    fn new(component: &Component) -> Self {
+        let component = component.clone();
+        Self {
+            component,
+            seen_at: Time::ZERO,
+            worked: None,
+            recovered_at: None,
+            outages: Vec::new(),
+        }
     }
 
     /// For how long it must work to count as recovered, if outages of this length count.
@@ -163,7 +169,7 @@ impl Health {
 pub(crate) struct Inputs<'a> {
     pub(crate) main: &'a Snapshot,
     /// The snapshot of each further network in which this host takes part.
-    pub(crate) further: &'a BTreeMap<String, Arc<Snapshot>>,
+    pub(crate) additional: &'a BTreeMap<String, Arc<Snapshot>>,
     pub(crate) silences: &'a [Silence],
     /// It may be old. Only exceptions depend on it.
     pub(crate) assessment: &'a Assessment,
@@ -180,8 +186,8 @@ impl Inputs<'_> {
 }
 
 /// A host or check that fails in the present snapshots.
-struct Sighting {
-    victim: Victim,
+struct Failing {
+    component: Component,
     /// From its first to its latest failed result.
     failed: Range<Time>,
     /// For how long it may seem to work after it went down. An earlier failure did not make it down.
@@ -194,12 +200,12 @@ struct Sighting {
     zone_worked_at: Option<Time>,
     /// Since when all attempts of this bot to reach a host have failed.
     unanswered_since: Option<Time>,
-    excuse: Option<Excuse>,
+    suppression: Option<Suppression>,
 }
 
 /// A host or check that works in the present snapshots.
 struct Working {
-    victim: Victim,
+    component: Component,
     evidence_at: Time,
     /// `None` for a host.
     attempts: Option<Attempts>,
@@ -226,9 +232,9 @@ impl Attempts {
 
 /// The hosts and checks about which the present snapshots say something.
 #[derive(Default)]
-struct Sightings {
+struct Readings {
     working: Vec<Working>,
-    failing: Vec<Sighting>,
+    failing: Vec<Failing>,
     /// The checks that living hosts still have, and that work for none of them. They may have no result.
     unproven: BTreeSet<ServiceCheck>,
 }
@@ -236,10 +242,10 @@ struct Sightings {
 /// The hosts and checks that fail, as the side of this bot sees them.
 #[derive(Debug, Default)]
 pub(crate) struct Down {
-    pub(crate) failures: BTreeMap<VictimId, Failure>,
-    /// Identifies the receivers of this bot. See [`Share::group`](super::share::Share::group).
+    pub(crate) failures: BTreeMap<ComponentId, Failure>,
+    /// Identifies the receivers of this bot. See [`Slot::group`](super::share::Share::group).
     receivers: u64,
-    health: BTreeMap<VictimId, Health>,
+    health: BTreeMap<ComponentId, Health>,
     successes: Successes,
     updated_at: Option<Time>,
     checks_read_at: Option<Time>,
@@ -251,49 +257,49 @@ impl Down {
     }
 
     /// The host or check with this id, if this bot has seen it lately.
-    pub(crate) fn victim(&self, id: VictimId) -> Option<&Victim> {
-        Some(&self.health.get(&id)?.victim)
+    pub(crate) fn component(&self, id: ComponentId) -> Option<&Component> {
+        Some(&self.health.get(&id)?.component)
     }
 
-    pub(crate) fn goes_on(&self, victim: VictimId) -> bool {
-        self.failures.get(&victim).is_some_and(Failure::goes_on)
+    pub(crate) fn goes_on(&self, component: ComponentId) -> bool {
+        self.failures.get(&component).is_some_and(Failure::goes_on)
     }
 
     /// Whether this bot has ever seen a victim work.
-    pub(crate) fn has_worked(&self, victim: VictimId) -> bool {
-        self.health.get(&victim).is_some_and(|health| health.worked.is_some())
+    pub(crate) fn has_worked(&self, component: ComponentId) -> bool {
+        self.health.get(&component).is_some_and(|health| health.worked.is_some())
     }
 
     /// Since when a victim hasn't been known to fail. `None` while it does. Without a repair, its bots
     /// may be restarting, so they get the time to find it again. This bot `started` at that time.
-    pub(crate) fn ended_at(&self, victim: VictimId, started: Time) -> Option<Time> {
-        match self.failures.get(&victim) {
+    pub(crate) fn ended_at(&self, component: ComponentId, started: Time) -> Option<Time> {
+        match self.failures.get(&component) {
             Some(failure) if failure.goes_on() => None,
             Some(failure) if !failure.is_repaired => Some(failure.down.end + RESUMED_WITHIN),
-            _ => Some(self.repaired_at(victim).unwrap_or(started + RESUMED_WITHIN)),
+            _ => Some(self.repaired_at(component).unwrap_or(started + RESUMED_WITHIN)),
         }
     }
 
     /// The latest moment at which a victim had worked for its quiet time.
-    pub(crate) fn recovered_at(&self, victim: VictimId) -> Option<Time> {
-        self.health.get(&victim)?.recovered_at
+    pub(crate) fn recovered_at(&self, component: ComponentId) -> Option<Time> {
+        self.health.get(&component)?.recovered_at
     }
 
     /// The latest time in which a victim is known to have worked without a pause.
-    pub(crate) fn healthy_time(&self, victim: VictimId) -> Option<Range<Time>> {
-        let health = self.health.get(&victim)?;
+    pub(crate) fn healthy_time(&self, component: ComponentId) -> Option<Range<Time>> {
+        let health = self.health.get(&component)?;
         Some(health.worked.as_ref()?.start..health.recovered_at?)
     }
 
     /// When the latest outage of a victim ended. `None` while it goes on.
-    pub(crate) fn repaired_at(&self, victim: VictimId) -> Option<Time> {
-        let goes_on = self.failures.get(&victim).is_some_and(|failure| !failure.is_repaired);
-        Some(self.health.get(&victim)?.outages.last().filter(|_| !goes_on)?.end)
+    pub(crate) fn repaired_at(&self, component: ComponentId) -> Option<Time> {
+        let goes_on = self.failures.get(&component).is_some_and(|failure| !failure.is_repaired);
+        Some(self.health.get(&component)?.outages.last().filter(|_| !goes_on)?.end)
     }
 
     /// The recent outages of a victim. Empty if they are too few for a series.
-    pub(crate) fn repeated_outages(&self, victim: VictimId) -> &[Range<Time>] {
-        let health = self.health.get(&victim).filter(|of| of.outages.len() >= REPEATS_MIN);
+    pub(crate) fn repeated_outages(&self, component: ComponentId) -> &[Range<Time>] {
+        let health = self.health.get(&component).filter(|of| of.outages.len() >= REPEATS_MIN);
         health.map_or(&[], |health| &health.outages)
     }
 
@@ -304,69 +310,70 @@ impl Down {
             return;
         }
         self.updated_at = Some(now);
-        let mut sightings = Sightings::default();
-        hosts::read(inputs, self.receivers, &mut sightings);
+        let mut readings = Readings::default();
+        hosts::read(inputs, self.receivers, &mut readings);
         if self.needs_checks(inputs.main) {
             self.checks_read_at = Some(now);
-            checks::read(inputs, &mut self.successes, &mut sightings);
+            checks::read(inputs, &mut self.successes, &mut readings);
         }
-        for working in &sightings.working {
+        for working in &readings.working {
             self.note_working(working, now);
         }
         let was_paused = pause.is_some_and(|pause| pause > TURN_LENGTH);
         let causes = Causes::new(inputs);
-        for mut sighting in sightings.failing {
+        for mut failing in readings.failing {
             if was_paused {
-                sighting.excuse = Some(Excuse::Exception(Exception::Unreliable));
+                failing.suppression = Some(Suppression::Exception(Exception::Unreliable));
             }
-            self.note_failing(sighting, &causes, now);
+            self.note_failing(failing, &causes, now);
         }
-        self.forget(&sightings.unproven, now);
+        self.forget(&readings.unproven, now);
     }
 
     fn needs_checks(&self, main: &Snapshot) -> bool {
         self.checks_read_at.is_none_or(|at| main.now.time.since(at) >= CHECKS_READ)
-            || self.failures.values().any(|one| matches!(one.victim, Victim::Check { .. }))
+            || self.failures.values().any(|one| matches!(one.component, Component::Check { .. }))
             || main.has_failed_check()
     }
 
     fn note_working(&mut self, working: &Working, now: Time) {
-        let victim = working.victim.id();
-        let health = self.health.entry(victim).or_insert_with(|| Health::new(&working.victim));
+        let component = working.component.id();
+        let health =
+            self.health.entry(component).or_insert_with(|| Health::new(&working.component));
         health.seen_at = now;
-        let has_failed = self.failures.get(&victim).is_some_and(|failure| !failure.is_repaired);
+        let has_failed = self.failures.get(&component).is_some_and(|failure| !failure.is_repaired);
         // It may have failed while this bot could not see it.
         let unbroken =
             health.worked.take().filter(|of| !has_failed && now.since(of.end) <= TURN_LENGTH);
         let since = unbroken.map_or(now, |worked| worked.start);
         health.worked = Some(since..now);
-        let awaits_proof = match (self.failures.get(&victim), working.attempts) {
+        let awaits_proof = match (self.failures.get(&component), working.attempts) {
             (Some(failure), Some(attempts)) => !attempts.prove_recovery_from(failure),
             _ => false,
         };
         if now.since(since) >= health.quiet_time(Duration::ZERO) && !awaits_proof {
             health.recovered_at = Some(working.evidence_at);
             health.outages.retain(|outage| now.since(outage.end) < REOPENED_WITHIN);
-            self.failures.remove(&victim);
-        } else if let Some(failure) = self.failures.get_mut(&victim) {
+            self.failures.remove(&component);
+        } else if let Some(failure) = self.failures.get_mut(&component) {
             failure.repair(now);
             failure.awaits_proof = awaits_proof;
         }
     }
 
-    fn note_failing(&mut self, sighting: Sighting, causes: &Causes<'_>, now: Time) {
-        let Sighting {
-            victim,
+    fn note_failing(&mut self, failing: Failing, causes: &Causes<'_>, now: Time) {
+        let Failing {
+            component,
             failed,
             shows_within,
             is_total,
             worked_at,
             zone_worked_at,
             unanswered_since,
-            excuse,
-        } = sighting;
-        let id = victim.id();
-        let health = self.health.entry(id).or_insert_with(|| Health::new(&victim));
+            suppression,
+        } = failing;
+        let id = component.id();
+        let health = self.health.entry(id).or_insert_with(|| Health::new(&component));
         health.seen_at = now;
         // A late packet lets a host seem alive for a moment. Only an answer shows a repair.
         let before = self.failures.remove(&id).filter(|failure| {
@@ -375,12 +382,12 @@ impl Down {
         let earliest = health.worked.as_ref().map(|worked| worked.end.back(shows_within));
         let began = earliest.map_or(failed.start, |earliest| failed.start.max(earliest));
         let mut failure = Failure {
-            victim,
+            component,
             is_repaired: false,
             began,
             down: began..failed.end,
-            excuse,
-            excused_at: None,
+            suppression,
+            suppressed_at: None,
             origin: Origin::Own,
             worked_at: worked_at.max(zone_worked_at),
             quiet_at: now,
@@ -391,26 +398,26 @@ impl Down {
             failure.began = before.began;
             failure.down.start =
                 if is_total { before.down.start } else { before.down.start.max(began) };
-            failure.excused_at = before.excused_at;
+            failure.suppressed_at = before.suppressed_at;
             failure.worked_at = failure.worked_at.max(before.worked_at);
             health.outages.pop();
         }
-        if let Victim::Check { check, .. } = &failure.victim {
+        if let Component::Check { check, .. } = &failure.component {
             let has_worked = health.worked.is_some();
             let onset = Onset { began: failure.began, worked_at, has_worked };
             failure.origin = causes.origin(check, onset);
         }
         if let Origin::Silenced(silence) = &failure.origin {
-            failure.excuse.get_or_insert_with(|| Excuse::Silence(silence.clone()));
+            failure.suppression.get_or_insert_with(|| Suppression::Silence(silence.clone()));
         }
-        if failure.excuse.is_some() || is_new && health.may_be_old_report(&failure, now) {
-            failure.excused_at = Some(now);
+        if failure.suppression.is_some() || is_new && health.may_be_old_report(&failure, now) {
+            failure.suppressed_at = Some(now);
         }
         if failure.has_exception(Exception::Hidden) {
             failure.down.start = now;
         }
         health.outages.retain(|outage| now.since(outage.end) < REOPENED_WITHIN);
-        health.outages.push(failure.excused_at.unwrap_or(failure.began)..now);
+        health.outages.push(failure.suppressed_at.unwrap_or(failure.began)..now);
         // The alert about shorter outages ends by the rules for its incident.
         failure.quiet_at = now + health.quiet_time(RECOVERY_TIME);
         self.failures.insert(id, failure);
@@ -419,17 +426,17 @@ impl Down {
     /// Marks the victims about which nothing is known now, and forgets them some time later.
     fn forget(&mut self, unproven: &BTreeSet<ServiceCheck>, now: Time) {
         self.health.retain(|_, health| now.since(health.seen_at) < REOPENED_WITHIN);
-        self.failures.retain(|victim, _| self.health.contains_key(victim));
-        for (victim, failure) in &mut self.failures {
-            let unseen_for = now.since(self.health[victim].seen_at);
+        self.failures.retain(|component, _| self.health.contains_key(component));
+        for (component, failure) in &mut self.failures {
+            let unseen_for = now.since(self.health[component].seen_at);
             if !unseen_for.is_zero() && !failure.is_repaired {
-                failure.excuse = Some(Excuse::Exception(Exception::Gone));
+                failure.suppression = Some(Suppression::Exception(Exception::Gone));
             }
             // A check that was removed will never prove its recovery. One that only lacks results may
             // be down again: after a timeout that looks like a rate limit, bots pause.
             let lacks_results = matches!(
-                &failure.victim,
-                Victim::Check { check, severity: Severity::Critical, .. } if unproven.contains(check)
+                &failure.component,
+                Component::Check { check, severity: Severity::Critical, .. } if unproven.contains(check)
             );
             if unseen_for >= RECOVERY_TIME || lacks_results && !unseen_for.is_zero() {
                 failure.awaits_proof = lacks_results;

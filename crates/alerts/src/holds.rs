@@ -9,14 +9,14 @@ use canary_core::Time;
 use canary_insight::{Id, Severity};
 
 use self::turn::Turn;
-use crate::down::{Exception, Excuse};
-use crate::types::component::Victim;
+use crate::down::{Exception, Suppression};
+use crate::types::component::Component;
 
 /// The result for one victim and one receiver.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Decision {
     /// The host, check or incident.
-    pub victim: Victim,
+    pub component: Component,
     /// Why this bot sends a message about it, or why it does not.
     pub reason: Reason,
 }
@@ -59,11 +59,11 @@ pub enum Wait {
 
 /// All that decides about one victim.
 #[derive(Clone, Debug)]
-pub(crate) struct Case {
-    pub(crate) victim: Victim,
+pub(crate) struct Facts {
+    pub(crate) component: Component,
     pub(crate) severity: Severity,
     pub(crate) covered_by: Option<Id>,
-    pub(crate) excuse: Option<Excuse>,
+    pub(crate) suppression: Option<Suppression>,
     /// When its fault will have lasted for the wait. `None` if it has.
     pub(crate) lasts_at: Option<Time>,
     /// Until when it waits for the next batch of a storm.
@@ -76,35 +76,35 @@ pub(crate) struct Case {
     pub(crate) rank: usize,
 }
 
-impl Case {
+impl Facts {
     /// Whether its fault has lasted, and neither an alert nor an excuse applies.
     pub(crate) fn is_due(&self) -> bool {
-        self.covered_by.is_none() && self.excuse.is_none() && self.lasts_at.is_none()
+        self.covered_by.is_none() && self.suppression.is_none() && self.lasts_at.is_none()
     }
 }
 
 /// `turn` began when the fault had lasted.
-pub(crate) fn decide(case: &Case, severity_min: Severity, turn: Turn, now: Time) -> Reason {
-    if let Some(alert) = case.covered_by {
+pub(crate) fn decide(facts: &Facts, severity_min: Severity, turn: Turn, now: Time) -> Reason {
+    if let Some(alert) = facts.covered_by {
         return Reason::CoveredBy(alert);
     }
-    match &case.excuse {
-        Some(Excuse::Silence(silence)) => return Reason::SilencedBy(silence.clone()),
-        Some(Excuse::Exception(exception)) => return Reason::Excepted(*exception),
+    match &facts.suppression {
+        Some(Suppression::Silence(silence)) => return Reason::SilencedBy(silence.clone()),
+        Some(Suppression::Exception(exception)) => return Reason::Excepted(*exception),
         None => {}
     }
-    if case.severity < severity_min {
+    if facts.severity < severity_min {
         return Reason::BelowSeverity;
     }
-    if let Some(time) = case.lasts_at {
+    if let Some(time) = facts.lasts_at {
         return Reason::WaitingUntil(time, Wait::Lasting);
     }
-    if let Some(time) = case.batch_at {
+    if let Some(time) = facts.batch_at {
         return Reason::WaitingUntil(time, Wait::Batch);
     }
-    let (delay, wait) = case.delay;
-    let diagnosis = case.diagnosed_by.map_or(Duration::ZERO, |time| time.since(turn.due_since()));
-    let time = turn.begins_at(case.rank, diagnosis + delay);
+    let (delay, wait) = facts.delay;
+    let diagnosis = facts.diagnosed_by.map_or(Duration::ZERO, |time| time.since(turn.due_since()));
+    let time = turn.begins_at(facts.rank, diagnosis + delay);
     if now >= time {
         Reason::Sent
     } else if turn.has_failed() {
@@ -133,7 +133,7 @@ impl Reason {
     }
 
     /// Whether the receiver lacks a message, or will if the fault lasts.
-    pub(crate) fn is_news(&self) -> bool {
+    pub(crate) fn needs_notification(&self) -> bool {
         matches!(self, Self::Sent | Self::WaitingUntil(..) | Self::Failed(_))
     }
 }

@@ -20,9 +20,9 @@ use canary_insight::{Id, Severity};
 
 use self::alert::Alert;
 use self::cover::Cover;
-use self::peers::{Peer, Peers, Sign, read_alerts};
+use self::peers::{FaultState, Peer, Peers, read_alerts};
 use crate::types::limits::{ALERTS_MAX, KEEPERS, TURN_LENGTH, TURNS_MAX};
-use crate::types::slot::Share;
+use crate::types::slot::Slot;
 
 /// How long an end stays in the rows. Later, it is published only for a bot that has missed it.
 const END_PUBLISHED: Duration = Duration::from_secs(3600);
@@ -36,9 +36,9 @@ const PUBLISH_TURN: Duration = Duration::from_secs(2);
 pub(crate) struct Entry {
     pub(crate) alert: Alert,
     /// That of this bot.
-    pub(crate) sign: Sign,
+    pub(crate) state: FaultState,
     /// The strongest one in the rows of the others.
-    pub(crate) sign_of_others: Sign,
+    pub(crate) state_of_others: FaultState,
     /// Whether this bot has sent the latest message.
     pub(crate) is_mine: bool,
     /// Whether its sign rests on results that no other bot has yet.
@@ -47,7 +47,7 @@ pub(crate) struct Entry {
     /// Since when no row has said all that this bot knows.
     lacking_since: Option<Time>,
     /// How many victims it listed and covered in the round before.
-    victim_counts: (usize, usize),
+    component_counts: (usize, usize),
     copies: RowCopies,
 }
 
@@ -73,27 +73,27 @@ struct CopySummary {
     id: Id,
     version: u64,
     is_open: bool,
-    sign: Sign,
+    state: FaultState,
     /// `None` if it lists no victims. Released bots list none, and a row may have no room for them.
-    victims_digest: Option<u64>,
+    components_digest: Option<u64>,
 }
 
 impl CopySummary {
-    fn new(sign: Sign, copy: &Alert) -> Self {
+    fn new(state: FaultState, copy: &Alert) -> Self {
         let Alert { id, version, is_open, ref cover, .. } = *copy;
-        let is_listing = cover.is_complete || !cover.victims.is_empty();
+        let is_listing = cover.is_complete || !cover.components.is_empty();
         Self {
             id,
             version,
             is_open,
-            sign,
-            victims_digest: is_listing.then(|| victims_digest(cover)),
+            state,
+            components_digest: is_listing.then(|| components_digest(cover)),
         }
     }
 }
 
-fn victims_digest(cover: &Cover) -> u64 {
-    digest(&(&cover.victims, &cover.places))
+fn components_digest(cover: &Cover) -> u64 {
+    digest(&(&cover.components, &cover.label_sets))
 }
 
 fn digest(value: &impl Hash) -> u64 {
@@ -104,19 +104,19 @@ fn digest(value: &impl Hash) -> u64 {
 
 #[derive(Debug)]
 pub(crate) struct Ledger {
-    share: Share,
-    /// By [`Share::key`].
+    slot: Slot,
+    /// By [`Slot::key`].
     pub(crate) entries: BTreeMap<Id, Entry>,
     rows: BTreeMap<NodeName, MergedRow>,
 }
 
 impl Ledger {
-    pub(crate) fn new(share: Share) -> Self {
-        Self { share, entries: BTreeMap::new(), rows: BTreeMap::new() }
+    pub(crate) fn new(slot: Slot) -> Self {
+        Self { slot, entries: BTreeMap::new(), rows: BTreeMap::new() }
     }
 
     pub(crate) fn alert(&self, id: Id) -> Option<&Alert> {
-        Some(&self.entries.get(&self.share.key(id))?.alert)
+        Some(&self.entries.get(&self.slot.key(id))?.alert)
     }
 
     pub(crate) fn alerts(&self) -> impl Iterator<Item = &Alert> {
@@ -125,18 +125,19 @@ impl Ledger {
 
     /// Notes a message of this bot.
     pub(crate) fn record(&mut self, alert: Alert) {
-        let key = self.share.key(alert.id);
+        let key = self.slot.key(alert.id);
         self.merge(alert);
         if let Some(entry) = self.entries.get_mut(&key) {
             entry.is_mine = true;
             entry.is_published = true;
-            entry.sign = if entry.alert.is_open { Sign::Lasts } else { Sign::Unknown };
+            entry.state =
+                if entry.alert.is_open { FaultState::Ongoing } else { FaultState::Unknown };
         }
     }
 
     /// Takes over a copy of an alert, unless it is older.
     pub(crate) fn merge(&mut self, mut copy: Alert) {
-        let key = self.share.key(copy.id);
+        let key = self.slot.key(copy.id);
         let Some(Entry { alert, is_mine, .. }) = self.entries.get_mut(&key) else {
             return self.insert(key, copy);
         };
@@ -145,7 +146,7 @@ impl Ledger {
             alert.add_raises(&copy.raises);
             copy.raises.clone_from(&alert.raises);
         }
-        if copy.version == alert.version && is_same_state && alert.subject.is_some() {
+        if copy.version == alert.version && is_same_state && alert.summary.is_some() {
             alert.scope.add(&copy.scope);
             alert.until = alert.until.max(copy.until);
             alert.cover.merge(&copy.cover);
@@ -158,7 +159,7 @@ impl Ledger {
             return;
         }
         *is_mine &= copy.version == alert.version;
-        if copy.subject.is_none() && alert.subject.is_some() && alert.is_open {
+        if copy.summary.is_none() && alert.summary.is_some() && alert.is_open {
             alert.advance(copy.is_open, copy.sent_at);
             alert.version = copy.version;
             alert.severity = alert.severity.max(copy.severity);
@@ -176,19 +177,19 @@ impl Ledger {
     fn insert(&mut self, key: Id, alert: Alert) {
         let entry = Entry {
             alert,
-            sign: Sign::Unknown,
-            sign_of_others: Sign::Unknown,
+            state: FaultState::Unknown,
+            state_of_others: FaultState::Unknown,
             is_mine: false,
             is_witness: false,
             is_published: false,
             lacking_since: None,
-            victim_counts: (0, 0),
+            component_counts: (0, 0),
             copies: RowCopies::default(),
         };
         self.entries.insert(key, entry);
         if self.entries.len() > ALERTS_MAX {
             let oldest = self.alerts().min_by_key(|alert| (alert.is_open, alert.sent_at));
-            self.entries.remove(&oldest.map_or(key, |alert| self.share.key(alert.id)));
+            self.entries.remove(&oldest.map_or(key, |alert| self.slot.key(alert.id)));
         }
     }
 
@@ -198,7 +199,7 @@ impl Ledger {
             .retain(|_, of| of.alert.is_open || now.wall.since(of.alert.sent_at) < END_KEPT);
         for entry in self.entries.values_mut() {
             entry.copies = RowCopies::default();
-            entry.sign_of_others = Sign::Unknown;
+            entry.state_of_others = FaultState::Unknown;
             // The clock may have been set back.
             entry.alert.until = entry.alert.until.min(now.wall);
             entry.alert.sent_at = entry.alert.sent_at.min(now.wall);
@@ -209,17 +210,17 @@ impl Ledger {
         let mut copies = Vec::new();
         for peer in &peers.others {
             let row = self.merge_row(peer, before.remove(peer.name).unwrap_or_default());
-            let lines = self.merge_lines(peer, &row, now);
-            copies.extend(row.copies.iter().chain(&lines).map(|copy| (peer.name, *copy)));
+            let legacy_list = self.merge_legacy_list(peer, &row, now);
+            copies.extend(row.copies.iter().chain(&legacy_list).map(|copy| (peer.name, *copy)));
             if !row.copies.is_empty() {
                 self.rows.insert(peer.name.clone(), row);
             }
         }
         let mut digests = BTreeMap::new();
         for (peer, copy) in copies {
-            let key = self.share.key(copy.id);
+            let key = self.slot.key(copy.id);
             let Some(entry) = self.entries.get_mut(&key) else { continue };
-            let own = *digests.entry(key).or_insert_with(|| victims_digest(&entry.alert.cover));
+            let own = *digests.entry(key).or_insert_with(|| components_digest(&entry.alert.cover));
             entry.count(copy, own, peers.is_before_me(peer, copy.id));
         }
     }
@@ -230,36 +231,42 @@ impl Ledger {
             return before;
         }
         let mut copies = Vec::new();
-        for (sign, copy) in read_alerts(peer.packed, self.share.position, peer.packed_at) {
-            copies.push(CopySummary::new(sign, &copy));
+        for (state, copy) in read_alerts(peer.packed, self.slot.position, peer.packed_at) {
+            copies.push(CopySummary::new(state, &copy));
             self.merge(copy);
         }
         MergedRow { digest, copies }
     }
 
     /// Merges the alerts that a peer has only in the list that all releases publish.
-    fn merge_lines(&mut self, peer: &Peer<'_>, row: &MergedRow, now: Now) -> Vec<CopySummary> {
+    fn merge_legacy_list(
+        &mut self,
+        peer: &Peer<'_>,
+        row: &MergedRow,
+        now: Now,
+    ) -> Vec<CopySummary> {
         let mut copies = Vec::new();
-        for line in &peer.lines {
-            if row.copies.iter().all(|copy| self.share.key(copy.id) != Id(line.incident)) {
-                let (sign, copy) = self.read_line(line, now);
-                copies.push(CopySummary::new(sign, &copy));
+        for listed in &peer.legacy_list {
+            if row.copies.iter().all(|copy| self.slot.key(copy.id) != Id(listed.incident)) {
+                let (state, copy) = self.read_legacy_entry(listed, now);
+                copies.push(CopySummary::new(state, &copy));
                 self.merge(copy);
             }
         }
         // With several receivers, a line lacks the last bits of its id.
-        for id in peer.delivery.incidents.iter().filter(|id| self.share.key(**id) != **id) {
-            self.entries.entry(self.share.key(*id)).and_modify(|entry| entry.alert.id = *id);
+        for id in peer.delivery.incidents.iter().filter(|id| self.slot.key(**id) != **id) {
+            self.entries.entry(self.slot.key(*id)).and_modify(|entry| entry.alert.id = *id);
         }
         copies
     }
 
     /// Makes a copy of an alert from a line that has no version. Its time decides instead.
-    fn read_line(&self, line: &SentAlert, now: Now) -> (Sign, Alert) {
-        let sign = if line.is_seen { Sign::Lasts } else { Sign::Unknown };
-        let sent_at = wall(line.at, now);
-        let mut copy = Alert { is_open: line.is_open, ..Alert::new(Id(line.incident), sent_at) };
-        let Some(known) = self.alert(copy.id) else { return (sign, copy) };
+    fn read_legacy_entry(&self, listed: &SentAlert, now: Now) -> (FaultState, Alert) {
+        let state = if listed.is_seen { FaultState::Ongoing } else { FaultState::Unknown };
+        let sent_at = wall(listed.at, now);
+        let mut copy =
+            Alert { is_open: listed.is_open, ..Alert::new(Id(listed.incident), sent_at) };
+        let Some(known) = self.alert(copy.id) else { return (state, copy) };
         copy.id = known.id;
         let is_same_state = known.is_open == copy.is_open;
         // The times of one message differ a little, because each bot estimates them.
@@ -274,7 +281,7 @@ impl Ledger {
         } else {
             copy.version = 0;
         }
-        (sign, copy)
+        (state, copy)
     }
 
     /// Decides which alerts this bot publishes. A few keepers publish all, so that a restart loses
@@ -286,8 +293,8 @@ impl Ledger {
                 alert.is_open || now.wall.since(alert.sent_at) < END_PUBLISHED || copies.has_older;
             let rank = if is_needed { peers.rank(alert.id, &[]) } else { 0 };
             // All bots see a victim recover, and the keepers publish that first.
-            let counts = (alert.cover.victims.len(), alert.cover.covered().count());
-            let has_changed = std::mem::replace(&mut entry.victim_counts, counts) != counts;
+            let counts = (alert.cover.components.len(), alert.cover.covered().count());
+            let has_changed = std::mem::replace(&mut entry.component_counts, counts) != counts;
             let since = entry.lacking_since.filter(|_| !has_changed).unwrap_or(now.time);
             entry.lacking_since = (is_needed && !copies.has_equal).then_some(since);
             let turn = PUBLISH_TURN * rank.min(TURNS_MAX) as u32;
@@ -308,25 +315,25 @@ impl Ledger {
 
 impl Entry {
     fn count(&mut self, copy: CopySummary, own_digest: u64, is_before_me: bool) {
-        let sign = copy.sign;
+        let state = copy.state;
         let is_current = copy.version == self.alert.version && copy.is_open == self.alert.is_open;
-        let has_victims = copy.victims_digest.is_none_or(|digest| digest == own_digest);
-        let is_equal = is_current && has_victims && (sign >= self.sign || !copy.is_open);
+        let has_components = copy.components_digest.is_none_or(|digest| digest == own_digest);
+        let is_equal = is_current && has_components && (state >= self.state || !copy.is_open);
         self.copies.has_older |= !is_current;
         self.copies.has_equal |= is_equal;
         self.copies.has_equal_before |= is_equal && is_before_me;
-        if copy.is_open && (is_current || sign == Sign::Lasts) {
-            self.sign_of_others = self.sign_of_others.max(sign);
+        if copy.is_open && (is_current || state == FaultState::Ongoing) {
+            self.state_of_others = self.state_of_others.max(state);
         }
     }
 
     /// The alert in the list that released bots read.
-    pub(crate) fn line(&self, share: Share, now: Now) -> SentAlert {
+    pub(crate) fn legacy_entry(&self, slot: Slot, now: Now) -> SentAlert {
         SentAlert {
-            incident: share.key(self.alert.id).0,
+            incident: slot.key(self.alert.id).0,
             at: now.time.back(now.wall.since(self.alert.sent_at)),
             is_open: self.alert.is_open,
-            is_seen: self.sign == Sign::Lasts,
+            is_seen: self.state == FaultState::Ongoing,
         }
     }
 }
@@ -339,8 +346,11 @@ pub(crate) fn revision(alert: &Alert) -> Alert {
 }
 
 /// The list that released bots read. If it has no room for all, open alerts and the latest count.
-pub(crate) fn sent_alerts(receiver: u64, lines: impl Iterator<Item = SentAlert>) -> SentAlerts {
-    let mut alerts: Vec<_> = lines.collect();
+pub(crate) fn sent_alerts(
+    receiver: u64,
+    legacy_list: impl Iterator<Item = SentAlert>,
+) -> SentAlerts {
+    let mut alerts: Vec<_> = legacy_list.collect();
     alerts.sort_by_key(|alert| Reverse((alert.is_open, alert.at)));
     alerts.truncate(SENT_ALERTS_MAX);
     alerts.sort_unstable_by_key(|alert| alert.incident);

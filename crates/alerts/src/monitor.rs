@@ -21,7 +21,7 @@ use canary_insight::clock::advanced;
 use canary_insight::setup::DeliveryFailure;
 use canary_insight::silences::Silence;
 use canary_insight::{
-    Assessment, Id, MessageRecord, NetworkView, Observation, Observer, ObserverInput,
+    Assessment, Id, NetworkView, NotificationRecord, Observation, Observer, ObserverInput,
     ObserverOutput, Output, Restored, USUAL_LOSS_FILE, WaitingFinding,
 };
 
@@ -109,10 +109,10 @@ impl Monitor {
         &mut self,
         observer: &mut Observer,
         main: &Snapshot,
-        further: &BTreeMap<String, Arc<Snapshot>>,
+        additional: &BTreeMap<String, Arc<Snapshot>>,
     ) -> Observation {
         let input = self.begin_observation(main);
-        let output = observer.observe(input, main, further);
+        let output = observer.observe(input, main, additional);
         self.end_observation(output, main)
     }
 
@@ -132,7 +132,7 @@ impl Monitor {
         self.outputs.extend(self.silences.store(now));
         self.outputs.extend(self.baselines.update(main));
         self.alerts.exchange(main, now, &mut self.outputs);
-        self.latest = Some(with_further_findings(assessment, &observation.further));
+        self.latest = Some(with_additional_findings(assessment, &observation.further));
         observation
     }
 
@@ -189,7 +189,7 @@ impl Monitor {
         &mut self,
         receiver: usize,
         main: &Snapshot,
-        further: &BTreeMap<String, Arc<Snapshot>>,
+        additional: &BTreeMap<String, Arc<Snapshot>>,
     ) -> Option<Request> {
         let silences = &self.current_silences(main);
         // The last incidents of a diagnosis that hangs would keep their alerts open on all bots.
@@ -198,10 +198,10 @@ impl Monitor {
         }
         let assessment = self.latest.as_ref()?;
         // The next observation may be far away.
-        if self.alerts.has_new_messages() {
+        if self.alerts.has_new_notifications() {
             self.alerts.exchange(main, advanced(assessment.now, main.now.time), &mut self.outputs);
         }
-        self.alerts.next_request(receiver, Inputs { main, further, silences, assessment })
+        self.alerts.next_request(receiver, Inputs { main, additional, silences, assessment })
     }
 
     /// Why this bot sends a message about each victim to a receiver, or why it does not.
@@ -216,8 +216,8 @@ impl Monitor {
 
     /// The messages of all bots that are new since the previous call with the same `cursor`, which
     /// is 0 at first.
-    pub fn new_messages(&self, cursor: &mut u64) -> Vec<MessageRecord> {
-        self.alerts.journal.news(cursor)
+    pub fn new_notifications(&self, cursor: &mut u64) -> Vec<NotificationRecord> {
+        self.alerts.journal.added_since(cursor)
     }
 
     /// The entries and the files that have changed since the previous call.
@@ -283,12 +283,12 @@ impl Monitor {
 
 /// Adds the problems of further networks as waiting findings. The main network lists them only after
 /// a wait, in which the alert about an earlier form of their fault must stay open.
-fn with_further_findings(
+fn with_additional_findings(
     main: &Arc<Assessment>,
-    further: &BTreeMap<String, NetworkView>,
+    additional: &BTreeMap<String, NetworkView>,
 ) -> Arc<Assessment> {
     let mut all = Arc::clone(main);
-    for (name, NetworkView { assessment, .. }) in further {
+    for (name, NetworkView { assessment, .. }) in additional {
         let current = assessment.open.iter().filter(|incident| !incident.seems_over);
         let listed = current.map(|incident| WaitingFinding::of(incident));
         for finding in assessment.waiting.iter().cloned().chain(listed) {

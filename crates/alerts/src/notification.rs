@@ -14,11 +14,11 @@ use canary_insight::{
 };
 
 use self::wording::Fault;
-use crate::ledger::alert::{Alert, Subject};
+use crate::ledger::alert::{Alert, Summary};
 use crate::ledger::cover::Cover;
 use crate::ledger::labels::AlertLabels;
 use crate::ledger::scope::Scope;
-use crate::types::component::{Victim, VictimId};
+use crate::types::component::{Component, ComponentId};
 use crate::types::filter::AlertFilter;
 
 /// The kind of a message about an incident.
@@ -34,7 +34,7 @@ pub enum MessageKind {
 
 /// A message that a receiver needs.
 #[derive(Clone, Debug)]
-pub struct DueAlert {
+pub struct Notification {
     /// Describes the fault. Its id is that of the alert.
     pub incident: Arc<IncidentState>,
     /// The incidents that the message is about, the most important first. There are none if this
@@ -55,7 +55,7 @@ pub struct DueAlert {
     /// Whether other bots should have sent it before this one.
     pub is_takeover: bool,
     /// Whether its sender is cut off from most nodes.
-    pub is_of_cut: bool,
+    pub is_from_minority: bool,
     /// Whether it repeats an end that the receiver has accepted.
     pub is_repeated_end: bool,
     /// Whether it ends its alert because a host that is still down was removed.
@@ -82,7 +82,7 @@ pub struct RoutedAlert {
     pub is_over: bool,
 }
 
-impl DueAlert {
+impl Notification {
     /// A message about one incident, without labels.
     pub fn new(incident: Arc<IncidentState>, kind: MessageKind) -> Self {
         Self::of_members(vec![incident], kind)
@@ -94,12 +94,12 @@ impl DueAlert {
         kind: MessageKind,
         snapshot: &Snapshot,
     ) -> Self {
-        let mut message = Self::of_members(members, kind);
+        let mut notification = Self::of_members(members, kind);
         // Each bot blames its own node in this incident, and all must give it the same labels.
-        if message.incident.id != pod_network_id() {
-            message.labels = AlertLabels::of(&message.members[0].culprit, snapshot);
+        if notification.incident.id != pod_network_id() {
+            notification.labels = AlertLabels::of(&notification.members[0].culprit, snapshot);
         }
-        message
+        notification
     }
 
     /// A further message of an alert. Without `members`, the record of the alert describes it.
@@ -108,25 +108,26 @@ impl DueAlert {
         members: Vec<Arc<IncidentState>>,
         kind: MessageKind,
     ) -> Self {
-        let mut message = if members.is_empty() {
+        let mut notification = if members.is_empty() {
             let mut incident = alert.incident();
-            let headline = alert.subject.as_ref().map(|subject| subject.headline.as_str());
+            let headline = alert.summary.as_ref().map(|summary| summary.headline.as_str());
             let headline = wording::describe_unseen(headline, &mut incident);
             Self { members, headline, ..Self::new(Arc::new(incident), kind) }
         } else {
             Self::of_members(members, kind)
         };
-        let incident = Arc::make_mut(&mut message.incident);
+        let incident = Arc::make_mut(&mut notification.incident);
         incident.id = alert.id;
         // Any other message is about the present form of the fault.
         if kind == MessageKind::Ended {
             incident.since = alert.since;
             wording::clear_notes(incident);
-            message.raises.clone_from(&alert.raises);
+            notification.raises.clone_from(&alert.raises);
         }
-        message.severity = alert.severity.unwrap_or(message.severity);
-        message.labels = alert.subject.as_ref().map(|of| of.labels.clone()).unwrap_or_default();
-        message
+        notification.severity = alert.severity.unwrap_or(notification.severity);
+        notification.labels =
+            alert.summary.as_ref().map(|of| of.labels.clone()).unwrap_or_default();
+        notification
     }
 
     /// There must be a member.
@@ -148,7 +149,7 @@ impl DueAlert {
             severity: incident.severity,
             severity_before: None,
             is_takeover: false,
-            is_of_cut: false,
+            is_from_minority: false,
             is_repeated_end: false,
             is_removal: false,
             cover: Cover::default(),
@@ -165,7 +166,7 @@ impl DueAlert {
     }
 
     /// Whether it opens its alert, or makes it critical.
-    pub fn is_news(&self) -> bool {
+    pub fn opens_or_raises(&self) -> bool {
         self.kind == MessageKind::Opened || self.severity_before.is_some()
     }
 
@@ -188,11 +189,11 @@ impl DueAlert {
         for member in members {
             alert.scope.add(&Scope::of(member));
         }
-        alert.subject = Some(self.subject());
+        alert.summary = Some(self.summary());
     }
 
-    pub(crate) fn subject(&self) -> Subject {
-        Subject {
+    pub(crate) fn summary(&self) -> Summary {
+        Summary {
             kind: self.incident.kind,
             subkind: self.incident.subkind,
             culprit: self.incident.culprit.clone(),
@@ -202,20 +203,20 @@ impl DueAlert {
     }
 
     /// Its hosts and checks, and the pairs of its incidents.
-    pub(crate) fn victims(&self) -> BTreeSet<VictimId> {
-        let pairs = self.members.iter().map(|member| Victim::Pairs(member.id).id());
+    pub(crate) fn components(&self) -> BTreeSet<ComponentId> {
+        let pairs = self.members.iter().map(|member| Component::Paths(member.id).id());
         self.cover.covered().chain(pairs).collect()
     }
 
     /// Gives it a headline that is true on each side of a cut, and if the `lost` nodes are dead.
-    pub(crate) fn describe_cut(&mut self, side: &[NodeName], lost: &[NodeName]) {
-        self.headline = wording::cut_headline(side, lost, Tense::Present);
-        self.past_headline = Some(wording::cut_headline(side, lost, Tense::Past));
+    pub(crate) fn describe_partition(&mut self, side: &[NodeName], lost: &[NodeName]) {
+        self.headline = wording::partition_headline(side, lost, Tense::Present);
+        self.past_headline = Some(wording::partition_headline(side, lost, Tense::Past));
     }
 
     /// Says which victims of its incidents it is about, and `since` when they have failed.
-    pub(crate) fn describe_new(&mut self, victims: &[&Victim], since: Wall, now: Wall) {
-        let names: BTreeSet<_> = victims.iter().map(ToString::to_string).collect();
+    pub(crate) fn describe_new(&mut self, components: &[&Component], since: Wall, now: Wall) {
+        let names: BTreeSet<_> = components.iter().map(ToString::to_string).collect();
         if !names.is_empty() {
             let incident = Arc::make_mut(&mut self.incident);
             incident.since = since;
@@ -233,8 +234,8 @@ impl DueAlert {
     }
 
     /// Lists hosts and checks that work again, unless the headline has room for all of them.
-    pub(crate) fn note_recovered(&mut self, victims: &[&Victim]) {
-        let down = victims.iter().filter(|victim| !matches!(victim, Victim::Pairs(_)));
+    pub(crate) fn note_recovered(&mut self, components: &[&Component]) {
+        let down = components.iter().filter(|component| !matches!(component, Component::Paths(_)));
         let names = down.map(ToString::to_string).collect();
         wording::add_recovered(Arc::make_mut(&mut self.incident), &self.headline, &names);
     }
@@ -258,11 +259,11 @@ impl DueAlert {
     }
 
     /// Says whether the fault flaps, and gives it the severity of the message.
-    pub(crate) fn with_series(mut self, filter: AlertFilter) -> Self {
+    pub(crate) fn with_flapping(mut self, filter: AlertFilter) -> Self {
         let incident = Arc::make_mut(&mut self.incident);
         incident.severity = self.severity;
-        if let Some(series) = filter.series(incident).filter(|_| !filter.has_lasted(incident)) {
-            wording::add_series(incident, series);
+        if let Some(flapping) = filter.flapping(incident).filter(|_| !filter.has_lasted(incident)) {
+            wording::add_flapping(incident, flapping);
         }
         self
     }

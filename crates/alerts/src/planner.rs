@@ -8,7 +8,7 @@ use canary_insight::released::{self, Incident, Report};
 
 use crate::holds::turn::Outcome;
 use crate::ledger::sent_alerts;
-use crate::notification::{DueAlert, MessageKind};
+use crate::notification::{MessageKind, Notification};
 use crate::scheduler::AlertScheduler;
 use crate::types::filter::AlertFilter;
 
@@ -26,17 +26,17 @@ pub struct AlertMessage {
 }
 
 impl AlertMessage {
-    fn from_inner(alert: &DueAlert) -> Self {
-        let DueAlert { kind, severity, severity_before, .. } = *alert;
+    fn from_inner(alert: &Notification) -> Self {
+        let Notification { kind, severity, severity_before, .. } = *alert;
         Self { incident: released::from_state(&alert.incident), kind, severity, severity_before }
     }
 
-    fn to_inner(&self) -> DueAlert {
+    fn to_inner(&self) -> Notification {
         let Self { kind, severity, severity_before, .. } = *self;
-        DueAlert {
+        Notification {
             severity,
             severity_before,
-            ..DueAlert::new(released::to_state(&self.incident), kind)
+            ..Notification::new(released::to_state(&self.incident), kind)
         }
     }
 }
@@ -59,7 +59,7 @@ impl AlertPlanner {
     #[doc(hidden)]
     #[must_use]
     pub fn with_receiver_bits(mut self, receiver_bits: u64) -> Self {
-        self.scheduler.share.ignored_bits = receiver_bits;
+        self.scheduler.slot.ignored_bits = receiver_bits;
         self
     }
 
@@ -70,23 +70,23 @@ impl AlertPlanner {
     }
 
     /// Notes that the receiver accepted a message of [`Self::due`].
-    pub fn sent(&mut self, message: &AlertMessage, now: Time) {
-        self.scheduler.sent(&message.to_inner(), now);
+    pub fn sent(&mut self, notification: &AlertMessage, now: Time) {
+        self.scheduler.sent(&notification.to_inner(), now);
     }
 
     /// Notes that the receiver did not get a message of [`Self::due`].
-    pub fn failed(&mut self, message: &AlertMessage, now: Time) {
-        self.scheduler.record(&message.to_inner(), Outcome::PausedUntil(now), now);
+    pub fn failed(&mut self, notification: &AlertMessage, now: Time) {
+        self.scheduler.record(&notification.to_inner(), Outcome::PausedUntil(now), now);
     }
 
     /// Notes that the receiver works, and refused a message of [`Self::due`].
-    pub fn refused(&mut self, message: &AlertMessage, now: Time) {
-        self.scheduler.record(&message.to_inner(), Outcome::Refused, now);
+    pub fn refused(&mut self, notification: &AlertMessage, now: Time) {
+        self.scheduler.record(&notification.to_inner(), Outcome::Refused, now);
     }
 
     /// The alerts that the receiver has, as this bot publishes them in its row.
     pub fn published(&self, _snapshot: &Snapshot) -> SentAlerts {
-        sent_alerts(self.receiver, self.scheduler.lines())
+        sent_alerts(self.receiver, self.scheduler.legacy_list())
     }
 
     /// How many messages the receiver has not accepted yet, although this bot sent them.

@@ -14,9 +14,9 @@ use crate::down::{Down, Inputs};
 use crate::holds::Decision;
 use crate::ledger::alert::Alert;
 use crate::ledger::cover::Cover;
-use crate::ledger::peers::{LISTS_VICTIMS, PackedAlerts, Sign};
+use crate::ledger::peers::{FaultState, LISTS_COMPONENTS, PackedAlerts};
 use crate::ledger::{revision, sent_alerts};
-use crate::types::slot::{RECEIVERS_MAX, Share};
+use crate::types::slot::{RECEIVERS_MAX, Slot};
 
 /// A long list of victims leaves so many bytes of a row for each further open alert.
 const ROOM_PER_ALERT: usize = 200;
@@ -50,7 +50,7 @@ pub(crate) struct Alerts {
     pub(crate) outboxes: Vec<Outbox>,
     down: Down,
     pub(crate) journal: Journal,
-    published: Latest<Option<Vec<(Sign, Alert)>>>,
+    published: Latest<Option<Vec<(FaultState, Alert)>>>,
     sent_alerts: Option<SentAlerts>,
     deliveries: Latest<DeliveryEntry>,
 }
@@ -63,11 +63,11 @@ impl Alerts {
             // Several services of PagerDuty have one URL.
             let namesakes = ids[..position].iter().filter(|id| **id == receiver.id).count();
             let key = receiver.id.wrapping_add(namesakes as u64);
-            outboxes.push(Outbox::new(*receiver, key, Share::new(position, &ids)));
+            outboxes.push(Outbox::new(*receiver, key, Slot::new(position, &ids)));
         }
         Self {
             outboxes,
-            down: Down::new(Share::new(0, &ids).group),
+            down: Down::new(Slot::new(0, &ids).group),
             journal: Journal::default(),
             published: Latest::default(),
             sent_alerts: None,
@@ -122,7 +122,7 @@ impl Alerts {
     }
 
     /// Whether the journal lacks a message of this bot.
-    pub(crate) fn has_new_messages(&self) -> bool {
+    pub(crate) fn has_new_notifications(&self) -> bool {
         self.outboxes.iter().any(Outbox::has_records)
     }
 
@@ -140,7 +140,7 @@ impl Alerts {
         AlertOverview::new(
             &self.outboxes,
             &self.down,
-            self.journal.messages(),
+            self.journal.notifications(),
             snapshot,
             assessment,
         )
@@ -165,11 +165,12 @@ impl Alerts {
     /// Adds the entries and the files that have changed.
     pub(crate) fn write(&mut self, now: Time, outputs: &mut Vec<Output>) {
         let Some(first) = self.outboxes.first() else { return };
-        let group = first.scheduler.share.group;
+        let group = first.scheduler.slot.group;
         outputs.extend(self.outboxes.iter_mut().filter_map(Outbox::file));
         // The ledger comes first: a row that has only the list looks like that of a released bot.
         outputs.extend(self.ledger_entry(now));
-        let list = sent_alerts(group, self.outboxes.iter().flat_map(|of| of.scheduler.lines()));
+        let list =
+            sent_alerts(group, self.outboxes.iter().flat_map(|of| of.scheduler.legacy_list()));
         if !self.sent_alerts.as_ref().is_some_and(|before| before.says_the_same(&list)) {
             self.sent_alerts = Some(list.clone());
             outputs.push(Output::SentAlerts(list));
@@ -187,26 +188,26 @@ impl Alerts {
         }
         all.sort_by_key(|(_, entry)| !entry.alert.is_open);
         all.truncate(SENT_ALERTS_MAX);
-        let revisions = all.iter().map(|(_, entry)| (entry.sign, revision(&entry.alert)));
+        let revisions = all.iter().map(|(_, entry)| (entry.state, revision(&entry.alert)));
         if !self.published.replace(Some(revisions.collect())) {
             return None;
         }
         let open = all.iter().filter(|(_, entry)| entry.alert.is_open).count();
-        let mut packed = PackedAlerts::after(LISTS_VICTIMS.to_vec());
+        let mut packed = PackedAlerts::after(LISTS_COMPONENTS.to_vec());
         // The copies of one alert for several receivers share their list of victims.
         all[..open].sort_by_key(|(_, entry)| entry.alert.id);
         for (position, (scheduler, entry)) in all.iter().enumerate() {
             let now = advanced(scheduler.now, now);
-            let receiver = scheduler.share.position;
+            let receiver = scheduler.slot.position;
             let room = ENTRY_BYTES_MAX - ROOM_PER_ALERT * (open.saturating_sub(position + 1));
-            if packed.add(receiver, entry.sign, &entry.alert, now, room) {
+            if packed.add(receiver, entry.state, &entry.alert, now, room) {
                 continue;
             }
             let mut bare = Alert { cover: Cover::default(), ..entry.alert.clone() };
-            bare.cover.places.clone_from(&entry.alert.cover.places);
-            if !packed.add(receiver, entry.sign, &bare, now, room) {
+            bare.cover.label_sets.clone_from(&entry.alert.cover.label_sets);
+            if !packed.add(receiver, entry.state, &bare, now, room) {
                 bare.cover = Cover::default();
-                packed.add(receiver, entry.sign, &bare, now, ENTRY_BYTES_MAX);
+                packed.add(receiver, entry.state, &bare, now, ENTRY_BYTES_MAX);
             }
         }
         Output::entry(InnerTopic::Alerts.entry(packed.bytes), true)
@@ -217,9 +218,9 @@ impl Alerts {
             DeliveryEntry { is_overdue: self.is_overdue(now), ..DeliveryEntry::default() };
         for Outbox { sender, scheduler, .. } in &self.outboxes {
             entry.failure = entry.failure.or(sender.failure);
-            entry.failures.extend(sender.failure.map(|how| (scheduler.share.position, how)));
-            entry.waiting |= u16::from(sender.is_waiting(now)) << scheduler.share.position;
-            entry.blocked |= u16::from(sender.is_blocked(now)) << scheduler.share.position;
+            entry.failures.extend(sender.failure.map(|how| (scheduler.slot.position, how)));
+            entry.waiting |= u16::from(sender.is_waiting(now)) << scheduler.slot.position;
+            entry.blocked |= u16::from(sender.is_blocked(now)) << scheduler.slot.position;
             let alerts = scheduler.ledger.published().into_iter().map(|one| &one.alert);
             let open = alerts.filter(|alert| alert.is_open && self.outboxes.len() > 1);
             entry.incidents.extend(open.map(|alert| alert.id));

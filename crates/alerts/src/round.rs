@@ -9,11 +9,11 @@ use canary_insight::clock::{later, wall};
 use canary_insight::{Assessment, IncidentState};
 
 use crate::down::Down;
-use crate::down::partition::Cut;
+use crate::down::partition::Partition;
 use crate::ledger::peers::Peers;
 use crate::ledger::scope::LostHosts;
-use crate::types::filter::{AlertFilter, Copies};
-use crate::types::slot::Share;
+use crate::types::filter::{AlertFilter, ReceiverKind};
+use crate::types::slot::Slot;
 
 /// A bot that has just started first learns which alerts were sent.
 pub(crate) const LEARNING_TIME: Duration = Duration::from_secs(10);
@@ -27,9 +27,9 @@ pub(crate) struct Round<'a> {
     /// When this bot had its first round.
     pub(crate) started: Time,
     pub(crate) peers: Peers<'a>,
-    pub(crate) share: Share,
+    pub(crate) slot: Slot,
     pub(crate) filter: AlertFilter,
-    pub(crate) copies: Copies,
+    pub(crate) receiver_kind: ReceiverKind,
     /// The hosts that fail now in each network.
     pub(crate) lost: LostHosts,
     /// If this bot has lost several nodes and hears none, its wait for a chat.
@@ -55,8 +55,8 @@ impl Round<'_> {
         incident.lasts_until(self.now.wall)
     }
 
-    pub(crate) fn cut_since(&self, began: Time) -> Cut {
-        Cut::since(began, self.down, self.snapshot, &self.assessment.reach.hidden)
+    pub(crate) fn partition_since(&self, began: Time) -> Partition {
+        Partition::since(began, self.down, self.snapshot, &self.assessment.reach.hidden)
     }
 }
 

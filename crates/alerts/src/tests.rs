@@ -22,7 +22,7 @@ use crate::ledger::peers::Peers;
 use crate::notification::MessageKind;
 use crate::planner::{AlertMessage, AlertPlanner};
 use crate::types::limits::TURN_LENGTH;
-use crate::types::slot::Share;
+use crate::types::slot::Slot;
 
 mod groups;
 mod restarts;
@@ -217,12 +217,12 @@ impl Play {
                 let mut report = report(now, open.as_slice(), closed.as_slice());
                 bot.silences.exchange(&snapshot);
                 bot.planned.mark(&mut report, &bot.silences.all(), &snapshot);
-                for message in bot.sender.due(&snapshot, &report) {
+                for notification in bot.sender.due(&snapshot, &report) {
                     if bot.reaches_receiver {
-                        bot.sender.sent(&message, now.time);
-                        got.push((self.seconds, me, message.kind));
+                        bot.sender.sent(&notification, now.time);
+                        got.push((self.seconds, me, notification.kind));
                     } else {
-                        bot.sender.failed(&message, now.time);
+                        bot.sender.failed(&notification, now.time);
                     }
                 }
                 let sent = bot.sender.published(&snapshot);
@@ -239,9 +239,9 @@ impl Play {
         self.seconds += 60;
         let (now, snapshot) = (self.now(), self.snapshot(0));
         let sender = &mut self.bots[0].sender;
-        let messages = sender.due(&snapshot, &report(now, open, closed));
-        messages.iter().for_each(|message| sender.sent(message, now.time));
-        messages
+        let notifications = sender.due(&snapshot, &report(now, open, closed));
+        notifications.iter().for_each(|notification| sender.sent(notification, now.time));
+        notifications
     }
 
     /// Restarts a bot with the alerts of its file. It knows no incident and no silence.
@@ -266,9 +266,9 @@ impl Play {
     /// The bots in the order in which they send the alert.
     fn order(&self) -> Vec<usize> {
         let mut order: Vec<_> = (0..self.bots.len()).collect();
-        let share = Share::new(0, &[1]);
+        let slot = Slot::new(0, &[1]);
         order.sort_by_key(|bot| {
-            Peers::read(&self.snapshot(*bot), &[], share, self.now()).rank(FAULT, &[])
+            Peers::read(&self.snapshot(*bot), &[], slot, self.now()).rank(FAULT, &[])
         });
         order
     }
@@ -402,8 +402,8 @@ fn the_alert_of_a_replaced_incident_ends_with_the_later_fault_that_hides_it() {
     };
     let mut play = Play::new(1, false);
     let mut next = |open: &[_], closed: &[_]| -> Vec<_> {
-        let messages = play.next(open, closed).into_iter();
-        messages.map(|message| (message.incident.id.0, message.kind)).collect()
+        let notifications = play.next(open, closed).into_iter();
+        notifications.map(|notification| (notification.incident.id.0, notification.kind)).collect()
     };
     assert_eq!(next(&[owl.clone(), path(true)], &[]), [(1, Opened), (2, Opened)]);
     assert_eq!(next(&[owl.clone(), swan(true)], &[path(false)]), [(3, Opened)]);
@@ -430,8 +430,8 @@ fn a_better_culprit_of_the_same_fault_needs_no_second_alert() {
     let better = |is_open| fault(2, &["duck", "owl"], is_open, false);
     let mut play = Play::new(1, false);
     let mut next = |open: &[_], closed: &[_]| -> Vec<_> {
-        let said = |message: AlertMessage| {
-            (message.incident.id.0, message.kind, message.incident.summary.clone())
+        let said = |notification: AlertMessage| {
+            (notification.incident.id.0, notification.kind, notification.incident.summary.clone())
         };
         play.next(open, closed).into_iter().map(said).collect()
     };
@@ -467,8 +467,8 @@ fn an_alert_keeps_the_highest_severity_of_its_incident() {
     let mut next = |is_open: bool, severity| {
         let fault = [incident(is_open, severity)];
         let (open, closed) = if is_open { (&fault[..], &[][..]) } else { (&[][..], &fault[..]) };
-        let [message]: [_; 1] = play.next(open, closed).try_into().unwrap();
-        (message.kind, message.severity, message.severity_before)
+        let [notification]: [_; 1] = play.next(open, closed).try_into().unwrap();
+        (notification.kind, notification.severity, notification.severity_before)
     };
     assert_eq!(next(true, Warning), (Opened, Warning, None));
     assert_eq!(next(true, Critical), (Repeated, Critical, Some(Warning)));
@@ -588,9 +588,9 @@ fn the_bots_keep_their_turns_after_a_pause_that_ends_for_all_at_once() {
     play.show(true);
     play.pass(60);
     let (incident, severity) = (incident(true, play.severity), play.severity);
-    let message = AlertMessage { incident, kind: Opened, severity, severity_before: None };
+    let notification = AlertMessage { incident, kind: Opened, severity, severity_before: None };
     for bot in &mut play.bots {
-        bot.sender.failed(&message, now.time + Duration::from_secs(120));
+        bot.sender.failed(&notification, now.time + Duration::from_secs(120));
         bot.reaches_receiver = true;
     }
     play.bots[order[0]].reaches_receiver = false;
@@ -624,7 +624,7 @@ fn a_bot_that_is_not_admitted_leaves_the_alert_about_itself_to_the_others_at_fir
 
 #[test]
 fn the_same_bot_sends_an_incident_to_all_receivers() {
-    let messages = |receiver: u64| {
+    let notifications = |receiver: u64| {
         let mut play = Play::new(5, true);
         play.id = Id(64 + receiver);
         for bot in &mut play.bots {
@@ -636,8 +636,8 @@ fn the_same_bot_sends_an_incident_to_all_receivers() {
         }
         play.got
     };
-    assert_eq!(messages(0).len(), 2);
-    (1..16).for_each(|receiver| assert_eq!(messages(receiver), messages(0)));
+    assert_eq!(notifications(0).len(), 2);
+    (1..16).for_each(|receiver| assert_eq!(notifications(receiver), notifications(0)));
 }
 
 #[test]

@@ -22,7 +22,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use canary_alerts::{Answer, DueAlert, Request, Undelivered};
+use canary_alerts::{Answer, Notification, Request, Undelivered};
 use canary_core::Snapshot;
 use canary_insight::setup::DeliveryFailure;
 use tokio_util::sync::CancellationToken;
@@ -108,7 +108,7 @@ impl Courier<'_> {
         }
     }
 
-    async fn send(&mut self, message: &DueAlert) -> Answer {
+    async fn send(&mut self, message: &Notification) -> Answer {
         let Self { api, receiver, .. } = *self;
         let snapshot = api.source.snapshot();
         let page = receiver.page().or_else(|| self.own_page(&snapshot));
@@ -135,7 +135,7 @@ impl Courier<'_> {
         Ok(())
     }
 
-    fn log_failure(&mut self, message: &DueAlert, problem: &PostError) -> Undelivered {
+    fn log_failure(&mut self, message: &Notification, problem: &PostError) -> Undelivered {
         if let Some(left_out) = self.throttle.allows(&problem.kind) {
             tracing::warn!(
                 receiver = %self.receiver.url,

@@ -10,7 +10,7 @@ use canary_core::{Detail, MemberView, NoTrace, NodeName, NotRemoved, Route, Snap
 use canary_history::{Minute, Record, StoredEvent, Summary, Wanted};
 use canary_insight::setup::DeliveryFailure;
 use canary_insight::silences::Silence;
-use canary_insight::{Assessment, MessageRecord};
+use canary_insight::{Assessment, NotificationRecord};
 use canary_net::Boxed;
 
 use crate::permit::Permit;
@@ -88,8 +88,8 @@ pub trait Source: Send + Sync + 'static {
         AlertOverview::default()
     }
 
-    /// See [`canary_alerts::Monitor::new_messages`].
-    fn new_messages(&self, _cursor: &mut u64) -> Vec<MessageRecord> {
+    /// See [`canary_alerts::Monitor::new_notifications`].
+    fn new_notifications(&self, _cursor: &mut u64) -> Vec<NotificationRecord> {
         Vec::new()
     }
 

@@ -81,6 +81,6 @@ pub use types::incident::{
     Change, Confidence, Course, Culprit, Group, Id, Impairment, IncidentEvent, IncidentState,
     IncidentText, Kind, Pairs, SUBKINDS, Severity, Subkind, SummaryParts, Way, packed,
 };
-pub use types::messages::{Effect, HEADLINE_CHARS_MAX, INCIDENTS_MAX, MessageRecord};
+pub use types::notifications::{Effect, HEADLINE_CHARS_MAX, INCIDENTS_MAX, NotificationRecord};
 pub use types::output::{Latest, Output};
 pub use wording::{Headline, Tense, on_network, phrase, route_text};

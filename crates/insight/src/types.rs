@@ -10,5 +10,5 @@ pub(crate) mod deliveries;
 pub(crate) mod facts;
 pub(crate) mod finding;
 pub(crate) mod incident;
-pub(crate) mod messages;
+pub(crate) mod notifications;
 pub(crate) mod output;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use canary_alerts::{AlertFilter, Copies, MessageKind, Monitor, Receiver, Request};
+use canary_alerts::{AlertFilter, MessageKind, Monitor, Receiver, ReceiverKind, Request};
 use canary_core::{Failure, Status};
 use canary_insight::silences::Silence;
 use canary_insight::{Observer, Output};
@@ -13,7 +13,7 @@ use crate::support::Lab;
 /// A monitor that has begun an observation, and never gets its result.
 fn searching(lab: &mut Lab) -> Monitor {
     let receiver =
-        Receiver { id: 1, file_id: 1, copies: Copies::Shown, filter: AlertFilter::default() };
+        Receiver { id: 1, file_id: 1, kind: ReceiverKind::Chat, filter: AlertFilter::default() };
     let mut monitor = Monitor::new(&[receiver]);
     let mut observer = Observer::new(Vec::new());
     for _ in 0..30 {

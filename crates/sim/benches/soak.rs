@@ -18,7 +18,7 @@ use std::ops::Range;
 use std::process::ExitCode;
 use std::time::Duration;
 
-use canary_alerts::{DueAlert, MessageKind};
+use canary_alerts::{MessageKind, Notification};
 use canary_core::{Config, NodeName, Wall};
 use canary_history::{Answer, History, Question, Wanted, answer, minutes};
 use canary_insight::Culprit;
@@ -183,7 +183,12 @@ impl Soak {
     }
 
     /// Removes the messages of one kind that a fault calls for, and returns their number.
-    fn take_right(&self, messages: &mut Vec<DueAlert>, fault: Fault, kind: MessageKind) -> usize {
+    fn take_right(
+        &self,
+        messages: &mut Vec<Notification>,
+        fault: Fault,
+        kind: MessageKind,
+    ) -> usize {
         // Each side of a partition sends the alert. A warning that becomes critical is sent again.
         let senders = if fault == Fault::Zones { 2 } else { 1 };
         let mut sent = BTreeSet::new();
@@ -236,14 +241,14 @@ impl Soak {
     fn take_one_about(&mut self, name: &NodeName, kind: MessageKind) -> bool {
         let culprit = Culprit::Node(name.clone());
         let is_it =
-            |message: &DueAlert| message.kind == kind && message.incident.culprit == culprit;
+            |message: &Notification| message.kind == kind && message.incident.culprit == culprit;
         let at = self.mesh.messages.iter().position(is_it);
         at.map(|at| self.mesh.messages.remove(at)).is_some()
     }
 
     /// Fails if a message is left, or if a bot has another incident than that of the lost host.
     fn expect_calm(&mut self, step: &str) {
-        for DueAlert { incident, kind, .. } in std::mem::take(&mut self.mesh.messages) {
+        for Notification { incident, kind, .. } in std::mem::take(&mut self.mesh.messages) {
             let (id, summary) = (incident.id, &incident.text.summary);
             self.fail(&format!("false alert with {step}: {kind:?} {id}: {summary}"));
         }

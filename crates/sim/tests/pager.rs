@@ -353,7 +353,7 @@ fn a_fault_without_a_message_keeps_its_reason_after_the_repair() {
         mesh.pass(300);
         for name in ["a1", "a2", "a3"] {
             assert_eq!(mesh.reasons(name), reasons, "{name}");
-            let messages = mesh.overview(name).messages;
+            let messages = mesh.overview(name).notifications;
             let dropped = messages.iter().filter(|message| message.effect == Effect::Dropped);
             assert_eq!(dropped.count(), usize::from(reasons == ["failed"]), "{name}");
         }

@@ -12,7 +12,7 @@ use base64::engine::general_purpose::STANDARD;
 use canary_core::{InnerTopic, Instance, Now, Reader, Snapshot, Time, Version, Wall, put_varint};
 use canary_insight::clock::{ClockSteps, apart};
 use canary_insight::limits::RECOVERY_TIME;
-use canary_insight::{Effect, Latest, MessageRecord, Output, packed};
+use canary_insight::{Effect, Latest, NotificationRecord, Output, packed};
 
 use crate::types::limits::KEEPERS;
 
@@ -20,23 +20,23 @@ pub(crate) const FILE: &str = "messages";
 /// The first byte of the file.
 const FORMAT: u8 = 1;
 /// Older messages are only in the events of the history.
-const MESSAGES_MAX: usize = 256;
+const NOTIFICATIONS_MAX: usize = 256;
 /// Every frame repeats the entry, so it has room for only about 70 messages.
 const ENTRY_BYTES_MAX: usize = 8 * 1024;
 /// Even a large mesh has spread a row by then.
 const PUBLISHED_FOR: Duration = Duration::from_secs(180);
 
 #[derive(Debug)]
-struct Line {
+struct Entry {
     /// Counts up in the order in which this bot has learned of the messages.
     number: u64,
-    message: MessageRecord,
+    notification: NotificationRecord,
 }
 
 #[derive(Debug, Default)]
 pub(crate) struct Journal {
     /// The messages of open alerts first, and then the latest.
-    lines: Vec<Line>,
+    entries: Vec<Entry>,
     /// The number of the latest line, and of the latest one from the file.
     latest: u64,
     restored: u64,
@@ -53,39 +53,41 @@ pub(crate) struct Journal {
 
 impl Journal {
     /// All messages, the oldest first.
-    pub(crate) fn messages(&self) -> Vec<MessageRecord> {
-        let mut all: Vec<_> = self.lines.iter().map(|line| line.message.clone()).collect();
-        all.sort_by_key(|message| (message.at, message.serial));
+    pub(crate) fn notifications(&self) -> Vec<NotificationRecord> {
+        let mut all: Vec<_> = self.entries.iter().map(|entry| entry.notification.clone()).collect();
+        all.sort_by_key(|notification| (notification.at, notification.serial));
         all
     }
 
     /// The messages that this run has learned of since the previous call with the same `cursor`.
-    pub(crate) fn news(&self, cursor: &mut u64) -> Vec<MessageRecord> {
+    pub(crate) fn added_since(&self, cursor: &mut u64) -> Vec<NotificationRecord> {
         let after = std::mem::replace(cursor, self.latest).max(self.restored);
-        let new = self.lines.iter().filter(|line| line.number > after);
-        let mut news: Vec<_> = new.map(|line| line.message.clone()).collect();
-        news.sort_by_key(|message| (message.at, message.serial));
-        news
+        let new = self.entries.iter().filter(|entry| entry.number > after);
+        let mut added: Vec<_> = new.map(|entry| entry.notification.clone()).collect();
+        added.sort_by_key(|notification| (notification.at, notification.serial));
+        added
     }
 
-    pub(crate) fn add(&mut self, message: MessageRecord) {
-        if self.lines.iter().any(|line| is_same(&line.message, &message)) {
+    pub(crate) fn add(&mut self, notification: NotificationRecord) {
+        if self.entries.iter().any(|entry| is_same(&entry.notification, &notification)) {
             return;
         }
         self.latest += 1;
-        self.lines.push(Line { number: self.latest, message });
-        self.lines.sort_by_key(|line| Reverse((line.message.at, line.message.serial)));
+        self.entries.push(Entry { number: self.latest, notification });
+        self.entries
+            .sort_by_key(|entry| Reverse((entry.notification.at, entry.notification.serial)));
         let mut alerts = BTreeSet::new();
         let mut open = BTreeSet::new();
-        for Line { number, message } in &self.lines {
-            let is_latest = alerts.insert((message.receiver, message.alert));
+        for Entry { number, notification } in &self.entries {
+            let is_latest = alerts.insert((notification.receiver, notification.alert));
             // Released bots end alerts without a record, so these must not fill the list.
-            if is_latest && message.effect.is_news() && open.len() < MESSAGES_MAX / 8 {
+            if is_latest && notification.effect.leaves_open() && open.len() < NOTIFICATIONS_MAX / 8
+            {
                 open.insert(*number);
             }
         }
-        self.lines.sort_by_key(|line| !open.contains(&line.number));
-        self.lines.truncate(MESSAGES_MAX);
+        self.entries.sort_by_key(|entry| !open.contains(&entry.number));
+        self.entries.truncate(NOTIFICATIONS_MAX);
     }
 
     /// Returns false if some of the bytes are malformed.
@@ -93,8 +95,8 @@ impl Journal {
         let mut is_whole = true;
         while !reader.0.is_empty() {
             let Some(bytes) = packed::read_bytes(&mut reader) else { return false };
-            match MessageRecord::read(bytes, packed_at) {
-                Some(message) => self.add(message),
+            match NotificationRecord::read(bytes, packed_at) {
+                Some(notification) => self.add(notification),
                 None => is_whole = false,
             }
         }
@@ -114,13 +116,13 @@ impl Journal {
     /// Reads the rows of the other bots, and adds the entry and the file if they have changed.
     pub(crate) fn exchange(&mut self, snapshot: &Snapshot, now: Now, outputs: &mut Vec<Output>) {
         if let Some(step) = self.clock.read(now) {
-            for Line { message, .. } in &mut self.lines {
-                step.apply([&mut message.at, &mut message.since]);
+            for Entry { notification, .. } in &mut self.entries {
+                step.apply([&mut notification.at, &mut notification.since]);
             }
         }
         self.read_rows(snapshot, now);
-        if !self.lines.is_empty() {
-            outputs.extend(self.entry(snapshot, now));
+        if !self.entries.is_empty() {
+            outputs.extend(self.row_entry(snapshot, now));
             outputs.extend(self.file(now.wall));
         }
     }
@@ -152,19 +154,19 @@ impl Journal {
         self.joined_at.is_some_and(|at| now.since(at) < PUBLISHED_FOR)
     }
 
-    fn entry(&mut self, snapshot: &Snapshot, now: Now) -> Option<Output> {
+    fn row_entry(&mut self, snapshot: &Snapshot, now: Now) -> Option<Output> {
         let me = &snapshot.me;
         let has_newcomer = self.note_present(snapshot);
         let is_keeper = has_newcomer && is_keeper(snapshot);
         let mut bytes = Vec::new();
         let mut numbers = Vec::new();
-        for Line { number, message } in &self.lines {
-            let is_needed = has_newcomer || apart(now.wall, message.at) < PUBLISHED_FOR;
+        for Entry { number, notification } in &self.entries {
+            let is_needed = has_newcomer || apart(now.wall, notification.at) < PUBLISHED_FOR;
             if is_needed
-                && (is_keeper || message.sender == me.name)
+                && (is_keeper || notification.sender == me.name)
                 && bytes.len() < ENTRY_BYTES_MAX
             {
-                message.pack(&mut bytes, now.wall);
+                notification.pack(&mut bytes, now.wall);
                 numbers.push(*number);
             }
         }
@@ -176,22 +178,22 @@ impl Journal {
     }
 
     fn file(&mut self, now: Wall) -> Option<Output> {
-        if !self.stored.replace(self.lines.iter().map(|line| line.number).collect()) {
+        if !self.stored.replace(self.entries.iter().map(|entry| entry.number).collect()) {
             return None;
         }
         // After a start, the clock may be behind the stored times.
-        let stored_at = self.lines.iter().map(|line| line.message.at).fold(now, Wall::max);
+        let stored_at = self.entries.iter().map(|entry| entry.notification.at).fold(now, Wall::max);
         let mut bytes = vec![FORMAT];
         put_varint(&mut bytes, stored_at.unix_millis());
-        for line in &self.lines {
-            line.message.pack(&mut bytes, stored_at);
+        for entry in &self.entries {
+            entry.notification.pack(&mut bytes, stored_at);
         }
         Some(Output::File { name: FILE.to_owned(), text: STANDARD.encode(bytes) })
     }
 }
 
 /// Each bot that has tried a message gives it up by itself, and that is one loss.
-fn is_same(one: &MessageRecord, other: &MessageRecord) -> bool {
+fn is_same(one: &NotificationRecord, other: &NotificationRecord) -> bool {
     let is_copy = one.sender == other.sender && one.serial == other.serial;
     let is_same_loss =
         one.effect == Effect::Dropped && apart(one.since, other.since) < RECOVERY_TIME;

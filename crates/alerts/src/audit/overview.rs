@@ -6,7 +6,7 @@ use std::sync::Arc;
 use canary_core::{NodeName, Snapshot, Time, Wall};
 use canary_insight::clock::apart;
 use canary_insight::setup::DeliveryFailure;
-use canary_insight::{Assessment, Effect, Id, IncidentState, MessageRecord, Severity, Tense};
+use canary_insight::{Assessment, Effect, Id, IncidentState, NotificationRecord, Severity, Tense};
 
 use crate::delivery::outbox::Outbox;
 use crate::down::Down;
@@ -24,13 +24,13 @@ pub struct AlertOverview {
     /// Those of this bot by their positions, and then those that only other bots have.
     pub receivers: Vec<ReceiverState>,
     /// The latest messages, the oldest first.
-    pub messages: Vec<MessageRecord>,
+    pub notifications: Vec<NotificationRecord>,
 }
 
 /// One receiver.
 #[derive(Clone, Debug, Default)]
 pub struct ReceiverState {
-    /// See [`MessageRecord::receiver`].
+    /// See [`NotificationRecord::receiver`].
     pub key: u64,
     /// The incidents that it wants. `None` if only other bots have it.
     pub filter: Option<AlertFilter>,
@@ -78,13 +78,13 @@ impl AlertOverview {
     pub(crate) fn new(
         outboxes: &[Outbox],
         down: &Down,
-        messages: Vec<MessageRecord>,
+        notifications: Vec<NotificationRecord>,
         snapshot: &Snapshot,
         assessment: &Assessment,
     ) -> Self {
         let mut by_receiver: BTreeMap<_, Vec<_>> = BTreeMap::new();
-        for message in &messages {
-            by_receiver.entry(message.receiver).or_default().push(message);
+        for notification in &notifications {
+            by_receiver.entry(notification.receiver).or_default().push(notification);
         }
         let mut receivers = Vec::new();
         for outbox in outboxes {
@@ -102,67 +102,71 @@ impl AlertOverview {
             let alerts = open_at_other_receiver(&own, snapshot);
             receivers.push(ReceiverState { key, alerts, ..ReceiverState::default() });
         }
-        Self { receivers, messages }
+        Self { receivers, notifications }
     }
 }
 
 impl AlertState {
-    fn of_record(alert: &Alert, messages: &[&MessageRecord], down: &Down) -> Self {
-        let message = messages.iter().rfind(|message| {
-            message.alert == alert.id
-                && message.effect.is_news()
-                && apart(message.at, alert.sent_at) <= TURN_LENGTH
+    fn of_record(alert: &Alert, notifications: &[&NotificationRecord], down: &Down) -> Self {
+        let notification = notifications.iter().rfind(|notification| {
+            notification.alert == alert.id
+                && notification.effect.leaves_open()
+                && apart(notification.at, alert.sent_at) <= TURN_LENGTH
         });
-        let recorded = alert.subject.as_ref().map(|subject| &subject.headline);
-        let joined = stragglers::covered(alert).filter_map(|id| down.victim(id));
+        let recorded = alert.summary.as_ref().map(|summary| &summary.headline);
+        let joined = stragglers::covered(alert).filter_map(|id| down.component(id));
         Self {
             id: alert.id,
             severity: alert.severity,
-            headline: message.map(|of| &of.headline).or(recorded).cloned().unwrap_or_default(),
+            headline: notification.map(|of| &of.headline).or(recorded).cloned().unwrap_or_default(),
             joined: joined.map(ToString::to_string).collect(),
             since: alert.since,
             until: (!alert.is_open).then_some(alert.until),
             sent_at: alert.sent_at,
-            sender: message.map(|message| message.sender.clone()),
+            sender: notification.map(|notification| notification.sender.clone()),
         }
     }
 
-    fn of_opening(message: &MessageRecord) -> Self {
+    fn of_opening(notification: &NotificationRecord) -> Self {
         Self {
-            id: message.alert,
-            severity: Some(message.severity),
-            headline: message.headline.clone(),
+            id: notification.alert,
+            severity: Some(notification.severity),
+            headline: notification.headline.clone(),
             joined: BTreeSet::new(),
-            since: message.since,
+            since: notification.since,
             until: None,
-            sent_at: message.at,
-            sender: Some(message.sender.clone()),
+            sent_at: notification.at,
+            sender: Some(notification.sender.clone()),
         }
     }
 }
 
 /// This bot has no ledger of that receiver, so the rows must confirm that an alert is open. Their ids
 /// may lack the last bits.
-fn open_at_other_receiver(messages: &[&MessageRecord], snapshot: &Snapshot) -> Vec<AlertState> {
+fn open_at_other_receiver(
+    notifications: &[&NotificationRecord],
+    snapshot: &Snapshot,
+) -> Vec<AlertState> {
     let lists = snapshot.present().filter_map(|node| node.row.as_ref()?.sent_alerts());
     let lines = lists.flat_map(|list| list.alerts).filter(|line| line.is_open);
     let open: BTreeSet<_> = lines.map(|line| line.incident / RECEIVERS_MAX as u64).collect();
     let mut latest: BTreeMap<_, _> =
-        messages.iter().map(|message| (message.alert, *message)).collect();
-    latest.retain(|id, of| of.effect.is_news() && open.contains(&(id.0 / RECEIVERS_MAX as u64)));
+        notifications.iter().map(|notification| (notification.alert, *notification)).collect();
+    latest
+        .retain(|id, of| of.effect.leaves_open() && open.contains(&(id.0 / RECEIVERS_MAX as u64)));
     latest.into_values().map(AlertState::of_opening).collect()
 }
 
 fn unsent(
     outbox: &Outbox,
-    messages: &[&MessageRecord],
+    notifications: &[&NotificationRecord],
     assessment: &Assessment,
 ) -> Vec<UnsentFault> {
     let reasons = &outbox.scheduler.reasons;
     let mut faults = Vec::new();
     let mut subjects = BTreeSet::new();
-    for decision in &reasons.of_victims {
-        let subject = decision.victim.to_string();
+    for decision in &reasons.of_components {
+        let subject = decision.component.to_string();
         // A check is one victim in each zone.
         if subjects.insert((subject.clone(), decision.reason.name())) {
             faults.push(UnsentFault { incident: None, subject, reason: decision.reason.clone() });
@@ -170,10 +174,10 @@ fn unsent(
     }
     for incident in assessment.incidents() {
         let Some(mut reason) = reasons.of(incident) else { continue };
-        let mut own = messages.iter().filter(|message| has_named(message, incident));
-        let was_sent = own.clone().any(|message| message.effect.is_news());
+        let mut own = notifications.iter().filter(|notification| has_named(notification, incident));
+        let was_sent = own.clone().any(|notification| notification.effect.leaves_open());
         // The fault may have ended before the turn of this bot.
-        if !incident.is_open() && own.any(|message| message.effect == Effect::Dropped) {
+        if !incident.is_open() && own.any(|notification| notification.effect == Effect::Dropped) {
             reason = &Reason::Failed(Time::ZERO);
         }
         let is_reported = match reason {
@@ -195,18 +199,18 @@ fn unsent(
 }
 
 /// An incident that comes back has the same id.
-fn has_named(message: &MessageRecord, incident: &IncidentState) -> bool {
-    message.incidents.contains(&incident.id)
-        && message.at >= incident.since
-        && incident.closed.is_none_or(|closed| message.since <= closed)
+fn has_named(notification: &NotificationRecord, incident: &IncidentState) -> bool {
+    notification.incidents.contains(&incident.id)
+        && notification.at >= incident.since
+        && incident.closed.is_none_or(|closed| notification.since <= closed)
 }
 
 fn failures(outbox: &Outbox, snapshot: &Snapshot) -> BTreeMap<NodeName, DeliveryFailure> {
-    let share = outbox.scheduler.share;
+    let slot = outbox.scheduler.slot;
     let mut failures = BTreeMap::new();
-    for peer in Peers::read(snapshot, &[], share, snapshot.now).others {
+    for peer in Peers::read(snapshot, &[], slot, snapshot.now).others {
         failures.extend(
-            peer.delivery.failures.get(&share.position).map(|how| (peer.name.clone(), *how)),
+            peer.delivery.failures.get(&slot.position).map(|how| (peer.name.clone(), *how)),
         );
     }
     failures.extend(outbox.sender.failure.map(|how| (snapshot.me.name.clone(), how)));

@@ -9,20 +9,20 @@ use canary_core::{NodeName, Now, Reader, Snapshot, Time, Wall, put_varint};
 use canary_insight::clock::{ClockSteps, advanced, wall};
 use canary_insight::setup::DeliveryFailure;
 use canary_insight::{
-    Assessment, Effect, HEADLINE_CHARS_MAX, INCIDENTS_MAX, IncidentState, Latest, MessageRecord,
-    Output, Severity, blame, packed,
+    Assessment, Effect, HEADLINE_CHARS_MAX, INCIDENTS_MAX, IncidentState, Latest,
+    NotificationRecord, Output, Severity, blame, packed,
 };
 
 use super::sender::{Answer, Request, Sender};
 use crate::down::{Down, Inputs};
 use crate::holds::turn::Outcome;
 use crate::ledger::alert::Alert;
-use crate::ledger::peers::{PackedAlerts, Sign, read_alerts};
+use crate::ledger::peers::{FaultState, PackedAlerts, read_alerts};
 use crate::ledger::revision;
-use crate::notification::{DueAlert, MessageKind};
+use crate::notification::{MessageKind, Notification};
 use crate::scheduler::AlertScheduler;
-use crate::types::filter::{AlertFilter, Copies};
-use crate::types::slot::Share;
+use crate::types::filter::{AlertFilter, ReceiverKind};
+use crate::types::slot::Slot;
 
 /// The first byte of the file.
 const FORMAT: u8 = 1;
@@ -41,7 +41,7 @@ pub struct Receiver {
     /// Identifies it on this host, also among receivers with the same URL.
     pub file_id: u64,
     /// How it treats several messages with one id.
-    pub copies: Copies,
+    pub kind: ReceiverKind,
     /// The incidents that it wants.
     pub filter: AlertFilter,
 }
@@ -56,12 +56,12 @@ impl Receiver {
 #[derive(Debug)]
 pub(crate) struct Outbox {
     pub(crate) receiver: Receiver,
-    /// See [`MessageRecord::receiver`].
+    /// See [`NotificationRecord::receiver`].
     pub(crate) key: u64,
     pub(crate) scheduler: AlertScheduler,
     pub(crate) sender: Sender,
     /// Ends to repeat, and when.
-    ends: Vec<(Time, DueAlert)>,
+    ends: Vec<(Time, Notification)>,
     /// The messages that the journal lacks.
     finished: Vec<Finished>,
     round_at: Option<Time>,
@@ -72,18 +72,18 @@ pub(crate) struct Outbox {
 /// A message that was accepted or given up.
 #[derive(Debug)]
 struct Finished {
-    message: DueAlert,
+    notification: Notification,
     effect: Effect,
     at: Time,
 }
 
 impl Outbox {
-    pub(crate) fn new(receiver: Receiver, key: u64, share: Share) -> Self {
+    pub(crate) fn new(receiver: Receiver, key: u64, slot: Slot) -> Self {
         Self {
             receiver,
             key,
             finished: Vec::new(),
-            scheduler: AlertScheduler::with_share(share, receiver.filter, receiver.copies),
+            scheduler: AlertScheduler::with_slot(slot, receiver.filter, receiver.kind),
             sender: Sender::default(),
             ends: Vec::new(),
             round_at: None,
@@ -114,7 +114,7 @@ impl Outbox {
             let mut alert =
                 Alert { version: 0, sent_at: Wall::default(), ..Alert::new(incident.id, now.wall) };
             if incident.culprit != blame::unknown() {
-                DueAlert::new(Arc::new(incident), MessageKind::Opened).describe(&mut alert);
+                Notification::new(Arc::new(incident), MessageKind::Opened).describe(&mut alert);
                 alert.sent_at = alert.since;
                 // The file has the first severity, which may have been raised since.
                 alert.severity.take_if(|severity| *severity == Severity::Warning);
@@ -145,7 +145,7 @@ impl Outbox {
         let Self { scheduler, sender, ends, .. } = self;
         let had_waiting = scheduler.waiting() > 0;
         let dropped = scheduler.dropped();
-        let mut messages = scheduler.due_with(snapshot, assessment, down);
+        let mut notifications = scheduler.due_with(snapshot, assessment, down);
         // If the receiver itself was down, another bot has shown that it is back.
         if had_waiting && scheduler.waiting() == 0 && dropped == scheduler.dropped() {
             sender.failure.take_if(|failure| failure.is_outage());
@@ -153,15 +153,15 @@ impl Outbox {
         ends.retain(|(_, end)| {
             let id = end.incident.id;
             scheduler.ledger.alert(id).is_some_and(|alert| !alert.is_open)
-                && messages.iter().all(|message| message.incident.id != id)
+                && notifications.iter().all(|notification| notification.incident.id != id)
         });
-        messages.extend(ends.extract_if(.., |(at, _)| *at <= now).map(|(_, end)| end));
+        notifications.extend(ends.extract_if(.., |(at, _)| *at <= now).map(|(_, end)| end));
         sender.seed = snapshot.me.instance.0;
-        sender.follow_cut(assessment.sight, scheduler.attempts, now);
-        if self.receiver.copies == Copies::Needed {
-            sender.begin(messages);
+        sender.follow_partition(assessment.sight, scheduler.attempts, now);
+        if self.receiver.kind == ReceiverKind::Alertmanager {
+            sender.begin(notifications);
         } else {
-            sender.begin_alone(messages, scheduler.attempts, now);
+            sender.begin_alone(notifications, scheduler.attempts, now);
         }
     }
 
@@ -171,23 +171,23 @@ impl Outbox {
     }
 
     fn record_outcomes(&mut self, now: Time) {
-        for (message, outcome) in self.sender.take_outcomes() {
+        for (notification, outcome) in self.sender.take_outcomes() {
             let was_open =
-                self.scheduler.ledger.alert(message.incident.id).is_some_and(|of| of.is_open);
-            self.scheduler.record(&message, outcome, now);
+                self.scheduler.ledger.alert(notification.incident.id).is_some_and(|of| of.is_open);
+            self.scheduler.record(&notification, outcome, now);
             let has_ended =
-                was_open && outcome == Outcome::Accepted && message.kind == MessageKind::Ended;
-            if has_ended && self.receiver.copies == Copies::Needed {
-                let end = DueAlert { is_repeated_end: true, ..message.clone() };
+                was_open && outcome == Outcome::Accepted && notification.kind == MessageKind::Ended;
+            if has_ended && self.receiver.kind == ReceiverKind::Alertmanager {
+                let end = Notification { is_repeated_end: true, ..notification.clone() };
                 let times = (1..=END_REPEATS).map(|times| now + END_REPEATED_AFTER * times);
                 self.ends.extend(times.map(|at| (at, end.clone())));
             }
-            if let Some(effect) = message.effect().filter(|_| outcome == Outcome::Accepted) {
-                self.finished.push(Finished { message, effect, at: now });
+            if let Some(effect) = notification.effect().filter(|_| outcome == Outcome::Accepted) {
+                self.finished.push(Finished { notification, effect, at: now });
             }
         }
-        for message in self.scheduler.take_lost() {
-            self.finished.push(Finished { message, effect: Effect::Dropped, at: now });
+        for notification in self.scheduler.take_lost() {
+            self.finished.push(Finished { notification, effect: Effect::Dropped, at: now });
         }
     }
 
@@ -196,21 +196,26 @@ impl Outbox {
     }
 
     /// The messages of this bot since the previous call.
-    pub(crate) fn take_records(&mut self, me: &NodeName) -> Vec<MessageRecord> {
+    pub(crate) fn take_records(&mut self, me: &NodeName) -> Vec<NotificationRecord> {
         let mut records = Vec::new();
-        for Finished { message, effect, at } in self.finished.drain(..) {
+        for Finished { notification, effect, at } in self.finished.drain(..) {
             let at = wall(at, advanced(self.scheduler.now, at));
-            records.push(MessageRecord {
+            records.push(NotificationRecord {
                 sender: me.clone(),
                 serial: at.unix_millis(),
                 receiver: self.key,
-                alert: message.incident.id,
+                alert: notification.incident.id,
                 effect,
-                severity: message.severity,
+                severity: notification.severity,
                 at,
-                since: message.incident.since,
-                headline: message.headline.chars().take(HEADLINE_CHARS_MAX).collect(),
-                incidents: message.members.iter().take(INCIDENTS_MAX).map(|of| of.id).collect(),
+                since: notification.incident.since,
+                headline: notification.headline.chars().take(HEADLINE_CHARS_MAX).collect(),
+                incidents: notification
+                    .members
+                    .iter()
+                    .take(INCIDENTS_MAX)
+                    .map(|of| of.id)
+                    .collect(),
             });
         }
         records
@@ -232,7 +237,7 @@ impl Outbox {
         put_varint(&mut bytes, self.stored.value().0.map_or(0, DeliveryFailure::code).into());
         let mut packed = PackedAlerts::after(bytes);
         for alert in self.scheduler.ledger.alerts() {
-            packed.add(0, Sign::Unknown, alert, now, usize::MAX);
+            packed.add(0, FaultState::Unknown, alert, now, usize::MAX);
         }
         Some(Output::File {
             name: self.receiver.ledger_file(),

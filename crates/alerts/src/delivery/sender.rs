@@ -12,7 +12,7 @@ use canary_insight::setup::DeliveryFailure;
 
 use crate::holds::turn::Outcome;
 use crate::ledger::peers::PeerAttempts;
-use crate::notification::DueAlert;
+use crate::notification::Notification;
 
 /// If an answer takes longer, the other bots learn that this one waits for it.
 const ANSWER_LATE: Duration = Duration::from_secs(4);
@@ -33,7 +33,7 @@ const REJOIN_PAUSE: Duration = Duration::from_secs(30);
 #[derive(Clone, Debug)]
 pub enum Request {
     /// Send a message.
-    Send(Box<DueAlert>),
+    Send(Box<Notification>),
     /// Try to connect, and send nothing.
     Connect,
     /// Resolve the name of the receiver, and read its credentials.
@@ -88,9 +88,9 @@ pub(crate) struct Sender {
     pub(crate) failure: Option<DeliveryFailure>,
     pub(crate) sent: u64,
     pub(crate) failed: u64,
-    queue: VecDeque<DueAlert>,
+    queue: VecDeque<Notification>,
     running: Option<Running>,
-    outcomes: Vec<(DueAlert, Outcome)>,
+    outcomes: Vec<(Notification, Outcome)>,
     side: Side,
     /// How many nodes this bot heard in the latest round.
     visible: usize,
@@ -119,21 +119,26 @@ impl Sender {
     }
 
     /// Begins a round with the messages that are due.
-    pub(crate) fn begin(&mut self, messages: Vec<DueAlert>) {
-        self.queue = messages.into();
+    pub(crate) fn begin(&mut self, notifications: Vec<Notification>) {
+        self.queue = notifications.into();
     }
 
     /// The same for a receiver that would show each copy of a message. Messages become due at
     /// different times for the bots, so two turns may begin at once. A bot that is not the first
     /// therefore announces its message, and the others wait.
-    pub(crate) fn begin_alone(&mut self, messages: Vec<DueAlert>, others: PeerAttempts, now: Time) {
-        self.begin(messages);
+    pub(crate) fn begin_alone(
+        &mut self,
+        notifications: Vec<Notification>,
+        others: PeerAttempts,
+        now: Time,
+    ) {
+        self.begin(notifications);
         let announced_at = self.announced_at.take();
         if others.is_sending_before_me || others.is_sending && announced_at.is_none() {
             return self.queue.clear();
         }
         let may_send = self.side != Side::CutOff && now >= self.paused_until;
-        if may_send && self.queue.iter().any(|message| message.is_takeover) {
+        if may_send && self.queue.iter().any(|notification| notification.is_takeover) {
             let at = announced_at.unwrap_or(now);
             self.announced_at = Some(at);
             if now.since(at) < ANNOUNCED_FOR {
@@ -144,7 +149,7 @@ impl Sender {
 
     /// Tests the connection if a cut may lie between this bot and the receiver. An attempt to send
     /// would not show one that ends while the bot connects.
-    pub(crate) fn follow_cut(&mut self, sight: Sight, others: PeerAttempts, now: Time) {
+    pub(crate) fn follow_partition(&mut self, sight: Sight, others: PeerAttempts, now: Time) {
         let cannot_connect =
             others.cannot_connect || self.failure == Some(DeliveryFailure::NoConnection);
         if sight.visible == sight.nodes {
@@ -164,11 +169,11 @@ impl Sender {
     /// Puts off the messages of this round.
     fn postpone(&mut self, until: Time) {
         let outcome = Outcome::PausedUntil(until);
-        self.outcomes.extend(self.queue.drain(..).map(|message| (message, outcome)));
+        self.outcomes.extend(self.queue.drain(..).map(|notification| (notification, outcome)));
     }
 
     /// Returns the messages that have got a result since the latest call, with their results.
-    pub(crate) fn take_outcomes(&mut self) -> Vec<(DueAlert, Outcome)> {
+    pub(crate) fn take_outcomes(&mut self) -> Vec<(Notification, Outcome)> {
         std::mem::take(&mut self.outcomes)
     }
 
@@ -182,8 +187,8 @@ impl Sender {
         }
         let request = if self.needs_connection_test() {
             Request::Connect
-        } else if let Some(message) = self.queue.pop_front() {
-            Request::Send(Box::new(message))
+        } else if let Some(notification) = self.queue.pop_front() {
+            Request::Send(Box::new(notification))
         } else if now >= self.prepare_at {
             self.prepare_at = now + PREPARE_INTERVAL;
             Request::Prepare
@@ -204,9 +209,9 @@ impl Sender {
     pub(crate) fn answer(&mut self, answer: Answer, now: Time) {
         let Some(Running { request, since }) = self.running.take() else { return };
         match request {
-            Request::Send(message) => {
+            Request::Send(notification) => {
                 self.is_slow = now.since(since) >= ANSWER_LATE;
-                self.record_delivery(*message, answer, now);
+                self.record_delivery(*notification, answer, now);
             }
             Request::Connect => self.record_connection(answer, now),
             Request::Prepare => self.record_preparation(answer),
@@ -217,7 +222,7 @@ impl Sender {
         }
     }
 
-    fn record_delivery(&mut self, message: DueAlert, answer: Answer, now: Time) {
+    fn record_delivery(&mut self, notification: Notification, answer: Answer, now: Time) {
         let outcome = match answer {
             Ok(()) => {
                 self.sent += 1;
@@ -227,7 +232,7 @@ impl Sender {
             }
             Err(problem) => self.record_failure(problem, now),
         };
-        self.outcomes.push((message, outcome));
+        self.outcomes.push((notification, outcome));
     }
 
     fn record_connection(&mut self, answer: Answer, now: Time) {

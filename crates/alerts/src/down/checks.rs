@@ -15,8 +15,8 @@ use canary_insight::service_check::{
 };
 use canary_insight::silences::ActiveSilences;
 
-use super::{Attempts, Exception, Excuse, Inputs, Sighting, Sightings, Working};
-use crate::types::component::Victim;
+use super::{Attempts, Exception, Failing, Inputs, Readings, Suppression, Working};
+use crate::types::component::Component;
 
 /// With the default timeout, the failure of a host shows so long after its begin: an attempt, its
 /// repeat, and their publication.
@@ -70,7 +70,7 @@ struct Results<'a> {
 }
 
 /// Adds each check in each zone that has a result.
-pub(super) fn read(inputs: Inputs<'_>, successes: &mut Successes, sightings: &mut Sightings) {
+pub(super) fn read(inputs: Inputs<'_>, successes: &mut Successes, readings: &mut Readings) {
     let Inputs { main, silences, assessment, .. } = inputs;
     let mut checks = main.checks();
     // These only explain faults of the mesh.
@@ -89,21 +89,21 @@ pub(super) fn read(inputs: Inputs<'_>, successes: &mut Successes, sightings: &mu
             results.follows_dns_pod =
                 has_changing_dns_pod && is_look_up && !results.good.is_empty();
             if severity == Severity::Critical && results.good.is_empty() {
-                sightings.unproven.insert(check.clone());
+                readings.unproven.insert(check.clone());
             }
             let all = results.failed.iter().chain(&results.good);
             let zones: BTreeSet<_> = all.map(|one| zone(one.host)).collect();
             let worked_at =
                 successes.latest(check, results.failed.iter().map(|one| &one.host.name));
             let since = results.failing_since(&results.failed);
-            let excuse = since.and_then(|_| results.excuse(by, &silences, inputs));
+            let suppression = since.and_then(|_| results.suppression(by, &silences, inputs));
             for zone in zones {
-                match since.and_then(|since| results.sighting(zone, since)) {
-                    Some(sighting) => {
-                        let excuse = excuse.clone().or(results.silence(zone, &silences));
-                        sightings.failing.push(Sighting { worked_at, excuse, ..sighting });
+                match since.and_then(|since| results.failing(zone, since)) {
+                    Some(failing) => {
+                        let suppression = suppression.clone().or(results.silence(zone, &silences));
+                        readings.failing.push(Failing { worked_at, suppression, ..failing });
                     }
-                    None => sightings.working.extend(results.working(zone, main.now.time)),
+                    None => readings.working.extend(results.working(zone, main.now.time)),
                 }
             }
         }
@@ -160,8 +160,12 @@ impl<'a> Results<'a> {
         results
     }
 
-    fn victim(&self, zone: &str) -> Victim {
-        Victim::Check { check: self.check.clone(), zone: zone.to_owned(), severity: self.severity }
+    fn component(&self, zone: &str) -> Component {
+        Component::Check {
+            check: self.check.clone(),
+            zone: zone.to_owned(),
+            severity: self.severity,
+        }
     }
 
     /// `None` if it works for no host at all.
@@ -179,7 +183,11 @@ impl<'a> Results<'a> {
         let ends = good.into_iter().chain(failed).filter_map(HostResult::failure_ended);
         let attempts =
             Attempts { failure_ended: ends.max().unwrap_or(Time::ZERO), success_started };
-        Some(Working { victim: self.victim(name), evidence_at: now, attempts: Some(attempts) })
+        Some(Working {
+            component: self.component(name),
+            evidence_at: now,
+            attempts: Some(attempts),
+        })
     }
 
     /// Since when these failed results have been enough for the severity.
@@ -202,45 +210,45 @@ impl<'a> Results<'a> {
     }
 
     /// `None` if it fails for no host of this zone.
-    fn sighting(&self, name: &str, since: Time) -> Option<Sighting> {
+    fn failing(&self, name: &str, since: Time) -> Option<Failing> {
         let own = self.failed.iter().filter(|one| zone(one.host) == name);
         let first = own.clone().map(|one| one.since).min()?;
         let latest = own.map(|one| one.result.at).max()?;
         // A single host may have failed long before it became the only one.
         let shows_within = if self.failed.len() > 1 { CHECKS_MISSING_MAX } else { FAILURE_SHOWS };
         let good = self.good.iter().filter(|one| zone(one.host) == name);
-        Some(Sighting {
-            victim: self.victim(name),
+        Some(Failing {
+            component: self.component(name),
             failed: first.max(since)..latest,
             shows_within,
             is_total: self.good.is_empty(),
             worked_at: None,
             zone_worked_at: good.map(|one| one.result.at).max(),
             unanswered_since: None,
-            excuse: None,
+            suppression: None,
         })
     }
 
     /// The excuse of the check in all zones.
-    fn excuse(
+    fn suppression(
         &self,
         by: &CheckedBy,
         silences: &ActiveSilences<'_>,
         Inputs { main, assessment, .. }: Inputs<'_>,
-    ) -> Option<Excuse> {
+    ) -> Option<Suppression> {
         if let Some(silence) = silences.of_check(self.check, by) {
-            return Some(Excuse::Silence(silence));
+            return Some(Suppression::Silence(silence));
         }
         if silences.cover_side(&assessment.reach.hidden) {
-            return Some(Excuse::Exception(Exception::SilencedSide));
+            return Some(Suppression::Exception(Exception::SilencedSide));
         }
         let mut unsilenced = self.failed.clone();
         unsilenced.retain(|one| silences.of_node(one.host).is_none());
         let Some(since) = self.failing_since(&unsilenced) else {
             let silence = self.failed.iter().find_map(|one| silences.of_node(one.host));
-            return silence.map(Excuse::Silence);
+            return silence.map(Suppression::Silence);
         };
-        self.exception_of_pod(since, main).map(Excuse::Exception)
+        self.exception_of_pod(since, main).map(Suppression::Exception)
     }
 
     fn exception_of_pod(&self, since: Time, main: &Snapshot) -> Option<Exception> {
@@ -257,12 +265,12 @@ impl<'a> Results<'a> {
     }
 
     /// The silence of the hosts of a zone for which it fails, if all of them have one.
-    fn silence(&self, name: &str, silences: &ActiveSilences<'_>) -> Option<Excuse> {
+    fn silence(&self, name: &str, silences: &ActiveSilences<'_>) -> Option<Suppression> {
         let mut silence = None;
         for one in self.failed.iter().filter(|one| zone(one.host) == name) {
             silence = Some(silences.of_node(one.host)?);
         }
-        silence.map(Excuse::Silence)
+        silence.map(Suppression::Silence)
     }
 }
 

@@ -9,8 +9,8 @@ use canary_insight::silences::{ActiveSilences, Silence};
 use canary_insight::{DeliveryEntry, Pairs, Severity};
 
 use super::isolation::{Isolation, side};
-use super::{Exception, Excuse, Inputs, Sighting, Sightings, Working};
-use crate::types::component::Victim;
+use super::{Exception, Failing, Inputs, Readings, Suppression, Working};
+use crate::types::component::Component;
 use crate::types::limits::TURN_LENGTH;
 
 /// One network of this bot.
@@ -26,20 +26,20 @@ struct Network<'a> {
 }
 
 /// Adds the hosts of all networks.
-pub(super) fn read(inputs: Inputs<'_>, receivers: u64, sightings: &mut Sightings) {
+pub(super) fn read(inputs: Inputs<'_>, receivers: u64, readings: &mut Readings) {
     let Inputs { main, silences, assessment, .. } = inputs;
     let hidden = &assessment.reach.hidden;
-    Network { name: None, snapshot: main, silences, hidden, receivers }.read(inputs, sightings);
-    for (name, snapshot) in inputs.further {
+    Network { name: None, snapshot: main, silences, hidden, receivers }.read(inputs, readings);
+    for (name, snapshot) in inputs.additional {
         let silences = &silences_in(name, silences);
         let state = assessment.networks.iter().find(|state| state.name == *name);
         let hidden = state.map_or(&[][..], |state| &state.hidden);
-        Network { name: Some(name), snapshot, silences, hidden, receivers }.read(inputs, sightings);
+        Network { name: Some(name), snapshot, silences, hidden, receivers }.read(inputs, readings);
     }
 }
 
 impl Network<'_> {
-    fn read(&self, inputs: Inputs<'_>, sightings: &mut Sightings) {
+    fn read(&self, inputs: Inputs<'_>, readings: &mut Readings) {
         let now = self.snapshot.now.time;
         let mut lost = Vec::new();
         let mut working = Vec::new();
@@ -48,12 +48,12 @@ impl Network<'_> {
                 lost.push(node);
             } else if node.status == Status::Alive && now.since(node.evidence_at) <= TURN_LENGTH {
                 // A bot that was cut off may not have learned of a death.
-                let victim = self.victim(node);
-                working.push(Working { victim, evidence_at: node.evidence_at, attempts: None });
+                let component = self.component(node);
+                working.push(Working { component, evidence_at: node.evidence_at, attempts: None });
             }
         }
         if lost.is_empty() {
-            return sightings.working.extend(working);
+            return readings.working.extend(working);
         }
         let silences = ActiveSilences::new(
             self.silences,
@@ -64,7 +64,7 @@ impl Network<'_> {
         let of_all = self.exception_of_all(&lost, &silences, inputs);
         // The hosts of this side may be down for the side that counts.
         if of_all.is_none() {
-            sightings.working.extend(working);
+            readings.working.extend(working);
         }
         let mut clusters = Clusters::default();
         clusters.read(inputs.main);
@@ -79,22 +79,22 @@ impl Network<'_> {
             } else {
                 of_all
             };
-            let silence = silences.of_node(&node.record).map(Excuse::Silence);
-            sightings.failing.push(Sighting {
-                victim: self.victim(node),
+            let silence = silences.of_node(&node.record).map(Suppression::Silence);
+            readings.failing.push(Failing {
+                component: self.component(node),
                 failed: since..now.back(REPAIR_KNOWN_WITHIN),
                 shows_within: CHECKS_READ,
                 is_total: true,
                 worked_at: None,
                 zone_worked_at: None,
                 unanswered_since: node.pair.failing_since(),
-                excuse: exception.map(Excuse::Exception).or(silence),
+                suppression: exception.map(Suppression::Exception).or(silence),
             });
         }
     }
 
-    fn victim(&self, node: &MemberView) -> Victim {
-        Victim::Host { name: node.record.name.clone(), network: self.name.map(str::to_owned) }
+    fn component(&self, node: &MemberView) -> Component {
+        Component::Host { name: node.record.name.clone(), network: self.name.map(str::to_owned) }
     }
 
     /// Whether a node of the main network has the receivers of this bot, and no trouble with them.

@@ -11,7 +11,7 @@ use crate::types::ids;
 
 /// The hosts that this bot has lost since some time.
 #[derive(Clone, Debug)]
-pub(crate) struct Cut {
+pub(crate) struct Partition {
     pub(crate) isolation: Isolation,
     /// All that began to fail from this time on belongs to the cut.
     pub(crate) from: Time,
@@ -25,7 +25,7 @@ pub(crate) struct Cut {
     nodes: usize,
 }
 
-impl Cut {
+impl Partition {
     pub(crate) fn since(began: Time, down: &Down, main: &Snapshot, hidden: &[NodeName]) -> Self {
         let from = began.back(STARTED_TOGETHER);
         let mut lost = Vec::new();

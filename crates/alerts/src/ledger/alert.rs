@@ -6,8 +6,8 @@ use canary_core::{Reader, Wall, put_varint};
 use canary_insight::clock::apart;
 use canary_insight::{Culprit, Id, IncidentState, Kind, Severity, Subkind, packed};
 
-use super::cover::{Cover, VictimList};
-use super::label_sets::Places;
+use super::cover::{ComponentList, Cover};
+use super::label_sets::LabelSets;
 use super::labels::AlertLabels;
 use super::scope::Scope;
 use crate::types::limits::TURN_LENGTH;
@@ -39,7 +39,7 @@ pub(crate) struct Alert {
     pub(crate) is_outage: bool,
     pub(crate) scope: Scope,
     /// `None` in the same case.
-    pub(crate) subject: Option<Subject>,
+    pub(crate) summary: Option<Summary>,
     pub(crate) cover: Cover,
     /// The versions at which it became critical. PagerDuty has a further key for each.
     pub(crate) raises: BTreeSet<u64>,
@@ -47,7 +47,7 @@ pub(crate) struct Alert {
 
 /// Lets a bot end an alert whose incident it has not seen.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Subject {
+pub(crate) struct Summary {
     pub(crate) kind: Kind,
     pub(crate) subkind: Option<Subkind>,
     pub(crate) culprit: Culprit,
@@ -69,7 +69,7 @@ impl Alert {
             until: sent_at,
             is_outage: false,
             scope: Scope::default(),
-            subject: None,
+            summary: None,
             cover: Cover::default(),
             raises: BTreeSet::new(),
         }
@@ -107,16 +107,16 @@ impl Alert {
     pub(crate) fn incident(&self) -> IncidentState {
         let mut incident = IncidentState::unknown(self.id, self.since);
         incident.network.clone_from(&self.scope.network);
-        if let Some(subject) = &self.subject {
-            incident.kind = subject.kind;
-            incident.subkind = subject.subkind;
-            incident.culprit = subject.culprit.clone();
+        if let Some(summary) = &self.summary {
+            incident.kind = summary.kind;
+            incident.subkind = summary.subkind;
+            incident.culprit = summary.culprit.clone();
         }
         incident
     }
 
     /// Later releases may append to it. `previous` is the latest list of victims before it.
-    pub(crate) fn pack(&self, out: &mut Vec<u8>, previous: &VictimList, now: Wall) {
+    pub(crate) fn pack(&self, out: &mut Vec<u8>, previous: &ComponentList, now: Wall) {
         put_varint(out, self.id.0);
         put_varint(out, self.version);
         for time in [self.sent_at, self.since, self.until] {
@@ -124,21 +124,21 @@ impl Alert {
         }
         out.extend([self.is_open, self.is_outage].map(u8::from));
         self.scope.pack(out);
-        let Some(subject) = &self.subject else { return };
+        let Some(summary) = &self.summary else { return };
         packed::put_severity(out, self.severity.unwrap_or(Severity::Warning));
-        subject.pack(out);
+        summary.pack(out);
         self.cover.pack(out, previous, now);
         out.extend([self.severity.is_none().into(), self.raises.len() as u8]);
         for version in &self.raises {
             put_varint(out, *version);
         }
-        self.cover.places.pack(out);
+        self.cover.label_sets.pack(out);
     }
 
     /// Reads an alert that was packed at `packed_at`. `None` if it is malformed.
     pub(crate) fn read(
         reader: &mut Reader<'_>,
-        previous: &VictimList,
+        previous: &ComponentList,
         packed_at: Wall,
     ) -> Option<Self> {
         let mut alert = Self {
@@ -152,7 +152,7 @@ impl Alert {
             is_outage: packed::read_flag(reader)?,
             scope: Scope::read(reader)?,
             severity: packed::read_severity(reader),
-            subject: Subject::read(reader),
+            summary: Summary::read(reader),
             cover: Cover::read(reader, previous, packed_at).unwrap_or_default(),
             raises: BTreeSet::new(),
         };
@@ -160,12 +160,12 @@ impl Alert {
         alert.severity.take_if(|_| lacks_severity);
         let raises = 0..reader.byte().unwrap_or_default();
         alert.add_raises(&raises.map_while(|_| reader.varint().ok()).collect());
-        alert.cover.places = Places::read(reader).unwrap_or_default();
+        alert.cover.label_sets = LabelSets::read(reader).unwrap_or_default();
         Some(alert)
     }
 }
 
-impl Subject {
+impl Summary {
     fn pack(&self, out: &mut Vec<u8>) {
         packed::put_kind(out, self.kind, self.subkind);
         packed::put_culprit(out, &self.culprit, NAMES_MAX);

@@ -8,16 +8,16 @@ use std::collections::BTreeMap;
 use canary_core::{Reader, Wall, put_varint};
 use canary_insight::packed;
 
-use super::label_sets::Places;
-use crate::types::component::VictimId;
+use super::label_sets::LabelSets;
+use crate::types::component::ComponentId;
 
 /// The most victims that an alert takes over from other bots. It is more than the hosts of a mesh.
-pub(crate) const VICTIMS_MAX: usize = 8_192;
+pub(crate) const COMPONENTS_MAX: usize = 8_192;
 
 /// The victims of one alert.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Cover {
-    pub(crate) victims: VictimList,
+    pub(crate) components: ComponentList,
     /// Whether it has all victims of the messages. Released bots list none.
     pub(crate) is_complete: bool,
     /// When the victims that were listed last began to fail.
@@ -25,29 +25,32 @@ pub struct Cover {
     /// When they were listed.
     pub(crate) listed_at: Wall,
     /// Their labels at an Alertmanager. The alert packs them.
-    pub(crate) places: Places,
+    pub(crate) label_sets: LabelSets,
 }
 
 /// Whether each victim is still covered.
-pub(crate) type VictimList = BTreeMap<VictimId, bool>;
+pub(crate) type ComponentList = BTreeMap<ComponentId, bool>;
 
 impl Cover {
-    pub(crate) fn covers(&self, victim: VictimId) -> bool {
-        self.victims.get(&victim) == Some(&true)
+    pub(crate) fn covers(&self, component: ComponentId) -> bool {
+        self.components.get(&component) == Some(&true)
     }
 
-    pub(crate) fn lists(&self, victim: VictimId) -> bool {
-        self.victims.contains_key(&victim)
+    pub(crate) fn lists(&self, component: ComponentId) -> bool {
+        self.components.contains_key(&component)
     }
 
-    pub(crate) fn covered(&self) -> impl Iterator<Item = VictimId> {
-        self.victims.iter().filter(|(_, is_covered)| **is_covered).map(|(victim, _)| *victim)
+    pub(crate) fn covered(&self) -> impl Iterator<Item = ComponentId> {
+        self.components
+            .iter()
+            .filter(|(_, is_covered)| **is_covered)
+            .map(|(component, _)| *component)
     }
 
     /// Adds a copy from the same message.
     pub(crate) fn merge(&mut self, copy: &Self) {
-        for (victim, is_covered) in &copy.victims {
-            self.victims.entry(*victim).and_modify(|own| *own &= is_covered);
+        for (component, is_covered) in &copy.components {
+            self.components.entry(*component).and_modify(|own| *own &= is_covered);
         }
         self.is_complete |= copy.is_complete;
         self.extend(copy);
@@ -55,55 +58,59 @@ impl Cover {
 
     /// Adds the victims that only another message about the same fault has named.
     pub(crate) fn extend(&mut self, other: &Self) {
-        for (victim, is_covered) in &other.victims {
-            if self.victims.len() < VICTIMS_MAX {
-                self.victims.entry(*victim).or_insert(*is_covered);
+        for (component, is_covered) in &other.components {
+            if self.components.len() < COMPONENTS_MAX {
+                self.components.entry(*component).or_insert(*is_covered);
             }
         }
-        self.places.merge(&other.places);
+        self.label_sets.merge(&other.label_sets);
         self.began = self.began.max(other.began);
         self.listed_at = self.listed_at.max(other.listed_at);
     }
 
     /// The ids are sorted, so their differences take about five bytes each. All receivers of a bot
     /// mostly get the same victims, so a list that equals the `previous` one is not repeated.
-    pub(crate) fn pack(&self, out: &mut Vec<u8>, previous: &VictimList, now: Wall) {
+    pub(crate) fn pack(&self, out: &mut Vec<u8>, previous: &ComponentList, now: Wall) {
         packed::put_age(out, self.began, now);
         packed::put_age(out, self.listed_at, now);
-        let is_repeated = self.victims == *previous;
+        let is_repeated = self.components == *previous;
         out.extend([self.is_complete, is_repeated].map(u8::from));
         if is_repeated {
             return;
         }
-        put_varint(out, self.victims.len() as u64);
+        put_varint(out, self.components.len() as u64);
         let mut before = 0;
-        for (VictimId(id), is_covered) in &self.victims {
+        for (ComponentId(id), is_covered) in &self.components {
             put_varint(out, (id - before) << 1 | u64::from(*is_covered));
             before = *id;
         }
     }
 
     /// `None` if it is absent or malformed.
-    pub(crate) fn read(reader: &mut Reader<'_>, previous: &VictimList, at: Wall) -> Option<Self> {
+    pub(crate) fn read(
+        reader: &mut Reader<'_>,
+        previous: &ComponentList,
+        at: Wall,
+    ) -> Option<Self> {
         let mut cover = Self {
             began: packed::read_age(reader, at)?,
             listed_at: packed::read_age(reader, at)?,
-            places: Places::default(),
+            label_sets: LabelSets::default(),
             is_complete: packed::read_flag(reader)?,
-            victims: VictimList::new(),
+            components: ComponentList::new(),
         };
         if packed::read_flag(reader)? {
-            cover.victims.clone_from(previous);
+            cover.components.clone_from(previous);
             return Some(cover);
         }
         let mut id = 0;
         for _ in 0..reader.varint().ok()? {
             let entry = reader.varint().ok()?;
             id += entry >> 1;
-            if id >> VictimId::BITS > 0 {
+            if id >> ComponentId::BITS > 0 {
                 return None;
             }
-            cover.victims.insert(VictimId(id), entry & 1 == 1);
+            cover.components.insert(ComponentId(id), entry & 1 == 1);
         }
         Some(cover)
     }

@@ -4,47 +4,47 @@ use canary_core::{InnerTopic, NodeName, Now, Reader, Row, SentAlert, Snapshot, W
 use canary_insight::{DeliveryEntry, Id, packed};
 
 use super::alert::Alert;
-use super::cover::{VICTIMS_MAX, VictimList};
-use crate::types::slot::{RECEIVERS_MAX, Share};
+use super::cover::{COMPONENTS_MAX, ComponentList};
+use crate::types::slot::{RECEIVERS_MAX, Slot};
 
 /// The state of the fault of an open alert, as one bot knows it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Sign {
+pub(crate) enum FaultState {
     /// It has not seen the fault, perhaps because it has just started.
     #[default]
     Unknown,
     /// It has seen the fault end.
     Over,
     /// It sees the fault, or waits for its return.
-    Lasts,
+    Ongoing,
 }
 
 /// Begins the entry of a bot that lists victims. Released bots skip it as a malformed alert.
-pub(crate) const LISTS_VICTIMS: [u8; 2] = [1, 1];
+pub(crate) const LISTS_COMPONENTS: [u8; 2] = [1, 1];
 
 /// The alerts of all receivers in the entry of a row, or those of one in a file.
 #[derive(Debug, Default)]
 pub(crate) struct PackedAlerts {
     pub(crate) bytes: Vec<u8>,
     /// The latest list of victims that was not empty.
-    previous: VictimList,
+    previous: ComponentList,
 }
 
 impl PackedAlerts {
     pub(crate) fn after(bytes: Vec<u8>) -> Self {
-        Self { bytes, previous: VictimList::new() }
+        Self { bytes, previous: ComponentList::new() }
     }
 
     /// Adds one alert of the receiver at a position, if the bytes then stay within a limit.
     pub(crate) fn add(
         &mut self,
         position: u8,
-        sign: Sign,
+        state: FaultState,
         alert: &Alert,
         now: Now,
         max: usize,
     ) -> bool {
-        let mut bytes = vec![position, sign as u8];
+        let mut bytes = vec![position, state as u8];
         alert.pack(&mut bytes, &self.previous, now.wall);
         let length = self.bytes.len();
         packed::put_bytes(&mut self.bytes, &bytes);
@@ -52,33 +52,35 @@ impl PackedAlerts {
             self.bytes.truncate(length);
             return false;
         }
-        if alert.subject.is_some() && !alert.cover.victims.is_empty() {
-            self.previous.clone_from(&alert.cover.victims);
+        if alert.summary.is_some() && !alert.cover.components.is_empty() {
+            self.previous.clone_from(&alert.cover.components);
         }
         true
     }
 }
 
 /// The valid alerts of one receiver in these bytes.
-pub(crate) fn read_alerts(bytes: &[u8], position: u8, packed_at: Wall) -> Vec<(Sign, Alert)> {
+pub(crate) fn read_alerts(bytes: &[u8], position: u8, packed_at: Wall) -> Vec<(FaultState, Alert)> {
     let mut reader = Reader(bytes);
     let mut alerts = Vec::new();
-    let mut previous = VictimList::new();
-    let mut victims = 0;
+    let mut previous = ComponentList::new();
+    let mut components = 0;
     while let Some(bytes) = packed::read_bytes(&mut reader) {
-        let [receiver, sign, alert @ ..] = bytes else { continue };
+        let [receiver, state, alert @ ..] = bytes else { continue };
         let Some(alert) = Alert::read(&mut Reader(alert), &previous, packed_at) else { continue };
-        if !alert.cover.victims.is_empty() {
-            previous.clone_from(&alert.cover.victims);
+        if !alert.cover.components.is_empty() {
+            previous.clone_from(&alert.cover.components);
         }
         // A few bytes can repeat a long list.
-        victims += alert.cover.victims.len();
-        if victims > VICTIMS_MAX * RECEIVERS_MAX {
+        components += alert.cover.components.len();
+        if components > COMPONENTS_MAX * RECEIVERS_MAX {
             break;
         }
         if *receiver == position {
-            let sign = [Sign::Over, Sign::Lasts].into_iter().find(|known| *known as u8 == *sign);
-            alerts.push((sign.unwrap_or_default(), alert));
+            let state = [FaultState::Over, FaultState::Ongoing]
+                .into_iter()
+                .find(|known| *known as u8 == *state);
+            alerts.push((state.unwrap_or_default(), alert));
         }
     }
     alerts
@@ -92,27 +94,27 @@ pub(crate) struct Peer<'a> {
     pub(crate) packed: &'a [u8],
     pub(crate) packed_at: Wall,
     /// The alerts in the list that all releases publish. It has only ids and times.
-    pub(crate) lines: Vec<SentAlert>,
+    pub(crate) legacy_list: Vec<SentAlert>,
     pub(crate) delivery: DeliveryEntry,
     is_released: bool,
     /// Whether it sends a message about each host and check that is down.
-    lists_victims: bool,
+    lists_components: bool,
 }
 
 impl<'a> Peer<'a> {
-    fn read(name: &'a NodeName, row: &'a Row, share: Share, now: Now) -> Option<Self> {
-        let mut lines = row.sent_alerts().filter(|list| list.receiver == share.group)?.alerts;
-        lines.retain(|line| share.key(Id(line.incident)) == Id(line.incident));
+    fn read(name: &'a NodeName, row: &'a Row, slot: Slot, now: Now) -> Option<Self> {
+        let mut legacy_list = row.sent_alerts().filter(|list| list.receiver == slot.group)?.alerts;
+        legacy_list.retain(|listed| slot.key(Id(listed.incident)) == Id(listed.incident));
         let entry = InnerTopic::Alerts.read(row, now.time);
         let (packed, age) = entry.unwrap_or_default();
         Some(Self {
             name,
             packed,
             packed_at: now.wall.back(age),
-            lines,
+            legacy_list,
             delivery: DeliveryEntry::of(row, now.time).unwrap_or_default(),
             is_released: entry.is_none(),
-            lists_victims: packed.starts_with(&LISTS_VICTIMS),
+            lists_components: packed.starts_with(&LISTS_COMPONENTS),
         })
     }
 }
@@ -129,7 +131,7 @@ pub(crate) struct PeerAttempts {
 /// This bot, and the others that have the same receiver.
 pub(crate) struct Peers<'a> {
     me: &'a NodeName,
-    share: Share,
+    slot: Slot,
     /// Whether this bot has published that it cannot send to the receiver.
     is_blocked: bool,
     pub(crate) others: Vec<Peer<'a>>,
@@ -139,22 +141,17 @@ pub(crate) struct Peers<'a> {
 
 impl<'a> Peers<'a> {
     /// The `hidden` nodes, which are sorted, are left out. Their rows do not arrive.
-    pub(crate) fn read(
-        snapshot: &'a Snapshot,
-        hidden: &[NodeName],
-        share: Share,
-        now: Now,
-    ) -> Self {
+    pub(crate) fn read(snapshot: &'a Snapshot, hidden: &[NodeName], slot: Slot, now: Now) -> Self {
         let mut others = Vec::new();
         for member in snapshot.present().filter(|of| hidden.binary_search(&of.record.name).is_err())
         {
             let row = member.row.as_deref();
-            others.extend(row.and_then(|row| Peer::read(&member.record.name, row, share, now)));
+            others.extend(row.and_then(|row| Peer::read(&member.record.name, row, slot, now)));
         }
         let has_released = others.iter().any(|peer| peer.is_released);
         let own = snapshot.own_row.as_ref().and_then(|row| DeliveryEntry::of(row, now.time));
-        let is_blocked = own.is_some_and(|own| own.is_blocked(share.position));
-        Self { me: &snapshot.me.name, share, is_blocked, others, has_released }
+        let is_blocked = own.is_some_and(|own| own.is_blocked(slot.position));
+        Self { me: &snapshot.me.name, slot, is_blocked, others, has_released }
     }
 
     /// Whether no node with this receiver runs release 0.3 or earlier. Such a bot ends an alert only
@@ -164,15 +161,15 @@ impl<'a> Peers<'a> {
         let mut rows = nodes.filter_map(|node| node.row.as_deref());
         rows.all(|row| {
             let entry = InnerTopic::Alerts.read(row, snapshot.now.time);
-            entry.is_some_and(|(bytes, _)| bytes.starts_with(&LISTS_VICTIMS))
-                || row.sent_alerts().is_none_or(|list| list.receiver != self.share.group)
+            entry.is_some_and(|(bytes, _)| bytes.starts_with(&LISTS_COMPONENTS))
+                || row.sent_alerts().is_none_or(|list| list.receiver != self.slot.group)
         })
     }
 
     pub(crate) fn attempts(&self) -> PeerAttempts {
         let mut attempts = PeerAttempts::default();
         for Peer { name, delivery, .. } in &self.others {
-            let is_sending = delivery.waiting >> self.share.position & 1 == 1;
+            let is_sending = delivery.waiting >> self.slot.position & 1 == 1;
             attempts.is_sending |= is_sending;
             attempts.is_sending_before_me |= is_sending && self.is_before_me(name, Id(0));
             attempts.cannot_connect |= !delivery.connects();
@@ -180,10 +177,10 @@ impl<'a> Peers<'a> {
         attempts
     }
 
-    /// How many of the others come before this bot for one alert. The `victims` of its fault, which
+    /// How many of the others come before this bot for one alert. The `components` of its fault, which
     /// are sorted, come last: they may not be able to publish what they have sent.
-    pub(crate) fn rank(&self, alert: Id, victims: &[NodeName]) -> usize {
-        self.count_before(self.others.iter(), alert, victims, &[])
+    pub(crate) fn rank(&self, alert: Id, components: &[NodeName]) -> usize {
+        self.count_before(self.others.iter(), alert, components, &[])
     }
 
     /// The same without the bots that cannot send to the receiver, unless this one cannot either. The
@@ -191,29 +188,30 @@ impl<'a> Peers<'a> {
     pub(crate) fn rank_among_connected(
         &self,
         alert: Id,
-        victims: &[NodeName],
+        components: &[NodeName],
         returned: &[&NodeName],
     ) -> usize {
         let connected = self
             .others
             .iter()
-            .filter(|peer| self.is_blocked || !peer.delivery.is_blocked(self.share.position));
-        self.count_before(connected, alert, victims, returned)
+            .filter(|peer| self.is_blocked || !peer.delivery.is_blocked(self.slot.position));
+        self.count_before(connected, alert, components, returned)
     }
 
     fn count_before<'p>(
         &self,
         peers: impl Iterator<Item = &'p Peer<'p>>,
         alert: Id,
-        victims: &[NodeName],
+        components: &[NodeName],
         returned: &[&NodeName],
     ) -> usize {
-        let own = self.priority(self.me, alert, victims);
-        let before = peers.filter(|peer| self.priority(peer.name, alert, victims) > own);
+        let own = self.priority(self.me, alert, components);
+        let before = peers.filter(|peer| self.priority(peer.name, alert, components) > own);
         // Bots that list no victims or have just returned may all lack a message, so together they get
         // one turn.
         let (counted, others): (Vec<_>, Vec<_>) = before.partition(|peer| {
-            (peer.lists_victims || peer.is_released) && returned.binary_search(&peer.name).is_err()
+            (peer.lists_components || peer.is_released)
+                && returned.binary_search(&peer.name).is_err()
         });
         counted.len() + others.len().min(1)
     }
@@ -228,11 +226,11 @@ impl<'a> Peers<'a> {
         &self,
         name: &'n NodeName,
         alert: Id,
-        victims: &[NodeName],
+        components: &[NodeName],
     ) -> (bool, u64, &'n NodeName) {
         let id =
-            if self.has_released { alert.0 & !self.share.ignored_bits } else { self.share.group };
+            if self.has_released { alert.0 & !self.slot.ignored_bits } else { self.slot.group };
         let hash = stable_hash(name.as_str().bytes().chain([0xff]).chain(id.to_le_bytes()));
-        (self.has_released || victims.binary_search(name).is_err(), hash, name)
+        (self.has_released || components.binary_search(name).is_err(), hash, name)
     }
 }

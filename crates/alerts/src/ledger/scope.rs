@@ -8,7 +8,7 @@ use canary_core::{NodeName, Reader, ServiceCheck, put_varint, stable_hash};
 use canary_insight::{Culprit, IncidentState, Pairs, Subkind, blame, packed};
 
 use crate::down::Down;
-use crate::types::component::Victim;
+use crate::types::component::Component;
 
 /// The most names of one set. A larger one is compared by a sample of this size.
 const SAMPLE_MAX: usize = 48;
@@ -19,7 +19,7 @@ pub(crate) struct Sample {
     /// Sorted.
     hashes: Vec<u32>,
     /// Whether the set has further names, with higher hashes.
-    is_cut: bool,
+    is_truncated: bool,
 }
 
 impl Sample {
@@ -30,19 +30,19 @@ impl Sample {
     /// With all of them, however many they are.
     fn whole(mut hashes: Vec<u32>) -> Self {
         hashes.sort_unstable();
-        Self { hashes, is_cut: false }
+        Self { hashes, is_truncated: false }
     }
 
     fn of_checks(checks: &[ServiceCheck]) -> Self {
         Self::new(checks.iter().map(|check| hash(check.without_name())).collect(), false)
     }
 
-    fn new(mut hashes: Vec<u32>, is_cut: bool) -> Self {
+    fn new(mut hashes: Vec<u32>, is_truncated: bool) -> Self {
         hashes.sort_unstable();
         hashes.dedup();
-        let is_cut = is_cut || hashes.len() > SAMPLE_MAX;
+        let is_truncated = is_truncated || hashes.len() > SAMPLE_MAX;
         hashes.truncate(SAMPLE_MAX);
-        Self { hashes, is_cut }
+        Self { hashes, is_truncated }
     }
 
     fn is_empty(&self) -> bool {
@@ -55,7 +55,7 @@ impl Sample {
 
     /// The highest hash about which the sample knows.
     fn limit(&self) -> u32 {
-        self.hashes.last().copied().filter(|_| self.is_cut).unwrap_or(u32::MAX)
+        self.hashes.last().copied().filter(|_| self.is_truncated).unwrap_or(u32::MAX)
     }
 
     /// The hashes of which `other` knows whether it has them.
@@ -76,11 +76,11 @@ impl Sample {
     fn add(&mut self, other: &Self) {
         let limit = self.limit().min(other.limit());
         let both = self.hashes.iter().chain(&other.hashes).filter(|hash| **hash <= limit);
-        *self = Self::new(both.copied().collect(), self.is_cut || other.is_cut);
+        *self = Self::new(both.copied().collect(), self.is_truncated || other.is_truncated);
     }
 
     fn pack(&self, out: &mut Vec<u8>) {
-        put_varint(out, (self.hashes.len() as u64) << 1 | u64::from(self.is_cut));
+        put_varint(out, (self.hashes.len() as u64) << 1 | u64::from(self.is_truncated));
         out.extend(self.hashes.iter().flat_map(|hash| hash.to_le_bytes()));
     }
 
@@ -106,7 +106,7 @@ impl LostHosts {
     pub(crate) fn new(down: &Down) -> Self {
         let mut networks: BTreeMap<&str, Vec<u32>> = BTreeMap::new();
         for failure in down.failures.values().filter(|failure| failure.goes_on()) {
-            if let Victim::Host { name, network } = &failure.victim {
+            if let Component::Host { name, network } = &failure.component {
                 let hosts = networks.entry(network.as_deref().unwrap_or_default()).or_default();
                 hosts.push(hash(name.as_str()));
             }
@@ -161,11 +161,11 @@ impl Scope {
                 let hosts = Sample::of_nodes(blame::nodes(culprit));
                 Self { checks: Sample::of_checks(checks), hosts, ..empty }
             }
-            _ => Self::of_pairs(culprit, pairs, network.clone()),
+            _ => Self::of_paths(culprit, pairs, network.clone()),
         }
     }
 
-    pub(crate) fn of_pairs(culprit: &Culprit, pairs: &Pairs, network: Option<String>) -> Self {
+    pub(crate) fn of_paths(culprit: &Culprit, pairs: &Pairs, network: Option<String>) -> Self {
         let near = near_side(culprit, pairs);
         let all = pairs.sources.iter().chain(&pairs.targets);
         let mut far = Sample::of_nodes(all.filter(|node| near.binary_search(node).is_err()));
@@ -221,15 +221,15 @@ impl Scope {
     }
 
     /// Whether it is known to have a check, or a host on a side without this bot.
-    pub(crate) fn has_victim(&self, victim: &Victim, me: &NodeName) -> bool {
-        match victim {
-            Victim::Host { name, network } => {
+    pub(crate) fn has_component(&self, component: &Component, me: &NodeName) -> bool {
+        match component {
+            Component::Host { name, network } => {
                 let mut sides = [&self.near, &self.far].into_iter();
                 let [host, me] = [name, me].map(|name| hash(name.as_str()));
                 *network == self.network && sides.any(|side| side.has(&host) && !side.has(&me))
             }
-            Victim::Check { check, .. } => self.has_check(check),
-            Victim::Pairs(_) => false,
+            Component::Check { check, .. } => self.has_check(check),
+            Component::Paths(_) => false,
         }
     }
 
@@ -330,18 +330,18 @@ mod tests {
         let [sources, targets] = [one, other].map(|hosts| {
             Vec::from_iter(hosts.map(|host| format!("host-{host:04}").parse().unwrap()))
         });
-        Scope::of_pairs(&blame::unknown(), &Pairs { sources, targets, ..Pairs::default() }, None)
+        Scope::of_paths(&blame::unknown(), &Pairs { sources, targets, ..Pairs::default() }, None)
     }
 
     #[test]
     fn scopes_compare_alike_in_small_and_in_large_meshes() {
         for hosts in [10, 100, 5000] {
             let zone = hosts * 2 / 5;
-            let cut = between(0..zone, zone..hosts);
+            let partition = between(0..zone, zone..hosts);
             let mut packed = Vec::new();
-            cut.pack(&mut packed);
+            partition.pack(&mut packed);
             assert!(packed.len() < 400, "{hosts}: {} bytes", packed.len());
-            assert_eq!(Scope::read(&mut Reader(&packed)).as_ref(), Some(&cut));
+            assert_eq!(Scope::read(&mut Reader(&packed)).as_ref(), Some(&partition));
             // The other scope, whether it lies within the cut, and whether it resembles it.
             for (other, is_within, resembles) in [
                 (between(zone..hosts, 0..zone), true, true),
@@ -349,7 +349,7 @@ mod tests {
                 (between(0..zone / 2, zone / 2..hosts), false, true),
                 (between(zone..zone + 2, zone + 2..hosts), false, false),
             ] {
-                let found = (other.is_within(&cut), other.resembles(&cut));
+                let found = (other.is_within(&partition), other.resembles(&partition));
                 assert_eq!(found, (is_within, resembles), "{hosts}: {other:?}");
             }
         }

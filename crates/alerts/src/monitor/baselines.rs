@@ -45,15 +45,15 @@ impl BaselineFile {
         let now = snapshot.now.time;
         let row = snapshot.own_row.as_ref()?;
         let mut latest = self.written.clone();
-        let mut has_news = false;
+        let mut has_new = false;
         for (id, path) in check_path::of_row(row, now) {
             let stored = latest.0.entry(id).or_default();
-            has_news |= known(&path.baselines) > known(stored);
+            has_new |= known(&path.baselines) > known(stored);
             if known(&path.baselines) >= known(stored) {
                 *stored = path.baselines;
             }
         }
-        if !has_news && (latest == self.written || now.since(self.written_at) < WRITE_INTERVAL) {
+        if !has_new && (latest == self.written || now.since(self.written_at) < WRITE_INTERVAL) {
             return None;
         }
         // A check that this bot leaves to others keeps its baselines.

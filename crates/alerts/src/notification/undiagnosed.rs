@@ -13,7 +13,7 @@ use canary_insight::{
 use super::wording::{add_no_cause, describe_failing_checks, describe_lost_hosts};
 use crate::down::isolation::side;
 use crate::round::Round;
-use crate::types::component::{Victim, VictimId};
+use crate::types::component::{Component, ComponentId};
 
 /// Some hosts of one network, or some checks.
 struct Group<T> {
@@ -34,12 +34,12 @@ impl<T: Ord> Group<T> {
 
 /// The incidents of those of these victims that are down.
 pub(crate) fn incidents(
-    victims: impl Iterator<Item = VictimId>,
+    components: impl Iterator<Item = ComponentId>,
     round: &Round<'_>,
 ) -> Vec<Arc<IncidentState>> {
-    let failures = victims.filter_map(|victim| round.down.failures.get(&victim));
-    let down = failures.filter(|failure| failure.goes_on() && failure.victim.is_down());
-    let mut incidents = describe(down.map(|failure| (&failure.victim, failure.began)), round);
+    let failures = components.filter_map(|component| round.down.failures.get(&component));
+    let down = failures.filter(|failure| failure.goes_on() && failure.component.is_down());
+    let mut incidents = describe(down.map(|failure| (&failure.component, failure.began)), round);
     for incident in &mut incidents {
         add_no_cause(Arc::make_mut(incident));
     }
@@ -49,20 +49,20 @@ pub(crate) fn incidents(
 /// The incidents of hosts and checks that failed at these times: one for each network, and one for all
 /// checks. For one victim, it has the id that the diagnosis would choose.
 pub(crate) fn describe<'a>(
-    victims: impl Iterator<Item = (&'a Victim, Time)>,
+    components: impl Iterator<Item = (&'a Component, Time)>,
     round: &Round<'_>,
 ) -> Vec<Arc<IncidentState>> {
     let now = round.now.time;
     let mut networks = BTreeMap::new();
     let mut checks = Group::new(now);
-    for (victim, began) in victims {
-        match victim {
-            Victim::Host { name, network } => {
+    for (component, began) in components {
+        match component {
+            Component::Host { name, network } => {
                 let hosts = networks.entry(network.as_deref()).or_insert(Group::new(now));
                 hosts.add(name.clone(), began);
             }
-            Victim::Check { check, .. } => checks.add(check.clone(), began),
-            Victim::Pairs(_) => {}
+            Component::Check { check, .. } => checks.add(check.clone(), began),
+            Component::Paths(_) => {}
         }
     }
     let mut incidents = Vec::new();

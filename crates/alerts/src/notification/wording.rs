@@ -33,7 +33,7 @@ impl Fault<'_> {
         let checks = others.clone().filter(|other| !other.checks.is_empty()).count();
         let (mut headline, more) = match self.lost_hosts(tense) {
             Some(headline) => (headline, checks),
-            None if is_in_doubt(first) => (harm_and_guess(first, tense), others.count()),
+            None if is_in_doubt(first) => (impact_and_guess(first, tense), others.count()),
             None => (first.headline(tense), others.count()),
         };
         if more > 0 {
@@ -46,8 +46,8 @@ impl Fault<'_> {
     fn lost_hosts(self, tense: Tense) -> Option<String> {
         let first = &self.members[0];
         let Culprit::Nodes(group) = self.culprit else { return None };
-        let of_pairs = self.members.iter().filter(|member| member.checks.is_empty());
-        let mut kinds = of_pairs.map(|member| member.subkind.is_none().then_some(member.kind));
+        let of_paths = self.members.iter().filter(|member| member.checks.is_empty());
+        let mut kinds = of_paths.map(|member| member.subkind.is_none().then_some(member.kind));
         let names = match &group.nodes[..] {
             [one, other] => format!("{one} and {other}"),
             nodes => list(nodes),
@@ -84,7 +84,7 @@ impl Fault<'_> {
         let mut text = first.text.clone();
         if is_in_doubt(first) {
             text.summary =
-                format!("{}. The best guess: {}", harm(first, Tense::Present), text.summary);
+                format!("{}. The best guess: {}", impact(first, Tense::Present), text.summary);
         }
         if let Some(note) = self.others() {
             text.add_note(note);
@@ -175,12 +175,12 @@ fn is_in_doubt(incident: &IncidentState) -> bool {
     incident.confidence < confidence_min && incident.pairs.explained > 0
 }
 
-fn harm_and_guess(incident: &IncidentState, tense: Tense) -> String {
-    format!("{} (best guess: {})", harm(incident, tense), incident.headline(tense))
+fn impact_and_guess(incident: &IncidentState, tense: Tense) -> String {
+    format!("{} (best guess: {})", impact(incident, tense), incident.headline(tense))
 }
 
 /// The measured effect of an incident, without its culprit.
-fn harm(incident: &IncidentState, tense: Tense) -> String {
+fn impact(incident: &IncidentState, tense: Tense) -> String {
     let pairs = &incident.pairs;
     let nodes: BTreeSet<_> = pairs.sources.iter().chain(&pairs.targets).collect();
     let effect = match incident.kind {
@@ -214,7 +214,7 @@ pub(crate) fn add_no_cause(incident: &mut IncidentState) {
 
 /// The headline of a bot that has lost most nodes. It cannot tell whether its own `side` is cut off, or
 /// the others are dead.
-pub(crate) fn cut_headline(side: &[NodeName], lost: &[NodeName], tense: Tense) -> String {
+pub(crate) fn partition_headline(side: &[NodeName], lost: &[NodeName], tense: Tense) -> String {
     let reach = tense.verb(inflect(side.len(), "reaches", "reach"), "reached");
     let others = count(lost.len(), "node");
     format!("{} {reach} none of the other {others} ({})", list(side), list(lost))
@@ -305,12 +305,12 @@ pub(crate) fn add_unknown_end(incident: &mut IncidentState) {
 }
 
 /// Says that an incident is one of several short outages.
-pub(crate) fn add_series(incident: &mut IncidentState, series: Activity) {
+pub(crate) fn add_flapping(incident: &mut IncidentState, flapping: Activity) {
     incident.text.add_note(format!(
         "It flaps: {} outages in {} took {} s in total.",
-        series.episodes,
-        count(series.span.as_secs().div_ceil(60) as usize, "minute"),
-        series.active.as_secs()
+        flapping.episodes,
+        count(flapping.span.as_secs().div_ceil(60) as usize, "minute"),
+        flapping.active.as_secs()
     ));
 }
 

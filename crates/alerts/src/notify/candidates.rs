@@ -12,15 +12,15 @@ use canary_insight::{Course, Id, IncidentState, STARTED_TOGETHER, Severity};
 use super::consequences;
 use super::sender_order::long_turn;
 use crate::down::isolation::Isolation;
-use crate::down::partition::Cut;
-use crate::down::{Exception, Excuse, Failure};
-use crate::holds::{Case, Wait};
+use crate::down::partition::Partition;
+use crate::down::{Exception, Failure, Suppression};
+use crate::holds::{Facts, Wait};
 use crate::ledger::Ledger;
 use crate::ledger::scope::near_side;
 use crate::round::impact::Impact;
 use crate::round::{LEARNING_TIME, Round};
-use crate::types::component::{Victim, VictimId};
-use crate::types::filter::Copies;
+use crate::types::component::{Component, ComponentId};
+use crate::types::filter::ReceiverKind;
 use crate::types::limits::TURN_LENGTH;
 
 /// How long after its wait a message waits for the diagnosis. A check may have begun to fail 15 s
@@ -31,7 +31,7 @@ const LARGER_SIDE_STEP: Duration = Duration::from_millis(3300);
 
 /// The open alerts to which one incident belongs.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Belonging {
+pub(crate) struct MatchedAlerts {
     /// The most severe one.
     pub(crate) alert: Option<(Option<Severity>, Id)>,
     /// A warning that is about the same harm.
@@ -53,8 +53,8 @@ pub(crate) enum Destination {
 /// A victim, and its place in a message.
 #[derive(Clone, Debug)]
 pub(crate) struct Candidate {
-    pub(crate) id: VictimId,
-    pub(crate) case: Case,
+    pub(crate) id: ComponentId,
+    pub(crate) facts: Facts,
     /// The position of the incident that describes it.
     pub(crate) impact: Option<usize>,
     pub(crate) destination: Destination,
@@ -66,105 +66,109 @@ pub(crate) struct Candidate {
 }
 
 /// The inputs.
-pub(crate) struct Facts<'a> {
+pub(crate) struct Context<'a> {
     pub(crate) impacts: &'a [Impact],
     /// One for each impact.
-    pub(crate) belongings: &'a [Belonging],
+    pub(crate) matched_alerts: &'a [MatchedAlerts],
     pub(crate) ledger: &'a Ledger,
     /// When an alert last covered or named each victim that still fails.
-    pub(crate) covered_at: &'a BTreeMap<VictimId, Time>,
+    pub(crate) covered_at: &'a BTreeMap<ComponentId, Time>,
     /// Until when a storm holds further pages back.
     pub(crate) batch_at: Option<Time>,
     /// The failures that recovered while their page waited, each with its name.
-    pub(crate) missed: &'a [(VictimId, String)],
+    pub(crate) missed: &'a [(ComponentId, String)],
     pub(crate) round: &'a Round<'a>,
 }
 
-impl Facts<'_> {
+impl Context<'_> {
     /// The cut that began with the first lost host that needs a message.
-    pub(crate) fn cut(&self) -> Option<Cut> {
+    pub(crate) fn partition(&self) -> Option<Partition> {
         let lost = self.round.down.failures.iter().filter(|(id, failure)| {
             failure.goes_on()
                 && failure.main_host().is_some()
-                && failure.excuse.is_none()
+                && failure.suppression.is_none()
                 && self.covering_alert(**id).is_none()
         });
         let began = lost.map(|(_, failure)| failure.began).min()?;
-        self.round.is_grouping().then(|| self.round.cut_since(began))
+        self.round.is_grouping().then(|| self.round.partition_since(began))
     }
 
     /// The victims that began to fail until this time were due before the cut. Under the shared id, a
     /// pager could ignore the only message that names them. A chat shows each message.
-    fn older_until(&self, cut: Option<&Cut>) -> Option<Time> {
-        let Round { filter, copies, .. } = self.round;
-        let cut = cut.filter(|_| *copies != Copies::Shown)?;
-        cut.older_fault_until(filter.wait.max(RECOVERY_TIME))
+    fn older_until(&self, partition: Option<&Partition>) -> Option<Time> {
+        let Round { filter, receiver_kind, .. } = self.round;
+        let partition = partition.filter(|_| *receiver_kind != ReceiverKind::Chat)?;
+        partition.older_fault_until(filter.wait.max(RECOVERY_TIME))
     }
 
     /// All hosts and checks that fail, and all incidents. The most important comes first.
-    pub(crate) fn candidates(&self, cut: Option<&Cut>) -> Vec<Candidate> {
-        let mut words = BTreeMap::new();
+    pub(crate) fn candidates(&self, partition: Option<&Partition>) -> Vec<Candidate> {
+        let mut describing = BTreeMap::new();
         for (position, impact) in self.impacts.iter().enumerate().rev() {
-            if impact.has_words() {
-                words.extend(impact.victims.iter().map(|victim| (*victim, position)));
+            if impact.can_describe() {
+                describing.extend(impact.components.iter().map(|component| (*component, position)));
             }
         }
-        let older_until = self.older_until(cut);
+        let older_until = self.older_until(partition);
         let mut candidates = Vec::new();
         for (id, failure) in &self.round.down.failures {
-            let impact = words.get(id).copied();
+            let impact = describing.get(id).copied();
             // A check that fails for one host needs an incident of its own.
             let is_down = failure.severity() == Severity::Critical;
             if !failure.is_repaired && (is_down || impact.is_some()) {
-                candidates.push(self.of_failure(*id, failure, impact, cut, older_until));
+                candidates.push(self.of_failure(*id, failure, impact, partition, older_until));
             }
         }
-        candidates.extend((0..self.impacts.len()).filter_map(|impact| self.of_pairs(impact, cut)));
-        self.excuse_consequences(&mut candidates);
+        candidates
+            .extend((0..self.impacts.len()).filter_map(|impact| self.of_paths(impact, partition)));
+        self.suppress_consequences(&mut candidates);
         candidates.sort_by_key(|candidate| candidate.impact.unwrap_or(usize::MAX));
         candidates
     }
 
-    fn covering_alert(&self, victim: VictimId) -> Option<Id> {
+    fn covering_alert(&self, component: ComponentId) -> Option<Id> {
         let mut open = self.ledger.alerts().filter(|alert| alert.is_open);
-        open.find(|alert| alert.cover.covers(victim)).map(|alert| alert.id)
+        open.find(|alert| alert.cover.covers(component)).map(|alert| alert.id)
     }
 
-    fn excuse(&self, id: VictimId, failure: &Failure) -> Option<Excuse> {
+    fn suppression(&self, id: ComponentId, failure: &Failure) -> Option<Suppression> {
         let is_reported = consequences::is_reported(id, failure, self.ledger, self.round);
-        failure.excuse.clone().or(is_reported.then_some(Excuse::Exception(Exception::Consequence)))
+        failure
+            .suppression
+            .clone()
+            .or(is_reported.then_some(Suppression::Exception(Exception::Consequence)))
     }
 
     /// A critical message that is due will name all consequences.
-    fn excuse_consequences(&self, candidates: &mut [Candidate]) {
+    fn suppress_consequences(&self, candidates: &mut [Candidate]) {
         let failures = &self.round.down.failures;
         let (following, others): (Vec<_>, Vec<_>) = candidates
             .iter_mut()
             .partition(|one| failures.get(&one.id).is_some_and(Failure::is_consequence));
-        if others.iter().any(|one| one.case.is_due() && one.case.severity == Severity::Critical) {
+        if others.iter().any(|one| one.facts.is_due() && one.facts.severity == Severity::Critical) {
             for candidate in following {
-                candidate.case.excuse = Some(Excuse::Exception(Exception::Consequence));
+                candidate.facts.suppression = Some(Suppression::Exception(Exception::Consequence));
             }
         }
     }
 
     fn of_failure(
         &self,
-        id: VictimId,
+        id: ComponentId,
         failure: &Failure,
         impact: Option<usize>,
-        cut: Option<&Cut>,
+        partition: Option<&Partition>,
         older_until: Option<Time>,
     ) -> Candidate {
-        let cut = cut.filter(|cut| is_harm_of(cut, failure));
-        let is_older = cut.is_some()
-            && failure.victim.is_down()
+        let partition = partition.filter(|partition| is_caused_by(partition, failure));
+        let is_older = partition.is_some()
+            && failure.component.is_down()
             && older_until.is_some_and(|until| failure.began <= until);
         // Each side has its own incident of the cut, and all need one id.
         let impact = impact.filter(|_| !is_older);
         // After an excuse or the end of its alert, only a new attempt shows that the fault lasts.
         let mut lasts_at = failure.down.start + self.round.filter.wait;
-        if let Some(at) = failure.excused_at.max(self.covered_at.get(&id).copied()) {
+        if let Some(at) = failure.suppressed_at.max(self.covered_at.get(&id).copied()) {
             lasts_at = lasts_at.max(at + CHECK_ATTEMPT);
         }
         let has_lasted = failure.down.end.max(failure.down.start) >= lasts_at;
@@ -172,18 +176,18 @@ impl Facts<'_> {
         // The warning of a check that is down goes with its critical message.
         let is_minor =
             impact.is_some_and(|of| self.impacts[of].incident.severity > failure.severity());
-        let case = Case {
-            victim: failure.victim.clone(),
+        let facts = Facts {
+            component: failure.component.clone(),
             severity: failure.severity(),
             covered_by: self.covering_alert(id),
-            excuse: self.excuse(id, failure),
+            suppression: self.suppression(id, failure),
             lasts_at: (!has_lasted || is_minor).then_some(lasts_at),
             batch_at: None,
             diagnosed_by: impact.is_none().then(|| lasts_at.max(learned_at) + DIAGNOSIS_WAIT),
             delay: (Duration::ZERO, Wait::Turn),
             rank: 0,
         };
-        let mut candidate = self.place(id, case, impact, cut);
+        let mut candidate = self.with_destination(id, facts, impact, partition);
         if is_older {
             candidate.destination = Destination::Older;
         }
@@ -191,57 +195,60 @@ impl Facts<'_> {
     }
 
     /// `None` if its victims stand for it, or if it is over.
-    fn of_pairs(&self, position: usize, cut: Option<&Cut>) -> Option<Candidate> {
+    fn of_paths(&self, position: usize, partition: Option<&Partition>) -> Option<Candidate> {
         let impact = &self.impacts[position];
         let incident = &impact.incident;
         let due = impact.severity(self.round);
-        if due.is_none() && (impact.is_of_victims || !incident.is_open() || incident.seems_over) {
+        if due.is_none() && (impact.is_of_components || !incident.is_open() || incident.seems_over)
+        {
             return None;
         }
         let severity = due.unwrap_or(incident.severity);
-        let open = self.belongings[position].alert.filter(|(sent, _)| *sent >= Some(severity));
+        let open = self.matched_alerts[position].alert.filter(|(sent, _)| *sent >= Some(severity));
         let lasts_at = self.round.now.time + self.round.filter.time_left(incident);
-        let case = Case {
-            victim: Victim::Pairs(incident.id),
+        let facts = Facts {
+            component: Component::Paths(incident.id),
             severity,
             covered_by: open.map(|(_, id)| id).or_else(|| self.ended_alert(impact)),
-            excuse: impact.silence(self.round).map(Excuse::Silence),
+            suppression: impact.silence(self.round).map(Suppression::Silence),
             lasts_at: due.is_none().then_some(lasts_at),
             batch_at: None,
             diagnosed_by: None,
             delay: (Duration::ZERO, Wait::Turn),
             rank: 0,
         };
-        let mut failures = impact.victims.iter().map(|victim| &self.round.down.failures[victim]);
-        let cut = cut.filter(|cut| failures.any(|failure| is_harm_of(cut, failure)));
-        Some(self.place(case.victim.id(), case, Some(position), cut))
+        let mut failures =
+            impact.components.iter().map(|component| &self.round.down.failures[component]);
+        let partition =
+            partition.filter(|partition| failures.any(|failure| is_caused_by(partition, failure)));
+        Some(self.with_destination(facts.component.id(), facts, Some(position), partition))
     }
 
     /// An alert that has just ended, and was about this incident. It needs a new one only if it goes on.
     fn ended_alert(&self, impact: &Impact) -> Option<Id> {
         let Impact { incident, scope, .. } = impact;
-        let Round { filter, share, .. } = self.round;
+        let Round { filter, slot, .. } = self.round;
         let mut ended = self.ledger.alerts().filter(|alert| !alert.is_open);
         let found = ended.find(|alert| {
             let outlasts = self.round.latest_sign(incident).since(alert.until);
             (incident.opened <= alert.sent_at || !incident.is_open())
                 && outlasts < filter.wait.max(RECOVERY_TIME)
-                && (share.key(alert.id) == share.key(incident.id) || scope.resembles(&alert.scope))
+                && (slot.key(alert.id) == slot.key(incident.id) || scope.resembles(&alert.scope))
         });
         found.map(|alert| alert.id)
     }
 
-    /// Adds the alert of a victim, and the waits that depend on it. It is harm of the `cut`, if any.
-    fn place(
+    /// Adds the alert of a victim, and the waits that depend on it. It is harm of the `partition`, if any.
+    fn with_destination(
         &self,
-        id: VictimId,
-        mut case: Case,
+        id: ComponentId,
+        mut facts: Facts,
         impact: Option<usize>,
-        cut: Option<&Cut>,
+        partition: Option<&Partition>,
     ) -> Candidate {
-        let isolation = cut.map_or(Isolation::None, |cut| cut.isolation);
+        let isolation = partition.map_or(Isolation::None, |partition| partition.isolation);
         let incident = impact.map(|position| &*self.impacts[position].incident);
-        let warning = impact.and_then(|position| self.belongings[position].warning);
+        let warning = impact.and_then(|position| self.matched_alerts[position].warning);
         let is_of_pods = incident.is_some_and(|incident| incident.id == pod_network_id());
         let destination = match warning {
             Some(alert) if incident.is_some_and(|of| of.severity == Severity::Critical) => {
@@ -256,18 +263,18 @@ impl Facts<'_> {
             Isolation::Alone if self.round.assessment.reach.hidden.is_empty() => 2,
             Isolation::Alone => 3,
         };
-        case.delay = (LARGER_SIDE_STEP * steps, Wait::LargerSide);
+        facts.delay = (LARGER_SIDE_STEP * steps, Wait::LargerSide);
         if let Destination::Raised(alert) = destination
             && let Some(alert) = self.ledger.alert(alert).filter(|_| !self.round.is_grouping())
         {
             // Released bots tell a raise from the opening only by its time.
             let age = self.round.now.wall.since(alert.sent_at);
             let left = (TURN_LENGTH + CLOSE_AFTER / 2).checked_sub(age);
-            case.lasts_at = case.lasts_at.or(left.map(|left| self.round.now.time + left));
+            facts.lasts_at = facts.lasts_at.or(left.map(|left| self.round.now.time + left));
         }
         Candidate {
             id,
-            case,
+            facts,
             impact,
             destination,
             isolation,
@@ -278,12 +285,12 @@ impl Facts<'_> {
 
     /// The blamed hosts of all incidents that may need a message. One message may be about several of
     /// them, so all have one order of senders.
-    fn sufferers(&self) -> Vec<NodeName> {
+    fn affected_hosts(&self) -> Vec<NodeName> {
         let mut hosts = Vec::new();
-        for (Impact { incident, scope, .. }, belonging) in self.impacts.iter().zip(self.belongings)
+        for (Impact { incident, scope, .. }, matched) in
+            self.impacts.iter().zip(self.matched_alerts)
         {
-            let has_alert =
-                belonging.alert.is_some_and(|(sent, _)| sent >= Some(incident.severity));
+            let has_alert = matched.alert.is_some_and(|(sent, _)| sent >= Some(incident.severity));
             if !has_alert && scope.has_sides() {
                 hosts.extend_from_slice(near_side(&incident.culprit, &incident.pairs));
             }
@@ -293,8 +300,13 @@ impl Facts<'_> {
 
     /// The place of this bot in the order of senders, and its wait if it cannot hear the others.
     /// `since` is when the victim became due.
-    pub(crate) fn order(&self, candidate: &Candidate, cut: Option<&Cut>, since: Time) -> Order {
-        let Round { peers, snapshot, copies, .. } = self.round;
+    pub(crate) fn order(
+        &self,
+        candidate: &Candidate,
+        partition: Option<&Partition>,
+        since: Time,
+    ) -> Order {
+        let Round { peers, snapshot, receiver_kind, .. } = self.round;
         let incident = candidate.impact.map(|position| &*self.impacts[position].incident);
         let id = match candidate.destination {
             Destination::Raised(alert) => alert,
@@ -302,22 +314,23 @@ impl Facts<'_> {
                 incident.map_or(Id(0), |of| of.id)
             }
         };
-        let mut last = self.sufferers();
-        if let Some(network) = candidate.case.victim.network().filter(|_| incident.is_none()) {
+        let mut last = self.affected_hosts();
+        if let Some(network) = candidate.facts.component.network().filter(|_| incident.is_none()) {
             last.extend(blind_in(network, snapshot));
         }
         last.sort_unstable();
         let is_alone = candidate.isolation == Isolation::Alone;
-        let mut delay = long_turn(incident, is_alone, snapshot, since, *copies);
-        if *copies == Copies::Shown && delay.is_zero() {
+        let mut delay = long_turn(incident, is_alone, snapshot, since, *receiver_kind);
+        if *receiver_kind == ReceiverKind::Chat && delay.is_zero() {
             delay = self.round.lone_wait.unwrap_or_default();
         }
         let is_takeover = peers.rank(id, &last) > 0;
         // A cut does not begin the wait for an incident again, so each sender keeps its turn.
-        let is_down = candidate.case.victim.is_down();
+        let is_down = candidate.facts.component.is_down();
         let returned = if is_down { self.returned(since) } else { Vec::new() };
         let rank = peers.rank_among_connected(id, &last, &returned);
-        let held = cut.and_then(|cut| self.held_until(&candidate.case, incident?, cut));
+        let held =
+            partition.and_then(|partition| self.held_until(&candidate.facts, incident?, partition));
         let delay = match held.map(|until| until.since(since)) {
             Some(held) if held > delay => (held, Wait::LargerSide),
             _ => (delay, Wait::LoneBots),
@@ -328,10 +341,15 @@ impl Facts<'_> {
     /// On the smaller side of a new cut, a warning waits for the end of the cut or for its message. The
     /// cut has made this bot the first sender, and the others could not learn what it sent. A critical
     /// loss does not wait, because no other bot may have found it.
-    fn held_until(&self, case: &Case, incident: &IncidentState, cut: &Cut) -> Option<Time> {
-        let can_wait = case.severity == Severity::Warning && incident.course != Course::Setup;
-        let is_cut_off = cut.isolation > Isolation::None || self.round.snapshot.isolated;
-        let began = cut.from + STARTED_TOGETHER;
+    fn held_until(
+        &self,
+        facts: &Facts,
+        incident: &IncidentState,
+        partition: &Partition,
+    ) -> Option<Time> {
+        let can_wait = facts.severity == Severity::Warning && incident.course != Course::Setup;
+        let is_cut_off = partition.isolation > Isolation::None || self.round.snapshot.isolated;
+        let began = partition.from + STARTED_TOGETHER;
         (can_wait && is_cut_off).then(|| began + self.round.filter.wait + TURN_LENGTH)
     }
 
@@ -340,7 +358,7 @@ impl Facts<'_> {
         let Round { peers, down, filter, .. } = self.round;
         let mut names = Vec::from_iter(peers.others.iter().map(|peer| peer.name));
         names.retain(|name| {
-            let repaired_at = down.repaired_at(VictimId::of_host(name, None));
+            let repaired_at = down.repaired_at(ComponentId::of_host(name, None));
             repaired_at.is_some_and(|at| due_since.since(at) < filter.wait)
         });
         names.sort_unstable();
@@ -348,7 +366,7 @@ impl Facts<'_> {
     }
 }
 
-/// See [`Facts::order`].
+/// See [`Context::order`].
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Order {
     pub(crate) rank: usize,
@@ -366,10 +384,10 @@ fn blind_in(network: &str, main: &Snapshot) -> Vec<NodeName> {
 }
 
 /// Whether a victim is a host that was lost in a cut, or a check that began to fail with it.
-fn is_harm_of(cut: &Cut, failure: &Failure) -> bool {
-    let is_in_time = match &failure.victim {
-        Victim::Host { network, .. } => network.is_none(),
-        _ => failure.began.since(cut.from) <= RECOVERY_TIME,
+fn is_caused_by(partition: &Partition, failure: &Failure) -> bool {
+    let is_in_time = match &failure.component {
+        Component::Host { network, .. } => network.is_none(),
+        _ => failure.began.since(partition.from) <= RECOVERY_TIME,
     };
-    failure.goes_on() && failure.began >= cut.from && is_in_time
+    failure.goes_on() && failure.began >= partition.from && is_in_time
 }

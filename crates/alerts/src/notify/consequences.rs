@@ -8,22 +8,22 @@ use crate::down::origin::Origin;
 use crate::ledger::Ledger;
 use crate::resolve::recovery::has_recovered;
 use crate::round::Round;
-use crate::types::component::{Victim, VictimId};
+use crate::types::component::{Component, ComponentId};
 
 /// Those that the next critical message names.
-pub(crate) fn unnamed(ledger: &Ledger, round: &Round<'_>) -> Vec<VictimId> {
+pub(crate) fn unnamed(ledger: &Ledger, round: &Round<'_>) -> Vec<ComponentId> {
     let all = round.down.failures.iter().filter(|(_, failure)| failure.is_consequence());
     all.map(|(id, _)| *id).filter(|id| !is_named(*id, ledger, round)).collect()
 }
 
 /// Whether a failing check needs no message of its own.
 pub(crate) fn is_reported(
-    id: VictimId,
+    id: ComponentId,
     failure: &Failure,
     ledger: &Ledger,
     round: &Round<'_>,
 ) -> bool {
-    let Victim::Check { check, .. } = &failure.victim else { return false };
+    let Component::Check { check, .. } = &failure.component else { return false };
     match failure.origin {
         Origin::Own | Origin::Silenced(_) => false,
         // A gateway is a part of the cut, and fails up to a minute after the page about it.
@@ -33,7 +33,7 @@ pub(crate) fn is_reported(
 }
 
 /// Whether an open alert has named the present outage of a check. Released bots do not list that.
-fn is_named(id: VictimId, ledger: &Ledger, round: &Round<'_>) -> bool {
+fn is_named(id: ComponentId, ledger: &Ledger, round: &Round<'_>) -> bool {
     ledger.alerts().filter(|alert| alert.is_open).any(|alert| {
         let may_be_named = alert.is_outage && !alert.cover.is_complete;
         (may_be_named || alert.cover.lists(id.as_consequence())) && !has_recovered(id, alert, round)

@@ -10,21 +10,21 @@ use canary_insight::clock::ClockStep;
 use canary_insight::limits::{CLOSED_KEPT, CLOSED_MAX, RECOVERY_TIME};
 
 use super::missed::Missed;
-use super::new_failures::{News, Pending};
+use super::new_failures::{NewFailures, Pending};
 use crate::down::isolation::Isolation;
 use crate::holds::Reason;
 use crate::holds::turn::{Outcome, Turn};
 use crate::ledger::Ledger;
 use crate::ledger::alert::Alert;
 use crate::ledger::scope::{Scope, near_side};
-use crate::notification::DueAlert;
+use crate::notification::Notification;
 use crate::round::Round;
 use crate::types::limits::TURN_LENGTH;
 
 /// A first message that the receiver has not accepted.
 #[derive(Debug)]
 struct Unsent {
-    message: DueAlert,
+    notification: Notification,
     pending: Pending,
     due_since: Time,
     /// When its fault was news for the last time.
@@ -36,7 +36,7 @@ struct Unsent {
 /// What becomes of an unsent message in one round.
 enum Fate {
     Waits,
-    Due(Box<DueAlert>),
+    Due(Box<Notification>),
     /// The receiver has learned of the fault in another way, or need not.
     Needless,
     Dropped,
@@ -49,7 +49,7 @@ pub(crate) struct LateReports {
     /// How many faults were never reported, because no attempt worked in time.
     pub(crate) dropped: u64,
     /// The messages about them that the journal lacks.
-    pub(crate) lost: Vec<DueAlert>,
+    pub(crate) lost: Vec<Notification>,
 }
 
 impl LateReports {
@@ -59,109 +59,119 @@ impl LateReports {
 
     pub(crate) fn follow_clock(&mut self, step: ClockStep) {
         for unsent in &mut self.unsent {
-            step.apply([&mut Arc::make_mut(&mut unsent.message.incident).since]);
+            step.apply([&mut Arc::make_mut(&mut unsent.notification.incident).since]);
         }
     }
 
     /// Notes that the receiver did not accept a message. It has a `pending` wait if its fault lasts.
     pub(crate) fn fail(
         &mut self,
-        message: &DueAlert,
+        notification: &Notification,
         pending: Option<Pending>,
         outcome: Outcome,
         now: Time,
     ) {
-        self.missed.fail(message, outcome, now);
+        self.missed.fail(notification, outcome, now);
         let Some(pending) = pending else {
-            for unsent in self.unsent.iter_mut().filter(|unsent| unsent.is_about(message)) {
+            for unsent in self.unsent.iter_mut().filter(|unsent| unsent.is_about(notification)) {
                 unsent.pending.turn.fail(outcome, now);
             }
             return;
         };
-        self.remove(message);
+        self.remove(notification);
         if self.unsent.len() >= CLOSED_MAX {
             let oldest = self.unsent.remove(0);
-            self.drop_message(oldest.message);
+            self.drop_notification(oldest.notification);
         }
         let due_since = pending.turn.due_since();
-        let message = message.clone();
-        self.unsent.push(Unsent { message, pending, due_since, seen_at: now, is_diagnosed: false });
+        let notification = notification.clone();
+        self.unsent.push(Unsent {
+            notification,
+            pending,
+            due_since,
+            seen_at: now,
+            is_diagnosed: false,
+        });
     }
 
     /// Forgets all that a message repeats.
-    pub(crate) fn remove(&mut self, message: &DueAlert) {
-        self.unsent.retain(|unsent| !unsent.is_about(message));
+    pub(crate) fn remove(&mut self, notification: &Notification) {
+        self.unsent.retain(|unsent| !unsent.is_about(notification));
     }
 
     /// The reports that this bot has to send now. `awaits_batch` is whether a storm holds pages back.
     pub(crate) fn due(
         &mut self,
-        news: &News,
+        new_failures: &NewFailures,
         awaits_batch: bool,
         ledger: &Ledger,
         round: &Round<'_>,
-    ) -> Vec<DueAlert> {
-        self.missed.update(news, ledger, round);
-        let mut messages = Vec::new();
+    ) -> Vec<Notification> {
+        self.missed.update(new_failures, ledger, round);
+        let mut notifications = Vec::new();
         for mut unsent in std::mem::take(&mut self.unsent) {
-            match unsent.fate(news, ledger, round) {
+            match unsent.fate(new_failures, ledger, round) {
                 Fate::Waits => {}
-                Fate::Due(message) => messages.push(*message),
+                Fate::Due(notification) => notifications.push(*notification),
                 Fate::Needless => continue,
                 Fate::Dropped => {
-                    self.missed.forget(&unsent.message.victims());
-                    self.drop_message(unsent.message);
+                    self.missed.forget(&unsent.notification.components());
+                    self.drop_notification(unsent.notification);
                     continue;
                 }
             }
             self.unsent.push(unsent);
         }
-        if awaits_batch || news.has_page_due() {
+        if awaits_batch || new_failures.has_page_due() {
             self.missed.wait();
         } else {
-            messages.extend(self.report_missed(ledger, round));
+            notifications.extend(self.report_missed(ledger, round));
         }
-        messages
+        notifications
     }
 
     /// The report about the failures that no unsent message has any more, or ever had.
-    fn report_missed(&mut self, ledger: &Ledger, round: &Round<'_>) -> Option<DueAlert> {
-        let unsent = self.unsent.iter().flat_map(|unsent| unsent.message.victims()).collect();
+    fn report_missed(&mut self, ledger: &Ledger, round: &Round<'_>) -> Option<Notification> {
+        let unsent =
+            self.unsent.iter().flat_map(|unsent| unsent.notification.components()).collect();
         let report = self.missed.report(&unsent, ledger, round)?;
         if round.filter.wants_late_reports() {
             return Some(as_late_report(report, round));
         }
         self.missed.drop_all_but(&unsent);
-        self.drop_message(report);
+        self.drop_notification(report);
         None
     }
 
-    fn drop_message(&mut self, message: DueAlert) {
-        self.lost.push(message);
+    fn drop_notification(&mut self, notification: Notification) {
+        self.lost.push(notification);
         self.dropped += 1;
     }
 }
 
 impl Unsent {
-    fn is_about(&self, message: &DueAlert) -> bool {
-        let own = self.message.victims();
-        let scope = Scope::of(&self.message.members[0]);
-        !own.is_disjoint(&message.victims())
-            || message.members.iter().any(|member| scope.is_within(&Scope::of(member)))
+    fn is_about(&self, notification: &Notification) -> bool {
+        let own = self.notification.components();
+        let scope = Scope::of(&self.notification.members[0]);
+        !own.is_disjoint(&notification.components())
+            || notification.members.iter().any(|member| scope.is_within(&Scope::of(member)))
     }
 
-    fn fate(&mut self, news: &News, ledger: &Ledger, round: &Round<'_>) -> Fate {
+    fn fate(&mut self, new_failures: &NewFailures, ledger: &Ledger, round: &Round<'_>) -> Fate {
         let now = round.now.time;
-        let first = &self.message.members[0];
+        let first = &self.notification.members[0];
         let latest = round.assessment.incidents().find(|one| one.id == first.id);
         self.is_diagnosed |= latest.is_some();
-        let victims = self.message.victims();
-        if let Some(pending) = victims.iter().find_map(|victim| news.pending.get(victim)) {
+        let components = self.notification.components();
+        if let Some(pending) =
+            components.iter().find_map(|component| new_failures.pending.get(component))
+        {
             self.pending.turn = pending.turn;
             self.seen_at = now;
             return Fate::Waits;
         }
-        let mut decisions = victims.iter().filter_map(|victim| news.decisions.get(victim));
+        let mut decisions =
+            components.iter().filter_map(|component| new_failures.decisions.get(component));
         let is_settled =
             decisions.any(|of| matches!(of.reason, Reason::CoveredBy(_) | Reason::SilencedBy(_)));
         let is_reported = ledger.alerts().any(|alert| self.is_reported_by(alert, round));
@@ -198,28 +208,28 @@ impl Unsent {
     /// A bot that was cut off has seen the fault differently from all others. Any message about pairs
     /// since it began has also told this.
     fn is_reported_by(&self, alert: &Alert, round: &Round<'_>) -> bool {
-        let first = &self.message.members[0];
-        let was_cut_off = self.message.is_of_cut && alert.sent_at >= first.since;
+        let first = &self.notification.members[0];
+        let was_cut_off = self.notification.is_from_minority && alert.sent_at >= first.since;
         let is_recent = alert.is_open || alert.sent_at >= round.wall(self.due_since);
-        let is_same = round.share.key(alert.id) == round.share.key(self.message.incident.id)
+        let is_same = round.slot.key(alert.id) == round.slot.key(self.notification.incident.id)
             || Scope::of(first).resembles(&alert.scope);
         was_cut_off && alert.scope.has_pairs() || is_recent && is_same
     }
 
-    fn report(&self, closed: Wall, round: &Round<'_>) -> DueAlert {
-        let mut message = self.message.clone();
-        message.close(closed, &[]);
-        as_late_report(message, round)
+    fn report(&self, closed: Wall, round: &Round<'_>) -> Notification {
+        let mut notification = self.notification.clone();
+        notification.close(closed, &[]);
+        as_late_report(notification, round)
     }
 }
 
-fn as_late_report(mut message: DueAlert, round: &Round<'_>) -> DueAlert {
+fn as_late_report(mut notification: Notification, round: &Round<'_>) -> Notification {
     // Nothing critical is sent about a fault that is over.
     if !round.filter.is_at_once() {
-        message.severity = Severity::Warning;
+        notification.severity = Severity::Warning;
     }
-    Arc::make_mut(&mut message.incident).severity = message.severity;
-    message.cover.victims.clear();
-    message.raises.clear();
-    message
+    Arc::make_mut(&mut notification.incident).severity = notification.severity;
+    notification.cover.components.clear();
+    notification.raises.clear();
+    notification
 }

@@ -10,20 +10,20 @@ use canary_core::Time;
 use canary_insight::limits::{CLOSED_KEPT, RECOVERY_TIME};
 use canary_insight::{IncidentState, Severity, Tense};
 
-use super::new_failures::News;
+use super::new_failures::NewFailures;
 use crate::holds::turn::{Outcome, Turn};
 use crate::ledger::Ledger;
 use crate::ledger::alert::Alert;
-use crate::notification::{DueAlert, MessageKind, undiagnosed};
+use crate::notification::{MessageKind, Notification, undiagnosed};
 use crate::round::{Round, is_current};
-use crate::types::component::{Victim, VictimId};
+use crate::types::component::{Component, ComponentId};
 use crate::types::ids;
 use crate::types::limits::TURN_LENGTH;
 
 /// A failure that was due for a page.
 #[derive(Debug)]
 struct Outage {
-    victim: Victim,
+    component: Component,
     began: Time,
     due_since: Time,
     /// When it was last due.
@@ -32,47 +32,54 @@ struct Outage {
 
 #[derive(Debug, Default)]
 pub(crate) struct Missed {
-    outages: BTreeMap<VictimId, Outage>,
+    outages: BTreeMap<ComponentId, Outage>,
     /// The wait for the late report.
     turn: Option<Turn>,
 }
 
 impl Missed {
     /// Adds the failures whose page is delayed, and forgets those that need no notification any more.
-    pub(crate) fn update(&mut self, news: &News, ledger: &Ledger, round: &Round<'_>) {
+    pub(crate) fn update(
+        &mut self,
+        new_failures: &NewFailures,
+        ledger: &Ledger,
+        round: &Round<'_>,
+    ) {
         let now = round.now.time;
-        for (id, pending) in &news.pending {
-            let victim = &news.decisions[id].victim;
-            if pending.is_delayed(victim, round) {
+        for (id, pending) in &new_failures.pending {
+            let component = &new_failures.decisions[id].component;
+            if pending.is_delayed(component, round) {
                 let due_since = pending.turn.due_since();
                 let began = round.down.failures.get(id).map_or(due_since, |failure| failure.began);
-                let outage = Outage { victim: victim.clone(), began, due_since, seen_at: now };
+                let outage =
+                    Outage { component: component.clone(), began, due_since, seen_at: now };
                 self.outages.entry(*id).or_insert(outage).seen_at = now;
             }
         }
         self.outages.retain(|id, outage| {
-            let is_excused = news.decisions.get(id).is_some_and(|of| !of.reason.is_news());
-            !is_excused
+            let is_suppressed =
+                new_failures.decisions.get(id).is_some_and(|of| !of.reason.needs_notification());
+            !is_suppressed
                 && now.since(outage.seen_at) < CLOSED_KEPT
                 && !ledger.alerts().any(|alert| outage.is_named_by(alert, round))
         });
     }
 
     /// Forgets failures that another late report has dealt with.
-    pub(crate) fn forget(&mut self, victims: &BTreeSet<VictimId>) {
-        self.outages.retain(|id, _| !victims.contains(id));
+    pub(crate) fn forget(&mut self, components: &BTreeSet<ComponentId>) {
+        self.outages.retain(|id, _| !components.contains(id));
     }
 
     /// Those that have recovered, each with its name.
-    pub(crate) fn recovered(&self, round: &Round<'_>) -> Vec<(VictimId, String)> {
+    pub(crate) fn recovered(&self, round: &Round<'_>) -> Vec<(ComponentId, String)> {
         let mut recovered = Vec::new();
         for (id, outage) in self.outages.iter().filter(|(id, _)| !round.down.goes_on(**id)) {
-            match (&outage.victim, outage.incident(round)) {
-                (Victim::Pairs(_), None) => {}
-                (Victim::Pairs(_), Some(incident)) => {
+            match (&outage.component, outage.incident(round)) {
+                (Component::Paths(_), None) => {}
+                (Component::Paths(_), Some(incident)) => {
                     recovered.push((*id, incident.headline(Tense::Past)));
                 }
-                (victim, _) => recovered.push((*id, victim.to_string())),
+                (component, _) => recovered.push((*id, component.to_string())),
             }
         }
         recovered
@@ -81,10 +88,10 @@ impl Missed {
     /// The late report, if it is this bot's turn to send it. Others report the victims to `leave_out`.
     pub(crate) fn report(
         &mut self,
-        leave_out: &BTreeSet<VictimId>,
+        leave_out: &BTreeSet<ComponentId>,
         ledger: &Ledger,
         round: &Round<'_>,
-    ) -> Option<DueAlert> {
+    ) -> Option<Notification> {
         let now = round.now.time;
         let mut over = Vec::new();
         for (id, outage) in self.outages.iter().filter(|(id, _)| !leave_out.contains(id)) {
@@ -96,7 +103,7 @@ impl Missed {
             over.push(outage);
         }
         let mut members =
-            undiagnosed::describe(over.iter().map(|of| (&of.victim, of.began)), round);
+            undiagnosed::describe(over.iter().map(|of| (&of.component, of.began)), round);
         members.extend(over.iter().filter_map(|outage| outage.incident(round)).cloned());
         if members.is_empty()
             || ledger.alert(ids::missed_failures()).is_some_and(|alert| alert.is_open)
@@ -109,11 +116,12 @@ impl Missed {
             return None;
         }
         let ended = over.iter().map(|outage| outage.seen_at).max()?;
-        let mut message = DueAlert::about(members, MessageKind::Opened, round.snapshot);
-        Arc::make_mut(&mut message.incident).id = ids::missed_failures();
-        message.close(round.wall(ended), &[]);
-        message.note_recovered(&over.iter().map(|outage| &outage.victim).collect::<Vec<_>>());
-        Some(message.with_rank(rank))
+        let mut notification = Notification::about(members, MessageKind::Opened, round.snapshot);
+        Arc::make_mut(&mut notification.incident).id = ids::missed_failures();
+        notification.close(round.wall(ended), &[]);
+        notification
+            .note_recovered(&over.iter().map(|outage| &outage.component).collect::<Vec<_>>());
+        Some(notification.with_rank(rank))
     }
 
     /// Lets the turns for the late report begin again.
@@ -122,16 +130,16 @@ impl Missed {
     }
 
     /// Notes that the receiver didn't accept a notification, which may be the late report.
-    pub(crate) fn fail(&mut self, message: &DueAlert, outcome: Outcome, now: Time) {
+    pub(crate) fn fail(&mut self, notification: &Notification, outcome: Outcome, now: Time) {
         if let Some(turn) =
-            self.turn.as_mut().filter(|_| message.incident.id == ids::missed_failures())
+            self.turn.as_mut().filter(|_| notification.incident.id == ids::missed_failures())
         {
             turn.fail(outcome, now);
         }
     }
 
     /// Gives up all failures, apart from those to `keep`.
-    pub(crate) fn drop_all_but(&mut self, keep: &BTreeSet<VictimId>) {
+    pub(crate) fn drop_all_but(&mut self, keep: &BTreeSet<ComponentId>) {
         self.outages.retain(|id, _| keep.contains(id));
     }
 }
@@ -139,22 +147,23 @@ impl Missed {
 impl Outage {
     /// The incident of a victim that is no host or check, once it is over.
     fn incident<'a>(&self, round: &Round<'a>) -> Option<&'a Arc<IncidentState>> {
-        let Victim::Pairs(id) = self.victim else { return None };
+        let Component::Paths(id) = self.component else { return None };
         let latest = round.assessment.incidents().find(|incident| incident.id == id);
         latest.filter(|incident| !is_current(incident) && !incident.is_replaced)
     }
 
     fn is_named_by(&self, alert: &Alert, round: &Round<'_>) -> bool {
-        let id = self.victim.id();
+        let id = self.component.id();
         if alert.id == ids::missed_failures() {
             return alert.sent_at > round.wall(self.seen_at);
         }
         // Only the scope has it if the alert is a late report, is resolved, or is from across a partition.
         // A warning about loss or latency in the same place says nothing about an outage.
-        let is_severe_enough =
-            !self.victim.is_down() || alert.is_outage || alert.severity == Some(Severity::Critical);
+        let is_severe_enough = !self.component.is_down()
+            || alert.is_outage
+            || alert.severity == Some(Severity::Critical);
         let is_in_scope =
-            is_severe_enough && alert.scope.has_victim(&self.victim, &round.snapshot.me.name);
+            is_severe_enough && alert.scope.has_component(&self.component, &round.snapshot.me.name);
         alert.sent_at >= round.wall(self.due_since).back(TURN_LENGTH)
             && (alert.cover.lists(id) || alert.cover.lists(id.as_missed()) || is_in_scope)
     }

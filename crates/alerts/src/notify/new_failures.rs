@@ -8,23 +8,23 @@ use canary_core::{Time, Wall};
 use canary_insight::limits::RECOVERY_TIME;
 use canary_insight::{Id, Severity};
 
-use super::candidates::{Candidate, Destination, Facts};
+use super::candidates::{Candidate, Context, Destination};
 use super::storm::BATCH_INTERVAL;
 use super::{alertmanager, consequences};
-use crate::down::Excuse;
+use crate::down::Suppression;
 use crate::down::isolation::{Isolation, side};
 use crate::down::origin::Origin;
-use crate::down::partition::Cut;
+use crate::down::partition::Partition;
 use crate::holds::turn::{Outcome, Turn};
 use crate::holds::{Decision, Reason, Wait, decide};
 use crate::ledger::alert::Alert;
 use crate::ledger::labels::AlertLabels;
 use crate::notification::wording::{add_batch, add_missed};
-use crate::notification::{DueAlert, MessageKind, undiagnosed};
+use crate::notification::{MessageKind, Notification, undiagnosed};
 use crate::round::impact::Impact;
 use crate::round::{Round, is_current};
-use crate::types::component::{Victim, VictimId};
-use crate::types::filter::Copies;
+use crate::types::component::{Component, ComponentId};
+use crate::types::filter::ReceiverKind;
 use crate::types::ids;
 use crate::types::limits::TURN_LENGTH;
 
@@ -63,89 +63,96 @@ impl Pending {
     }
 
     /// Whether a batch or the receiver has held up a page that no other bot can have sent.
-    pub(crate) fn is_delayed(&self, victim: &Victim, round: &Round<'_>) -> bool {
+    pub(crate) fn is_delayed(&self, component: &Component, round: &Round<'_>) -> bool {
         let is_cut_off = self.isolation != Isolation::None || round.lone_wait.is_some();
-        let has_failed = victim.is_down() && self.turn.has_failed();
+        let has_failed = component.is_down() && self.turn.has_failed();
         !is_cut_off && (self.batched_at.is_some() || has_failed)
     }
 }
 
 /// The victims that need a message.
 #[derive(Debug, Default)]
-pub(crate) struct News {
+pub(crate) struct NewFailures {
     /// Those whose fault has lasted.
-    pub(crate) pending: BTreeMap<VictimId, Pending>,
+    pub(crate) pending: BTreeMap<ComponentId, Pending>,
     /// Those of the latest round.
-    pub(crate) decisions: BTreeMap<VictimId, Decision>,
+    pub(crate) decisions: BTreeMap<ComponentId, Decision>,
 }
 
-impl News {
+impl NewFailures {
     /// Decides about each victim, and returns the messages that this bot has to send now.
-    pub(crate) fn due(&mut self, facts: &Facts<'_>) -> Vec<DueAlert> {
-        let cut = facts.cut();
-        let mut news = self.decide_all(facts, cut.as_ref());
-        let mut messages: Vec<DueAlert> = Vec::new();
-        while let Some(first) = self.first_due(&news) {
-            let group = take_group(first, &mut news, facts);
-            let Some(mut message) = compose(&group, cut.as_ref(), facts) else { continue };
-            if message.severity_before.is_none() {
-                let id = free_id(message.incident.id, &messages, facts);
-                Arc::make_mut(&mut message.incident).id = id;
+    pub(crate) fn due(&mut self, context: &Context<'_>) -> Vec<Notification> {
+        let partition = context.partition();
+        let mut unnotified = self.decide_all(context, partition.as_ref());
+        let mut notifications: Vec<Notification> = Vec::new();
+        while let Some(first) = self.first_due(&unnotified) {
+            let group = take_group(first, &mut unnotified, context);
+            let Some(mut notification) = compose(&group, partition.as_ref(), context) else {
+                continue;
+            };
+            if notification.severity_before.is_none() {
+                let id = free_id(notification.incident.id, &notifications, context);
+                Arc::make_mut(&mut notification.incident).id = id;
             }
-            messages.push(message.with_series(facts.round.filter));
+            notifications.push(notification.with_flapping(context.round.filter));
         }
-        messages
+        notifications
     }
 
     /// Returns the victims that are news.
-    fn decide_all(&mut self, facts: &Facts<'_>, cut: Option<&Cut>) -> Vec<Candidate> {
-        let Round { filter, now, .. } = facts.round;
+    fn decide_all(
+        &mut self,
+        context: &Context<'_>,
+        partition: Option<&Partition>,
+    ) -> Vec<Candidate> {
+        let Round { filter, now, .. } = context.round;
         let before = std::mem::take(self).pending;
         let mut orders = BTreeMap::new();
-        let mut news = Vec::new();
-        for mut candidate in facts.candidates(cut) {
+        let mut unnotified = Vec::new();
+        for mut candidate in context.candidates(partition) {
             let Candidate { id, isolation, impact, .. } = candidate;
             let mut pending = before.get(&id).copied().unwrap_or(Pending::new(now.time));
             if std::mem::replace(&mut pending.isolation, isolation) > isolation {
                 // The nodes come back one after the other, and then say what they have sent.
                 pending.turn = Turn::new(now.time + TURN_LENGTH);
             }
-            if candidate.case.is_due() && candidate.case.severity == Severity::Critical {
+            if candidate.facts.is_due() && candidate.facts.severity == Severity::Critical {
                 pending.page_due_since.get_or_insert(now.time);
-                candidate.case.batch_at = pending.wait_for_batch(facts.batch_at, now.time);
+                candidate.facts.batch_at = pending.wait_for_batch(context.batch_at, now.time);
                 candidate.is_batched = pending.batched_at.is_some();
             }
             let turn = pending.turn;
-            let case = &candidate.case;
-            if case.is_due() {
+            let facts = &candidate.facts;
+            if facts.is_due() {
                 // Each order takes time for every bot, so the victims of an incident share one.
-                let network = case.victim.network().map(str::to_owned);
+                let network = facts.component.network().map(str::to_owned);
                 let order = *orders
-                    .entry((impact, isolation, network, case.severity))
-                    .or_insert_with(|| facts.order(&candidate, cut, turn.due_since()));
-                candidate.case.rank = order.rank;
+                    .entry((impact, isolation, network, facts.severity))
+                    .or_insert_with(|| context.order(&candidate, partition, turn.due_since()));
+                candidate.facts.rank = order.rank;
                 candidate.is_takeover = order.is_takeover;
-                if order.delay.0 > candidate.case.delay.0 {
-                    candidate.case.delay = order.delay;
+                if order.delay.0 > candidate.facts.delay.0 {
+                    candidate.facts.delay = order.delay;
                 }
             }
-            let reason = decide(&candidate.case, filter.severity_min, turn, now.time);
-            let victim = candidate.case.victim.clone();
-            if reason.is_news() {
-                if candidate.case.lasts_at.is_none() {
+            let reason = decide(&candidate.facts, filter.severity_min, turn, now.time);
+            let component = candidate.facts.component.clone();
+            if reason.needs_notification() {
+                if candidate.facts.lasts_at.is_none() {
                     self.pending.insert(id, pending);
                 }
-                news.push(candidate);
+                unnotified.push(candidate);
             }
-            self.decisions.insert(id, Decision { victim, reason });
+            self.decisions.insert(id, Decision { component, reason });
         }
-        news
+        unnotified
     }
 
     /// The position of the most severe victim whose message leaves now.
-    fn first_due(&self, news: &[Candidate]) -> Option<usize> {
-        let due = (0..news.len()).filter(|at| self.decisions[&news[*at].id].reason == Reason::Sent);
-        due.rev().max_by_key(|at| news[*at].case.severity)
+    fn first_due(&self, unnotified: &[Candidate]) -> Option<usize> {
+        let due = (0..unnotified.len())
+            .filter(|at| self.decisions[&unnotified[*at].id].reason == Reason::Sent);
+        due.rev().max_by_key(|at| unnotified[*at].facts.severity)
     }
 
     pub(crate) fn has_page_due(&self) -> bool {
@@ -168,7 +175,7 @@ impl News {
             let is_of_later_outage = alert.cover.lists(*id) && began <= alert.until;
             let reason = self.decisions.get(id).map(|decision| &decision.reason);
             failure.severity() == Severity::Critical
-                && reason.is_some_and(Reason::is_news)
+                && reason.is_some_and(Reason::needs_notification)
                 && !matches!(reason, Some(Reason::WaitingUntil(_, Wait::Batch)))
                 && (times.contains(&began) || is_of_later_outage)
         })
@@ -177,13 +184,13 @@ impl News {
     /// Notes that the receiver did not accept a message. Returns the wait of its first victim.
     pub(crate) fn fail(
         &mut self,
-        message: &DueAlert,
+        notification: &Notification,
         outcome: Outcome,
         now: Time,
     ) -> Option<Pending> {
         let mut first = None;
-        for victim in message.victims() {
-            if let Some(pending) = self.pending.get_mut(&victim) {
+        for component in notification.components() {
+            if let Some(pending) = self.pending.get_mut(&component) {
                 pending.turn.fail(outcome, now);
                 first.get_or_insert(*pending);
             }
@@ -193,29 +200,33 @@ impl News {
 }
 
 /// Removes a victim that is due, and all that its message takes along. That victim comes first.
-fn take_group(position: usize, news: &mut Vec<Candidate>, facts: &Facts<'_>) -> Vec<Candidate> {
-    let first = news.remove(position);
+fn take_group(
+    position: usize,
+    unnotified: &mut Vec<Candidate>,
+    context: &Context<'_>,
+) -> Vec<Candidate> {
+    let first = unnotified.remove(position);
     let mut fault = Alert::new(Id(0), Wall::default());
     if let Some(impact) = first.impact {
-        DueAlert::new(Arc::clone(&facts.impacts[impact].incident), MessageKind::Opened)
+        Notification::new(Arc::clone(&context.impacts[impact].incident), MessageKind::Opened)
             .describe(&mut fault);
     }
-    let others = news.extract_if(.., |other| takes_along(&first, other, &fault, facts));
+    let others = unnotified.extract_if(.., |other| takes_along(&first, other, &fault, context));
     let mut group: Vec<_> = others.collect();
     group.insert(0, first);
     group
 }
 
 /// `fault` describes the incident of the `first` victim.
-fn takes_along(first: &Candidate, other: &Candidate, fault: &Alert, facts: &Facts<'_>) -> bool {
+fn takes_along(first: &Candidate, other: &Candidate, fault: &Alert, context: &Context<'_>) -> bool {
     // A failure that may soon be over must not make a warning critical.
-    if other.destination != first.destination || other.case.severity > first.case.severity {
+    if other.destination != first.destination || other.facts.severity > first.facts.severity {
         return false;
     }
     // Under a heavy loss, hosts seem dead now and then.
     let is_of_loss = !fault.is_outage
-        && other.case.lasts_at.is_some()
-        && fault.scope.has_victim(&other.case.victim, &facts.round.snapshot.me.name);
+        && other.facts.lasts_at.is_some()
+        && fault.scope.has_component(&other.facts.component, &context.round.snapshot.me.name);
     if is_of_loss {
         return false;
     }
@@ -224,31 +235,35 @@ fn takes_along(first: &Candidate, other: &Candidate, fault: &Alert, facts: &Fact
     if other.impact == first.impact || is_raise {
         return true;
     }
-    let is_down =
-        other.case.severity == Severity::Critical && !matches!(other.case.victim, Victim::Pairs(_));
-    let impact = other.impact.map(|position| &facts.impacts[position]);
+    let is_down = other.facts.severity == Severity::Critical
+        && !matches!(other.facts.component, Component::Paths(_));
+    let impact = other.impact.map(|position| &context.impacts[position]);
     let is_related = impact.is_some_and(|impact| {
         is_current(&impact.incident)
-            && (impact.began_with(fault, facts.round) || impact.scope.is_same(&fault.scope))
+            && (impact.began_with(fault, context.round) || impact.scope.is_same(&fault.scope))
     });
-    facts.round.is_grouping() && (is_down || is_related || other.is_batched)
+    context.round.is_grouping() && (is_down || is_related || other.is_batched)
 }
 
 /// The message about a group of victims. `None` if nothing describes them.
-fn compose(group: &[Candidate], cut: Option<&Cut>, facts: &Facts<'_>) -> Option<DueAlert> {
-    let Facts { impacts, ledger, round, .. } = facts;
+fn compose(
+    group: &[Candidate],
+    partition: Option<&Partition>,
+    context: &Context<'_>,
+) -> Option<Notification> {
+    let Context { impacts, ledger, round, .. } = context;
     let first = &group[0];
     let positions: BTreeSet<_> = group.iter().filter_map(|candidate| candidate.impact).collect();
     let mut members: Vec<_> =
         positions.iter().map(|at| Arc::clone(&impacts[*at].incident)).collect();
-    let mut unworded: Vec<_> =
+    let mut undiagnosed: Vec<_> =
         group.iter().filter(|one| one.impact.is_none()).map(|one| one.id).collect();
     let mut following = Vec::new();
-    if first.case.severity == Severity::Critical {
+    if first.facts.severity == Severity::Critical {
         following = consequences::unnamed(ledger, round);
     }
-    unworded.extend(&following);
-    members.extend(undiagnosed::incidents(unworded.into_iter(), round));
+    undiagnosed.extend(&following);
+    members.extend(undiagnosed::incidents(undiagnosed.into_iter(), round));
     if members.is_empty() {
         return None;
     }
@@ -257,139 +272,147 @@ fn compose(group: &[Candidate], cut: Option<&Cut>, facts: &Facts<'_>) -> Option<
         Destination::Raised(alert) => ledger.alert(alert),
         Destination::New | Destination::Shared | Destination::Older => None,
     };
-    let mut message = match raised {
-        Some(alert) => DueAlert {
+    let mut notification = match raised {
+        Some(alert) => Notification {
             severity_before: alert.severity,
-            ..DueAlert::of_alert(alert, members, MessageKind::Opened)
+            ..Notification::of_alert(alert, members, MessageKind::Opened)
         },
-        None => DueAlert::about(members, MessageKind::Opened, round.snapshot),
+        None => Notification::about(members, MessageKind::Opened, round.snapshot),
     };
-    message.severity = first.case.severity;
-    message.cover.victims.extend(following.iter().map(|id| (id.as_consequence(), false)));
-    let explained = positions.iter().flat_map(|at| &impacts[*at].victims);
-    list_victims(&mut message, group, explained.copied().collect(), facts);
-    note_delayed(&mut message, group, facts);
-    message.is_of_cut = is_of_cut(first, round);
-    let cut = cut.filter(|_| first.destination == Destination::Shared);
+    notification.severity = first.facts.severity;
+    notification.cover.components.extend(following.iter().map(|id| (id.as_consequence(), false)));
+    let explained = positions.iter().flat_map(|at| &impacts[*at].components);
+    list_components(&mut notification, group, explained.copied().collect(), context);
+    note_delayed(&mut notification, group, context);
+    notification.is_from_minority = is_from_minority(first, round);
+    let partition = partition.filter(|_| first.destination == Destination::Shared);
     let are_all_upgraded = round.peers.are_all_upgraded(round.snapshot);
-    message.raises.extend(raised.filter(|_| are_all_upgraded).map(|warning| warning.version));
-    if round.copies == Copies::Needed && are_all_upgraded {
-        message.cover.places = match cut {
-            Some(cut) => alertmanager::of_cut(&cut.lost, round),
-            None => alertmanager::of_news(group, &following, impacts, round),
+    notification.raises.extend(raised.filter(|_| are_all_upgraded).map(|warning| warning.version));
+    if round.receiver_kind == ReceiverKind::Alertmanager && are_all_upgraded {
+        notification.cover.label_sets = match partition {
+            Some(partition) => alertmanager::of_partition(&partition.lost, round),
+            None => alertmanager::of_failures(group, &following, impacts, round),
         };
-        if raised.is_some_and(|alert| alert.cover.places.all.is_empty()) {
-            message.cover.places.add(message.labels.clone(), []);
+        if raised.is_some_and(|alert| alert.cover.label_sets.all.is_empty()) {
+            notification.cover.label_sets.add(notification.labels.clone(), []);
         }
     }
-    if let Some(cut) = cut {
+    if let Some(partition) = partition {
         let side = side(round.snapshot, &round.assessment.reach.hidden);
-        message.describe_cut(&side, &cut.lost);
-        message.labels = AlertLabels::default();
-        let has_lasted = group.iter().any(|candidate| has_lasted(candidate, facts));
+        notification.describe_partition(&side, &partition.lost);
+        notification.labels = AlertLabels::default();
+        let has_lasted = group.iter().any(|candidate| has_lasted(candidate, context));
         let id = match has_lasted {
-            true => cut.shared_id,
-            false => ids::flapping_partition(cut.shared_id, cut.isolation == Isolation::Alone),
+            true => partition.shared_id,
+            false => ids::flapping_partition(
+                partition.shared_id,
+                partition.isolation == Isolation::Alone,
+            ),
         };
-        Arc::make_mut(&mut message.incident).id = id;
-    } else if raised.is_none() && is_of_smaller_side(first, &message, round) {
-        let incident = Arc::make_mut(&mut message.incident);
+        Arc::make_mut(&mut notification.incident).id = id;
+    } else if raised.is_none() && is_of_smaller_side(first, &notification, round) {
+        let incident = Arc::make_mut(&mut notification.incident);
         incident.id = ids::from_smaller_side(incident.id);
     }
-    Some(DueAlert { is_takeover: first.is_takeover, ..message })
+    Some(Notification { is_takeover: first.is_takeover, ..notification })
 }
 
 /// Lists the failures of a batch, and those that have recovered while a page was waiting.
-fn note_delayed(message: &mut DueAlert, group: &[Candidate], facts: &Facts<'_>) {
-    if message.severity < Severity::Critical {
+fn note_delayed(notification: &mut Notification, group: &[Candidate], context: &Context<'_>) {
+    if notification.severity < Severity::Critical {
         return;
     }
-    let incident = Arc::make_mut(&mut message.incident);
+    let incident = Arc::make_mut(&mut notification.incident);
     if group.iter().any(|candidate| candidate.is_batched) {
-        let down = group.iter().map(|one| &one.case.victim).filter(|victim| victim.is_down());
+        let down =
+            group.iter().map(|one| &one.facts.component).filter(|component| component.is_down());
         add_batch(incident, &down.map(ToString::to_string).collect());
     }
-    let (ids, names): (Vec<_>, BTreeSet<_>) = facts.missed.iter().cloned().unzip();
+    let (ids, names): (Vec<_>, BTreeSet<_>) = context.missed.iter().cloned().unzip();
     add_missed(incident, &names);
-    message.cover.victims.extend(ids.into_iter().map(|id| (id.as_missed(), false)));
+    notification.cover.components.extend(ids.into_iter().map(|id| (id.as_missed(), false)));
 }
 
 /// Whether a message is about a check or an older fault, whose id the larger side of a cut may need.
 /// That side could not learn that the id is open.
-fn is_of_smaller_side(first: &Candidate, message: &DueAlert, round: &Round<'_>) -> bool {
+fn is_of_smaller_side(first: &Candidate, notification: &Notification, round: &Round<'_>) -> bool {
     round.is_grouping()
-        && (first.destination == Destination::Older || !message.incident.checks.is_empty())
-        && round.cut_since(Time::default()).isolation != Isolation::None
+        && (first.destination == Destination::Older || !notification.incident.checks.is_empty())
+        && round.partition_since(Time::default()).isolation != Isolation::None
 }
 
 /// Whether a victim is due because its fault has lasted, and not only because it repeats.
-fn has_lasted(candidate: &Candidate, facts: &Facts<'_>) -> bool {
-    match (&candidate.case.victim, candidate.impact) {
-        (Victim::Pairs(_), Some(at)) => facts.round.filter.has_lasted(&facts.impacts[at].incident),
-        _ => candidate.case.lasts_at.is_none(),
+fn has_lasted(candidate: &Candidate, context: &Context<'_>) -> bool {
+    match (&candidate.facts.component, candidate.impact) {
+        (Component::Paths(_), Some(at)) => {
+            context.round.filter.has_lasted(&context.impacts[at].incident)
+        }
+        _ => candidate.facts.lasts_at.is_none(),
     }
 }
 
 /// Whether a victim may only fail because this bot is cut off from most nodes.
-fn is_of_cut(candidate: &Candidate, round: &Round<'_>) -> bool {
+fn is_from_minority(candidate: &Candidate, round: &Round<'_>) -> bool {
     let failure = round.down.failures.get(&candidate.id);
     let isolation = match failure.map(|failure| &failure.origin) {
-        Some(Origin::Unknown) => round.cut_since(Time::default()).isolation,
+        Some(Origin::Unknown) => round.partition_since(Time::default()).isolation,
         _ => candidate.isolation,
     };
     round.lone_wait.is_some() || isolation > Isolation::Half
 }
 
 /// Lists the hosts and checks of a group, and those `explained` ones that pause in a series of outages.
-fn list_victims(
-    message: &mut DueAlert,
+fn list_components(
+    notification: &mut Notification,
     group: &[Candidate],
-    explained: BTreeSet<VictimId>,
-    Facts { impacts, ledger, round, .. }: &Facts<'_>,
+    explained: BTreeSet<ComponentId>,
+    Context { impacts, ledger, round, .. }: &Context<'_>,
 ) {
     let failures = &round.down.failures;
     let mut new = Vec::new();
-    let mut began = message.incident.outages.last().map_or(message.incident.since, |of| of.start);
+    let mut began =
+        notification.incident.outages.last().map_or(notification.incident.since, |of| of.start);
     for candidate in group {
         let Some(failure) = failures.get(&candidate.id) else {
             // The forms of an alert say for how long it covers the pairs of an incident.
-            message.cover.victims.insert(candidate.id, false);
-            let impact = candidate.impact.filter(|_| candidate.case.severity == Severity::Critical);
+            notification.cover.components.insert(candidate.id, false);
+            let impact =
+                candidate.impact.filter(|_| candidate.facts.severity == Severity::Critical);
             let early = impact.map(|at| impacts[at].checks_not_yet_down(round)).unwrap_or_default();
-            message.cover.victims.extend(early.into_iter().map(|id| (id, true)));
+            notification.cover.components.extend(early.into_iter().map(|id| (id, true)));
             continue;
         };
-        message.cover.victims.insert(candidate.id, true);
+        notification.cover.components.insert(candidate.id, true);
         let own = round.wall(failure.began);
         began = if new.is_empty() { own } else { began.min(own) };
-        new.push(&failure.victim);
+        new.push(&failure.component);
     }
     let mut has_old = false;
     for id in explained {
         let failure = &failures[&id];
         let is_covered = ledger.alerts().any(|alert| alert.is_open && alert.cover.covers(id));
-        let is_silenced = matches!(failure.excuse, Some(Excuse::Silence(_)));
+        let is_silenced = matches!(failure.suppression, Some(Suppression::Silence(_)));
         has_old |= (is_covered || is_silenced)
             && failure.goes_on()
-            && failure.severity() == message.severity;
-        let is_paused = failure.is_repaired && failure.excuse.is_none() && !is_covered;
-        if is_paused && new.is_empty() && failure.severity() <= message.severity {
-            message.cover.victims.insert(id, true);
+            && failure.severity() == notification.severity;
+        let is_paused = failure.is_repaired && failure.suppression.is_none() && !is_covered;
+        if is_paused && new.is_empty() && failure.severity() <= notification.severity {
+            notification.cover.components.insert(id, true);
         }
     }
-    message.cover.began = began;
+    notification.cover.began = began;
     // A bot that does not see the victims of an outage leaves it to others to list them.
     let mut impacts = group.iter().filter_map(|candidate| candidate.impact).map(|at| &impacts[at]);
-    message.cover.is_complete = !impacts.any(Impact::has_unseen_victims);
-    if has_old && message.severity_before.is_none() {
-        message.describe_new(&new, began, round.now.wall);
+    notification.cover.is_complete = !impacts.any(Impact::has_unseen_components);
+    if has_old && notification.severity_before.is_none() {
+        notification.describe_new(&new, began, round.now.wall);
     }
 }
 
 /// A pager ignores an id that is open. All bots find the same other one.
-fn free_id(mut id: Id, others: &[DueAlert], Facts { ledger, round, .. }: &Facts<'_>) -> Id {
+fn free_id(mut id: Id, others: &[Notification], Context { ledger, round, .. }: &Context<'_>) -> Id {
     while ledger.alert(id).is_some_and(|alert| alert.is_open)
-        || others.iter().any(|other| round.share.key(other.incident.id) == round.share.key(id))
+        || others.iter().any(|other| round.slot.key(other.incident.id) == round.slot.key(id))
     {
         id = ids::next_after(id);
     }

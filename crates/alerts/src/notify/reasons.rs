@@ -8,14 +8,14 @@ use canary_insight::{Id, IncidentState};
 use crate::holds::{Decision, Reason, Wait};
 use crate::round::impact::Impact;
 use crate::round::{Round, is_current};
-use crate::types::component::{Victim, VictimId};
+use crate::types::component::{Component, ComponentId};
 
 #[derive(Debug, Default)]
 pub(crate) struct Reasons {
     /// The latest one for each incident, by its id and the time at which it was opened.
     of_incidents: BTreeMap<(Id, Wall), Reason>,
     /// The decisions about further hosts and checks that no alert covers.
-    pub(crate) of_victims: Vec<Decision>,
+    pub(crate) of_components: Vec<Decision>,
 }
 
 impl Reasons {
@@ -26,7 +26,7 @@ impl Reasons {
     pub(crate) fn update(
         &mut self,
         impacts: &[Impact],
-        decisions: &BTreeMap<VictimId, Decision>,
+        decisions: &BTreeMap<ComponentId, Decision>,
         round: &Round<'_>,
     ) {
         let mut before = std::mem::take(&mut self.of_incidents);
@@ -36,12 +36,13 @@ impl Reasons {
             self.of_incidents.insert(key, reason);
         }
         let mut rest: BTreeMap<_, _> = decisions.iter().collect();
-        for Impact { incident, victims, .. } in impacts.iter().filter(|of| is_current(&of.incident))
+        for Impact { incident, components, .. } in
+            impacts.iter().filter(|of| is_current(&of.incident))
         {
-            let mut ids = victims.clone();
-            ids.push(Victim::Pairs(incident.id).id());
+            let mut ids = components.clone();
+            ids.push(Component::Paths(incident.id).id());
             let own = ids.iter().filter_map(|id| decisions.get(id));
-            let own = own.filter(|decision| !decision.victim.is_milder_than(incident.severity));
+            let own = own.filter(|decision| !decision.component.is_milder_than(incident.severity));
             let Some(reason) = own.map(|decision| &decision.reason).min_by_key(|of| rank(of))
             else {
                 continue;
@@ -60,8 +61,8 @@ impl Reasons {
         }
         let rest = rest
             .into_values()
-            .filter(|of| !matches!(of.reason, Reason::CoveredBy(_)) && of.victim.is_down());
-        self.of_victims = rest.cloned().collect();
+            .filter(|of| !matches!(of.reason, Reason::CoveredBy(_)) && of.component.is_down());
+        self.of_components = rest.cloned().collect();
     }
 }
 

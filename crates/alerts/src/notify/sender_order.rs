@@ -8,7 +8,7 @@ use canary_insight::{Culprit, IncidentState};
 
 use crate::down::Down;
 use crate::down::isolation::Isolation;
-use crate::types::filter::Copies;
+use crate::types::filter::ReceiverKind;
 use crate::types::limits::TURN_LENGTH;
 
 /// The turn of a bot that is alive for the others, and can never learn what they have sent.
@@ -36,7 +36,7 @@ pub(crate) fn long_turn(
     is_alone: bool,
     snapshot: &Snapshot,
     since: Time,
-    copies: Copies,
+    receiver_kind: ReceiverKind,
 ) -> Duration {
     let is_own =
         incident.map_or(is_alone, |of| of.culprit == Culprit::Node(snapshot.me.name.clone()));
@@ -45,7 +45,8 @@ pub(crate) fn long_turn(
         return LONG_TURN;
     }
     // All bots of a cluster may have this incident.
-    if incident.is_some_and(|incident| incident.id == pod_network_id()) && copies != Copies::Needed
+    if incident.is_some_and(|incident| incident.id == pod_network_id())
+        && receiver_kind != ReceiverKind::Alertmanager
     {
         return LONG_TURN * rank_among_lost(snapshot, since) as u32;
     }

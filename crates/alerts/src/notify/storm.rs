@@ -10,7 +10,7 @@ use canary_insight::clock::later;
 
 use crate::ledger::Ledger;
 use crate::round::Round;
-use crate::types::filter::Copies;
+use crate::types::filter::ReceiverKind;
 
 /// A storm is this many open critical alerts that were sent within this time.
 const PAGES_MIN: usize = 3;
@@ -39,7 +39,7 @@ impl Storm {
         self.paged_at = self.paged_at.min(now.wall);
         let left = later(self.paged_at, BATCH_INTERVAL).since(now.wall);
         // Alertmanager does its own grouping.
-        let is_batching = round.is_grouping() && round.copies != Copies::Needed;
+        let is_batching = round.is_grouping() && round.receiver_kind != ReceiverKind::Alertmanager;
         (is_batching && recent >= PAGES_MIN && !left.is_zero()).then(|| now.time + left)
     }
 }

@@ -9,46 +9,46 @@ use canary_insight::limits::RECOVERY_TIME;
 use canary_insight::service_check::culprit_of;
 use canary_insight::{Course, Culprit, IncidentState, Kind, Severity, Subkind, blame};
 
-use crate::ledger::alert::{Alert, Subject};
+use crate::ledger::alert::{Alert, Summary};
 use crate::notification::wording::{add_still_down, describe_earlier_outage};
-use crate::notification::{DueAlert, MessageKind, undiagnosed};
+use crate::notification::{MessageKind, Notification, undiagnosed};
 use crate::round::impact::Impact;
 use crate::round::{Round, is_current};
-use crate::types::component::{Victim, VictimId};
+use crate::types::component::{Component, ComponentId};
 
 /// The hosts and checks of an alert.
-struct OwnVictims<'a> {
+struct OwnComponents<'a> {
     /// Those of its notification that are no longer down.
-    recovered: Vec<&'a Victim>,
+    recovered: Vec<&'a Component>,
     /// The same for the checks that joined it later.
-    stragglers: Vec<&'a Victim>,
+    stragglers: Vec<&'a Component>,
     /// Whether any has left the alert while still down, or is down in another zone.
     has_rest: bool,
 }
 
 /// The end of an alert whose fault lasted `until` this time. `opening` has its first incidents.
-pub(crate) fn message(
+pub(crate) fn compose(
     alert: &Alert,
     opening: &[Arc<IncidentState>],
     until: Wall,
     round: &Round<'_>,
-) -> DueAlert {
-    let mut end = DueAlert::of_alert(alert, opening.to_vec(), MessageKind::Ended);
-    let own = OwnVictims::of(alert, round);
-    match &alert.subject {
+) -> Notification {
+    let mut end = Notification::of_alert(alert, opening.to_vec(), MessageKind::Ended);
+    let own = OwnComponents::of(alert, round);
+    match &alert.summary {
         _ if own.recovered.is_empty() && own.has_rest => {
             end.members.clear();
             end.past_headline = Some(describe_earlier_outage(Arc::make_mut(&mut end.incident)));
         }
-        Some(subject) if own.recovered.is_empty() || own.fit(subject, alert, round) => {
-            end.past_headline = Some(subject.headline.clone());
-            Arc::make_mut(&mut end.incident).culprit = subject.culprit.clone();
+        Some(summary) if own.recovered.is_empty() || own.fit(summary, alert, round) => {
+            end.past_headline = Some(summary.headline.clone());
+            Arc::make_mut(&mut end.incident).culprit = summary.culprit.clone();
         }
         _ if own.recovered.is_empty() => {}
         _ => {
             let began = round.now.time.back(round.now.wall.since(alert.since));
             let members = undiagnosed::describe(own.recovered.iter().map(|of| (*of, began)), round);
-            let listing = DueAlert::of_alert(alert, members, MessageKind::Ended);
+            let listing = Notification::of_alert(alert, members, MessageKind::Ended);
             end.past_headline = Some(listing.headline_in_past());
             end.incident = listing.incident;
             end.members = listing.members;
@@ -69,44 +69,45 @@ pub(crate) fn message(
     end
 }
 
-impl<'a> OwnVictims<'a> {
+impl<'a> OwnComponents<'a> {
     fn of(alert: &Alert, round: &Round<'a>) -> Self {
         let mut own = Self { recovered: Vec::new(), stragglers: Vec::new(), has_rest: false };
-        for id in alert.cover.victims.keys() {
-            let Some(victim) = round.down.victim(*id).filter(|victim| victim.is_down()) else {
+        for id in alert.cover.components.keys() {
+            let Some(component) = round.down.component(*id).filter(|component| component.is_down())
+            else {
                 continue;
             };
-            if round.down.goes_on(*id) || is_dead_spare(victim, round) {
+            if round.down.goes_on(*id) || is_dead_spare(component, round) {
                 own.has_rest = true;
             } else if alert.cover.lists(id.as_straggler()) {
-                own.stragglers.push(victim);
+                own.stragglers.push(component);
             } else {
-                own.recovered.push(victim);
+                own.recovered.push(component);
             }
         }
         let checks = own.checks();
         own.has_rest |= round.down.failures.values().any(|failure| {
             let is_own =
-                matches!(&failure.victim, Victim::Check { check, .. } if checks.contains(check));
-            is_own && failure.victim.is_down() && failure.goes_on()
+                matches!(&failure.component, Component::Check { check, .. } if checks.contains(check));
+            is_own && failure.component.is_down() && failure.goes_on()
         });
         own
     }
 
     fn checks(&self) -> BTreeSet<&'a ServiceCheck> {
-        let checks = self.recovered.iter().filter_map(|victim| match victim {
-            Victim::Check { check, .. } => Some(check),
+        let checks = self.recovered.iter().filter_map(|component| match component {
+            Component::Check { check, .. } => Some(check),
             _ => None,
         });
         checks.collect()
     }
 
     /// Whether the opening blamed only these victims, and all that it blamed has recovered.
-    fn fit(&self, subject: &Subject, alert: &Alert, round: &Round<'_>) -> bool {
-        let sides = match &subject.culprit {
-            Culprit::Target(_) => return subject.culprit == culprit_of(self.checks()),
-            _ if subject.subkind == Some(Subkind::CheckFailed) => return true,
-            _ if subject.kind == Kind::HostCutOff && !self.has_rest => return true,
+    fn fit(&self, summary: &Summary, alert: &Alert, round: &Round<'_>) -> bool {
+        let sides = match &summary.culprit {
+            Culprit::Target(_) => return summary.culprit == culprit_of(self.checks()),
+            _ if summary.subkind == Some(Subkind::CheckFailed) => return true,
+            _ if summary.kind == Kind::HostCutOff && !self.has_rest => return true,
             Culprit::Groups { from, to, .. } => vec![&from.nodes[..], &to.nodes[..]],
             culprit => vec![blame::nodes(culprit)],
         };
@@ -123,16 +124,16 @@ impl<'a> OwnVictims<'a> {
 }
 
 /// Whether it is a DNS server that only stopped being critical because another one is back.
-fn is_dead_spare(victim: &Victim, round: &Round<'_>) -> bool {
-    let Victim::Check { check, zone, .. } = victim else { return false };
-    let id = VictimId::of_check(check, zone, Severity::Warning);
+fn is_dead_spare(component: &Component, round: &Round<'_>) -> bool {
+    let Component::Check { check, zone, .. } = component else { return false };
+    let id = ComponentId::of_check(check, zone, Severity::Warning);
     let Some(warning) = round.down.failures.get(&id) else { return false };
     let answers = warning.worked_at.is_some_and(|at| round.now.time.since(at) < RECOVERY_TIME);
     check.kind() == CheckKind::NameServer && warning.goes_on() && !answers
 }
 
-fn host_id(name: &NodeName, alert: &Alert) -> VictimId {
-    VictimId::of_host(name, alert.scope.network.as_deref())
+fn host_id(name: &NodeName, alert: &Alert) -> ComponentId {
+    ComponentId::of_host(name, alert.scope.network.as_deref())
 }
 
 /// The losses and delays that outlast an alert. Without them, its end would be a false all-clear.

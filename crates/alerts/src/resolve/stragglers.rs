@@ -15,14 +15,14 @@ use crate::ledger::Ledger;
 use crate::ledger::alert::Alert;
 use crate::round::impact::Impact;
 use crate::round::{Round, is_current};
-use crate::types::component::{Victim, VictimId};
+use crate::types::component::{Component, ComponentId};
 
 /// A partition may have thousands of hosts. A few of them are enough to show its repair.
 const CAUSES_MARKED_MAX: usize = 16;
 
 /// A check that is down.
 struct Straggler<'a> {
-    id: VictimId,
+    id: ComponentId,
     check: &'a ServiceCheck,
     failure: &'a Failure,
 }
@@ -37,10 +37,11 @@ pub(crate) fn update(ledger: &mut Ledger, impacts: &[Impact], round: &Round<'_>)
         return;
     }
     for (id, failure) in &round.down.failures {
-        let Victim::Check { check, severity: Severity::Critical, .. } = &failure.victim else {
+        let Component::Check { check, severity: Severity::Critical, .. } = &failure.component
+        else {
             continue;
         };
-        if failure.is_repaired || failure.excuse.is_some() {
+        if failure.is_repaired || failure.suppression.is_some() {
             continue;
         }
         let straggler = Straggler { id: *id, check, failure };
@@ -52,7 +53,7 @@ pub(crate) fn update(ledger: &mut Ledger, impacts: &[Impact], round: &Round<'_>)
 }
 
 /// The checks that have joined an alert, and that it still covers.
-pub(crate) fn covered(alert: &Alert) -> impl Iterator<Item = VictimId> {
+pub(crate) fn covered(alert: &Alert) -> impl Iterator<Item = ComponentId> {
     alert.cover.covered().filter(|id| alert.cover.lists(id.as_straggler()))
 }
 
@@ -62,22 +63,22 @@ fn release_outlasting(alert: &mut Alert, round: &Round<'_>) {
     if stragglers.is_empty() {
         return;
     }
-    let causes = alert.cover.victims.keys().filter(|id| alert.cover.lists(id.as_cause()));
+    let causes = alert.cover.components.keys().filter(|id| alert.cover.lists(id.as_cause()));
     let ends = causes.filter_map(|cause| round.down.ended_at(*cause, round.started));
     let Some(recovered_at) = ends.min() else { return };
     for id in stragglers {
         if round.down.failures[&id].down.end > recovered_at + CHECK_ATTEMPT {
-            alert.cover.victims.insert(id, false);
+            alert.cover.components.insert(id, false);
         }
     }
 }
 
 /// Those of some victims that are down, and that an alert covers.
-fn still_down(victims: &[VictimId], alert: &Alert, round: &Round<'_>) -> Vec<VictimId> {
-    let mut own = victims.to_vec();
+fn still_down(components: &[ComponentId], alert: &Alert, round: &Round<'_>) -> Vec<ComponentId> {
+    let mut own = components.to_vec();
     own.retain(|id| {
         let failure = round.down.failures.get(id);
-        alert.cover.covers(*id) && failure.is_some_and(|of| of.goes_on() && of.victim.is_down())
+        alert.cover.covers(*id) && failure.is_some_and(|of| of.goes_on() && of.component.is_down())
     });
     own
 }
@@ -115,7 +116,7 @@ impl Straggler<'_> {
         let mut causes = Vec::new();
         for impact in impacts.iter().filter(|impact| !impact.incident.checks.is_empty()) {
             if self.depends_on(impact, round) {
-                causes.extend(still_down(&impact.victims, alert, round));
+                causes.extend(still_down(&impact.components, alert, round));
             }
         }
         if !causes.is_empty() {
@@ -123,23 +124,23 @@ impl Straggler<'_> {
         }
     }
 
-    fn mark(&self, alert: &mut Alert, causes: &[VictimId]) {
+    fn mark(&self, alert: &mut Alert, causes: &[ComponentId]) {
         let causes = causes.iter().take(CAUSES_MARKED_MAX).map(|cause| cause.as_cause());
         let marks = causes.chain([self.id.as_straggler()]);
-        alert.cover.victims.extend(marks.map(|mark| (mark, false)));
+        alert.cover.components.extend(marks.map(|mark| (mark, false)));
     }
 
     fn join(&self, alert: &mut Alert, round: &Round<'_>) {
-        alert.cover.victims.insert(self.id, true);
+        alert.cover.components.insert(self.id, true);
         // It seemed to work until now, and that must not count as its recovery.
         alert.cover.listed_at = round.now.wall;
     }
 
     /// The same check in the zones in which it is down.
-    fn other_zones(&self, round: &Round<'_>) -> Vec<VictimId> {
+    fn other_zones(&self, round: &Round<'_>) -> Vec<ComponentId> {
         let mut zones = Vec::new();
         for (id, failure) in &round.down.failures {
-            if let Victim::Check { check, severity: Severity::Critical, .. } = &failure.victim
+            if let Component::Check { check, severity: Severity::Critical, .. } = &failure.component
                 && check == self.check
             {
                 zones.push(*id);
@@ -149,12 +150,12 @@ impl Straggler<'_> {
     }
 
     /// The hosts and checks whose fault the diagnosis blames for it.
-    fn diagnosed_causes(&self, impacts: &[Impact], round: &Round<'_>) -> Vec<VictimId> {
+    fn diagnosed_causes(&self, impacts: &[Impact], round: &Round<'_>) -> Vec<ComponentId> {
         let host = node_of(self.check, round.snapshot);
-        let mut causes = Vec::from_iter(host.map(|of| VictimId::of_host(&of.record.name, None)));
+        let mut causes = Vec::from_iter(host.map(|of| ComponentId::of_host(&of.record.name, None)));
         for impact in impacts.iter().filter(|impact| is_current(&impact.incident)) {
             if impact.incident.checks.contains(self.check) || self.depends_on(impact, round) {
-                causes.extend(&impact.victims);
+                causes.extend(&impact.components);
             }
         }
         causes
@@ -168,7 +169,7 @@ impl Straggler<'_> {
     /// Whether its lookups fail because of this DNS outage. Its last successes don't count then: while
     /// a lookup hangs, the bot connects to the address that it found before.
     fn lacks_dns(&self, cause: &Failure, round: &Round<'_>) -> bool {
-        let Victim::Check { check: cause, .. } = &cause.victim else { return false };
+        let Component::Check { check: cause, .. } = &cause.component else { return false };
         matches!(cause.kind(), CheckKind::NameServer | CheckKind::Dns)
             && round.assessment.dependent_checks.iter().any(|of| of.check == *self.check)
     }

@@ -12,7 +12,7 @@ use crate::ledger::alert::Alert;
 use crate::ledger::scope::Scope;
 use crate::round::Round;
 use crate::round::impact::Impact;
-use crate::types::component::{Victim, VictimId};
+use crate::types::component::{Component, ComponentId};
 use crate::types::limits::RECOVERY_TIME_MAX;
 
 /// How an incident belongs to an alert, the strongest way first.
@@ -31,50 +31,50 @@ pub(crate) enum Match {
 
 /// One incident of an alert, in one form.
 #[derive(Clone, Debug)]
-struct Form {
+struct Symptom {
     id: Id,
     scope: Scope,
     since: Wall,
     /// Whether it stands only for victims that are listed. It may have gained some that no message
     /// has named.
-    is_of_victims: bool,
+    is_of_components: bool,
     /// It has recovered at this time, unless there is a further sign.
     quiet_at: Wall,
     quiet_time: Duration,
 }
 
-impl Form {
+impl Symptom {
     fn note_sign(&mut self, sign: Wall) {
         self.quiet_at = self.quiet_at.max(later(sign, self.quiet_time));
     }
 
     fn has_id(&self, impact: &Impact, round: &Round<'_>) -> bool {
-        round.share.key(self.id) == round.share.key(impact.incident.id)
+        round.slot.key(self.id) == round.slot.key(impact.incident.id)
     }
 }
 
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Forms(Vec<Form>);
+pub(crate) struct Symptoms(Vec<Symptom>);
 
-impl Forms {
+impl Symptoms {
     /// Those of the record of an alert, as if they had just failed.
     pub(crate) fn recorded(alert: &Alert, round: &Round<'_>) -> Self {
         let quiet_time = if round.filter.is_at_once() { Duration::ZERO } else { RECOVERY_TIME };
         let quiet_at = later(round.now.wall, quiet_time);
-        let forms = alert.scope.split().map(|scope| Form {
+        let symptoms = alert.scope.split().map(|scope| Symptom {
             id: alert.id,
             scope,
             since: alert.since,
-            is_of_victims: false,
+            is_of_components: false,
             quiet_at,
             quiet_time,
         });
-        Self(forms.into())
+        Self(symptoms.into())
     }
 
     pub(crate) fn follow_clock(&mut self, step: ClockStep) {
-        for form in &mut self.0 {
-            step.apply([&mut form.since, &mut form.quiet_at]);
+        for symptom in &mut self.0 {
+            step.apply([&mut symptom.since, &mut symptom.quiet_at]);
         }
     }
 
@@ -84,37 +84,39 @@ impl Forms {
 
     /// Whether the messages have told exactly the pairs or checks of an incident. The outage of these
     /// pairs may also be one incident for each host.
-    pub(crate) fn have_told(&self, impact: &Impact, round: &Round<'_>) -> bool {
+    pub(crate) fn were_reported_as(&self, impact: &Impact, round: &Round<'_>) -> bool {
         let network = &impact.incident.network;
-        let mut told = self.0.iter().filter(|of| !of.is_of_victims && of.scope.network == *network);
-        told.any(|of| {
+        let mut reported =
+            self.0.iter().filter(|of| !of.is_of_components && of.scope.network == *network);
+        reported.any(|of| {
             of.scope.is_same(&impact.scope) || of.scope.lies_between(&impact.ends, &round.lost)
         })
     }
 
     /// Whether the messages have told an earlier form of an incident.
-    pub(crate) fn have_told_id(&self, impact: &Impact, round: &Round<'_>) -> bool {
-        self.0.iter().any(|form| !form.is_of_victims && form.has_id(impact, round))
+    pub(crate) fn were_reported_with_id(&self, impact: &Impact, round: &Round<'_>) -> bool {
+        self.0.iter().any(|symptom| !symptom.is_of_components && symptom.has_id(impact, round))
     }
 
     pub(crate) fn find(&self, impact: &Impact, alert: &Alert, round: &Round<'_>) -> Option<Match> {
         let Impact { incident, scope, .. } = impact;
         // Only its victims keep an outage in an alert, so that it leaves when they have recovered.
         // A series that pauses has no victim that could be news.
-        let has_victims = impact.is_of_victims && incident.is_open();
-        let forms = self.0.iter().filter(|form| !form.is_of_victims || !has_victims);
-        let mut covered = impact.victims.iter().filter(|victim| alert.cover.covers(**victim));
-        if covered.any(|victim| round.down.failures[victim].severity() >= incident.severity) {
+        let has_components = impact.is_of_components && incident.is_open();
+        let symptoms = self.0.iter().filter(|symptom| !symptom.is_of_components || !has_components);
+        let mut covered =
+            impact.components.iter().filter(|component| alert.cover.covers(**component));
+        if covered.any(|component| round.down.failures[component].severity() >= incident.severity) {
             return Some(Match::Same);
         }
         // A message has listed the victims of its outage, so an id or equal pairs say no more.
-        let is_listed = alert.is_outage && alert.cover.is_complete && impact.is_of_victims;
-        let same = if is_listed && round.filter.series(incident).is_none() {
+        let is_listed = alert.is_outage && alert.cover.is_complete && impact.is_of_components;
+        let same = if is_listed && round.filter.flapping(incident).is_none() {
             Match::Inside
         } else {
             Match::Same
         };
-        if forms.clone().any(|form| form.has_id(impact, round)) {
+        if symptoms.clone().any(|symptom| symptom.has_id(impact, round)) {
             return Some(same);
         }
         if !round.is_grouping() {
@@ -125,22 +127,24 @@ impl Forms {
         if is_older && incident.severity < round.filter.severity_min {
             return None;
         }
-        if forms.clone().any(|form| form.scope.is_same(scope)) || self.have_told(impact, round) {
+        if symptoms.clone().any(|symptom| symptom.scope.is_same(scope))
+            || self.were_reported_as(impact, round)
+        {
             return Some(same);
         }
-        if !impact.is_of_victims {
+        if !impact.is_of_components {
             let began_with = impact.began_with(alert, round);
             let is_named =
-                !alert.cover.is_complete || alert.cover.lists(Victim::Pairs(incident.id).id());
-            let is_symptom = self.0.iter().any(|form| follows(impact, form, round));
-            if began_with && is_named || is_symptom || is_rest_of_outage(impact, alert, round) {
+                !alert.cover.is_complete || alert.cover.lists(Component::Paths(incident.id).id());
+            let is_side_effect = self.0.iter().any(|symptom| follows(impact, symptom, round));
+            if began_with && is_named || is_side_effect || is_rest_of_outage(impact, alert, round) {
                 return Some(Match::Related);
             }
             let is_rest = alert.is_outage && Some(incident.severity) < alert.severity;
             if began_with && !is_rest || is_other_culprit(impact, alert) {
                 return Some(Match::Successor);
             }
-            if is_view_of_series(impact, alert, round) {
+            if is_view_of_flapping(impact, alert, round) {
                 return Some(Match::Inside);
             }
         }
@@ -151,9 +155,9 @@ impl Forms {
 
     /// Adds an incident that belongs to the alert, and does not only lie within it.
     pub(crate) fn add(&mut self, impact: &Impact, round: &Round<'_>) {
-        let Impact { incident, scope, is_of_victims, .. } = impact;
+        let Impact { incident, scope, is_of_components, .. } = impact;
         let before = self.0.extract_if(.., |of| {
-            of.id == incident.id && of.scope == *scope && of.is_of_victims == *is_of_victims
+            of.id == incident.id && of.scope == *scope && of.is_of_components == *is_of_components
         });
         // While a series pauses, shorter breaks show that it goes on.
         let kept = before.map(|of| of.quiet_at).max().filter(|_| !incident.is_open());
@@ -162,11 +166,11 @@ impl Forms {
             self.0.remove(0);
         }
         let quiet_time = round.filter.quiet_time(incident);
-        self.0.push(Form {
+        self.0.push(Symptom {
             id: incident.id,
             scope: scope.clone(),
             since: incident.since,
-            is_of_victims: *is_of_victims,
+            is_of_components: *is_of_components,
             quiet_at: later(round.latest_sign(incident), quiet_time).max(earliest),
             quiet_time,
         });
@@ -174,48 +178,48 @@ impl Forms {
 
     /// Keeps the forms with pairs, so that the incident of this loss will belong to them.
     pub(crate) fn note_loss(&mut self, at: Wall) {
-        for form in self.0.iter_mut().filter(|form| form.scope.has_pairs()) {
-            form.quiet_at = form.quiet_at.max(later(at, RECOVERY_TIME));
+        for symptom in self.0.iter_mut().filter(|symptom| symptom.scope.has_pairs()) {
+            symptom.quiet_at = symptom.quiet_at.max(later(at, RECOVERY_TIME));
         }
     }
 
     /// Whether a finding or another incident shows that a form is not healthy.
     pub(crate) fn have_sign(&self, alert: &Alert, all: &[Impact], round: &Round<'_>) -> bool {
-        self.0.iter().any(|form| {
-            let sign = weak_sign(&form.scope, alert, all, round);
-            sign.is_some_and(|sign| later(sign, form.quiet_time) > round.now.wall)
-                || all.iter().any(|impact| hides(impact, &form.scope, alert))
+        self.0.iter().any(|symptom| {
+            let sign = weak_sign(&symptom.scope, alert, all, round);
+            sign.is_some_and(|sign| later(sign, symptom.quiet_time) > round.now.wall)
+                || all.iter().any(|impact| hides(impact, &symptom.scope, alert))
         })
     }
 
     /// Drops the forms that have recovered. Only a good result shows that.
     pub(crate) fn update(&mut self, alert: &Alert, all: &[Impact], round: &Round<'_>) {
         let now = round.now.wall;
-        for form in &mut self.0 {
+        for symptom in &mut self.0 {
             // The clock may have been set back.
-            form.quiet_at = form.quiet_at.min(later(now, RECOVERY_TIME_MAX));
-            if let Some(sign) = weak_sign(&form.scope, alert, all, round) {
-                form.note_sign(sign);
+            symptom.quiet_at = symptom.quiet_at.min(later(now, RECOVERY_TIME_MAX));
+            if let Some(sign) = weak_sign(&symptom.scope, alert, all, round) {
+                symptom.note_sign(sign);
             }
-            if form.is_of_victims {
+            if symptom.is_of_components {
                 continue;
             }
-            for impact in all.iter().filter(|impact| hides(impact, &form.scope, alert)) {
-                form.quiet_at = form.quiet_at.max(now);
-                form.quiet_at = form.quiet_at.max(later(
+            for impact in all.iter().filter(|impact| hides(impact, &symptom.scope, alert)) {
+                symptom.quiet_at = symptom.quiet_at.max(now);
+                symptom.quiet_at = symptom.quiet_at.max(later(
                     round.latest_sign(&impact.incident),
-                    form.quiet_time.min(RECOVERY_TIME),
+                    symptom.quiet_time.min(RECOVERY_TIME),
                 ));
             }
-            if round.is_grouping() && form.scope.is_lost(&round.lost, None) {
-                form.quiet_at = form.quiet_at.max(later(now, RECOVERY_TIME));
+            if round.is_grouping() && symptom.scope.is_lost(&round.lost, None) {
+                symptom.quiet_at = symptom.quiet_at.max(later(now, RECOVERY_TIME));
             }
-            let replaced = round.assessment.closed.iter().filter(|one| one.id == form.id);
+            let replaced = round.assessment.closed.iter().filter(|one| one.id == symptom.id);
             if let Some(at) = replaced.filter(|one| one.is_replaced).find_map(|one| one.closed) {
-                form.quiet_at = form.quiet_at.max(later(at, REPLACED_WITHIN));
+                symptom.quiet_at = symptom.quiet_at.max(later(at, REPLACED_WITHIN));
             }
         }
-        self.0.retain(|form| form.quiet_at >= now);
+        self.0.retain(|symptom| symptom.quiet_at >= now);
     }
 }
 
@@ -229,10 +233,13 @@ fn is_successor(Impact { incident, scope, .. }: &Impact, alert: &Alert) -> bool 
 
 /// Whether a check began to suffer when the fault of some pairs took this form. A slow server is a
 /// fault of its own.
-fn follows(impact: &Impact, form: &Form, round: &Round<'_>) -> bool {
+fn follows(impact: &Impact, symptom: &Symptom, round: &Round<'_>) -> bool {
     let is_of_checks = !impact.scope.has_pairs() && !impact.scope.is_empty();
     let is_of_server = impact.incident.impairment == Some(Impairment::SlowAnswer);
-    is_of_checks && !is_of_server && form.scope.has_pairs() && impact.began_at(form.since, round)
+    is_of_checks
+        && !is_of_server
+        && symptom.scope.has_pairs()
+        && impact.began_at(symptom.since, round)
 }
 
 /// Whether the hosts of an alert have come back with a loss. The sides of a cut have told different
@@ -245,12 +252,12 @@ fn is_rest_of_outage(Impact { incident, .. }: &Impact, alert: &Alert, round: &Ro
 
 /// Whether a loss is another view of the repeated outages of the hosts of an alert. It may be older
 /// than the alert, whose incident may have begun only with the latest outage.
-fn is_view_of_series(Impact { incident, .. }: &Impact, alert: &Alert, round: &Round<'_>) -> bool {
+fn is_view_of_flapping(Impact { incident, .. }: &Impact, alert: &Alert, round: &Round<'_>) -> bool {
     // The alert of a lone bot lists all others, and has not said where the fault is.
-    if alert.subject.as_ref().is_some_and(|subject| subject.kind == Kind::HostCutOff) {
+    if alert.summary.as_ref().is_some_and(|summary| summary.kind == Kind::HostCutOff) {
         return false;
     }
-    let me = VictimId::of_host(&round.snapshot.me.name, incident.network.as_deref());
+    let me = ComponentId::of_host(&round.snapshot.me.name, incident.network.as_deref());
     let mut hosts = hosts_of_listed_loss(incident, alert);
     // A victim sees its own outages as those of the others.
     hosts.retain(|host| alert.cover.lists(*host) || alert.cover.lists(me));
@@ -264,12 +271,14 @@ fn is_view_of_series(Impact { incident, .. }: &Impact, alert: &Alert, round: &Ro
 }
 
 /// The hosts on both sides of a loss. Empty unless an alert lists all hosts of one side.
-fn hosts_of_listed_loss(incident: &IncidentState, alert: &Alert) -> Vec<VictimId> {
+fn hosts_of_listed_loss(incident: &IncidentState, alert: &Alert) -> Vec<ComponentId> {
     if incident.course != Course::Impairment {
         return Vec::new();
     }
     let sides = [&incident.pairs.sources, &incident.pairs.targets].map(|side| {
-        Vec::from_iter(side.iter().map(|name| VictimId::of_host(name, incident.network.as_deref())))
+        Vec::from_iter(
+            side.iter().map(|name| ComponentId::of_host(name, incident.network.as_deref())),
+        )
     });
     let is_listed = sides
         .iter()
@@ -286,29 +295,29 @@ fn is_other_culprit(Impact { incident, scope, .. }: &Impact, alert: &Alert) -> b
 }
 
 /// Whether a later fault that is as bad has all the pairs of a form.
-fn hides(Impact { incident, scope, .. }: &Impact, form: &Scope, alert: &Alert) -> bool {
+fn hides(Impact { incident, scope, .. }: &Impact, symptom: &Scope, alert: &Alert) -> bool {
     incident.is_open()
         && Some(incident.severity) >= alert.severity
         && incident.since >= alert.since.back(REPLACED_WITHIN)
-        && form.is_within(scope)
+        && symptom.is_within(scope)
 }
 
 /// The latest sign from a smaller impairment, or from a finding that is no incident yet. Such signs
 /// alone keep an alert open only for some minutes.
-fn weak_sign(form: &Scope, alert: &Alert, all: &[Impact], round: &Round<'_>) -> Option<Wall> {
+fn weak_sign(symptom: &Scope, alert: &Alert, all: &[Impact], round: &Round<'_>) -> Option<Wall> {
     if round.now.wall.since(alert.until) > RECOVERY_TIME_MAX {
         return None;
     }
     let mut signs = Vec::new();
     for Impact { incident, scope, .. } in all {
         let is_new = incident.course == Course::Impairment && incident.since >= alert.since;
-        if is_new && form.has_sides() && scope.is_within(form) {
+        if is_new && symptom.has_sides() && scope.is_within(symptom) {
             signs.push(round.latest_sign(incident));
         }
     }
     for finding in round.assessment.waiting.iter().filter(|finding| !is_harmless(finding, alert)) {
-        let scope = Scope::of_pairs(&finding.culprit, &finding.pairs, finding.network.clone());
-        if scope.resembles(form) {
+        let scope = Scope::of_paths(&finding.culprit, &finding.pairs, finding.network.clone());
+        if scope.resembles(symptom) {
             signs.push(finding.last_sign);
         }
     }

@@ -8,18 +8,18 @@ use canary_insight::clock::ClockStep;
 use canary_insight::limits::{CLOSE_AFTER, RECOVERY_TIME, RESUMED_WITHIN};
 use canary_insight::{COUNTING_WINDOW, Course, IncidentState, Kind, Severity, blame};
 
-use super::symptoms::{Forms, Match};
+use super::symptoms::{Match, Symptoms};
 use super::{alertmanager, recovery, resolution};
 use crate::down::isolation::Isolation;
 use crate::holds::turn::Turn;
 use crate::ledger::Entry;
 use crate::ledger::alert::Alert;
-use crate::ledger::peers::Sign;
+use crate::ledger::peers::FaultState;
 use crate::notification::wording::{add_removed, add_unknown_end};
-use crate::notification::{DueAlert, MessageKind, undiagnosed};
+use crate::notification::{MessageKind, Notification, undiagnosed};
 use crate::round::impact::Impact;
 use crate::round::{Round, is_current};
-use crate::types::filter::Copies;
+use crate::types::filter::ReceiverKind;
 use crate::types::limits::TURNS_MAX;
 
 /// An alert ends if no bot has known its fault for this time. By then a restarted bot has found it.
@@ -40,7 +40,7 @@ enum Phase {
     Restored,
     Unseen,
     /// This bot sees the fault, or waits for its return.
-    Lasts,
+    Ongoing,
     /// This bot can't see a repair, because it has lost all other nodes or its diagnosis hangs.
     Blind,
     Over,
@@ -50,9 +50,9 @@ enum Phase {
 
 /// This bot's observations of the fault of an open alert.
 #[derive(Debug)]
-pub(crate) struct Watch {
+pub(crate) struct Tracker {
     phase: Phase,
-    forms: Forms,
+    symptoms: Symptoms,
     /// Its open incidents, the most important first.
     members: Vec<Arc<IncidentState>>,
     /// Its incidents when it was opened or raised. Empty if this bot has had no clear view of them.
@@ -68,11 +68,11 @@ pub(crate) struct Watch {
     turn: Option<(u64, Turn)>,
 }
 
-impl Watch {
+impl Tracker {
     pub(crate) fn new(now: Time) -> Self {
         Self {
             phase: Phase::Unseen,
-            forms: Forms::default(),
+            symptoms: Symptoms::default(),
             members: Vec::new(),
             opening: Vec::new(),
             severity_max: None,
@@ -88,17 +88,21 @@ impl Watch {
     }
 
     /// For an alert that this bot has just opened.
-    pub(crate) fn opened(opening: &DueAlert, now: Time) -> Self {
+    pub(crate) fn opened(opening: &Notification, now: Time) -> Self {
         Self { phase: Phase::Over, opening: opening.members.clone(), ..Self::new(now) }
     }
 
     pub(crate) fn follow_clock(&mut self, step: ClockStep) {
-        self.forms.follow_clock(step);
+        self.symptoms.follow_clock(step);
     }
 
     /// The forms of its fault that have not recovered. While this bot sees no fault, it must trust the record.
-    pub(crate) fn forms(&self, alert: &Alert, round: &Round<'_>) -> Forms {
-        if self.phase == Phase::Lasts { self.forms.clone() } else { Forms::recorded(alert, round) }
+    pub(crate) fn symptoms(&self, alert: &Alert, round: &Round<'_>) -> Symptoms {
+        if self.phase == Phase::Ongoing {
+            self.symptoms.clone()
+        } else {
+            Symptoms::recorded(alert, round)
+        }
     }
 
     /// Takes the `own` incidents of the alert, which are among `all`.
@@ -115,56 +119,57 @@ impl Watch {
         let (members, paused): (Vec<_>, Vec<_>) =
             related.map(|(_, impact)| *impact).partition(|impact| impact.incident.is_open());
         complete_record(alert, &members, round);
-        let forms = self.forms(alert, round);
-        recovery::update(alert, &members, &forms, round);
+        let symptoms = self.symptoms(alert, round);
+        recovery::update(alert, &members, &symptoms, round);
         alertmanager::end_recovered(alert, &members, round);
         self.lossy_at = self.lossy_at.max(recovery::heavy_loss_at(alert, round));
         self.lossy_at.take_if(|at| round.now.time.since(*at) >= RECOVERY_TIME);
         entry.is_witness = self.lossy_at.is_some();
-        let victims_last = entry.is_witness || recovery::is_pending(alert, round);
+        let is_still_failing = entry.is_witness || recovery::is_pending(alert, round);
 
-        if self.phase == Phase::Restored && entry.sign_of_others == Sign::Lasts {
+        if self.phase == Phase::Restored && entry.state_of_others == FaultState::Ongoing {
             self.phase = Phase::Unseen;
         }
-        let is_new = !victims_last && members.iter().any(|impact| began_after_start(impact, round));
+        let is_new =
+            !is_still_failing && members.iter().any(|impact| began_after_start(impact, round));
         if self.phase == Phase::Outdated || self.phase == Phase::Restored && is_new {
             // The file must not hide a new fault.
             self.phase = Phase::Outdated;
-            entry.sign = Sign::Over;
+            entry.state = FaultState::Over;
             return;
         }
-        if victims_last || !members.is_empty() || forms.have_sign(alert, all, round) {
-            self.forms = forms;
+        if is_still_failing || !members.is_empty() || symptoms.have_sign(alert, all, round) {
+            self.symptoms = symptoms;
         }
         if let Some(at) = self.lossy_at {
-            self.forms.note_loss(round.wall(at));
+            self.symptoms.note_loss(round.wall(at));
         }
         for impact in paused {
-            self.forms.add(impact, round);
+            self.symptoms.add(impact, round);
         }
         let began = round.now.time.back(round.now.wall.since(alert.since));
         let is_alone = round.is_grouping()
             && round.lone_wait.is_some()
-            && round.cut_since(began).isolation == Isolation::Alone;
+            && round.partition_since(began).isolation == Isolation::Alone;
         self.take_members(alert, &members, is_alone, round);
-        self.forms.update(alert, all, round);
+        self.symptoms.update(alert, all, round);
         self.phase = match self.phase {
-            _ if victims_last => Phase::Lasts,
+            _ if is_still_failing => Phase::Ongoing,
             _ if round.is_diagnosis_stuck() && !alert.is_outage => Phase::Blind,
-            _ if !self.forms.is_empty() => Phase::Lasts,
+            _ if !self.symptoms.is_empty() => Phase::Ongoing,
             _ if is_alone => Phase::Blind,
-            Phase::Lasts | Phase::Over => Phase::Over,
+            Phase::Ongoing | Phase::Over => Phase::Over,
             Phase::Restored => Phase::Restored,
             _ => Phase::Unseen,
         };
-        entry.sign = match self.phase {
+        entry.state = match self.phase {
             // Only the hosts of a further network see all signs of its faults.
-            _ if is_of_other_network(alert, round) => Sign::Unknown,
-            Phase::Lasts => Sign::Lasts,
-            Phase::Over | Phase::Outdated => Sign::Over,
-            Phase::Restored | Phase::Unseen | Phase::Blind => Sign::Unknown,
+            _ if is_of_other_network(alert, round) => FaultState::Unknown,
+            Phase::Ongoing => FaultState::Ongoing,
+            Phase::Over | Phase::Outdated => FaultState::Over,
+            Phase::Restored | Phase::Unseen | Phase::Blind => FaultState::Unknown,
         };
-        if self.is_held() || entry.sign_of_others == Sign::Lasts {
+        if self.is_held() || entry.state_of_others == FaultState::Ongoing {
             self.known_at = round.now.time;
         }
     }
@@ -178,8 +183,8 @@ impl Watch {
     ) {
         self.members = members.iter().map(|impact| Arc::clone(&impact.incident)).collect();
         // A bot that is cut off sees only its own part of the fault, also in the seconds after it.
-        let is_clear =
-            !is_alone && self.members.iter().all(|one| is_current(one) && !is_own_cut(one, round));
+        let is_clear = !is_alone
+            && self.members.iter().all(|one| is_current(one) && !blames_this_bot(one, round));
         if is_clear {
             let severities = self.members.iter().map(|member| member.severity);
             self.severity_max = self.severity_max.max(severities.max());
@@ -188,9 +193,9 @@ impl Watch {
             }
         }
         for impact in members {
-            self.forms.add(impact, round);
+            self.symptoms.add(impact, round);
             alert.until = alert.until.max(round.latest_sign(&impact.incident));
-            if round.is_grouping() && !is_alone && !impact.is_of_victims {
+            if round.is_grouping() && !is_alone && !impact.is_of_components {
                 alert.scope.add(&impact.scope);
             }
         }
@@ -200,34 +205,36 @@ impl Watch {
     }
 
     fn is_held(&self) -> bool {
-        matches!(self.phase, Phase::Lasts | Phase::Blind)
+        matches!(self.phase, Phase::Ongoing | Phase::Blind)
     }
 
     fn is_over(&self, entry: &Entry, round: &Round<'_>) -> bool {
         let age = round.now.wall.since(entry.alert.sent_at);
-        if self.is_held() || round.copies == Copies::Needed && age < REPEAT_INTERVAL {
+        if self.is_held()
+            || round.receiver_kind == ReceiverKind::Alertmanager && age < REPEAT_INTERVAL
+        {
             return false;
         }
-        match entry.sign.max(entry.sign_of_others) {
-            Sign::Lasts => false,
-            Sign::Over => true,
-            Sign::Unknown => {
+        match entry.state.max(entry.state_of_others) {
+            FaultState::Ongoing => false,
+            FaultState::Over => true,
+            FaultState::Unknown => {
                 round.now.time.since(self.known_at) >= unknown_max(&entry.alert, round)
             }
         }
     }
 
-    /// The end or the repetition that this bot has to send now. While the alert `awaits_news` about a
+    /// The end or the repetition that this bot has to send now. While the alert `awaits_page` about a
     /// rest of its fault, it does not end.
-    pub(crate) fn message(
+    pub(crate) fn notification(
         &mut self,
         entry: &Entry,
-        awaits_news: bool,
+        awaits_page: bool,
         round: &Round<'_>,
-    ) -> Option<DueAlert> {
+    ) -> Option<Notification> {
         let alert = &entry.alert;
         let now = round.now.time;
-        let is_over = !awaits_news && self.is_over(entry, round);
+        let is_over = !awaits_page && self.is_over(entry, round);
         if !is_over && !self.is_repeat_due(entry, round) {
             self.turn = None;
             return None;
@@ -238,18 +245,18 @@ impl Watch {
         if now < turn.begins_at(rank, Duration::ZERO) {
             return None;
         }
-        let message = if is_over {
+        let notification = if is_over {
             self.end(entry, round).with_rank(rank)
         } else {
             let shown = if self.members.is_empty() { &self.opening } else { &self.members };
-            DueAlert::of_alert(alert, shown.clone(), MessageKind::Repeated)
+            Notification::of_alert(alert, shown.clone(), MessageKind::Repeated)
         };
-        Some(message.with_series(round.filter))
+        Some(notification.with_flapping(round.filter))
     }
 
     pub(crate) fn is_repeat_due(&self, entry: &Entry, round: &Round<'_>) -> bool {
-        let has_words = !self.members.is_empty() || !self.opening.is_empty();
-        if round.copies != Copies::Needed || !self.is_held() || !has_words {
+        let can_describe = !self.members.is_empty() || !self.opening.is_empty();
+        if round.receiver_kind != ReceiverKind::Alertmanager || !self.is_held() || !can_describe {
             return false;
         }
         let rank = round.peers.rank(entry.alert.id, &[]);
@@ -273,14 +280,15 @@ impl Watch {
         self.turn.is_some_and(|(_, turn)| turn.has_failed())
     }
 
-    fn end(&self, entry: &Entry, round: &Round<'_>) -> DueAlert {
+    fn end(&self, entry: &Entry, round: &Round<'_>) -> Notification {
         let mut until = entry.alert.until;
         let is_from_file = matches!(self.phase, Phase::Restored | Phase::Outdated);
-        let is_unknown = entry.sign.max(entry.sign_of_others) == Sign::Unknown || is_from_file;
+        let is_unknown =
+            entry.state.max(entry.state_of_others) == FaultState::Unknown || is_from_file;
         if is_unknown {
             until = until.max(round.wall(self.known_at));
         }
-        let mut end = resolution::message(&entry.alert, &self.opening, until, round);
+        let mut end = resolution::compose(&entry.alert, &self.opening, until, round);
         if self.severity_max > entry.alert.severity && round.peers.are_all_upgraded(round.snapshot)
         {
             // A raise may have arrived although its sender got no answer.
@@ -312,13 +320,13 @@ fn unknown_max(alert: &Alert, round: &Round<'_>) -> Duration {
 fn complete_record(alert: &mut Alert, members: &[&Impact], round: &Round<'_>) {
     let Some(Impact { incident: first, .. }) = members.first() else { return };
     alert.severity.get_or_insert(round.filter.severity(first).unwrap_or(first.severity));
-    if alert.subject.is_none() {
+    if alert.summary.is_none() {
         let incidents = members.iter().map(|impact| Arc::clone(&impact.incident)).collect();
-        DueAlert::about(incidents, MessageKind::Opened, round.snapshot).describe(alert);
+        Notification::about(incidents, MessageKind::Opened, round.snapshot).describe(alert);
     }
     // With several receivers, that list also lacks the last bits of an id.
     for Impact { incident, .. } in members {
-        if round.share.key(incident.id) == round.share.key(alert.id) {
+        if round.slot.key(incident.id) == round.slot.key(alert.id) {
             alert.id = incident.id;
         }
     }
@@ -326,9 +334,9 @@ fn complete_record(alert: &mut Alert, members: &[&Impact], round: &Round<'_>) {
 
 /// Whether some incidents are of the kind and severity that an alert has reported.
 fn are_as_reported(incidents: &[Arc<IncidentState>], alert: &Alert) -> bool {
-    let (Some(first), Some(subject)) = (incidents.first(), &alert.subject) else { return false };
-    first.kind == subject.kind
-        && first.subkind == subject.subkind
+    let (Some(first), Some(summary)) = (incidents.first(), &alert.summary) else { return false };
+    first.kind == summary.kind
+        && first.subkind == summary.subkind
         && Some(first.severity) >= alert.severity
 }
 
@@ -344,7 +352,7 @@ fn is_of_other_network(alert: &Alert, round: &Round<'_>) -> bool {
     round.assessment.networks.iter().all(|own| own.name != *name || own.address.is_none())
 }
 
-fn is_own_cut(incident: &IncidentState, round: &Round<'_>) -> bool {
+fn blames_this_bot(incident: &IncidentState, round: &Round<'_>) -> bool {
     incident.kind == Kind::HostCutOff
         && blame::nodes(&incident.culprit).contains(&round.snapshot.me.name)
 }

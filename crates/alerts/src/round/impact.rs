@@ -12,11 +12,11 @@ use canary_insight::limits::RECOVERY_TIME;
 use canary_insight::{Course, IncidentState, Pairs, STARTED_TOGETHER, Severity, Subkind, blame};
 
 use super::{Round, is_current};
-use crate::down::{Exception, Excuse, Failure};
+use crate::down::{Exception, Failure, Suppression};
 use crate::ledger::alert::Alert;
 use crate::ledger::labels::label_of;
 use crate::ledger::scope::{Ends, Scope};
-use crate::types::component::{Victim, VictimId};
+use crate::types::component::{Component, ComponentId};
 
 /// An incident, with all that suffers from it.
 #[derive(Clone, Debug)]
@@ -24,11 +24,11 @@ pub(crate) struct Impact {
     pub(crate) incident: Arc<IncidentState>,
     pub(crate) scope: Scope,
     /// The hosts and checks that it explains, also those that work again.
-    pub(crate) victims: Vec<VictimId>,
+    pub(crate) components: Vec<ComponentId>,
     /// Empty without victims.
     pub(crate) ends: Ends,
     /// Whether it is an outage of these victims, and of nothing else. Then they decide about its alert.
-    pub(crate) is_of_victims: bool,
+    pub(crate) is_of_components: bool,
 }
 
 impl Impact {
@@ -37,7 +37,7 @@ impl Impact {
         let Round { assessment, filter, now, .. } = round;
         let paused = assessment.closed.iter().filter(|incident| {
             !incident.is_replaced
-                && filter.series(incident).is_some()
+                && filter.flapping(incident).is_some()
                 && now.wall.since(incident.last_sign) < filter.quiet_time(incident)
         });
         assessment.open.iter().chain(paused).map(|incident| Self::new(incident, round)).collect()
@@ -53,77 +53,77 @@ impl Impact {
             keep_connected(&mut pairs.sources, &pairs.targets, snapshot);
             keep_connected(&mut pairs.targets, &pairs.sources, snapshot);
         }
-        let victims = match incident.subkind {
+        let components = match incident.subkind {
             Some(Subkind::CheckFailed) => explained_checks(&incident, round),
             _ => explained_hosts(&incident, round),
         };
-        let mut failures = victims.iter().map(|victim| &round.down.failures[victim]);
-        let is_of_victims = incident.course == Course::Outage
+        let mut failures = components.iter().map(|component| &round.down.failures[component]);
+        let is_of_components = incident.course == Course::Outage
             && failures.any(|failure| stands_for(failure, &incident, round));
-        let ends = if victims.is_empty() { Ends::default() } else { round.lost.ends(&incident) };
-        Self { scope: Scope::of(&incident), incident, victims, ends, is_of_victims }
+        let ends = if components.is_empty() { Ends::default() } else { round.lost.ends(&incident) };
+        Self { scope: Scope::of(&incident), incident, components, ends, is_of_components }
     }
 
     /// The severity of an alert about its pairs. `None` if it is too early or too late for one.
     pub(crate) fn severity(&self, round: &Round<'_>) -> Option<Severity> {
         let Self { incident, .. } = self;
-        let of_series = round.filter.severity_of_series(incident);
+        let of_flapping = round.filter.flapping_severity(incident);
         if !is_current(incident) {
             // Nothing critical is sent about a fault that is over.
-            return of_series.map(|_| Severity::Warning);
+            return of_flapping.map(|_| Severity::Warning);
         }
-        if self.is_of_victims { of_series } else { round.filter.severity(incident) }
+        if self.is_of_components { of_flapping } else { round.filter.severity(incident) }
     }
 
     /// Its own silence, or that of the victims that stand for it. A spoke that has lost its silenced
     /// hubs blames itself, so its incident has none.
     pub(crate) fn silence(&self, round: &Round<'_>) -> Option<String> {
-        if self.incident.silence.is_some() || !self.is_of_victims {
+        if self.incident.silence.is_some() || !self.is_of_components {
             return self.incident.silence.clone();
         }
         let mut found = None;
-        for victim in &self.victims {
-            match &round.down.failures[victim].excuse {
-                Some(Excuse::Silence(silence)) => found = Some(silence),
-                Some(Excuse::Exception(Exception::Hidden | Exception::Gone)) => {}
-                Some(Excuse::Exception(_)) | None => return None,
+        for component in &self.components {
+            match &round.down.failures[component].suppression {
+                Some(Suppression::Silence(silence)) => found = Some(silence),
+                Some(Suppression::Exception(Exception::Hidden | Exception::Gone)) => {}
+                Some(Suppression::Exception(_)) | None => return None,
             }
         }
         found.cloned()
     }
 
     /// Whether it is an outage in a further network, and this bot does not see its hosts as down.
-    pub(crate) fn has_unseen_victims(&self) -> bool {
+    pub(crate) fn has_unseen_components(&self) -> bool {
         self.incident.network.is_some()
             && self.incident.course == Course::Outage
-            && !self.is_of_victims
+            && !self.is_of_components
     }
 
     /// The victims that its checks are about to become. The diagnosis may find an outage critical
     /// before the results that make it down have arrived.
-    pub(crate) fn checks_not_yet_down(&self, round: &Round<'_>) -> Vec<VictimId> {
-        let mut victims = Vec::new();
-        if self.is_of_victims || self.incident.course != Course::Outage {
-            return victims;
+    pub(crate) fn checks_not_yet_down(&self, round: &Round<'_>) -> Vec<ComponentId> {
+        let mut components = Vec::new();
+        if self.is_of_components || self.incident.course != Course::Outage {
+            return components;
         }
-        for id in &self.victims {
-            if let Victim::Check { check, zone, .. } = &round.down.failures[id].victim {
-                victims.push(VictimId::of_check(check, zone, Severity::Critical));
+        for id in &self.components {
+            if let Component::Check { check, zone, .. } = &round.down.failures[id].component {
+                components.push(ComponentId::of_check(check, zone, Severity::Critical));
             }
         }
-        victims
+        components
     }
 
     /// Whether a message can describe its victims with it.
-    pub(crate) fn has_words(&self) -> bool {
+    pub(crate) fn can_describe(&self) -> bool {
         is_current(&self.incident) && self.incident.silence.is_none()
     }
 
     /// Whether it is a series of short outages of the pairs that an alert has named. It may outlast
     /// the loss as which it began.
-    pub(crate) fn is_series_of(&self, alert: &Alert, round: &Round<'_>) -> bool {
+    pub(crate) fn is_flapping_of(&self, alert: &Alert, round: &Round<'_>) -> bool {
         let Self { incident, scope, .. } = self;
-        round.filter.series(incident).is_some()
+        round.filter.flapping(incident).is_some()
             && !round.filter.has_lasted(incident)
             && scope.has_pairs()
             && (alert.id == incident.id || alert.scope.is_same(scope))
@@ -156,13 +156,13 @@ impl Impact {
 /// does not, and neither do most with an exception.
 fn stands_for(failure: &Failure, incident: &IncidentState, round: &Round<'_>) -> bool {
     let outlasts = incident.last_sign.since(round.wall(failure.down.end));
-    let leaves_it = match failure.excuse {
+    let leaves_it = match failure.suppression {
         // The incident has the same doubtful view as its victims.
-        Some(Excuse::Exception(Exception::SilencedSide | Exception::Unreliable)) => false,
+        Some(Suppression::Exception(Exception::SilencedSide | Exception::Unreliable)) => false,
         // The incident is out of date, or this bot is about to find the victim down.
-        Some(Excuse::Exception(Exception::Gone)) => false,
-        Some(Excuse::Exception(_)) => true,
-        Some(Excuse::Silence(_)) | None => false,
+        Some(Suppression::Exception(Exception::Gone)) => false,
+        Some(Suppression::Exception(_)) => true,
+        Some(Suppression::Silence(_)) | None => false,
     };
     failure.severity() >= incident.severity
         && !leaves_it
@@ -170,7 +170,7 @@ fn stands_for(failure: &Failure, incident: &IncidentState, round: &Round<'_>) ->
 }
 
 /// The hosts on one side of the pairs of an incident, if all of them have failed.
-fn explained_hosts(incident: &IncidentState, round: &Round<'_>) -> Vec<VictimId> {
+fn explained_hosts(incident: &IncidentState, round: &Round<'_>) -> Vec<ComponentId> {
     let mut sides = Vec::new();
     if matches!(incident.subkind, Some(Subkind::NodeRefused | Subkind::CertificateExpired)) {
         sides.push(blame::nodes(&incident.culprit));
@@ -186,35 +186,35 @@ fn explained_hosts(incident: &IncidentState, round: &Round<'_>) -> Vec<VictimId>
             both.filter(|side| sources == targets || !side.contains(&round.snapshot.me.name)),
         );
     }
-    let mut victims = BTreeSet::new();
+    let mut components = BTreeSet::new();
     for side in sides {
         let others = side.iter().filter(|name| **name != round.snapshot.me.name);
-        let ids = others.map(|name| VictimId::of_host(name, incident.network.as_deref()));
+        let ids = others.map(|name| ComponentId::of_host(name, incident.network.as_deref()));
         if ids.clone().all(|id| round.down.failures.contains_key(&id)) {
-            victims.extend(ids);
+            components.extend(ids);
         }
     }
-    victims.into_iter().collect()
+    components.into_iter().collect()
 }
 
 /// The checks of an incident, in the zones of the hosts that it blames.
-fn explained_checks(incident: &IncidentState, round: &Round<'_>) -> Vec<VictimId> {
+fn explained_checks(incident: &IncidentState, round: &Round<'_>) -> Vec<ComponentId> {
     let blamed = blame::nodes(&incident.culprit).iter();
     let zones: BTreeSet<_> =
         blamed.map(|host| label_of(host, "zone", round.snapshot).unwrap_or_default()).collect();
     let is_failure = incident.course == Course::Outage || incident.severity == Severity::Critical;
-    let mut victims = Vec::new();
+    let mut components = Vec::new();
     for (id, failure) in &round.down.failures {
-        if let Victim::Check { check, zone, severity } = &failure.victim
+        if let Component::Check { check, zone, severity } = &failure.component
             && is_failure
             && *severity <= incident.severity
             && incident.checks.contains(check)
             && (zones.is_empty() || zones.contains(zone.as_str()))
         {
-            victims.push(*id);
+            components.push(*id);
         }
     }
-    victims
+    components
 }
 
 /// Keeps the nodes that have a required pair with one of the `others`, if there are any.

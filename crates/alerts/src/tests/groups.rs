@@ -60,14 +60,14 @@ impl Pager {
                     if incident.is_open() { &mut assessment.open } else { &mut assessment.closed };
                 list.push(Arc::new(IncidentState { last_sign, ..(*incident).clone() }));
             }
-            for message in self.scheduler.due(&self.play.snapshot(0), &assessment) {
+            for notification in self.scheduler.due(&self.play.snapshot(0), &assessment) {
                 if !self.works {
-                    self.scheduler.record(&message, Outcome::PausedUntil(now.time), now.time);
+                    self.scheduler.record(&notification, Outcome::PausedUntil(now.time), now.time);
                     continue;
                 }
-                self.scheduler.sent(&message, now.time);
-                sent.push((message.incident.id.0, message.kind));
-                self.headlines.push(message.headline);
+                self.scheduler.sent(&notification, now.time);
+                sent.push((notification.incident.id.0, notification.kind));
+                self.headlines.push(notification.headline);
             }
         }
         sent

@@ -52,8 +52,11 @@ fn an_outdated_file_does_not_hide_a_fault_that_begins_after_the_restart() {
     let since = play.now().wall;
     let new =
         [Arc::new(Incident { since, ..Incident::clone(&incident(true, Severity::Critical)) })];
-    let messages = [play.next(&new, &[]), play.next(&new, &[])].concat();
-    assert_eq!(Vec::from_iter(messages.iter().map(|message| message.kind)), [Ended, Opened]);
+    let notifications = [play.next(&new, &[]), play.next(&new, &[])].concat();
+    assert_eq!(
+        Vec::from_iter(notifications.iter().map(|notification| notification.kind)),
+        [Ended, Opened]
+    );
 }
 
 #[test]

@@ -7,21 +7,21 @@ use canary_insight::{IncidentState, Output};
 use super::*;
 use crate::delivery::outbox::Receiver;
 use crate::ledger::peers::read_alerts;
-use crate::notification::DueAlert;
+use crate::notification::Notification;
 use crate::receivers::Alerts;
-use crate::types::component::VictimId;
-use crate::types::filter::{AlertFilter, Copies};
+use crate::types::component::ComponentId;
+use crate::types::filter::{AlertFilter, ReceiverKind};
 
 const RECEIVERS: u8 = 4;
 
 /// An alert about so many hosts, of which every third has recovered.
 fn outage(hosts: usize, now: Now) -> Alert {
     let mut alert = Alert::new(Id(0x700), now.wall);
-    DueAlert::new(Arc::new(IncidentState::unknown(alert.id, now.wall)), Opened)
+    Notification::new(Arc::new(IncidentState::unknown(alert.id, now.wall)), Opened)
         .describe(&mut alert);
     alert.cover.is_complete = true;
     for host in 0..hosts {
-        alert.cover.victims.insert(VictimId::of_host(&name(host), None), host % 3 > 0);
+        alert.cover.components.insert(ComponentId::of_host(&name(host), None), host % 3 > 0);
     }
     alert
 }
@@ -31,7 +31,7 @@ fn published(alert: &Alert, now: Now) -> Vec<Alert> {
     let receivers = (0..RECEIVERS.into()).map(|id| Receiver {
         id,
         file_id: id,
-        copies: Copies::Ignored,
+        kind: ReceiverKind::Pager,
         filter: AlertFilter::default(),
     });
     let mut alerts = Alerts::new(&Vec::from_iter(receivers));
@@ -50,7 +50,7 @@ fn published(alert: &Alert, now: Now) -> Vec<Alert> {
 }
 
 #[test]
-fn a_row_tells_each_receiver_which_of_1600_victims_are_still_covered() {
+fn a_row_tells_each_receiver_which_of_1600_components_are_still_covered() {
     let now = Play::new(1, false).now();
     let alert = outage(1_600, now);
     for copy in published(&alert, now) {
@@ -59,11 +59,11 @@ fn a_row_tells_each_receiver_which_of_1600_victims_are_still_covered() {
 }
 
 #[test]
-fn an_alert_whose_victims_do_not_fit_is_published_without_them() {
+fn an_alert_whose_components_do_not_fit_is_published_without_them() {
     let now = Play::new(1, false).now();
     let alert = outage(5_000, now);
     for copy in published(&alert, now) {
-        assert!(copy.is_open && !copy.cover.is_complete && copy.cover.victims.is_empty());
+        assert!(copy.is_open && !copy.cover.is_complete && copy.cover.components.is_empty());
     }
 }
 
@@ -72,6 +72,6 @@ fn an_alert_of_unknown_severity_keeps_its_subject() {
     let now = Play::new(1, false).now();
     let alert = Alert { severity: None, ..outage(1, now) };
     for copy in published(&alert, now) {
-        assert_eq!((copy.severity, &copy.subject), (None, &alert.subject));
+        assert_eq!((copy.severity, &copy.summary), (None, &alert.summary));
     }
 }

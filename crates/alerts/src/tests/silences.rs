@@ -89,14 +89,15 @@ fn a_silence_covers_an_incident_only_if_it_explains_all_of_it() {
         is_rest: false,
         nodes: bots.iter().copied().map(name).collect(),
     };
-    let cut = |from, to| Culprit::Groups { from: group(from), to: group(to), both_ways: true };
+    let partition =
+        |from, to| Culprit::Groups { from: group(from), to: group(to), both_ways: true };
     let path = Culprit::Path { source: name(0), target: name(1), both_ways: false };
     for (covers, culprit, is_planned) in [
         ("zone=b", Culprit::Node(name(1)), true),
         ("zone=b", Culprit::Node(name(2)), false),
         ("zone=b", path, true),
-        ("zone=b", cut(&[0, 2], &[1, 3]), true),
-        ("zone=b", cut(&[0, 1], &[2, 3]), false),
+        ("zone=b", partition(&[0, 2], &[1, 3]), true),
+        ("zone=b", partition(&[0, 1], &[2, 3]), false),
         ("bot-1", Culprit::Nodes(group(&[1, 3])), false),
         ("bot-1 bot-3", Culprit::Nodes(group(&[1, 3])), true),
         ("tcp:db:1", Culprit::Target("tcp:db:1".to_owned()), true),
@@ -189,7 +190,7 @@ fn an_incident_stays_planned_after_its_silence_until_its_fault_shows_again() {
         let mut silences = vec![play.silence("swan", if is_ended_by_hand { 600 } else { 60 })];
         let (mut marker, begin) = (SilenceMarker::default(), play.seconds);
         // The second, that of the last sign, and whether the incident is planned.
-        for (second, sign, is_planned) in
+        for (second, state, is_planned) in
             [(50, 50, true), (60, 55, true), (900, 55, true), (901, 900, false)]
         {
             play.seconds = begin + second;
@@ -198,7 +199,7 @@ fn an_incident_stays_planned_after_its_silence_until_its_fault_shows_again() {
             }
             let open = [incident(true, Severity::Critical)];
             let mut assessment = released::to_assessment(&report(play.now(), &open, &[]));
-            let last_sign = Wall::from_unix_millis((begin + sign) * 1000);
+            let last_sign = Wall::from_unix_millis((begin + state) * 1000);
             Arc::make_mut(&mut assessment.open[0]).last_sign = last_sign;
             marker.mark(&mut assessment, &silences, &play.snapshot(0));
             assert_eq!(assessment.open[0].silence.is_some(), is_planned, "{second}");

@@ -7,7 +7,7 @@ use canary_insight::{Id, Severity};
 
 /// Something that suffers from a fault.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Victim {
+pub enum Component {
     /// A host on one network.
     Host {
         /// The name of its node.
@@ -25,15 +25,15 @@ pub enum Victim {
         severity: Severity,
     },
     /// The pairs of an incident, or whatever else it is about.
-    Pairs(Id),
+    Paths(Id),
 }
 
-impl Victim {
+impl Component {
     /// The further network of a host.
     pub(crate) fn network(&self) -> Option<&str> {
         match self {
             Self::Host { network, .. } => network.as_deref(),
-            Self::Check { .. } | Self::Pairs(_) => None,
+            Self::Check { .. } | Self::Paths(_) => None,
         }
     }
 
@@ -46,30 +46,30 @@ impl Victim {
         matches!(self, Self::Check { severity, .. } if *severity < other)
     }
 
-    pub(crate) fn id(&self) -> VictimId {
+    pub(crate) fn id(&self) -> ComponentId {
         match self {
-            Self::Host { name, network } => VictimId::of_host(name, network.as_deref()),
-            Self::Check { check, zone, severity } => VictimId::of_check(check, zone, *severity),
-            Self::Pairs(incident) => VictimId::new(&["pairs", &incident.to_string()]),
+            Self::Host { name, network } => ComponentId::of_host(name, network.as_deref()),
+            Self::Check { check, zone, severity } => ComponentId::of_check(check, zone, *severity),
+            Self::Paths(incident) => ComponentId::new(&["pairs", &incident.to_string()]),
         }
     }
 }
 
-impl fmt::Display for Victim {
+impl fmt::Display for Component {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Host { name, .. } => write!(f, "{name}"),
             Self::Check { check, .. } => f.write_str(check.title()),
-            Self::Pairs(incident) => write!(f, "incident {incident}"),
+            Self::Paths(incident) => write!(f, "incident {incident}"),
         }
     }
 }
 
 /// The hash by which the ledger knows a victim. Rows and files have it, so it must not change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(crate) struct VictimId(pub(crate) u64);
+pub(crate) struct ComponentId(pub(crate) u64);
 
-impl VictimId {
+impl ComponentId {
     /// Two hosts have the same id in one of 100,000 meshes of 5,000 hosts.
     pub(crate) const BITS: u32 = 40;
 
@@ -117,19 +117,19 @@ mod tests {
     fn ids_in_the_ledger_never_change() {
         let name = "a1".parse().unwrap();
         let check = "tcp://db:5432".parse().unwrap();
-        let host = VictimId::of_host(&name, None);
+        let host = ComponentId::of_host(&name, None);
         for (id, expected) in [
             (host, 0x0013_3b70_c1ab),
-            (VictimId::of_host(&name, Some("storage")), 0x00d4_03bf_070b),
-            (VictimId::of_check(&check, "a", Severity::Critical), 0x0036_fbe6_5b49),
-            (VictimId::of_check(&check, "", Severity::Warning), 0x00c2_e4da_d5eb),
-            (Victim::Pairs(Id(7)).id(), 0x0034_95ef_b588),
+            (ComponentId::of_host(&name, Some("storage")), 0x00d4_03bf_070b),
+            (ComponentId::of_check(&check, "a", Severity::Critical), 0x0036_fbe6_5b49),
+            (ComponentId::of_check(&check, "", Severity::Warning), 0x00c2_e4da_d5eb),
+            (Component::Paths(Id(7)).id(), 0x0034_95ef_b588),
             (host.as_consequence(), 0x0022_2bf4_9336),
             (host.as_straggler(), 0x0011_cf07_d6a6),
             (host.as_cause(), 0x00f2_a1c0_fb9a),
             (host.as_missed(), 0x0067_2534_5a61),
         ] {
-            assert_eq!(id, VictimId(expected));
+            assert_eq!(id, ComponentId(expected));
         }
     }
 }

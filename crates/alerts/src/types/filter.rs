@@ -15,13 +15,13 @@ use super::limits::RECOVERY_TIME_MAX;
 
 /// How a receiver treats several messages with one id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Copies {
+pub enum ReceiverKind {
     /// It shows each, as a chat does.
-    Shown,
+    Chat,
     /// It wakes a person once, as a pager does.
-    Ignored,
+    Pager,
     /// It merges them, and ends an alert that is not repeated, as Alertmanager does.
-    Needed,
+    Alertmanager,
 }
 
 /// The incidents that one receiver wants.
@@ -47,9 +47,7 @@ impl AlertFilter {
 
     /// The severity that an alert about an incident has now. `None` if it is too early for one.
     pub(crate) fn severity(&self, incident: &IncidentState) -> Option<Severity> {
-        self.has_lasted(incident)
-            .then_some(incident.severity)
-            .max(self.severity_of_series(incident))
+        self.has_lasted(incident).then_some(incident.severity).max(self.flapping_severity(incident))
     }
 
     /// Whether it gets an incident that could not be sent while it lasted. That is only a warning,
@@ -73,22 +71,22 @@ impl AlertFilter {
         self.wait.saturating_sub(incident.last_sign.since(began))
     }
 
-    pub(crate) fn severity_of_series(&self, incident: &IncidentState) -> Option<Severity> {
-        let is_critical = Harm::of_outages(self.series(incident)?).is_critical();
+    pub(crate) fn flapping_severity(&self, incident: &IncidentState) -> Option<Severity> {
+        let is_critical = Harm::of_outages(self.flapping(incident)?).is_critical();
         Some(if is_critical { incident.severity } else { Severity::Warning })
     }
 
     /// The outages of an incident that were too short for an alert, if they repeat.
-    pub(crate) fn series(&self, incident: &IncidentState) -> Option<Activity> {
+    pub(crate) fn flapping(&self, incident: &IncidentState) -> Option<Activity> {
         let all = incident.outages.iter();
         let short: Vec<_> =
             all.filter(|outage| length(outage) < self.wait + REPAIR_KNOWN_WITHIN).collect();
         let span = short.last()?.end.since(short.first()?.start);
         // Older outages are forgotten, so a long wait would never be over.
         let has_lasted = span >= self.wait.min(RECOVERY_TIME_MAX);
-        let is_series = !self.is_at_once() && short.len() >= REPEATS_MIN && has_lasted;
+        let is_flapping = !self.is_at_once() && short.len() >= REPEATS_MIN && has_lasted;
         let active = short.iter().copied().map(length).sum();
-        is_series.then_some(Activity { active, span, episodes: short.len() as u32 })
+        is_flapping.then_some(Activity { active, span, episodes: short.len() as u32 })
     }
 
     /// Whether each incident has an alert of its own, which ends with it.
@@ -104,10 +102,10 @@ impl AlertFilter {
             return Duration::ZERO;
         }
         let mut waves = outages.chunk_by(|one, next| next.start.since(one.end) < CLOSE_AFTER_MAX);
-        let lasted = if let Some(series) =
-            self.series(incident).filter(|_| !self.has_lasted(incident))
+        let lasted = if let Some(flapping) =
+            self.flapping(incident).filter(|_| !self.has_lasted(incident))
         {
-            series.span
+            flapping.span
         } else if let Some(close) = waves.next_back().filter(|close| close.len() >= REPEATS_MIN) {
             last_sign.since(close[0].start)
         } else if *course == Course::Impairment && incident.severity == Severity::Warning {

@@ -13,7 +13,7 @@ const BITS: u64 = RECEIVERS_MAX as u64 - 1;
 
 /// The part of the list that belongs to one receiver.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Share {
+pub(crate) struct Slot {
     /// Identifies all receivers together.
     pub(crate) group: u64,
     /// The position of this one among them.
@@ -24,7 +24,7 @@ pub(crate) struct Share {
     pub(crate) ignored_bits: u64,
 }
 
-impl Share {
+impl Slot {
     /// The share of the receiver at a position among the ids of all.
     pub(crate) fn new(position: usize, ids: &[u64]) -> Self {
         if let [only] = ids {

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use canary_alerts::{DueAlert, MessageKind, RoutedAlert};
+use canary_alerts::{MessageKind, Notification, RoutedAlert};
 use canary_core::Wall;
 use serde_json::{Value, json};
 
@@ -11,7 +11,12 @@ use super::message::{Reporter, runbook_url};
 use crate::json::time;
 
 /// The clock of the Alertmanager is `ahead_millis` ahead of `now`.
-pub(super) fn body(message: &DueAlert, from: &Reporter<'_>, now: Wall, ahead_millis: i64) -> Value {
+pub(super) fn body(
+    message: &Notification,
+    from: &Reporter<'_>,
+    now: Wall,
+    ahead_millis: i64,
+) -> Value {
     let whole = [RoutedAlert {
         labels: message.labels.clone(),
         incident: Arc::clone(&message.incident),
@@ -45,7 +50,7 @@ pub(super) fn body(message: &DueAlert, from: &Reporter<'_>, now: Wall, ahead_mil
 }
 
 /// One alert, without its times.
-fn alert(message: &DueAlert, routed: &RoutedAlert, from: &Reporter<'_>) -> Value {
+fn alert(message: &Notification, routed: &RoutedAlert, from: &Reporter<'_>) -> Value {
     let RoutedAlert { labels, incident, .. } = routed;
     let mut alert = json!({
         "labels": {

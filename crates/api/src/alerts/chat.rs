@@ -1,7 +1,7 @@
 //! The messages to chat tools and pagers, each in the format that the tool documents.
 
 use base64::Engine as _;
-use canary_alerts::{DueAlert, MessageKind};
+use canary_alerts::{MessageKind, Notification};
 use canary_insight::Severity;
 use serde_json::{Value, json};
 
@@ -18,7 +18,7 @@ const SUPPRESS_EMBEDS: u32 = 4;
 
 /// A message for people: state and subject, then the details, then links.
 pub(super) struct Notice<'a> {
-    message: &'a DueAlert,
+    message: &'a Notification,
     from: &'a Reporter<'a>,
     title: String,
     summary: String,
@@ -27,7 +27,7 @@ pub(super) struct Notice<'a> {
 }
 
 impl<'a> Notice<'a> {
-    pub(super) fn of(message: &'a DueAlert, from: &'a Reporter<'a>) -> Self {
+    pub(super) fn of(message: &'a Notification, from: &'a Reporter<'a>) -> Self {
         let incident = &message.incident;
         let state = match (message.kind, message.severity) {
             (MessageKind::Ended, _) if message.is_removal => "Removed",

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
 use bytes::Bytes;
-use canary_alerts::{DueAlert, MessageKind};
+use canary_alerts::{MessageKind, Notification};
 use canary_net::origin::Origin;
 use http::{HeaderMap, HeaderValue, StatusCode};
 use serde_json::Value;
@@ -32,7 +32,7 @@ const CLOCK_ERROR_MILLIS: u64 = 5000;
 impl AlertReceiver {
     pub(super) async fn send(
         &self,
-        message: &DueAlert,
+        message: &Notification,
         from: &Reporter<'_>,
         version: &str,
         link: &mut Link,
@@ -51,12 +51,12 @@ impl AlertReceiver {
     /// they began now, and then their true start.
     async fn send_to_alertmanager(
         &self,
-        message: &DueAlert,
+        message: &Notification,
         from: &Reporter<'_>,
         version: &str,
         link: &mut Link,
     ) -> Result<Delivered, PostError> {
-        let has_several = message.is_news() && message.routed.len() > 1;
+        let has_several = message.opens_or_raises() && message.routed.len() > 1;
         if has_several && self.rereads_start(version, link).await {
             let mut fresh = message.clone();
             Arc::make_mut(&mut fresh.incident).since = from.now();
@@ -93,14 +93,14 @@ impl AlertReceiver {
 
     async fn send_batches(
         &self,
-        message: &DueAlert,
+        message: &Notification,
         from: &Reporter<'_>,
         version: &str,
         link: &mut Link,
     ) -> Result<Delivered, PostError> {
         let mut batches = message.routed.chunks(BATCH_MAX);
         let mut part =
-            DueAlert { routed: batches.next().unwrap_or_default().to_vec(), ..message.clone() };
+            Notification { routed: batches.next().unwrap_or_default().to_vec(), ..message.clone() };
         let assumed = clock_ahead_millis(link, from);
         let mut sent = self.post(&part, from, version, link).await;
         // Alertmanager judges the times of an alert by its own clock, which its answer has shown.
@@ -119,7 +119,7 @@ impl AlertReceiver {
     /// key, and that of its warning is resolved.
     async fn send_to_pagerduty(
         &self,
-        message: &DueAlert,
+        message: &Notification,
         from: &Reporter<'_>,
         version: &str,
         link: &mut Link,
@@ -142,7 +142,7 @@ impl AlertReceiver {
 
     async fn post(
         &self,
-        message: &DueAlert,
+        message: &Notification,
         from: &Reporter<'_>,
         version: &str,
         link: &mut Link,

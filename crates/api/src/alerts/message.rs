@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use canary_alerts::{DueAlert, MessageKind};
+use canary_alerts::{MessageKind, Notification};
 use canary_core::{MeshName, NodeName, Now, ServiceCheck, Wall};
 use canary_insight::{Confidence, Culprit, Id, IncidentState, IncidentText};
 
@@ -51,12 +51,12 @@ impl<'a> Reporter<'a> {
     }
 
     /// The link to an incident of a message on the page: the one with its id, or else the first.
-    pub(super) fn link(&self, message: &DueAlert) -> Option<String> {
+    pub(super) fn link(&self, message: &Notification) -> Option<String> {
         Some(link_on(self.page.as_ref()?, message))
     }
 
     /// The command that opens a tunnel, and the link that works through it. A Resolved needs neither.
-    pub(super) fn tunnel(&self, message: &DueAlert) -> Option<(&str, String)> {
+    pub(super) fn tunnel(&self, message: &Notification) -> Option<(&str, String)> {
         let tunnel = self.tunnel.as_ref().filter(|_| message.kind != MessageKind::Ended)?;
         Some((&tunnel.command, link_on(&tunnel.page, message)))
     }
@@ -91,7 +91,7 @@ impl<'a> Reporter<'a> {
     }
 }
 
-fn link_on(page: &str, message: &DueAlert) -> String {
+fn link_on(page: &str, message: &Notification) -> String {
     let own = message.members.iter().find(|member| member.id == message.incident.id);
     let incident = own.or(message.members.first()).unwrap_or(&message.incident);
     if incident.id == TEST {
@@ -129,7 +129,7 @@ pub(super) fn cut(mut text: String, bytes_max: usize) -> String {
 }
 
 /// A message about an incident that does not exist.
-pub(super) fn test(kind: MessageKind, node: &NodeName, now: Wall) -> DueAlert {
+pub(super) fn test(kind: MessageKind, node: &NodeName, now: Wall) -> Notification {
     let summary = match kind {
         MessageKind::Ended => format!("The test alert of canary-bot on {node} has ended."),
         _ => format!("This is a test alert of canary-bot on {node}. Nothing is wrong."),
@@ -142,5 +142,8 @@ pub(super) fn test(kind: MessageKind, node: &NodeName, now: Wall) -> DueAlert {
         text: IncidentText { summary, evidence, ..IncidentText::default() },
         ..IncidentState::unknown(TEST, now)
     };
-    DueAlert { headline: "test alert".to_owned(), ..DueAlert::new(Arc::new(incident), kind) }
+    Notification {
+        headline: "test alert".to_owned(),
+        ..Notification::new(Arc::new(incident), kind)
+    }
 }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use canary_alerts::{AlertFilter, Copies, RECEIVERS_MAX, Receiver};
+use canary_alerts::{AlertFilter, RECEIVERS_MAX, Receiver, ReceiverKind};
 use canary_core::stable_hash;
 use canary_insight::Severity;
 use canary_net::origin::{Origin, OriginError};
@@ -238,14 +238,16 @@ impl AlertReceiver {
         let key = self.url.option("token-file").unwrap_or_default();
         // A program that embeds the bot may not have reviewed the options.
         let filter = self.filter().unwrap_or_default();
-        let copies = match self.protocol {
-            AlertProtocol::Alertmanager => Copies::Needed,
-            AlertProtocol::PagerDuty => Copies::Ignored,
+        let kind = match self.protocol {
+            AlertProtocol::Alertmanager => ReceiverKind::Alertmanager,
+            AlertProtocol::PagerDuty => ReceiverKind::Pager,
             // A webhook may lead to either. One that takes only critical alerts leads to a pager.
-            AlertProtocol::Webhook if filter.severity_min == Severity::Critical => Copies::Ignored,
-            _ => Copies::Shown,
+            AlertProtocol::Webhook if filter.severity_min == Severity::Critical => {
+                ReceiverKind::Pager
+            }
+            _ => ReceiverKind::Chat,
         };
-        Receiver { id: self.id(), file_id: self.id() ^ stable_hash(key.bytes()), copies, filter }
+        Receiver { id: self.id(), file_id: self.id() ^ stable_hash(key.bytes()), kind, filter }
     }
 
     /// Identifies it among the bots. They do not publish the URL, which may be a secret.

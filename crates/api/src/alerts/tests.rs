@@ -60,7 +60,7 @@ fn an_alert_that_becomes_critical_replaces_the_warning() {
     let now = Wall::from_unix_millis(1_700_000_000_000);
     let owl = "owl".parse().unwrap();
     let test = message::test(MessageKind::Opened, &owl, now.back(Duration::from_secs(60)));
-    let message = DueAlert {
+    let message = Notification {
         severity: canary_insight::Severity::Critical,
         severity_before: Some(canary_insight::Severity::Warning),
         ..test
@@ -377,7 +377,7 @@ async fn an_alert_fires_and_ends_by_the_clock_of_the_alertmanager() {
             let date = httpdate::fmt_http_date(there);
             let (address, got) = mock(move |_| format!("200 OK\r\nDate: {date}")).await;
             let labels = AlertLabels { node: "swan".to_owned(), zone: "b".to_owned() };
-            let message = DueAlert { labels, ..message::test(kind, &node, wall) };
+            let message = Notification { labels, ..message::test(kind, &node, wall) };
             let from = Reporter { clock_behind_millis, ..Reporter::new(&mesh, &node, None) };
             let receiver = AlertReceiver::new(&format!("http://{address}")).unwrap();
             receiver.send(&message, &from, "1", &mut Link::default()).await.unwrap();

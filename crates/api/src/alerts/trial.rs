@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use canary_alerts::{DueAlert, MessageKind};
+use canary_alerts::{MessageKind, Notification};
 use canary_core::{MeshName, NodeName};
 use http::StatusCode;
 use tokio::sync::Semaphore;
@@ -66,7 +66,7 @@ impl AlertReceiver {
     /// Repeats a message that exceeds the rate limit of the receiver, as real alerts do.
     async fn send_patiently(
         &self,
-        message: &DueAlert,
+        message: &Notification,
         from: &Reporter<'_>,
         version: &str,
         link: &mut Link,

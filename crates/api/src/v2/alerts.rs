@@ -10,7 +10,7 @@ use axum::{Extension, Json};
 use canary_alerts::{AlertOverview, AlertState, WatchdogState};
 use canary_core::Now;
 use canary_insight::setup::is_ledger_volatile;
-use canary_insight::{Effect, MessageRecord};
+use canary_insight::{Effect, NotificationRecord};
 
 use crate::alerts::trial::Receivers;
 use crate::alerts::watchdog::Watchdog;
@@ -36,7 +36,8 @@ pub(super) async fn alerts(
     let names = own.names();
     let mut receivers = Vec::new();
     for state in &overview.receivers {
-        let messages = overview.messages.iter().filter(|message| message.receiver == state.key);
+        let messages =
+            overview.notifications.iter().filter(|message| message.receiver == state.key);
         let failures = state.failures.iter().map(|(node, failure)| FailedDelivery {
             node: node.to_string(),
             failure: failure.describe(),
@@ -56,7 +57,7 @@ pub(super) async fn alerts(
     let has_directory = own.all.as_ref().map(|_| api.source.history().is_on_disk);
     Json(Alerts {
         receivers,
-        messages: overview.messages.iter().map(|of| message(of, &overview, &names)).collect(),
+        messages: overview.notifications.iter().map(|of| message(of, &overview, &names)).collect(),
         is_volatile: is_ledger_volatile(&snapshot, has_directory),
         watchdog: own
             .watchdog
@@ -67,7 +68,7 @@ pub(super) async fn alerts(
 
 /// The events of the messages that are new since the previous call with the same `cursor`.
 pub(crate) fn events(source: &dyn Source, own: &Receivers, cursor: &mut u64) -> Vec<Event> {
-    let records = source.new_messages(cursor);
+    let records = source.new_notifications(cursor);
     if records.is_empty() {
         return Vec::new();
     }
@@ -113,7 +114,11 @@ fn open_alert(alert: &AlertState) -> OpenAlert {
     }
 }
 
-fn message(record: &MessageRecord, overview: &AlertOverview, names: &[String]) -> AlertMessage {
+fn message(
+    record: &NotificationRecord,
+    overview: &AlertOverview,
+    names: &[String],
+) -> AlertMessage {
     AlertMessage {
         id: record.alert.to_string(),
         effect: record.effect.as_str().to_owned(),

@@ -16,7 +16,7 @@ use canary_insight::networks::silences_in;
 use canary_insight::roll::NETWORKS_MAX;
 use canary_insight::setup::DeliveryFailure;
 use canary_insight::silences::Silence;
-use canary_insight::{Assessment, MessageRecord};
+use canary_insight::{Assessment, NotificationRecord};
 use canary_net::{Boxed, Guard};
 use canary_node::{Direction, Kind, Reader};
 use tokio::net::TcpListener;
@@ -299,8 +299,8 @@ impl Source for ReaderSource {
         self.explained.driver.call(|monitor, main| monitor.alert_overview(main))
     }
 
-    fn new_messages(&self, cursor: &mut u64) -> Vec<MessageRecord> {
-        self.explained.driver.read(|monitor| monitor.new_messages(cursor))
+    fn new_notifications(&self, cursor: &mut u64) -> Vec<NotificationRecord> {
+        self.explained.driver.read(|monitor| monitor.new_notifications(cursor))
     }
 
     fn is_watchdog_due(&self, url: u64) -> bool {

@@ -11,7 +11,7 @@ use std::time::Duration;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use canary_alerts::{
-    AlertFilter, Answer, Copies, DueAlert, Monitor, Receiver, Request, Undelivered,
+    AlertFilter, Answer, Monitor, Notification, Receiver, ReceiverKind, Request, Undelivered,
 };
 use canary_core::{
     Attempt, Cell, Events, Failure, Frame, Histogram, Incarnation, Instance, Labels, LatencyCode,
@@ -47,7 +47,7 @@ pub struct Effects {
     /// The silences after the last step.
     pub silences: Vec<Silence>,
     /// The messages to all receivers.
-    pub messages: Vec<DueAlert>,
+    pub messages: Vec<Notification>,
     /// The latest text that it has stored in each file.
     pub files: BTreeMap<String, String>,
 }
@@ -85,8 +85,13 @@ struct Driver {
 /// One receiver of each sort.
 fn receivers() -> [Receiver; 2] {
     [
-        Receiver { id: 1, file_id: 1, copies: Copies::Shown, filter: AlertFilter::default() },
-        Receiver { id: 2, file_id: 2, copies: Copies::Needed, filter: AlertFilter::AT_ONCE },
+        Receiver { id: 1, file_id: 1, kind: ReceiverKind::Chat, filter: AlertFilter::default() },
+        Receiver {
+            id: 2,
+            file_id: 2,
+            kind: ReceiverKind::Alertmanager,
+            filter: AlertFilter::AT_ONCE,
+        },
     ]
 }
 

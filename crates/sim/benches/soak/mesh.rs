@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use canary_alerts::DueAlert;
+use canary_alerts::Notification;
 use canary_core::{Config, Failure, Labels, ServiceCheck};
 use canary_insight::{Assessment, Culprit, Group, Kind};
 use canary_sim::bots::{Behaviour, Bots, Pager};
@@ -39,7 +39,7 @@ pub(crate) struct Mesh {
     bots: Bots,
     pub(crate) archives: Vec<Archive>,
     /// The messages that the receiver got in the present step.
-    pub(crate) messages: Vec<DueAlert>,
+    pub(crate) messages: Vec<Notification>,
     pub(crate) new_names: usize,
 }
 
@@ -152,7 +152,7 @@ impl Mesh {
     }
 
     /// Whether a message names this fault.
-    pub(crate) fn is_about(&self, message: &DueAlert, fault: Fault) -> bool {
+    pub(crate) fn is_about(&self, message: &Notification, fault: Fault) -> bool {
         let name = |host| self.world.name(host);
         let is_zone = |group: &Group| group.label.is_some();
         match (fault, &message.incident.culprit) {

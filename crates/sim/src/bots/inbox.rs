@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use canary_alerts::{DueAlert, MessageKind};
+use canary_alerts::{MessageKind, Notification};
 use canary_core::Wall;
 use canary_insight::Id;
 
@@ -38,7 +38,7 @@ pub struct Message {
     /// When the receiver got it.
     pub arrived: Duration,
     /// Its contents.
-    pub alert: DueAlert,
+    pub alert: Notification,
     /// Whether it notifies a person of a fault. An end never does.
     pub is_page: bool,
 }
@@ -46,7 +46,7 @@ pub struct Message {
 impl Message {
     /// Its contents in one line.
     pub(crate) fn describe(&self) -> String {
-        let DueAlert { kind, severity, incident, headline, .. } = &self.alert;
+        let Notification { kind, severity, incident, headline, .. } = &self.alert;
         let word = if *kind == MessageKind::Ended { "resolved" } else { severity.as_str() };
         let is_ignored = *kind != MessageKind::Ended && !self.is_page;
         format!("{word} {}{}: {headline}", incident.id, if is_ignored { " (no page)" } else { "" })
@@ -103,7 +103,7 @@ impl Inbox {
         self.open.retain(|_, latest| {
             let is_forgotten = now >= latest.arrived + FORGETS_AFTER;
             if is_forgotten {
-                let alert = DueAlert { kind: MessageKind::Ended, ..latest.alert.clone() };
+                let alert = Notification { kind: MessageKind::Ended, ..latest.alert.clone() };
                 ends.push(Message { sent: now, arrived: now, alert, is_page: false, ..*latest });
             }
             !is_forgotten
@@ -124,7 +124,7 @@ mod tests {
 
     fn message(kind: MessageKind, severity: Severity, second: u64) -> Message {
         let incident = Arc::new(IncidentState::unknown(Id(1), Wall::default()));
-        let alert = DueAlert { severity, ..DueAlert::new(incident, kind) };
+        let alert = Notification { severity, ..Notification::new(incident, kind) };
         let at = Duration::from_secs(second);
         let wall = Wall::default();
         Message { sender: HostId(0), sent: at, wall, arrived: at, alert, is_page: false }

@@ -3,7 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use canary_alerts::{AlertFilter, Answer, Copies, DueAlert, Receiver, Request, Undelivered};
+use canary_alerts::{
+    AlertFilter, Answer, Notification, Receiver, ReceiverKind, Request, Undelivered,
+};
 use canary_core::Wall;
 use canary_insight::Severity;
 use canary_insight::setup::DeliveryFailure;
@@ -64,7 +66,7 @@ impl Call {
         Self { request, sender, began: world.elapsed(), wall: world.wall(), answered_at: None }
     }
 
-    fn message(&self, alert: &DueAlert, arrived: Duration) -> Message {
+    fn message(&self, alert: &Notification, arrived: Duration) -> Message {
         let Self { sender, began: sent, wall, .. } = *self;
         Message { sender, sent, wall, arrived, alert: alert.clone(), is_page: false }
     }
@@ -113,12 +115,12 @@ impl Pager {
         if self.inbox.behaviour == Behaviour::CriticalOnly {
             filter.severity_min = Severity::Critical;
         }
-        let copies = match self.inbox.behaviour {
-            Behaviour::Chat => Copies::Shown,
-            Behaviour::CriticalOnly | Behaviour::IgnoresOpen => Copies::Ignored,
-            Behaviour::Forgetful => Copies::Needed,
+        let kind = match self.inbox.behaviour {
+            Behaviour::Chat => ReceiverKind::Chat,
+            Behaviour::CriticalOnly | Behaviour::IgnoresOpen => ReceiverKind::Pager,
+            Behaviour::Forgetful => ReceiverKind::Alertmanager,
         };
-        Receiver { id: self.id, file_id: self.id, copies, filter }
+        Receiver { id: self.id, file_id: self.id, kind, filter }
     }
 
     /// Ends the alerts that it forgets.
@@ -168,7 +170,7 @@ impl Pager {
         }
     }
 
-    fn accept(&mut self, alert: &DueAlert, call: &Call, now: Duration) {
+    fn accept(&mut self, alert: &Notification, call: &Call, now: Duration) {
         self.messages.extend(self.inbox.take(call.message(alert, now)));
     }
 }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use canary_alerts::{DueAlert, MessageKind};
+use canary_alerts::{MessageKind, Notification};
 use canary_core::NodeName;
 use canary_insight::{Culprit, Group, IncidentState, Subkind};
 
@@ -139,7 +139,7 @@ fn likeness_percent(blamed: &Paths, fault: &Fault) -> usize {
 }
 
 /// The paths for which the culprits of a message stand.
-pub(super) fn blamed_paths(alert: &DueAlert, company: &Company) -> Paths {
+pub(super) fn blamed_paths(alert: &Notification, company: &Company) -> Paths {
     let mut paths = Path::all(company);
     paths.retain(|path| {
         let mut incidents = alert.members.iter().chain([&alert.incident]);

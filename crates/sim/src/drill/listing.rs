@@ -1,6 +1,6 @@
 //! Compares the messages that each bot lists with those that a receiver has accepted.
 
-use canary_insight::{Effect, MessageRecord};
+use canary_insight::{Effect, NotificationRecord};
 
 use super::alert::{describe, second};
 use super::company::Company;
@@ -73,13 +73,13 @@ fn must_list(listing: &Listing, message: &Message, company: &Company, record: &R
         && !record.has_memory_loss(accepted, listing.at)
 }
 
-fn is_alike(listed: &MessageRecord, message: &Message, company: &Company) -> bool {
+fn is_alike(listed: &NotificationRecord, message: &Message, company: &Company) -> bool {
     listed.sender.as_str() == company.name(message.sender.0)
         && listed.alert == message.alert.incident.id
         && Some(listed.effect) == message.alert.effect()
 }
 
-fn is_same(listed: &MessageRecord, message: &Message, company: &Company) -> bool {
+fn is_same(listed: &NotificationRecord, message: &Message, company: &Company) -> bool {
     let accepted = message.wall.unix_millis() / 1000 + (message.arrived - message.sent).as_secs();
     is_alike(listed, message, company)
         && accepted.abs_diff(listed.at.unix_millis() / 1000) < SAME_TIME

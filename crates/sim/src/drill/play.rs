@@ -241,14 +241,14 @@ impl<'a> Player<'a> {
             let receivers = 0..self.company.receivers.len();
             let Some(monitor) = self.bots.monitor(HostId(host)) else { continue };
             for receiver in receivers {
-                for Decision { victim, reason } in monitor.decisions(receiver) {
+                for Decision { component, reason } in monitor.decisions(receiver) {
                     let reason = match reason {
                         Reason::WaitingUntil(_, wait) => format!("Waiting({wait:?})"),
                         Reason::Failed(_) => "Failed".to_owned(),
                         Reason::CoveredBy(alert) => format!("CoveredBy({alert})"),
                         reason => format!("{reason:?}"),
                     };
-                    let text = format!("for #{receiver} about {victim}: {reason}");
+                    let text = format!("for #{receiver} about {component}: {reason}");
                     if decisions.insert(text.clone()) && !before.contains(&text) {
                         let text = format!("    {} decides {text}", self.company.name(host));
                         self.record.steps.push((self.record.moments.len(), text));
@@ -267,7 +267,7 @@ impl<'a> Player<'a> {
         for host in hosts {
             let Some(snapshot) = self.world.snapshot(HostId(host)) else { continue };
             let Some(monitor) = self.bots.monitor(HostId(host)) else { continue };
-            let all = monitor.alert_overview(&snapshot).messages;
+            let all = monitor.alert_overview(&snapshot).notifications;
             let mut strangers = Vec::from_iter(self.company.hosts().filter(|other| *other != host));
             strangers.retain(|other| snapshot.member(self.world.name(HostId(*other))).is_none());
             for (receiver, pager) in self.bots.pagers.iter().enumerate() {

@@ -3,7 +3,7 @@
 use std::ops::Range;
 use std::sync::Arc;
 
-use canary_insight::MessageRecord;
+use canary_insight::NotificationRecord;
 
 use super::step::{Damage, Part};
 use super::wiring::{Path, Paths};
@@ -34,7 +34,7 @@ pub(super) struct Listing {
     pub(super) at: usize,
     pub(super) host: usize,
     pub(super) receiver: usize,
-    pub(super) messages: Vec<MessageRecord>,
+    pub(super) messages: Vec<NotificationRecord>,
     /// The hosts that the bot knows nothing of, as after a restart without its files and its targets.
     pub(super) strangers: Vec<usize>,
 }

@@ -77,7 +77,7 @@ fn a_batch_in_which_nothing_is_still_down_is_a_late_report() {
             assert_eq!(report.alert.severity, Severity::Warning);
             assert!(text(report).starts_with("b4 was unreachable."), "{}", text(report));
         }
-        let listed = mesh.overview("a1").messages;
+        let listed = mesh.overview("a1").notifications;
         let dropped = listed.iter().filter(|message| message.effect == Effect::Dropped);
         assert_eq!(dropped.count(), usize::from(!takes_warnings));
     }

@@ -69,7 +69,8 @@ pub(super) fn covers_of_id(id: &str, bot: &dyn Source) -> Option<(BTreeSet<Strin
     let (snapshot, report, overview) = (bot.snapshot(), bot.report(), bot.alert_overview());
     let mut own: Vec<_> = report.open.iter().filter(|open| open.id.to_string() == id).collect();
     if own.is_empty() {
-        let latest = overview.messages.iter().rfind(|message| message.alert.to_string() == id)?;
+        let latest =
+            overview.notifications.iter().rfind(|message| message.alert.to_string() == id)?;
         own.extend(report.open.iter().filter(|open| latest.incidents.contains(&open.id)));
     }
     let of_incidents = own.iter().map(|open| open.severity).max()?;

@@ -11,7 +11,7 @@ pub const INCIDENTS_MAX: usize = 8;
 
 /// A message that a receiver has accepted, or never got. Its times are of the clock of this bot.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct MessageRecord {
+pub struct NotificationRecord {
     /// The bot that has sent it, or has tried to.
     pub sender: NodeName,
     /// Tells it from the other messages of its sender.
@@ -61,12 +61,12 @@ impl Effect {
     }
 
     /// Whether its alert is open afterwards.
-    pub const fn is_news(self) -> bool {
+    pub const fn leaves_open(self) -> bool {
         matches!(self, Self::Opened | Self::Raised)
     }
 }
 
-impl MessageRecord {
+impl NotificationRecord {
     /// Later releases may append to it.
     pub fn pack(&self, out: &mut Vec<u8>, now: Wall) {
         let mut bytes = vec![self.effect as u8];
