@@ -25,8 +25,10 @@ use canary_insight::{Assessment, Kind, Severity, blame};
 
 use self::origin::{Causes, Onset, Origin};
 use crate::types::component::{Component, ComponentId};
-use crate::types::limits::{RECOVERY_TIME_MAX, TURN_LENGTH};
+use crate::types::limits::RECOVERY_TIME_MAX;
 
+/// Older evidence doesn't show that a host or check works now: this bot may have been cut off or paused.
+const EVIDENCE_AGE_MAX: Duration = Duration::from_secs(15);
 /// The pause between two updates for each member. An update reads the checks of all rows.
 const PAUSE_PER_MEMBER: Duration = Duration::from_millis(1);
 
@@ -160,7 +162,7 @@ impl Health {
             Some(worked) if failure.origin == Origin::Consequence => failure.began.max(worked.end),
             _ => return false,
         };
-        now.since(unseen_since) > TURN_LENGTH + CHECKS_READ
+        now.since(unseen_since) > EVIDENCE_AGE_MAX + CHECKS_READ
     }
 }
 
@@ -319,7 +321,7 @@ impl Down {
         for working in &readings.working {
             self.note_working(working, now);
         }
-        let was_paused = pause.is_some_and(|pause| pause > TURN_LENGTH);
+        let was_paused = pause.is_some_and(|pause| pause > EVIDENCE_AGE_MAX);
         let causes = Causes::new(inputs);
         for mut failing in readings.failing {
             if was_paused {
@@ -344,7 +346,7 @@ impl Down {
         let has_failed = self.failures.get(&component).is_some_and(|failure| !failure.is_repaired);
         // It may have failed while this bot could not see it.
         let unbroken =
-            health.worked.take().filter(|of| !has_failed && now.since(of.end) <= TURN_LENGTH);
+            health.worked.take().filter(|of| !has_failed && now.since(of.end) <= EVIDENCE_AGE_MAX);
         let since = unbroken.map_or(now, |worked| worked.start);
         health.worked = Some(since..now);
         let awaits_proof = match (self.failures.get(&component), working.attempts) {

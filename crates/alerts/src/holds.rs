@@ -1,139 +1,109 @@
-//! Keeps the promise: a host or check that is down for `wait`, and not silenced, is named in an open
-//! alert. [`decide`] gives the reason whenever a first message waits.
+//! Every reason for holding back a notification, in one function: [`hold`].
+//!
+//! This is what keeps the promise that a host or check that is down for `wait`, and isn't silenced, is
+//! named in an open alert. Other modules only collect facts, and act on what [`hold`] returns.
 
+pub(crate) mod facts;
+pub(crate) mod reason;
 pub(crate) mod turn;
 
 use std::time::Duration;
 
 use canary_core::Time;
-use canary_insight::{Id, Severity};
 
-use self::turn::Turn;
-use crate::down::{Exception, Suppression};
-use crate::types::component::Component;
+use self::facts::{Facts, Status};
+use self::reason::{Reason, Wait};
+use crate::down::Suppression;
+use crate::ledger::peers::PeerAttempts;
 
-/// The result for one victim and one receiver.
+/// A bot that has just started first learns from its peers which alerts are open.
+pub(crate) const LEARNING_TIME: Duration = Duration::from_secs(10);
+/// An announcement reaches the other bots within this time, and so does any notification they've sent.
+const ANNOUNCED_FOR: Duration = Duration::from_secs(3);
+
+/// The steps from a failure to a request, in order. A notification can be held back at each.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Step<'a> {
+    /// A host, check or incident may need its first notification.
+    Failure(&'a Facts),
+    /// The notifications of a round are written, including resolutions and late reports.
+    Written { bot_started: Time },
+    /// They're queued for a receiver that would show every copy.
+    Queued {
+        peers: PeerAttempts,
+        /// Whether this bot announced a notification in its previous round.
+        has_announced: bool,
+        /// If it has to announce these, when it began to.
+        announced_at: Option<Time>,
+    },
+    /// The next one is about to be sent.
+    Sending { paused_until: Time },
+}
+
+/// Why a notification doesn't go out now.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Decision {
-    /// The host, check or incident.
-    pub component: Component,
-    /// Why this bot sends a message about it, or why it does not.
-    pub reason: Reason,
+pub(crate) enum Hold {
+    NothingToReport,
+    /// A reason that operators can see.
+    Listed(Reason),
+    /// The remaining ones last only seconds, or show up as a failed delivery.
+    JustStarted,
+    PeerIsSending,
+    Announcing,
+    ReceiverPaused,
 }
 
-/// Why a bot sends a message, or why it does not.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Reason {
-    /// It sends one now.
-    Sent,
-    /// It sends one at this time, unless the fault ends or another bot sends it.
-    WaitingUntil(Time, Wait),
-    /// The alert with this id has named the victim.
-    CoveredBy(Id),
-    /// The silence with this description covers it.
-    SilencedBy(String),
-    /// It does not count as down.
-    Excepted(Exception),
-    /// The receiver takes only more severe alerts.
-    BelowSeverity,
-    /// The receiver has not accepted the message. The bot tries again at this time.
-    Failed(Time),
-}
+/// Returns the first reason that applies, or `None` if the notification can go to the next step.
+pub(crate) fn hold(step: Step<'_>, now: Time) -> Option<Hold> {
+    use Step::{Failure, Queued, Sending, Written};
 
-/// What a message waits for.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Wait {
-    /// The fault has not lasted for the `wait` of the receiver.
-    Lasting,
-    /// The receiver has several recent pages open, so further ones go out together.
-    Batch,
-    /// The diagnosis may yet name the cause.
-    Diagnosis,
-    /// This bot is cut off, and the larger side sends first.
-    LargerSide,
-    /// This bot is one of many that cannot tell each other what they have sent.
-    LoneBots,
-    /// Other bots come before this one.
-    Turn,
-}
+    match step {
+        Failure(Facts { status: Status::Recovered, .. })
+        | Failure(Facts { status: Status::OneHostWithoutIncident, .. })
+        | Failure(Facts { status: Status::LeftToItsComponents, .. }) => Some(Hold::NothingToReport),
 
-/// All that decides about one victim.
-#[derive(Clone, Debug)]
-pub(crate) struct Facts {
-    pub(crate) component: Component,
-    pub(crate) severity: Severity,
-    pub(crate) covered_by: Option<Id>,
-    pub(crate) suppression: Option<Suppression>,
-    /// When its fault will have lasted for the wait. `None` if it has.
-    pub(crate) lasts_at: Option<Time>,
-    /// Until when it waits for the next batch of a storm.
-    pub(crate) batch_at: Option<Time>,
-    /// Until when it waits for the diagnosis. `None` if an incident describes it.
-    pub(crate) diagnosed_by: Option<Time>,
-    /// A further wait, and its reason.
-    pub(crate) delay: (Duration, Wait),
-    /// How many bots come before this one.
-    pub(crate) rank: usize,
-}
-
-impl Facts {
-    /// Whether its fault has lasted, and neither an alert nor an excuse applies.
-    pub(crate) fn is_due(&self) -> bool {
-        self.covered_by.is_none() && self.suppression.is_none() && self.lasts_at.is_none()
-    }
-}
-
-/// `turn` began when the fault had lasted.
-pub(crate) fn decide(facts: &Facts, severity_min: Severity, turn: Turn, now: Time) -> Reason {
-    if let Some(alert) = facts.covered_by {
-        return Reason::CoveredBy(alert);
-    }
-    match &facts.suppression {
-        Some(Suppression::Silence(silence)) => return Reason::SilencedBy(silence.clone()),
-        Some(Suppression::Exception(exception)) => return Reason::Excepted(*exception),
-        None => {}
-    }
-    if facts.severity < severity_min {
-        return Reason::BelowSeverity;
-    }
-    if let Some(time) = facts.lasts_at {
-        return Reason::WaitingUntil(time, Wait::Lasting);
-    }
-    if let Some(time) = facts.batch_at {
-        return Reason::WaitingUntil(time, Wait::Batch);
-    }
-    let (delay, wait) = facts.delay;
-    let diagnosis = facts.diagnosed_by.map_or(Duration::ZERO, |time| time.since(turn.due_since()));
-    let time = turn.begins_at(facts.rank, diagnosis + delay);
-    if now >= time {
-        Reason::Sent
-    } else if turn.has_failed() {
-        Reason::Failed(time)
-    } else if now < turn.begins_at(0, diagnosis) && !diagnosis.is_zero() {
-        Reason::WaitingUntil(time, Wait::Diagnosis)
-    } else if now < turn.begins_at(0, diagnosis + delay) {
-        Reason::WaitingUntil(time, wait)
-    } else {
-        Reason::WaitingUntil(time, Wait::Turn)
-    }
-}
-
-impl Reason {
-    /// The lower-case name, as in the API.
-    pub fn name(&self) -> &'static str {
-        match self {
-            Self::Sent => "sending",
-            Self::WaitingUntil(..) => "waiting",
-            Self::CoveredBy(_) => "covered",
-            Self::SilencedBy(_) => "silenced",
-            Self::Excepted(_) => "excepted",
-            Self::BelowSeverity => "below_severity",
-            Self::Failed(_) => "failed",
+        // The receiver already knows, or doesn't want to know.
+        Failure(&Facts { covered_by: Some(alert), .. }) => listed(Reason::CoveredBy(alert)),
+        Failure(Facts { suppression: Some(Suppression::Silence(silence)), .. }) => {
+            listed(Reason::SilencedBy(silence.clone()))
         }
-    }
+        Failure(&Facts { suppression: Some(Suppression::Exception(exception)), .. }) => {
+            listed(Reason::Excepted(exception))
+        }
+        Failure(facts) if facts.severity < facts.severity_min => listed(Reason::BelowSeverity),
 
-    /// Whether the receiver lacks a message, or will if the fault lasts.
-    pub(crate) fn needs_notification(&self) -> bool {
-        matches!(self, Self::Sent | Self::WaitingUntil(..) | Self::Failed(_))
+        // The notification isn't due yet.
+        Failure(&Facts { lasts_at: Some(time), .. }) => waiting(time, Wait::Lasting),
+        Failure(&Facts { batch_at: Some(time), .. }) => waiting(time, Wait::Batch),
+
+        // It's due, and goes out once this bot has its turn.
+        Failure(facts) if now >= facts.send_at() => None,
+        Failure(facts) if facts.turn.has_failed() => listed(Reason::Failed(facts.send_at())),
+        Failure(facts) if facts.awaits_diagnosis(now) => waiting(facts.send_at(), Wait::Diagnosis),
+        Failure(facts) if facts.is_delayed(now) => waiting(facts.send_at(), facts.delay.reason),
+        Failure(facts) => waiting(facts.send_at(), Wait::Turn),
+
+        // Another bot may have sent it, or may be sending it right now.
+        Written { bot_started } if now.since(bot_started) < LEARNING_TIME => {
+            Some(Hold::JustStarted)
+        }
+        Queued { peers, .. } if peers.is_sending_before_me => Some(Hold::PeerIsSending),
+        Queued { peers, has_announced: false, .. } if peers.is_sending => Some(Hold::PeerIsSending),
+        Queued { announced_at: Some(at), .. } if now.since(at) < ANNOUNCED_FOR => {
+            Some(Hold::Announcing)
+        }
+
+        // A delivery failed, the receiver asked for a pause, or this bot was cut off until just now.
+        Sending { paused_until } if now < paused_until => Some(Hold::ReceiverPaused),
+
+        Written { .. } | Queued { .. } | Sending { .. } => None,
     }
+}
+
+fn listed(reason: Reason) -> Option<Hold> {
+    Some(Hold::Listed(reason))
+}
+
+fn waiting(until: Time, wait: Wait) -> Option<Hold> {
+    listed(Reason::WaitingUntil(until, wait))
 }

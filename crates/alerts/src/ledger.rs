@@ -21,7 +21,7 @@ use canary_insight::{Id, Severity};
 use self::alert::Alert;
 use self::cover::Cover;
 use self::peers::{FaultState, Peer, Peers, read_alerts};
-use crate::types::limits::{ALERTS_MAX, KEEPERS, TURN_LENGTH, TURNS_MAX};
+use crate::types::limits::{ALERTS_MAX, KEEPERS, PEER_TIME_ERROR, TURNS_MAX};
 use crate::types::slot::Slot;
 
 /// How long an end stays in the rows. Later, it is published only for a bot that has missed it.
@@ -55,9 +55,16 @@ pub(crate) struct Entry {
 #[derive(Clone, Copy, Debug, Default)]
 struct RowCopies {
     has_older: bool,
-    /// Whether any says all that this bot would, and whether that of a bot before this one does.
-    has_equal: bool,
-    has_equal_before: bool,
+    equal: EqualCopy,
+}
+
+/// Which other bots already publish everything that this bot would.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+enum EqualCopy {
+    #[default]
+    None,
+    AfterMe,
+    BeforeMe,
 }
 
 /// The alerts in the row of another bot. They are unpacked and merged only when they change.
@@ -270,7 +277,7 @@ impl Ledger {
         copy.id = known.id;
         let is_same_state = known.is_open == copy.is_open;
         // The times of one message differ a little, because each bot estimates them.
-        let error = if is_same_state { TURN_LENGTH } else { Duration::ZERO };
+        let error = if is_same_state { PEER_TIME_ERROR } else { Duration::ZERO };
         if sent_at.since(known.sent_at) > error {
             copy.version = copy.version.max(known.version.saturating_add(1));
             // A second opening has made the alert more severe. A file has no time of a message.
@@ -296,11 +303,11 @@ impl Ledger {
             let counts = (alert.cover.components.len(), alert.cover.covered().count());
             let has_changed = std::mem::replace(&mut entry.component_counts, counts) != counts;
             let since = entry.lacking_since.filter(|_| !has_changed).unwrap_or(now.time);
-            entry.lacking_since = (is_needed && !copies.has_equal).then_some(since);
+            entry.lacking_since = (is_needed && copies.equal == EqualCopy::None).then_some(since);
             let turn = PUBLISH_TURN * rank.min(TURNS_MAX) as u32;
             let is_due = entry.lacking_since.is_some_and(|since| now.time.since(since) >= turn);
             let knows_best = alert.is_open && (entry.is_mine || entry.is_witness);
-            let goes_on = entry.is_published && !copies.has_equal_before || knows_best;
+            let goes_on = entry.is_published && copies.equal != EqualCopy::BeforeMe || knows_best;
             entry.is_published = is_needed && (rank < KEEPERS || is_due || goes_on);
         }
     }
@@ -320,8 +327,10 @@ impl Entry {
         let has_components = copy.components_digest.is_none_or(|digest| digest == own_digest);
         let is_equal = is_current && has_components && (state >= self.state || !copy.is_open);
         self.copies.has_older |= !is_current;
-        self.copies.has_equal |= is_equal;
-        self.copies.has_equal_before |= is_equal && is_before_me;
+        if is_equal {
+            let equal = if is_before_me { EqualCopy::BeforeMe } else { EqualCopy::AfterMe };
+            self.copies.equal = self.copies.equal.max(equal);
+        }
         if copy.is_open && (is_current || state == FaultState::Ongoing) {
             self.state_of_others = self.state_of_others.max(state);
         }

@@ -24,7 +24,7 @@ pub use delivery::outbox::Receiver;
 pub use delivery::sender::{Answer, Request, Undelivered};
 pub use delivery::watchdog::{WatchdogCall, WatchdogState};
 pub use down::Exception;
-pub use holds::{Decision, Reason, Wait};
+pub use holds::reason::{Decision, Reason, Wait};
 pub use ledger::cover::Cover;
 pub use ledger::labels::AlertLabels;
 pub use monitor::Monitor;

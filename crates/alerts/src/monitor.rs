@@ -32,7 +32,7 @@ use crate::delivery::outbox::Receiver;
 use crate::delivery::sender::{Answer, Request};
 use crate::delivery::watchdog::{Watchdog, WatchdogCall, WatchdogState};
 use crate::down::Inputs;
-use crate::holds::Decision;
+use crate::holds::reason::Decision;
 use crate::receivers::{AlertCounts, Alerts, ReleasedAlerts};
 
 /// The silences and the alerts of one bot, for all its networks.

@@ -2,6 +2,7 @@
 
 pub(crate) mod alertmanager;
 pub(crate) mod candidates;
+mod compose;
 pub(crate) mod consequences;
 pub(crate) mod late;
 pub(crate) mod missed;

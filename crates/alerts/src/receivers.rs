@@ -11,7 +11,7 @@ use crate::audit::overview::AlertOverview;
 use crate::delivery::outbox::{Outbox, Receiver};
 use crate::delivery::sender::{Answer, Request};
 use crate::down::{Down, Inputs};
-use crate::holds::Decision;
+use crate::holds::reason::Decision;
 use crate::ledger::alert::Alert;
 use crate::ledger::cover::Cover;
 use crate::ledger::peers::{FaultState, LISTS_COMPONENTS, PackedAlerts};

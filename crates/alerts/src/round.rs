@@ -15,9 +15,6 @@ use crate::ledger::scope::LostHosts;
 use crate::types::filter::{AlertFilter, ReceiverKind};
 use crate::types::slot::Slot;
 
-/// A bot that has just started first learns which alerts were sent.
-pub(crate) const LEARNING_TIME: Duration = Duration::from_secs(10);
-
 pub(crate) struct Round<'a> {
     pub(crate) snapshot: &'a Snapshot,
     pub(crate) assessment: &'a Assessment,
@@ -39,7 +36,7 @@ pub(crate) struct Round<'a> {
 impl Round<'_> {
     /// Whether an alert may be about several incidents.
     pub(crate) fn is_grouping(&self) -> bool {
-        !self.filter.is_at_once() && !self.peers.has_released
+        !self.filter.is_at_once() && !self.peers.has_per_incident_peer
     }
 
     pub(crate) fn is_diagnosis_stuck(&self) -> bool {

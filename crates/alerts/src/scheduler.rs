@@ -18,8 +18,9 @@ use canary_insight::cluster::pod_network_id;
 use canary_insight::{Assessment, Course, Id, Kind, Severity};
 
 use crate::down::{Down, Exception};
+use crate::holds::reason::{Decision, Reason};
 use crate::holds::turn::Outcome;
-use crate::holds::{Decision, Reason};
+use crate::holds::{Step, hold};
 use crate::ledger::alert::Alert;
 use crate::ledger::labels::AlertLabels;
 use crate::ledger::peers::{PeerAttempts, Peers};
@@ -36,7 +37,7 @@ use crate::resolve::stragglers;
 use crate::resolve::symptoms::{Match, Symptoms};
 use crate::resolve::tracker::Tracker;
 use crate::round::impact::Impact;
-use crate::round::{LEARNING_TIME, Round, is_current};
+use crate::round::{Round, is_current};
 use crate::types::component::ComponentId;
 use crate::types::filter::{AlertFilter, ReceiverKind};
 use crate::types::slot::Slot;
@@ -174,7 +175,7 @@ impl AlertScheduler {
         self.reasons.update(&impacts, &self.new_failures.decisions, &round);
         notifications.extend(self.late.due(&self.new_failures, batch_at.is_some(), ledger, &round));
         self.add_ends_and_repeats(&mut notifications, &round);
-        if now.time.since(started) < LEARNING_TIME {
+        if hold(Step::Written { bot_started: started }, now.time).is_some() {
             self.label_restored(snapshot);
             notifications.clear();
         }

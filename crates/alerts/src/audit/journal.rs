@@ -11,10 +11,9 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use canary_core::{InnerTopic, Instance, Now, Reader, Snapshot, Time, Version, Wall, put_varint};
 use canary_insight::clock::{ClockSteps, apart};
-use canary_insight::limits::RECOVERY_TIME;
 use canary_insight::{Effect, Latest, NotificationRecord, Output, packed};
 
-use crate::types::limits::KEEPERS;
+use crate::types::limits::{KEEPERS, SAME_FAULT_WITHIN};
 
 pub(crate) const FILE: &str = "messages";
 /// The first byte of the file.
@@ -196,7 +195,7 @@ impl Journal {
 fn is_same(one: &NotificationRecord, other: &NotificationRecord) -> bool {
     let is_copy = one.sender == other.sender && one.serial == other.serial;
     let is_same_loss =
-        one.effect == Effect::Dropped && apart(one.since, other.since) < RECOVERY_TIME;
+        one.effect == Effect::Dropped && apart(one.since, other.since) < SAME_FAULT_WITHIN;
     one.alert == other.alert
         && one.receiver == other.receiver
         && one.effect == other.effect

@@ -10,12 +10,12 @@ use canary_insight::{Assessment, Effect, Id, IncidentState, NotificationRecord, 
 
 use crate::delivery::outbox::Outbox;
 use crate::down::Down;
-use crate::holds::Reason;
+use crate::holds::reason::Reason;
 use crate::ledger::alert::Alert;
 use crate::ledger::peers::Peers;
 use crate::resolve::stragglers;
 use crate::types::filter::AlertFilter;
-use crate::types::limits::TURN_LENGTH;
+use crate::types::limits::PEER_TIME_ERROR;
 use crate::types::slot::RECEIVERS_MAX;
 
 /// All that one bot knows about the messages of the mesh.
@@ -111,7 +111,7 @@ impl AlertState {
         let notification = notifications.iter().rfind(|notification| {
             notification.alert == alert.id
                 && notification.effect.leaves_open()
-                && apart(notification.at, alert.sent_at) <= TURN_LENGTH
+                && apart(notification.at, alert.sent_at) <= PEER_TIME_ERROR
         });
         let recorded = alert.summary.as_ref().map(|summary| &summary.headline);
         let joined = stragglers::covered(alert).filter_map(|id| down.component(id));

@@ -11,13 +11,12 @@ use canary_insight::Sight;
 use canary_insight::setup::DeliveryFailure;
 
 use crate::holds::turn::Outcome;
+use crate::holds::{Hold, Step, hold};
 use crate::ledger::peers::PeerAttempts;
 use crate::notification::Notification;
 
 /// If an answer takes longer, the other bots learn that this one waits for it.
 const ANSWER_LATE: Duration = Duration::from_secs(4);
-/// An announcement has reached the other bots within this time, and their messages this one.
-const ANNOUNCED_FOR: Duration = Duration::from_secs(3);
 /// The first pause after a failure. It doubles up to the longest one.
 const PAUSE_MIN: Duration = Duration::from_secs(1);
 const PAUSE_MAX: Duration = Duration::from_secs(30);
@@ -133,17 +132,15 @@ impl Sender {
         now: Time,
     ) {
         self.begin(notifications);
-        let announced_at = self.announced_at.take();
-        if others.is_sending_before_me || others.is_sending && announced_at.is_none() {
-            return self.queue.clear();
-        }
+        let earlier = self.announced_at;
         let may_send = self.side != Side::CutOff && now >= self.paused_until;
-        if may_send && self.queue.iter().any(|notification| notification.is_takeover) {
-            let at = announced_at.unwrap_or(now);
-            self.announced_at = Some(at);
-            if now.since(at) < ANNOUNCED_FOR {
-                self.queue.clear();
-            }
+        let is_takeover = self.queue.iter().any(|notification| notification.is_takeover);
+        let announced_at = (may_send && is_takeover).then(|| earlier.unwrap_or(now));
+        let step = Step::Queued { peers: others, has_announced: earlier.is_some(), announced_at };
+        let held = hold(step, now);
+        self.announced_at = announced_at.filter(|_| held != Some(Hold::PeerIsSending));
+        if held.is_some() {
+            self.queue.clear();
         }
     }
 
@@ -182,7 +179,7 @@ impl Sender {
         if self.running.is_some() {
             return None;
         }
-        if now < self.paused_until {
+        if hold(Step::Sending { paused_until: self.paused_until }, now).is_some() {
             self.postpone(self.paused_until);
         }
         let request = if self.needs_connection_test() {

@@ -8,7 +8,7 @@ use canary_core::{InnerTopic, NodeName, Reader, Row, Snapshot, Time, put_varint,
 use canary_insight::setup::DeliveryFailure;
 use canary_insight::{Assessment, DeliveryEntry, Output};
 
-use crate::round::LEARNING_TIME;
+use crate::holds::LEARNING_TIME;
 
 /// The pause after a call that worked, and between two calls of one bot.
 const INTERVAL: Duration = Duration::from_secs(60);

@@ -9,9 +9,8 @@ use canary_insight::silences::{ActiveSilences, Silence};
 use canary_insight::{DeliveryEntry, Pairs, Severity};
 
 use super::isolation::{Isolation, side};
-use super::{Exception, Failing, Inputs, Readings, Suppression, Working};
+use super::{EVIDENCE_AGE_MAX, Exception, Failing, Inputs, Readings, Suppression, Working};
 use crate::types::component::Component;
-use crate::types::limits::TURN_LENGTH;
 
 /// One network of this bot.
 struct Network<'a> {
@@ -46,7 +45,9 @@ impl Network<'_> {
         for node in self.snapshot.nodes().filter(|node| node.expected) {
             if node.status == Status::Dead || self.is_hidden(node) {
                 lost.push(node);
-            } else if node.status == Status::Alive && now.since(node.evidence_at) <= TURN_LENGTH {
+            } else if node.status == Status::Alive
+                && now.since(node.evidence_at) <= EVIDENCE_AGE_MAX
+            {
                 // A bot that was cut off may not have learned of a death.
                 let component = self.component(node);
                 working.push(Working { component, evidence_at: node.evidence_at, attempts: None });

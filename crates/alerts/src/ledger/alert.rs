@@ -10,7 +10,7 @@ use super::cover::{ComponentList, Cover};
 use super::label_sets::LabelSets;
 use super::labels::AlertLabels;
 use super::scope::Scope;
-use crate::types::limits::TURN_LENGTH;
+use crate::types::limits::PEER_TIME_ERROR;
 
 /// The most names of one group of a culprit in a row.
 const NAMES_MAX: usize = 12;
@@ -100,7 +100,7 @@ impl Alert {
 
     /// Whether both copies are open, and about one fault. Each side of a cut may have sent one.
     pub(crate) fn has_fault_of(&self, other: &Self) -> bool {
-        self.is_open && other.is_open && apart(self.since, other.since) <= TURN_LENGTH
+        self.is_open && other.is_open && apart(self.since, other.since) <= PEER_TIME_ERROR
     }
 
     /// Stands for its incidents.

@@ -28,12 +28,20 @@ pub struct Cover {
     pub(crate) label_sets: LabelSets,
 }
 
-/// Whether each victim is still covered.
-pub(crate) type ComponentList = BTreeMap<ComponentId, bool>;
+pub(crate) type ComponentList = BTreeMap<ComponentId, Listing>;
+
+/// How an alert lists a component. Rows and files contain these numbers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub(crate) enum Listing {
+    /// It's only on record, for example because it has recovered. If it fails now, it pages again.
+    Named = 0,
+    /// The alert stays open for it, and it needs no other notification.
+    Covered = 1,
+}
 
 impl Cover {
     pub(crate) fn covers(&self, component: ComponentId) -> bool {
-        self.components.get(&component) == Some(&true)
+        self.components.get(&component) == Some(&Listing::Covered)
     }
 
     pub(crate) fn lists(&self, component: ComponentId) -> bool {
@@ -43,14 +51,14 @@ impl Cover {
     pub(crate) fn covered(&self) -> impl Iterator<Item = ComponentId> {
         self.components
             .iter()
-            .filter(|(_, is_covered)| **is_covered)
+            .filter(|(_, listing)| **listing == Listing::Covered)
             .map(|(component, _)| *component)
     }
 
     /// Adds a copy from the same message.
     pub(crate) fn merge(&mut self, copy: &Self) {
-        for (component, is_covered) in &copy.components {
-            self.components.entry(*component).and_modify(|own| *own &= is_covered);
+        for (component, listing) in &copy.components {
+            self.components.entry(*component).and_modify(|own| *own = (*own).min(*listing));
         }
         self.is_complete |= copy.is_complete;
         self.extend(copy);
@@ -58,9 +66,9 @@ impl Cover {
 
     /// Adds the victims that only another message about the same fault has named.
     pub(crate) fn extend(&mut self, other: &Self) {
-        for (component, is_covered) in &other.components {
+        for (component, listing) in &other.components {
             if self.components.len() < COMPONENTS_MAX {
-                self.components.entry(*component).or_insert(*is_covered);
+                self.components.entry(*component).or_insert(*listing);
             }
         }
         self.label_sets.merge(&other.label_sets);
@@ -80,8 +88,8 @@ impl Cover {
         }
         put_varint(out, self.components.len() as u64);
         let mut before = 0;
-        for (ComponentId(id), is_covered) in &self.components {
-            put_varint(out, (id - before) << 1 | u64::from(*is_covered));
+        for (ComponentId(id), listing) in &self.components {
+            put_varint(out, (id - before) << 1 | *listing as u64);
             before = *id;
         }
     }
@@ -110,7 +118,8 @@ impl Cover {
             if id >> ComponentId::BITS > 0 {
                 return None;
             }
-            cover.components.insert(ComponentId(id), entry & 1 == 1);
+            let listing = if entry & 1 == 1 { Listing::Covered } else { Listing::Named };
+            cover.components.insert(ComponentId(id), listing);
         }
         Some(cover)
     }

@@ -96,9 +96,18 @@ pub(crate) struct Peer<'a> {
     /// The alerts in the list that all releases publish. It has only ids and times.
     pub(crate) legacy_list: Vec<SentAlert>,
     pub(crate) delivery: DeliveryEntry,
-    is_released: bool,
-    /// Whether it sends a message about each host and check that is down.
-    lists_components: bool,
+    generation: Generation,
+}
+
+/// How the release of a peer alerts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Generation {
+    /// Up to 0.2: one alert for each incident, and no ledger.
+    PerIncident,
+    /// 0.3: a ledger, which lists no components.
+    WithLedger,
+    /// It notifies about every host and check that is down.
+    Current,
 }
 
 impl<'a> Peer<'a> {
@@ -107,14 +116,18 @@ impl<'a> Peer<'a> {
         legacy_list.retain(|listed| slot.key(Id(listed.incident)) == Id(listed.incident));
         let entry = InnerTopic::Alerts.read(row, now.time);
         let (packed, age) = entry.unwrap_or_default();
+        let generation = match entry {
+            None => Generation::PerIncident,
+            Some(_) if packed.starts_with(&LISTS_COMPONENTS) => Generation::Current,
+            Some(_) => Generation::WithLedger,
+        };
         Some(Self {
             name,
             packed,
             packed_at: now.wall.back(age),
             legacy_list,
             delivery: DeliveryEntry::of(row, now.time).unwrap_or_default(),
-            is_released: entry.is_none(),
-            lists_components: packed.starts_with(&LISTS_COMPONENTS),
+            generation,
         })
     }
 }
@@ -136,7 +149,7 @@ pub(crate) struct Peers<'a> {
     is_blocked: bool,
     pub(crate) others: Vec<Peer<'a>>,
     /// Whether one of them is of a release that sends one alert for each incident.
-    pub(crate) has_released: bool,
+    pub(crate) has_per_incident_peer: bool,
 }
 
 impl<'a> Peers<'a> {
@@ -148,10 +161,11 @@ impl<'a> Peers<'a> {
             let row = member.row.as_deref();
             others.extend(row.and_then(|row| Peer::read(&member.record.name, row, slot, now)));
         }
-        let has_released = others.iter().any(|peer| peer.is_released);
+        let has_per_incident_peer =
+            others.iter().any(|peer| peer.generation == Generation::PerIncident);
         let own = snapshot.own_row.as_ref().and_then(|row| DeliveryEntry::of(row, now.time));
         let is_blocked = own.is_some_and(|own| own.is_blocked(slot.position));
-        Self { me: &snapshot.me.name, slot, is_blocked, others, has_released }
+        Self { me: &snapshot.me.name, slot, is_blocked, others, has_per_incident_peer }
     }
 
     /// Whether no node with this receiver runs release 0.3 or earlier. Such a bot ends an alert only
@@ -210,8 +224,7 @@ impl<'a> Peers<'a> {
         // Bots that list no victims or have just returned may all lack a message, so together they get
         // one turn.
         let (counted, others): (Vec<_>, Vec<_>) = before.partition(|peer| {
-            (peer.lists_components || peer.is_released)
-                && returned.binary_search(&peer.name).is_err()
+            peer.generation != Generation::WithLedger && returned.binary_search(&peer.name).is_err()
         });
         counted.len() + others.len().min(1)
     }
@@ -228,9 +241,12 @@ impl<'a> Peers<'a> {
         alert: Id,
         components: &[NodeName],
     ) -> (bool, u64, &'n NodeName) {
-        let id =
-            if self.has_released { alert.0 & !self.slot.ignored_bits } else { self.slot.group };
+        let id = if self.has_per_incident_peer {
+            alert.0 & !self.slot.ignored_bits
+        } else {
+            self.slot.group
+        };
         let hash = stable_hash(name.as_str().bytes().chain([0xff]).chain(id.to_le_bytes()));
-        (self.has_released || components.binary_search(name).is_err(), hash, name)
+        (self.has_per_incident_peer || components.binary_search(name).is_err(), hash, name)
     }
 }

@@ -1,27 +1,26 @@
-//! Collects the facts about each victim that [`decide`](super::decision::decide) needs.
+//! Collects the facts about each victim that [`hold`](crate::holds::hold) needs.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use canary_core::{NodeName, Snapshot, Time};
+use canary_core::Time;
 use canary_insight::cluster::pod_network_id;
 use canary_insight::limits::{CHECK_ATTEMPT, CLOSE_AFTER, RECOVERY_TIME};
-use canary_insight::roll::Participant;
-use canary_insight::{Course, Id, IncidentState, STARTED_TOGETHER, Severity};
+use canary_insight::{Id, Severity};
 
 use super::consequences;
-use super::sender_order::long_turn;
 use crate::down::isolation::Isolation;
 use crate::down::partition::Partition;
 use crate::down::{Exception, Failure, Suppression};
-use crate::holds::{Facts, Wait};
+use crate::holds::LEARNING_TIME;
+use crate::holds::facts::{Delay, Facts, Status};
+use crate::holds::reason::Wait;
 use crate::ledger::Ledger;
-use crate::ledger::scope::near_side;
 use crate::round::impact::Impact;
-use crate::round::{LEARNING_TIME, Round};
+use crate::round::{Round, is_current};
 use crate::types::component::{Component, ComponentId};
 use crate::types::filter::ReceiverKind;
-use crate::types::limits::TURN_LENGTH;
+use crate::types::limits::{PEER_TIME_ERROR, SAME_FAULT_WITHIN};
 
 /// How long after its wait a message waits for the diagnosis. A check may have begun to fail 15 s
 /// after its fault, and its page must still arrive within 30 s.
@@ -98,7 +97,7 @@ impl Context<'_> {
     fn older_until(&self, partition: Option<&Partition>) -> Option<Time> {
         let Round { filter, receiver_kind, .. } = self.round;
         let partition = partition.filter(|_| *receiver_kind != ReceiverKind::Chat)?;
-        partition.older_fault_until(filter.wait.max(RECOVERY_TIME))
+        partition.older_fault_until(filter.wait.max(SAME_FAULT_WITHIN))
     }
 
     /// All hosts and checks that fail, and all incidents. The most important comes first.
@@ -113,14 +112,9 @@ impl Context<'_> {
         let mut candidates = Vec::new();
         for (id, failure) in &self.round.down.failures {
             let impact = describing.get(id).copied();
-            // A check that fails for one host needs an incident of its own.
-            let is_down = failure.severity() == Severity::Critical;
-            if !failure.is_repaired && (is_down || impact.is_some()) {
-                candidates.push(self.of_failure(*id, failure, impact, partition, older_until));
-            }
+            candidates.push(self.of_failure(*id, failure, impact, partition, older_until));
         }
-        candidates
-            .extend((0..self.impacts.len()).filter_map(|impact| self.of_paths(impact, partition)));
+        candidates.extend((0..self.impacts.len()).map(|impact| self.of_paths(impact, partition)));
         self.suppress_consequences(&mut candidates);
         candidates.sort_by_key(|candidate| candidate.impact.unwrap_or(usize::MAX));
         candidates
@@ -160,6 +154,13 @@ impl Context<'_> {
         partition: Option<&Partition>,
         older_until: Option<Time>,
     ) -> Candidate {
+        let status = if failure.is_repaired {
+            Status::Recovered
+        } else if failure.severity() < Severity::Critical && impact.is_none() {
+            Status::OneHostWithoutIncident
+        } else {
+            Status::Failing
+        };
         let partition = partition.filter(|partition| is_caused_by(partition, failure));
         let is_older = partition.is_some()
             && failure.component.is_down()
@@ -177,15 +178,12 @@ impl Context<'_> {
         let is_minor =
             impact.is_some_and(|of| self.impacts[of].incident.severity > failure.severity());
         let facts = Facts {
-            component: failure.component.clone(),
-            severity: failure.severity(),
+            status,
             covered_by: self.covering_alert(id),
             suppression: self.suppression(id, failure),
             lasts_at: (!has_lasted || is_minor).then_some(lasts_at),
-            batch_at: None,
             diagnosed_by: impact.is_none().then(|| lasts_at.max(learned_at) + DIAGNOSIS_WAIT),
-            delay: (Duration::ZERO, Wait::Turn),
-            rank: 0,
+            ..Facts::new(failure.component.clone(), failure.severity(), self.round)
         };
         let mut candidate = self.with_destination(id, facts, impact, partition);
         if is_older {
@@ -194,34 +192,30 @@ impl Context<'_> {
         candidate
     }
 
-    /// `None` if its victims stand for it, or if it is over.
-    fn of_paths(&self, position: usize, partition: Option<&Partition>) -> Option<Candidate> {
+    fn of_paths(&self, position: usize, partition: Option<&Partition>) -> Candidate {
         let impact = &self.impacts[position];
         let incident = &impact.incident;
         let due = impact.severity(self.round);
-        if due.is_none() && (impact.is_of_components || !incident.is_open() || incident.seems_over)
-        {
-            return None;
-        }
+        let status = match due {
+            None if impact.is_of_components => Status::LeftToItsComponents,
+            None if !is_current(incident) => Status::Recovered,
+            _ => Status::Failing,
+        };
         let severity = due.unwrap_or(incident.severity);
         let open = self.matched_alerts[position].alert.filter(|(sent, _)| *sent >= Some(severity));
         let lasts_at = self.round.now.time + self.round.filter.time_left(incident);
         let facts = Facts {
-            component: Component::Paths(incident.id),
-            severity,
+            status,
             covered_by: open.map(|(_, id)| id).or_else(|| self.ended_alert(impact)),
             suppression: impact.silence(self.round).map(Suppression::Silence),
             lasts_at: due.is_none().then_some(lasts_at),
-            batch_at: None,
-            diagnosed_by: None,
-            delay: (Duration::ZERO, Wait::Turn),
-            rank: 0,
+            ..Facts::new(Component::Paths(incident.id), severity, self.round)
         };
         let mut failures =
             impact.components.iter().map(|component| &self.round.down.failures[component]);
         let partition =
             partition.filter(|partition| failures.any(|failure| is_caused_by(partition, failure)));
-        Some(self.with_destination(facts.component.id(), facts, Some(position), partition))
+        self.with_destination(facts.component.id(), facts, Some(position), partition)
     }
 
     /// An alert that has just ended, and was about this incident. It needs a new one only if it goes on.
@@ -263,13 +257,13 @@ impl Context<'_> {
             Isolation::Alone if self.round.assessment.reach.hidden.is_empty() => 2,
             Isolation::Alone => 3,
         };
-        facts.delay = (LARGER_SIDE_STEP * steps, Wait::LargerSide);
+        facts.delay = Delay { length: LARGER_SIDE_STEP * steps, reason: Wait::LargerSide };
         if let Destination::Raised(alert) = destination
             && let Some(alert) = self.ledger.alert(alert).filter(|_| !self.round.is_grouping())
         {
             // Released bots tell a raise from the opening only by its time.
             let age = self.round.now.wall.since(alert.sent_at);
-            let left = (TURN_LENGTH + CLOSE_AFTER / 2).checked_sub(age);
+            let left = (PEER_TIME_ERROR + CLOSE_AFTER / 2).checked_sub(age);
             facts.lasts_at = facts.lasts_at.or(left.map(|left| self.round.now.time + left));
         }
         Candidate {
@@ -282,112 +276,13 @@ impl Context<'_> {
             is_batched: false,
         }
     }
-
-    /// The blamed hosts of all incidents that may need a message. One message may be about several of
-    /// them, so all have one order of senders.
-    fn affected_hosts(&self) -> Vec<NodeName> {
-        let mut hosts = Vec::new();
-        for (Impact { incident, scope, .. }, matched) in
-            self.impacts.iter().zip(self.matched_alerts)
-        {
-            let has_alert = matched.alert.is_some_and(|(sent, _)| sent >= Some(incident.severity));
-            if !has_alert && scope.has_sides() {
-                hosts.extend_from_slice(near_side(&incident.culprit, &incident.pairs));
-            }
-        }
-        hosts
-    }
-
-    /// The place of this bot in the order of senders, and its wait if it cannot hear the others.
-    /// `since` is when the victim became due.
-    pub(crate) fn order(
-        &self,
-        candidate: &Candidate,
-        partition: Option<&Partition>,
-        since: Time,
-    ) -> Order {
-        let Round { peers, snapshot, receiver_kind, .. } = self.round;
-        let incident = candidate.impact.map(|position| &*self.impacts[position].incident);
-        let id = match candidate.destination {
-            Destination::Raised(alert) => alert,
-            Destination::New | Destination::Shared | Destination::Older => {
-                incident.map_or(Id(0), |of| of.id)
-            }
-        };
-        let mut last = self.affected_hosts();
-        if let Some(network) = candidate.facts.component.network().filter(|_| incident.is_none()) {
-            last.extend(blind_in(network, snapshot));
-        }
-        last.sort_unstable();
-        let is_alone = candidate.isolation == Isolation::Alone;
-        let mut delay = long_turn(incident, is_alone, snapshot, since, *receiver_kind);
-        if *receiver_kind == ReceiverKind::Chat && delay.is_zero() {
-            delay = self.round.lone_wait.unwrap_or_default();
-        }
-        let is_takeover = peers.rank(id, &last) > 0;
-        // A cut does not begin the wait for an incident again, so each sender keeps its turn.
-        let is_down = candidate.facts.component.is_down();
-        let returned = if is_down { self.returned(since) } else { Vec::new() };
-        let rank = peers.rank_among_connected(id, &last, &returned);
-        let held =
-            partition.and_then(|partition| self.held_until(&candidate.facts, incident?, partition));
-        let delay = match held.map(|until| until.since(since)) {
-            Some(held) if held > delay => (held, Wait::LargerSide),
-            _ => (delay, Wait::LoneBots),
-        };
-        Order { rank, is_takeover, delay }
-    }
-
-    /// On the smaller side of a new cut, a warning waits for the end of the cut or for its message. The
-    /// cut has made this bot the first sender, and the others could not learn what it sent. A critical
-    /// loss does not wait, because no other bot may have found it.
-    fn held_until(
-        &self,
-        facts: &Facts,
-        incident: &IncidentState,
-        partition: &Partition,
-    ) -> Option<Time> {
-        let can_wait = facts.severity == Severity::Warning && incident.course != Course::Setup;
-        let is_cut_off = partition.isolation > Isolation::None || self.round.snapshot.isolated;
-        let began = partition.from + STARTED_TOGETHER;
-        (can_wait && is_cut_off).then(|| began + self.round.filter.wait + TURN_LENGTH)
-    }
-
-    /// The senders that were lost within the wait of a victim, sorted. Their own wait begins later.
-    fn returned(&self, due_since: Time) -> Vec<&NodeName> {
-        let Round { peers, down, filter, .. } = self.round;
-        let mut names = Vec::from_iter(peers.others.iter().map(|peer| peer.name));
-        names.retain(|name| {
-            let repaired_at = down.repaired_at(ComponentId::of_host(name, None));
-            repaired_at.is_some_and(|at| due_since.since(at) < filter.wait)
-        });
-        names.sort_unstable();
-        names
-    }
-}
-
-/// See [`Context::order`].
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Order {
-    pub(crate) rank: usize,
-    pub(crate) is_takeover: bool,
-    pub(crate) delay: (Duration, Wait),
-}
-
-/// The other nodes that reach no peer in a further network, sorted. Without an incident, they know of
-/// no victim there.
-fn blind_in(network: &str, main: &Snapshot) -> Vec<NodeName> {
-    let blind = main.present().filter(|node| {
-        Participant::of(node, network).is_none_or(|participant| participant.is_alone())
-    });
-    blind.map(|node| node.record.name.clone()).collect()
 }
 
 /// Whether a victim is a host that was lost in a cut, or a check that began to fail with it.
 fn is_caused_by(partition: &Partition, failure: &Failure) -> bool {
     let is_in_time = match &failure.component {
         Component::Host { network, .. } => network.is_none(),
-        _ => failure.began.since(partition.from) <= RECOVERY_TIME,
+        _ => failure.began.since(partition.from) <= SAME_FAULT_WITHIN,
     };
     failure.goes_on() && failure.began >= partition.from && is_in_time
 }

@@ -12,7 +12,7 @@ use canary_insight::limits::{CLOSED_KEPT, CLOSED_MAX, RECOVERY_TIME};
 use super::missed::Missed;
 use super::new_failures::{NewFailures, Pending};
 use crate::down::isolation::Isolation;
-use crate::holds::Reason;
+use crate::holds::reason::Reason;
 use crate::holds::turn::{Outcome, Turn};
 use crate::ledger::Ledger;
 use crate::ledger::alert::Alert;

@@ -18,7 +18,7 @@ use crate::notification::{MessageKind, Notification, undiagnosed};
 use crate::round::{Round, is_current};
 use crate::types::component::{Component, ComponentId};
 use crate::types::ids;
-use crate::types::limits::TURN_LENGTH;
+use crate::types::limits::PEER_TIME_ERROR;
 
 /// A failure that was due for a page.
 #[derive(Debug)]
@@ -164,7 +164,7 @@ impl Outage {
             || alert.severity == Some(Severity::Critical);
         let is_in_scope =
             is_severe_enough && alert.scope.has_component(&self.component, &round.snapshot.me.name);
-        alert.sent_at >= round.wall(self.due_since).back(TURN_LENGTH)
+        alert.sent_at >= round.wall(self.due_since).back(PEER_TIME_ERROR)
             && (alert.cover.lists(id) || alert.cover.lists(id.as_missed()) || is_in_scope)
     }
 }

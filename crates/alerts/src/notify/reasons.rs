@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use canary_core::Wall;
 use canary_insight::{Id, IncidentState};
 
-use crate::holds::{Decision, Reason, Wait};
+use crate::holds::reason::{Decision, Reason, Wait};
 use crate::round::impact::Impact;
 use crate::round::{Round, is_current};
 use crate::types::component::{Component, ComponentId};

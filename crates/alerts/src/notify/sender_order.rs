@@ -4,10 +4,19 @@ use std::time::Duration;
 
 use canary_core::{Attempt, Failure, NodeName, Snapshot, Time};
 use canary_insight::cluster::{pod_network_id, rank_among_lost};
-use canary_insight::{Culprit, IncidentState};
+use canary_insight::roll::Participant;
+use canary_insight::{Course, Culprit, Id, IncidentState, STARTED_TOGETHER, Severity};
 
+use super::candidates::{Candidate, Context, Destination};
 use crate::down::Down;
 use crate::down::isolation::Isolation;
+use crate::down::partition::Partition;
+use crate::holds::facts::{Delay, Facts};
+use crate::holds::reason::Wait;
+use crate::ledger::scope::near_side;
+use crate::round::Round;
+use crate::round::impact::Impact;
+use crate::types::component::ComponentId;
 use crate::types::filter::ReceiverKind;
 use crate::types::limits::TURN_LENGTH;
 
@@ -20,6 +29,98 @@ const LONE_SENDERS: usize = 5;
 /// and a few further messages are the smaller harm.
 const LONE_TURNS_FROM: usize = 16;
 
+/// See [`Context::order`].
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Order {
+    pub(crate) rank: usize,
+    pub(crate) is_takeover: bool,
+    pub(crate) delay: Delay,
+}
+
+impl Context<'_> {
+    /// The place of this bot in the order of senders, and its wait if it cannot hear the others.
+    /// `since` is when the victim became due.
+    pub(crate) fn order(
+        &self,
+        candidate: &Candidate,
+        partition: Option<&Partition>,
+        since: Time,
+    ) -> Order {
+        let Round { peers, snapshot, receiver_kind, .. } = self.round;
+        let incident = candidate.impact.map(|position| &*self.impacts[position].incident);
+        let id = match candidate.destination {
+            Destination::Raised(alert) => alert,
+            Destination::New | Destination::Shared | Destination::Older => {
+                incident.map_or(Id(0), |of| of.id)
+            }
+        };
+        let mut last = self.affected_hosts();
+        if let Some(network) = candidate.facts.component.network().filter(|_| incident.is_none()) {
+            last.extend(blind_in(network, snapshot));
+        }
+        last.sort_unstable();
+        let is_alone = candidate.isolation == Isolation::Alone;
+        let mut delay = long_turn(incident, is_alone, snapshot, since, *receiver_kind);
+        if *receiver_kind == ReceiverKind::Chat && delay.is_zero() {
+            delay = self.round.lone_wait.unwrap_or_default();
+        }
+        let is_takeover = peers.rank(id, &last) > 0;
+        // A cut does not begin the wait for an incident again, so each sender keeps its turn.
+        let is_down = candidate.facts.component.is_down();
+        let returned = if is_down { self.returned(since) } else { Vec::new() };
+        let rank = peers.rank_among_connected(id, &last, &returned);
+        let held =
+            partition.and_then(|partition| self.held_until(&candidate.facts, incident?, partition));
+        let delay = match held.map(|until| until.since(since)) {
+            Some(held) if held > delay => Delay { length: held, reason: Wait::LargerSide },
+            _ => Delay { length: delay, reason: Wait::LoneBots },
+        };
+        Order { rank, is_takeover, delay }
+    }
+
+    /// The blamed hosts of all incidents that may need a message. One message may be about several of
+    /// them, so all have one order of senders.
+    fn affected_hosts(&self) -> Vec<NodeName> {
+        let mut hosts = Vec::new();
+        for (Impact { incident, scope, .. }, matched) in
+            self.impacts.iter().zip(self.matched_alerts)
+        {
+            let has_alert = matched.alert.is_some_and(|(sent, _)| sent >= Some(incident.severity));
+            if !has_alert && scope.has_sides() {
+                hosts.extend_from_slice(near_side(&incident.culprit, &incident.pairs));
+            }
+        }
+        hosts
+    }
+
+    /// On the smaller side of a new cut, a warning waits for the end of the cut or for its message. The
+    /// cut has made this bot the first sender, and the others could not learn what it sent. A critical
+    /// loss does not wait, because no other bot may have found it.
+    fn held_until(
+        &self,
+        facts: &Facts,
+        incident: &IncidentState,
+        partition: &Partition,
+    ) -> Option<Time> {
+        let can_wait = facts.severity == Severity::Warning && incident.course != Course::Setup;
+        let is_cut_off = partition.isolation > Isolation::None || self.round.snapshot.isolated;
+        let began = partition.from + STARTED_TOGETHER;
+        (can_wait && is_cut_off).then(|| began + self.round.filter.wait + TURN_LENGTH)
+    }
+
+    /// The senders that were lost within the wait of a victim, sorted. Their own wait begins later.
+    fn returned(&self, due_since: Time) -> Vec<&NodeName> {
+        let Round { peers, down, filter, .. } = self.round;
+        let mut names = Vec::from_iter(peers.others.iter().map(|peer| peer.name));
+        names.retain(|name| {
+            let repaired_at = down.repaired_at(ComponentId::of_host(name, None));
+            repaired_at.is_some_and(|at| due_since.since(at) < filter.wait)
+        });
+        names.sort_unstable();
+        names
+    }
+}
+
 /// If this bot has lost several nodes and hears none, how long it waits before it sends to a chat.
 pub(crate) fn lone_wait(down: &Down, main: &Snapshot, hidden: &[NodeName]) -> Option<Duration> {
     let lost = down.failures.values().filter(|of| of.goes_on()).filter_map(|of| of.main_host());
@@ -31,7 +132,7 @@ pub(crate) fn lone_wait(down: &Down, main: &Snapshot, hidden: &[NodeName]) -> Op
 
 /// How long this bot leaves a fault to others that see it, too, and cannot tell it what they have
 /// sent. The fault has been due `since` this time.
-pub(crate) fn long_turn(
+fn long_turn(
     incident: Option<&IncidentState>,
     is_alone: bool,
     snapshot: &Snapshot,
@@ -68,4 +169,13 @@ fn is_refused(snapshot: &Snapshot) -> bool {
 
 fn is_refusal(failure: Failure) -> bool {
     matches!(failure, Failure::Auth | Failure::Tls)
+}
+
+/// The other nodes that reach no peer in a further network, sorted. Without an incident, they know of
+/// no victim there.
+fn blind_in(network: &str, main: &Snapshot) -> Vec<NodeName> {
+    let blind = main.present().filter(|node| {
+        Participant::of(node, network).is_none_or(|participant| participant.is_alone())
+    });
+    blind.map(|node| node.record.name.clone()).collect()
 }

@@ -11,10 +11,11 @@ use canary_insight::{STARTED_TOGETHER, blame};
 use super::symptoms::Symptoms;
 use crate::down::Failure;
 use crate::ledger::alert::Alert;
+use crate::ledger::cover::Listing;
 use crate::round::Round;
 use crate::round::impact::Impact;
 use crate::types::component::{Component, ComponentId};
-use crate::types::limits::TURN_LENGTH;
+use crate::types::limits::PEER_TIME_ERROR;
 
 /// Adds the victims that the messages have named without listing them, and releases those that have
 /// recovered. `members` are the incidents of the alert.
@@ -25,7 +26,7 @@ pub(crate) fn update(
     round: &Round<'_>,
 ) {
     for component in unlisted(alert, members, symptoms, round) {
-        alert.cover.components.insert(component, true);
+        alert.cover.components.insert(component, Listing::Covered);
         if !alert.is_outage {
             let began = round.wall(round.down.failures[&component].began);
             alert.cover.began = alert.cover.began.max(began);
@@ -43,17 +44,17 @@ pub(crate) fn update(
             // A victim that still worked on this side of the cut has another fault.
             Some(_) if is_from_other_side => {
                 let recovered_at = round.down.recovered_at(component).map(|at| round.wall(at));
-                recovered_at > Some(later(alert.cover.began, TURN_LENGTH))
+                recovered_at > Some(later(alert.cover.began, PEER_TIME_ERROR))
             }
             None if is_on_other_side => false,
             _ => has_recovered(component, alert, round),
         };
         if has_recovered {
-            alert.cover.components.insert(component, false);
+            alert.cover.components.insert(component, Listing::Named);
         }
     }
     for host in left_behind(alert, round) {
-        alert.cover.components.insert(host, false);
+        alert.cover.components.insert(host, Listing::Named);
     }
 }
 

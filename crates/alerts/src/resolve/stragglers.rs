@@ -13,6 +13,7 @@ use canary_insight::service_check::node_of;
 use crate::down::Failure;
 use crate::ledger::Ledger;
 use crate::ledger::alert::Alert;
+use crate::ledger::cover::Listing;
 use crate::round::impact::Impact;
 use crate::round::{Round, is_current};
 use crate::types::component::{Component, ComponentId};
@@ -68,7 +69,7 @@ fn release_outlasting(alert: &mut Alert, round: &Round<'_>) {
     let Some(recovered_at) = ends.min() else { return };
     for id in stragglers {
         if round.down.failures[&id].down.end > recovered_at + CHECK_ATTEMPT {
-            alert.cover.components.insert(id, false);
+            alert.cover.components.insert(id, Listing::Named);
         }
     }
 }
@@ -127,11 +128,11 @@ impl Straggler<'_> {
     fn mark(&self, alert: &mut Alert, causes: &[ComponentId]) {
         let causes = causes.iter().take(CAUSES_MARKED_MAX).map(|cause| cause.as_cause());
         let marks = causes.chain([self.id.as_straggler()]);
-        alert.cover.components.extend(marks.map(|mark| (mark, false)));
+        alert.cover.components.extend(marks.map(|mark| (mark, Listing::Named)));
     }
 
     fn join(&self, alert: &mut Alert, round: &Round<'_>) {
-        alert.cover.components.insert(self.id, true);
+        alert.cover.components.insert(self.id, Listing::Covered);
         // It seemed to work until now, and that must not count as its recovery.
         alert.cover.listed_at = round.now.wall;
     }

@@ -13,7 +13,7 @@ use crate::ledger::scope::Scope;
 use crate::round::Round;
 use crate::round::impact::Impact;
 use crate::types::component::{Component, ComponentId};
-use crate::types::limits::RECOVERY_TIME_MAX;
+use crate::types::limits::{RECOVERY_TIME_MAX, SAME_FAULT_WITHIN};
 
 /// How an incident belongs to an alert, the strongest way first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -247,7 +247,7 @@ fn follows(impact: &Impact, symptom: &Symptom, round: &Round<'_>) -> bool {
 fn is_rest_of_outage(Impact { incident, .. }: &Impact, alert: &Alert, round: &Round<'_>) -> bool {
     let hosts = hosts_of_listed_loss(incident, alert).into_iter();
     let mut repairs = hosts.filter_map(|host| round.down.repaired_at(host));
-    repairs.any(|at| apart(round.wall(at), incident.since) <= RECOVERY_TIME)
+    repairs.any(|at| apart(round.wall(at), incident.since) <= SAME_FAULT_WITHIN)
 }
 
 /// Whether a loss is another view of the repeated outages of the hosts of an alert. It may be older
@@ -265,8 +265,8 @@ fn is_view_of_flapping(Impact { incident, .. }: &Impact, alert: &Alert, round: &
         let outages = round.down.repeated_outages(host);
         let mut starts = outages.iter().map(|outage| round.wall(outage.start));
         let mut ends = outages.iter().map(|outage| round.wall(outage.end));
-        starts.any(|start| apart(start, incident.since) <= RECOVERY_TIME)
-            && ends.any(|end| incident.last_sign.since(end) <= RECOVERY_TIME)
+        starts.any(|start| apart(start, incident.since) <= SAME_FAULT_WITHIN)
+            && ends.any(|end| incident.last_sign.since(end) <= SAME_FAULT_WITHIN)
     })
 }
 

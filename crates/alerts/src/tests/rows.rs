@@ -6,6 +6,7 @@ use canary_insight::{IncidentState, Output};
 
 use super::*;
 use crate::delivery::outbox::Receiver;
+use crate::ledger::cover::Listing;
 use crate::ledger::peers::read_alerts;
 use crate::notification::Notification;
 use crate::receivers::Alerts;
@@ -21,7 +22,8 @@ fn outage(hosts: usize, now: Now) -> Alert {
         .describe(&mut alert);
     alert.cover.is_complete = true;
     for host in 0..hosts {
-        alert.cover.components.insert(ComponentId::of_host(&name(host), None), host % 3 > 0);
+        let listing = if host % 3 > 0 { Listing::Covered } else { Listing::Named };
+        alert.cover.components.insert(ComponentId::of_host(&name(host), None), listing);
     }
     alert
 }

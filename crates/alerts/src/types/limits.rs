@@ -7,6 +7,10 @@ use std::time::Duration;
 pub(crate) const TURN_LENGTH: Duration = Duration::from_secs(15);
 /// No bot waits for more senders than this, because the others may not see the incident at all.
 pub(crate) const TURNS_MAX: usize = 8;
+/// Two bots' estimates of when a fault began, or of when a notification was sent, differ by up to this.
+pub(crate) const PEER_TIME_ERROR: Duration = Duration::from_secs(15);
+/// Failures that start or end within this time of each other may belong to one fault.
+pub(crate) const SAME_FAULT_WITHIN: Duration = Duration::from_secs(30);
 /// The recovery time of a fault that keeps coming back.
 pub(crate) const RECOVERY_TIME_MAX: Duration = Duration::from_secs(300);
 /// How many bots publish the whole ledger and journal, so that a restart loses nothing.
