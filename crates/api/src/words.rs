@@ -3,18 +3,16 @@
 mod report;
 
 use std::fmt;
-use std::time::Duration;
 
 use canary_core::Wall;
 use canary_core::joiners::is_unprintable;
 use canary_history::when;
+use canary_insight::format;
 use serde::Serialize;
 
 pub use self::report::ReportWords;
 use crate::json::Break;
 
-/// Enough for one lost packet among ten billion.
-const DECIMALS_MAX: usize = 8;
 /// The most breaks that are listed.
 const BREAKS_MAX: usize = 10;
 
@@ -70,49 +68,5 @@ pub fn time(text: &str) -> String {
 /// The length of an incident, or `open`.
 pub(crate) fn lasted(since: &str, closed_at: Option<&str>) -> String {
     let wall = |text| when::parse(text, Wall::default()).unwrap_or_default();
-    closed_at.map_or_else(|| "open".to_owned(), |end| when::lasted(wall(since), wall(end)))
-}
-
-/// A downtime.
-pub(crate) fn length(seconds: f64) -> String {
-    if seconds > 0.0 && seconds < 1.0 {
-        return "less than 1 s".to_owned();
-    }
-    when::length(Duration::try_from_secs_f64(seconds.round()).unwrap_or_default())
-}
-
-/// A share with so many decimals. Only the whole is 100 %, and a tiny share gets more decimals.
-pub(crate) fn percent(ratio: f64, mut decimals: usize) -> String {
-    if ratio > 0.0 {
-        decimals = decimals.max((-(ratio * 100.0).log10()).ceil() as usize).min(DECIMALS_MAX);
-    }
-    let below = 100.0 - 0.1_f64.powi(decimals as i32);
-    format!("{:.decimals$} %", if ratio < 1.0 { (ratio * 100.0).min(below) } else { 100.0 })
-}
-
-/// A time in a suitable unit, with three digits.
-pub fn duration(seconds: f64) -> String {
-    match seconds {
-        s if s >= 10.0 => format!("{s:.1} s"),
-        s if s >= 1.0 => format!("{s:.2} s"),
-        s if s >= 0.1 => format!("{:.0} ms", s * 1e3),
-        s if s >= 0.01 => format!("{:.1} ms", s * 1e3),
-        s if s >= 0.0001 => format!("{:.2} ms", s * 1e3),
-        s => format!("{:.0} µs", s * 1e6),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn durations_have_three_digits() {
-        let spelled =
-            [12.34, 1.234, 0.1234, 0.01234, 0.001234, 0.0001234, 0.00001234].map(duration);
-        assert_eq!(
-            spelled,
-            ["12.3 s", "1.23 s", "123 ms", "12.3 ms", "1.23 ms", "0.12 ms", "12 µs"]
-        );
-    }
+    closed_at.map_or_else(|| "open".to_owned(), |end| format::lasted(wall(since), wall(end)))
 }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use canary_api::json::{Break, Incident, Verdict};
-pub(crate) use canary_api::words::{duration, time};
+pub(crate) use canary_api::words::time;
 use canary_core::reach::Rule;
 use canary_insight::released::sentences;
 

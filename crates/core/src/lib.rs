@@ -125,5 +125,5 @@ pub use service_check::schedule::PlannedCheck;
 pub use util::hash::{rendezvous, stable_hash};
 pub use util::histogram::{BUCKETS_SECONDS, Histogram, NATIVE_SCHEMA, Native, Summary};
 pub use util::joiners;
-pub use util::time::{ActiveTime, Moment, Now, Time, Wall, rounded_time};
+pub use util::time::{ActiveTime, Moment, Now, Time, Wall};
 pub use util::token_bucket::Bucket;

@@ -323,22 +323,3 @@ pub fn period(text: &str) -> Result<Duration, TimeError> {
     let millis = millis.ok_or_else(|| TimeError::Length(shown(text)))?;
     Ok(Duration::from_millis(millis.unsigned_abs()))
 }
-
-/// The time between two others in words. It agrees with the seconds that are shown of both.
-pub fn lasted(from: Wall, to: Wall) -> String {
-    length(Duration::from_secs(
-        (to.unix_millis() / 1_000).saturating_sub(from.unix_millis() / 1_000),
-    ))
-}
-
-/// A duration in words: `4 s`, `12 min`, `3 h 5 min`.
-pub fn length(duration: Duration) -> String {
-    let seconds = duration.as_secs();
-    match (seconds / 3600, seconds / 60 % 60, seconds % 60) {
-        (0, 0, seconds) => format!("{seconds} s"),
-        (0, minutes, 0) => format!("{minutes} min"),
-        (0, minutes, seconds) => format!("{minutes} min {seconds} s"),
-        (hours, 0, _) => format!("{hours} h"),
-        (hours, minutes, _) => format!("{hours} h {minutes} min"),
-    }
-}

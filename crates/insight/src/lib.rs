@@ -44,11 +44,13 @@
 //! | `types` | the data that one step passes to the next |
 //! | `model` | the parameters, the limits and the measure of harm |
 //! | `wording` | makes all sentences |
+//! | `format` | formats durations, percentages and lists, for all crates |
 //! | `released` | converts to the frozen types of the library |
 
 pub mod blame;
 mod conclude;
 mod find;
+pub mod format;
 mod insight;
 mod model;
 mod observer;
@@ -83,4 +85,4 @@ pub use types::incident::{
 };
 pub use types::notifications::{Effect, HEADLINE_CHARS_MAX, INCIDENTS_MAX, NotificationRecord};
 pub use types::output::{Latest, Output};
-pub use wording::{Headline, Tense, on_network, phrase, route_text};
+pub use wording::{Headline, Tense, on_network, route_text};

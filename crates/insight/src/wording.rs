@@ -12,7 +12,6 @@ mod links;
 pub(crate) mod networks;
 mod node;
 mod pairs;
-pub mod phrase;
 pub(crate) mod pulse;
 mod quorum;
 mod rates;
@@ -30,9 +29,9 @@ use canary_core::{NodeName, Wall};
 
 pub use self::headline::{Headline, Tense, on_network};
 pub(crate) use self::pairs::latency_notice;
-use self::phrase::{clock, count};
 use self::sentence::Draft;
 pub use self::trace::route_text;
+use crate::format::{clock, count};
 use crate::types::facts::{Remark, Statement};
 use crate::types::finding::Finding;
 use crate::types::incident::IncidentText;

@@ -4,10 +4,12 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use canary_core::{CheckKind, NodeName, Wall, rounded_time};
+use canary_core::{CheckKind, NodeName, Wall};
+use canary_insight::format::{
+    capitalized, clock, count, inflect, list, list_up_to, rounded_length,
+};
 use canary_insight::harm::Activity;
 use canary_insight::limits::{CHECKS_LISTED, NAMES_LISTED};
-use canary_insight::phrase::{capitalized, clock, count, inflect, list};
 use canary_insight::{
     Confidence, Course, Culprit, Impairment, IncidentState, IncidentText, Kind, Tense, blame,
     on_network,
@@ -104,7 +106,7 @@ pub(crate) fn details(incident: &IncidentState, has_own_headline: bool, now: Wal
     if let Some(closed) = incident.closed.filter(|closed| *closed > incident.since) {
         // It agrees with the seconds that are shown.
         let seconds = closed.unix_millis() / 1000 - incident.since.unix_millis() / 1000;
-        let lasted = rounded_time(Duration::from_secs(seconds));
+        let lasted = rounded_length(Duration::from_secs(seconds));
         sentences.push(format!("It lasted {lasted}, from {since} to {}.", clock(closed, now)));
         if !incident.checks.is_empty() && !names_its_check(incident) {
             sentences.push(format!("Checks: {}.", list(&incident.checks)));
@@ -222,11 +224,7 @@ pub(crate) fn partition_headline(side: &[NodeName], lost: &[NodeName], tense: Te
 
 /// Lists all hosts and checks that an operator will have to look at, up to the size of a notification.
 fn full_list(names: &BTreeSet<String>) -> String {
-    let shown = Vec::from_iter(names.iter().take(FULL_LIST_MAX).map(String::as_str)).join(", ");
-    match names.len().saturating_sub(FULL_LIST_MAX) {
-        0 => shown,
-        more => format!("{shown} and {more} more"),
-    }
+    list_up_to(FULL_LIST_MAX, names)
 }
 
 /// Says why a page comes late, and lists the hosts and checks that are `down`.

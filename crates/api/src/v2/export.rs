@@ -13,6 +13,7 @@ use axum::response::Response;
 use canary_core::check_path::has_path;
 use canary_core::{Snapshot, Wall};
 use canary_history::{Answer, when};
+use canary_insight::format;
 
 use super::Problem;
 use super::history::episodes::Episode;
@@ -163,7 +164,7 @@ fn document(
 ) -> String {
     let utc = |at: Wall| format!("{} UTC", when::date_time(at));
     let end = until.map_or_else(|| "not yet".to_owned(), utc);
-    let lasted = when::lasted(*since, until.unwrap_or(snapshot.now.wall));
+    let lasted = format::lasted(*since, until.unwrap_or(snapshot.now.wall));
     let facts = [
         ("Began", utc(*since)),
         ("Ended", end),

@@ -8,12 +8,11 @@ use canary_core::{
     CheckedBy, EventKind, Failure, FailureDetail, MemberView, NodeName, Outcome, ServiceCheck,
     Snapshot, Status, Unmeasured, Wall,
 };
-use canary_insight::declared;
 use canary_insight::reach::ReachState;
 use canary_insight::setup::{self, ProblemKind};
 use canary_insight::{
     Assessment, Change, Course, Culprit as Blamed, Group as Nodes, Impairment, Kind, NetworkState,
-    Severity, Subkind, SummaryParts,
+    Severity, Subkind, SummaryParts, declared, format,
 };
 #[cfg(test)]
 use utoipa::IntoResponses;
@@ -269,7 +268,7 @@ impl Event {
             },
             EventKind::Stalled(lasted) => text(
                 "bot_stalled",
-                format!("the loop of this bot did not run for {:.1} s", lasted.as_secs_f64()),
+                format!("the loop of this bot did not run for {}", format::seconds(*lasted)),
             ),
             EventKind::Isolated => base("bot_isolated"),
             EventKind::Heard => base("bot_heard"),

@@ -4,9 +4,10 @@ use std::cmp::Ordering;
 use std::fmt;
 
 use canary_core::check_path::packet_loss;
+use canary_insight::format;
 use serde::Serialize;
 
-use super::{Fact, duration, length, percent, time};
+use super::{Fact, time};
 use crate::json::{NetworkReport, ReportDirection, ReportHost, ReportIncident, ReportZones};
 
 /// The most incidents, hosts, zones and notices that are listed. The JSON has all.
@@ -77,7 +78,7 @@ impl NetworkReport {
             true => format!("between {source}"),
             false => format!("between {source} and {target}"),
         };
-        let Some(share) = self.availability_ratio.map(|ratio| percent(ratio, 3)) else {
+        let Some(share) = self.availability_ratio.map(|ratio| format::share(ratio, 3)) else {
             return format!("Unknown: there is no record of the network {between} in this period.");
         };
         let mut text = match self.check {
@@ -88,7 +89,7 @@ impl NetworkReport {
                 format!("The network {between} was available for {share} of the measured time.")
             }
         };
-        text += &format!(" {} of the period was measured.", percent(self.measured_ratio, 1));
+        text += &format!(" {} of the period was measured.", format::share(self.measured_ratio, 1));
         // No probe fails towards a host that only dials out, and its own results stop with it.
         let is_one_way = self.directions.iter().any(|way| way.not_required);
         if is_one_way && !self.incidents.is_empty() && self.measured_ratio < 1.0 {
@@ -130,8 +131,8 @@ impl NetworkReport {
     }
 
     fn add_downtime(&self, facts: &mut Vec<Fact>) {
-        let down = length(self.down_seconds);
-        let any = length(self.any_down_seconds as f64);
+        let down = format::downtime(self.down_seconds);
+        let any = format::downtime(self.any_down_seconds as f64);
         let down = match self.check {
             _ if self.pairs == 1 => down,
             Some(_) => format!("{down} for each node, on average; at least one for {any}"),
@@ -140,11 +141,11 @@ impl NetworkReport {
         facts.push(Fact::new("down", down));
         if self.break_seconds > 0.0 {
             let each = if self.pairs == 1 { "" } else { " for each pair, on average" };
-            let stalled = duration(self.break_seconds);
+            let stalled = format::latency(self.break_seconds);
             facts.push(Fact::new("stalled", format!("{stalled} more in short breaks{each}")));
         }
         if self.planned_down_seconds > 0.0 {
-            let planned = length(self.planned_down_seconds);
+            let planned = format::downtime(self.planned_down_seconds);
             facts
                 .push(Fact::new("planned", format!("{planned} down during silences, not counted")));
         }
@@ -153,7 +154,7 @@ impl NetworkReport {
         );
         facts.extend(unlisted("host", self.hosts.len()));
         if let Some(ratio) = self.path_availability_ratio {
-            let share = percent(ratio, 3);
+            let share = format::share(ratio, 3);
             facts.push(Fact::new(
                 "paths",
                 format!("{share} available, without the outages of these hosts"),
@@ -163,13 +164,14 @@ impl NetworkReport {
 
     fn add_latency(&self, facts: &mut Vec<Fact>) {
         if let Some((median, worst)) = self.median_seconds.zip(self.worst_seconds) {
-            let [median, worst] = [median, worst].map(duration);
+            let [median, worst] = [median, worst].map(format::latency);
             let part = if self.server.is_some() { " for a round trip" } else { "" };
             facts.push(Fact::new("latency", format!("{median} median, {worst} worst{part}")));
         }
         for (label, time) in [("look-up", &self.look_up), ("server", &self.server)] {
             if let Some(time) = time {
-                let [median, worst] = [time.median_seconds, time.worst_seconds].map(duration);
+                let [median, worst] =
+                    [time.median_seconds, time.worst_seconds].map(format::latency);
                 facts.push(Fact::new(label, format!("{median} median, {worst} worst")));
             }
         }
@@ -183,7 +185,7 @@ impl NetworkReport {
     fn packets(&self, way: &ReportDirection) -> String {
         let ReportDirection { source, target, attempts, failures, retransmissions, .. } = way;
         let lost = match self.loss(way) {
-            Some(ratio) => format!("{} lost ({})", way.lost_packets, percent(ratio, 3)),
+            Some(ratio) => format!("{} lost ({})", way.lost_packets, format::share(ratio, 3)),
             None => "loss not known".to_owned(),
         };
         let probes = match way.not_required {
@@ -232,9 +234,9 @@ impl ReportZones {
 impl fmt::Display for ReportZones {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let figures = [
-            self.availability_ratio.map(|ratio| format!("{} available", percent(ratio, 3))),
-            self.median_seconds.map(|median| format!("{} median", duration(median))),
-            self.loss_ratio.map(|ratio| format!("{} lost", percent(ratio, 3))),
+            self.availability_ratio.map(|ratio| format!("{} available", format::share(ratio, 3))),
+            self.median_seconds.map(|median| format!("{} median", format::latency(median))),
+            self.loss_ratio.map(|ratio| format!("{} lost", format::share(ratio, 3))),
         ];
         write!(f, "{}: {}", self.name(), Vec::from_iter(figures.into_iter().flatten()).join(", "))
     }
@@ -242,9 +244,9 @@ impl fmt::Display for ReportZones {
 
 impl fmt::Display for ReportHost {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}: unreachable for {}", self.node, length(self.down_seconds))?;
+        write!(f, "{}: unreachable for {}", self.node, format::downtime(self.down_seconds))?;
         if self.planned_down_seconds > 0.0 {
-            write!(f, ", and for {} as planned", length(self.planned_down_seconds))?;
+            write!(f, ", and for {} as planned", format::downtime(self.planned_down_seconds))?;
         }
         Ok(())
     }

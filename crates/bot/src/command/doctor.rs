@@ -20,24 +20,24 @@ use std::sync::Arc;
 
 use canary_api::json::{Mesh, Node, Pair, Pairs, Reach};
 use canary_core::{Failure, FailureDetail, Target};
+use canary_insight::format;
 use canary_net::Guard;
 use canary_net::tls::Mode;
 use canary_node::{Once, Prober, Protocol, Seed, Unmeasured};
 
 pub(crate) use self::findings::FindingWriter;
 use self::findings::Severity;
-use crate::client::{AskError, local_bot};
-use crate::command::error::RunError;
-use crate::command::inspect::{
+use super::error::RunError;
+use super::inspect::{
     LARGE_LOST, LINES_MAX, Runs, TARGET_TIMEOUT, Way, is_own_target, joined, local, offsets,
     own_target, remedy, resolved,
 };
-use crate::command::reach;
-use crate::command::required::{Directions, Required};
+use super::reach;
+use super::required::{Directions, Required};
+use crate::client::{AskError, local_bot};
 use crate::settings::secrets::Secrets;
 use crate::settings::sources::SettingError;
 use crate::settings::{Join, Settings, own_address};
-use crate::text::duration;
 
 /// The most addresses of targets that are probed: a headless Service may have thousands.
 const ADDRESSES_MAX: usize = 64;
@@ -404,7 +404,7 @@ impl<W: Write> FindingWriter<'_, W> {
                     self.ok("target", format!("{target} is this bot"))?;
                 }
                 Ok(Ok(Once { name, timing, .. })) => {
-                    let took = duration(timing.total().as_secs_f64());
+                    let took = format::latency(timing.total().as_secs_f64());
                     self.ok("target", format!("{target} answers as {name} in {took}"))?;
                     let Some(directions) = required.at(&target, &prober).await else {
                         let found =
@@ -607,7 +607,9 @@ impl<W: Write> FindingWriter<'_, W> {
         // below one second is not significant.
         let found = match median.unsigned_abs() {
             ..1000 => "within a second of the others'".to_owned(),
-            millis => format!("{} {direction} the others'", duration(millis as f64 / 1000.0)),
+            millis => {
+                format!("{} {direction} the others'", format::latency(millis as f64 / 1000.0))
+            }
         };
         if median.unsigned_abs() > CLOCK_MILLIS_MAX {
             self.warn("clock", found, "set this host's clock (NTP): its samples carry wrong times")

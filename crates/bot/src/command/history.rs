@@ -9,11 +9,12 @@ use canary_api::json::{NoticeableFault, PairHistory, PairOnNetwork, PastMeasured
 use canary_api::words::Fact;
 use canary_core::Wall;
 use canary_history::{Answer, when};
+use canary_insight::format;
 
+use super::list::{meant, node_names};
 use crate::client::{AskError, Reply, Server};
-use crate::command::list::{meant, node_names};
 use crate::render::short_names::folded;
-use crate::text::{duration, escaped, printable, time};
+use crate::text::{escaped, printable, time};
 use crate::url::query;
 
 /// The most changes, and the most incidents, that are listed. `--json` has all.
@@ -89,18 +90,18 @@ impl PairPast {
         let failing =
             measured.failing_seconds.map(|seconds| Duration::try_from_secs_f64(seconds.floor()));
         if let Some(Ok(failing)) = failing.filter(|failing| *failing != Ok(Duration::ZERO)) {
-            let failing = when::length(failing);
+            let failing = format::length(failing);
             lines.push(format!("failing     for {failing}; a failing pair may get fewer probes"));
         }
-        let usual = past.usual_seconds.map_or_else(|| "not known".to_owned(), duration);
+        let usual = past.usual_seconds.map_or_else(|| "not known".to_owned(), format::latency);
         if let Some((median, worst)) = measured.median_seconds.zip(measured.worst_seconds) {
-            let (median, worst) = (duration(median), duration(worst));
+            let (median, worst) = (format::latency(median), format::latency(worst));
             lines.push(format!("latency     {median} median, {worst} worst; usual: {usual}"));
         }
         if let Some(NoticeableFault { break_seconds, loss_ratio }) = past.noticeable {
             lines.push(format!(
-                "noticeable  a break of {break_seconds:.0} s, or {:.1} % lost packets. Probes may miss smaller faults",
-                loss_ratio * 100.0
+                "noticeable  a break of {break_seconds:.0} s, or {} lost packets. Probes may miss smaller faults",
+                format::percent(loss_ratio * 100.0, 1)
             ));
         }
         // These lines are about the direction that failed.

@@ -8,6 +8,7 @@ use canary_api::json::{
 };
 use canary_core::check_path::packet_loss;
 use canary_core::limits::CHECK_LOSS_WINDOW;
+use canary_insight::format;
 use comfy_table::{CellAlignment, ColumnConstraint, ContentArrangement, Table, presets};
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
@@ -16,7 +17,7 @@ use unicode_width::UnicodeWidthStr;
 use crate::client::older::Older;
 use crate::client::{AskError, Reply, Server};
 use crate::render::short_names::{self, Names, folded};
-use crate::text::{duration, escaped, or_unknown, printable};
+use crate::text::{escaped, or_unknown, printable};
 use crate::url::query;
 
 /// How to write a list.
@@ -82,7 +83,7 @@ impl List {
                 node.state,
                 node.target,
                 node.reached.as_ref().map_or_else(|| "this bot".to_owned(), reached),
-                or_dash(published.map(|age| format!("{} ago", ago(age)))),
+                or_dash(published.map(|age| format!("{} ago", format::age(age)))),
                 or_dash(node.version),
                 labels.join(","),
             ]
@@ -114,7 +115,7 @@ impl List {
         let is_older = pairs.iter().any(|pair| pair.measured.lost_to_target.is_none());
         let older = is_older.then(|| Older::without("delay and lost packets by direction"));
         let row = |Pair { source, target, measured }| {
-            let time = |seconds: Option<f64>| or_dash(seconds.map(duration));
+            let time = |seconds: Option<f64>| or_dash(seconds.map(format::latency));
             vec![
                 source,
                 target,
@@ -122,8 +123,8 @@ impl List {
                 time(measured.rtt_seconds),
                 time(measured.request_seconds),
                 time(measured.jitter_seconds),
-                or_dash(measured.loss_ratio.map(|loss| format!("{:.1} %", loss * 100.0))),
-                or_dash(measured.age_seconds.map(ago)),
+                or_dash(measured.loss_ratio.map(|loss| format::percent(loss * 100.0, 1))),
+                or_dash(measured.age_seconds.map(format::age)),
                 by_direction(&measured),
             ]
         };
@@ -161,7 +162,7 @@ impl List {
             } else if let Some(word) = &check.impairment {
                 what = if what.is_empty() { word.clone() } else { format!("{what}; {word}") };
             }
-            vec![check.label(), state, hosts, or_dash(total.map(duration)), what]
+            vec![check.label(), state, hosts, or_dash(total.map(format::latency)), what]
         };
         let columns = &["CHECK", "STATE", "WORKS FOR", "TOTAL", "WHAT"];
         Ok(Self::of(columns, checks.iter().map(row), entries(json, "checks")))
@@ -359,17 +360,18 @@ fn flaws(check: &Check) -> Vec<String> {
     let mut flaws = Vec::new();
     let minutes = check.window_seconds.unwrap_or(CHECK_LOSS_WINDOW.as_secs()) / 60;
     if let Some(loss) = check.loss_ratio.filter(|loss| *loss > 0.0) {
-        let percent = packet_loss(loss) * 100.0;
-        flaws.push(format!("{percent:.1} % of the packets lost in {minutes} min"));
+        let lost = format::percent(packet_loss(loss) * 100.0, 1);
+        flaws.push(format!("{lost} of the packets lost in {minutes} min"));
     }
     if let Some(errors) = check.error_ratio.filter(|errors| *errors > 0.0) {
-        flaws.push(format!("{:.0} % of the requests failed in {minutes} min", errors * 100.0));
+        let failed = format::percent(errors * 100.0, 0);
+        flaws.push(format!("{failed} of the requests failed in {minutes} min"));
     }
     let dead = check.results.iter().find_map(|result| result.dead_address.as_ref());
     flaws.extend(dead.map(|address| format!("{address} does not work")));
     let look_ups = check.results.iter().filter_map(|result| result.phase_seconds.get("look_up"));
     let slow = look_ups.copied().reduce(f64::min).filter(|seconds| *seconds >= LOOK_UP_SHOWN_FROM);
-    flaws.extend(slow.map(|seconds| format!("the look-up takes {}", duration(seconds))));
+    flaws.extend(slow.map(|seconds| format!("the look-up takes {}", format::latency(seconds))));
     if flaws.is_empty() {
         flaws.extend(check.not_measured_reason.clone());
     }
@@ -462,7 +464,7 @@ fn state(pair: &Measured) -> String {
 fn by_direction(pair: &Measured) -> String {
     let delays = [(pair.delay_to_target_seconds, "there"), (pair.delay_to_source_seconds, "back")];
     let delays = delays.into_iter().filter_map(|(seconds, way)| {
-        Some(format!("+{} {way}", duration(seconds.filter(|seconds| *seconds > 0.0)?)))
+        Some(format!("+{} {way}", format::latency(seconds.filter(|seconds| *seconds > 0.0)?)))
     });
     let lost = [(pair.lost_to_target, "there"), (pair.lost_to_source, "back")].into_iter();
     let lost =
@@ -474,17 +476,7 @@ fn reached(measured: &Measured) -> String {
     measured
         .rtt_seconds
         .filter(|_| measured.state == "ok")
-        .map_or_else(|| state(measured), duration)
-}
-
-/// An age in a suitable unit, without fractions.
-fn ago(seconds: f64) -> String {
-    match seconds {
-        s if s < 90.0 => format!("{s:.0} s"),
-        s if s < 5_400.0 => format!("{:.0} min", s / 60.0),
-        s if s < 172_800.0 => format!("{:.0} h", s / 3_600.0),
-        s => format!("{:.0} d", s / 86_400.0),
-    }
+        .map_or_else(|| state(measured), format::latency)
 }
 
 #[cfg(test)]

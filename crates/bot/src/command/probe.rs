@@ -4,12 +4,13 @@ use std::io::{self, Write};
 use std::time::Duration;
 
 use canary_core::{Failure, FailureDetail, Target, Timing};
+use canary_insight::format;
 use canary_node::{Once, Prober, Unmeasured};
 use serde_json::{Value, json};
 
-use crate::command::inspect::remedy;
+use super::inspect::remedy;
 use crate::render::packets::of_packets;
-use crate::text::{duration, escaped};
+use crate::text::escaped;
 
 /// The targets to measure, and how often.
 #[derive(Debug)]
@@ -101,7 +102,7 @@ impl Ping {
 }
 
 fn seconds(time: Duration) -> String {
-    duration(time.as_secs_f64())
+    format::latency(time.as_secs_f64())
 }
 
 fn as_text(target: &Target, sequence: u64, measured: &Result<Once, Unmeasured>) -> String {
@@ -155,9 +156,9 @@ fn as_json(target: &Target, sequence: u64, measured: &Result<Once, Unmeasured>) 
 
 fn summary(target: &Target, Tally { sent, totals, failure }: &Tally) -> String {
     let failed = sent - totals.len() as u64;
-    let share = 100.0 * failed as f64 / (*sent).max(1) as f64;
-    let attempts = if *sent == 1 { "attempt" } else { "attempts" };
-    let mut line = format!("{target}: {sent} {attempts}, {failed} failed ({share:.0} %)");
+    let share = format::percent(100.0 * failed as f64 / (*sent).max(1) as f64, 0);
+    let attempts = format::count(*sent as usize, "attempt");
+    let mut line = format!("{target}: {attempts}, {failed} failed ({share})");
     if let (Some(least), Some(most)) = (totals.iter().min(), totals.iter().max()) {
         let mean =
             totals.iter().sum::<Duration>() / u32::try_from(totals.len()).unwrap_or(u32::MAX);

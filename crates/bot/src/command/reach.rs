@@ -6,11 +6,12 @@ use std::io::{self, Write};
 use canary_api::json::{Column, Matrix, PairRules, Reach, RulesState};
 use canary_core::reach::Rule;
 use canary_core::{Labels, NodeName};
+use canary_insight::format;
 use canary_insight::reach::{LabelledNode, suggest};
 use serde_json::{Value, json};
 
+use super::list::{Form, List, meant, node_names};
 use crate::client::{AskError, Reply, Server};
-use crate::command::list::{Form, List, meant, node_names};
 use crate::render::short_names::folded;
 use crate::text::printable;
 use crate::url::query;
@@ -183,9 +184,5 @@ struct Present {
 
 /// The first names of a list, and the number of the others.
 pub(super) fn some_of(names: &[String]) -> String {
-    let (first, others) = names.split_at(names.len().min(NAMES_MAX));
-    match others.len() {
-        0 => printable(&first.join(", ")),
-        more => printable(&format!("{} and {more} more", first.join(", "))),
-    }
+    printable(&format::list_up_to(NAMES_MAX, names))
 }

@@ -4,11 +4,12 @@ use std::io::{self, IsTerminal as _, Write};
 
 use canary_api::json::{NetworkReport, ReportProgress};
 use canary_api::words::ReportWords;
+use canary_insight::format;
 use serde::Deserialize as _;
 use serde_json::Value;
 
+use super::list::{meant, node_names};
 use crate::client::{AskError, Reply, Server};
-use crate::command::list::{meant, node_names};
 use crate::render::short_names::folded;
 use crate::text::{escaped, printable};
 use crate::url::query;
@@ -81,7 +82,10 @@ async fn receive(server: &Server, path: &str, kind: &str) -> Result<Value, AskEr
             } else if let Some(data) = event.strip_prefix(b"event: progress\ndata: ")
                 && let Ok(ReportProgress { done, all }) = serde_json::from_slice(data)
             {
-                show(&format!("reading the history: {:.0} %", 100.0 * done as f64 / all as f64));
+                show(&format!(
+                    "reading the history: {}",
+                    format::percent(100.0 * done as f64 / all as f64, 0)
+                ));
             }
         }
         searched = text.len().saturating_sub(1);

@@ -3,12 +3,13 @@
 use std::io::{self, Write};
 
 use canary_api::json::{Checks, NodeRoute, RouteHop, RouteTrace};
+use canary_insight::format;
 use unicode_width::UnicodeWidthStr as _;
 
+use super::list::{meant, node_names};
 use crate::client::{AskError, Reply, Server};
-use crate::command::list::{meant, node_names};
 use crate::render::short_names::folded;
-use crate::text::{duration, escaped, or_unknown, printable, time};
+use crate::text::{escaped, or_unknown, printable, time};
 use crate::url::query;
 
 /// The spaces between two columns.
@@ -137,7 +138,7 @@ fn columns(traces: &[(String, &RouteTrace)]) -> Vec<Vec<String>> {
 
 fn hop(hop: &RouteHop) -> String {
     match hop.rtt_seconds {
-        Some(rtt) => format!("{} {}", or_unknown(hop.address.as_deref()), duration(rtt)),
+        Some(rtt) => format!("{} {}", or_unknown(hop.address.as_deref()), format::latency(rtt)),
         None => "no answer".to_owned(),
     }
 }

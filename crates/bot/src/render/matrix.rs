@@ -7,10 +7,11 @@ use std::time::Duration;
 
 use canary_api::json::{Matrix, Row};
 use canary_core::{Attempt, Failure, NodeName, Snapshot, State};
+use canary_insight::format;
 
+use super::short_names::{Names, at_left, at_right};
 use crate::client::{AskError, Server};
-use crate::render::short_names::{Names, at_left, at_right};
-use crate::text::{duration, printable, time};
+use crate::text::{printable, time};
 use crate::url::query;
 
 /// The metrics that a matrix can show.
@@ -299,7 +300,7 @@ impl Grid {
             Cell::Forbidden => "x".to_owned(),
             Cell::Failed(kind) => kind.chars().take(7).collect(),
             Cell::Ok(None) => "ok".to_owned(),
-            Cell::Ok(Some(loss)) if self.is_ratio() => format!("{}%", percent(*loss)),
+            Cell::Ok(Some(loss)) if self.is_ratio() => format!("{}%", format::cell_share(*loss)),
             Cell::Ok(Some(seconds)) if *seconds < 0.1 => format!("{:.2}", seconds * 1e3),
             Cell::Ok(Some(seconds)) => format!("{:.0}", seconds * 1e3),
         }
@@ -315,8 +316,8 @@ impl Grid {
             Cell::Forbidden => "forbidden".to_owned(),
             Cell::Failed(kind) => format!("failed ({kind})"),
             Cell::Ok(None) => "ok".to_owned(),
-            Cell::Ok(Some(loss)) if self.is_ratio() => format!("{} %", percent(*loss)),
-            Cell::Ok(Some(seconds)) => duration(*seconds),
+            Cell::Ok(Some(loss)) if self.is_ratio() => format!("{} %", format::cell_share(*loss)),
+            Cell::Ok(Some(seconds)) => format::latency(*seconds),
         }
     }
 
@@ -330,11 +331,6 @@ impl Grid {
             _ => "ms to connect and get an answer; ? unknown, ~ stale, a word: how the pair fails",
         }
     }
-}
-
-/// A share in percent. Only none is 0, because any other share has a colour.
-fn percent(ratio: f64) -> String {
-    if ratio > 0.0 && ratio < 0.001 { "<0.1".to_owned() } else { format!("{:.1}", ratio * 100.0) }
 }
 
 /// One row: this bot's own results, or the results that another node published.

@@ -2,8 +2,8 @@
 
 use std::time::{Duration, SystemTime};
 
-use canary_core::rounded_time;
 use canary_insight::expiry;
+use canary_insight::format::rounded_length;
 use canary_net::tls::{Facts, Set};
 use tracing::{error, warn};
 
@@ -29,7 +29,7 @@ fn ending(set: &Set, now: SystemTime) -> Vec<String> {
             "the certificate of {} ends on {}, in {}",
             facts.subject,
             facts.dates.1,
-            rounded_time(left)
+            rounded_length(left)
         )
     })
     .collect()

@@ -149,13 +149,3 @@ pub struct Now {
     /// Shown to people. No decision depends on it.
     pub wall: Wall,
 }
-
-/// A duration for people, in its largest unit, such as `1 h`.
-pub fn rounded_time(time: Duration) -> String {
-    let seconds = time.as_secs_f64();
-    let units = [(86_400.0, "days"), (3600.0, "h"), (60.0, "min"), (1.0, "s")];
-    let fits = units.into_iter().find(|(unit, _)| seconds.round() >= *unit);
-    let (unit, name) = fits.unwrap_or((1.0, "s"));
-    let number = (seconds / unit).round();
-    if number == 1.0 && name == "days" { "1 day".to_owned() } else { format!("{number} {name}") }
-}

@@ -4,6 +4,7 @@ use std::ops::{Range, RangeInclusive};
 use std::time::Duration;
 
 use canary_core::{Failure, Wall};
+use canary_insight::format::length;
 use canary_insight::recorded::fail_by_chance;
 
 use super::record::{Answer, Fault, History, Incident, IncidentKind, Question};
@@ -12,7 +13,6 @@ use crate::sample::Sample;
 use crate::seconds::{minutes, period};
 use crate::segment::Change;
 use crate::spans::{Spans, later, overlap};
-use crate::when::length;
 
 /// The probes of different pairs begin at different times. This long after one pair failed, the
 /// others with the same fault have failed, too.

@@ -3,9 +3,9 @@
 
 use std::time::Duration;
 
-use canary_core::check_path;
 use canary_core::limits::CHECK_INTERVAL;
-use canary_core::{CheckKind, Failure, LatencyCode, is_slow};
+use canary_core::{CheckKind, Failure, LatencyCode, check_path, is_slow};
+use canary_insight::format;
 use canary_insight::recorded::is_slow_answer;
 
 use super::record::Fault;
@@ -15,7 +15,6 @@ use super::{
 use crate::sample::Sample;
 use crate::seconds::minutes;
 use crate::spans::{later, overlap};
-use crate::when;
 
 impl CheckHistory {
     /// Answers a question about its path.
@@ -85,10 +84,8 @@ impl CheckHistory {
             if noticeable.loss_ratio >= 1.0 {
                 return format!("Breaks under {seconds} s, lost packets, ");
             }
-            format!(
-                "Breaks under {seconds} s, a loss under {:.0} %, ",
-                (noticeable.loss_ratio * 100.0).ceil()
-            )
+            let loss = format::percent((noticeable.loss_ratio * 100.0).ceil(), 0);
+            format!("Breaks under {seconds} s, a loss under {loss}, ")
         });
         let tested = self.tested();
         let has_large =
@@ -142,7 +139,7 @@ impl CheckHistory {
         let worst = breaks::failures(period, &self.network)
             .min_by_key(|(failure, is_accepted)| (!is_silence(*failure), *is_accepted));
         let (failure, is_accepted) = worst.unzip();
-        let mut length = when::length(finding.failing);
+        let mut length = format::length(finding.failing);
         // Each failure stands for a whole interval.
         if check_path::stretch(&self.check) > 1 {
             length = format!(
@@ -215,7 +212,7 @@ impl CheckHistory {
             ", or {rival}: packets between {source} and {target} were lost, {losses} during {attempts} measurements"
         );
         if !finding.failing.is_zero() {
-            words += &format!(", and {target} failed for {}", when::length(finding.failing));
+            words += &format!(", and {target} failed for {}", format::length(finding.failing));
         }
         Some(Fault::counted(words, Answer::Network))
     }

@@ -2,8 +2,8 @@
 
 use canary_core::NodeName;
 
-use super::phrase::{count, inflect, list};
 use super::sentence::Draft;
+use crate::format::{count, inflect, list};
 use crate::types::facts::cluster::{
     BlindSpot, Census, ClusterRemark, MISSING_LISTED_MAX, Missing, MissingBots, Phase, Problem,
     State,

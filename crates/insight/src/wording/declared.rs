@@ -1,6 +1,6 @@
 //! The sentences about rules, networks and checks that are not tested.
 
-use super::phrase::count;
+use crate::format::count;
 use crate::types::facts::declared::{Declared, Gap};
 
 impl Declared {

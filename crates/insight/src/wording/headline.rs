@@ -1,6 +1,6 @@
 //! An incident in about ten words.
 
-use super::phrase::{capitalized, count, list};
+use crate::format::{capitalized, count, list};
 use crate::types::incident::{
     Culprit, Group, Impairment, IncidentState, Kind, Subkind, SummaryParts,
 };

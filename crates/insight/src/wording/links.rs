@@ -1,13 +1,13 @@
 //! The link or router that loses packets, or why none is named.
 
-use super::phrase::{capitalized, list};
 use super::sentence::{Clause, Draft};
+use crate::format::{capitalized, list, rounded_percent};
 use crate::types::facts::links::{LossSearch, LossyPart, Part, Unplaced};
 
 pub(super) fn add(search: &LossSearch, draft: &mut Draft) {
     let sentence = match search {
         LossSearch::Found(LossyPart { part, loss, passing, flows, .. }) => {
-            let found = format!("{} loses about {} %", name(part), percent(*loss));
+            let found = format!("{} loses about {}", name(part), rounded_percent(percent(*loss)));
             draft.replace_advice(Clause::Found(found.clone()));
             draft.evidence.push(format!(
                 "of {flows} connections with fixed ports, {passing} were traced through this part, and it explains the losses of all"

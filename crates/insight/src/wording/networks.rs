@@ -3,8 +3,8 @@
 use canary_core::NodeName;
 
 use super::headline::{Headline, Tense, on_network as on};
-use super::phrase::{count, inflect, list};
 use super::sentence::Draft;
+use crate::format::{count, inflect, list};
 use crate::types::facts::networks::Extent;
 use crate::types::facts::verdict::NetworkPairs;
 use crate::types::incident::{Culprit, IncidentState, IncidentText, Kind};

@@ -2,9 +2,9 @@
 
 use canary_core::{Failure, FailureDetail};
 
-use super::phrase::{count, inflect, list, rounded_latency};
 use super::rates::{LOOK_AT_FILTER, packets_lost, slow, some_connections};
 use super::sentence::Draft;
+use crate::format::{count, inflect, list, rounded_latency};
 use crate::types::facts::pairs::{BadPairs, FailureSummary, NodeFacts, Reach, Shortage};
 use crate::types::finding::Finding;
 use crate::types::incident::{Kind, Subkind, Way};

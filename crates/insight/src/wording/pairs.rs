@@ -3,10 +3,10 @@
 use canary_core::{Failure, FailureDetail, PortShare, Wall};
 
 use super::doubt::rival;
-use super::phrase::{clock, count, grouped, inflect, list, rounded_latency};
 use super::rates::{LOOK_AT_FILTER, latency, packets_lost, slow, some_connections};
 use super::sentence::{Clause, Draft};
 use super::{node, quorum, route};
+use crate::format::{clock, count, grouped, inflect, list, rounded_latency};
 use crate::model::Layer;
 use crate::types::facts::pairs::{
     BadPairs, CulpritFacts, FailureCount, GroupsFacts, NamedSide, PairsRemark, PathFacts,

@@ -6,9 +6,9 @@ use std::time::Duration;
 use canary_core::NodeName;
 use canary_core::pulse::{Counter, Hindrance, IdleLimit, Rise};
 
-use super::phrase::{capitalized, clock, count, exact_clock, grouped, list};
 use super::rates::transfer_speed;
 use super::sentence::Draft;
+use crate::format::{capitalized, clock, count, exact_clock, grouped, list, percent, seconds};
 use crate::types::facts::pulse::{
     Break, BreakKind, Direction, IdleRoute, LastingFault, Location, PulseRemark, PulseSymptom,
     Repetition,
@@ -43,10 +43,6 @@ fn way_of(fault: &LastingFault) -> String {
         (Some([one, other]), Direction::From) => format!("from {one} to {other}"),
         (Some([one, other]), Direction::To) => format!("from {other} to {one}"),
     }
-}
-
-fn seconds(length: Duration) -> String {
-    format!("{:.1} s", length.as_secs_f64())
 }
 
 /// A break, and how often it has happened.
@@ -163,7 +159,7 @@ pub(crate) fn lasting_fact(fault: &LastingFault) -> String {
 fn lost_packets(fault: &LastingFault) -> String {
     let decimals = usize::from(fault.share < WHOLE_PERCENT_MIN);
     let way = way_of(fault);
-    format!("{:.decimals$} % of the packets {way}", fault.share * 100.0)
+    format!("{} of the packets {way}", percent(fault.share * 100.0, decimals))
 }
 
 fn lasting_advice(symptom: PulseSymptom) -> &'static str {

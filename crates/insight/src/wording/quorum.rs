@@ -1,6 +1,6 @@
 //! Which side of a cut has the majority of a quorum.
 
-use super::phrase::{count, list};
+use crate::format::{count, list};
 use crate::types::facts::quorum::{Majority, Quorum, QuorumSide};
 
 pub(super) fn majorities(listed: &[Quorum], more: usize) -> String {

@@ -1,8 +1,8 @@
 //! The sentences that say how often attempts go wrong. Figures are rounded, so that a sentence does
 //! not change with every measurement.
 
-use super::phrase::{nearest, rounded_latency};
 use super::sentence::{Clause, Draft};
+use crate::format::{nearest, rounded_latency, rounded_percent};
 use crate::model::harm::Tolerance;
 use crate::types::facts::pairs::{BadPairs, CulpritFacts};
 use crate::types::incident::Way;
@@ -53,7 +53,7 @@ pub(super) fn packets_lost(
     advice: impl Into<Clause>,
 ) -> Draft {
     let percent = loss_percent(facts.summary.rates.bad_share, facts.summary.harm.packets);
-    let share = format!("{percent} % of the packets");
+    let share = format!("{} of the packets", rounded_percent(percent));
     let mut draft = Draft::new(format!("about {share} {way} have been lost"), advice);
     draft.loss = Some(format!("{share} {short_way}"));
     if let Some(harm) = long_connections(facts) {
@@ -98,5 +98,5 @@ fn long_connections(facts: &BadPairs) -> Option<String> {
 
 /// A share in steps of a tenth, such as `about 50 %`.
 fn tenths(share: f64) -> String {
-    format!("about {} %", (share * 10.0).round().clamp(1.0, 9.0) * 10.0)
+    format!("about {}", rounded_percent((share * 10.0).round().clamp(1.0, 9.0) * 10.0))
 }

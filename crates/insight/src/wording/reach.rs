@@ -6,8 +6,8 @@ use canary_core::Wall;
 use canary_core::reach::{Rule, Side};
 
 use super::pairs::how_they_fail;
-use super::phrase::{clock, count, inflect, list};
 use super::sentence::Draft;
+use crate::format::{clock, count, inflect, list, list_and_more, rounded_percent, two_digits};
 use crate::read::NamedPair;
 use crate::types::facts::reach::{Breaches, Exceeded, Excess, Pattern, ReachProblem, RuleProblem};
 
@@ -55,7 +55,8 @@ fn describe_excess(Excess { rule, exceeded, listed, all }: &Excess) -> Draft {
     let head = match exceeded {
         Exceeded::Rtt(rtt) => format!("The round trip {way} has been about {}", exact_time(*rtt)),
         Exceeded::Loss(share) => {
-            format!("About {} % of the packets {way} have been lost", two_digits(share * 100.0))
+            let lost = rounded_percent(two_digits(share * 100.0));
+            format!("About {lost} of the packets {way} have been lost")
         }
     };
     Draft::new(head, format!("that exceeds the limit of the rule {}", quoted(rule)))
@@ -119,20 +120,12 @@ fn quoted(rule: &Rule) -> String {
 fn pairs(listed: &[NamedPair], all: usize) -> String {
     let shown = listed.iter().take(PAIRS_LISTED);
     let shown: Vec<_> = shown.map(|pair| format!("{} → {}", pair.source, pair.target)).collect();
-    match all.saturating_sub(shown.len()) {
-        0 => shown.join(", "),
-        more => format!("{} and {more} more", shown.join(", ")),
-    }
+    list_and_more(&shown, all.saturating_sub(shown.len()))
 }
 
 /// A limit may be below a millisecond.
 fn exact_time(time: Duration) -> String {
     format!("{} ms", two_digits(time.as_secs_f64() * 1000.0))
-}
-
-fn two_digits(number: f64) -> String {
-    let decimals = (1.0 - number.log10().floor()).clamp(0.0, 4.0) as usize;
-    format!("{number:.decimals$}")
 }
 
 fn are(number: usize) -> &'static str {

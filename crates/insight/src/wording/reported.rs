@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use canary_core::{RefusedFor, Release, Wall, rounded_time};
+use canary_core::{RefusedFor, Release, Wall};
 
-use super::phrase::{clock, count, dated, inflect, list};
 use super::sentence::{Clause, Draft};
+use crate::format::{clock, count, dated, inflect, list, rounded_length};
 use crate::types::facts::reported::{
     JoinProblem, JoinerIdentity, RefusedJoiner, Reported, UnansweredJoins, WhyAlone,
 };
@@ -85,7 +85,7 @@ fn not_back(culprit: &Culprit) -> Draft {
 }
 
 fn wrong_clock(node: &Culprit, ahead_millis: i64) -> Draft {
-    let offset = rounded_time(Duration::from_millis(ahead_millis.unsigned_abs()));
+    let offset = rounded_length(Duration::from_millis(ahead_millis.unsigned_abs()));
     let way = if ahead_millis > 0 { "ahead" } else { "behind" };
     Draft::new(
         format!("the clock of {node} has been {offset} {way}"),

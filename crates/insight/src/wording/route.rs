@@ -1,7 +1,7 @@
 //! At which router the failing paths of an incident end.
 
-use super::phrase::{inflect, list};
 use super::sentence::{Clause, Draft};
+use crate::format::{inflect, list};
 use crate::types::facts::route::{Agreement, FaultyRoute, Onward, RouteEnd};
 
 pub(super) fn add(route: &FaultyRoute, draft: &mut Draft) {

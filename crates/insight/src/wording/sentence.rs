@@ -2,7 +2,7 @@
 
 use canary_core::Wall;
 
-use super::phrase::clock;
+use crate::format::clock;
 use crate::types::incident::{Impairment, IncidentText, SummaryParts};
 
 /// The text of an incident while remarks are added to it.

@@ -4,9 +4,9 @@ mod impaired;
 
 use canary_core::{CheckKind, Failure, NodeName, ServiceCheck};
 
-use super::phrase::{count, inflect, list};
 use super::reported::certificate_expires;
 use super::sentence::{Clause, Draft};
+use crate::format::{count, inflect, list};
 use crate::model::limits::CHECKS_LISTED;
 use crate::types::facts::service_check::{
     CheckFailure, CheckLocation, CheckProblem, CheckRemark, ClusterPart, FailingChecks,

@@ -1,6 +1,6 @@
 //! The sentences about problems of the set-up.
 
-use super::phrase::{inflect, list};
+use crate::format::{inflect, list};
 use crate::types::facts::setup::{DeliveryFailure, ProblemKind, SetupProblem};
 
 impl SetupProblem {

@@ -2,7 +2,7 @@
 
 use canary_core::Wall;
 
-use super::phrase::minute;
+use crate::format::minute;
 use crate::types::incident::IncidentText;
 
 /// Begins the last line of evidence of such an incident.

@@ -2,7 +2,7 @@
 
 use canary_core::{NodeName, Route, Trace, TraceEnd};
 
-use super::phrase::count;
+use crate::format::count;
 use crate::types::facts::route::NextHop;
 
 /// The result of the traces in both directions in one sentence. `None` stands for a direction

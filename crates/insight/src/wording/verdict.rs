@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use canary_core::{NodeName, Unmeasured, Wall, rounded_time};
+use canary_core::{NodeName, Unmeasured, Wall};
 
 use super::cluster::{blind_spot, nodes_without_bot};
-use super::phrase::{clock, count, inflect, list};
 use super::reported::join_problem;
 use super::{networks, silences};
+use crate::format::{clock, count, inflect, list, rounded_length};
 use crate::types::assessment::Assessment;
 use crate::types::facts::cluster::BlindSpot;
 use crate::types::facts::coverage::{Coverage, Sight};
@@ -35,7 +35,7 @@ impl Assessment {
     pub fn outdated(&self, age: Duration) -> Self {
         let verdict = format!(
             "No fault is known, but the results are {} old: this bot was paused, had no CPU time, or is still analysing newer ones.",
-            rounded_time(age)
+            rounded_length(age)
         );
         Self {
             verdict,

@@ -4,13 +4,13 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::time::Duration;
 
+use canary_insight::format;
 use futures_util::future::join_all;
 
 use super::traces;
 use crate::Source;
 use crate::html::{element, table, text};
 use crate::json::{Incident, LossyPart, NodeRoute, RouteLoss};
-use crate::words::percent;
 
 /// More routers than these are far from the fault.
 const NAMES_MAX: usize = 32;
@@ -39,7 +39,7 @@ pub(super) fn losses(part: &LossyPart) -> String {
         }));
         stops.push(text(target));
         let passes = if *passes { "<mark>yes</mark>" } else { "no" };
-        let share = percent(f64::from(*lost) / f64::from(*sent), 1);
+        let share = format::share(f64::from(*lost) / f64::from(*sent), 1);
         html += &format!(
             "\n<tr><td class=\"long\">{}<td>{passes}<td>{sent}<td>{lost}<td>{share}",
             stops.join(" → ")

@@ -13,7 +13,7 @@ use canary_history::{
     Change, Minute, NODES_EVERY, Needs, Record, Sample, Seconds, USUAL_MINUTES, Wanted, lost_share,
     state_at, when,
 };
-use canary_insight::{Kind, Severity};
+use canary_insight::{Kind, Severity, format};
 use futures_util::{StreamExt as _, stream};
 
 use super::episodes::{Episode, View, episodes, measured};
@@ -107,7 +107,7 @@ pub(crate) fn away<'a>(
     let away: Vec<_> = away.map(NodeName::to_string).collect();
     let [verb, whose] = if away.len() == 1 { ["does", "its"] } else { ["do", "their"] };
     (!away.is_empty()).then(|| {
-        let names = list(&away);
+        let names = format::list(&away);
         format!(
             "{names} {verb} not answer now; {whose} figures are from copies, which may have gaps"
         )
@@ -393,7 +393,7 @@ impl Past {
         let rows = self.nodes.iter().enumerate().filter(|(index, _)| self.lacks_row(*index));
         let unrecorded: Vec<_> = rows.map(|(_, (name, _))| name.to_string()).collect();
         let visible = self.nodes.len() - unrecorded.len();
-        let unrecorded = Some(list(&unrecorded)).filter(|names| !names.is_empty());
+        let unrecorded = Some(format::list(&unrecorded)).filter(|names| !names.is_empty());
         let notes = unrecorded.map(|names| format!("none of {names}")).into_iter();
         let notes: String = notes.chain(self.away(snapshot)).map(|of| format!("; {of}")).collect();
         let (ok, failed, unknown) = self.counts();
@@ -465,15 +465,6 @@ impl Past {
                 format!("{failed} of {pairs} pairs failed; no incident is recorded here.")
             }
         }
-    }
-}
-
-/// A few names, and how many more there are.
-fn list(names: &[String]) -> String {
-    const NAMES_MAX: usize = 3;
-    match names.split_at_checked(NAMES_MAX) {
-        Some((first, rest @ [_, ..])) => format!("{} and {} more", first.join(", "), rest.len()),
-        _ => names.join(", "),
     }
 }
 

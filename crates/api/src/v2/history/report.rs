@@ -16,7 +16,7 @@ use axum::extract::{Query, State};
 use axum::response::{IntoResponse, Response};
 use canary_core::{NodeName, Snapshot, Wall};
 use canary_history::{Figures, Quality, Record, Spans, Times, Trouble, Wanted, Zones, when, zone};
-use canary_insight::Subkind;
+use canary_insight::{Subkind, format};
 use futures_util::{StreamExt as _, stream};
 use http::{HeaderMap, header};
 use serde::Deserialize;
@@ -426,18 +426,16 @@ fn pair([one, other]: &[NodeName; 2], trouble: &Trouble) -> ReportPair {
     let Trouble { down, broken, failures, losses, median_max } = *trouble;
     let mut facts = vec![match down.is_zero() {
         true => "no downtime".to_owned(),
-        false => format!("down for {}", when::length(down)),
+        false => format!("down for {}", format::length(down)),
     }];
     if !broken.is_zero() {
-        facts.push(format!("stalled for {:.1} s", broken.as_secs_f64()));
+        facts.push(format!("stalled for {}", format::seconds(broken)));
     }
     // A dead node is probed seldom, so the failed probes say little about an outage.
     let failures_shown = if down.is_zero() { failures } else { 0 };
     for (number, noun) in [(failures_shown, "failed probe"), (losses, "retransmission")] {
-        match number {
-            0 => {}
-            1 => facts.push(format!("1 {noun}")),
-            _ => facts.push(format!("{number} {noun}s")),
+        if number > 0 {
+            facts.push(format::count(number as usize, noun));
         }
     }
     if let Some(median) = median_max {

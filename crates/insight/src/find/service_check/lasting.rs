@@ -130,7 +130,8 @@ impl LastingProblems {
     }
 }
 
-/// Blames checks by their names. It is the label of an alert, so many are only counted.
+/// Blames checks by their names, or counts them if there are many. The text is an alert label and part
+/// of incident ids, so it must not follow changes in how lists are formatted.
 pub fn culprit_of<'a>(checks: impl IntoIterator<Item = &'a ServiceCheck>) -> Culprit {
     let titles: Vec<_> = checks.into_iter().map(ServiceCheck::title).collect();
     Culprit::Target(match titles.len() {

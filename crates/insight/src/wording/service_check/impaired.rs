@@ -3,12 +3,12 @@
 use canary_core::{CheckKind, Failure};
 
 use super::{error_text, service, site_advice};
+use crate::format::{count, inflect, list, rounded_latency, rounded_percent};
 use crate::model::limits::CHECKS_LISTED;
 use crate::types::facts::service_check::{
     CheckLocation, Delay, ImpairedCheck, ImpairedChecks, RecentResults,
 };
 use crate::types::incident::Impairment;
-use crate::wording::phrase::{count, inflect, list, rounded_latency};
 use crate::wording::rates::loss_percent;
 use crate::wording::sentence::Draft;
 
@@ -29,8 +29,10 @@ pub(super) fn describe(ImpairedChecks { impairment, all }: &ImpairedChecks) -> D
     let mut draft = match first.delay {
         None if *impairment == Impairment::Errors => {
             let percent = loss_percent(share, 1.0);
-            let head =
-                format!("about {percent} % of the requests of {hosts} to {subject} have failed");
+            let head = format!(
+                "about {} of the requests of {hosts} to {subject} have failed",
+                rounded_percent(percent)
+            );
             let mut draft = Draft::new(head, advice);
             draft.detail.extend(first.signs.error.map(|error| error_text(&first.check, error)));
             draft
@@ -40,7 +42,7 @@ pub(super) fn describe(ImpairedChecks { impairment, all }: &ImpairedChecks) -> D
             advice,
         ),
         None => {
-            let share = format!("{} % of the packets", loss_percent(share, 2.0));
+            let share = format!("{} of the packets", rounded_percent(loss_percent(share, 2.0)));
             let head = format!("about {share} between {hosts} and {subject} have been lost");
             let mut draft = Draft::new(head, advice);
             draft.loss = Some(format!("{share} between {hosts} and {title}"));

@@ -6,6 +6,7 @@ use axum::response::Response;
 use canary_core::check_path::{has_path, target_name};
 use canary_core::{CheckKind, ServiceCheck, Snapshot, Wall};
 use canary_history::when;
+use canary_insight::format;
 use http::HeaderMap;
 use tokio::sync::watch;
 
@@ -22,7 +23,7 @@ use crate::v2::history::service_name::Service;
 use crate::v2::history::silences::PastSilence;
 use crate::v2::live::spell;
 use crate::v2::response::{EVENT_STREAM, preferred};
-use crate::words::{duration, lasted, length, percent, time};
+use crate::words::{lasted, time};
 
 /// The most rows of a table. The worst ones are listed.
 const ROWS_MAX: usize = 200;
@@ -139,7 +140,7 @@ impl Sheet {
                 share(report.availability_ratio),
                 latency(report.median_seconds),
                 loss(report),
-                percent(report.measured_ratio, 1),
+                format::share(report.measured_ratio, 1),
             ]
         });
         section(
@@ -179,8 +180,8 @@ impl Sheet {
                 [
                     host.node.clone(),
                     name.clone(),
-                    length(host.down_seconds),
-                    length(host.planned_down_seconds),
+                    format::downtime(host.down_seconds),
+                    format::downtime(host.planned_down_seconds),
                 ]
             }));
         }
@@ -199,7 +200,7 @@ impl Sheet {
                 latency(report.median_seconds),
                 latency(report.server.as_ref().map(|server| server.median_seconds)),
                 loss(report),
-                percent(report.measured_ratio, 1),
+                format::share(report.measured_ratio, 1),
             ]
         });
         section(
@@ -258,11 +259,11 @@ fn left_out(count: usize, things: &str) -> Option<String> {
 }
 
 fn share(ratio: Option<f64>) -> String {
-    ratio.map_or_else(|| "–".to_owned(), |ratio| percent(ratio, 3))
+    ratio.map_or_else(|| "–".to_owned(), |ratio| format::share(ratio, 3))
 }
 
 fn latency(seconds: Option<f64>) -> String {
-    seconds.map_or_else(|| "–".to_owned(), duration)
+    seconds.map_or_else(|| "–".to_owned(), format::latency)
 }
 
 fn loss(report: &NetworkReport) -> String {

@@ -8,7 +8,7 @@ use canary_core::check_path::target_name;
 use canary_history::{
     CheckHistory, Counts, History, Needs, Quality, Spans, Times, minutes, round_trip_loss,
 };
-use canary_insight::Impairment;
+use canary_insight::{Impairment, format};
 
 use super::{ALL, Side};
 use crate::json::{NetworkReport, ReportDirection, ReportTime};
@@ -109,8 +109,8 @@ fn note(paths: &[CheckHistory], incidents: &[Episode], period: &Range<Wall>) -> 
     // That is the limit of one host. An incident has the measurements of all.
     if loss < 1.0 && incidents.iter().all(|of| of.impairment() != Some(Impairment::Loss)) {
         notes.push(format!(
-            "At this rate, a loss under {:.1} % cannot be told from chance.",
-            loss * 100.0
+            "At this rate, a loss under {} cannot be told from chance.",
+            format::percent(loss * 100.0, 1)
         ));
     }
     (!notes.is_empty()).then(|| notes.join(" "))

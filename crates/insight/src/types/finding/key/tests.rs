@@ -3,6 +3,7 @@
 #![allow(clippy::unwrap_used)]
 
 use super::*;
+use crate::find::service_check::culprit_of;
 use crate::types::incident::{Group, SUBKINDS};
 
 fn node(name: &str) -> NodeName {
@@ -105,4 +106,12 @@ fn the_names_of_kinds_never_change() {
 #[test]
 fn an_additional_network_changes_an_id_by_the_hash_of_its_name() {
     assert_eq!(Id(0).translate("storage"), Id(stable_hash("storage".bytes())));
+}
+
+#[test]
+fn the_culprit_of_many_checks_never_changes() {
+    let checks: Vec<ServiceCheck> =
+        (1..=9).map(|number| format!("tcp:db:{number}#name=db{number}").parse().unwrap()).collect();
+    assert_eq!(culprit_of(&checks[..2]).to_string(), "db1, db2");
+    assert_eq!(culprit_of(&checks).to_string(), "db1, db2, db3 and 6 more");
 }
