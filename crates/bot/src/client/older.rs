@@ -47,3 +47,26 @@ impl Older {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// These texts look like prose, but they are protocol. Released bots send them, and nothing
+    /// else in their responses says that a feature is missing, so they can't be reworded here.
+    #[test]
+    fn the_error_texts_of_released_bots_are_recognised() {
+        assert_eq!(NO_SUCH_PATH, "API v2 has no such path");
+        assert_eq!(NO_SUCH_PARAMETER, "unknown field `");
+        for (status, detail, expected) in [
+            (404, "API v2 has no such path; see /docs", Some("does not serve /api/v2/nodes")),
+            (400, "at: unknown field `at`, expected `state`", Some("does not know --at")),
+            (404, "no node has this name", None),
+            (400, "at: not a time", None),
+        ] {
+            let problem = Problem { title: String::new(), status, detail: detail.to_owned() };
+            let older = Older::of_refusal(&problem, "/api/v2/nodes?at=now");
+            assert_eq!(older.map(|older| older.0).as_deref(), expected, "{detail}");
+        }
+    }
+}

@@ -455,3 +455,17 @@ fn toml(settings: &Sources) -> String {
     }
     text
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// These lines look like comments, but they are a file format. Files on users' disks already
+    /// contain them. With another `HEADER`, `init` and `join` would refuse those files as foreign.
+    /// With another `ONLY_GIVEN`, they could drop a listen address that the user chose.
+    #[test]
+    fn the_markers_in_generated_files_never_change() {
+        assert_eq!(HEADER, "# Written by canary-bot init or join.");
+        assert_eq!(ONLY_GIVEN, "# It has only the addresses that were given as flags.");
+    }
+}
