@@ -11,7 +11,8 @@ use canary_core::{
     Version, Wall,
 };
 
-use super::{Clock, Known, Pace, Track, is_silent, wall_of};
+use super::presence::is_silent;
+use super::track::{Clock, Pace, ProbeResult, Track};
 use crate::segment::{Change, Record, Row};
 
 /// The paths of this bot, and those of the nodes whose rows it copies.
@@ -73,7 +74,7 @@ impl Target {
         sample.failures = sample.failures.saturating_add(failure.is_some().into());
         sample.usual = timed.and_then(|timed| timed.exceeded).or(sample.usual);
         let latency = timed.map(|timed| timed.took);
-        self.track.add(Known { failure, is_accepted, latency, at }, pace, clock)
+        self.track.add(ProbeResult { failure, is_accepted, latency, at }, pace, clock)
     }
 }
 
@@ -111,8 +112,8 @@ impl PathTrack {
     fn note_frame(&mut self, published_at: Time, snapshot: &Snapshot) {
         let pause = self.interval.max(CHECK_PAUSE_PER_BOT * snapshot.members.len() as u32);
         // An attempt may take half an interval, and begin late.
-        let open = self.network.track.open;
-        self.is_overdue = open.is_some_and(|at| published_at.since(at) > pause * 7 / 4);
+        let valid_from = self.network.track.valid_from;
+        self.is_overdue = valid_from.is_some_and(|at| published_at.since(at) > pause * 7 / 4);
     }
 
     /// Returns whether the state of the path changed.
@@ -143,7 +144,7 @@ impl PathTrack {
     /// says nothing about the time before that failure.
     fn end_old_success(&mut self, failed_at: Time, pace: Pace, clock: Clock) {
         let track = &mut self.network.track;
-        let Some(worked_at) = track.open.filter(|_| !track.has_failed()) else { return };
+        let Some(worked_at) = track.valid_from.filter(|_| !track.has_failed()) else { return };
         if failed_at.since(worked_at) > self.interval * 3 / 2 {
             track.end(worked_at + self.interval, pace, clock);
         }
@@ -255,14 +256,14 @@ impl Source {
             if read.is_some_and(|read| path.has_gap_since(read))
                 && !track.network.track.has_failed()
             {
-                track.network.track.open = None;
+                track.network.track.valid_from = None;
             }
             // A failure holds until the next regular attempt, as a success does.
             for attempt in path.since(read).iter().filter(|attempt| !attempt.is_repeat()) {
                 let has_failed = track.network.track.has_failed();
                 if track.add(attempt, pace, clock) {
                     changes.push(Change {
-                        at: wall_of(clock.now, attempt.at),
+                        at: clock.wall_at(attempt.at),
                         source: node.name.clone(),
                         target: track.network.name.clone(),
                         failure: attempt.failure,
@@ -286,7 +287,7 @@ impl Source {
         let failed: BTreeSet<_> = failed.map(|result| result.check.id()).collect();
         for (id, path) in &mut self.paths {
             let is_over = path.has_old_failure() && !failed.contains(id);
-            if let Some(failed_at) = path.network.track.open.filter(|_| is_over) {
+            if let Some(failed_at) = path.network.track.valid_from.filter(|_| is_over) {
                 let until = failed_at + path.interval;
                 path.network.track.end(until, path.pace(snapshot), clock.back_to(until));
             }
