@@ -4,6 +4,7 @@
 //! [`parse_ahead`] looks forward.
 
 mod read;
+mod written;
 
 use std::time::Duration;
 
@@ -12,7 +13,8 @@ use jiff::Timestamp;
 use jiff::civil::Date;
 use jiff::tz::Offset;
 
-use self::read::{DAY, Day, HOUR, Written, duration, minutes_or_months};
+use self::read::{duration, minutes_or_months};
+use self::written::{DAY, Day, HOUR, Written};
 
 /// Why a text is no time, or two texts are no period.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -163,7 +165,7 @@ pub fn parse_ahead(text: &str, length: Duration, now: Wall) -> Result<Wall, Time
         return checked(text, &time, begin(now).ok_or_else(refused)?, false);
     };
     let nearest = begin(now + cycle / 2).ok_or_else(refused)?;
-    if nearest > now || matches!(time.day, Day::Date(..)) {
+    if nearest > now || matches!(time.day, Day::Date { .. }) {
         return checked(text, &time, nearest, false);
     }
     let next = begin(nearest + cycle + cycle / 2).ok_or_else(refused)?;
@@ -183,7 +185,7 @@ pub fn parse_ahead(text: &str, length: Duration, now: Wall) -> Result<Wall, Time
 /// If the text is no month, or the month is in the future.
 pub fn parse_month(text: &str, now: Wall) -> Result<(Wall, Wall), TimeError> {
     match single(text).map(|time| time.day) {
-        Ok(Day::Date(_, _, None) | Day::Ago(_, _, Some('M'))) => {
+        Ok(Day::Date { day: None, .. } | Day::Ago { unit: Some('M'), .. }) => {
             parse_period(Some(text), Some(text), Duration::ZERO, now)
         }
         Err(error @ TimeError::Meanings(..)) => Err(error),
@@ -257,7 +259,7 @@ fn ends(
     };
     let begin = first.span(now)?;
     let Some(last) = last else { return Some((begin.start, now)) };
-    if last.is_time_of_day() && !matches!(first.day, Day::Ago(..)) {
+    if last.is_time_of_day() && !matches!(first.day, Day::Ago { .. }) {
         // The latest such time that is not after the begin, and the one that follows.
         let before = last.span(begin.start)?.start;
         let next = last.span(before + 25 * HOUR)?.start;
@@ -274,8 +276,8 @@ fn ends(
     if !first.is_time_of_day() {
         // An end without a year or a date may be in the future.
         let ahead = match last.day {
-            Day::Date(None, ..) if end.end < begin.start => HALF_YEAR,
-            Day::Weekday(_, None) if end.end <= begin.start => 7 * DAY,
+            Day::Date { year: None, .. } if end.end < begin.start => HALF_YEAR,
+            Day::Weekday { nth: None, .. } if end.end <= begin.start => 7 * DAY,
             _ => return Some((begin.start, end.end)),
         };
         return Some((begin.start, last.span(now + ahead)?.end));
