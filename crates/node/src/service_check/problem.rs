@@ -11,6 +11,9 @@ use super::address_policy::{Forbidden, Purpose, allow};
 use crate::connect::failure::{ErrorSource, connect_error_source};
 use crate::connect::resolve::Resolver;
 
+pub(super) const PING_FORBIDDEN: &str =
+    "the kernel forbids ping; `canary-bot doctor` says how to allow it";
+
 /// Why there is no result.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum MeasureError {

@@ -8,9 +8,11 @@ use canary_core::limits::TRACE_INTERVAL;
 use canary_core::{DatedTrace, NoTrace, NodeName, Route, Target, TraceEnd, check_path};
 
 use super::address_policy::{Purpose, allow};
+use super::gateway::DISCARD_PORT;
 use super::problem::{addresses, allowed};
+use super::service::Service;
 use super::setting::Check;
-use super::{Checker, DISCARD_PORT, LOOK_UP_TIMEOUT, Service, host, ping};
+use super::{Checker, LOOK_UP_TIMEOUT, host, ping};
 use crate::prober::Prober;
 
 /// How long a router may take to answer.
@@ -19,13 +21,13 @@ const PATIENCE: Duration = Duration::from_millis(400);
 impl Checker {
     /// The route to the service that has this [`check_path::target_name`].
     pub(crate) async fn route(&self, name: NodeName, prober: &Prober) -> Result<Route, NoTrace> {
-        let known = canary_net::lock(&self.known).clone();
-        let mut services = known.services.iter();
+        let plan = self.current_plan();
+        let mut services = plan.services.iter();
         let (_, service) = services
             .find(|(check, _)| check_path::target_name(check) == name)
             .ok_or(NoTrace::UnknownTarget)?;
         self.take_turn()?;
-        let address = self.address(service, &known.host.resolver.servers).await;
+        let address = self.address(service, &plan.host.resolver.servers).await;
         let address =
             address.ok_or_else(|| NoTrace::Failed("its address is not known".to_owned()))?;
         let trace = prober.trace_service(address, PATIENCE).await;
@@ -69,7 +71,7 @@ impl Checker {
             Service::Given(Check::Tcp(target)) | Service::ApiServer(target) => target.clone(),
             Service::Given(Check::Closed(_) | Check::Host) | Service::Cluster(_) => return None,
         };
-        let found = addresses(&self.resolver, &target, LOOK_UP_TIMEOUT).await.ok()?;
+        let found = addresses(&self.measurer.resolver, &target, LOOK_UP_TIMEOUT).await.ok()?;
         allowed(&found, target.host()).ok()?.first().copied()
     }
 }

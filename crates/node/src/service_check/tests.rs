@@ -1,9 +1,19 @@
 //! Tests of the settings of checks, and of their measurements.
 #![allow(clippy::unwrap_used)]
+use std::net::{Ipv4Addr, SocketAddr};
+
+use canary_core::Failure;
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::net::TcpStream;
+
+use super::closed::is_closed;
+use super::host::ResolverConfig;
+use super::measure::is_mysql;
 use super::problem::allowed;
-use super::setting::ChecksError;
+use super::service::Service;
+use super::setting::{Check, ChecksError};
 use super::*;
-use tokio::io::AsyncWriteExt as _;
+use crate::netlink;
 
 #[test]
 fn a_check_is_read_and_its_text_has_no_secrets() {
@@ -73,7 +83,7 @@ fn a_setting_may_be_a_ping_and_have_a_name() {
 #[tokio::test]
 async fn only_planned_checks_are_measured() {
     let checker = Checker::new(vec!["tcp:localhost:1".parse().unwrap()], Live::default());
-    let planned = checker.plan(HostConfig::default());
+    let planned = checker.replan(HostConfig::default(), Platform::default());
     assert_eq!(planned.len(), 1);
     assert!(!planned[0].is_implied);
     let foreign = "tcp:127.0.0.1:1".parse().unwrap();
@@ -120,7 +130,7 @@ async fn a_host_that_loses_its_gateway_and_name_servers_reports_them_as_failed()
         };
         let routes = gateway.map(route).into_iter().collect();
         let host = HostConfig { resolver, routes, api_server: None };
-        let planned = checker.plan(host).into_iter();
+        let planned = checker.replan(host, Platform::default()).into_iter();
         planned.map(|planned| planned.check.to_string()).collect::<Vec<_>>()
     };
     let both = ["name-server:10.0.0.2", "gateway:10.0.0.1"];
@@ -150,7 +160,7 @@ async fn the_status_of_a_page_shows_whether_it_works() {
             stream.write_all(head.as_bytes()).await.unwrap();
         });
         let checker = Checker::new(vec![text.parse().unwrap()], Live::default());
-        checker.plan(HostConfig::default());
+        checker.replan(HostConfig::default(), Platform::default());
         let report = checker.measure(&text.parse().unwrap()).await;
         assert_eq!(report.map(|report| report.outcome.is_ok()), expected, "{status}");
     }
@@ -180,7 +190,7 @@ async fn connections_to_services_are_measured() {
     let outcome = async |kind: &str, address: SocketAddr| {
         let text = format!("{kind}:{address}");
         let checker = Checker::new(vec![text.parse().unwrap()], Live::default());
-        checker.plan(HostConfig::default());
+        checker.replan(HostConfig::default(), Platform::default());
         checker.measure(&text.parse().unwrap()).await.unwrap().outcome
     };
     let (open, closed) = (open.local_addr().unwrap(), closed.local_addr().unwrap());

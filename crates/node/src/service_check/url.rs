@@ -165,7 +165,7 @@ impl Request {
         proxy: Option<&Proxy>,
         resolver: &Resolver,
         trust: &Set,
-        Details { measurement, lifetime }: &mut Details,
+        Details { measurement, lifetime, .. }: &mut Details,
     ) -> Result<CheckReport, MeasureError> {
         let deadline = Instant::now() + self.timeout;
         let server = target(proxy.map_or(&self.url, Proxy::server))?;
