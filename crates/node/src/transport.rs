@@ -14,7 +14,9 @@ mod wire;
 
 pub(crate) use client::{Link, Links};
 pub(crate) use port::{address_of, serve};
-pub(crate) use server::{IncomingRequest, MeshService, Refused, malformed};
+pub(crate) use server::counters::Refused;
+pub(crate) use server::refusal::malformed;
+pub(crate) use server::{IncomingRequest, MeshService};
 pub(crate) use wire::{decode_probe_response, read_probe_response};
 
 /// Largest message on the mesh port in bytes: an exchange, and room for its framing.

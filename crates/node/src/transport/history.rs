@@ -11,7 +11,8 @@ use http::StatusCode;
 
 use super::client::Links;
 use super::pb;
-use super::server::{MeshService, malformed};
+use super::server::MeshService;
+use super::server::refusal::malformed;
 use crate::history::{Mark, Recall, Unanswered};
 use crate::transport::traffic::{Direction, Kind};
 

@@ -20,7 +20,9 @@ use tokio_util::sync::CancellationToken;
 use tower_service::Service as _;
 
 use super::old_bots::{self, OldBotCalls};
-use super::server::{MeshService, SHORT_REQUEST_BYTES_MAX, late, later, long, services};
+use super::server::counters::Reason;
+use super::server::refusal::{retry_later, timed_out, too_long};
+use super::server::{MeshService, SHORT_REQUEST_BYTES_MAX, services};
 use crate::transport::probe_codec::ProbeRequest;
 
 /// Time limit from the headers of a request to its answer. It is longer than the limit for the
@@ -158,21 +160,21 @@ impl Port {
         let answer = tokio::time::timeout(REQUEST_TIME, answer).await;
         drop(quota_permit);
         let Ok(Ok(response)) = answer else {
-            self.service.count_unread();
-            return empty(late(&asked));
+            self.service.counters.count(Reason::Unreadable);
+            return empty(timed_out(&asked));
         };
         if refused.get() == Some(Refusal::Long) {
-            self.service.count_unread();
-            return empty(long(&asked));
+            self.service.counters.count(Reason::Unreadable);
+            return empty(too_long(&asked));
         }
         // A response counts as under way until the client has read it.
         let mut held = quota.map(|quota| quota.open(address));
         let bytes = usize::try_from(response.body().size_hint().lower()).unwrap_or(usize::MAX);
         if refused.get().is_some() || held.as_mut().is_some_and(|held| held.add(bytes).is_err()) {
-            self.service.count_overdrawn();
-            return empty(later(&asked));
+            self.service.counters.count(Reason::Overdrawn);
+            return empty(retry_later(&asked));
         }
-        self.service.record(&response);
+        self.service.counters.count_if_refusal(&response);
         response.map(|body| Held::new(Either::Left(body), held))
     }
 
@@ -181,9 +183,11 @@ impl Port {
         if let Some(refusal) = self.service.refuse_early(&self.guard, request) {
             return Some(empty(refusal));
         }
-        let full =
-            self.old_bots.as_ref().is_some_and(|old_bots| old_bots.reserve(request).is_err());
-        full.then(|| empty(self.service.busy(request)))
+        if self.old_bots.as_ref().is_some_and(|old_bots| old_bots.reserve(request).is_err()) {
+            self.service.counters.count(Reason::Busy);
+            return Some(empty(retry_later(request.headers())));
+        }
+        None
     }
 
     /// The quota that counts the messages of a request to this path, if they can be long. Pushes

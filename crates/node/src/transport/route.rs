@@ -12,7 +12,8 @@ use canary_rpc::{Call, ConnectError, ErrorCode};
 use http::StatusCode;
 
 use super::client::{Link, Links};
-use super::server::{MeshService, malformed, unexpected};
+use super::server::MeshService;
+use super::server::refusal::{malformed, unexpected};
 use super::{pb, wire};
 use crate::transport::traffic::{Direction, Kind};
 

@@ -121,7 +121,7 @@ async fn a_request_that_is_refused_under_load_does_not_count_as_malformed() {
     let waiting = tokio::spawn(ask());
     tokio::task::yield_now().await;
     let answer = ask().await.unwrap();
-    service.record(&answer);
+    service.counters.count_if_refusal(&answer);
     assert_eq!(answer.headers()["grpc-status"], "8");
     assert_eq!(service.refused(), crate::transport::Refused { busy: 1, ..Default::default() });
     waiting.abort();
