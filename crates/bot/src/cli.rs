@@ -235,7 +235,7 @@ fn show_top(matches: &ArgMatches) -> Result<ExitCode, RunError> {
 
 /// As `check`, but a bot with an expired certificate is alive: it would not start again.
 fn liveness() -> ExitCode {
-    let server = local_bot::server(Access::Open);
+    let server = local_bot::client(Access::Open);
     let answer = request(async {
         match server.is_alive().await {
             Err(AskError::Tls { .. } | AskError::Trust(_)) => Ok(true),

@@ -9,7 +9,7 @@ use clap::{Arg, ArgMatches, Command};
 
 use crate::cli::invocation::{UNHEALTHY, UNKNOWN, chosen, node_name, print, request, room, server};
 use crate::cli::shared_args::{network_args, option, pair, server_args, switch, with_help};
-use crate::client::Server;
+use crate::client::Client;
 use crate::client::local_bot::Access;
 use crate::command::error::RunError;
 use crate::command::history::PairPast;
@@ -131,7 +131,7 @@ fn run_history(matches: &ArgMatches) -> Result<ExitCode, RunError> {
 }
 
 /// Says on stderr which networks an answer about the main one leaves out.
-fn name_other_networks(server: &Server) {
+fn name_other_networks(server: &Client) {
     let Ok(Verdict { network: None, networks, .. }) = request(server.get("/api/v2/verdict")) else {
         return;
     };

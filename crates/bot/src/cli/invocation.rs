@@ -9,7 +9,7 @@ use canary_net::tls::Material;
 use clap::ArgMatches;
 
 use crate::client::local_bot::{self, Access};
-use crate::client::{AskError, Server};
+use crate::client::{AskError, Client};
 use crate::command::error::RunError;
 use crate::command::list::Form;
 use crate::daemon::error::DaemonError;
@@ -61,14 +61,14 @@ pub(super) fn drive<T>(task: impl Future<Output = Result<T, RunError>>) -> Resul
 }
 
 /// The bot to ask: the one that the user names, or else the one on this host.
-pub(super) fn server(matches: &ArgMatches, access: Access) -> Result<Server, AskError> {
+pub(super) fn server(matches: &ArgMatches, access: Access) -> Result<Client, AskError> {
     let value = |name: &str| chosen(matches, name).filter(|value| !value.is_empty());
     let path = value("token-file").filter(|_| access != Access::Open);
     // If the user gives a token, do not look for another one.
     let access = if path.is_some() { Access::Open } else { access };
     let server = match value("server") {
         Some(text) => local_bot::named(text, access)?,
-        None => local_bot::server(access),
+        None => local_bot::client(access),
     };
     let server = match value("ca-cert-path") {
         Some(path) => server.trusting(vec![Material::File(path.into())]),

@@ -13,7 +13,7 @@ use clap::ArgMatches;
 
 use crate::cli::invocation::{FAILED, chosen, drive, request};
 use crate::client::local_bot::{self, Access};
-use crate::client::{AskError, Server};
+use crate::client::{AskError, read_token};
 use crate::command::error::RunError;
 use crate::command::list;
 use crate::command::probe::Ping;
@@ -27,10 +27,10 @@ fn network(matches: &ArgMatches) -> Option<String> {
 
 /// The address of this host in a further network. `None` if the main network stands for it.
 async fn source_in(network: &str) -> Result<Option<IpAddr>, AskError> {
-    let own = local_bot::server(Access::Read).verdict(None).await?.shape.node;
+    let own = local_bot::client(Access::Read).verdict(None).await?.shape.node;
     let address_in = async |network| {
         let nodes =
-            list::node_targets(&local_bot::server(Access::Read).in_network(network)).await?;
+            list::node_targets(&local_bot::client(Access::Read).in_network(network)).await?;
         let target = nodes.into_iter().find(|(name, _)| *name == own);
         Ok::<_, AskError>(target.and_then(|(_, target)| target.parse::<SocketAddr>().ok()))
     };
@@ -94,14 +94,14 @@ fn credentials(
     };
     let tokens = match token.and_then(all) {
         Some(tokens) => tokens,
-        None => Vec::from_iter(token.map(|path| Server::token_from(path)).transpose()?),
+        None => Vec::from_iter(token.map(|path| read_token(path)).transpose()?),
     };
     Ok((materials, tokens))
 }
 
 /// The targets of `probe`, and whether the bot on this host knows a node at each of them.
 fn targets(matches: &ArgMatches) -> Result<(Vec<Target>, bool), RunError> {
-    let server = local_bot::server(Access::Read).in_network(network(matches).as_deref());
+    let server = local_bot::client(Access::Read).in_network(network(matches).as_deref());
     let known = request(list::node_targets(&server)).unwrap_or_default();
     let names: Vec<_> = known.iter().map(|(name, _)| name.clone()).collect();
     let target = |text: &String| {

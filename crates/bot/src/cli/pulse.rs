@@ -36,7 +36,7 @@ pub(super) fn run(matches: &ArgMatches) -> Result<ExitCode, RunError> {
     lines.extend(shape.counters_problem.map(|problem| format!("counters    {problem}")));
     lines.extend(shape.idle_tests.iter().map(|result| format!("idle test   {result}")));
     if matches.get_flag("test-idle") {
-        request(server.change(
+        request(server.request(
             Method::POST,
             "/api/v2/pulse/idle-test",
             None,

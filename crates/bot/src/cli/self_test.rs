@@ -11,7 +11,7 @@ use clap::ArgMatches;
 
 use super::invocation::{FAILED, chosen, drive, print, refuse, request, server};
 use crate::client::local_bot::{self, Access};
-use crate::client::{AskError, Server};
+use crate::client::{AskError, Client};
 use crate::command::error::RunError;
 use crate::command::setup::uncopied_files;
 use crate::daemon::log;
@@ -47,7 +47,7 @@ pub(super) fn alert(matches: &ArgMatches) -> Result<ExitCode, RunError> {
         return Ok(refuse(&uncopied));
     }
     let server =
-        settings.as_ref().map_or_else(|_| local_bot::server(Access::Read), local_bot::described);
+        settings.as_ref().map_or_else(|_| local_bot::client(Access::Read), local_bot::described);
     match request(server.get(Setup::PATH)) {
         Ok(setup) if is_for_another_bot(&sources, settings.as_ref().ok(), &setup) => {
             test_here(settings, "the bot on this host runs with other settings than the given ones")
@@ -89,7 +89,7 @@ fn is_file_of(sources: &Sources, setup: &Setup) -> bool {
 
 /// Lets a running bot send the test. It fails, too, if that bot has other receivers than `settings`.
 fn test_at(
-    server: Server,
+    server: Client,
     setup: &Setup,
     settings: Option<&Settings>,
 ) -> Result<ExitCode, RunError> {

@@ -92,7 +92,7 @@ fn set(matches: &ArgMatches) -> Result<(), RunError> {
         };
         let all: Silences = server.get(PATH).await?;
         let answer =
-            server.change(Method::POST, PATH, Some(json!(new)), StatusCode::CREATED).await?;
+            server.request(Method::POST, PATH, Some(json!(new)), StatusCode::CREATED).await?;
         Ok((serde_json::from_slice(&answer).map_err(|why| server.unreadable(why))?, all))
     })?;
     let silence: Silence = answer;
@@ -128,7 +128,7 @@ fn end(matches: &ArgMatches) -> Result<(), RunError> {
     let server = server(matches, Access::Operate)?;
     let id = chosen(matches, "id").unwrap_or_default();
     let path = format!("{PATH}/{}?by={}", encoded(id), encoded(&author(matches)));
-    request(server.change(Method::DELETE, &path, None, StatusCode::NO_CONTENT))?;
+    request(server.request(Method::DELETE, &path, None, StatusCode::NO_CONTENT))?;
     print(|out| writeln!(out, "the silence has ended; incidents that are still open cause alerts"))
 }
 

@@ -10,7 +10,8 @@ use std::path::Path;
 
 use clap::{Arg, ArgMatches, Command};
 
-use crate::client::{AskError, Endpoint, Server};
+use crate::client::endpoint::Endpoint;
+use crate::client::{AskError, Client};
 use crate::settings::Settings;
 use crate::settings::api_address::{self, Api};
 use crate::settings::flags::FLAGS;
@@ -75,7 +76,7 @@ pub(crate) fn settings() -> Result<Settings, String> {
 }
 
 /// The bot on this host.
-pub(crate) fn server(access: Access) -> Server {
+pub(crate) fn client(access: Access) -> Client {
     let mut problems = Vec::new();
     let sources = sources(&no_flags(), &mut problems);
     let (mut api, unread) = Api::read(&sources);
@@ -89,38 +90,38 @@ pub(crate) fn server(access: Access) -> Server {
     // If the address of the bot is unknown, its token may belong to another server.
     let is_known = problems.is_empty();
     let warnings = problems.iter().map(ToString::to_string).collect();
-    let server = Server::new(endpoints(&api, || listeners(api.listen.port())));
-    let server = server.with_warnings(warnings).trusting_api(api);
+    let client = Client::new(endpoints(&api, || listeners(api.listen.port())));
+    let client = client.with_warnings(warnings).trusting_api(api);
     match access {
-        Access::Open => server,
-        _ if !is_known => server.with_token(None, "wants a token, and the settings of this host have mistakes (canary-bot config check); give a token by --token-file".to_owned()),
-        Access::Read => with_token(server, tokens(&sources)),
+        Access::Open => client,
+        _ if !is_known => client.with_token(None, "wants a token, and the settings of this host have mistakes (canary-bot config check); give a token by --token-file".to_owned()),
+        Access::Read => with_token(client, tokens(&sources)),
         Access::Operate => {
             let operators = api_address::tokens(&sources, "operator-token-file");
             let has_any = operators.file.is_some();
-            with_token(server, if has_any { operators } else { tokens(&sources) })
+            with_token(client, if has_any { operators } else { tokens(&sources) })
         }
     }
 }
 
 /// The bot that a user names. If this is the bot on this host, its token is found.
-pub(crate) fn named(text: &str, access: Access) -> Result<Server, AskError> {
-    let named = Server::named(text)?;
+pub(crate) fn named(text: &str, access: Access) -> Result<Client, AskError> {
+    let named = Client::named(text)?;
     Ok(match access {
         Access::Open => named,
         _ if named.has_proxy() => named,
-        Access::Read | Access::Operate => server(access).only_at(&named.url()).unwrap_or(named),
+        Access::Read | Access::Operate => client(access).only_at(&named.url()).unwrap_or(named),
     })
 }
 
 /// The bot on this host with these settings.
-pub(crate) fn described(settings: &Settings) -> Server {
+pub(crate) fn described(settings: &Settings) -> Client {
     let mut api = Api::of(settings);
     if let Some(address) = other_address(&api) {
         api.listen.set_ip(address);
     }
-    let server = Server::new(endpoints(&api, Vec::new)).trusting_api(api);
-    with_token(server, or_kept(settings.api_tokens.clone()))
+    let client = Client::new(endpoints(&api, Vec::new)).trusting_api(api);
+    with_token(client, or_kept(settings.api_tokens.clone()))
 }
 
 /// Adds the token of the package to these settings, if they have none and it can be read.
@@ -148,7 +149,7 @@ fn or_kept(mut tokens: TokenSource) -> TokenSource {
     tokens
 }
 
-fn with_token(server: Server, tokens: TokenSource) -> Server {
+fn with_token(client: Client, tokens: TokenSource) -> Client {
     let path = tokens.file.clone().unwrap_or_default();
     let is_denied =
         File::open(&path).is_err_and(|error| error.kind() == ErrorKind::PermissionDenied);
@@ -157,16 +158,16 @@ fn with_token(server: Server, tokens: TokenSource) -> Server {
             Some(token) => {
                 let advice =
                     "has another token than its settings here say; give it by --token-file";
-                server.with_token(Some(token), advice.to_owned())
+                client.with_token(Some(token), advice.to_owned())
             }
-            None => server,
+            None => client,
         },
         Err(_) if is_denied => {
             let path = path.display();
-            server.with_token(None, format!("wants a token, and this user may not read {path}; run the command with sudo, or give a token by --token-file"))
+            client.with_token(None, format!("wants a token, and this user may not read {path}; run the command with sudo, or give a token by --token-file"))
         }
         Err(why) => {
-            server.with_token(None, format!("wants a token, and {why}; give one by --token-file"))
+            client.with_token(None, format!("wants a token, and {why}; give one by --token-file"))
         }
     }
 }

@@ -3,7 +3,7 @@
 use canary_api::json::{Incident, Nodes, Pairs, RuleState};
 use canary_insight::{Kind, Subkind};
 
-use crate::client::Server;
+use crate::client::Client;
 use crate::client::older::Older;
 use crate::command::reach::some_of;
 use crate::command::status::Status;
@@ -72,7 +72,7 @@ fn blocks(incident: &Incident) -> bool {
 
 /// Names the nodes and the pairs behind the counts of [`missing`], if the bot answers. These lists
 /// are too long to request every second.
-pub(crate) async fn details(server: &Server) -> Vec<String> {
+pub(crate) async fn details(server: &Client) -> Vec<String> {
     let (mut absent, mut failed) = (Vec::new(), Vec::new());
     if let Ok(Nodes { nodes, .. }) = server.get("/api/v2/nodes?limit=10000").await {
         let nodes = nodes.into_iter().filter(|node| node.state != "left" && !node.visible);

@@ -10,7 +10,7 @@ use canary_api::words::Fact;
 use canary_core::Wall;
 use canary_history::{Answer, when};
 
-use crate::client::{AskError, Reply, Server};
+use crate::client::{AskError, Client, Reply};
 use crate::command::list::{meant, node_names};
 use crate::render::short_names::folded;
 use crate::text::{duration, escaped, printable, time};
@@ -30,7 +30,7 @@ pub(crate) struct PairPast {
 impl PairPast {
     /// Requests the past of a pair. The bot parses the times.
     pub(crate) async fn of(
-        server: &Server,
+        server: &Client,
         [source, target]: [String; 2],
         from: Option<&str>,
         to: Option<&str>,

@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 use unicode_width::UnicodeWidthStr;
 
 use crate::client::older::Older;
-use crate::client::{AskError, Reply, Server};
+use crate::client::{AskError, Client, Reply};
 use crate::render::short_names::{self, Names, folded};
 use crate::text::{duration, escaped, or_unknown, printable};
 use crate::url::query;
@@ -71,7 +71,7 @@ impl List {
     }
 
     /// All nodes, or those in a state.
-    pub(crate) async fn nodes(server: &Server, state: Option<&str>) -> Result<Self, AskError> {
+    pub(crate) async fn nodes(server: &Client, state: Option<&str>) -> Result<Self, AskError> {
         let (nodes, entries) = nodes(server, state).await?;
         let row = |node: Node| {
             let labels: Vec<_> =
@@ -93,7 +93,7 @@ impl List {
 
     /// All pairs, or those that match the filters.
     pub(crate) async fn pairs(
-        server: &Server,
+        server: &Client,
         filters: &[(&str, Option<&str>); 3],
     ) -> Result<Self, AskError> {
         let split = |page: Pairs| (page.pairs, page.next_page_token);
@@ -134,7 +134,7 @@ impl List {
     }
 
     /// The checks of services outside the mesh.
-    pub(crate) async fn checks(server: &Server, form: Form) -> Result<Self, AskError> {
+    pub(crate) async fn checks(server: &Client, form: Form) -> Result<Self, AskError> {
         let Reply { shape: Checks { checks }, json } = server.reply("/api/v2/checks").await?;
         let row = |check: &Check| {
             let Check { ok, failed, .. } = check;
@@ -170,7 +170,7 @@ impl List {
     /// The events after this one, and the number to use in the next request. With a period, its
     /// events come from the history.
     pub(crate) async fn events(
-        server: &Server,
+        server: &Client,
         after: u64,
         [from, to]: [Option<&str>; 2],
     ) -> Result<(Self, u64), AskError> {
@@ -345,12 +345,12 @@ impl List {
 }
 
 /// The names of all nodes that a bot knows.
-pub(crate) async fn node_names(server: &Server) -> Result<Vec<String>, AskError> {
+pub(crate) async fn node_names(server: &Client) -> Result<Vec<String>, AskError> {
     Ok(nodes(server, None).await?.0.into_iter().map(|node| node.name).collect())
 }
 
 /// The names and addresses of all nodes that a bot knows, this bot included.
-pub(crate) async fn node_targets(server: &Server) -> Result<Vec<(String, String)>, AskError> {
+pub(crate) async fn node_targets(server: &Client) -> Result<Vec<(String, String)>, AskError> {
     Ok(nodes(server, None).await?.0.into_iter().map(|node| (node.name, node.target)).collect())
 }
 
@@ -377,7 +377,7 @@ fn flaws(check: &Check) -> Vec<String> {
 }
 
 /// The nodes to which the latest probe of a bot has worked.
-pub(crate) async fn reached_nodes(server: &Server) -> Result<Vec<Node>, AskError> {
+pub(crate) async fn reached_nodes(server: &Client) -> Result<Vec<Node>, AskError> {
     let source = server.verdict(None).await?.shape.node;
     let filters = [("source", Some(source.as_str())), ("state", Some("ok"))];
     let split = |page: Pairs| (page.pairs, page.next_page_token);
@@ -400,7 +400,7 @@ pub(crate) fn meant(nodes: &[String], name: String) -> Result<String, AskError> 
     }
 }
 
-async fn nodes(server: &Server, state: Option<&str>) -> Result<(Vec<Node>, Vec<Value>), AskError> {
+async fn nodes(server: &Client, state: Option<&str>) -> Result<(Vec<Node>, Vec<Value>), AskError> {
     all(server, "nodes", &[("state", state)], |page: Nodes| (page.nodes, page.next_page_token))
         .await
 }
@@ -408,7 +408,7 @@ async fn nodes(server: &Server, state: Option<&str>) -> Result<(Vec<Node>, Vec<V
 /// The entries of all pages of a list, and the same for `--json`. `split` returns the entries of a
 /// page and the token of the next one.
 async fn all<P: DeserializeOwned, T>(
-    server: &Server,
+    server: &Client,
     list: &str,
     filters: &[(&str, Option<&str>)],
     split: fn(P) -> (Vec<T>, Option<String>),

@@ -9,7 +9,7 @@ use canary_core::{Labels, NodeName};
 use canary_insight::reach::{LabelledNode, suggest};
 use serde_json::{Value, json};
 
-use crate::client::{AskError, Reply, Server};
+use crate::client::{AskError, Client, Reply};
 use crate::command::list::{Form, List, meant, node_names};
 use crate::render::short_names::folded;
 use crate::text::printable;
@@ -59,7 +59,7 @@ pub(crate) struct Decision {
 }
 
 impl Decision {
-    pub(crate) async fn of(server: &Server, [one, other]: [String; 2]) -> Result<Self, AskError> {
+    pub(crate) async fn of(server: &Client, [one, other]: [String; 2]) -> Result<Self, AskError> {
         let nodes = node_names(server).await?;
         let (one, other) = (meant(&nodes, one)?, meant(&nodes, other)?);
         let mut decision = Self { text: String::new(), json: json!({}) };
@@ -99,7 +99,7 @@ pub(crate) struct Suggestion {
 }
 
 impl Suggestion {
-    pub(crate) async fn of(server: &Server) -> Result<Self, AskError> {
+    pub(crate) async fn of(server: &Client) -> Result<Self, AskError> {
         // A bot that is too old for rules has a matrix, too, but would refuse the suggested flags.
         let Reach { state, .. } = server.get(PATH).await?;
         let matrix: Matrix = server.get("/api/v2/matrix").await?;

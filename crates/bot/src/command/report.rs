@@ -7,7 +7,7 @@ use canary_api::words::ReportWords;
 use serde::Deserialize as _;
 use serde_json::Value;
 
-use crate::client::{AskError, Reply, Server};
+use crate::client::{AskError, Client, Reply};
 use crate::command::list::{meant, node_names};
 use crate::render::short_names::folded;
 use crate::text::{escaped, printable};
@@ -22,7 +22,7 @@ pub(crate) struct Report(Reply<NetworkReport>);
 impl Report {
     /// Requests a report. `period` has the parameters of its time.
     pub(crate) async fn of(
-        server: &Server,
+        server: &Client,
         sides: [Option<String>; 2],
         period: [(&str, Option<&str>); 3],
     ) -> Result<Self, AskError> {
@@ -59,7 +59,7 @@ impl Report {
 
 /// The printable report about all networks and services.
 pub(crate) async fn printable_report(
-    server: &Server,
+    server: &Client,
     period: [(&str, Option<&str>); 3],
 ) -> Result<String, AskError> {
     let path = query(PATH, &[&period[..], &[("printable", Some("true"))]].concat());
@@ -67,7 +67,7 @@ pub(crate) async fn printable_report(
 }
 
 /// Follows a report, and returns the data of its event of one kind. A terminal shows the progress.
-async fn receive(server: &Server, path: &str, kind: &str) -> Result<Value, AskError> {
+async fn receive(server: &Client, path: &str, kind: &str) -> Result<Value, AskError> {
     let head = format!("event: {kind}\ndata: ");
     let (mut json, is_watched) = (Value::Null, io::stderr().is_terminal());
     let show = |line: &str| drop(is_watched.then(|| write!(io::stderr(), "\r{line:<30}\r")));

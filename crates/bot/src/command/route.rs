@@ -5,7 +5,7 @@ use std::io::{self, Write};
 use canary_api::json::{Checks, NodeRoute, RouteHop, RouteTrace};
 use unicode_width::UnicodeWidthStr as _;
 
-use crate::client::{AskError, Reply, Server};
+use crate::client::{AskError, Client, Reply};
 use crate::command::list::{meant, node_names};
 use crate::render::short_names::folded;
 use crate::text::{duration, escaped, or_unknown, printable, time};
@@ -23,7 +23,7 @@ pub(crate) struct PairRoute {
 impl PairRoute {
     /// Asks a bot for the route. Both nodes trace it for the answer.
     pub(crate) async fn of(
-        server: &Server,
+        server: &Client,
         [source, target]: [String; 2],
     ) -> Result<Self, AskError> {
         let nodes = node_names(server).await?;
@@ -103,7 +103,7 @@ impl PairRoute {
 }
 
 /// Whether a bot has a check with this name, text or service.
-async fn is_check(server: &Server, name: &str) -> bool {
+async fn is_check(server: &Client, name: &str) -> bool {
     let Checks { checks } = server.get("/api/v2/checks").await.unwrap_or_default();
     checks.iter().any(|check| check.name.as_deref() == Some(name) || check.check.ends_with(name))
 }

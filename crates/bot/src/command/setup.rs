@@ -33,7 +33,7 @@ pub(crate) use self::plan::{MESH_TOKEN, edited, is_set_up, uncopied_files};
 use self::service::Service;
 pub(crate) use self::service::is_service_down;
 use crate::client::local_bot::{self, Access};
-use crate::client::{AskError, Server};
+use crate::client::{AskError, Client};
 use crate::command::inspect::{is_own_target, local, own_target, remedy, resolved};
 use crate::command::required::{Directions, Required};
 use crate::command::status::Status;
@@ -94,7 +94,7 @@ pub(crate) async fn run(
     let service = Service::find();
     let is_active = service.as_ref().is_some_and(|service| service.was_active);
     let before = match is_active || service.is_none() && is_set_up() {
-        true => local_bot::server(Access::Read).verdict(None).await.ok().map(|reply| reply.shape),
+        true => local_bot::client(Access::Read).verdict(None).await.ok().map(|reply| reply.shape),
         false => None,
     };
     let is_outdated = is_active && needs_restart().await;
@@ -155,7 +155,7 @@ pub(crate) async fn run(
 
 /// Whether the running bot says that its files have changed since its start.
 async fn needs_restart() -> bool {
-    let setup = local_bot::server(Access::Read).get::<Setup>(Setup::PATH).await;
+    let setup = local_bot::client(Access::Read).get::<Setup>(Setup::PATH).await;
     setup.is_ok_and(|setup| setup.needs_restart)
 }
 
@@ -377,7 +377,7 @@ async fn check_own_port(settings: &Settings, guard: &Guard) -> Result<(), SetupE
 
 /// Waits until the bot of this host has results of all pairs. Faults elsewhere in the mesh are no
 /// error here, but a bot that stays alone is.
-async fn verdict(server: &Server, has_peer: bool) -> Result<Status, SetupError> {
+async fn verdict(server: &Client, has_peer: bool) -> Result<Status, SetupError> {
     let due = Instant::now() + VERDICT_TIMEOUT;
     loop {
         let is_late = Instant::now() >= due;

@@ -12,7 +12,7 @@ use ratatui::crossterm::style::{Color, Stylize as _};
 use serde_json::Value;
 
 use crate::client::older::Older;
-use crate::client::{AskError, Reply, Server};
+use crate::client::{AskError, Client, Reply};
 use crate::daemon::log;
 use crate::render::short_names::folded;
 use crate::text::{
@@ -52,7 +52,7 @@ pub(crate) struct Status {
 
 impl Status {
     /// Requests the state from a bot, now or at an earlier time.
-    pub(crate) async fn of(server: &Server, at: Option<&str>) -> Result<Self, AskError> {
+    pub(crate) async fn of(server: &Client, at: Option<&str>) -> Result<Self, AskError> {
         let verdict = server.verdict(at).await?;
         let incidents = query("/api/v2/incidents", &[("state", Some("open")), ("at", at)]);
         let incidents = server.reply(&incidents).await?;

@@ -11,7 +11,7 @@ use ratatui::crossterm::event::{self, Event};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::mpsc;
 
-use crate::client::{AskError, Server};
+use crate::client::{AskError, Client};
 use crate::command::error::RunError;
 use crate::command::status::Status;
 use crate::render::matrix::Grid;
@@ -32,7 +32,7 @@ fn refresh(nodes: usize) -> Duration {
 /// How often the screen is drawn again, to update the age of the data.
 const REDRAW: Duration = Duration::from_millis(500);
 
-async fn load(server: &Server, metric: &str, at: Option<&str>) -> Result<Loaded, AskError> {
+async fn load(server: &Client, metric: &str, at: Option<&str>) -> Result<Loaded, AskError> {
     let verdict = server.verdict(at).await?.shape;
     // A time such as `-2h` would be another one in each request.
     let at = at.and(Some(verdict.as_of.as_str()));
@@ -45,7 +45,7 @@ async fn load(server: &Server, metric: &str, at: Option<&str>) -> Result<Loaded,
 
 /// Prints the content of the screen once.
 pub(crate) async fn once(
-    server: &Server,
+    server: &Client,
     metric: &str,
     at: Option<&str>,
     room: Option<usize>,
@@ -60,7 +60,7 @@ pub(crate) async fn once(
 /// Prints the same as JSON for programs: the verdict and the open incidents, as in
 /// `status --json`, and the matrix.
 pub(crate) async fn once_json(
-    server: &Server,
+    server: &Client,
     metric: &str,
     at: Option<&str>,
 ) -> Result<(), RunError> {
@@ -74,7 +74,7 @@ pub(crate) async fn once_json(
 
 /// Shows the screen until the user quits. With `at`, it shows that time.
 pub(crate) async fn run(
-    server: Server,
+    server: Client,
     metric: &str,
     at: Option<&str>,
     colours: bool,
@@ -90,7 +90,7 @@ pub(crate) async fn run(
 }
 
 async fn show(
-    server: &Arc<Server>,
+    server: &Arc<Client>,
     screen: &mut Screen,
     terminal: &mut ratatui::DefaultTerminal,
 ) -> io::Result<()> {

@@ -8,7 +8,7 @@ use std::time::Duration;
 use canary_api::json::{Matrix, Row};
 use canary_core::{Attempt, Failure, NodeName, Snapshot, State};
 
-use crate::client::{AskError, Server};
+use crate::client::{AskError, Client};
 use crate::render::short_names::{Names, at_left, at_right};
 use crate::text::{duration, printable, time};
 use crate::url::query;
@@ -73,7 +73,7 @@ pub(crate) struct Grid {
 impl Grid {
     /// The matrix of a bot, now or at an earlier time.
     pub(crate) async fn of(
-        server: &Server,
+        server: &Client,
         metric: &str,
         at: Option<&str>,
     ) -> Result<Self, AskError> {

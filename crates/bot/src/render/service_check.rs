@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use canary_api::json::{CheckCounts, Checks, Verdict};
 
-use crate::client::{AskError, Server};
+use crate::client::{AskError, Client};
 use crate::render::matrix::{Cell, Grid};
 use crate::render::short_names::{Names, at_left, folded};
 use crate::text::{or_unknown, printable};
@@ -40,7 +40,7 @@ pub(crate) struct Services {
 
 impl Services {
     /// Requests the checks if the verdict of the bot counts any. That of an earlier time does not.
-    pub(crate) async fn of(server: &Server, verdict: &Verdict) -> Result<Self, AskError> {
+    pub(crate) async fn of(server: &Client, verdict: &Verdict) -> Result<Self, AskError> {
         if verdict.checks.is_none() {
             return Ok(Self::default());
         }

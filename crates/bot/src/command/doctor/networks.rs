@@ -8,10 +8,10 @@ use canary_api::json::{Network, Node, Nodes, Verdict};
 use canary_net::IpNet;
 
 use super::{FindingWriter, Severity};
-use crate::client::Server;
+use crate::client::Client;
 
 impl<W: Write> FindingWriter<'_, W> {
-    pub(super) async fn about_networks(&mut self, server: &Server) -> io::Result<()> {
+    pub(super) async fn about_networks(&mut self, server: &Client) -> io::Result<()> {
         let Ok(Verdict { networks, .. }) = server.get("/api/v2/verdict").await else {
             return Ok(());
         };

@@ -5,12 +5,12 @@ use std::io::{self, Write};
 use canary_api::json::{Alerts, Setup, Verdict, WatchdogCalls};
 
 use super::{FindingWriter, Severity};
-use crate::client::Server;
+use crate::client::Client;
 use crate::settings::changes::UNREADABLE_REMEDY;
 
 impl<W: Write> FindingWriter<'_, W> {
     /// A bot of an earlier release reports nothing of this.
-    pub(super) async fn about_setup(&mut self, server: &Server) -> io::Result<()> {
+    pub(super) async fn about_setup(&mut self, server: &Client) -> io::Result<()> {
         let Ok(setup) = server.get::<Setup>(Setup::PATH).await else { return Ok(()) };
         for error in &setup.errors {
             let found = format!("the running bot would not start again: {error}");
@@ -43,7 +43,7 @@ impl<W: Write> FindingWriter<'_, W> {
         Ok(())
     }
 
-    async fn about_alerts(&mut self, server: &Server) -> io::Result<()> {
+    async fn about_alerts(&mut self, server: &Client) -> io::Result<()> {
         let Ok(alerts) = server.get::<Alerts>(Alerts::PATH).await else { return Ok(()) };
         if alerts.is_volatile {
             let found = "no bot with a receiver has a data directory, so a restart of all bots \

@@ -78,7 +78,7 @@ pub(crate) async fn rotate(kind: Kind, step: Step, input: &str) -> Result<Rotate
     let text = text_after(kind, step, &text_of(&path)?, token.reveal(), place)?;
 
     let service = Service::find().filter(|service| service.was_active);
-    let before = local_bot::server(Access::Read).verdict(None).await;
+    let before = local_bot::client(Access::Read).verdict(None).await;
     let has_peer = before.as_ref().is_ok_and(|reply| reply.shape.pairs.ok > 0);
     if kind == Kind::Mesh && step != Step::Add {
         check_published(step, &token).await?;
@@ -104,7 +104,7 @@ pub(crate) async fn rotate(kind: Kind, step: Step, input: &str) -> Result<Rotate
             Some(_) if is_written || is_outdated => {
                 is_restarted = true;
                 Service::restart().map_err(SetupError::Service)?;
-                let checked = verdict(&local_bot::server(Access::Read), has_peer).await;
+                let checked = verdict(&local_bot::client(Access::Read), has_peer).await;
                 checked.map_err(|error| SetupError::Rotated(Box::new(error)))?;
             }
             None if is_written && before.is_ok() => tokio::time::sleep(RELOAD_TIME).await,
@@ -128,7 +128,7 @@ async fn check_published(step: Step, token: &Token) -> Result<(), SetupError> {
     let new = fingerprints(&Tokens::new([token.clone()]));
     let due = Instant::now() + PUBLISH_TIME;
     loop {
-        let Ok(setup) = local_bot::server(Access::Read).get::<Setup>(Setup::PATH).await else {
+        let Ok(setup) = local_bot::client(Access::Read).get::<Setup>(Setup::PATH).await else {
             return Ok(());
         };
         let mut behind = Vec::new();
@@ -153,7 +153,7 @@ async fn check_published(step: Step, token: &Token) -> Result<(), SetupError> {
 /// Fails if a node that the bot of this host reaches now would refuse it with these settings.
 async fn check_peers(settings: &Settings) -> Result<(), SetupError> {
     let prober = Prober::new(ANSWER_TIMEOUT, Secrets::load(settings)?.1.mesh);
-    let peers = list::reached_nodes(&local_bot::server(Access::Read)).await;
+    let peers = list::reached_nodes(&local_bot::client(Access::Read)).await;
     let mut peers = peers.map_err(|error| SetupError::Service(with_causes(&error)))?;
     for attempt in 0..ATTEMPTS {
         if attempt > 0 && !peers.is_empty() {

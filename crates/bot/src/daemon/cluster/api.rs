@@ -11,7 +11,7 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 
 use super::objects::{Metadata, Object};
-use crate::client::{AskError, Server};
+use crate::client::{AskError, Client};
 use crate::url::query;
 
 /// The directory with the credentials of the service account, in every pod that mounts them.
@@ -84,14 +84,14 @@ impl Api {
     }
 
     /// Kubelet replaces the token before it expires, so it is read for each request.
-    fn server(&self) -> Result<Server, String> {
+    fn server(&self) -> Result<Client, String> {
         let path = self.token.display();
         let text = canary_net::files::read(&self.token, TOKEN_BYTES_MAX)
             .map_err(|error| format!("cannot read {path}: {error}"))?;
         // A signed token is longer than the tokens of this program.
         let token = Token::of_another(String::from_utf8_lossy(&text).trim())
             .map_err(|error| format!("{path}: {error}"))?;
-        let server = Server::named(&self.url)
+        let server = Client::named(&self.url)
             .map_err(|_| format!("{} is no address of an API server", self.url))?;
         let server = server.trusting(vec![Material::File(self.ca.clone())]);
         Ok(server.with_token(Some(token), "does not accept the token of the pod".to_owned()))

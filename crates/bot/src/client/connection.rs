@@ -1,0 +1,101 @@
+//! Finds the endpoint that accepts a connection, and sends a request there.
+
+use bytes::Bytes;
+use canary_net::origin::{DialError, Origin};
+use canary_net::tls::{Materials, Mode, local_client};
+use http::{HeaderName, HeaderValue, Method, Request, Response, header};
+use http_body_util::Full;
+use hyper::body::Incoming;
+
+use super::Client;
+use super::endpoint::Endpoint;
+use super::error::AskError;
+use super::response::check_port;
+
+/// Carries the bot's token if a proxy in front of the bot needs `Authorization`.
+const TOKEN_BEHIND_PROXY: HeaderName = HeaderName::from_static("canary-authorization");
+
+impl Client {
+    /// Sends a request to the first endpoint that accepts a connection.
+    pub(super) async fn send(
+        &self,
+        method: Method,
+        path: &str,
+        body: Bytes,
+        accept: Option<&str>,
+    ) -> Result<Response<Incoming>, AskError> {
+        let chosen = self.chosen.get().copied();
+        let mut tried = String::new();
+        for (index, endpoint) in self.endpoints.iter().enumerate() {
+            if chosen.is_some_and(|chosen| chosen != index) {
+                continue;
+            }
+            match self.send_to(endpoint, method.clone(), path, body.clone(), accept).await {
+                Err(AskError::Connect { why, .. })
+                    if chosen.is_none() && endpoint.address.is_some() =>
+                {
+                    tried.push_str(&format!("\n  {endpoint}: {why}"));
+                }
+                answer => {
+                    // This fails if the endpoint has already been chosen.
+                    let _ = self.chosen.set(index);
+                    return answer;
+                }
+            }
+        }
+        tried.extend(self.warnings.iter().map(|warning| format!("\n  {warning}")));
+        Err(AskError::Nowhere { tried })
+    }
+
+    async fn send_to(
+        &self,
+        endpoint: &Endpoint,
+        method: Method,
+        path: &str,
+        body: Bytes,
+        accept: Option<&str>,
+    ) -> Result<Response<Incoming>, AskError> {
+        let url = &endpoint.url;
+        let mut origin: Origin = url.parse().map_err(|_| AskError::Url(url.clone()))?;
+        if let Some(address) = endpoint.address {
+            origin = origin.at(address);
+        }
+        let materials = Materials { mode: Mode::Edge, ca: self.ca.clone(), ..Materials::default() };
+        let tls = match origin.is_secure() {
+            false => None,
+            true if self.is_unverified && endpoint.address.is_some() => Some(local_client()?),
+            true => materials.load()?.client,
+        };
+        let mut connection = origin.dial(tls).await.map_err(|error| match error {
+            DialError::Connect { source, .. } => {
+                AskError::Connect { url: url.clone(), why: source }
+            }
+            DialError::Tls { source, .. } => AskError::Tls { url: url.clone(), why: source },
+            DialError::Http { source, .. } => AskError::broken(url, source),
+        })?;
+
+        let path = self.with_network(format!("{}{path}", origin.path().trim_end_matches('/')));
+        let mut request =
+            Request::builder().method(method).uri(path).header(header::HOST, origin.authority());
+        if let Some(token) = self.token.as_ref().filter(|_| endpoint.gets_token) {
+            let value = HeaderValue::from_str(&format!("Bearer {}", token.reveal()))
+                .map_err(|error| AskError::broken(url, error))?;
+            let name = if self.has_proxy() { TOKEN_BEHIND_PROXY } else { header::AUTHORIZATION };
+            request = request.header(name, value);
+        }
+        if let Some(login) = &self.proxy_login {
+            request = request.header(header::AUTHORIZATION, login);
+        }
+        if let Some(accept) = accept {
+            request = request.header(header::ACCEPT, accept);
+        }
+        if !body.is_empty() {
+            request = request.header(header::CONTENT_TYPE, "application/json");
+        }
+        let request =
+            request.body(Full::new(body)).map_err(|error| AskError::broken(url, error))?;
+        let response =
+            connection.send_request(request).await.map_err(|error| AskError::broken(url, error))?;
+        check_port(response, url, origin.is_secure()).await
+    }
+}
