@@ -18,7 +18,7 @@ use crate::command::setup::entries::{Edit, List};
 use crate::command::setup::invitation::{Invitation, InvitationError, PREFIX};
 use crate::command::setup::{self, Done, MESH_TOKEN, SetupError, VARIABLE};
 use crate::daemon::log;
-use crate::settings::flags::{self, FLAGS, Flag};
+use crate::settings::flags::{self, FLAGS, Flag, ValueKind};
 use crate::settings::sources::{Given, Origin, SettingError, of_command_line};
 use crate::text::{rule_flag, shell_quoted};
 
@@ -143,7 +143,7 @@ pub(super) fn init(matches: &ArgMatches) -> Result<ExitCode, RunError> {
         return Ok(ExitCode::SUCCESS);
     }
     let flags = given(matches)?;
-    let is_shared = |flag: &Flag| matches!(flag.value_name, "URL" | "CHECK");
+    let is_shared = |flag: &Flag| matches!(flag.kind, ValueKind::Url | ValueKind::Check);
     let has_shared = flags.iter().any(|(flag, _)| is_shared(flag));
     let only_prints = matches.get_flag("print-invitation") && flags.is_empty();
     if let Some(invitation) = only_prints.then(setup::current_invitation).flatten() {

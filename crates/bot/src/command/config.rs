@@ -6,7 +6,7 @@ use serde_json::json;
 
 use crate::AlertReceiver;
 use crate::command::list::List;
-use crate::settings::flags::{FLAGS, Flag, FlagValues, SECRETS, with_headings};
+use crate::settings::flags::{FLAGS, Flag, FlagValues, SECRETS, ValueKind, with_headings};
 use crate::settings::sources::environment::ADDED_CHECKS;
 use crate::settings::sources::{Given, Sources};
 
@@ -70,14 +70,14 @@ fn shown(flag: &Flag, given: &Given) -> String {
     // If a flag is repeated, only the last value counts.
     let from =
         if flag.takes == FlagValues::Many { 0 } else { given.values.len().saturating_sub(1) };
-    let values = given.values.iter().skip(from).map(|value| match flag.value_name {
+    let values = given.values.iter().skip(from).map(|value| match flag.kind {
         // The path of a webhook is a secret.
         _ if flag.name == "alert-url" => AlertReceiver::new(value)
             .map_or_else(|_| HIDDEN.to_owned(), |receiver| receiver.url().to_string()),
         _ if flag.name == "watchdog-url" => canary_api::Watchdog::new(value)
             .map_or_else(|_| HIDDEN.to_owned(), |watchdog| watchdog.url.to_string()),
         // Without a scheme this is no URL, but it may still contain a password.
-        "URL" if !value.contains("://") => HIDDEN.to_owned(),
+        ValueKind::Url if !value.contains("://") => HIDDEN.to_owned(),
         _ => without_password(value),
     });
     values.collect::<Vec<_>>().join(",")
@@ -138,7 +138,7 @@ mod tests {
             let value = match flag.takes {
                 FlagValues::Switch => String::new(),
                 FlagValues::One | FlagValues::Many => {
-                    format!(" {}", flag.value_name.replace('|', "\\|"))
+                    format!(" {}", flag.kind.placeholder().replace('|', "\\|"))
                 }
             };
             let default = if flag.has_default_value() {

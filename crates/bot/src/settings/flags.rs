@@ -16,6 +16,44 @@ pub(crate) enum FlagValues {
     Switch,
 }
 
+/// What a setting's values are. This decides how lists are split, and which mistakes are looked for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum ValueKind {
+    Name,
+    Label,
+    Pair,
+    Network,
+    Token,
+    Url,
+    Check,
+    Rule,
+    Path,
+    Duration,
+    Number,
+    /// A value that needs no special treatment, with its placeholder.
+    Other(&'static str),
+}
+
+impl ValueKind {
+    /// The text that stands for a value in the help and in the sample file.
+    pub(crate) fn placeholder(self) -> &'static str {
+        match self {
+            Self::Name => "NAME",
+            Self::Label => "KEY=VALUE",
+            Self::Pair => "SOURCE/TARGET",
+            Self::Network => "NAME=PREFIX",
+            Self::Token => "TOKEN",
+            Self::Url => "URL",
+            Self::Check => "CHECK",
+            Self::Rule => "RULE",
+            Self::Path => "PATH",
+            Self::Duration => "TIME",
+            Self::Number => "NUMBER",
+            Self::Other(placeholder) => placeholder,
+        }
+    }
+}
+
 /// One setting.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Flag {
@@ -24,7 +62,7 @@ pub(crate) struct Flag {
     pub(crate) name: &'static str,
     pub(crate) short: Option<char>,
     pub(crate) takes: FlagValues,
-    pub(crate) value_name: &'static str,
+    pub(crate) kind: ValueKind,
     /// The default value, or a description if the default depends on something else.
     pub(crate) default: &'static str,
     /// The smallest and the largest value, if the setting has a range.
@@ -34,24 +72,24 @@ pub(crate) struct Flag {
 
 const fn one(
     name: &'static str,
-    value_name: &'static str,
+    kind: ValueKind,
     default: &'static str,
     help: &'static str,
 ) -> Flag {
-    Flag { name, short: None, takes: FlagValues::One, value_name, default, range: None, help }
+    Flag { name, short: None, takes: FlagValues::One, kind, default, range: None, help }
 }
 
 const fn many(
     name: &'static str,
-    value_name: &'static str,
+    kind: ValueKind,
     default: &'static str,
     help: &'static str,
 ) -> Flag {
-    Flag { takes: FlagValues::Many, ..one(name, value_name, default, help) }
+    Flag { takes: FlagValues::Many, ..one(name, kind, default, help) }
 }
 
 const fn switch(name: &'static str, help: &'static str) -> Flag {
-    Flag { takes: FlagValues::Switch, ..one(name, "BOOL", "false", help) }
+    Flag { takes: FlagValues::Switch, ..one(name, ValueKind::Other("BOOL"), "false", help) }
 }
 
 const fn short(short: char, flag: Flag) -> Flag {
@@ -64,8 +102,9 @@ const fn of_core(name: &'static str) -> Flag {
     while index < Config::SETTINGS.len() {
         let Setting { name: theirs, kind, default, range, help } = Config::SETTINGS[index];
         if is_same(theirs, name) {
-            let value_name = if matches!(kind, Kind::Time) { "TIME" } else { "NUMBER" };
-            return Flag { range: Some(range), ..one(name, value_name, default, help) };
+            let kind =
+                if matches!(kind, Kind::Time) { ValueKind::Duration } else { ValueKind::Number };
+            return Flag { range: Some(range), ..one(name, kind, default, help) };
         }
         index += 1;
     }
@@ -89,7 +128,7 @@ pub(crate) const FLAGS: &[Flag] = &[
         't',
         many(
             "target",
-            "HOST:PORT",
+            ValueKind::Other("HOST:PORT"),
             "none",
             "Address of a bot to join: HOST:PORT, or dns:NAME:PORT for every address of a DNS name. The address of this node may be among them",
         ),
@@ -99,115 +138,123 @@ pub(crate) const FLAGS: &[Flag] = &[
         "Remove a dead node from the mesh when no dns: target lists it any more. Use this only with DNS names that list every host, healthy or not, \
          such as a headless Kubernetes Service with publishNotReadyAddresses",
     ),
-    short('n', one("name", "NAME", "host name", "Name of this node, unique in the mesh")),
+    short('n', one("name", ValueKind::Name, "host name", "Name of this node, unique in the mesh")),
     one(
         "mesh-name",
-        "NAME",
+        ValueKind::Name,
         "none",
         "Name of the mesh. This bot refuses bots with another mesh name or with none. It also refuses old (Go) bots",
     ),
     one(
         "listen-address",
-        "ADDRESS",
+        ValueKind::Other("ADDRESS"),
         "address of the outbound interface",
         "Address that the mesh port listens on, such as 0.0.0.0, :: or localhost",
     ),
-    one("listen-port", "PORT", "8081", "Port of the mesh; 0 picks a free one"),
+    one("listen-port", ValueKind::Other("PORT"), "8081", "Port of the mesh; 0 picks a free one"),
     one(
         "join-address",
-        "HOST[:PORT]",
+        ValueKind::Other("HOST[:PORT]"),
         "the listen address",
         "Address at which other nodes reach this node",
     ),
-    many("label", "KEY=VALUE", "none", "Label of this node, such as zone=a"),
+    many("label", ValueKind::Label, "none", "Label of this node, such as zone=a"),
     one(
         "kubernetes-node",
-        "NAME",
+        ValueKind::Name,
         "none",
         "Name of the Kubernetes node that this bot runs on. Its zone and region become labels of this node if the service account may read it",
     ),
     one(
         "routes",
-        "on|off",
+        ValueKind::Other("on|off"),
         "on",
         "Trace the route to nodes that this bot does not reach, to a node of each zone once an hour, and for canary-bot route. Also look for broken parallel links. This needs Linux and no privileges",
     ),
     one(
         "pulse",
-        "on|off",
+        ValueKind::Other("on|off"),
         "on",
         "Hold connections to about three peers, to find short breaks, low loss, cut connections and idle timeouts. Also read why this host drops packets. This needs Linux and no privileges",
     ),
-    one("api-address", "ADDRESS", "the listen address", "Address that the API port listens on"),
-    short('p', one("api-port", "PORT", "8080", "Port of the API; 0 picks a free one")),
+    one(
+        "api-address",
+        ValueKind::Other("ADDRESS"),
+        "the listen address",
+        "Address that the API port listens on",
+    ),
+    short(
+        'p',
+        one("api-port", ValueKind::Other("PORT"), "8080", "Port of the API; 0 picks a free one"),
+    ),
     many(
         "token",
-        "TOKEN",
+        ValueKind::Token,
         "generated, printed on stdout",
         "Bearer token for the API. Prefer --token-file, because other users of the host can read the command line",
     ),
-    one("token-file", "PATH", "none", "File with bearer tokens for the API, one per line"),
+    one("token-file", ValueKind::Path, "none", "File with bearer tokens for the API, one per line"),
     one(
         "operator-token-file",
-        "PATH",
+        ValueKind::Path,
         "none",
         "File with bearer tokens for the API, one per line, that also allow canary-bot silence and canary-bot forget",
     ),
     one(
         "metrics-level",
-        "LEVEL",
+        ValueKind::Other("LEVEL"),
         "histograms",
         "Metrics of each pair in /metrics: off (none), pairs (counters and sums) or histograms. The number of pairs grows with the square of the number of nodes. minimal is like off, and only three bots report each node, for large meshes",
     ),
     one(
         "metrics-pairs-max",
-        "NUMBER",
+        ValueKind::Number,
         "10000",
         "Maximum number of pairs in /metrics/mesh. If there are more, it shows the worst ones. Metrics between zones are always included",
     ),
     many(
         "metrics-pin",
-        "SOURCE/TARGET",
+        ValueKind::Pair,
         "none",
         "Pair that /metrics/mesh includes before any other pair",
     ),
-    one("ui", "on|off", "on", "Serve the web page at / of the API port"),
+    one("ui", ValueKind::Other("on|off"), "on", "Serve the web page at / of the API port"),
     one(
         "data-dir",
-        "PATH",
+        ValueKind::Path,
         "the systemd state directory, or none",
         "Directory for the history of the measurements, open alerts and silences. Each bot needs its own. Without a directory, they are kept in memory and end with the process",
     ),
     one(
         "history-size",
-        "SIZE",
+        ValueKind::Other("SIZE"),
         "256MB in a directory, 8MB in memory",
         "Maximum size of the history, such as 500MB. The oldest measurements are removed first",
     ),
     many(
         "network",
-        "NAME=PREFIX",
+        ValueKind::Network,
         "none",
         "Further network to measure, such as storage=10.5.0.0/24 or ipv6=::/0. A host without an address in it takes no part. \
          Give all bots the same networks",
     ),
     many(
         "reach",
-        "RULE",
+        ValueKind::Rule,
         "all pairs",
         "Pairs that must work, such as 'role=spoke->role=hub', 'role=hub<->*' or 'same:zone'. A side is a label, a node or *. \
          Other pairs are not dialled. Limits follow a #, as in #rtt=5ms&loss=0.1%. Give all bots the same rules",
     ),
     many(
         "never",
-        "RULE",
+        ValueKind::Rule,
         "none",
         "Pairs that must not work, such as 'tier=web->tier=db', or one port of them, such as 'tier=web->tier=db:5432'. \
          It wins over --reach. A connection that succeeds is a critical incident",
     ),
     many(
         "check",
-        "CHECK",
+        ValueKind::Check,
         "none",
         "Service outside the mesh to measure: host (the name servers and the default gateways of this host and, in Kubernetes, the API server), \
          dns:NAME, ping:HOST, tcp:HOST:PORT, a URL with http or https, or closed:HOST:PORT for a port that must not accept connections. Options \
@@ -215,38 +262,38 @@ pub(crate) const FLAGS: &[Flag] = &[
     ),
     one(
         "remote-write-url",
-        "URL",
+        ValueKind::Url,
         "none",
         "URL to send metrics to by Prometheus remote write, such as https://prometheus/api/v1/write",
     ),
     one(
         "remote-write-token-file",
-        "PATH",
+        ValueKind::Path,
         "none",
         "File with the credentials for --remote-write-url: a bearer token, or USER:PASSWORD",
     ),
     one(
         "otlp-url",
-        "URL",
+        ValueKind::Url,
         "none",
         "URL to send metrics to by OTLP over HTTP, such as http://collector:4318/v1/metrics",
     ),
     one(
         "otlp-token-file",
-        "PATH",
+        ValueKind::Path,
         "none",
         "File with the credentials for --otlp-url: a bearer token, or USER:PASSWORD",
     ),
-    one("push-interval", "TIME", "15s", "How often to send metrics"),
+    one("push-interval", ValueKind::Duration, "15s", "How often to send metrics"),
     many(
         "push-ca-cert-path",
-        "PATH",
+        ValueKind::Path,
         "the system's authorities",
         "PEM file with the certificate authorities to trust at an https URL to which metrics or alerts are sent, or which is checked",
     ),
     many(
         "alert-url",
-        "URL",
+        ValueKind::Url,
         "none",
         "URL to send incidents to: an Alertmanager, such as http://alertmanager:9093, or a webhook. Slack, Mattermost, Teams, Discord, Google Chat, \
          PagerDuty and ntfy get their own formats. Options follow a #, as in #format=ntfy&token-file=PATH&page=URL or \
@@ -254,20 +301,20 @@ pub(crate) const FLAGS: &[Flag] = &[
     ),
     one(
         "alert-token-file",
-        "PATH",
+        ValueKind::Path,
         "none",
         "File with the credentials for the first --alert-url: a bearer token, or USER:PASSWORD",
     ),
     one(
         "watchdog-url",
-        "URL",
+        ValueKind::Url,
         "none",
         "URL of an outside service that pages if it is not called, such as Healthchecks.io, Uptime Kuma or Better Stack. One bot calls it \
          every minute. Let the service allow five minutes without a call. The URL is a secret: prefer the variable or the file",
     ),
     one(
         "tls",
-        "MODE",
+        ValueKind::Other("MODE"),
         "depends on the certificates given",
         "none: no TLS. edge: this bot listens without TLS behind a proxy that terminates TLS, and uses TLS to connect to other nodes. mutual: TLS \
          with certificates on both sides. shared: mutual TLS between bots from the mesh token alone, without files of certificates. \
@@ -275,58 +322,63 @@ pub(crate) const FLAGS: &[Flag] = &[
     ),
     one(
         "plain-text",
-        "USE",
+        ValueKind::Other("USE"),
         "refuse",
         "Plain text between bots, while a running mesh switches to --tls shared. send: connect in plain text, and accept both. \
          accept: connect with TLS, and accept both. refuse: only TLS",
     ),
     one(
         "client-auth",
-        "WHO",
+        ValueKind::Other("WHO"),
         "required",
         "Whether peers must present a certificate in mutual mode: required, optional or off. Use optional while the mesh has old (Go) bots",
     ),
     many(
         "ca-cert-path",
-        "PATH",
+        ValueKind::Path,
         "none; with --tls edge the system's authorities",
         "PEM file with the certificate authorities to trust",
     ),
-    one("ca-cert", "BASE64", "none", "Certificate authorities to trust, as base64 of the PEM text"),
+    one(
+        "ca-cert",
+        ValueKind::Other("BASE64"),
+        "none",
+        "Certificate authorities to trust, as base64 of the PEM text",
+    ),
     one(
         "server-cert-path",
-        "PATH",
+        ValueKind::Path,
         "none",
         "PEM file with this bot's certificate and its chain, presented to bots and to API clients",
     ),
     one(
         "server-key-path",
-        "PATH",
+        ValueKind::Path,
         "none",
         "PEM file with the private key of this bot's certificate",
     ),
     one(
         "server-cert",
-        "BASE64",
+        ValueKind::Other("BASE64"),
         "none",
         "This bot's certificate and its chain, as base64 of the PEM text",
     ),
     one(
         "server-key",
-        "BASE64",
+        ValueKind::Other("BASE64"),
         "none",
         "Private key of this bot's certificate, as base64 of the PEM text. Prefer --server-key-path, because other users of the host can read the command line",
     ),
     many(
         "mesh-token",
-        "TOKEN",
+        ValueKind::Token,
         "none",
         "Token that peers must present on the mesh port. This bot presents the first one to other bots. Prefer --mesh-token-file",
     ),
-    one("mesh-token-file", "PATH", "none", "File with mesh tokens, one per line"),
+    one("mesh-token-file", ValueKind::Path, "none", "File with mesh tokens, one per line"),
     many(
         "proxy-address",
-        "ADDRESS[/BITS]",
+        ValueKind::Other("ADDRESS[/BITS]"),
         "none",
         "Proxies whose clients share one address. Limits per address do not apply to them",
     ),
@@ -342,23 +394,23 @@ pub(crate) const FLAGS: &[Flag] = &[
     of_core("retain-samples"),
     one(
         "log-level",
-        "LEVEL",
+        ValueKind::Other("LEVEL"),
         "info",
         "error (act now), warn (check soon), info (events of the mesh), debug or trace (for developers)",
     ),
-    one("log-format", "FORMAT", "text", "text or json"),
+    one("log-format", ValueKind::Other("FORMAT"), "text", "text or json"),
     switch("debug", "Same as --log-level debug"),
     switch("debug-grpc", "Also log messages of the RPC and HTTP libraries"),
     one(
         "config",
-        "PATH",
+        ValueKind::Path,
         "none",
         "Configuration file in TOML. Its keys are the flag names. For NAME.toml, the file NAME.auto.toml of init and join adds the settings that it leaves out",
     ),
     switch("dry-run", "Check the whole configuration, report all errors, and exit"),
     one(
         "mesh-protocol",
-        "PROTOCOL",
+        ValueKind::Other("PROTOCOL"),
         "auto",
         "Protocol between bots. auto: detect old (Go) bots and admit them. v2: refuse old bots. v1: use only the protocol of old bots, for a single \
          new bot in a mesh of old bots",
@@ -366,7 +418,7 @@ pub(crate) const FLAGS: &[Flag] = &[
     of_core("original-rate-max"),
     one(
         "metrics-legacy",
-        "on|off",
+        ValueKind::Other("on|off"),
         "on",
         "Also serve the metrics of old (Go) bots: node_count and, with --metrics-level histograms, rtt",
     ),
@@ -445,15 +497,15 @@ impl Flag {
     pub(crate) fn example(&self) -> String {
         match (self.takes, self.has_default_value()) {
             // Most bots have one receiver, and released bots do not read a list there.
-            (FlagValues::Many, _) if self.value_name != "URL" => {
-                format!("[\"{}\"]", self.value_name)
+            (FlagValues::Many, _) if self.kind != ValueKind::Url => {
+                format!("[\"{}\"]", self.kind.placeholder())
             }
             (FlagValues::Switch, _) => self.default.to_owned(),
             (FlagValues::One, true) if self.default.parse::<f64>().is_ok() => {
                 self.default.to_owned()
             }
             (FlagValues::One, true) => format!("\"{}\"", self.default),
-            (FlagValues::One | FlagValues::Many, _) => format!("\"{}\"", self.value_name),
+            (FlagValues::One | FlagValues::Many, _) => format!("\"{}\"", self.kind.placeholder()),
         }
     }
 
@@ -474,7 +526,8 @@ impl Flag {
         let range =
             self.range.map(|(min, max)| format!(" [from {min} to {max}]")).unwrap_or_default();
         let help = format!("{help}{list}{range} [default: {default}] [env: {variable}]");
-        let arg = Arg::new(self.name).long(self.name).value_name(self.value_name).help(help);
+        let arg =
+            Arg::new(self.name).long(self.name).value_name(self.kind.placeholder()).help(help);
         let arg = match self.short {
             Some(short) => arg.short(short),
             None => arg,

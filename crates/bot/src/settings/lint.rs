@@ -1,5 +1,6 @@
 //! Warnings about values that are valid and probably not intended.
 
+use std::fmt::Display;
 use std::net::Ipv6Addr;
 use std::path::Path;
 
@@ -7,15 +8,14 @@ use canary_net::tls::{ClientAuth, Materials, Mode};
 
 use super::Parser;
 use super::parse::unit_to_check;
-use crate::settings::flags::{FLAGS, Flag, FlagValues, SECRETS};
-use crate::settings::sources::Origin;
+use crate::settings::flags::{FLAGS, Flag, SECRETS, ValueKind};
+use crate::settings::named_files::counted;
+use crate::settings::sources::{Given, Origin};
 use crate::settings::text::{is_unreplaced, variable};
 use crate::settings::tokens::TokenSource;
 
-/// Placeholders of `config init` that would be valid values.
-const PLACEHOLDERS: [&str; 4] = ["NAME", "KEY=VALUE", "SOURCE/TARGET", "TOKEN"];
 /// If none of these is set, the mesh port is open.
-const GUARDS: [&str; 8] = [
+const ACCESS_CONTROLS: [&str; 8] = [
     "mesh-token",
     "mesh-token-file",
     "ca-cert-path",
@@ -27,90 +27,98 @@ const GUARDS: [&str; 8] = [
 ];
 
 impl Parser<'_> {
-    /// Refuses placeholders, and warns of variables that were not expanded, of comments in values
-    /// and of accents that are stored as separate characters.
+    /// Looks for common mistakes in the values of all settings.
     pub(super) fn lint_values(&mut self) {
         for flag in FLAGS {
-            let Some(given) = self.sources.get(flag.name).cloned() else { continue };
-            let is_secret = SECRETS.contains(&flag.name);
-            let is_placeholder = |value: &String| {
-                // NAME is a valid name of a host, so it is only a placeholder in the file.
-                value == flag.value_name
-                    && PLACEHOLDERS.contains(&flag.value_name)
-                    && (is_secret || matches!(given.origin, Origin::File(..)))
-            };
-            if given.values.iter().any(is_placeholder) {
-                let remedy = if is_secret {
-                    "make one by canary-bot token new"
-                } else {
-                    "write a value, or remove the line"
-                };
-                let words = format!(
-                    "{} is the placeholder of canary-bot config init; {remedy}",
-                    flag.value_name
-                );
-                self.problem(&given, words);
-            }
-            if given.values.iter().any(|value| has_comment(flag, value)) {
-                let words =
-                    "the value includes the text after #; put the comment on a line of its own";
-                // A bot that does not start shows no warnings.
-                match self.problems.is_empty() {
-                    true => self.warnings.push(format!("{}: {words}", given.origin)),
-                    false => self.problem(&given, words),
-                }
-            }
-            let is_unexpanded = |url: &String| ["${", "$(", "{{"].iter().any(|at| url.contains(at));
-            if flag.value_name == "URL" && given.values.iter().any(is_unexpanded) {
-                let words = "a variable in the URL is not expanded here; write its value";
-                self.warnings.push(format!("{}: {words}", given.origin));
-            }
-            // The query of a URL may contain any of these. Tokens are checked where they are read.
-            if flag.value_name == "URL" || is_secret {
-                continue;
-            }
-            let last = if flag.takes == FlagValues::Many {
-                0
-            } else {
-                given.values.len().saturating_sub(1)
-            };
-            for value in &given.values[last..] {
-                let what = match flag.value_name {
-                    "TIME" => unit_to_check(value).map(str::to_owned),
-                    "NUMBER" => thousand(value),
-                    // Only a shell expands them. A value that is no path may be a token, so the
-                    // message does not repeat it.
-                    "PATH" if !Path::new(value).exists() => {
-                        if value.starts_with("~/") || variable(value).is_some() {
-                            self.problem(
-                                &given,
-                                "~ and variables are not expanded here; write the whole path",
-                            );
-                        } else if flag.name != "data-dir" // The bot creates this directory.
-                            && Path::new(value).is_relative()
-                            && matches!(given.origin, Origin::File(..))
-                            && let Ok(start) = std::env::current_dir()
-                        {
-                            let start = start.display();
-                            self.problem(
-                                &given,
-                                format!("a relative path begins in the current directory, {start}"),
-                            );
-                        }
-                        continue;
-                    }
-                    _ => None,
-                };
-                // In a rule, # begins the limits.
-                let value = match value.split_once('#') {
-                    Some((pairs, _)) if flag.value_name == "RULE" => pairs,
-                    _ => value,
-                };
-                if let Some(what) = what.or_else(|| lint(value)) {
-                    self.warnings.push(format!("{}: {what}", given.origin));
+            let Some(given) = self.sources.get(flag.name) else { continue };
+            self.refuse_placeholder(flag, given);
+            self.lint_comments(flag, given);
+            if flag.kind == ValueKind::Url {
+                self.lint_urls(given);
+            } else if !SECRETS.contains(&flag.name) {
+                // Secrets are checked where they are read.
+                for value in counted(flag, given) {
+                    self.lint_value(flag, given, value);
                 }
             }
         }
+    }
+
+    /// Refuses a placeholder from `config init` that would otherwise pass as a valid value.
+    fn refuse_placeholder(&mut self, flag: &Flag, given: &Given) {
+        let remedy = match flag.kind {
+            ValueKind::Token => "make one by canary-bot token new",
+            // NAME is a valid host name, so these only count as placeholders in the file.
+            ValueKind::Name | ValueKind::Label | ValueKind::Pair if is_from_file(given) => {
+                "write a value, or remove the line"
+            }
+            _ => return,
+        };
+        let placeholder = flag.kind.placeholder();
+        if given.values.iter().any(|value| value == placeholder) {
+            self.problem(
+                given,
+                format!("{placeholder} is the placeholder of canary-bot config init; {remedy}"),
+            );
+        }
+    }
+
+    fn lint_comments(&mut self, flag: &Flag, given: &Given) {
+        if given.values.iter().any(|value| has_comment(flag.kind, value)) {
+            let what = "the value includes the text after #; put the comment on a line of its own";
+            // A bot that does not start shows no warnings.
+            match self.problems.is_empty() {
+                true => self.warn(given, what),
+                false => self.problem(given, what),
+            }
+        }
+    }
+
+    /// URLs only get this check, because a query may contain anything that the others look for.
+    fn lint_urls(&mut self, given: &Given) {
+        if given.values.iter().any(|url| ["${", "$(", "{{"].iter().any(|start| url.contains(start)))
+        {
+            self.warn(given, "a variable in the URL is not expanded here; write its value");
+        }
+    }
+
+    fn lint_value(&mut self, flag: &Flag, given: &Given, value: &str) {
+        let warning = match flag.kind {
+            ValueKind::Path if !Path::new(value).exists() => {
+                return self.explain_missing_path(flag, given, value);
+            }
+            ValueKind::Duration => {
+                unit_to_check(value).map(str::to_owned).or_else(|| lint_text(value))
+            }
+            ValueKind::Number => lint_thousands(value).or_else(|| lint_text(value)),
+            // In a rule, # starts the limits.
+            ValueKind::Rule => lint_text(value.split_once('#').map_or(value, |(pairs, _)| pairs)),
+            _ => lint_text(value),
+        };
+        if let Some(warning) = warning {
+            self.warn(given, warning);
+        }
+    }
+
+    /// The messages don't repeat the path, because a user may have put a token there by mistake.
+    fn explain_missing_path(&mut self, flag: &Flag, given: &Given, path: &str) {
+        if path.starts_with("~/") || variable(path).is_some() {
+            self.problem(given, "~ and variables are not expanded here; write the whole path");
+        } else if flag.name != "data-dir" // The bot creates this directory.
+            && Path::new(path).is_relative()
+            && is_from_file(given)
+            && let Ok(start) = std::env::current_dir()
+        {
+            let start = start.display();
+            self.problem(
+                given,
+                format!("a relative path begins in the current directory, {start}"),
+            );
+        }
+    }
+
+    fn warn(&mut self, given: &Given, what: impl Display) {
+        self.warnings.push(format!("{}: {what}", given.origin));
     }
 
     /// Warns if the join address is probably an address with a port, but without brackets.
@@ -133,7 +141,7 @@ impl Parser<'_> {
         let has_token = !tokens.given.is_empty() || tokens.file.is_some();
         let wants_certificates =
             tls.mode == Mode::Mutual && tls.client_auth == ClientAuth::Required;
-        let empty = self.sources.empty_variables(&GUARDS);
+        let empty = self.sources.empty_variables(&ACCESS_CONTROLS);
         if !has_token && !wants_certificates && !empty.is_empty() {
             let words = format!(
                 "{}: an empty variable counts as unset, so the mesh port is open to everyone who can reach it; set a mesh token, or certificates",
@@ -144,29 +152,31 @@ impl Parser<'_> {
     }
 }
 
+fn is_from_file(given: &Given) -> bool {
+    matches!(given.origin, Origin::File(..))
+}
+
 /// The warning about a number such as `1.000`, which is a thousand in some countries.
-fn thousand(value: &str) -> Option<String> {
+fn lint_thousands(value: &str) -> Option<String> {
     let (whole, rest) = value.split_once('.')?;
     let is_group = rest.len() == 3 && (1..=3).contains(&whole.len()) && !whole.starts_with('0');
     let number: f64 = value.parse().ok().filter(|_| is_group)?;
     Some(format!("{value} is read as {number}; write {whole}{rest} if you mean thousands"))
 }
 
-/// Whether a value, or an entry of a list, has a comment. Files of variables keep one at the end of
-/// a line.
-fn has_comment(flag: &Flag, value: &str) -> bool {
-    let begins_comment = |(at, _): (usize, &str)| match flag.value_name {
-        // The first # of a rule may begin its limits.
-        "RULE" if value.find('#') == Some(at) && value[at..].contains('=') => false,
-        "TOKEN" if at == 0 => false,
-        "PATH" if Path::new(value).exists() => false,
+/// Whether a value ends in a comment. Environment files keep a trailing comment as part of the value.
+fn has_comment(kind: ValueKind, value: &str) -> bool {
+    value.match_indices('#').any(|(at, _)| match kind {
+        // The first # of a rule may start its limits.
+        ValueKind::Rule if value.find('#') == Some(at) && value[at..].contains('=') => false,
+        ValueKind::Token if at == 0 => false,
+        ValueKind::Path if Path::new(value).exists() => false,
         _ => at == 0 || value[..at].ends_with(char::is_whitespace),
-    };
-    value.match_indices('#').any(begins_comment)
+    })
 }
 
-/// The warning about a value, if there is one.
-fn lint(value: &str) -> Option<String> {
+/// The warning about an unexpanded variable, a template placeholder or decomposed accents.
+fn lint_text(value: &str) -> Option<String> {
     if let Some(variable) = variable(value) {
         return Some(format!("{variable} is not expanded here; write its value"));
     }
@@ -209,14 +219,14 @@ mod tests {
     #[test]
     fn only_unlikely_values_cause_a_warning() {
         for value in ["Zu\u{308}rich", "$HOSTNAME", "a-%H", "zone=<zone>"] {
-            assert!(lint(value).is_some(), "{value}");
+            assert!(lint_text(value).is_some(), "{value}");
         }
         for plain in ["owl", "Zürich", "owl#1", "नमस्ते"] {
-            assert_eq!(lint(plain), None);
+            assert_eq!(lint_text(plain), None);
         }
-        assert!(thousand("12.500").is_some());
+        assert!(lint_thousands("12.500").is_some());
         for plain in ["12.5", "0.125", "1000.125", "1000"] {
-            assert_eq!(thousand(plain), None);
+            assert_eq!(lint_thousands(plain), None);
         }
     }
 }

@@ -2,7 +2,7 @@
 
 use canary_net::origin::Origin as Url;
 
-use super::flags::{FLAGS, Flag, FlagValues};
+use super::flags::{FLAGS, Flag, FlagValues, ValueKind};
 use super::sources::environment::ADDED_CHECKS;
 use super::sources::{Given, Origin, Sources};
 
@@ -34,7 +34,7 @@ pub(crate) fn counted<'a>(flag: &Flag, Given { values, .. }: &'a Given) -> &'a [
 }
 
 fn paths_in(flag: &Flag, value: &str) -> Vec<String> {
-    if flag.value_name == "PATH" {
+    if flag.kind == ValueKind::Path {
         return vec![value.to_owned()];
     }
     let Ok(url) = value.parse::<Url>() else { return Vec::new() };

@@ -14,7 +14,7 @@ use clap::ArgMatches;
 use clap::parser::ValueSource;
 
 use self::environment::ADDED_CHECKS;
-use crate::settings::flags::{FLAGS, Flag, FlagValues};
+use crate::settings::flags::{FLAGS, Flag, FlagValues, ValueKind};
 use crate::settings::text;
 use crate::settings::text::SourceKind;
 
@@ -171,7 +171,7 @@ impl Sources {
                     self.excerpts.insert(flag.name, excerpt);
                 }
                 // A receiver that is left out would go unnoticed until an alert is missed.
-                Entry::Occupied(first) if self.is_set_up && flag.value_name == "URL" => {
+                Entry::Occupied(first) if self.is_set_up && flag.kind == ValueKind::Url => {
                     let first = &first.get().origin;
                     self.warnings
                         .push(format!("{origin} has no effect, because {first} goes first"));
@@ -210,7 +210,8 @@ pub(crate) fn variables_beside(config: &Path) -> PathBuf {
 }
 
 fn added_checks(variables: &BTreeMap<String, String>) -> Option<Given> {
-    let values = text::entries("CHECK", variables.get(ADDED_CHECKS)?, SourceKind::Variable);
+    let values =
+        text::entries(ValueKind::Check, variables.get(ADDED_CHECKS)?, SourceKind::Variable);
     Some(Given { values, origin: Origin::Variable(ADDED_CHECKS.to_owned()) })
 }
 
@@ -296,7 +297,7 @@ fn of_environment(flag: &Flag, variables: &BTreeMap<String, String>) -> Option<G
 /// them.
 fn values(flag: &Flag, text: &str, source: SourceKind) -> Vec<String> {
     match flag.takes {
-        FlagValues::Many => text::entries(flag.value_name, text, source),
+        FlagValues::Many => text::entries(flag.kind, text, source),
         // An empty value may be valid.
         FlagValues::One | FlagValues::Switch => vec![text::unquoted(text).to_owned()],
     }

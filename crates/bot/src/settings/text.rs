@@ -3,6 +3,8 @@
 
 use toml::de::DeValue;
 
+use super::flags::ValueKind;
+
 /// Where a text comes from. Released bots read some texts differently in a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum SourceKind {
@@ -29,24 +31,26 @@ pub(crate) fn unquoted(text: &str) -> &str {
     [('"', '"'), ('\'', '\''), ('“', '”'), ('„', '“')].into_iter().find_map(inner).unwrap_or(text)
 }
 
-/// Splits a text into the entries of a list. `kind` is the name of an entry in the help.
+/// Splits a text into the entries of a list.
 ///
 /// Commas, semicolons, white space and line ends separate entries, but only if one entry is
 /// complete and another one begins: `zone=Frankfurt am Main` is one label.
 /// Rules are separated only by commas and line ends.
-pub(crate) fn entries(kind: &str, text: &str, source: SourceKind) -> Vec<String> {
+pub(crate) fn entries(kind: ValueKind, text: &str, source: SourceKind) -> Vec<String> {
     // Released bots also treat the brackets as a part of a token.
-    if kind != "TOKEN"
+    if kind != ValueKind::Token
         && let Some(list) = list(text)
     {
         return list.iter().flat_map(|text| entries(kind, text, SourceKind::FileEntry)).collect();
     }
     // Released bots treat the quotes as a part of a token, and all bots of a mesh may have such a
     // token. But they did not start with quotes around a whole variable.
-    let without = if kind == "TOKEN" { trimmed } else { unquoted };
+    let without = if kind == ValueKind::Token { trimmed } else { unquoted };
     let text = if source == SourceKind::Variable { unquoted(text) } else { without(text) };
     let parts: Vec<&str> = match source {
-        SourceKind::Flag | SourceKind::Variable if !matches!(kind, "URL" | "CHECK") => {
+        SourceKind::Flag | SourceKind::Variable
+            if !matches!(kind, ValueKind::Url | ValueKind::Check) =>
+        {
             text.split(',').collect()
         }
         _ => vec![text],
@@ -54,18 +58,18 @@ pub(crate) fn entries(kind: &str, text: &str, source: SourceKind) -> Vec<String>
     // This is a single entry already. The value of a label may contain any character.
     let is_query =
         text.contains("://") && text.contains('?') && !text.contains(char::is_whitespace);
-    let is_whole =
-        source == SourceKind::FileEntry && (is_query || matches!(kind, "KEY=VALUE" | "PATH"));
+    let is_whole = source == SourceKind::FileEntry
+        && (is_query || matches!(kind, ValueKind::Label | ValueKind::Path));
     let entries = parts.into_iter().flat_map(|part| match kind {
         // Any other character may belong to a token, see `TokenSource`.
-        "TOKEN" => part.lines().map(trimmed).collect(),
+        ValueKind::Token => part.lines().map(trimmed).collect(),
         // A rule may contain white space.
-        "RULE" => part.split([',', '\n', '\r']).collect(),
+        ValueKind::Rule => part.split([',', '\n', '\r']).collect(),
         _ if is_whole => vec![part],
         kind => separated(part, |entry, rest| is_next(kind, entry, rest)),
     });
     let entry = |entry: &str| match without(entry).split_once('=') {
-        Some((key, value)) if kind == "KEY=VALUE" => {
+        Some((key, value)) if kind == ValueKind::Label => {
             format!("{}={}", unquoted(key), unquoted(value))
         }
         _ => without(entry).to_owned(),
@@ -103,22 +107,22 @@ fn separated(text: &str, is_next: impl Fn(&str, &str) -> bool) -> Vec<&str> {
 }
 
 /// Whether an entry is complete, and the rest of the text begins with another one.
-fn is_next(kind: &str, written: &str, rest: &str) -> bool {
+fn is_next(kind: ValueKind, written: &str, rest: &str) -> bool {
     let entry = written.trim_matches(is_separator);
     let next = rest.split(is_separator).next().unwrap_or_default();
     match kind {
-        "KEY=VALUE" => has_key(entry) && has_key(rest),
-        "NAME=PREFIX" => !entry.ends_with('=') && !rest.starts_with('='),
-        "SOURCE/TARGET" => entry.contains('/') && next.contains('/'),
+        ValueKind::Label => has_key(entry) && has_key(rest),
+        ValueKind::Network => !entry.ends_with('=') && !rest.starts_with('='),
+        ValueKind::Pair => entry.contains('/') && next.contains('/'),
         // A URL may contain commas and semicolons.
-        "URL" | "CHECK" if entry.contains("://") => {
+        ValueKind::Url | ValueKind::Check if entry.contains("://") => {
             let next = next.trim_matches(['"', '\'']).to_ascii_lowercase();
             let starts = ["http://", "https://", "dns:", "ping:", "tcp:", "closed:"];
             let is_in_query = || !written.ends_with(char::is_whitespace) && entry.contains('?');
             next == "host" && !is_in_query() || starts.iter().any(|start| next.starts_with(start))
         }
         // A path may contain white space and commas.
-        "PATH" => {
+        ValueKind::Path => {
             let is_certificate = |path: &str| {
                 let path = path.trim_matches(['"', '\'']);
                 [".pem", ".crt", ".cer"].iter().any(|end| path.ends_with(end))
@@ -185,59 +189,69 @@ mod tests {
 
     #[test]
     fn one_text_holds_a_list_in_every_source() {
-        let cases: &[(&str, &str, &[&str])] = &[
-            ("HOST:PORT", "a:1,b:2", &["a:1", "b:2"]),
-            ("HOST:PORT", "a:1 b:2", &["a:1", "b:2"]),
-            ("HOST:PORT", " a:1 ;\r\n b:2 ,", &["a:1", "b:2"]),
-            ("HOST:PORT", "\"a:1\" \"b:2\"", &["a:1", "b:2"]),
-            ("HOST:PORT", "", &[]),
-            ("KEY=VALUE", "zone=a,rack=r1", &["zone=a", "rack=r1"]),
-            ("KEY=VALUE", "zone=a rack=r1;row=2", &["zone=a", "rack=r1", "row=2"]),
-            ("KEY=VALUE", "zone = a rack = \"r1\"", &["zone=a", "rack=r1"]),
-            ("KEY=VALUE", "'zone=a' 'rack=r1'", &["zone=a", "rack=r1"]),
-            ("KEY=VALUE", "zone=Frankfurt am Main rack=r1", &["zone=Frankfurt am Main", "rack=r1"]),
-            ("SOURCE/TARGET", "a/b c/d", &["a/b", "c/d"]),
-            ("SOURCE/TARGET", "my owl/my duck", &["my owl/my duck"]),
-            ("PATH", "/a.pem /b.pem", &["/a.pem", "/b.pem"]),
-            ("PATH", "a.pem b.pem", &["a.pem", "b.pem"]),
-            ("PATH", "/my certificates/ca.pem", &["/my certificates/ca.pem"]),
-            ("ADDRESS[/BITS]", "10.0.0.0/8\n::1", &["10.0.0.0/8", "::1"]),
-            ("HOST:PORT", "[\"a:1\", \"b:2\"]", &["a:1", "b:2"]),
-            ("HOST:PORT", "['[::1]:1',\n'b:2',]", &["[::1]:1", "b:2"]),
-            ("HOST:PORT", "[::1]:1,[::2]:2", &["[::1]:1", "[::2]:2"]),
-            ("KEY=VALUE", "[\"city=Bonn, Germany\"]", &["city=Bonn, Germany"]),
-            ("URL", "http://a/?b=1,2;3, https://c", &["http://a/?b=1,2;3", "https://c"]),
-            ("CHECK", "host,http://a/?b=1,2,dns:c", &["host", "http://a/?b=1,2", "dns:c"]),
-            ("CHECK", "http://a/?b=db,host", &["http://a/?b=db,host"]),
-            ("CHECK", "http://a/?b=db, host", &["http://a/?b=db", "host"]),
-            ("CHECK", "http://a/b,host", &["http://a/b", "host"]),
-            ("CHECK", "['http://a/?b=c,http://d']", &["http://a/?b=c,http://d"]),
-            ("TOKEN", "first\nsecond", &["first", "second"]),
-            ("TOKEN", "first;second", &["first;second"]),
+        let cases: &[(ValueKind, &str, &[&str])] = &[
+            (ValueKind::Other("HOST:PORT"), "a:1,b:2", &["a:1", "b:2"]),
+            (ValueKind::Other("HOST:PORT"), "a:1 b:2", &["a:1", "b:2"]),
+            (ValueKind::Other("HOST:PORT"), " a:1 ;\r\n b:2 ,", &["a:1", "b:2"]),
+            (ValueKind::Other("HOST:PORT"), "\"a:1\" \"b:2\"", &["a:1", "b:2"]),
+            (ValueKind::Other("HOST:PORT"), "", &[]),
+            (ValueKind::Label, "zone=a,rack=r1", &["zone=a", "rack=r1"]),
+            (ValueKind::Label, "zone=a rack=r1;row=2", &["zone=a", "rack=r1", "row=2"]),
+            (ValueKind::Label, "zone = a rack = \"r1\"", &["zone=a", "rack=r1"]),
+            (ValueKind::Label, "'zone=a' 'rack=r1'", &["zone=a", "rack=r1"]),
+            (
+                ValueKind::Label,
+                "zone=Frankfurt am Main rack=r1",
+                &["zone=Frankfurt am Main", "rack=r1"],
+            ),
+            (ValueKind::Pair, "a/b c/d", &["a/b", "c/d"]),
+            (ValueKind::Pair, "my owl/my duck", &["my owl/my duck"]),
+            (ValueKind::Path, "/a.pem /b.pem", &["/a.pem", "/b.pem"]),
+            (ValueKind::Path, "a.pem b.pem", &["a.pem", "b.pem"]),
+            (ValueKind::Path, "/my certificates/ca.pem", &["/my certificates/ca.pem"]),
+            (ValueKind::Other("ADDRESS[/BITS]"), "10.0.0.0/8\n::1", &["10.0.0.0/8", "::1"]),
+            (ValueKind::Other("HOST:PORT"), "[\"a:1\", \"b:2\"]", &["a:1", "b:2"]),
+            (ValueKind::Other("HOST:PORT"), "['[::1]:1',\n'b:2',]", &["[::1]:1", "b:2"]),
+            (ValueKind::Other("HOST:PORT"), "[::1]:1,[::2]:2", &["[::1]:1", "[::2]:2"]),
+            (ValueKind::Label, "[\"city=Bonn, Germany\"]", &["city=Bonn, Germany"]),
+            (ValueKind::Url, "http://a/?b=1,2;3, https://c", &["http://a/?b=1,2;3", "https://c"]),
+            (ValueKind::Check, "host,http://a/?b=1,2,dns:c", &["host", "http://a/?b=1,2", "dns:c"]),
+            (ValueKind::Check, "http://a/?b=db,host", &["http://a/?b=db,host"]),
+            (ValueKind::Check, "http://a/?b=db, host", &["http://a/?b=db", "host"]),
+            (ValueKind::Check, "http://a/b,host", &["http://a/b", "host"]),
+            (ValueKind::Check, "['http://a/?b=c,http://d']", &["http://a/?b=c,http://d"]),
+            (ValueKind::Token, "first\nsecond", &["first", "second"]),
+            (ValueKind::Token, "first;second", &["first;second"]),
         ];
         for (kind, text, expected) in cases {
             for source in [SourceKind::Flag, SourceKind::Variable, SourceKind::File] {
-                assert_eq!(entries(kind, text, source), *expected, "{text:?} by {source:?}");
+                assert_eq!(entries(*kind, text, source), *expected, "{text:?} by {source:?}");
             }
         }
         for source in [SourceKind::Flag, SourceKind::Variable, SourceKind::File] {
-            assert_eq!(entries("HOST:PORT", "\"a:1,b:2\"", source), ["a:1", "b:2"]);
+            assert_eq!(
+                entries(ValueKind::Other("HOST:PORT"), "\"a:1,b:2\"", source),
+                ["a:1", "b:2"]
+            );
         }
-        assert_eq!(entries("TOKEN", "\"a,b\"", SourceKind::Variable), ["a", "b"]);
+        assert_eq!(entries(ValueKind::Token, "\"a,b\"", SourceKind::Variable), ["a", "b"]);
         // In a file, released bots treat a comma as a part of these values.
         assert_eq!(
-            entries("KEY=VALUE", "city=Bonn, Germany", SourceKind::File),
+            entries(ValueKind::Label, "city=Bonn, Germany", SourceKind::File),
             ["city=Bonn, Germany"]
         );
-        assert_eq!(entries("PATH", "/a,b.pem", SourceKind::File), ["/a,b.pem"]);
+        assert_eq!(entries(ValueKind::Path, "/a,b.pem", SourceKind::File), ["/a,b.pem"]);
         for path in ["/tls .d/ca.pem", "/my 'prod' certs/ca.pem"] {
-            assert_eq!(entries("PATH", path, SourceKind::Flag), [path]);
+            assert_eq!(entries(ValueKind::Path, path, SourceKind::Flag), [path]);
         }
         let label = "note=was zone=b, row=2";
-        assert_eq!(entries("KEY=VALUE", label, SourceKind::FileEntry), [label]);
-        assert_eq!(entries("TOKEN", "\"a\",b", SourceKind::Variable), ["\"a\"", "b"]);
-        assert_eq!(entries("TOKEN", "[\"a\",\"b\"]", SourceKind::Variable), ["[\"a\"", "\"b\"]"]);
-        assert_eq!(entries("TOKEN", "a,b", SourceKind::File), ["a,b"]);
+        assert_eq!(entries(ValueKind::Label, label, SourceKind::FileEntry), [label]);
+        assert_eq!(entries(ValueKind::Token, "\"a\",b", SourceKind::Variable), ["\"a\"", "b"]);
+        assert_eq!(
+            entries(ValueKind::Token, "[\"a\",\"b\"]", SourceKind::Variable),
+            ["[\"a\"", "\"b\"]"]
+        );
+        assert_eq!(entries(ValueKind::Token, "a,b", SourceKind::File), ["a,b"]);
     }
 
     #[test]

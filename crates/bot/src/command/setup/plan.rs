@@ -13,7 +13,7 @@ use super::invitation::Invitation;
 use super::{receiver_secrets, service};
 use crate::client::local_bot::{CONFIG, TOKEN};
 use crate::daemon::log;
-use crate::settings::flags::{FLAGS, Flag, FlagValues};
+use crate::settings::flags::{FLAGS, Flag, FlagValues, ValueKind};
 use crate::settings::named_files::{self, NamedFiles, counted};
 use crate::settings::sources::environment::{ADDED_CHECKS, variable_value, with_variable};
 use crate::settings::sources::{
@@ -246,7 +246,7 @@ impl Stored {
             return self.set_variable(ADDED_CHECKS, flag, &given.values);
         }
         contradiction(&self.config, flag.name, given)?;
-        if flag.value_name == "URL" {
+        if flag.kind == ValueKind::Url {
             // A variable would hide later changes of the user's file.
             let is_needless = is_removal(given) || self.config.get(flag.name).is_some();
             let values = if is_needless { &[] } else { counted(flag, given) };

@@ -8,7 +8,7 @@ use toml::Spanned;
 use toml::de::{DeString, DeTable, DeValue, Error};
 
 use super::{SettingError, did_you_mean, values};
-use crate::settings::flags::{FLAGS, Flag, FlagValues, SECRETS};
+use crate::settings::flags::{FLAGS, Flag, FlagValues, SECRETS, ValueKind};
 use crate::settings::text::{SourceKind, trimmed};
 
 /// Largest configuration file in bytes. A larger file is refused, because it is probably not a
@@ -97,7 +97,7 @@ pub(super) fn settings(
         match given(flag, value.get_ref()) {
             Ok(values) => {
                 if let DeValue::Float(number) = value.get_ref()
-                    && flag.value_name == "NAME"
+                    && flag.kind == ValueKind::Name
                     && values.first().is_some_and(|read| read != number.as_str())
                 {
                     warnings.push(format!(
@@ -136,7 +136,7 @@ fn given(flag: &Flag, value: &DeValue<'_>) -> Result<Vec<String>, &'static str> 
                 items.iter().map(|item| entries(item.get_ref(), SourceKind::FileEntry)).collect();
             items.map(|items| items.concat())
         }
-        DeValue::Table(labels) if flag.value_name == "KEY=VALUE" => {
+        DeValue::Table(labels) if flag.kind == ValueKind::Label => {
             let label = |(key, value): (&Spanned<DeString<'_>>, &Spanned<DeValue<'_>>)| {
                 let value = match value.get_ref() {
                     // A rack 1.10 is not the rack 1.1.
@@ -147,7 +147,7 @@ fn given(flag: &Flag, value: &DeValue<'_>) -> Result<Vec<String>, &'static str> 
             };
             labels.iter().map(label).collect()
         }
-        DeValue::Float(number) if flag.value_name == "NUMBER" => {
+        DeValue::Float(number) if flag.kind == ValueKind::Number => {
             Ok(vec![number.as_str().to_owned()])
         }
         value => entries(value, SourceKind::File),
