@@ -19,6 +19,7 @@ pub use canary_api::fuzz::accept;
 pub use canary_node::fuzz::{fast_probe, mesh_message};
 
 use crate::settings::Settings;
+use crate::settings::flags::Key;
 use crate::settings::sources::Sources;
 
 /// A function that reads untrusted bytes.
@@ -95,21 +96,21 @@ pub fn target(bytes: &[u8]) {
 pub fn configuration(bytes: &[u8]) {
     /// Settings that name a file, or a host that is resolved at once. The fuzzer must not read the
     /// machine on which it runs.
-    const OUTSIDE: [&str; 9] = [
-        "ca-cert-path",
-        "server-cert-path",
-        "server-key-path",
-        "token-file",
-        "mesh-token-file",
-        "config",
-        "listen-address",
-        "api-address",
-        "tls",
+    const OUTSIDE: [Key; 9] = [
+        Key::CaCertPath,
+        Key::ServerCertPath,
+        Key::ServerKeyPath,
+        Key::TokenFile,
+        Key::MeshTokenFile,
+        Key::Config,
+        Key::ListenAddress,
+        Key::ApiAddress,
+        Key::Tls,
     ];
     let Ok(text) = std::str::from_utf8(bytes) else { return };
     let mut problems = Vec::new();
     let mut sources = Sources::of_text(Path::new("fuzz.toml"), text, &mut problems);
-    OUTSIDE.iter().for_each(|name| sources.forget(name));
+    OUTSIDE.into_iter().for_each(|key| sources.forget(key));
     match Settings::parse(&sources, problems) {
         Ok(settings) => assert_eq!(
             Config::problems(&settings.config),

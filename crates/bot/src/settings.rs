@@ -32,7 +32,7 @@ use canary_net::tls::{Materials, PlainText, Set, TlsError};
 use canary_node::{Check, CheckSetting, Protocol, Seed};
 
 use crate::settings::directory::test_directory;
-use crate::settings::sources::environment::ADDED_CHECKS;
+use crate::settings::flags::Key;
 use crate::settings::sources::{Given, SettingError, Sources};
 use crate::settings::tokens::{Purpose, TokenSource};
 use crate::{AlertReceiver, Content, PushProtocol};
@@ -210,13 +210,13 @@ impl Settings {
         let warnings = sources.warnings.clone();
         let mut parser = Parser { sources, problems, temporary: 0, warnings };
         let name = parser.name();
-        let listen_port = parser.port("listen-port");
-        let api_port = parser.port("api-port");
-        let listen_ip = parser.address("listen-address");
-        let api_ip = parser.address("api-address").or(listen_ip);
+        let listen_port = parser.port(Key::ListenPort);
+        let api_port = parser.port(Key::ApiPort);
+        let listen_ip = parser.address(Key::ListenAddress);
+        let api_ip = parser.address(Key::ApiAddress).or(listen_ip);
         let mode = parser.mode();
         let seeds = parser.seeds(mode);
-        let remove_unlisted = parser.switch("remove-unlisted");
+        let remove_unlisted = parser.switch(Key::RemoveUnlisted);
         let are_searched = sources.is_set_up && listen_ip.is_none();
         let outbound = match are_searched {
             true => own_address::searched(&seeds),
@@ -227,7 +227,7 @@ impl Settings {
         let derived = DerivedAddresses {
             listen: listen_ip.is_none(),
             api: api_ip.is_none(),
-            join: reachable.is_none() && sources.get("join-address").is_none(),
+            join: reachable.is_none() && sources.get(Key::JoinAddress).is_none(),
             are_searched,
         };
         // Without a network, this host has no address yet that its certificate could name.
@@ -236,18 +236,18 @@ impl Settings {
         let has_address = !is_offline && parser.temporary == 0;
         let tls = parser.tls(mode, has_address.then_some(&join));
         let labels = parser.labels();
-        let kubernetes_node = parser.given("kubernetes-node").map(|(_, name)| name);
+        let kubernetes_node = parser.given(Key::KubernetesNode).map(|(_, name)| name);
         let routes = parser.routes();
         let pulse = parser.pulse();
         let config = parser.config();
         let has_fixed_rate =
-            parser.given("probe-interval").or(parser.given("probe-rate-max")).is_some();
-        let api_tokens = parser.tokens("token", "token-file", Purpose::Api);
+            parser.given(Key::ProbeInterval).or(parser.given(Key::ProbeRateMax)).is_some();
+        let api_tokens = parser.tokens(Key::Token, Key::TokenFile, Purpose::Api);
         let operator_tokens = parser.operator_tokens(&api_tokens);
-        let mesh_tokens = parser.tokens("mesh-token", "mesh-token-file", Purpose::Mesh);
+        let mesh_tokens = parser.tokens(Key::MeshToken, Key::MeshTokenFile, Purpose::Mesh);
         let shared = parser.shared(&mesh_tokens);
         let proxies = parser.each(
-            "proxy-address",
+            Key::ProxyAddress,
             "write an address, or a network such as 10.0.0.0/8",
             parse::network,
         );
@@ -262,18 +262,18 @@ impl Settings {
             || watchdog.as_ref().is_some_and(|watchdog| watchdog.url.is_secure())
             || alerts.iter().flat_map(|(first, _)| first.all()).any(|one| one.url().is_secure());
         let push_trust = parser.push_trust(is_secure);
-        let protocol = parser.choice("mesh-protocol", |value| value.parse().ok());
+        let protocol = parser.choice(Key::MeshProtocol, |value| value.parse().ok());
         let log = parser.log();
         let token_given =
-            ["mesh-token", "mesh-token-file"].iter().any(|name| sources.get(name).is_some());
+            [Key::MeshToken, Key::MeshTokenFile].into_iter().any(|key| sources.get(key).is_some());
         if protocol == Protocol::V1 && token_given {
             let words = "--mesh-protocol v1 is for a mesh of old (Go) bots, which cannot present a mesh token; remove one or the other";
             parser.problems.push(SettingError(words.to_owned()));
         }
-        for accepted in ["cleanup-nodes", "cleanup-samples"] {
+        for accepted in [Key::CleanupNodes, Key::CleanupSamples] {
             parser.switch(accepted);
         }
-        let dry_run = parser.switch("dry-run");
+        let dry_run = parser.switch(Key::DryRun);
         parser.repeated_flags();
         parser.exposed_files();
         parser.lint_values();
@@ -327,8 +327,8 @@ impl Settings {
 }
 
 impl Parser<'_> {
-    fn given(&self, name: &str) -> Option<(Given, String)> {
-        let given = self.sources.get(name)?.clone();
+    fn given(&self, key: Key) -> Option<(Given, String)> {
+        let given = self.sources.get(key)?.clone();
         let value = given.values.last()?.clone();
         Some((given, value))
     }
@@ -336,7 +336,7 @@ impl Parser<'_> {
     /// Warns about a flag that takes one value and is given several times. The last one counts.
     fn repeated_flags(&mut self) {
         for flag in flags::FLAGS.iter().filter(|flag| flag.takes == flags::FlagValues::One) {
-            if let Some(given) = self.sources.get(flag.name)
+            if let Some(given) = self.sources.get(flag.key)
                 && given.values.len() > 1
             {
                 let words = format!(
@@ -354,18 +354,18 @@ impl Parser<'_> {
     }
 
     /// Reports a problem of a setting, if it is given.
-    fn problem_of(&mut self, name: &str, what: impl Display) {
-        if let Some(given) = self.sources.get(name) {
+    fn problem_of(&mut self, key: Key, what: impl Display) {
+        if let Some(given) = self.sources.get(key) {
             self.problem(given, what);
         }
     }
 
     fn one<T, E: Display>(
         &mut self,
-        name: &str,
+        key: Key,
         parse: impl FnOnce(&str) -> Result<T, E>,
     ) -> Option<T> {
-        let (given, value) = self.given(name)?;
+        let (given, value) = self.given(key)?;
         match parse(&value) {
             Ok(parsed) => Some(parsed),
             Err(error) => {
@@ -377,13 +377,22 @@ impl Parser<'_> {
 
     fn each<T, E: Display>(
         &mut self,
-        name: &str,
+        key: Key,
         remedy: &str,
         parse: impl Fn(&str) -> Result<T, E>,
     ) -> Vec<T> {
-        let Some(given) = self.sources.get(name).cloned() else {
-            return Vec::new();
-        };
+        match self.sources.get(key) {
+            Some(given) => self.each_of(given, remedy, parse),
+            None => Vec::new(),
+        }
+    }
+
+    fn each_of<T, E: Display>(
+        &mut self,
+        given: &Given,
+        remedy: &str,
+        parse: impl Fn(&str) -> Result<T, E>,
+    ) -> Vec<T> {
         let mut parsed = Vec::new();
         for value in &given.values {
             match parse(value) {
@@ -400,7 +409,7 @@ impl Parser<'_> {
                         error => format!("{error}; {remedy}"),
                     };
                     let value = parse::shown(value);
-                    self.problem(&given, format!("{value:?} does not work: {advice}"));
+                    self.problem(given, format!("{value:?} does not work: {advice}"));
                 }
             }
         }
@@ -408,8 +417,8 @@ impl Parser<'_> {
     }
 
     fn name(&mut self) -> Option<NodeName> {
-        if self.sources.get("name").is_some() {
-            return self.one("name", NodeName::from_str);
+        if self.sources.get(Key::Name).is_some() {
+            return self.one(Key::Name, NodeName::from_str);
         }
         let host = rustix::system::uname().nodename().to_string_lossy().into_owned();
         match host.parse() {
@@ -425,27 +434,27 @@ impl Parser<'_> {
 
     /// Like [`Self::one`], for a setting that always has a value. If none is given, the default of
     /// the table is used.
-    fn value<T, E: Display>(&mut self, name: &str, parse: impl Fn(&str) -> Result<T, E>) -> T {
-        self.one(name, &parse).unwrap_or_else(|| match parse(flags::default(name)) {
+    fn value<T, E: Display>(&mut self, key: Key, parse: impl Fn(&str) -> Result<T, E>) -> T {
+        self.one(key, &parse).unwrap_or_else(|| match parse(key.flag().default) {
             Ok(default) => default,
-            Err(error) => panic!("the default of --{name} does not work: {error}"),
+            Err(error) => panic!("the default of --{key} does not work: {error}"),
         })
     }
 
     /// One of the few values that the table lists.
-    fn choice<T>(&mut self, name: &str, parse: impl Fn(&str) -> Option<T>) -> T {
-        self.value(name, |value| {
-            parse(parse::choice(name, value).unwrap_or(value)).ok_or_else(|| flags::choose(name))
+    fn choice<T>(&mut self, key: Key, parse: impl Fn(&str) -> Option<T>) -> T {
+        self.value(key, |value| {
+            parse(parse::choice(key, value).unwrap_or(value)).ok_or_else(|| key.advice_on_choices())
         })
     }
 
-    fn port(&mut self, name: &str) -> u16 {
-        self.value(name, |value| parse::whole::<u16>(value).ok_or("write a number from 0 to 65535"))
+    fn port(&mut self, key: Key) -> u16 {
+        self.value(key, |value| parse::whole::<u16>(value).ok_or("write a number from 0 to 65535"))
     }
 
-    fn address(&mut self, name: &str) -> Option<IpAddr> {
+    fn address(&mut self, key: Key) -> Option<IpAddr> {
         let mut is_temporary = false;
-        let address = self.one(name, |value| {
+        let address = self.one(key, |value| {
             parse::address(value).inspect_err(|error| {
                 is_temporary = matches!(error, parse::NoAddress::DnsFails(_));
             })
@@ -455,7 +464,7 @@ impl Parser<'_> {
     }
 
     fn join(&mut self, reachable: IpAddr) -> Join {
-        let given = self.one("join-address", |value| {
+        let given = self.one(Key::JoinAddress, |value| {
             let with_port = value.parse::<Target>();
             // Without a port, any port will do to check the host.
             let target = with_port.clone().or_else(|_| Target::new(value, 1));
@@ -477,19 +486,22 @@ impl Parser<'_> {
 
     fn checks(&mut self) -> Vec<CheckSetting> {
         let mut all = Vec::new();
-        for name in ["check", ADDED_CHECKS] {
-            let mut checks =
-                self.each(name, "write host, dns:NAME, ping:HOST or tcp:HOST:PORT", parse::check);
+        for given in self.sources.all(Key::Check) {
+            let mut checks = self.each_of(
+                given,
+                "write host, dns:NAME, ping:HOST or tcp:HOST:PORT",
+                parse::check,
+            );
             checks.retain(|check| !all.contains(check));
             all.extend(checks.iter().cloned());
             if let Err(error) = CheckSetting::verify_all(&all) {
-                self.problem_of(name, error);
+                self.problem(given, error);
             }
             self.warnings.extend(checks.iter().filter_map(canary_node::ignored_limit));
             for check in checks.iter().filter_map(CheckSetting::check) {
                 match check.review() {
                     Ok(warnings) => self.warnings.extend(warnings),
-                    Err(why) => self.problem_of(name, why),
+                    Err(why) => self.problem(given, why),
                 }
             }
         }
@@ -497,7 +509,7 @@ impl Parser<'_> {
     }
 
     fn labels(&mut self) -> Labels {
-        let pairs = self.each("label", "write KEY=VALUE", |value| {
+        let pairs = self.each(Key::Label, "write KEY=VALUE", |value| {
             let (key, value) = value.split_once('=').ok_or("it has no =")?;
             Ok::<_, &str>((key.to_owned(), value.to_owned()))
         });
@@ -505,31 +517,35 @@ impl Parser<'_> {
         let twice: BTreeSet<_> =
             pairs.iter().map(|(key, _)| key).filter(|key| !keys.insert(*key)).cloned().collect();
         for key in twice {
-            self.problem_of("label", format!("{key:?} is given more than once; give it one value"));
+            self.problem_of(
+                Key::Label,
+                format!("{key:?} is given more than once; give it one value"),
+            );
         }
         Labels::new(pairs).unwrap_or_else(|error| {
-            self.problem_of("label", error);
+            self.problem_of(Key::Label, error);
             Labels::default()
         })
     }
 
     fn config(&mut self) -> Config {
-        let mesh_name = self.one("mesh-name", MeshName::from_str).unwrap_or_default();
+        let mesh_name = self.one(Key::MeshName, MeshName::from_str).unwrap_or_default();
         let mut config = Config { mesh_name, ..Config::default() };
         for Setting { name, kind, .. } in Config::SETTINGS {
+            let Some(key) = Key::named(name) else { continue };
             let value = match kind {
-                Kind::Time => self.one(name, time).map(Value::Time),
+                Kind::Time => self.one(key, time).map(Value::Time),
                 Kind::Number => self
-                    .one(name, |value| value.parse().map_err(|_| "write a number such as 12.5"))
+                    .one(key, |value| value.parse().map_err(|_| "write a number such as 12.5"))
                     .map(Value::Number),
                 Kind::Count => self
-                    .one(name, |value| parse::whole::<u64>(value).ok_or("write a whole number"))
+                    .one(key, |value| parse::whole::<u64>(value).ok_or("write a whole number"))
                     .map(|n| Value::Number(n as f64)),
             };
             value.into_iter().for_each(|value| config.set(name, value));
         }
         for error in config.problems() {
-            if let Some((given, value)) = self.given(error.name()) {
+            if let Some((given, value)) = Key::named(error.name()).and_then(|key| self.given(key)) {
                 let unit = parse::unit_to_check(&value);
                 let unit = unit.map(|words| format!("; {words}")).unwrap_or_default();
                 self.problem(&given, format!("{}{unit}", error.why()));
@@ -538,7 +554,7 @@ impl Parser<'_> {
         config
     }
 
-    fn switch(&mut self, name: &str) -> bool {
-        self.value(name, |value| flags::boolean(value).ok_or("write true or false"))
+    fn switch(&mut self, key: Key) -> bool {
+        self.value(key, |value| flags::boolean(value).ok_or("write true or false"))
     }
 }

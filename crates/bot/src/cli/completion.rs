@@ -4,6 +4,8 @@ use clap::builder::PossibleValuesParser;
 use clap::{Command, ValueHint};
 use clap_complete::Shell;
 
+use crate::settings::flags::Key;
+
 /// The help uses this value name for the name of a node. The script asks a bot for all names.
 const NODE: &str = "NODE";
 /// A placeholder for the names of nodes. The command that lists them replaces it.
@@ -87,7 +89,7 @@ fn with_values(command: Command) -> Command {
         let called = called.unwrap_or_default();
         // A colon has a special meaning in scripts for zsh.
         let arg = arg.value_name(called.replace(':', " "));
-        match crate::settings::flags::choices(arg.get_id().as_str()) {
+        match Key::named(arg.get_id().as_str()).map(Key::choices).unwrap_or_default() {
             [] if called == NODE => arg.value_parser(PossibleValuesParser::new([NODES])),
             [] if called == "PATH" => arg.value_hint(ValueHint::AnyPath),
             [] if arg.get_possible_values().is_empty() => arg.value_hint(ValueHint::Other),

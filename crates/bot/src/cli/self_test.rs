@@ -17,13 +17,14 @@ use crate::command::setup::uncopied_files;
 use crate::daemon::log;
 use crate::settings::Settings;
 use crate::settings::changes::UNREADABLE_REMEDY;
+use crate::settings::flags::Key;
 use crate::settings::secrets::Secrets;
 use crate::settings::sources::{Given, Origin, SettingError, Sources};
 use crate::text::printable;
 
 /// A test with one of these flags is not about the running bot.
-const RECEIVER_SETTINGS: [&str; 4] =
-    ["alert-url", "watchdog-url", "alert-token-file", "push-ca-cert-path"];
+const RECEIVER_SETTINGS: [Key; 4] =
+    [Key::AlertUrl, Key::WatchdogUrl, Key::AlertTokenFile, Key::PushCaCertPath];
 /// The bot gives up a test before this command does.
 const ANSWER_TIMEOUT: Duration = TEST_TIMEOUT.saturating_add(Duration::from_secs(10));
 
@@ -31,9 +32,8 @@ pub(super) fn alert(matches: &ArgMatches) -> Result<ExitCode, RunError> {
     let mut problems = Vec::new();
     let sources = local_bot::sources(matches, &mut problems);
     let settings = Settings::parse(&sources, problems);
-    let origin = |name| sources.get(name).map(|given| &given.origin);
-    for name in RECEIVER_SETTINGS {
-        if let Some(flag @ Origin::Flag(_)) = origin(name) {
+    for key in RECEIVER_SETTINGS {
+        if let Some(Given { origin: flag @ Origin::Flag(_), .. }) = sources.get(key) {
             return test_here(settings, &format!("{flag} is given"));
         }
     }
@@ -66,11 +66,11 @@ pub(super) fn alert(matches: &ArgMatches) -> Result<ExitCode, RunError> {
 fn is_for_another_bot(sources: &Sources, settings: Option<&Settings>, setup: &Setup) -> bool {
     let here = settings.and_then(|settings| settings.alerts.as_ref()).map(|(all, _)| all);
     let of_shell = |given: &Given| matches!(&given.origin, Origin::Variable(name) if std::env::var_os(name).is_some());
-    let has_other_file = sources.get("config").is_some() && !is_file_of(sources, setup);
-    let has_other_variable = sources.get("alert-url").is_some_and(of_shell)
+    let has_other_file = sources.get(Key::Config).is_some() && !is_file_of(sources, setup);
+    let has_other_variable = sources.get(Key::AlertUrl).is_some_and(of_shell)
         && receivers_digest(here) != setup.receivers_digest;
     let tries_watchdog =
-        sources.get("watchdog-url").is_some_and(of_shell) && has_other_watchdog(settings, setup);
+        sources.get(Key::WatchdogUrl).is_some_and(of_shell) && has_other_watchdog(settings, setup);
     has_other_file || has_other_variable || tries_watchdog
 }
 
@@ -81,7 +81,7 @@ fn has_other_watchdog(settings: Option<&Settings>, setup: &Setup) -> bool {
 
 /// Whether a bot was started with the file of these settings.
 fn is_file_of(sources: &Sources, setup: &Setup) -> bool {
-    let given = sources.get("config").and_then(|given| given.values.last());
+    let given = sources.get(Key::Config).and_then(|given| given.values.last());
     let real = |path: &str| Path::new(path).canonicalize().ok();
     let used = setup.config_file.as_deref().and_then(real);
     used.is_some() && used == real(given.map_or(local_bot::CONFIG, String::as_str))

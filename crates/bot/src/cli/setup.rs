@@ -18,33 +18,33 @@ use crate::command::setup::entries::{Edit, List};
 use crate::command::setup::invitation::{Invitation, InvitationError, PREFIX};
 use crate::command::setup::{self, Done, MESH_TOKEN, SetupError, VARIABLE};
 use crate::daemon::log;
-use crate::settings::flags::{self, FLAGS, Flag, ValueKind};
+use crate::settings::flags::{FLAGS, Flag, Key, ValueKind};
 use crate::settings::sources::{Given, Origin, SettingError, of_command_line};
 use crate::text::{rule_flag, shell_quoted};
 
 /// The settings that differ between hosts, that a host needs in order to join, or that all hosts
 /// should share.
-const SETTINGS: [&str; 20] = [
-    "alert-url",
-    "alert-token-file",
-    "watchdog-url",
-    "remote-write-url",
-    "remote-write-token-file",
-    "otlp-url",
-    "otlp-token-file",
-    "push-ca-cert-path",
-    "check",
-    "label",
-    "network",
-    "reach",
-    "never",
-    "name",
-    "mesh-name",
-    "listen-address",
-    "listen-port",
-    "join-address",
-    "api-address",
-    "api-port",
+const SETTINGS: [Key; 20] = [
+    Key::AlertUrl,
+    Key::AlertTokenFile,
+    Key::WatchdogUrl,
+    Key::RemoteWriteUrl,
+    Key::RemoteWriteTokenFile,
+    Key::OtlpUrl,
+    Key::OtlpTokenFile,
+    Key::PushCaCertPath,
+    Key::Check,
+    Key::Label,
+    Key::Network,
+    Key::Reach,
+    Key::Never,
+    Key::Name,
+    Key::MeshName,
+    Key::ListenAddress,
+    Key::ListenPort,
+    Key::JoinAddress,
+    Key::ApiAddress,
+    Key::ApiPort,
 ];
 const AFTER_HELP: &str = "The command writes tokens and settings to /etc/canary-bot, gives the systemd service \
     copies of the files that the settings name, and starts it. Without systemd it prints the command that runs the bot. \
@@ -54,7 +54,7 @@ const AFTER_HELP: &str = "The command writes tokens and settings to /etc/canary-
     Exit codes: 0 the host is set up, 1 it is not, 2 usage or configuration error.";
 
 fn settings() -> impl Iterator<Item = &'static Flag> {
-    FLAGS.iter().filter(|flag| SETTINGS.contains(&flag.name))
+    FLAGS.iter().filter(|flag| SETTINGS.contains(&flag.key))
 }
 
 pub(super) fn commands() -> [Command; 2] {
@@ -86,7 +86,7 @@ pub(super) fn commands() -> [Command; 2] {
 
 /// `config add` and `config remove`.
 pub(super) fn edit_commands() -> [Command; 2] {
-    let names = List::ALL.map(List::flag);
+    let keys = List::ALL.map(List::key);
     let commands = [
         (
             "add",
@@ -100,11 +100,11 @@ pub(super) fn edit_commands() -> [Command; 2] {
         ),
     ];
     commands.map(|(name, about, example)| {
-        let flags = settings().filter(|flag| names.contains(&flag.name));
+        let flags = settings().filter(|flag| keys.contains(&flag.key));
         Command::new(name)
             .about(about)
             .args(flags.map(|flag| flag.arg().help(flag.help)))
-            .group(ArgGroup::new("entry").args(names).required(true).multiple(true))
+            .group(ArgGroup::new("entry").args(keys.map(|key| key.flag().name)).required(true).multiple(true))
             .after_help(format!(
                 "For a host that init or join has set up. The command checks the new settings, and restarts the \
                  service if they differ. If that fails, it undoes its changes. Run it on every host.\n\n\
@@ -121,9 +121,8 @@ pub(super) fn edit(edit: Edit, matches: &ArgMatches) -> Result<ExitCode, RunErro
     }
     let mut flags = Vec::new();
     for list in List::ALL {
-        if let Some(flag) = settings().find(|flag| flag.name == list.flag())
-            && let Some(given) = of_command_line(flag, matches)
-        {
+        let flag = list.key().flag();
+        if let Some(given) = of_command_line(flag, matches) {
             flags.push((flag, setup::edited(list, edit, given)?));
         }
     }
@@ -163,7 +162,7 @@ pub(super) fn init(matches: &ArgMatches) -> Result<ExitCode, RunError> {
     let rules = done.settings.rules.all();
     mesh.extend(rules.iter().map(|rule| format!(" {}", rule_flag(rule))));
     let own = own_target(&done.settings).to_string();
-    let host = own.strip_suffix(&format!(":{}", flags::default("listen-port"))).unwrap_or(&own);
+    let host = own.strip_suffix(&format!(":{}", Key::ListenPort.flag().default)).unwrap_or(&own);
     let _ = write!(text, "\nOn every other host, run:\n\n  sudo canary-bot join {host}{mesh}\n\n");
     if !rules.is_empty() {
         text += "Add the labels by which the rules name that host, as --label KEY=VALUE.\n\
@@ -193,8 +192,8 @@ pub(super) fn join(matches: &ArgMatches) -> Result<ExitCode, RunError> {
     let hosts = matches.get_many::<String>("host").into_iter().flatten();
     let hosts = hosts.map(|host| target(host)).collect::<Result<Vec<_>, _>>()?;
     let values = hosts.iter().map(ToString::to_string).collect();
-    let targets = Given { values, origin: Origin::Flag("target") };
-    flags.extend(FLAGS.iter().find(|flag| flag.name == "target").map(|flag| (flag, targets)));
+    let targets = Given { values, origin: Origin::Flag(Key::Target) };
+    flags.push((Key::Target.flag(), targets));
     let invitation = match Invitation::find(&input(matches)?) {
         // A host that has joined needs none.
         Err(InvitationError::Missing) if setup::is_set_up() => None,
@@ -220,7 +219,7 @@ fn given(matches: &ArgMatches) -> Result<Vec<(&'static Flag, Given)>, SetupError
 
 /// A host with or without a port.
 fn target(host: &str) -> Result<Target, SetupError> {
-    let port = flags::default("listen-port");
+    let port = Key::ListenPort.flag().default;
     let with_port = match host.parse::<std::net::Ipv6Addr>() {
         Ok(address) => format!("[{address}]:{port}"),
         Err(_) if host.contains(':') && !host.ends_with(']') => host.to_owned(),

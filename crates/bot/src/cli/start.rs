@@ -14,6 +14,7 @@ use crate::command::error::RunError;
 use crate::daemon::error::DaemonError;
 use crate::daemon::{self, Ended, log, systemd};
 use crate::settings::changes::ConfigFiles;
+use crate::settings::flags::Key;
 use crate::settings::sources::{SettingError, Sources};
 use crate::settings::{Rejection, Settings, flags};
 
@@ -121,13 +122,13 @@ fn report_wait(problems: &[SettingError], sources: &Sources) {
 
 /// These two work while other settings are invalid.
 fn logs_json(sources: &Sources) -> bool {
-    last_value(sources, "log-format").is_some_and(log::is_json)
+    last_value(sources, Key::LogFormat).is_some_and(log::is_json)
 }
 
 fn is_dry_run(sources: &Sources) -> bool {
-    last_value(sources, "dry-run").and_then(flags::boolean) == Some(true)
+    last_value(sources, Key::DryRun).and_then(flags::boolean) == Some(true)
 }
 
-fn last_value<'a>(sources: &'a Sources, name: &str) -> Option<&'a str> {
-    sources.get(name)?.values.last().map(String::as_str)
+fn last_value(sources: &Sources, key: Key) -> Option<&str> {
+    sources.get(key)?.values.last().map(String::as_str)
 }

@@ -6,7 +6,7 @@ use std::net::{Ipv6Addr, SocketAddr};
 use canary_net::origin::Origin;
 
 use super::error::AskError;
-use crate::settings::flags;
+use crate::settings::flags::Key;
 
 /// An address at which a bot may listen.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -62,6 +62,6 @@ fn with_scheme(text: &str) -> String {
     let has_port = text.rsplit(']').next().is_some_and(|rest| rest.contains(':'));
     match has_port || text.contains('/') {
         true => format!("http://{text}"),
-        false => format!("http://{text}:{}", flags::default("api-port")),
+        false => format!("http://{text}:{}", Key::ApiPort.flag().default),
     }
 }

@@ -8,7 +8,7 @@ use http::StatusCode;
 
 use super::RESPONSE_BYTES_MAX;
 use super::older::Older;
-use crate::settings::flags;
+use crate::settings::flags::Key;
 
 /// Why a request to a bot failed.
 #[derive(Debug, thiserror::Error)]
@@ -41,7 +41,7 @@ pub(crate) enum AskError {
     Unauthorized { url: String, advice: String },
     #[error("a proxy in front of {url} refuses the request: {advice}")]
     Proxy { url: String, advice: &'static str },
-    #[error("{0} is the mesh port of a bot; give its API port, which is usually {port}", port = flags::default("api-port"))]
+    #[error("{0} is the mesh port of a bot; give its API port, which is usually {port}", port = Key::ApiPort.flag().default)]
     MeshPort(String),
     #[error(
         "{url} answered {status}; is that the API port of a bot, and is its path right, and http or https?"

@@ -14,7 +14,7 @@ use crate::client::endpoint::Endpoint;
 use crate::client::{AskError, Client};
 use crate::settings::Settings;
 use crate::settings::api_address::{self, Api};
-use crate::settings::flags::FLAGS;
+use crate::settings::flags::{FLAGS, Key};
 use crate::settings::sources::{SettingError, Sources};
 use crate::settings::tokens::TokenSource;
 
@@ -42,14 +42,14 @@ pub(crate) enum Access {
 pub(crate) fn sources(matches: &ArgMatches, problems: &mut Vec<SettingError>) -> Sources {
     let mut found = Vec::new();
     let sources = Sources::collect(matches, std::env::vars_os(), &mut found);
-    if sources.get("config").is_some() || !Path::new(CONFIG).exists() {
+    if sources.get(Key::Config).is_some() || !Path::new(CONFIG).exists() {
         problems.extend(found);
         return sources;
     }
     let config = ("MESH_CONFIG".into(), CONFIG.into());
     let mut sources = Sources::collect(matches, std::env::vars_os().chain([config]), problems);
     // The user did not set it.
-    sources.forget("config");
+    sources.forget(Key::Config);
     sources
 }
 
@@ -62,7 +62,7 @@ fn no_flags() -> ArgMatches {
 /// Whether the bot on this host connects with shared TLS. This needs no access to its secrets.
 pub(crate) fn dials_shared() -> bool {
     let sources = sources(&no_flags(), &mut Vec::new());
-    sources.chooses("tls", "shared") && !sources.chooses("plain-text", "send")
+    sources.chooses(Key::Tls, "shared") && !sources.chooses(Key::PlainText, "send")
 }
 
 /// The settings of the bot on this host. An error lists their mistakes.
@@ -97,7 +97,7 @@ pub(crate) fn client(access: Access) -> Client {
         _ if !is_known => client.with_token(None, "wants a token, and the settings of this host have mistakes (canary-bot config check); give a token by --token-file".to_owned()),
         Access::Read => with_token(client, tokens(&sources)),
         Access::Operate => {
-            let operators = api_address::tokens(&sources, "operator-token-file");
+            let operators = api_address::tokens(&sources, None, Key::OperatorTokenFile);
             let has_any = operators.file.is_some();
             with_token(client, if has_any { operators } else { tokens(&sources) })
         }
@@ -134,7 +134,7 @@ pub(crate) fn with_kept_token(mut settings: Settings) -> Settings {
 }
 
 fn tokens(sources: &Sources) -> TokenSource {
-    or_kept(api_address::tokens(sources, "token-file"))
+    or_kept(api_address::tokens(sources, Some(Key::Token), Key::TokenFile))
 }
 
 /// Whether the package has installed a token. This user may not be allowed to read it.

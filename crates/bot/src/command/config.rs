@@ -6,8 +6,8 @@ use serde_json::json;
 
 use crate::AlertReceiver;
 use crate::command::list::List;
-use crate::settings::flags::{FLAGS, Flag, FlagValues, SECRETS, ValueKind, with_headings};
-use crate::settings::sources::environment::ADDED_CHECKS;
+use crate::settings::flags::{FLAGS, Flag, Key, ValueKind, with_headings};
+use crate::settings::named_files::counted;
 use crate::settings::sources::{Given, Sources};
 
 /// The text that replaces a secret.
@@ -21,7 +21,7 @@ pub(crate) fn sample() -> String {
             .to_owned();
     let mut last = "";
     for (heading, flag) in
-        with_headings().filter(|(_, flag)| !matches!(flag.name, "config" | "dry-run"))
+        with_headings().filter(|(_, flag)| !matches!(flag.key, Key::Config | Key::DryRun))
     {
         if heading != last {
             let _ = write!(text, "\n# {heading}\n");
@@ -55,26 +55,26 @@ pub(crate) fn list(sources: &Sources) -> List {
     };
     let mut all = Vec::new();
     for flag in FLAGS {
-        all.push(entry(flag, sources.get(flag.name)));
-        let added = sources.get(ADDED_CHECKS).filter(|_| flag.name == "check");
-        all.extend(added.map(|added| entry(flag, Some(added))));
+        all.push(entry(flag, sources.get(flag.key)));
+        if flag.key == Key::Check
+            && let Some(added) = &sources.added_checks
+        {
+            all.push(entry(flag, Some(added)));
+        }
     }
     let (rows, entries): (Vec<_>, _) = all.into_iter().unzip();
     List::of(&["SETTING", "VALUE", "FROM"], rows.into_iter(), entries)
 }
 
 fn shown(flag: &Flag, given: &Given) -> String {
-    if SECRETS.contains(&flag.name) {
+    if flag.key.is_secret() {
         return HIDDEN.to_owned();
     }
-    // If a flag is repeated, only the last value counts.
-    let from =
-        if flag.takes == FlagValues::Many { 0 } else { given.values.len().saturating_sub(1) };
-    let values = given.values.iter().skip(from).map(|value| match flag.kind {
+    let values = counted(flag, given).iter().map(|value| match flag.kind {
         // The path of a webhook is a secret.
-        _ if flag.name == "alert-url" => AlertReceiver::new(value)
+        _ if flag.key == Key::AlertUrl => AlertReceiver::new(value)
             .map_or_else(|_| HIDDEN.to_owned(), |receiver| receiver.url().to_string()),
-        _ if flag.name == "watchdog-url" => canary_api::Watchdog::new(value)
+        _ if flag.key == Key::WatchdogUrl => canary_api::Watchdog::new(value)
             .map_or_else(|_| HIDDEN.to_owned(), |watchdog| watchdog.url.to_string()),
         // Without a scheme this is no URL, but it may still contain a password.
         ValueKind::Url if !value.contains("://") => HIDDEN.to_owned(),
@@ -102,6 +102,7 @@ mod tests {
     #![allow(clippy::unwrap_used)]
 
     use super::*;
+    use crate::settings::flags::FlagValues;
 
     #[test]
     fn every_default_of_the_sample_is_a_value_that_the_file_may_have() {
@@ -113,7 +114,7 @@ mod tests {
         assert_eq!(table.len() + 2, FLAGS.len());
         for (name, value) in table {
             let flag = FLAGS.iter().find(|flag| flag.name == name).unwrap();
-            let is_list = flag.takes == FlagValues::Many && name != "alert-url";
+            let is_list = flag.takes == FlagValues::Many && flag.key != Key::AlertUrl;
             assert_eq!(value.is_array(), is_list, "{name}");
         }
     }

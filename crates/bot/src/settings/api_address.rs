@@ -9,6 +9,7 @@ use canary_net::Token;
 use canary_net::tls::{Material, Mode, certified_names};
 
 use super::{Parser, Settings};
+use crate::settings::flags::Key;
 use crate::settings::own_address;
 use crate::settings::sources::{SettingError, Sources};
 use crate::settings::tokens::TokenSource;
@@ -37,11 +38,11 @@ impl Api {
     pub(crate) fn read(sources: &Sources) -> (Self, Vec<SettingError>) {
         let mut parser =
             Parser { sources, problems: Vec::new(), temporary: 0, warnings: Vec::new() };
-        let port = parser.port("api-port");
-        let listen_ip = parser.address("listen-address");
-        let api_ip = parser.address("api-address").or(listen_ip);
+        let port = parser.port(Key::ApiPort);
+        let listen_ip = parser.address(Key::ListenAddress);
+        let api_ip = parser.address(Key::ApiAddress).or(listen_ip);
         let problems = std::mem::take(&mut parser.problems);
-        let mesh_port = parser.port("listen-port");
+        let mesh_port = parser.port(Key::ListenPort);
         let mode = parser.mode();
         let outbound = |parser: &mut Parser<'_>| own_address::address(&parser.seeds(mode));
         let ip = api_ip.unwrap_or_else(|| outbound(&mut parser));
@@ -51,10 +52,10 @@ impl Api {
             parser.join(reachable)
         };
         let certified = (mode == Mode::Mutual).then(join).map(|join| join.host());
-        let paths = sources.get("ca-cert-path").into_iter().flat_map(|given| &given.values);
+        let paths = sources.get(Key::CaCertPath).into_iter().flat_map(|given| &given.values);
         let files = paths.map(|path| Material::File(path.into()));
         let ca = match certified {
-            Some(_) => files.chain(parser.inline("ca-cert")).collect(),
+            Some(_) => files.chain(parser.inline(Key::CaCert)).collect(),
             None => Vec::new(),
         };
         let api = Self {
@@ -65,8 +66,8 @@ impl Api {
             ca,
             is_unverified: false,
         };
-        if sources.chooses("tls", "shared") {
-            let certificate = parser.material("server-cert-path", "server-cert");
+        if sources.chooses(Key::Tls, "shared") {
+            let certificate = parser.material(Key::ServerCertPath, Key::ServerCert);
             return (api.with_own_certificate(certificate), problems);
         }
         (api, problems)
@@ -112,11 +113,11 @@ impl Api {
     }
 }
 
-/// The tokens from the setting that names a file, and from the setting that contains tokens as
-/// values. Invalid values are left out.
-pub(crate) fn tokens(sources: &Sources, file: &str) -> TokenSource {
+/// The tokens in the file that `file` names, and those given as values of `inline`. Invalid values
+/// are left out.
+pub(crate) fn tokens(sources: &Sources, inline: Option<Key>, file: Key) -> TokenSource {
     let values =
-        sources.get(file.trim_end_matches("-file")).into_iter().flat_map(|given| &given.values);
+        inline.and_then(|key| sources.get(key)).into_iter().flat_map(|given| &given.values);
     let path = sources.get(file).and_then(|given| given.values.last());
     TokenSource {
         given: values.filter_map(|value| Token::new(value).ok()).collect(),

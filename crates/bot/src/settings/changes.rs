@@ -10,7 +10,7 @@ use canary_core::stable_hash;
 use canary_net::files::{self, copy_name};
 use canary_node::{Check, CheckSetting};
 
-use super::flags::FLAGS;
+use super::flags::{FLAGS, Key};
 use super::named_files::NamedFiles;
 use super::sources::{Origin, SettingError, Sources, variables_beside, written_beside};
 use super::{Settings, named_files};
@@ -41,7 +41,7 @@ struct Stamp {
 impl ConfigFiles {
     /// `None` if the bot has no file that can be read again.
     pub(crate) fn of(sources: &Sources) -> Option<Self> {
-        let path = std::path::absolute(sources.get("config")?.values.last()?).ok()?;
+        let path = std::path::absolute(sources.get(Key::Config)?.values.last()?).ok()?;
         let handed_over = handed_over(&path, sources);
         let named = named_files::all(sources).into_iter().flat_map(|named| named.paths);
         let readable = named.map(PathBuf::from).filter(|path| files::read(path, 0).is_ok());
@@ -53,17 +53,16 @@ impl ConfigFiles {
     pub(crate) fn review(&self) -> FileReview {
         let (mut sources, mut problems) = (self.started_with.clone(), Vec::new());
         for flag in FLAGS {
-            if sources.get(flag.name).is_some_and(|given| matches!(given.origin, Origin::File(..)))
-            {
-                sources.forget(flag.name);
+            if sources.get(flag.key).is_some_and(|given| matches!(given.origin, Origin::File(..))) {
+                sources.forget(flag.key);
             }
         }
         sources.add_file(&self.path, &mut problems);
         if written_beside(&self.path).exists() {
             sources.add_file(&written_beside(&self.path), &mut problems);
         }
-        let differs = |name| values(&sources, name) != values(&self.started_with, name);
-        let has_changed = !problems.is_empty() || FLAGS.iter().any(|flag| differs(flag.name));
+        let differs = |key| values(&sources, key) != values(&self.started_with, key);
+        let has_changed = !problems.is_empty() || FLAGS.iter().any(|flag| differs(flag.key));
         let mut errors = match has_changed {
             true => Settings::parse(&sources, problems).err().unwrap_or_default(),
             false => Vec::new(),
@@ -98,8 +97,8 @@ impl ConfigFiles {
     }
 }
 
-fn values<'a>(sources: &'a Sources, name: &str) -> Option<&'a [String]> {
-    sources.get(name).map(|given| given.values.as_slice())
+fn values(sources: &Sources, key: Key) -> Option<&[String]> {
+    sources.get(key).map(|given| given.values.as_slice())
 }
 
 /// The files from which systemd takes variables and credentials. It does so only when the service

@@ -1,7 +1,9 @@
 //! The single table of all settings, for flags, `MESH_` variables and the configuration file.
 
 use std::ffi::OsString;
+use std::fmt;
 
+use canary_core::reach::RuleKind;
 use canary_core::{Config, Kind, Setting};
 use clap::{Arg, ArgAction, Command};
 
@@ -57,6 +59,7 @@ impl ValueKind {
 /// One setting.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Flag {
+    pub(crate) key: Key,
     /// The flag without dashes, which is also the key in a file. The variable is the same name in
     /// capitals, with `MESH_` before it.
     pub(crate) name: &'static str,
@@ -71,40 +74,38 @@ pub(crate) struct Flag {
 }
 
 const fn one(
+    key: Key,
     name: &'static str,
     kind: ValueKind,
     default: &'static str,
     help: &'static str,
 ) -> Flag {
-    Flag { name, short: None, takes: FlagValues::One, kind, default, range: None, help }
+    Flag { key, name, short: None, takes: FlagValues::One, kind, default, range: None, help }
 }
 
 const fn many(
+    key: Key,
     name: &'static str,
     kind: ValueKind,
     default: &'static str,
     help: &'static str,
 ) -> Flag {
-    Flag { takes: FlagValues::Many, ..one(name, kind, default, help) }
+    Flag { takes: FlagValues::Many, ..one(key, name, kind, default, help) }
 }
 
-const fn switch(name: &'static str, help: &'static str) -> Flag {
-    Flag { takes: FlagValues::Switch, ..one(name, ValueKind::Other("BOOL"), "false", help) }
-}
-
-const fn short(short: char, flag: Flag) -> Flag {
-    Flag { short: Some(short), ..flag }
+const fn switch(key: Key, name: &'static str, help: &'static str) -> Flag {
+    Flag { takes: FlagValues::Switch, ..one(key, name, ValueKind::Other("BOOL"), "false", help) }
 }
 
 /// A setting that the core crate describes.
-const fn of_core(name: &'static str) -> Flag {
+const fn of_core(key: Key, name: &'static str) -> Flag {
     let mut index = 0;
     while index < Config::SETTINGS.len() {
         let Setting { name: theirs, kind, default, range, help } = Config::SETTINGS[index];
         if is_same(theirs, name) {
             let kind =
                 if matches!(kind, Kind::Time) { ValueKind::Duration } else { ValueKind::Number };
-            return Flag { range: Some(range), ..one(name, kind, default, help) };
+            return Flag { range: Some(range), ..one(key, name, kind, default, help) };
         }
         index += 1;
     }
@@ -122,349 +123,424 @@ const fn is_same(a: &str, b: &str) -> bool {
     same
 }
 
-/// All settings, in the order of the help.
-pub(crate) const FLAGS: &[Flag] = &[
-    short(
-        't',
-        many(
-            "target",
-            ValueKind::Other("HOST:PORT"),
-            "none",
-            "Address of a bot to join: HOST:PORT, or dns:NAME:PORT for every address of a DNS name. The address of this node may be among them",
-        ),
-    ),
-    switch(
+/// Declares [`Key`] and [`FLAGS`] from one list, so that they can't disagree.
+macro_rules! settings {
+    ($($key:ident = $constructor:ident($($argument:expr),* $(,)?) $(.short($short:literal))?;)*) => {
+        /// Identifies a setting. It is displayed as the flag without dashes.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+        #[allow(clippy::enum_variant_names, reason = "`ServerKey` is named after its flag")]
+        pub(crate) enum Key {
+            $($key,)*
+        }
+
+        /// All settings, in the order of the help and of [`Key`].
+        pub(crate) const FLAGS: &[Flag] = &[
+            $($constructor(Key::$key, $($argument),*) $(.short($short))?,)*
+        ];
+    };
+}
+
+settings! {
+    Target = many(
+        "target",
+        ValueKind::Other("HOST:PORT"),
+        "none",
+        "Address of a bot to join: HOST:PORT, or dns:NAME:PORT for every address of a DNS name. The address of this node may be among them",
+    ).short('t');
+    RemoveUnlisted = switch(
         "remove-unlisted",
         "Remove a dead node from the mesh when no dns: target lists it any more. Use this only with DNS names that list every host, healthy or not, \
          such as a headless Kubernetes Service with publishNotReadyAddresses",
-    ),
-    short('n', one("name", ValueKind::Name, "host name", "Name of this node, unique in the mesh")),
-    one(
+    );
+    Name = one(
+        "name",
+        ValueKind::Name,
+        "host name",
+        "Name of this node, unique in the mesh",
+    ).short('n');
+    MeshName = one(
         "mesh-name",
         ValueKind::Name,
         "none",
         "Name of the mesh. This bot refuses bots with another mesh name or with none. It also refuses old (Go) bots",
-    ),
-    one(
+    );
+    ListenAddress = one(
         "listen-address",
         ValueKind::Other("ADDRESS"),
         "address of the outbound interface",
         "Address that the mesh port listens on, such as 0.0.0.0, :: or localhost",
-    ),
-    one("listen-port", ValueKind::Other("PORT"), "8081", "Port of the mesh; 0 picks a free one"),
-    one(
+    );
+    ListenPort = one(
+        "listen-port",
+        ValueKind::Other("PORT"),
+        "8081",
+        "Port of the mesh; 0 picks a free one",
+    );
+    JoinAddress = one(
         "join-address",
         ValueKind::Other("HOST[:PORT]"),
         "the listen address",
         "Address at which other nodes reach this node",
-    ),
-    many("label", ValueKind::Label, "none", "Label of this node, such as zone=a"),
-    one(
+    );
+    Label = many("label", ValueKind::Label, "none", "Label of this node, such as zone=a");
+    KubernetesNode = one(
         "kubernetes-node",
         ValueKind::Name,
         "none",
         "Name of the Kubernetes node that this bot runs on. Its zone and region become labels of this node if the service account may read it",
-    ),
-    one(
+    );
+    Routes = one(
         "routes",
         ValueKind::Other("on|off"),
         "on",
         "Trace the route to nodes that this bot does not reach, to a node of each zone once an hour, and for canary-bot route. Also look for broken parallel links. This needs Linux and no privileges",
-    ),
-    one(
+    );
+    Pulse = one(
         "pulse",
         ValueKind::Other("on|off"),
         "on",
         "Hold connections to about three peers, to find short breaks, low loss, cut connections and idle timeouts. Also read why this host drops packets. This needs Linux and no privileges",
-    ),
-    one(
+    );
+    ApiAddress = one(
         "api-address",
         ValueKind::Other("ADDRESS"),
         "the listen address",
         "Address that the API port listens on",
-    ),
-    short(
-        'p',
-        one("api-port", ValueKind::Other("PORT"), "8080", "Port of the API; 0 picks a free one"),
-    ),
-    many(
+    );
+    ApiPort = one(
+        "api-port",
+        ValueKind::Other("PORT"),
+        "8080",
+        "Port of the API; 0 picks a free one",
+    ).short('p');
+    Token = many(
         "token",
         ValueKind::Token,
         "generated, printed on stdout",
         "Bearer token for the API. Prefer --token-file, because other users of the host can read the command line",
-    ),
-    one("token-file", ValueKind::Path, "none", "File with bearer tokens for the API, one per line"),
-    one(
+    );
+    TokenFile = one(
+        "token-file",
+        ValueKind::Path,
+        "none",
+        "File with bearer tokens for the API, one per line",
+    );
+    OperatorTokenFile = one(
         "operator-token-file",
         ValueKind::Path,
         "none",
         "File with bearer tokens for the API, one per line, that also allow canary-bot silence and canary-bot forget",
-    ),
-    one(
+    );
+    MetricsLevel = one(
         "metrics-level",
         ValueKind::Other("LEVEL"),
         "histograms",
         "Metrics of each pair in /metrics: off (none), pairs (counters and sums) or histograms. The number of pairs grows with the square of the number of nodes. minimal is like off, and only three bots report each node, for large meshes",
-    ),
-    one(
+    );
+    MetricsPairsMax = one(
         "metrics-pairs-max",
         ValueKind::Number,
         "10000",
         "Maximum number of pairs in /metrics/mesh. If there are more, it shows the worst ones. Metrics between zones are always included",
-    ),
-    many(
+    );
+    MetricsPin = many(
         "metrics-pin",
         ValueKind::Pair,
         "none",
         "Pair that /metrics/mesh includes before any other pair",
-    ),
-    one("ui", ValueKind::Other("on|off"), "on", "Serve the web page at / of the API port"),
-    one(
+    );
+    Ui = one("ui", ValueKind::Other("on|off"), "on", "Serve the web page at / of the API port");
+    DataDir = one(
         "data-dir",
         ValueKind::Path,
         "the systemd state directory, or none",
         "Directory for the history of the measurements, open alerts and silences. Each bot needs its own. Without a directory, they are kept in memory and end with the process",
-    ),
-    one(
+    );
+    HistorySize = one(
         "history-size",
         ValueKind::Other("SIZE"),
         "256MB in a directory, 8MB in memory",
         "Maximum size of the history, such as 500MB. The oldest measurements are removed first",
-    ),
-    many(
+    );
+    Network = many(
         "network",
         ValueKind::Network,
         "none",
         "Further network to measure, such as storage=10.5.0.0/24 or ipv6=::/0. A host without an address in it takes no part. \
          Give all bots the same networks",
-    ),
-    many(
+    );
+    Reach = many(
         "reach",
         ValueKind::Rule,
         "all pairs",
         "Pairs that must work, such as 'role=spoke->role=hub', 'role=hub<->*' or 'same:zone'. A side is a label, a node or *. \
          Other pairs are not dialled. Limits follow a #, as in #rtt=5ms&loss=0.1%. Give all bots the same rules",
-    ),
-    many(
+    );
+    Never = many(
         "never",
         ValueKind::Rule,
         "none",
         "Pairs that must not work, such as 'tier=web->tier=db', or one port of them, such as 'tier=web->tier=db:5432'. \
          It wins over --reach. A connection that succeeds is a critical incident",
-    ),
-    many(
+    );
+    Check = many(
         "check",
         ValueKind::Check,
         "none",
         "Service outside the mesh to measure: host (the name servers and the default gateways of this host and, in Kubernetes, the API server), \
          dns:NAME, ping:HOST, tcp:HOST:PORT, a URL with http or https, or closed:HOST:PORT for a port that must not accept connections. Options \
          follow a #: #name=printer-2 and #every=30s for all but host, #rtt=50ms&loss=10% for own limits, #judge=up to report only outages, #size=1472 for a ping, and for a URL #status=401&timeout=10s&token-file=PATH&header-file=PATH",
-    ),
-    one(
+    );
+    RemoteWriteUrl = one(
         "remote-write-url",
         ValueKind::Url,
         "none",
         "URL to send metrics to by Prometheus remote write, such as https://prometheus/api/v1/write",
-    ),
-    one(
+    );
+    RemoteWriteTokenFile = one(
         "remote-write-token-file",
         ValueKind::Path,
         "none",
         "File with the credentials for --remote-write-url: a bearer token, or USER:PASSWORD",
-    ),
-    one(
+    );
+    OtlpUrl = one(
         "otlp-url",
         ValueKind::Url,
         "none",
         "URL to send metrics to by OTLP over HTTP, such as http://collector:4318/v1/metrics",
-    ),
-    one(
+    );
+    OtlpTokenFile = one(
         "otlp-token-file",
         ValueKind::Path,
         "none",
         "File with the credentials for --otlp-url: a bearer token, or USER:PASSWORD",
-    ),
-    one("push-interval", ValueKind::Duration, "15s", "How often to send metrics"),
-    many(
+    );
+    PushInterval = one("push-interval", ValueKind::Duration, "15s", "How often to send metrics");
+    PushCaCertPath = many(
         "push-ca-cert-path",
         ValueKind::Path,
         "the system's authorities",
         "PEM file with the certificate authorities to trust at an https URL to which metrics or alerts are sent, or which is checked",
-    ),
-    many(
+    );
+    AlertUrl = many(
         "alert-url",
         ValueKind::Url,
         "none",
         "URL to send incidents to: an Alertmanager, such as http://alertmanager:9093, or a webhook. Slack, Mattermost, Teams, Discord, Google Chat, \
          PagerDuty and ntfy get their own formats. Options follow a #, as in #format=ntfy&token-file=PATH&page=URL or \
          #severity=critical&wait=2m. The URL of a webhook is a secret: prefer the variable or the file",
-    ),
-    one(
+    );
+    AlertTokenFile = one(
         "alert-token-file",
         ValueKind::Path,
         "none",
         "File with the credentials for the first --alert-url: a bearer token, or USER:PASSWORD",
-    ),
-    one(
+    );
+    WatchdogUrl = one(
         "watchdog-url",
         ValueKind::Url,
         "none",
         "URL of an outside service that pages if it is not called, such as Healthchecks.io, Uptime Kuma or Better Stack. One bot calls it \
          every minute. Let the service allow five minutes without a call. The URL is a secret: prefer the variable or the file",
-    ),
-    one(
+    );
+    Tls = one(
         "tls",
         ValueKind::Other("MODE"),
         "depends on the certificates given",
         "none: no TLS. edge: this bot listens without TLS behind a proxy that terminates TLS, and uses TLS to connect to other nodes. mutual: TLS \
          with certificates on both sides. shared: mutual TLS between bots from the mesh token alone, without files of certificates. \
          By default, a CA alone selects edge, and a CA with a certificate and a key selects mutual",
-    ),
-    one(
+    );
+    PlainText = one(
         "plain-text",
         ValueKind::Other("USE"),
         "refuse",
         "Plain text between bots, while a running mesh switches to --tls shared. send: connect in plain text, and accept both. \
          accept: connect with TLS, and accept both. refuse: only TLS",
-    ),
-    one(
+    );
+    ClientAuth = one(
         "client-auth",
         ValueKind::Other("WHO"),
         "required",
         "Whether peers must present a certificate in mutual mode: required, optional or off. Use optional while the mesh has old (Go) bots",
-    ),
-    many(
+    );
+    CaCertPath = many(
         "ca-cert-path",
         ValueKind::Path,
         "none; with --tls edge the system's authorities",
         "PEM file with the certificate authorities to trust",
-    ),
-    one(
+    );
+    CaCert = one(
         "ca-cert",
         ValueKind::Other("BASE64"),
         "none",
         "Certificate authorities to trust, as base64 of the PEM text",
-    ),
-    one(
+    );
+    ServerCertPath = one(
         "server-cert-path",
         ValueKind::Path,
         "none",
         "PEM file with this bot's certificate and its chain, presented to bots and to API clients",
-    ),
-    one(
+    );
+    ServerKeyPath = one(
         "server-key-path",
         ValueKind::Path,
         "none",
         "PEM file with the private key of this bot's certificate",
-    ),
-    one(
+    );
+    ServerCert = one(
         "server-cert",
         ValueKind::Other("BASE64"),
         "none",
         "This bot's certificate and its chain, as base64 of the PEM text",
-    ),
-    one(
+    );
+    ServerKey = one(
         "server-key",
         ValueKind::Other("BASE64"),
         "none",
         "Private key of this bot's certificate, as base64 of the PEM text. Prefer --server-key-path, because other users of the host can read the command line",
-    ),
-    many(
+    );
+    MeshToken = many(
         "mesh-token",
         ValueKind::Token,
         "none",
         "Token that peers must present on the mesh port. This bot presents the first one to other bots. Prefer --mesh-token-file",
-    ),
-    one("mesh-token-file", ValueKind::Path, "none", "File with mesh tokens, one per line"),
-    many(
+    );
+    MeshTokenFile = one(
+        "mesh-token-file",
+        ValueKind::Path,
+        "none",
+        "File with mesh tokens, one per line",
+    );
+    ProxyAddress = many(
         "proxy-address",
         ValueKind::Other("ADDRESS[/BITS]"),
         "none",
         "Proxies whose clients share one address. Limits per address do not apply to them",
-    ),
-    of_core("probe-interval"),
-    of_core("probe-timeout"),
-    of_core("probe-rate-max"),
-    of_core("gossip-interval"),
-    of_core("gossip-fanout"),
-    of_core("gossip-rate-max"),
-    of_core("publish-interval"),
-    of_core("join-interval"),
-    of_core("retain-nodes"),
-    of_core("retain-samples"),
-    one(
+    );
+    ProbeInterval = of_core("probe-interval");
+    ProbeTimeout = of_core("probe-timeout");
+    ProbeRateMax = of_core("probe-rate-max");
+    GossipInterval = of_core("gossip-interval");
+    GossipFanout = of_core("gossip-fanout");
+    GossipRateMax = of_core("gossip-rate-max");
+    PublishInterval = of_core("publish-interval");
+    JoinInterval = of_core("join-interval");
+    RetainNodes = of_core("retain-nodes");
+    RetainSamples = of_core("retain-samples");
+    LogLevel = one(
         "log-level",
         ValueKind::Other("LEVEL"),
         "info",
         "error (act now), warn (check soon), info (events of the mesh), debug or trace (for developers)",
-    ),
-    one("log-format", ValueKind::Other("FORMAT"), "text", "text or json"),
-    switch("debug", "Same as --log-level debug"),
-    switch("debug-grpc", "Also log messages of the RPC and HTTP libraries"),
-    one(
+    );
+    LogFormat = one("log-format", ValueKind::Other("FORMAT"), "text", "text or json");
+    Debug = switch("debug", "Same as --log-level debug");
+    DebugGrpc = switch("debug-grpc", "Also log messages of the RPC and HTTP libraries");
+    Config = one(
         "config",
         ValueKind::Path,
         "none",
         "Configuration file in TOML. Its keys are the flag names. For NAME.toml, the file NAME.auto.toml of init and join adds the settings that it leaves out",
-    ),
-    switch("dry-run", "Check the whole configuration, report all errors, and exit"),
-    one(
+    );
+    DryRun = switch("dry-run", "Check the whole configuration, report all errors, and exit");
+    MeshProtocol = one(
         "mesh-protocol",
         ValueKind::Other("PROTOCOL"),
         "auto",
         "Protocol between bots. auto: detect old (Go) bots and admit them. v2: refuse old bots. v1: use only the protocol of old bots, for a single \
          new bot in a mesh of old bots",
-    ),
-    of_core("original-rate-max"),
-    one(
+    );
+    OriginalRateMax = of_core("original-rate-max");
+    MetricsLegacy = one(
         "metrics-legacy",
         ValueKind::Other("on|off"),
         "on",
         "Also serve the metrics of old (Go) bots: node_count and, with --metrics-level histograms, rtt",
-    ),
-    switch("cleanup-nodes", "No effect: a flag of old (Go) bots. Cleanup is always on"),
-    switch("cleanup-samples", "No effect: a flag of old (Go) bots. Cleanup is always on"),
-];
+    );
+    CleanupNodes = switch(
+        "cleanup-nodes",
+        "No effect: a flag of old (Go) bots. Cleanup is always on",
+    );
+    CleanupSamples = switch(
+        "cleanup-samples",
+        "No effect: a flag of old (Go) bots. Cleanup is always on",
+    );
+}
 
-/// Headings of the help. Each one stands before the flag with this name, and applies up to the next
+/// Headings of the help. Each one stands before the setting with this key, and applies up to the next
 /// heading.
-const HEADINGS: &[(&str, &str)] = &[
-    ("target", "Mesh"),
-    ("api-address", "API"),
-    ("data-dir", "History"),
-    ("network", "Which nodes must reach each other"),
-    ("check", "Checks of services outside the mesh"),
-    ("remote-write-url", "Sending metrics"),
-    ("alert-url", "Alerts"),
-    ("tls", "Security"),
-    ("probe-interval", "Timing and limits"),
-    ("log-level", "Log"),
-    ("config", "Configuration"),
-    ("mesh-protocol", "Compatibility with old bots, the original Go program of this name"),
+const HEADINGS: &[(Key, &str)] = &[
+    (Key::Target, "Mesh"),
+    (Key::ApiAddress, "API"),
+    (Key::DataDir, "History"),
+    (Key::Network, "Which nodes must reach each other"),
+    (Key::Check, "Checks of services outside the mesh"),
+    (Key::RemoteWriteUrl, "Sending metrics"),
+    (Key::AlertUrl, "Alerts"),
+    (Key::Tls, "Security"),
+    (Key::ProbeInterval, "Timing and limits"),
+    (Key::LogLevel, "Log"),
+    (Key::Config, "Configuration"),
+    (Key::MeshProtocol, "Compatibility with old bots, the original Go program of this name"),
 ];
 
-/// The possible values of a setting that has only a few; empty for any other setting.
-pub(crate) fn choices(name: &str) -> &'static [&'static str] {
-    match name {
-        "tls" => &["none", "edge", "mutual", "shared"],
-        "plain-text" => &["refuse", "accept", "send"],
-        "client-auth" => &["required", "optional", "off"],
-        "metrics-level" => &["minimal", "off", "pairs", "histograms"],
-        "ui" | "metrics-legacy" | "routes" | "pulse" => &["on", "off"],
-        "log-level" => &["error", "warn", "info", "debug", "trace"],
-        "log-format" => &["text", "json"],
-        "mesh-protocol" => &["auto", "v1", "v2"],
-        _ => &[],
+impl Key {
+    /// The setting with this flag or file key, for names that are only known at run time.
+    pub(crate) fn named(name: &str) -> Option<Self> {
+        FLAGS.iter().find(|flag| flag.name == name).map(|flag| flag.key)
+    }
+
+    pub(crate) fn flag(self) -> &'static Flag {
+        &FLAGS[self as usize]
+    }
+
+    /// Whether the setting's value is a secret.
+    pub(crate) fn is_secret(self) -> bool {
+        matches!(
+            self,
+            Self::Token | Self::MeshToken | Self::ServerKey | Self::ServerCert | Self::CaCert
+        )
+    }
+
+    /// The possible values of a setting that has only a few; empty for any other setting.
+    pub(crate) fn choices(self) -> &'static [&'static str] {
+        match self {
+            Self::Tls => &["none", "edge", "mutual", "shared"],
+            Self::PlainText => &["refuse", "accept", "send"],
+            Self::ClientAuth => &["required", "optional", "off"],
+            Self::MetricsLevel => &["minimal", "off", "pairs", "histograms"],
+            Self::Ui | Self::MetricsLegacy | Self::Routes | Self::Pulse => &["on", "off"],
+            Self::LogLevel => &["error", "warn", "info", "debug", "trace"],
+            Self::LogFormat => &["text", "json"],
+            Self::MeshProtocol => &["auto", "v1", "v2"],
+            _ => &[],
+        }
+    }
+
+    /// Advice for a value that is not one of a setting's choices.
+    pub(crate) fn advice_on_choices(self) -> String {
+        match self.choices() {
+            [others @ .., last] if !others.is_empty() => {
+                format!("choose {} or {last}", others.join(", "))
+            }
+            _ => unreachable!("the table lists no choices of --{self}"),
+        }
     }
 }
 
-/// Advice for a value that is not one of a setting's choices.
-pub(crate) fn choose(name: &str) -> String {
-    match choices(name) {
-        [others @ .., last] if !others.is_empty() => {
-            format!("choose {} or {last}", others.join(", "))
+impl From<RuleKind> for Key {
+    fn from(kind: RuleKind) -> Self {
+        match kind {
+            RuleKind::Reach => Self::Reach,
+            RuleKind::Never => Self::Never,
         }
-        _ => unreachable!("the table lists no choices of --{name}"),
+    }
+}
+
+impl fmt::Display for Key {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.flag().name)
     }
 }
 
@@ -474,18 +550,17 @@ pub(crate) fn with_headings() -> impl Iterator<Item = (&'static str, &'static Fl
     FLAGS.iter().map(move |flag| {
         heading = HEADINGS
             .iter()
-            .find(|(first, _)| *first == flag.name)
+            .find(|(first, _)| *first == flag.key)
             .map_or(heading, |(_, heading)| heading);
         (heading, flag)
     })
 }
 
-/// The default of the setting with this name.
-pub(crate) fn default(name: &str) -> &'static str {
-    FLAGS.iter().find(|flag| flag.name == name).map_or("", |flag| flag.default)
-}
-
 impl Flag {
+    const fn short(self, short: char) -> Self {
+        Self { short: Some(short), ..self }
+    }
+
     /// Whether the default of a setting is a value, and not a description.
     pub(crate) fn has_default_value(&self) -> bool {
         !matches!(self.takes, FlagValues::Many)
@@ -596,9 +671,8 @@ fn ends_with_rule(arguments: &[OsString]) -> bool {
 }
 
 fn is_switch(argument: &str) -> bool {
-    argument.strip_prefix("--").is_some_and(|name| {
-        FLAGS.iter().any(|flag| flag.name == name && matches!(flag.takes, FlagValues::Switch))
-    })
+    let key = argument.strip_prefix("--").and_then(Key::named);
+    key.is_some_and(|key| key.flag().takes == FlagValues::Switch)
 }
 
 /// A boolean in any of the spellings that Go or YAML accept.
@@ -609,7 +683,3 @@ pub(crate) fn boolean(text: &str) -> Option<bool> {
         _ => None,
     }
 }
-
-/// Settings whose values are secrets.
-pub(crate) const SECRETS: [&str; 5] =
-    ["token", "mesh-token", "server-key", "server-cert", "ca-cert"];

@@ -8,34 +8,34 @@ use canary_net::tls::{ClientAuth, Materials, Mode};
 
 use super::Parser;
 use super::parse::unit_to_check;
-use crate::settings::flags::{FLAGS, Flag, SECRETS, ValueKind};
+use crate::settings::flags::{FLAGS, Flag, Key, ValueKind};
 use crate::settings::named_files::counted;
 use crate::settings::sources::{Given, Origin};
 use crate::settings::text::{is_unreplaced, variable};
 use crate::settings::tokens::TokenSource;
 
 /// If none of these is set, the mesh port is open.
-const ACCESS_CONTROLS: [&str; 8] = [
-    "mesh-token",
-    "mesh-token-file",
-    "ca-cert-path",
-    "ca-cert",
-    "server-cert-path",
-    "server-cert",
-    "server-key-path",
-    "server-key",
+const ACCESS_CONTROLS: [Key; 8] = [
+    Key::MeshToken,
+    Key::MeshTokenFile,
+    Key::CaCertPath,
+    Key::CaCert,
+    Key::ServerCertPath,
+    Key::ServerCert,
+    Key::ServerKeyPath,
+    Key::ServerKey,
 ];
 
 impl Parser<'_> {
     /// Looks for common mistakes in the values of all settings.
     pub(super) fn lint_values(&mut self) {
         for flag in FLAGS {
-            let Some(given) = self.sources.get(flag.name) else { continue };
+            let Some(given) = self.sources.get(flag.key) else { continue };
             self.refuse_placeholder(flag, given);
             self.lint_comments(flag, given);
             if flag.kind == ValueKind::Url {
                 self.lint_urls(given);
-            } else if !SECRETS.contains(&flag.name) {
+            } else if !flag.key.is_secret() {
                 // Secrets are checked where they are read.
                 for value in counted(flag, given) {
                     self.lint_value(flag, given, value);
@@ -104,7 +104,7 @@ impl Parser<'_> {
     fn explain_missing_path(&mut self, flag: &Flag, given: &Given, path: &str) {
         if path.starts_with("~/") || variable(path).is_some() {
             self.problem(given, "~ and variables are not expanded here; write the whole path");
-        } else if flag.name != "data-dir" // The bot creates this directory.
+        } else if flag.key != Key::DataDir // The bot creates this directory.
             && Path::new(path).is_relative()
             && is_from_file(given)
             && let Ok(start) = std::env::current_dir()
@@ -123,7 +123,7 @@ impl Parser<'_> {
 
     /// Warns if the join address is probably an address with a port, but without brackets.
     pub(super) fn lint_join_address(&mut self, port: u16) {
-        if let Some((given, value)) = self.given("join-address")
+        if let Some((given, value)) = self.given(Key::JoinAddress)
             && value.parse::<Ipv6Addr>().is_ok()
             && let Some(address) = value.strip_suffix(&format!(":{port}"))
             && address.parse::<Ipv6Addr>().is_ok()
@@ -201,7 +201,7 @@ mod tests {
 
     #[test]
     fn a_comment_is_found_after_the_value_of_every_setting() {
-        for flag in FLAGS.iter().filter(|flag| flag.name != "config") {
+        for flag in FLAGS.iter().filter(|flag| flag.key != Key::Config) {
             for comment in [" # first", "\t#first"] {
                 let value = if flag.has_default_value() { flag.default } else { "owl" };
                 let mut sources = Sources::default();

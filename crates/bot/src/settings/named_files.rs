@@ -2,8 +2,7 @@
 
 use canary_net::origin::Origin as Url;
 
-use super::flags::{FLAGS, Flag, FlagValues, ValueKind};
-use super::sources::environment::ADDED_CHECKS;
+use super::flags::{FLAGS, Flag, FlagValues, Key, ValueKind};
 use super::sources::{Given, Origin, Sources};
 
 /// The paths in one setting.
@@ -15,9 +14,8 @@ pub(crate) struct NamedFiles<'a> {
 /// The files that a bot reads, apart from its configuration and its data.
 pub(crate) fn all(sources: &Sources) -> Vec<NamedFiles<'_>> {
     let mut all = Vec::new();
-    for flag in FLAGS.iter().filter(|flag| !matches!(flag.name, "config" | "data-dir")) {
-        let added = sources.get(ADDED_CHECKS).filter(|_| flag.name == "check");
-        for given in sources.get(flag.name).into_iter().chain(added) {
+    for flag in FLAGS.iter().filter(|flag| !matches!(flag.key, Key::Config | Key::DataDir)) {
+        for given in sources.all(flag.key) {
             let paths = counted(flag, given).iter().flat_map(|value| paths_in(flag, value));
             all.push(NamedFiles { origin: &given.origin, paths: paths.collect() });
         }

@@ -8,6 +8,7 @@ use canary_insight::roll::NETWORKS_MAX;
 use canary_net::IpNet;
 
 use super::{Parser, parse};
+use crate::settings::flags::Key;
 
 const NAME_BYTES_MAX: usize = 20;
 /// Selects the main network in commands and in the API.
@@ -65,15 +66,18 @@ impl Network {
 impl Parser<'_> {
     pub(super) fn networks(&mut self) -> Vec<Network> {
         let remedy = "write NAME=PREFIX, such as storage=10.5.0.0/24 or ipv6=::/0";
-        let mut networks = self.each("network", remedy, Network::from_str);
+        let mut networks = self.each(Key::Network, remedy, Network::from_str);
         networks.sort_by(|one, other| one.name.cmp(&other.name));
         networks.dedup();
         if let Some([twice, _]) = networks.windows(2).find(|two| two[0].name == two[1].name) {
             let name = &twice.name;
-            self.problem_of("network", format!("{name} has two prefixes; give each its own name"));
+            self.problem_of(
+                Key::Network,
+                format!("{name} has two prefixes; give each its own name"),
+            );
         }
         if networks.len() > NETWORKS_MAX {
-            self.problem_of("network", format!("give at most {NETWORKS_MAX} networks"));
+            self.problem_of(Key::Network, format!("give at most {NETWORKS_MAX} networks"));
         }
         networks
     }

@@ -10,6 +10,7 @@ use canary_net::tls::{Material, Materials, Mode};
 
 use super::{Destination, LogSettings, Parser, parse, time};
 use crate::settings::certificate_expiry;
+use crate::settings::flags::Key;
 use crate::settings::sources::Given;
 use crate::settings::tokens::{Purpose, TokenSource};
 use crate::{AlertReceiver, Content, HistoryConfig, Metrics, MetricsLevel, PushProtocol};
@@ -22,21 +23,21 @@ const HISTORY_BYTES_MIN: u64 = 1_000_000;
 
 impl Parser<'_> {
     pub(super) fn content(&mut self) -> Content {
-        let (level, nodes_shared) = self.choice("metrics-level", |value| match value {
+        let (level, nodes_shared) = self.choice(Key::MetricsLevel, |value| match value {
             "minimal" => Some((MetricsLevel::Off, true)),
             "off" => Some((MetricsLevel::Off, false)),
             "pairs" => Some((MetricsLevel::Pairs, false)),
             "histograms" => Some((MetricsLevel::Histograms, false)),
             _ => None,
         });
-        let legacy = self.choice("metrics-legacy", on_or_off);
-        let page = self.choice("ui", on_or_off);
-        let pairs_max = self.value("metrics-pairs-max", |value| {
+        let legacy = self.choice(Key::MetricsLegacy, on_or_off);
+        let page = self.choice(Key::Ui, on_or_off);
+        let pairs_max = self.value(Key::MetricsPairsMax, |value| {
             parse::whole::<u32>(value).ok_or("write a whole number")
         });
         let metrics = Metrics { level, nodes_shared, legacy, pairs_max: pairs_max as usize };
         let pins =
-            self.each("metrics-pin", "write SOURCE/TARGET, the names of two nodes", |value| {
+            self.each(Key::MetricsPin, "write SOURCE/TARGET, the names of two nodes", |value| {
                 let (source, target) =
                     value.split_once('/').ok_or_else(|| "it has no /".to_owned())?;
                 let name = |text: &str| text.parse::<NodeName>().map_err(|error| error.to_string());
@@ -47,15 +48,15 @@ impl Parser<'_> {
     }
 
     pub(super) fn routes(&mut self) -> bool {
-        self.choice("routes", on_or_off)
+        self.choice(Key::Routes, on_or_off)
     }
 
     pub(super) fn pulse(&mut self) -> bool {
-        self.choice("pulse", on_or_off)
+        self.choice(Key::Pulse, on_or_off)
     }
 
     fn history(&mut self) -> HistoryConfig {
-        let given = self.one("data-dir", |path| match path.to_ascii_lowercase().as_str() {
+        let given = self.one(Key::DataDir, |path| match path.to_ascii_lowercase().as_str() {
             "false" | "true" | "off" | "no" | "null" => {
                 Err("write the path of a directory, or leave the setting out")
             }
@@ -70,7 +71,7 @@ impl Parser<'_> {
             Some(_) => HISTORY_DISK_BYTES,
             None => HistoryConfig::default().bytes_max,
         };
-        let bytes_max = self.one("history-size", |value| match parse::size(value) {
+        let bytes_max = self.one(Key::HistorySize, |value| match parse::size(value) {
             Some(bytes) if bytes >= HISTORY_BYTES_MIN => Ok(bytes),
             Some(_) => Err("choose at least 1MB"),
             None => Err("write a size such as 500MB or 2GiB"),
@@ -82,7 +83,7 @@ impl Parser<'_> {
     pub(super) fn destinations(&mut self) -> Vec<Destination> {
         const INTERVALS: RangeInclusive<Duration> =
             Duration::from_secs(1)..=Duration::from_secs(3600);
-        let interval = self.value("push-interval", |value| match time(value) {
+        let interval = self.value(Key::PushInterval, |value| match time(value) {
             Ok(interval) if INTERVALS.contains(&interval) => Ok(interval),
             Ok(_) => Err("choose from 1s to 1h".to_owned()),
             Err(error) => Err(error),
@@ -91,11 +92,11 @@ impl Parser<'_> {
         for (protocol, url, file, usual) in [
             (
                 PushProtocol::RemoteWrite,
-                "remote-write-url",
-                "remote-write-token-file",
+                Key::RemoteWriteUrl,
+                Key::RemoteWriteTokenFile,
                 "/api/v1/write",
             ),
-            (PushProtocol::Otlp, "otlp-url", "otlp-token-file", "/v1/metrics"),
+            (PushProtocol::Otlp, Key::OtlpUrl, Key::OtlpTokenFile, "/v1/metrics"),
         ] {
             let credentials = self.receiver_credentials(url, file);
             let Some((given, value)) = self.given(url) else { continue };
@@ -118,9 +119,9 @@ impl Parser<'_> {
 
     /// The receivers of alerts, with the credentials for the first one.
     pub(super) fn alerts(&mut self) -> Option<(AlertReceiver, TokenSource)> {
-        const FILE: &str = "alert-token-file";
-        let credentials = self.receiver_credentials("alert-url", FILE);
-        let given = self.sources.get("alert-url")?.clone();
+        const FILE: Key = Key::AlertTokenFile;
+        let credentials = self.receiver_credentials(Key::AlertUrl, FILE);
+        let given = self.sources.get(Key::AlertUrl)?.clone();
         let read = |value: &String| {
             AlertReceiver::new(value).map_err(|error| self.no_url(&given, value, &error, FILE)).ok()
         };
@@ -134,7 +135,7 @@ impl Parser<'_> {
     }
 
     pub(super) fn watchdog(&mut self) -> Option<Watchdog> {
-        let (given, value) = self.given("watchdog-url")?;
+        let (given, value) = self.given(Key::WatchdogUrl)?;
         let watchdog = Watchdog::new(&value).map_err(|error| match error {
             OriginError::UserInfo => {
                 format!("{error}; put them into a file, and add #token-file=PATH")
@@ -149,7 +150,7 @@ impl Parser<'_> {
     }
 
     /// The credentials in `file` for the server at the setting `url`.
-    fn receiver_credentials(&mut self, url: &str, file: &str) -> TokenSource {
+    fn receiver_credentials(&mut self, url: Key, file: Key) -> TokenSource {
         let Some((given, path)) = self.given(file) else { return TokenSource::default() };
         let credentials = TokenSource {
             file: Some(path.into()),
@@ -171,7 +172,7 @@ impl Parser<'_> {
         }
     }
 
-    fn warn_of_plain_text(&mut self, file: &str, credentials: &TokenSource, origin: &Origin) {
+    fn warn_of_plain_text(&mut self, file: Key, credentials: &TokenSource, origin: &Origin) {
         if credentials.file.is_some() && !origin.is_secure() {
             self.warnings
                 .push(format!("--{file}: the secret goes to {origin} in plain text; use https"));
@@ -179,7 +180,7 @@ impl Parser<'_> {
     }
 
     /// Reports a text that is no URL. It may contain a key, so the message does not repeat it.
-    fn no_url(&mut self, given: &Given, value: &str, error: &OriginError, file: &str) {
+    fn no_url(&mut self, given: &Given, value: &str, error: &OriginError, file: Key) {
         let why = match error {
             OriginError::UserInfo => format!("{error}; give them by --{file}"),
             OriginError::Form => format!("it does not work: {}", parse::why_no_url(value, error)),
@@ -190,7 +191,7 @@ impl Parser<'_> {
     /// The authorities to trust at the receivers of metrics and alerts, and at checked URLs. They are
     /// only needed if a URL has `https`.
     pub(super) fn push_trust(&mut self, is_needed: bool) -> Materials {
-        let paths = self.sources.get("push-ca-cert-path").cloned();
+        let paths = self.sources.get(Key::PushCaCertPath).cloned();
         let ca = paths
             .iter()
             .flat_map(|given| &given.values)
@@ -217,15 +218,15 @@ impl Parser<'_> {
     }
 
     pub(super) fn log(&mut self) -> LogSettings {
-        let is_level_given = self.sources.get("log-level").is_some();
-        let level = self.choice("log-level", |value| value.parse().ok());
-        let json = self.choice("log-format", |value| match value {
+        let is_level_given = self.sources.get(Key::LogLevel).is_some();
+        let level = self.choice(Key::LogLevel, |value| value.parse().ok());
+        let json = self.choice(Key::LogFormat, |value| match value {
             "text" => Some(false),
             "json" => Some(true),
             _ => None,
         });
-        let debug = self.switch("debug");
-        let libraries = self.switch("debug-grpc");
+        let debug = self.switch(Key::Debug);
+        let libraries = self.switch(Key::DebugGrpc);
         let is_raised = !is_level_given && (debug || libraries);
         let level = if is_raised { tracing::Level::DEBUG } else { level };
         LogSettings { level, json, libraries }

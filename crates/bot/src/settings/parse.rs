@@ -11,7 +11,7 @@ use canary_net::origin::OriginError;
 use canary_node::{CheckSetting, Seed};
 use dns_lookup::LookupErrorKind;
 
-use crate::settings::flags;
+use crate::settings::flags::{self, Key};
 use crate::settings::text::{trimmed, unquoted};
 use crate::url::encoded;
 
@@ -67,13 +67,13 @@ pub(super) fn size(text: &str) -> Option<u64> {
 }
 
 /// One of the few values of a setting, as the table spells it. YAML turns `off` into `false`.
-pub(super) fn choice(name: &str, text: &str) -> Option<&'static str> {
+pub(super) fn choice(key: Key, text: &str) -> Option<&'static str> {
     let is_same = |choice: &str| match choice {
         "on" => flags::boolean(text) == Some(true),
         "off" => flags::boolean(text) == Some(false),
         choice => choice.eq_ignore_ascii_case(text),
     };
-    flags::choices(name).iter().copied().find(|choice| is_same(choice))
+    key.choices().iter().copied().find(|choice| is_same(choice))
 }
 
 /// Whether a URL has a user, and maybe a password.

@@ -9,12 +9,12 @@ impl Parser<'_> {
     pub(super) fn rules(&mut self) -> Rules {
         let mut all = Vec::new();
         for kind in [RuleKind::Reach, RuleKind::Never] {
-            let Some(given) = self.sources.get(kind.as_str()) else { continue };
+            let Some(given) = self.sources.get(kind.into()) else { continue };
             for text in &given.values {
                 match Rule::parse(kind, text) {
                     Ok(rule) => all.push(rule),
                     Err(error) => {
-                        let place = match self.sources.line_of(kind.as_str(), text) {
+                        let place = match self.sources.line_of(kind.into(), text) {
                             Some(line) => format!("{}, line {line}", given.origin),
                             None => given.origin.to_string(),
                         };

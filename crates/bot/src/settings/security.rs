@@ -8,19 +8,20 @@ use canary_net::tls::{
 use canary_node::Seed;
 
 use super::{Join, Parser, parse};
+use crate::settings::certificate_expiry;
+use crate::settings::flags::Key;
 use crate::settings::sources::{Origin, SettingError};
 use crate::settings::tokens::{Purpose, TOKEN_LENGTH_MIN, TokenSource};
-use crate::settings::{certificate_expiry, flags};
 
 pub(super) fn certificate_loader(is_shared: bool) -> fn(&Materials) -> Result<Set, TlsError> {
     if is_shared { load_for_api } else { Materials::load }
 }
 
 impl Parser<'_> {
-    pub(super) fn tokens(&mut self, name: &str, file: &str, purpose: Purpose) -> TokenSource {
+    pub(super) fn tokens(&mut self, inline: Key, file: Key, purpose: Purpose) -> TokenSource {
         // Even an invalid token is a secret, so messages do not repeat it.
         let mut source = TokenSource { purpose, ..TokenSource::default() };
-        if let Some(given) = self.sources.get(name).cloned() {
+        if let Some(given) = self.sources.get(inline).cloned() {
             if given.values.is_empty() {
                 self.problem(&given, "the token is empty");
             }
@@ -39,24 +40,24 @@ impl Parser<'_> {
                 }
             }
         }
-        self.token_file(&mut source, file);
+        self.token_file(&mut source, Some(inline), file);
         source
     }
 
     /// Tokens whose holders may change the mesh. Clients that may only read must not have one.
     pub(super) fn operator_tokens(&mut self, api: &TokenSource) -> TokenSource {
         let mut source = TokenSource { purpose: Purpose::Operator, ..TokenSource::default() };
-        self.token_file(&mut source, "operator-token-file");
+        self.token_file(&mut source, None, Key::OperatorTokenFile);
         let reading = api.load().unwrap_or_default();
         let is_both =
             |token: &Token| reading.iter().any(|reading| reading.reveal() == token.reveal());
         if source.load().is_ok_and(|tokens| tokens.iter().any(is_both)) {
-            self.problem_of("operator-token-file", "it has a token of the API, whose holders may only read; make another by canary-bot token new");
+            self.problem_of(Key::OperatorTokenFile, "it has a token of the API, whose holders may only read; make another by canary-bot token new");
         }
         source
     }
 
-    fn token_file(&mut self, source: &mut TokenSource, file: &str) {
+    fn token_file(&mut self, source: &mut TokenSource, inline: Option<Key>, file: Key) {
         if let Some((given, path)) = self.given(file) {
             source.file = Some(path.into());
             match source.read() {
@@ -66,11 +67,9 @@ impl Parser<'_> {
         }
         let short = |token: &Token| token.reveal().chars().count() < TOKEN_LENGTH_MIN;
         if source.load().is_ok_and(|tokens| tokens.iter().any(short)) {
-            let name = file.trim_end_matches("-file");
-            let flags = if source.given.is_empty() {
-                format!("--{file}")
-            } else {
-                format!("--{name}, --{file}")
+            let flags = match inline {
+                Some(inline) if !source.given.is_empty() => format!("--{inline}, --{file}"),
+                _ => format!("--{file}"),
             };
             let words = format!(
                 "{flags}: a token of fewer than {TOKEN_LENGTH_MIN} characters can be guessed; make one by canary-bot token new"
@@ -83,14 +82,14 @@ impl Parser<'_> {
     /// encrypted is never sent in plain text.
     pub(super) fn seeds(&mut self, mode: Mode) -> Vec<Seed> {
         let mode = match (
-            self.sources.chooses("tls", "shared"),
-            self.sources.chooses("plain-text", "send"),
+            self.sources.chooses(Key::Tls, "shared"),
+            self.sources.chooses(Key::PlainText, "send"),
         ) {
             (true, true) => Mode::None,
             (true, false) => Mode::Mutual,
             (false, _) => mode,
         };
-        self.each("target", "write HOST:PORT or dns:NAME:PORT", |value| {
+        self.each(Key::Target, "write HOST:PORT or dns:NAME:PORT", |value| {
             let (scheme, rest) = value.split_once("://").map_or((None, value), |(scheme, rest)| (Some(scheme), rest));
             match (scheme, mode) {
                 (None, _) | (Some("http"), Mode::None) | (Some("https"), Mode::Edge | Mode::Mutual) => {}
@@ -105,19 +104,19 @@ impl Parser<'_> {
     }
 
     /// A value in base64. It may be a key, so messages do not repeat it.
-    pub(super) fn inline(&mut self, name: &str) -> Option<Material> {
-        let (given, value) = self.given(name)?;
+    pub(super) fn inline(&mut self, key: Key) -> Option<Material> {
+        let (given, value) = self.given(key)?;
         let bare: String = value.split_whitespace().collect();
         match base64::engine::general_purpose::STANDARD.decode(bare) {
             Ok(pem) => Some(Material::Inline { name: given.origin.to_string(), pem }),
             Err(_) => {
-                self.problem(&given, format!("it is not base64; write the PEM file through base64 -w0, or name the file by --{name}-path"));
+                self.problem(&given, format!("it is not base64; write the PEM file through base64 -w0, or name the file by --{key}-path"));
                 None
             }
         }
     }
 
-    pub(super) fn material(&mut self, path: &str, inline: &str) -> Option<Material> {
+    pub(super) fn material(&mut self, path: Key, inline: Key) -> Option<Material> {
         let file = self.given(path).map(|(_, path)| Material::File(path.into()));
         let text = self.inline(inline);
         if file.is_some() && text.is_some() {
@@ -130,16 +129,16 @@ impl Parser<'_> {
 
     /// How the mesh uses plain text, if it has shared TLS.
     pub(super) fn shared(&mut self, tokens: &TokenSource) -> Option<PlainText> {
-        let plain_text = self.choice("plain-text", |value| match value {
+        let plain_text = self.choice(Key::PlainText, |value| match value {
             "refuse" => Some(PlainText::Refuse),
             "accept" => Some(PlainText::Accept),
             "send" => Some(PlainText::Send),
             _ => None,
         });
-        if !self.sources.chooses("tls", "shared") {
+        if !self.sources.chooses(Key::Tls, "shared") {
             if plain_text != PlainText::Refuse {
                 self.problem_of(
-                    "plain-text",
+                    Key::PlainText,
                     "it applies only to --tls shared; add that, or remove it",
                 );
             }
@@ -164,14 +163,14 @@ impl Parser<'_> {
     /// The TLS mode that the user sets; `None` if it follows from the certificates. With shared
     /// TLS it does, and applies to the API port.
     fn pinned(&mut self) -> Option<Mode> {
-        if self.sources.chooses("tls", "shared") {
+        if self.sources.chooses(Key::Tls, "shared") {
             return None;
         }
-        self.one("tls", |value| match parse::choice("tls", value) {
+        self.one(Key::Tls, |value| match parse::choice(Key::Tls, value) {
             Some("none") => Ok(Mode::None),
             Some("edge") => Ok(Mode::Edge),
             Some("mutual") => Ok(Mode::Mutual),
-            _ => Err(flags::choose("tls")),
+            _ => Err(Key::Tls.advice_on_choices()),
         })
     }
 
@@ -181,9 +180,9 @@ impl Parser<'_> {
         let pinned = self.pinned();
         // Mistakes in the flag are reported where certificates are read.
         self.problems.truncate(before);
-        let any = |names: &[&str]| names.iter().any(|name| self.sources.get(name).is_some());
-        let pair = any(&["server-cert-path", "server-cert", "server-key-path", "server-key"]);
-        pinned.unwrap_or(match (any(&["ca-cert-path", "ca-cert"]), pair) {
+        let any = |keys: &[Key]| keys.iter().any(|key| self.sources.get(*key).is_some());
+        let pair = any(&[Key::ServerCertPath, Key::ServerCert, Key::ServerKeyPath, Key::ServerKey]);
+        pinned.unwrap_or(match (any(&[Key::CaCertPath, Key::CaCert]), pair) {
             (_, true) => Mode::Mutual,
             (true, false) => Mode::Edge,
             (false, false) => Mode::None,
@@ -192,16 +191,16 @@ impl Parser<'_> {
 
     /// Warns about files with secrets that other users of this host may read or change.
     pub(super) fn exposed_files(&mut self) {
-        for name in [
-            "token-file",
-            "mesh-token-file",
-            "operator-token-file",
-            "remote-write-token-file",
-            "otlp-token-file",
-            "alert-token-file",
-            "server-key-path",
+        for key in [
+            Key::TokenFile,
+            Key::MeshTokenFile,
+            Key::OperatorTokenFile,
+            Key::RemoteWriteTokenFile,
+            Key::OtlpTokenFile,
+            Key::AlertTokenFile,
+            Key::ServerKeyPath,
         ] {
-            if let Some((_, path)) = self.given(name)
+            if let Some((_, path)) = self.given(key)
                 && let Some(why) = canary_net::files::exposed(path.as_ref())
             {
                 self.warnings.push(format!("{path}: {why}"));
@@ -214,14 +213,14 @@ impl Parser<'_> {
     pub(super) fn tls(&mut self, mode: Mode, join: Option<&Join>) -> Materials {
         let before = self.problems.len();
         let pinned = self.pinned();
-        let is_auth_given = self.sources.get("client-auth").is_some();
-        let client_auth = self.choice("client-auth", |value| match value {
+        let is_auth_given = self.sources.get(Key::ClientAuth).is_some();
+        let client_auth = self.choice(Key::ClientAuth, |value| match value {
             "off" => Some(ClientAuth::Off),
             "optional" => Some(ClientAuth::Optional),
             "required" => Some(ClientAuth::Required),
             _ => None,
         });
-        let given = self.sources.get("ca-cert-path").cloned();
+        let given = self.sources.get(Key::CaCertPath).cloned();
         if let Some(given) = given.as_ref().filter(|given| given.values.is_empty()) {
             // An unset variable of a script must not lead to plain text, or to trust in other
             // authorities.
@@ -231,10 +230,10 @@ impl Parser<'_> {
         let ca: Vec<_> = paths
             .into_iter()
             .map(|path| Material::File(path.into()))
-            .chain(self.inline("ca-cert"))
+            .chain(self.inline(Key::CaCert))
             .collect();
-        let certificate = self.material("server-cert-path", "server-cert");
-        let key = self.material("server-key-path", "server-key");
+        let certificate = self.material(Key::ServerCertPath, Key::ServerCert);
+        let key = self.material(Key::ServerKeyPath, Key::ServerKey);
         let mut say = |what: &str| self.problems.push(SettingError(what.to_owned()));
         if certificate.is_some() != key.is_some() {
             say(if key.is_some() {
@@ -244,7 +243,7 @@ impl Parser<'_> {
             });
         }
         let (authority, pair) = (!ca.is_empty(), certificate.is_some() || key.is_some());
-        let is_shared = self.sources.chooses("tls", "shared");
+        let is_shared = self.sources.chooses(Key::Tls, "shared");
         match (pinned, authority, pair) {
             (_, true, false) if is_shared => say(
                 "with --tls shared, certificates are only for the API port, which needs a certificate and its key; add them, or remove the CA",
@@ -297,13 +296,13 @@ impl Parser<'_> {
     pub(super) fn unusable(&mut self, error: &TlsError) {
         // A host without a battery-backed clock starts in the past.
         self.temporary += usize::from(matches!(error, TlsError::NotYet { .. }));
-        let is_given = |name: &&&str| {
-            let values = self.sources.get(name).map(|given| given.values.as_slice());
+        let is_given = |key: &Key| {
+            let values = self.sources.get(*key).map(|given| given.values.as_slice());
             let is_it = |value: &String| matches!(error, TlsError::Read { file, .. } if Material::File(value.into()).to_string() == *file);
             values.unwrap_or_default().iter().any(is_it)
         };
-        let paths = ["ca-cert-path", "server-cert-path", "server-key-path"];
-        match paths.iter().find(is_given).and_then(|name| self.given(name)) {
+        let paths = [Key::CaCertPath, Key::ServerCertPath, Key::ServerKeyPath];
+        match paths.into_iter().find(is_given).and_then(|key| self.given(key)) {
             Some((given, _)) => self.problem(&given, error),
             None => self.problems.push(SettingError(error.to_string())),
         }

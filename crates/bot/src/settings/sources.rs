@@ -14,7 +14,7 @@ use clap::ArgMatches;
 use clap::parser::ValueSource;
 
 use self::environment::ADDED_CHECKS;
-use crate::settings::flags::{FLAGS, Flag, FlagValues, ValueKind};
+use crate::settings::flags::{FLAGS, Flag, FlagValues, Key, ValueKind};
 use crate::settings::text;
 use crate::settings::text::SourceKind;
 
@@ -24,15 +24,15 @@ const PREFIX: &str = "MESH_";
 /// The source of a value.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Origin {
-    Flag(&'static str),
+    Flag(Key),
     Variable(String),
-    File(PathBuf, &'static str),
+    File(PathBuf, Key),
 }
 
 impl fmt::Display for Origin {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Flag(name) => write!(f, "--{name}"),
+            Self::Flag(key) => write!(f, "--{key}"),
             Self::Variable(name) => f.write_str(name),
             Self::File(path, key) => write!(f, "{key} in {}", path.display()),
         }
@@ -59,9 +59,11 @@ pub(crate) struct Given {
 /// All settings that have a value from any source, as text.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Sources {
-    given: BTreeMap<&'static str, Given>,
+    given: BTreeMap<Key, Given>,
+    /// The checks that `init` and `join` add to those of `--check`.
+    pub(crate) added_checks: Option<Given>,
     /// Where the settings that come from a file are written in it.
-    excerpts: BTreeMap<&'static str, file::Excerpt>,
+    excerpts: BTreeMap<Key, file::Excerpt>,
     /// Variables that are set to an empty value. They count as unset.
     empty: Vec<String>,
     /// Whether `init` or `join` has written some of the settings.
@@ -79,15 +81,15 @@ impl Sources {
     ) -> Self {
         let mut sources = Self::default();
         let variables = variables(environment, problems, &mut sources.empty);
-        sources.given.extend(added_checks(&variables).map(|given| (ADDED_CHECKS, given)));
+        sources.added_checks = added_checks(&variables);
         for flag in FLAGS {
             let given = of_command_line(flag, matches).or_else(|| of_environment(flag, &variables));
             if let Some(given) = given {
-                sources.given.insert(flag.name, given);
+                sources.given.insert(flag.key, given);
             }
         }
         if let Some(path) =
-            sources.given.get("config").and_then(|given| given.values.last()).map(PathBuf::from)
+            sources.get(Key::Config).and_then(|given| given.values.last()).map(PathBuf::from)
         {
             let (written, variables) = (written_beside(&path), variables_beside(&path));
             sources.is_set_up = written.exists();
@@ -117,11 +119,11 @@ impl Sources {
         };
         for flag in FLAGS {
             if let Some(given) = of_environment(flag, &variables) {
-                self.given.entry(flag.name).or_insert(located(given));
+                self.given.entry(flag.key).or_insert(located(given));
             }
         }
         if let Some(given) = added_checks(&variables) {
-            self.given.entry(ADDED_CHECKS).or_insert(located(given));
+            self.added_checks.get_or_insert(located(given));
         }
     }
 
@@ -139,15 +141,15 @@ impl Sources {
     }
 
     /// Sets a setting, and returns its former value.
-    pub(crate) fn set(&mut self, name: &'static str, given: Given) -> Option<Given> {
-        self.excerpts.remove(name);
-        self.given.insert(name, given)
+    pub(crate) fn set(&mut self, key: Key, given: Given) -> Option<Given> {
+        self.excerpts.remove(&key);
+        self.given.insert(key, given)
     }
 
     /// Whether a setting with a few possible values has this one.
-    pub(crate) fn chooses(&self, name: &str, choice: &str) -> bool {
-        let value = self.get(name).and_then(|given| given.values.last());
-        value.is_some_and(|value| super::parse::choice(name, value) == Some(choice))
+    pub(crate) fn chooses(&self, key: Key, choice: &str) -> bool {
+        let value = self.get(key).and_then(|given| given.values.last());
+        value.is_some_and(|value| super::parse::choice(key, value) == Some(choice))
     }
 
     /// The settings of a single file.
@@ -158,17 +160,17 @@ impl Sources {
     }
 
     /// Removes a setting.
-    pub(crate) fn forget(&mut self, name: &str) {
-        self.given.remove(name);
+    pub(crate) fn forget(&mut self, key: Key) {
+        self.given.remove(&key);
     }
 
     fn add_text(&mut self, path: &Path, text: &str, problems: &mut Vec<SettingError>) {
         for (flag, values, excerpt) in file::settings(path, text, problems, &mut self.warnings) {
-            let origin = Origin::File(path.to_owned(), flag.name);
-            match self.given.entry(flag.name) {
+            let origin = Origin::File(path.to_owned(), flag.key);
+            match self.given.entry(flag.key) {
                 Entry::Vacant(unset) => {
                     unset.insert(Given { values, origin });
-                    self.excerpts.insert(flag.name, excerpt);
+                    self.excerpts.insert(flag.key, excerpt);
                 }
                 // A receiver that is left out would go unnoticed until an alert is missed.
                 Entry::Occupied(first) if self.is_set_up && flag.kind == ValueKind::Url => {
@@ -182,20 +184,25 @@ impl Sources {
     }
 
     /// The line with one entry of a list, if the setting comes from a file.
-    pub(crate) fn line_of(&self, name: &str, entry: &str) -> Option<usize> {
-        self.excerpts.get(name).map(|excerpt| excerpt.line_of(entry))
+    pub(crate) fn line_of(&self, key: Key, entry: &str) -> Option<usize> {
+        self.excerpts.get(&key).map(|excerpt| excerpt.line_of(entry))
     }
 
     /// The variables of these settings that are set to an empty value.
-    pub(crate) fn empty_variables(&self, names: &[&str]) -> Vec<&str> {
-        let flags = FLAGS.iter().filter(|flag| names.contains(&flag.name));
-        let variables: Vec<_> = flags.flat_map(names_of).collect();
+    pub(crate) fn empty_variables(&self, keys: &[Key]) -> Vec<&str> {
+        let variables: Vec<_> = keys.iter().flat_map(|key| names_of(key.flag())).collect();
         self.empty.iter().filter(|name| variables.contains(name)).map(String::as_str).collect()
     }
 
     /// The value of a setting, and its source.
-    pub(crate) fn get(&self, name: &str) -> Option<&Given> {
-        self.given.get(name)
+    pub(crate) fn get(&self, key: Key) -> Option<&Given> {
+        self.given.get(&key)
+    }
+
+    /// Like [`Self::get`], followed by the added checks if the setting is `--check`.
+    pub(crate) fn all(&self, key: Key) -> impl Iterator<Item = &Given> {
+        let added = self.added_checks.as_ref().filter(|_| key == Key::Check);
+        self.get(key).into_iter().chain(added)
     }
 }
 
@@ -223,7 +230,7 @@ pub(crate) fn of_command_line(flag: &Flag, matches: &ArgMatches) -> Option<Given
         .get_many(flag.name)?
         .flat_map(|value: &String| values(flag, value, SourceKind::Flag));
     let values = values.collect();
-    Some(Given { values, origin: Origin::Flag(flag.name) })
+    Some(Given { values, origin: Origin::Flag(flag.key) })
 }
 
 /// The variables that are settings of this program. A variable that cannot be read, or that belongs

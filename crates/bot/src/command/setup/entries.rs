@@ -5,7 +5,7 @@ use canary_core::reach::{Rule, RuleKind};
 use canary_node::CheckSetting;
 
 use crate::AlertReceiver;
-use crate::settings::sources::environment::ADDED_CHECKS;
+use crate::settings::flags::Key;
 use crate::settings::sources::{SettingError, Sources};
 use crate::text::printable;
 
@@ -28,18 +28,21 @@ impl List {
     pub(crate) const ALL: [Self; 4] =
         [Self::Checks, Self::Receivers, Self::Rules(RuleKind::Reach), Self::Rules(RuleKind::Never)];
 
-    pub(crate) fn flag(self) -> &'static str {
+    pub(crate) fn key(self) -> Key {
         match self {
-            Self::Checks => "check",
-            Self::Receivers => "alert-url",
-            Self::Rules(kind) => kind.as_str(),
+            Self::Checks => Key::Check,
+            Self::Receivers => Key::AlertUrl,
+            Self::Rules(kind) => kind.into(),
         }
     }
 
     /// The entries that its flag replaces.
     pub(super) fn entries(self, sources: &Sources) -> Vec<String> {
-        let name = if self == Self::Checks { ADDED_CHECKS } else { self.flag() };
-        let values = sources.get(name).into_iter().flat_map(|given| &given.values);
+        let given = match self {
+            Self::Checks => sources.added_checks.as_ref(),
+            _ => sources.get(self.key()),
+        };
+        let values = given.into_iter().flat_map(|given| &given.values);
         values.filter(|value| !value.is_empty()).cloned().collect()
     }
 
@@ -122,7 +125,7 @@ impl List {
             [] | [_] => Ok(called.first().copied()),
             _ => Err(SettingError(format!(
                 "--{}: {} entries fit; give the whole text of one, as it was added",
-                self.flag(),
+                self.key(),
                 called.len()
             ))),
         }
@@ -136,7 +139,7 @@ impl List {
         if entries.iter().filter(|entry| self.is_same(entry, text)).count() > 1 {
             return Err(SettingError(format!(
                 "--{}: several checks have this address; add #name= to say which one it replaces",
-                self.flag()
+                self.key()
             )));
         }
         match entries.iter_mut().find(|entry| self.is_same(entry, text)) {

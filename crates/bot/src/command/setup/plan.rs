@@ -13,7 +13,7 @@ use super::invitation::Invitation;
 use super::{receiver_secrets, service};
 use crate::client::local_bot::{CONFIG, TOKEN};
 use crate::daemon::log;
-use crate::settings::flags::{FLAGS, Flag, FlagValues, ValueKind};
+use crate::settings::flags::{FLAGS, Flag, FlagValues, Key, ValueKind};
 use crate::settings::named_files::{self, NamedFiles, counted};
 use crate::settings::sources::environment::{ADDED_CHECKS, variable_value, with_variable};
 use crate::settings::sources::{
@@ -27,10 +27,10 @@ const OPERATOR_TOKEN: &str = "/etc/canary-bot/operator-token";
 /// Lists the files of tokens that the user made. A purge of the package keeps them.
 const ADOPTED: &str = "/etc/canary-bot/adopted";
 /// The settings that name the files of tokens.
-const TOKEN_FILES: [(&str, &str); 3] = [
-    ("token-file", TOKEN),
-    ("mesh-token-file", MESH_TOKEN),
-    ("operator-token-file", OPERATOR_TOKEN),
+const TOKEN_FILES: [(Key, &str); 3] = [
+    (Key::TokenFile, TOKEN),
+    (Key::MeshTokenFile, MESH_TOKEN),
+    (Key::OperatorTokenFile, OPERATOR_TOKEN),
 ];
 /// The first line of the files that a later run may write again.
 const HEADER: &str = "# Written by canary-bot init or join.";
@@ -69,7 +69,7 @@ pub(crate) fn is_set_up() -> bool {
 
 /// The files that only root can read, and of which the service would get no copy at its next start.
 pub(crate) fn uncopied_files(sources: &Sources) -> Vec<SettingError> {
-    let is_of_service = sources.get("config").is_none_or(|given| given.values == [CONFIG]);
+    let is_of_service = sources.get(Key::Config).is_none_or(|given| given.values == [CONFIG]);
     let drop_in = std::fs::read_to_string(service::DROP_IN).ok();
     let Some(drop_in) = drop_in.filter(|_| is_of_service) else { return Vec::new() };
     let lacks_copy = |path: &String| {
@@ -108,31 +108,33 @@ impl Plan {
         let removed_secrets = receiver_secrets::follow(&mut flags, &before, &stored.written)
             .map_err(|problem| SetupError::Settings(vec![problem]))?;
         let may_be_frozen =
-            stored.is_released && flags.iter().all(|(flag, _)| flag.name != "listen-address");
+            stored.is_released && flags.iter().all(|(flag, _)| flag.key != Key::ListenAddress);
         let mut sources = Sources::default();
         for (flag, given) in flags {
             problems.extend(stored.set(flag, &given).err());
             // Messages then name the flag, and not the file.
-            if !is_removal(&given) {
-                sources.set(if flag.name == "check" { ADDED_CHECKS } else { flag.name }, given);
+            match flag.key {
+                _ if is_removal(&given) => {}
+                Key::Check => sources.added_checks = Some(given),
+                key => drop(sources.set(key, given)),
             }
         }
         stored.complete(&mut sources);
-        TOKEN_FILES.iter().for_each(|(name, _)| sources.forget(name));
-        let mut mesh_tokens = fixed("mesh-token", invitation.mesh_token.reveal());
+        TOKEN_FILES.iter().for_each(|(key, _)| sources.forget(*key));
+        let mut mesh_tokens = fixed(Key::MeshToken, invitation.mesh_token.reveal());
         // During a rotation the file has several, and other bots may use any of them.
         let kept = tokens(MESH_TOKEN, Purpose::Mesh)?;
         if !kept.is_empty() {
             mesh_tokens.values = kept.iter().map(|token| token.reveal().to_owned()).collect();
         }
-        sources.set("mesh-token", mesh_tokens);
-        sources.set("token", fixed("token", invitation.api_token.reveal()));
+        sources.set(Key::MeshToken, mesh_tokens);
+        sources.set(Key::Token, fixed(Key::Token, invitation.api_token.reveal()));
         let named = copied_files(&sources, &mut problems);
         let mut settings = Settings::parse(&sources, problems).map_err(SetupError::Settings)?;
-        let is_written = sources.get("listen-address") == stored.written.get("listen-address");
+        let is_written = sources.get(Key::ListenAddress) == stored.written.get(Key::ListenAddress);
         if may_be_frozen && is_written && !settings.derived.listen && is_frozen(&settings) {
-            stored.written.forget("listen-address");
-            sources.forget("listen-address");
+            stored.written.forget(Key::ListenAddress);
+            sources.forget(Key::ListenAddress);
             settings = Settings::parse(&sources, Vec::new()).map_err(SetupError::Settings)?;
         }
         let is_offline = settings.derived.listen && settings.listen.ip().is_loopback();
@@ -171,7 +173,7 @@ pub(crate) fn edited(list: List, edit: Edit, given: Given) -> Result<Given, Setu
     let sources = stored.sources();
     // Only checks are added to those of the user's files.
     let theirs =
-        if list == List::Checks { sources.get("check") } else { stored.config.get(list.flag()) };
+        if list == List::Checks { sources.get(Key::Check) } else { stored.config.get(list.key()) };
     let mut values = list.entries(&sources);
     for text in &given.values {
         if let Some(Given { origin, values }) = theirs {
@@ -179,7 +181,7 @@ pub(crate) fn edited(list: List, edit: Edit, given: Given) -> Result<Given, Setu
                 edit == Edit::Remove && list.find(values, text).map_err(refusal)?.is_some();
             if is_theirs || list != List::Checks {
                 let has_secret =
-                    list == List::Receivers && sources.get("alert-token-file").is_some();
+                    list == List::Receivers && sources.get(Key::AlertTokenFile).is_some();
                 let warning = match has_secret {
                     true => {
                         ". Whichever receiver comes first there gets the secret of --alert-token-file"
@@ -196,7 +198,7 @@ pub(crate) fn edited(list: List, edit: Edit, given: Given) -> Result<Given, Setu
         } else if let Some(position) = list.find(&values, text).map_err(refusal)? {
             values.remove(position);
         } else {
-            let (flag, all) = (list.flag(), list.describe_all(&values));
+            let (flag, all) = (list.key(), list.describe_all(&values));
             log::say(format!("canary-bot: warning: this host has no such --{flag}; it has {all}"));
         }
     }
@@ -204,7 +206,7 @@ pub(crate) fn edited(list: List, edit: Edit, given: Given) -> Result<Given, Setu
         return Err(refusal(SettingError(format!(
             "--{}: two of these entries are the same apart from their options, so one would replace \
              the other; give only one of them",
-            list.flag()
+            list.key()
         ))));
     }
     Ok(Given { values, ..given })
@@ -231,10 +233,10 @@ impl Stored {
         }
         let text = own_text(&auto())?;
         let mut written = Sources::of_text(&auto(), &text, problems);
-        for (name, value) in TOKEN_FILES.into_iter().chain([("tls", "shared")]) {
-            let given = fixed(name, value);
-            problems.extend(contradiction(&config, name, &given).err());
-            written.set(name, given);
+        for (key, value) in TOKEN_FILES.into_iter().chain([(Key::Tls, "shared")]) {
+            let given = fixed(key, value);
+            problems.extend(contradiction(&config, key, &given).err());
+            written.set(key, given);
         }
         let (is_released, variables) = (!text.contains(ONLY_GIVEN), text_of(&environment())?);
         Ok(Self { config, written, is_released, variables, has_new_variables: false })
@@ -242,22 +244,22 @@ impl Stored {
 
     /// Puts a flag into its file. A URL may contain a secret, so it becomes a variable.
     fn set(&mut self, flag: &Flag, given: &Given) -> Result<(), SettingError> {
-        if flag.name == "check" {
+        if flag.key == Key::Check {
             return self.set_variable(ADDED_CHECKS, flag, &given.values);
         }
-        contradiction(&self.config, flag.name, given)?;
+        contradiction(&self.config, flag.key, given)?;
         if flag.kind == ValueKind::Url {
             // A variable would hide later changes of the user's file.
-            let is_needless = is_removal(given) || self.config.get(flag.name).is_some();
+            let is_needless = is_removal(given) || self.config.get(flag.key).is_some();
             let values = if is_needless { &[] } else { counted(flag, given) };
             return self.set_variable(&flag.variable(), flag, values);
         }
         let mut variables = Sources::default();
         variables.add_variables(&environment(), &self.variables);
-        contradiction(&variables, flag.name, given)?;
+        contradiction(&variables, flag.key, given)?;
         match is_removal(given) {
-            true => self.written.forget(flag.name),
-            false => drop(self.written.set(flag.name, given.clone())),
+            true => self.written.forget(flag.key),
+            false => drop(self.written.set(flag.key, given.clone())),
         }
         Ok(())
     }
@@ -290,12 +292,12 @@ impl Stored {
     /// Adds the settings that `sources` lacks, in the order of the bot.
     fn complete(&self, sources: &mut Sources) {
         sources.is_set_up = true;
-        sources.set("tls", fixed("tls", "shared"));
+        sources.set(Key::Tls, fixed(Key::Tls, "shared"));
         sources.add_variables(&environment(), &self.variables);
-        for name in FLAGS.iter().map(|flag| flag.name) {
-            let stored = self.config.get(name).or(self.written.get(name));
-            if let (None, Some(given)) = (sources.get(name), stored) {
-                sources.set(name, given.clone());
+        for key in FLAGS.iter().map(|flag| flag.key) {
+            let stored = self.config.get(key).or(self.written.get(key));
+            if let (None, Some(given)) = (sources.get(key), stored) {
+                sources.set(key, given.clone());
             }
         }
     }
@@ -303,14 +305,14 @@ impl Stored {
     /// Finds settings and files of the user that do not fit shared TLS.
     fn review_config(&self, problems: &mut Vec<SettingError>) {
         let sources = &self.config;
-        if sources.get("mesh-token").is_some() {
+        if sources.get(Key::MeshToken).is_some() {
             problems.push(SettingError(format!(
                 "{CONFIG} has a mesh-token of its own; remove the line"
             )));
         }
         let has_plain_token =
-            sources.get("mesh-token-file").is_some() && sources.get("tls").is_none();
-        if has_plain_token && !is_set_up() || sources.chooses("plain-text", "send") {
+            sources.get(Key::MeshTokenFile).is_some() && sources.get(Key::Tls).is_none();
+        if has_plain_token && !is_set_up() || sources.chooses(Key::PlainText, "send") {
             problems.push(SettingError(format!(
                 "{CONFIG} is for a mesh in plain text, from which this command would cut the host off; follow \"Switch to shared TLS\" in docs/guides/operate.md"
             )));
@@ -323,8 +325,8 @@ impl Stored {
 }
 
 /// A setting that no user has given.
-fn fixed(name: &'static str, value: &str) -> Given {
-    Given { values: vec![value.to_owned()], origin: Origin::Flag(name) }
+fn fixed(key: Key, value: &str) -> Given {
+    Given { values: vec![value.to_owned()], origin: Origin::Flag(key) }
 }
 
 /// An empty value removes a setting.
@@ -333,8 +335,8 @@ fn is_removal(given: &Given) -> bool {
 }
 
 /// Fails if a file of the user has another value. It goes first, so `given` would have no effect.
-fn contradiction(theirs: &Sources, name: &str, given: &Given) -> Result<(), SettingError> {
-    match theirs.get(name).filter(|theirs| theirs.values != given.values) {
+fn contradiction(theirs: &Sources, key: Key, given: &Given) -> Result<(), SettingError> {
+    match theirs.get(key).filter(|theirs| theirs.values != given.values) {
         Some(Given { origin, .. }) => Err(SettingError(format!(
             "{origin} has another value, and this command does not change that line; remove it"
         ))),
@@ -445,7 +447,7 @@ fn own_text(path: &Path) -> Result<String, SetupError> {
 fn toml(settings: &Sources) -> String {
     let mut text = format!("{HEADER} Settings in config.toml go before these.\n{ONLY_GIVEN}\n");
     for flag in FLAGS {
-        let Some(Given { values, .. }) = settings.get(flag.name) else { continue };
+        let Some(Given { values, .. }) = settings.get(flag.key) else { continue };
         // JSON writes texts and lists as TOML does.
         let value = match flag.takes {
             FlagValues::Many => serde_json::json!(values),

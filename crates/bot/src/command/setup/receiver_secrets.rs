@@ -3,15 +3,15 @@
 //! A setting such as `alert-token-file` belongs to the first URL of another setting. If that URL moves
 //! or goes away, the next one must not inherit the secret.
 
-use crate::settings::flags::{FLAGS, Flag};
+use crate::settings::flags::{Flag, Key};
 use crate::settings::named_files::counted;
 use crate::settings::sources::{Given, Origin, SettingError, Sources};
 
 /// Each setting with URLs, and the setting with the secret of its first one.
-const PAIRS: [(&str, &str); 3] = [
-    ("alert-url", "alert-token-file"),
-    ("remote-write-url", "remote-write-token-file"),
-    ("otlp-url", "otlp-token-file"),
+const PAIRS: [(Key, Key); 3] = [
+    (Key::AlertUrl, Key::AlertTokenFile),
+    (Key::RemoteWriteUrl, Key::RemoteWriteTokenFile),
+    (Key::OtlpUrl, Key::OtlpTokenFile),
 ];
 
 /// Adds the removal of orphaned secrets to the `flags`, and returns a sentence about each. `before` has all
@@ -22,25 +22,25 @@ pub(super) fn follow(
     written: &Sources,
 ) -> Result<Vec<String>, SettingError> {
     let mut notes = Vec::new();
-    for (url_name, secret_name) in PAIRS {
-        let Some(secret) = before.get(secret_name) else { continue };
-        if flags.iter().any(|(flag, _)| flag.name == secret_name) {
+    for (url_key, secret_key) in PAIRS {
+        let Some(secret) = before.get(secret_key) else { continue };
+        if flags.iter().any(|(flag, _)| flag.key == secret_key) {
             continue;
         }
-        let Some((flag, urls)) = flags.iter().find(|(flag, _)| flag.name == url_name) else {
+        let Some((flag, urls)) = flags.iter().find(|(flag, _)| flag.key == url_key) else {
             continue;
         };
-        let owner = before.get(url_name).and_then(|given| counted(flag, given).first());
+        let owner = before.get(url_key).and_then(|given| counted(flag, given).first());
         let (Some(owner), Some(path)) = (owner, secret.values.last()) else { continue };
         let position = counted(flag, urls).iter().position(|url| can_keep_secret(url, owner));
         let remedy = match position {
             Some(0) => continue,
-            None if written.get(secret_name) == Some(secret) => {
+            None if written.get(secret_key) == Some(secret) => {
                 notes.push(format!(
-                    "Removed --{secret_name} {path} together with its receiver. If a new receiver needs \
+                    "Removed --{secret_key} {path} together with its receiver. If a new receiver needs \
                      that secret, give the flag again"
                 ));
-                flags.extend(removal(secret_name));
+                flags.push(removal(secret_key));
                 continue;
             }
             None => "remove that line first".to_owned(),
@@ -49,7 +49,7 @@ pub(super) fn follow(
             ),
         };
         return Err(SettingError(format!(
-            "{} holds the secret of the first --{url_name}, and after this change another \
+            "{} holds the secret of the first --{url_key}, and after this change another \
              receiver could get it; {remedy}",
             secret.origin
         )));
@@ -65,9 +65,8 @@ fn can_keep_secret(url: &str, owner: &str) -> bool {
 }
 
 /// The flag that removes a setting.
-fn removal(name: &'static str) -> Option<(&'static Flag, Given)> {
-    let flag = FLAGS.iter().find(|flag| flag.name == name)?;
-    Some((flag, Given { values: vec![String::new()], origin: Origin::Flag(name) }))
+fn removal(key: Key) -> (&'static Flag, Given) {
+    (key.flag(), Given { values: vec![String::new()], origin: Origin::Flag(key) })
 }
 
 #[cfg(test)]
@@ -77,23 +76,23 @@ mod tests {
     const PAGER: &str = "https://pager.example/#format=pagerduty";
     const CHAT: &str = "https://chat.example/";
 
-    fn given(name: &'static str, values: &[&str]) -> Given {
+    fn given(key: Key, values: &[&str]) -> Given {
         let values = values.iter().map(ToString::to_string).collect();
-        Given { values, origin: Origin::Flag(name) }
+        Given { values, origin: Origin::Flag(key) }
     }
 
     /// A host whose pager comes first, and has the secret.
     fn host() -> Sources {
         let mut sources = Sources::default();
-        sources.set("alert-url", given("alert-url", &[PAGER, CHAT]));
-        sources.set("alert-token-file", given("alert-token-file", &["/etc/key"]));
+        sources.set(Key::AlertUrl, given(Key::AlertUrl, &[PAGER, CHAT]));
+        sources.set(Key::AlertTokenFile, given(Key::AlertTokenFile, &["/etc/key"]));
         sources
     }
 
     /// The values of the flags after a command that sets these receivers.
     fn change(urls: &[&str], written: &Sources) -> Result<Vec<Vec<String>>, SettingError> {
-        let flag = FLAGS.iter().find(|flag| flag.name == "alert-url").unwrap();
-        let mut flags = vec![(flag, given("alert-url", urls))];
+        let flag = Key::AlertUrl.flag();
+        let mut flags = vec![(flag, given(Key::AlertUrl, urls))];
         let notes = follow(&mut flags, &host(), written)?;
         assert_eq!(notes.len(), flags.len() - 1, "each adjustment is reported");
         Ok(flags.into_iter().map(|(_, given)| given.values).collect())

@@ -3,8 +3,7 @@
 
 use std::ops::Range;
 
-/// The variable with the checks that `init` and `join` add to those of all other sources. It is
-/// also their name among the settings.
+/// The variable with the checks that `init` and `join` add to those of all other sources.
 pub(crate) const ADDED_CHECKS: &str = "CANARY_ADDED_CHECKS";
 
 /// One `NAME=VALUE`.

@@ -8,7 +8,7 @@ use toml::Spanned;
 use toml::de::{DeString, DeTable, DeValue, Error};
 
 use super::{SettingError, did_you_mean, values};
-use crate::settings::flags::{FLAGS, Flag, FlagValues, SECRETS, ValueKind};
+use crate::settings::flags::{FLAGS, Flag, FlagValues, Key, ValueKind};
 use crate::settings::text::{SourceKind, trimmed};
 
 /// Largest configuration file in bytes. A larger file is refused, because it is probably not a
@@ -72,9 +72,10 @@ pub(super) fn settings(
     for (key, value) in table.into_inner().into_iter().take(ERRORS_READ_MAX) {
         let line = line_at(key.span().start);
         let key = key.into_inner();
-        let Some(flag) = FLAGS.iter().find(|flag| flag.name == key && flag.name != "config") else {
-            let names = FLAGS.iter().map(|flag| flag.name.to_owned());
-            let hint = did_you_mean(&key, names.filter(|name| name != "config"));
+        let Some(flag) = FLAGS.iter().find(|flag| flag.name == key && flag.key != Key::Config)
+        else {
+            let settable = FLAGS.iter().filter(|flag| flag.key != Key::Config);
+            let hint = did_you_mean(&key, settable.map(|flag| flag.name.to_owned()));
             problem(format!(
                 "has the unknown key {key} in line {line}; its keys are the flags' names{hint}"
             ));
@@ -109,7 +110,7 @@ pub(super) fn settings(
                     ));
                 }
                 // The excerpt of a secret would be one more copy of it.
-                let written = text.get(value.span()).filter(|_| !SECRETS.contains(&flag.name));
+                let written = text.get(value.span()).filter(|_| !flag.key.is_secret());
                 let text = written.unwrap_or_default().to_owned();
                 settings.push((flag, values, Excerpt { first_line: line, text }));
             }
