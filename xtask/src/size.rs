@@ -13,11 +13,11 @@ use crate::files::files_below;
 /// have none. A function, a method or a loop is easier to read, so these numbers may only fall.
 const CLOSURES_MAX: &[(&str, usize)] = &[
     ("api", 184),
-    ("bot", 229),
+    ("bot", 216),
     ("core", 131),
-    ("history", 89),
+    ("history", 64),
     ("net", 19),
-    ("node", 93),
+    ("node", 83),
     ("old-bots", 19),
     ("rpc", 3),
 ];

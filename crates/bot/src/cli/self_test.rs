@@ -11,19 +11,20 @@ use clap::ArgMatches;
 
 use super::invocation::{FAILED, chosen, drive, print, refuse, request, server};
 use crate::client::local_bot::{self, Access};
-use crate::client::{AskError, Server};
+use crate::client::{AskError, Client};
 use crate::command::error::RunError;
 use crate::command::setup::uncopied_files;
 use crate::daemon::log;
 use crate::settings::Settings;
 use crate::settings::changes::UNREADABLE_REMEDY;
+use crate::settings::flags::Key;
 use crate::settings::secrets::Secrets;
 use crate::settings::sources::{Given, Origin, SettingError, Sources};
 use crate::text::printable;
 
 /// A test with one of these flags is not about the running bot.
-const RECEIVER_SETTINGS: [&str; 4] =
-    ["alert-url", "watchdog-url", "alert-token-file", "push-ca-cert-path"];
+const RECEIVER_SETTINGS: [Key; 4] =
+    [Key::AlertUrl, Key::WatchdogUrl, Key::AlertTokenFile, Key::PushCaCertPath];
 /// The bot gives up a test before this command does.
 const ANSWER_TIMEOUT: Duration = TEST_TIMEOUT.saturating_add(Duration::from_secs(10));
 
@@ -31,9 +32,8 @@ pub(super) fn alert(matches: &ArgMatches) -> Result<ExitCode, RunError> {
     let mut problems = Vec::new();
     let sources = local_bot::sources(matches, &mut problems);
     let settings = Settings::parse(&sources, problems);
-    let origin = |name| sources.get(name).map(|given| &given.origin);
-    for name in RECEIVER_SETTINGS {
-        if let Some(flag @ Origin::Flag(_)) = origin(name) {
+    for key in RECEIVER_SETTINGS {
+        if let Some(Given { origin: flag @ Origin::Flag(_), .. }) = sources.get(key) {
             return test_here(settings, &format!("{flag} is given"));
         }
     }
@@ -47,7 +47,7 @@ pub(super) fn alert(matches: &ArgMatches) -> Result<ExitCode, RunError> {
         return Ok(refuse(&uncopied));
     }
     let server =
-        settings.as_ref().map_or_else(|_| local_bot::server(Access::Read), local_bot::described);
+        settings.as_ref().map_or_else(|_| local_bot::client(Access::Read), local_bot::described);
     match request(server.get(Setup::PATH)) {
         Ok(setup) if is_for_another_bot(&sources, settings.as_ref().ok(), &setup) => {
             test_here(settings, "the bot on this host runs with other settings than the given ones")
@@ -66,11 +66,11 @@ pub(super) fn alert(matches: &ArgMatches) -> Result<ExitCode, RunError> {
 fn is_for_another_bot(sources: &Sources, settings: Option<&Settings>, setup: &Setup) -> bool {
     let here = settings.and_then(|settings| settings.alerts.as_ref()).map(|(all, _)| all);
     let of_shell = |given: &Given| matches!(&given.origin, Origin::Variable(name) if std::env::var_os(name).is_some());
-    let has_other_file = sources.get("config").is_some() && !is_file_of(sources, setup);
-    let has_other_variable = sources.get("alert-url").is_some_and(of_shell)
+    let has_other_file = sources.get(Key::Config).is_some() && !is_file_of(sources, setup);
+    let has_other_variable = sources.get(Key::AlertUrl).is_some_and(of_shell)
         && receivers_digest(here) != setup.receivers_digest;
     let tries_watchdog =
-        sources.get("watchdog-url").is_some_and(of_shell) && has_other_watchdog(settings, setup);
+        sources.get(Key::WatchdogUrl).is_some_and(of_shell) && has_other_watchdog(settings, setup);
     has_other_file || has_other_variable || tries_watchdog
 }
 
@@ -81,7 +81,7 @@ fn has_other_watchdog(settings: Option<&Settings>, setup: &Setup) -> bool {
 
 /// Whether a bot was started with the file of these settings.
 fn is_file_of(sources: &Sources, setup: &Setup) -> bool {
-    let given = sources.get("config").and_then(|given| given.values.last());
+    let given = sources.get(Key::Config).and_then(|given| given.values.last());
     let real = |path: &str| Path::new(path).canonicalize().ok();
     let used = setup.config_file.as_deref().and_then(real);
     used.is_some() && used == real(given.map_or(local_bot::CONFIG, String::as_str))
@@ -89,7 +89,7 @@ fn is_file_of(sources: &Sources, setup: &Setup) -> bool {
 
 /// Lets a running bot send the test. It fails, too, if that bot has other receivers than `settings`.
 fn test_at(
-    server: Server,
+    server: Client,
     setup: &Setup,
     settings: Option<&Settings>,
 ) -> Result<ExitCode, RunError> {

@@ -11,8 +11,8 @@ use canary_core::Wall;
 use canary_history::{Answer, when};
 use canary_insight::format;
 
-use super::list::{meant, node_names};
-use crate::client::{AskError, Reply, Server};
+use crate::client::{AskError, Client, Reply};
+use crate::command::list::{meant, node_names};
 use crate::render::short_names::folded;
 use crate::text::{escaped, printable, time};
 use crate::url::query;
@@ -31,7 +31,7 @@ pub(crate) struct PairPast {
 impl PairPast {
     /// Requests the past of a pair. The bot parses the times.
     pub(crate) async fn of(
-        server: &Server,
+        server: &Client,
         [source, target]: [String; 2],
         from: Option<&str>,
         to: Option<&str>,

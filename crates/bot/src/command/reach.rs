@@ -10,8 +10,8 @@ use canary_insight::format;
 use canary_insight::reach::{LabelledNode, suggest};
 use serde_json::{Value, json};
 
-use super::list::{Form, List, meant, node_names};
-use crate::client::{AskError, Reply, Server};
+use crate::client::{AskError, Client, Reply};
+use crate::command::list::{Form, List, meant, node_names};
 use crate::render::short_names::folded;
 use crate::text::printable;
 use crate::url::query;
@@ -60,7 +60,7 @@ pub(crate) struct Decision {
 }
 
 impl Decision {
-    pub(crate) async fn of(server: &Server, [one, other]: [String; 2]) -> Result<Self, AskError> {
+    pub(crate) async fn of(server: &Client, [one, other]: [String; 2]) -> Result<Self, AskError> {
         let nodes = node_names(server).await?;
         let (one, other) = (meant(&nodes, one)?, meant(&nodes, other)?);
         let mut decision = Self { text: String::new(), json: json!({}) };
@@ -100,7 +100,7 @@ pub(crate) struct Suggestion {
 }
 
 impl Suggestion {
-    pub(crate) async fn of(server: &Server) -> Result<Self, AskError> {
+    pub(crate) async fn of(server: &Client) -> Result<Self, AskError> {
         // A bot that is too old for rules has a matrix, too, but would refuse the suggested flags.
         let Reach { state, .. } = server.get(PATH).await?;
         let matrix: Matrix = server.get("/api/v2/matrix").await?;

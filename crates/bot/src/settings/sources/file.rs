@@ -8,7 +8,7 @@ use toml::Spanned;
 use toml::de::{DeString, DeTable, DeValue, Error};
 
 use super::{SettingError, did_you_mean, values};
-use crate::settings::flags::{FLAGS, Flag, FlagValues, SECRETS};
+use crate::settings::flags::{FLAGS, Flag, FlagValues, Key, ValueKind};
 use crate::settings::text::{SourceKind, trimmed};
 
 /// Largest configuration file in bytes. A larger file is refused, because it is probably not a
@@ -72,9 +72,10 @@ pub(super) fn settings(
     for (key, value) in table.into_inner().into_iter().take(ERRORS_READ_MAX) {
         let line = line_at(key.span().start);
         let key = key.into_inner();
-        let Some(flag) = FLAGS.iter().find(|flag| flag.name == key && flag.name != "config") else {
-            let names = FLAGS.iter().map(|flag| flag.name.to_owned());
-            let hint = did_you_mean(&key, names.filter(|name| name != "config"));
+        let Some(flag) = FLAGS.iter().find(|flag| flag.name == key && flag.key != Key::Config)
+        else {
+            let settable = FLAGS.iter().filter(|flag| flag.key != Key::Config);
+            let hint = did_you_mean(&key, settable.map(|flag| flag.name.to_owned()));
             problem(format!(
                 "has the unknown key {key} in line {line}; its keys are the flags' names{hint}"
             ));
@@ -97,7 +98,7 @@ pub(super) fn settings(
         match given(flag, value.get_ref()) {
             Ok(values) => {
                 if let DeValue::Float(number) = value.get_ref()
-                    && flag.value_name == "NAME"
+                    && flag.kind == ValueKind::Name
                     && values.first().is_some_and(|read| read != number.as_str())
                 {
                     warnings.push(format!(
@@ -109,7 +110,7 @@ pub(super) fn settings(
                     ));
                 }
                 // The excerpt of a secret would be one more copy of it.
-                let written = text.get(value.span()).filter(|_| !SECRETS.contains(&flag.name));
+                let written = text.get(value.span()).filter(|_| !flag.key.is_secret());
                 let text = written.unwrap_or_default().to_owned();
                 settings.push((flag, values, Excerpt { first_line: line, text }));
             }
@@ -136,7 +137,7 @@ fn given(flag: &Flag, value: &DeValue<'_>) -> Result<Vec<String>, &'static str> 
                 items.iter().map(|item| entries(item.get_ref(), SourceKind::FileEntry)).collect();
             items.map(|items| items.concat())
         }
-        DeValue::Table(labels) if flag.value_name == "KEY=VALUE" => {
+        DeValue::Table(labels) if flag.kind == ValueKind::Label => {
             let label = |(key, value): (&Spanned<DeString<'_>>, &Spanned<DeValue<'_>>)| {
                 let value = match value.get_ref() {
                     // A rack 1.10 is not the rack 1.1.
@@ -147,7 +148,7 @@ fn given(flag: &Flag, value: &DeValue<'_>) -> Result<Vec<String>, &'static str> 
             };
             labels.iter().map(label).collect()
         }
-        DeValue::Float(number) if flag.value_name == "NUMBER" => {
+        DeValue::Float(number) if flag.kind == ValueKind::Number => {
             Ok(vec![number.as_str().to_owned()])
         }
         value => entries(value, SourceKind::File),
