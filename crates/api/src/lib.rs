@@ -13,9 +13,16 @@ mod metrics;
 mod outbound;
 mod page;
 mod pair_matrix;
-pub mod past;
 mod permit;
 mod runbook;
+/// The shapes of `canary-queries` with their OpenAPI schemas. Compiling them a second time keeps the
+/// generator out of the product's build.
+#[cfg(test)]
+#[allow(dead_code, unreachable_pub, unused_imports, reason = "only the schemas are used")]
+#[path = "../../queries/src"]
+mod schemas {
+    pub(crate) mod json;
+}
 mod server;
 mod source;
 mod state;
@@ -25,7 +32,6 @@ mod token;
 mod v1;
 mod v2;
 mod version;
-pub mod words;
 
 pub use alerts::released::{read_released_alerts, released_alerts_file};
 pub use alerts::trial::TEST_TIMEOUT;
@@ -34,10 +40,8 @@ pub use alerts::{AlertProtocol, AlertReceiver, receiver_settings, receivers_dige
 pub use config::{Config, Content, HISTORY_MEMORY_BYTES, HistoryConfig};
 pub use metrics::config::{Metrics, MetricsLevel};
 pub use metrics::push::{Push, PushProtocol};
-pub use permit::Permit;
 pub use server::serve::serve;
 pub use source::{
-    DetailFuture, FileReview, HistoryState, Messages, NetworkSource, PeerMark, Recalled, Recalling,
-    Removing, Routing, Source, Summarizing, Transport,
+    DetailFuture, FileReview, HistoryState, Messages, NetworkSource, Removing, Source, Transport,
 };
-pub use v2::{OPENAPI, marks, missing_events, open_at_end};
+pub use v2::OPENAPI;

@@ -10,12 +10,11 @@ use canary_core::{
     NodeName, Outcome, Record, RosterId, Row, RowState, Slower, Snapshot, State, Status, Time,
     Unmeasured, Wall, is_slow, unmeasured,
 };
+use canary_queries::moment::RETRANSMISSION_DELAY;
 
 /// The evidence from which a pair is shown as slower than usual, in tenths of a nat. Three slow
 /// probes in a row reach it. In a large mesh, some pairs always have one or two by chance.
 const SLOWER_FROM: u8 = 45;
-/// TCP waits at least 200 ms before it sends a segment again. Part of that may be hidden in jitter.
-pub(crate) const RETRANSMISSION_DELAY: Duration = Duration::from_millis(150);
 /// TCP waits so long before it sends the first packet of a connection again.
 const HANDSHAKE_DELAY: Duration = Duration::from_secs(1);
 

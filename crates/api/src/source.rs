@@ -1,28 +1,21 @@
 //! Where the API gets its data. The program implements [`Source`] for a running bot.
 
-use std::ops::RangeInclusive;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
 use canary_alerts::{AlertCounts, AlertOverview, Answer, Request, WatchdogState};
-use canary_core::{Detail, MemberView, NoTrace, NodeName, NotRemoved, Route, Snapshot, Wall};
-use canary_history::{Minute, Record, StoredEvent, Summary, Wanted};
+use canary_core::{Detail, MemberView, NodeName, NotRemoved};
+use canary_insight::NotificationRecord;
 use canary_insight::setup::DeliveryFailure;
 use canary_insight::silences::Silence;
-use canary_insight::{Assessment, NotificationRecord};
 use canary_net::Boxed;
-
-use crate::permit::Permit;
+use canary_queries::HistorySource;
 
 /// The source of the data that the API serves.
-pub trait Source: Send + Sync + 'static {
-    /// The current state of the mesh, as this bot sees it.
-    fn snapshot(&self) -> Arc<Snapshot>;
+pub trait Source: HistorySource {
     /// Time since the bot last published a snapshot.
     fn snapshot_age(&self) -> Duration;
-    /// The current problems of the mesh, as far as this bot can see them.
-    fn report(&self) -> Arc<Assessment>;
     /// The counters of the transport.
     fn transport(&self) -> Transport;
     /// Removes a dead node from the mesh on every bot. `by` names who requested it.
@@ -30,30 +23,6 @@ pub trait Source: Send + Sync + 'static {
     /// Requests from the node `source` the details of its pair to `target`, which only that node
     /// has.
     fn describe(&self, source: MemberView, target: NodeName) -> DetailFuture;
-    /// Finds the route from one node to another.
-    fn route(&self, source: NodeName, target: NodeName) -> Routing {
-        drop((source, target));
-        Box::pin(async { Err(NoTrace::Off) })
-    }
-    /// Returns recorded measurements, of this bot and of others where this bot has gaps.
-    fn recall(&self, wanted: Wanted, _permit: &Permit) -> Recalling {
-        drop(wanted);
-        Box::pin(async { Recalled::default() })
-    }
-    /// Sums up the measurements of a node in at most a day.
-    fn summarize(
-        &self,
-        source: NodeName,
-        minutes: RangeInclusive<Minute>,
-        permit: &Permit,
-    ) -> Summarizing {
-        let recalling = self.recall(Wanted::for_summary(&source, None, &minutes), permit);
-        Box::pin(async move { Summary::of(&minutes, recalling.await.records) })
-    }
-    /// Records events.
-    fn remember(&self, events: Vec<StoredEvent>) {
-        drop(events);
-    }
     /// The state of the history.
     fn history(&self) -> HistoryState {
         HistoryState::default()
@@ -110,10 +79,6 @@ pub trait Source: Send + Sync + 'static {
     fn review_files(&self) -> Boxed<FileReview> {
         Box::pin(async { FileReview::default() })
     }
-    /// The silences that this bot knows.
-    fn silences(&self) -> Vec<Silence> {
-        Vec::new()
-    }
     /// Adds a silence, or its end, and sends it to all other bots.
     fn add_silence(&self, silence: Silence) {
         drop(silence);
@@ -122,16 +87,8 @@ pub trait Source: Send + Sync + 'static {
     fn networks(&self) -> Vec<(String, NetworkSource)> {
         Vec::new()
     }
-    /// The breaks and facts of the pulse.
-    fn pulse(&self) -> Arc<canary_insight::pulse::View> {
-        Arc::default()
-    }
     /// Lets the pulse look for the idle timeout again.
     fn test_idle_timeout(&self) {}
-    /// Returns the marks that other bots sent since the last call.
-    fn peer_marks(&self) -> Vec<PeerMark> {
-        Vec::new()
-    }
 }
 
 /// Where the data of a further network comes from.
@@ -143,6 +100,16 @@ pub enum NetworkSource {
     Main,
     /// This host takes no part in it.
     Absent,
+}
+
+impl NetworkSource {
+    /// Its history, if it has its own.
+    pub fn history(&self) -> Option<Arc<dyn HistorySource>> {
+        match self {
+            Self::Own(source) => Some(Arc::clone(source) as _),
+            Self::Main | Self::Absent => None,
+        }
+    }
 }
 
 impl std::fmt::Debug for NetworkSource {
@@ -160,35 +127,6 @@ pub struct FileReview {
     pub needs_restart: bool,
     /// Why the bot would not start with them.
     pub errors: Vec<String>,
-}
-
-/// The result of a request for a route.
-pub type Routing = Pin<Box<dyn Future<Output = Result<Route, NoTrace>> + Send>>;
-
-/// Recorded measurements.
-#[derive(Clone, Debug, Default)]
-pub struct Recalled {
-    /// The records, in no order.
-    pub records: Vec<Record>,
-    /// Nodes whose measurements are missing, and why.
-    pub unanswered: Vec<(NodeName, String)>,
-}
-
-/// The result of a request for recorded measurements.
-pub type Recalling = Pin<Box<dyn Future<Output = Recalled> + Send>>;
-
-/// The result of a request for a summary.
-pub type Summarizing = Pin<Box<dyn Future<Output = Summary> + Send>>;
-
-/// A mark that was set at another bot.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct PeerMark {
-    /// When it was set, by the clock of this bot.
-    pub at: Wall,
-    /// The bot at which it was set.
-    pub node: NodeName,
-    /// Its text.
-    pub text: String,
 }
 
 /// Where the history is stored.

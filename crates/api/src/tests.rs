@@ -30,6 +30,7 @@ use canary_core::{
 };
 use canary_insight::{Assessment, Insight, assess};
 use canary_net::{Guard, Live, Token, Tokens};
+use canary_queries::{HistorySource, MeshSource};
 use http::{Method, Request, Response, StatusCode, header};
 use serde_json::Value;
 use tower::ServiceExt as _;
@@ -57,8 +58,26 @@ struct Mesh {
     replaced: Mutex<Vec<&'static str>>,
 }
 
-impl Source for Mesh {
-    fn recall(&self, wanted: canary_history::Wanted, _: &crate::Permit) -> crate::Recalling {
+impl MeshSource for Mesh {
+    fn snapshot(&self) -> Arc<Snapshot> {
+        Arc::clone(&self.state.lock().unwrap().0)
+    }
+
+    fn report(&self) -> Arc<Assessment> {
+        Arc::clone(&self.state.lock().unwrap().1)
+    }
+}
+
+impl HistorySource for Mesh {
+    fn route(&self, source: NodeName, target: NodeName) -> canary_queries::Routing {
+        Box::pin(async move { route::of(&source, target) })
+    }
+
+    fn recall(
+        &self,
+        wanted: canary_history::Wanted,
+        _: &canary_queries::budget::Permit,
+    ) -> canary_queries::Recalling {
         let segment = canary_history::packed(&self.past.lock().unwrap(), usize::MAX);
         let mut records = Vec::new();
         canary_history::read(&segment, &wanted, &mut |record| records.push(record)).unwrap();
@@ -67,13 +86,11 @@ impl Source for Mesh {
             records.retain(|record| matches!(record, canary_history::Record::Nodes(_)));
         }
         let silent = ("goose".parse().unwrap(), "it is down".to_owned());
-        Box::pin(async { crate::Recalled { records, unanswered: vec![silent] } })
+        Box::pin(async { canary_queries::Recalled { records, unanswered: vec![silent] } })
     }
+}
 
-    fn snapshot(&self) -> Arc<Snapshot> {
-        Arc::clone(&self.state.lock().unwrap().0)
-    }
-
+impl Source for Mesh {
     fn snapshot_age(&self) -> Duration {
         if self.is_wedged.load(Ordering::Relaxed) {
             Duration::from_secs(60)
@@ -82,18 +99,10 @@ impl Source for Mesh {
         }
     }
 
-    fn report(&self) -> Arc<Assessment> {
-        Arc::clone(&self.state.lock().unwrap().1)
-    }
-
     fn transport(&self) -> Transport {
         let messages = Messages { kind: "probe", direction: "out", count: 7, bytes: 700 };
         let log_lost = vec![("unread", 0)];
         Transport { messages: vec![messages], log_lost, ..Transport::default() }
-    }
-
-    fn route(&self, source: NodeName, target: NodeName) -> crate::Routing {
-        Box::pin(async move { route::of(&source, target) })
     }
 
     /// Accepts the removal of the goose, which is dead. All other nodes are alive.

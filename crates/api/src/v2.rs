@@ -7,9 +7,9 @@
 #![cfg_attr(test, allow(unused_qualifications, reason = "generated code names types in full"))]
 
 pub(crate) mod alerts;
+mod chart;
 mod events;
 mod export;
-mod headline;
 pub(crate) mod history;
 mod incident;
 mod incidents;
@@ -17,15 +17,17 @@ pub(crate) mod live;
 mod matrix;
 mod mesh;
 mod nodes;
-mod notes;
 #[cfg(test)]
 mod openapi;
 mod paging;
 mod pairs;
+mod past_verdict;
+mod period;
 mod pulse;
+mod questions;
 mod reach;
-pub(crate) mod recorder;
 mod removal;
+mod report;
 mod response;
 mod route;
 mod service_check;
@@ -46,10 +48,8 @@ use serde_json::Value;
 use crate::etag::{JSON, tagged};
 use crate::json::Problem;
 use crate::state::Api;
-use history::questions::Questions;
-use history::report;
-pub use history::stored_events::{marks, missing_events, open_at_end};
 use live::Live;
+use questions::Questions;
 pub(crate) use response::{BODY_BYTES_MAX, refuse};
 
 /// The OpenAPI document of API v2.
@@ -108,7 +108,7 @@ fn endpoints() -> [(&'static str, MethodRouter<HandlerState>); 27] {
         ("/api/v2/pulse", get(pulse::pulse)),
         ("/api/v2/pulse/idle-test", post(pulse::test_idle)),
         ("/api/v2/history", get(history::history)),
-        ("/api/v2/chart", get(history::chart::chart)),
+        ("/api/v2/chart", get(chart::chart)),
         ("/api/v2/report", get(report::report)),
         ("/api/v2/events", get(events::events)),
         ("/api/v2/marks", post(events::mark)),
@@ -126,7 +126,7 @@ pub(crate) fn router(api: Arc<Api>, live: Arc<Live>) -> Router<Arc<Api>> {
     let router = endpoints()
         .into_iter()
         .fold(Router::new(), |router, (path, handler)| router.route(path, handler));
-    let questions = Questions::new(Arc::clone(&api.source));
+    let questions = Questions::new(Arc::clone(&api.source) as _);
     let router =
         router.with_state(HandlerState { api, live, questions, lists: pairs::Lists::new() });
     router.layer(axum::middleware::from_fn(response::negotiate))

@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use canary_api::json::{Break, Incident, Verdict};
-pub(crate) use canary_api::words::time;
 use canary_core::reach::Rule;
 use canary_insight::released::sentences;
+pub(crate) use canary_queries::words::time;
 
 /// A text without characters that could disturb a terminal.
 pub(crate) fn printable(text: &str) -> String {

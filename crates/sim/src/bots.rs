@@ -14,9 +14,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use canary_alerts::Monitor;
-use canary_api::Source;
 use canary_core::{Core, MemberList, RowEntry, Topic};
 use canary_insight::{Assessment, NetworkSetting, Observation, Observer};
+use canary_queries::HistorySource;
 
 use self::archive::Stores;
 use self::bot::Bot;
@@ -64,7 +64,7 @@ impl Bots {
     }
 
     /// Ends the histories of the running bots, and returns them for questions.
-    pub(crate) fn close_histories(&mut self) -> Vec<Arc<dyn Source>> {
+    pub(crate) fn close_histories(&mut self) -> Vec<Arc<dyn HistorySource>> {
         self.running.values_mut().filter_map(Bot::close_history).collect()
     }
 

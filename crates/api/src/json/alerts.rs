@@ -2,6 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::AlertMessage;
+
 /// The alerts of the mesh, as the answering bot knows them.
 #[derive(Clone, Debug, Deserialize, Serialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
@@ -10,6 +12,7 @@ pub struct Alerts {
     pub receivers: Vec<ReceiverAlerts>,
     /// The latest 256 messages of all bots, oldest first. Repetitions for an Alertmanager, tests, and
     /// messages of release 0.3 or earlier are left out.
+    #[cfg_attr(test, schema(value_type = Vec<crate::schemas::json::AlertMessage>))]
     pub messages: Vec<AlertMessage>,
     /// Whether no bot with a receiver has a data directory, so that a restart of all loses the record.
     pub is_volatile: bool,
@@ -82,26 +85,6 @@ pub struct FailedDelivery {
     pub node: String,
     /// How it failed, such as `status 500`.
     pub failure: String,
-}
-
-/// A message that a receiver has accepted, or never got.
-#[derive(Clone, Debug, Deserialize, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-pub struct AlertMessage {
-    /// The id of its alert.
-    pub id: String,
-    /// `opened`, `raised` to critical, `ended`, or `dropped` if it was due and never arrived.
-    pub effect: String,
-    pub severity: String,
-    pub headline: String,
-    pub receiver: String,
-    pub sender: String,
-    /// When it was accepted or given up.
-    pub at: String,
-    /// When the fault began.
-    pub since: String,
-    /// The ids of up to eight incidents that it is about.
-    pub incidents: Vec<String>,
 }
 
 /// The calls of the outside service that pages if they stop.

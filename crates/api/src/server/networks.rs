@@ -7,11 +7,12 @@ use axum::Router;
 use axum::extract::Request;
 use axum::middleware::Next;
 use axum::response::{IntoResponse as _, Response};
+use canary_queries::networks::bot_in;
 use http::{Method, Uri};
 
 use crate::json::Problem;
 use crate::source::Source;
-use crate::v2::history::networks::{OneNetwork, bot_in};
+use crate::v2::history::OneNetwork;
 
 /// Selects the main network.
 const MAIN: &str = "main";

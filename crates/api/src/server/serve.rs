@@ -6,6 +6,8 @@ use std::time::Duration;
 
 use axum::extract::ConnectInfo;
 use canary_net::{Accepted, Boxed, IpNet, Limits, Peer, PortTls, Stats};
+use canary_queries::HistorySource;
+use canary_queries::record::EventRecorder;
 use tokio::net::TcpListener;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
@@ -16,6 +18,7 @@ use super::parts::Parts;
 use super::routes::router;
 use crate::alerts::trial::Receivers;
 use crate::config::Config;
+use crate::json::Event;
 use crate::metrics::push;
 use crate::source::{NetworkSource, Source};
 use crate::{alerts, v2};
@@ -57,13 +60,24 @@ async fn watch(
 ) {
     let mut latest_message = 0;
     let mut alarm = canary_net::Alarm::default();
-    let mut recorder = v2::recorder::EventRecorder::new(live);
+    let mut recorder = EventRecorder::default();
+    let history: Arc<dyn HistorySource> = Arc::clone(&source) as _;
     while !stop.is_cancelled() {
-        let mut messages = Vec::new();
-        if source.report().network.is_none() {
-            messages.extend(v2::alerts::events(&*source, &receivers, &mut latest_message));
+        let (snapshot, report) = (source.snapshot(), source.report());
+        let now = snapshot.now.wall;
+        for mark in source.peer_marks() {
+            live.add(Event::of_peer_mark(mark), now);
         }
-        for trace in recorder.observe(&source, messages) {
+        live.update(&snapshot, &report, source.history());
+        let mut events = recorder.new_events(&*history, &snapshot, &report);
+        if report.network.is_none() {
+            events.extend(v2::alerts::events(&*source, &receivers, &mut latest_message));
+        }
+        for event in events {
+            live.add(event, now);
+        }
+        let unstored = live.after(recorder.latest_stored());
+        for trace in recorder.store(&unstored, &history, &snapshot, &report) {
             canary_net::spawn(trace);
         }
         stop.run_until_cancelled(alarm.tick(v2::live::POLL_INTERVAL)).await;

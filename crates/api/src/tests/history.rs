@@ -416,8 +416,9 @@ fn incidents_that_were_open_when_the_last_run_ended_are_known_to_the_next_one() 
     ];
     let since = Wall::from_unix_millis(1_699_999_410_000);
     let [of_first, of_second] = [0xaa, 0xff00_0000_0000_00cc].map(|id| (Id(id), since));
-    let open =
-        |records: &[Past]| -> Vec<_> { crate::open_at_end(records, NOW).into_iter().collect() };
+    let open = |records: &[Past]| -> Vec<_> {
+        canary_queries::stored::events::open_at_end(records, NOW).into_iter().collect()
+    };
     // The second run was too short to find the incident of the first one again.
     assert_eq!(open(&records), [of_first, of_second]);
     let minute = Minute::of(ago(700));

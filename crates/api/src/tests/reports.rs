@@ -260,7 +260,7 @@ const THEN: [(&str, &str); 3] = [("owl", "a"), ("duck", "a"), ("goose", "b")];
 /// An API that has recorded these meshes, and a silence of the zone b during the fault.
 fn api_after(meshes: &[Snapshot]) -> Api {
     let api = api();
-    let mut recorder = crate::v2::history::layout::LayoutRecorder::default();
+    let mut recorder = canary_queries::stored::layout::LayoutRecorder::default();
     let notes = meshes.iter().filter_map(|mesh| recorder.observe(mesh)).map(Past::Event);
     let silence = json!({ "id": "1", "covers": ["zone=b"], "reason": "work", "by": "ops", "state": "active",
         "from": crate::json::time(ago(700)), "until": crate::json::time(ago(540)) });
@@ -355,7 +355,7 @@ async fn the_lists_of_earlier_releases_say_which_nodes_a_period_had() {
 async fn a_bot_that_lost_its_history_takes_the_layout_of_another_one() {
     let theirs = api_after(&[mesh_of(2_400, &THEN)]).mesh.past.lock().unwrap().clone();
     let api = api();
-    without_events(&api).extend(crate::missing_events(&[], theirs));
+    without_events(&api).extend(canary_queries::stored::events::missing_events(&[], theirs));
     assert_eq!(reports(&api).await[1]["pairs"], 2);
 }
 

@@ -8,21 +8,25 @@ use super::*;
 /// A bot with a bug in its alerts.
 struct BrokenAlerts(Arc<Mesh>);
 
+impl MeshSource for BrokenAlerts {
+    fn snapshot(&self) -> Arc<Snapshot> {
+        self.0.snapshot()
+    }
+
+    fn report(&self) -> Arc<Assessment> {
+        self.0.report()
+    }
+}
+
+impl HistorySource for BrokenAlerts {}
+
 impl Source for BrokenAlerts {
     fn next_alert_request(&self, _receiver: usize) -> Option<canary_alerts::Request> {
         panic!("a bug in the alerts");
     }
 
-    fn snapshot(&self) -> Arc<Snapshot> {
-        self.0.snapshot()
-    }
-
     fn snapshot_age(&self) -> Duration {
         self.0.snapshot_age()
-    }
-
-    fn report(&self) -> Arc<Assessment> {
-        self.0.report()
     }
 
     fn transport(&self) -> Transport {

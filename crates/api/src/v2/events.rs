@@ -10,21 +10,22 @@ use axum::response::{IntoResponse, Response};
 use canary_core::Wall;
 use canary_core::joiners::is_unprintable;
 use canary_history::when;
+use canary_queries::incidents::events_of;
+use canary_queries::reading::{Reading, days};
+use canary_queries::stored::events as stored_events;
+use canary_queries::stored::events::{MARK_CHARS_MAX, is_label};
 use http::{HeaderMap, StatusCode};
 use serde::{Deserialize, Serialize, Serializer};
 use serde_json::json;
 #[cfg(test)]
 use utoipa::IntoParams;
 
-use super::Problem;
-use super::history::past::{events_of, period_of};
-use super::history::questions::{Questions, Reading, days};
-use super::history::stored_events;
-use super::history::stored_events::{MARK_CHARS_MAX, is_label};
 use super::live::{Live, Marked, Topic};
 use super::paging::Limit;
+use super::period::period_of;
+use super::questions::Questions;
 use super::response::answer;
-use crate::json::{Event, Events, NewMark};
+use crate::json::{Event, Events, NewMark, Problem};
 use crate::state::Api;
 
 #[derive(Debug, Default, Deserialize)]
@@ -63,7 +64,7 @@ const AFTER_MAX: u64 = (1 << 53) - 1;
 /// The bot keeps the latest 1024 events. Sequence numbers grow by one, and by more when the bot
 /// restarts. A gap therefore shows that events are missing. Events of paths are only about paths
 /// from the answering bot. Problems of other pairs appear in incidents.
-#[cfg_attr(test, utoipa::path(get, path = "/api/v2/events", params(Filter), responses((status = 200, body = Events), super::views::Refusals)))]
+#[cfg_attr(test, utoipa::path(get, path = "/api/v2/events", params(Filter), responses((status = 200, body = crate::schemas::json::Events), super::views::Refusals)))]
 pub(super) async fn events(
     State(api): State<Arc<Api>>,
     State(questions): State<Questions>,
@@ -139,9 +140,9 @@ async fn recorded(
 #[cfg_attr(test, utoipa::path(
     post,
     path = "/api/v2/marks",
-    request_body = NewMark,
+    request_body = crate::schemas::json::NewMark,
     responses(
-        (status = 201, body = Event),
+        (status = 201, body = crate::schemas::json::Event),
         (status = 413, body = Problem, content_type = "application/problem+json", description = "The body is too large."),
         (status = 415, body = Problem, content_type = "application/problem+json", description = "The body is not JSON."),
         (status = 422, body = Problem, content_type = "application/problem+json", description = "The body has a missing, unknown or invalid field."),

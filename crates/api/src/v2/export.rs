@@ -14,19 +14,22 @@ use canary_core::check_path::has_path;
 use canary_core::{Snapshot, Wall};
 use canary_history::{Answer, when};
 use canary_insight::format;
+use canary_queries::incidents::incidents_of;
+use canary_queries::incidents::search::{Found, Which};
+use canary_queries::nodes::node;
+use canary_queries::pair::{Answered, Asked};
+use canary_queries::reading::{REPORT_DAYS, Reading};
+use canary_queries::route::recorded::{example, recorded_route, route_of};
+use canary_queries::service_check::measuring;
+use canary_queries::service_name::Service;
+use canary_queries::stored::episodes::Episode;
 
-use super::Problem;
-use super::history::episodes::Episode;
-use super::history::past::{incidents_of, node};
-use super::history::questions::{Questions, REPORT_DAYS, Reading};
-use super::history::service_check::measuring;
-use super::history::service_name::Service;
-use super::history::{Answered, Asked};
 use super::incident::Filter;
-use super::incident::search::{Found, Which, find};
-use super::notes::{example, recorded_route, route_of};
+use super::incident::search::find;
+use super::questions::Questions;
 use crate::html::{self, table, text};
-use crate::json::{NodeRoute, PairHistory, RouteTrace};
+use crate::json::{NodeRoute, PairHistory, Problem, RouteTrace};
+use crate::source::Source;
 use crate::state::Api;
 
 /// The chart has at least this time before and after the incident, and at most a week of it.
@@ -61,10 +64,15 @@ pub(super) async fn export(
 ) -> Result<Response, Problem> {
     let (Path(id), Query(filter)) = (id?, filter?);
     let which = filter.which(api.source.snapshot().now.wall)?;
-    questions.ask(REPORT_DAYS, |reading| file(reading, id, which)).await
+    questions.ask(REPORT_DAYS, |reading| file(reading, Arc::clone(&api.source), id, which)).await
 }
 
-async fn file(mut reading: Reading, id: String, which: Which) -> Result<Response, Problem> {
+async fn file(
+    mut reading: Reading,
+    bot: Arc<dyn Source>,
+    id: String,
+    which: Which,
+) -> Result<Response, Problem> {
     let snapshot = reading.source.snapshot();
     let now = snapshot.now.wall;
     let called = Service::called(&id, &BTreeSet::new(), &snapshot)?;
@@ -72,7 +80,8 @@ async fn file(mut reading: Reading, id: String, which: Which) -> Result<Response
         Some(service) => latest_about(&reading, service, which.time()).await?,
         None => id,
     };
-    let Found { mut episode, mut records, namesakes, .. } = find(&reading, &id, which).await?;
+    let Found { mut episode, mut records, namesakes, .. } =
+        find(&reading, &*bot, &id, which).await?;
     if let Some(network) = &episode.incident.network {
         reading = reading.in_network(network).ok_or_else(|| {
             Problem::not_found(format!(
@@ -80,7 +89,7 @@ async fn file(mut reading: Reading, id: String, which: Which) -> Result<Response
             ))
         })?;
         Found { episode, records, .. } =
-            find(&reading, &episode.incident.id, Which::Near(episode.since)).await?;
+            find(&reading, &*bot, &episode.incident.id, Which::Near(episode.since)).await?;
     }
     if let Some(network) = &reading.source.report().network {
         episode.incident.network = Some(network.clone());
@@ -127,7 +136,7 @@ async fn file(mut reading: Reading, id: String, which: Which) -> Result<Response
         }
     }
     let route = recorded_route(&reading, &records, &episode).await;
-    let names = routers::names(&*reading.source, &episode.incident, route.as_ref()).await;
+    let names = routers::names(&*bot, &episode.incident, route.as_ref()).await;
     let mut html = document(&episode, history.as_ref(), route.as_ref(), &names, &snapshot);
     if namesakes > 1 {
         let since = when::date_time(since);

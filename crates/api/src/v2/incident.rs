@@ -13,25 +13,26 @@ use canary_core::check_path::has_path;
 use canary_core::{Snapshot, Wall};
 use canary_history::{Record, when};
 use canary_insight::Effect;
+use canary_queries::incidents::events_of;
+use canary_queries::incidents::search::{Found, Which};
+use canary_queries::reading::{DAYS_MIN, Reading};
+use canary_queries::route::between;
+use canary_queries::route::recorded::{example, recorded_route, route_of};
+use canary_queries::stored::episodes::Episode;
+use canary_queries::stored::events as stored_events;
 use http::HeaderMap;
 use serde::Deserialize;
 #[cfg(test)]
 use utoipa::IntoParams;
 
-use self::search::{Found, Which, find};
-use super::Problem;
-use super::history::episodes::Episode;
-use super::history::past::{events_of, time_of};
-use super::history::questions::{DAYS_MIN, Questions, Reading};
-use super::history::stored_events;
-use super::notes::{example, recorded_route, route_of};
+use self::search::find;
+use super::period::time_of;
+use super::questions::Questions;
 use super::response::answer;
-use super::route::between;
 use super::silences::victims;
-#[cfg(test)]
-use crate::json::NodeRoute;
-use crate::json::{AlertMessage, ChartSubject, Incident, IncidentRecord};
+use crate::json::{AlertMessage, ChartSubject, Incident, IncidentRecord, Problem};
 use crate::runbook::Runbook;
+use crate::source::Source;
 use crate::state::Api;
 
 /// Another bot may send the first message so long before this one dates the begin.
@@ -74,7 +75,7 @@ impl Filter {
     path = "/api/v2/incidents/{id}",
     params(("id" = String, Path, description = "The id of the incident or of its alert."), Filter),
     responses(
-        (status = 200, body = IncidentRecord),
+        (status = 200, body = crate::schemas::json::IncidentRecord),
         (status = 404, body = Problem, content_type = "application/problem+json", description = "No bot that was asked has a record of this incident."),
         super::views::Refusals
     )
@@ -88,12 +89,19 @@ pub(super) async fn incident(
 ) -> Result<Response, Problem> {
     let (Path(id), Query(filter)) = (id?, filter?);
     let which = filter.which(api.source.snapshot().now.wall)?;
-    let work = |reading| async move { Ok(answer(&headers, &record(reading, &id, which).await?)) };
+    let work = |reading| async move {
+        Ok(answer(&headers, &record(reading, &*api.source, &id, which).await?))
+    };
     questions.ask(DAYS_MIN, work).await
 }
 
-async fn record(mut reading: Reading, id: &str, which: Which) -> Result<IncidentRecord, Problem> {
-    let Found { mut episode, mut records, witness, .. } = find(&reading, id, which).await?;
+async fn record(
+    mut reading: Reading,
+    bot: &dyn Source,
+    id: &str,
+    which: Which,
+) -> Result<IncidentRecord, Problem> {
+    let Found { mut episode, mut records, witness, .. } = find(&reading, bot, id, which).await?;
     let main = reading.source.snapshot();
     let period = (episode.since, episode.until.unwrap_or(main.now.wall));
     let messages = messages(&events_of(&reading, &witness, period, 1).await, id, &episode);
@@ -102,7 +110,7 @@ async fn record(mut reading: Reading, id: &str, which: Which) -> Result<Incident
     let Incident { id, network, headline, .. } = episode.incident.clone();
     // Only the record of its own network has its pairs.
     if let Some(own) = network.as_deref().and_then(|name| reading.in_network(name))
-        && let Ok(found) = find(&own, &id, Which::Near(episode.since)).await
+        && let Ok(found) = find(&own, bot, &id, Which::Near(episode.since)).await
     {
         Found { episode, records, .. } = found;
         reading = own;
@@ -187,7 +195,7 @@ fn subjects(episode: &Episode, snapshot: &Snapshot) -> Vec<ChartSubject> {
     path = "/api/v2/incidents/{id}/route",
     params(("id" = String, Path, description = "The id of the incident."), Filter),
     responses(
-        (status = 200, body = NodeRoute),
+        (status = 200, body = crate::schemas::json::NodeRoute),
         (status = 404, body = Problem, content_type = "application/problem+json", description = "The bot has no route of this incident."),
         super::views::Refusals
     )
@@ -211,7 +219,7 @@ pub(super) async fn incident_route(
     let now = snapshot.now.wall;
     let which = filter.which(now)?;
     let work = |reading| async move {
-        let Found { episode, records, .. } = find(&reading, &id, which).await?;
+        let Found { episode, records, .. } = find(&reading, &*api.source, &id, which).await?;
         let route = route_of(&records, &episode, now)
             .ok_or_else(|| Problem::not_found("this bot has no route of this incident"))?;
         Ok(answer(&headers, &route))

@@ -6,17 +6,20 @@ use std::time::Duration;
 use axum::extract::rejection::QueryRejection;
 use axum::extract::{Query, State};
 use axum::response::Response;
+use canary_queries::incidents::incidents_of;
+use canary_queries::moment::{Past, incidents_at};
+use canary_queries::reading::{DAYS_MIN, days};
+use canary_queries::stored::episodes::Episode;
 use http::HeaderMap;
 use serde::{Deserialize, Serialize};
 #[cfg(test)]
 use utoipa::{IntoParams, ToSchema};
 
-use super::Problem;
-use super::history::episodes::Episode;
-use super::history::past::{Past, incidents_at, incidents_of, period_of, time_of};
-use super::history::questions::{DAYS_MIN, Questions, days};
+use super::past_verdict;
+use super::period::{period_of, time_of};
+use super::questions::Questions;
 use super::response::answer;
-use crate::json::{Gap, Incident, Incidents, Verdict, WaitingFinding, with_sorted_keys};
+use crate::json::{Gap, Incident, Incidents, Problem, Verdict, WaitingFinding, with_sorted_keys};
 use crate::state::Api;
 
 /// Which incidents.
@@ -88,7 +91,7 @@ pub(super) async fn verdict(
     if let Some(at) = at {
         let at = time_of(&at, snapshot.now.wall)?;
         let work = |reading| async move {
-            Ok(answer(&headers, &Past::at(&reading, at).await.verdict(&snapshot)))
+            Ok(answer(&headers, &past_verdict::verdict(&Past::at(&reading, at).await, &snapshot)))
         };
         return questions.ask(DAYS_MIN, work).await;
     }
@@ -107,7 +110,7 @@ pub(super) async fn verdict(
     get,
     path = "/api/v2/incidents",
     params(Filter),
-    responses((status = 200, body = Incidents), super::views::Refusals)
+    responses((status = 200, body = crate::schemas::json::Incidents), super::views::Refusals)
 ))]
 pub(super) async fn incidents(
     State(api): State<Arc<Api>>,

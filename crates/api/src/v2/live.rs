@@ -8,23 +8,20 @@ use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
-use canary_core::{Events, RowState, Snapshot, Version, Wall};
-use canary_history::{StoredEvent, when};
+use canary_core::{RowState, Snapshot, Version, Wall};
 use canary_insight::Assessment;
+use canary_queries::record::event_log::EventLog;
 use serde::{Deserialize, Serialize};
 use tokio::sync::{Semaphore, broadcast};
 
-use super::Problem;
-use super::views::{state_code, time};
-use crate::json::{Event, Pair, Verdict};
+use super::views::state_code;
+use crate::HistoryState;
+use crate::json::{Event, Pair, Problem, Verdict, time};
 use crate::lost_packets::LostPackets;
 use crate::pair_matrix::PairMatrix;
-use crate::{HistoryState, PeerMark};
 
 /// How often to check for changes.
 pub(crate) const POLL_INTERVAL: Duration = Duration::from_secs(1);
-/// The maximum number of stored events.
-const EVENTS_MAX: usize = 1_024;
 /// The maximum number of concurrent watchers. Each holds a connection.
 pub(super) const WATCHERS_MAX: usize = 64;
 /// How many checks a watcher may be behind before it misses messages.
@@ -106,6 +103,10 @@ impl Message {
         Self { topic: Some(topic), id, text: spell(topic.as_str(), id, data) }
     }
 
+    fn of_event(event: &Event) -> Self {
+        Self::new(Topic::of(event), Some(event.sequence), event)
+    }
+
     fn for_all(event: &str, field: &str, value: impl Serialize) -> Self {
         Self {
             topic: None,
@@ -131,12 +132,10 @@ pub(crate) struct Live {
     pub(super) lost: Mutex<LostPackets>,
 }
 
-/// The stored events, and the positions up to which the sources were read.
+/// The latest events, and what the watchers were last told.
 #[derive(Debug, Default)]
 struct Journal {
-    events: Events<Arc<Event>, EVENTS_MAX>,
-    /// The positions up to which the events of the mesh and the events of incidents were read.
-    read: (u64, u64),
+    events: EventLog,
     verdict: String,
     history_problem: Option<String>,
     updates: u64,
@@ -203,9 +202,8 @@ impl Live {
     }
 
     /// Returns the events with a larger sequence number, oldest first.
-    pub(super) fn after(&self, sequence: u64) -> Vec<Arc<Event>> {
-        let journal = self.journal();
-        journal.events.after(|event| event.sequence <= sequence).cloned().collect()
+    pub(crate) fn after(&self, sequence: u64) -> Vec<Arc<Event>> {
+        self.journal().events.after(sequence)
     }
 
     /// Adds a mark.
@@ -217,65 +215,22 @@ impl Live {
             return Marked::TooMany;
         }
         journal.marks.push_back(now);
-        Marked::Set(self.add_mark(&mut journal, now, |sequence| Event::mark(sequence, now, text)))
+        Marked::Set(self.add_locked(&mut journal, Event::mark(now, text), now))
     }
 
-    /// Adds a mark that was set at another bot.
-    pub(crate) fn receive(&self, mark: PeerMark, now: Wall) {
-        let PeerMark { at, node, text } = mark;
-        let event = |sequence| Event::mark(sequence, at, text).of_node(&node);
-        self.add_mark(&mut self.journal(), now, event);
-    }
-
-    /// Adds an event of a silence, a break or a message.
+    /// Adds a mark from another bot, or an event about a silence, an interruption or a notification.
     pub(crate) fn add(&self, event: Event, now: Wall) {
-        self.add_mark(&mut self.journal(), now, |sequence| Event { sequence, ..event });
+        self.add_locked(&mut self.journal(), event, now);
     }
 
-    fn add_mark(
-        &self,
-        journal: &mut Journal,
-        now: Wall,
-        event: impl FnOnce(u64) -> Event,
-    ) -> Arc<Event> {
-        journal.begin(now);
-        let event = journal.push(event);
-        let message = Message::new(Topic::of(&event), Some(event.sequence), &*event);
-        let _ = self.messages.send(Arc::new(vec![message]));
+    fn add_locked(&self, journal: &mut Journal, event: Event, now: Wall) -> Arc<Event> {
+        let event = journal.events.add(event, now);
+        let _ = self.messages.send(Arc::new(vec![Message::of_event(&event)]));
         event
-    }
-
-    /// Returns the events since `recorded` as records of the history. Failures of paths are left
-    /// out, because the history has them with the measurements.
-    pub(crate) fn events_after(&self, recorded: &mut u64, now: Wall) -> Vec<StoredEvent> {
-        let events = self.after(*recorded);
-        *recorded = events.last().map_or(*recorded, |event| event.sequence);
-        let events = events.iter().filter(|event| Topic::of(event) != Topic::Pair);
-        let stored = |event: &Arc<Event>| StoredEvent {
-            // The times of incidents are those of most clocks, and not always those of this host.
-            at: when::parse(&event.at, now)
-                .ok()
-                .filter(|_| event.incident.is_none() && event.silence.is_none())
-                .unwrap_or(now),
-            text: serde_json::to_string(&**event).expect("an event is texts and numbers"),
-        };
-        events.map(stored).collect()
     }
 }
 
 impl Journal {
-    /// The first sequence number is derived from the time, so that numbers increase across
-    /// restarts. They stay small enough for JavaScript.
-    fn begin(&mut self, now: Wall) {
-        if self.events.next() == 0 {
-            self.events.skip(now.unix_millis().saturating_mul(1_000).clamp(1, 1 << 52));
-        }
-    }
-
-    fn push(&mut self, event: impl FnOnce(u64) -> Event) -> Arc<Event> {
-        Arc::clone(self.events.push(|sequence| Arc::new(event(sequence))))
-    }
-
     fn update(
         &mut self,
         snapshot: &Arc<Snapshot>,
@@ -283,23 +238,9 @@ impl Journal {
         history: HistoryState,
         watched: bool,
     ) -> Vec<Message> {
-        self.begin(snapshot.now.wall);
         self.updates += 1;
-        let mut messages = Vec::new();
-        let (mesh_from, incidents_after) = self.read;
-        for event in snapshot.events.since(mesh_from) {
-            // Events that were dropped before they were read also leave a gap in these numbers.
-            self.events.skip(event.sequence.saturating_sub(self.read.0));
-            self.read.0 = event.sequence + 1;
-            let event = self.push(|sequence| Event::of_mesh(sequence, event));
-            messages.push(Message::new(Topic::of(&event), Some(event.sequence), &*event));
-        }
-        for event in report.events.iter().filter(|event| event.sequence > incidents_after) {
-            self.events.skip(event.sequence.saturating_sub(self.read.1 + 1));
-            self.read.1 = event.sequence;
-            let event = self.push(|sequence| Event::of_incident(sequence, event));
-            messages.push(Message::new(Topic::Incident, Some(event.sequence), &*event));
-        }
+        let events = self.events.read_changes(snapshot, report);
+        let mut messages = Vec::from_iter(events.iter().map(|event| Message::of_event(event)));
         if self.verdict != report.verdict || self.history_problem != history.trouble {
             self.verdict.clone_from(&report.verdict);
             self.history_problem.clone_from(&history.trouble);

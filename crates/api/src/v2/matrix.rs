@@ -10,20 +10,22 @@ use axum::extract::{Query, State};
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use canary_core::{LatencyCode, NodeName, Outcome, Snapshot, Status};
+use canary_queries::moment::{Past, PastCell};
+use canary_queries::nodes::node;
+use canary_queries::reading::DAYS_MIN;
 use http::{HeaderMap, header};
 use serde::Deserialize;
 #[cfg(test)]
 use utoipa::{IntoParams, ToSchema};
 
-use super::Problem;
-use super::history::past::{Past, PastCell, node, time_of};
-use super::history::questions::{DAYS_MIN, Questions};
 use super::live::Live;
+use super::period::time_of;
+use super::questions::Questions;
 use super::response::{PACKED, prefers_packed};
-use super::views::{labels_of, state_code, time};
+use super::views::{labels_of, state_code};
 #[cfg(test)]
 use crate::json::Matrix;
-use crate::json::{Column, Head, Row, Slower};
+use crate::json::{Column, Head, Problem, Row, Slower, time};
 use crate::lost_packets::Shares;
 use crate::pair_matrix::{Cell, MeasuredTime, PairMatrix};
 use crate::state::Api;

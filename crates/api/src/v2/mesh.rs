@@ -8,8 +8,7 @@ use canary_core::{Snapshot, Status};
 use http::HeaderMap;
 
 use super::response::answer;
-use super::views::time;
-use crate::json::{JoinTarget, Mesh, States, Verdict};
+use crate::json::{JoinTarget, Mesh, States, Verdict, time};
 use crate::pair_matrix::pair_interval;
 use crate::state::Api;
 

@@ -16,8 +16,8 @@ use utoipa::{IntoParams, ToSchema};
 use super::Problem;
 use super::paging::{self, Limit};
 use super::response::answer;
-use super::views::{labels_of, time};
-use crate::json::{Counts, Measured, Node, NodeDetail, Nodes};
+use super::views::labels_of;
+use crate::json::{Counts, Measured, Node, NodeDetail, Nodes, time};
 use crate::pair_matrix::{self, PairMatrix};
 use crate::state::Api;
 

@@ -6,11 +6,10 @@
 use utoipa::OpenApi;
 use utoipa::openapi::{Content, RefOr};
 
-use super::history::report;
 use super::response::PACKED;
 use super::{
-    alerts, events, export, history, incident, incidents, matrix, mesh, nodes, pairs, pulse, reach,
-    removal, route, service_check, setup, silences, stream,
+    alerts, chart, events, export, history, incident, incidents, matrix, mesh, nodes, pairs, pulse,
+    reach, removal, report, route, service_check, setup, silences, stream,
 };
 
 #[derive(OpenApi)]
@@ -40,7 +39,7 @@ use super::{
         pulse::pulse,
         pulse::test_idle,
         history::history,
-        history::chart::chart,
+        chart::chart,
         report::report,
         events::events,
         events::mark,
@@ -114,9 +113,9 @@ fn every_endpoint_is_in_the_document() {
 /// Two structures with the same name would become one shape in the document.
 #[test]
 fn every_shape_has_a_name_of_its_own() {
-    let folder = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("src/json");
+    let root = std::path::Path::new(env!("CARGO_MANIFEST_DIR"));
     let mut names = std::collections::BTreeSet::new();
-    let mut paths = vec![folder];
+    let mut paths = vec![root.join("src/json"), root.join("../queries/src/json")];
     while let Some(path) = paths.pop() {
         if path.is_dir() {
             paths.extend(std::fs::read_dir(path).unwrap().map(|entry| entry.unwrap().path()));

@@ -18,7 +18,7 @@ use crate::state::Api;
 ///
 /// Each bot holds connections to about three peers. A result is known when all bots have published
 /// their rows, which takes up to `--publish-interval`.
-#[cfg_attr(test, utoipa::path(get, path = "/api/v2/pulse", responses((status = 200, body = Pulse), super::views::Refusals)))]
+#[cfg_attr(test, utoipa::path(get, path = "/api/v2/pulse", responses((status = 200, body = crate::schemas::json::Pulse), super::views::Refusals)))]
 pub(super) async fn pulse(State(api): State<Arc<Api>>, headers: HeaderMap) -> Response {
     let (snapshot, view) = (api.source.snapshot(), api.source.pulse());
     let held = held(&snapshot);

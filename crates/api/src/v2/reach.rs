@@ -6,13 +6,13 @@ use axum::extract::rejection::QueryRejection;
 use axum::extract::{Query, State};
 use axum::response::Response;
 use canary_core::Snapshot;
+use canary_queries::nodes::node;
 use http::HeaderMap;
 use serde::Deserialize;
 #[cfg(test)]
 use utoipa::IntoParams;
 
 use super::Problem;
-use super::history::past::node;
 use super::response::answer;
 use crate::json::{FurtherRule, PairRules, Reach, RulesState};
 use crate::state::Api;

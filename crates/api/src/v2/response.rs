@@ -4,6 +4,7 @@ use axum::extract::Request;
 use axum::extract::rejection::{JsonRejection, PathRejection, QueryRejection};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
+use canary_queries::QueryError;
 use http::{HeaderMap, HeaderValue, StatusCode, header};
 use serde::Serialize;
 
@@ -56,6 +57,15 @@ impl From<QueryRejection> for Problem {
         let text = rejection.body_text();
         let why = text.strip_prefix("Failed to deserialize query string: ").unwrap_or(&text);
         Self::bad_request(format!("the query does not work: {why}; /docs lists the parameters"))
+    }
+}
+
+impl From<QueryError> for Problem {
+    fn from(error: QueryError) -> Self {
+        match error {
+            QueryError::NotFound(detail) => Self::not_found(detail),
+            QueryError::Invalid(detail) => Self::bad_request(detail),
+        }
     }
 }
 

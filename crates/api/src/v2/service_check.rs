@@ -8,14 +8,15 @@ use axum::response::Response;
 use canary_core::check_path::{self, Phase};
 use canary_core::limits::CHECK_LOSS_WINDOW;
 use canary_core::{
-    CheckResult, CheckState, CheckedBy, Failure, Record, Row, ServiceCheck, Snapshot, ping_loss,
+    CheckResult, CheckState, CheckedBy, Failure, Record, ServiceCheck, Snapshot, ping_loss,
 };
 use canary_insight::Assessment;
+use canary_queries::nodes::row_of;
 use http::HeaderMap;
 
 use super::response::answer;
-use super::views::{impairment, time};
-use crate::json::{Check, CheckOnNode, Checks};
+use super::views::impairment;
+use crate::json::{Check, CheckOnNode, Checks, time};
 use crate::state::Api;
 
 /// In a large mesh, nearly all nodes leave a check to others. So many are asked for a reason.
@@ -55,13 +56,6 @@ impl CheckOnNode {
             since: time(now.wall.back(now.time.since(result.since))),
             age_seconds: now.time.since(result.at).as_secs_f64(),
         }
-    }
-}
-
-pub(super) fn row_of<'a>(record: &Record, snapshot: &'a Snapshot) -> Option<&'a Row> {
-    match snapshot.member(&record.name) {
-        Some(member) if record.name != snapshot.me.name => member.row.as_deref(),
-        _ => snapshot.own_row.as_deref(),
     }
 }
 

@@ -1,6 +1,5 @@
 //! Sets, lists and ends silences.
 
-pub(crate) mod events;
 pub(super) mod victims;
 
 use std::collections::BTreeMap;
@@ -18,13 +17,12 @@ use canary_insight::silences::{
     self, AHEAD_MAX, LENGTH_MAX, SILENCES_MAX, TEXT_BYTES_MAX, covers_node, severity,
 };
 use canary_insight::{Severity, networks};
+use canary_queries::nodes::nodes;
 use http::{HeaderMap, StatusCode};
 
-use super::Problem;
-use super::history::silences::nodes;
 use super::removal::{Author, operator};
 use super::response::answer;
-use crate::json::{NewSilence, Silence, Silences};
+use crate::json::{NewSilence, Problem, Silence, Silences};
 use crate::state::Api;
 use crate::token::is_operator;
 use crate::version;
@@ -33,7 +31,7 @@ use crate::version;
 const PASSING_ON_MAX: Duration = Duration::from_secs(4);
 
 /// The silences that are active or scheduled.
-#[cfg_attr(test, utoipa::path(get, path = "/api/v2/silences", responses((status = 200, body = Silences), super::views::Refusals)))]
+#[cfg_attr(test, utoipa::path(get, path = "/api/v2/silences", responses((status = 200, body = crate::schemas::json::Silences), super::views::Refusals)))]
 pub(super) async fn silences(State(api): State<Arc<Api>>, headers: HeaderMap) -> Response {
     let (snapshot, now) = (api.source.snapshot(), api.source.report().now);
     let silences = lasting(&api).map(|silence| Silence::of(&silence, now)).collect();
@@ -62,9 +60,9 @@ fn lasting(api: &Api) -> impl Iterator<Item = silences::Silence> {
 #[cfg_attr(test, utoipa::path(
     post,
     path = "/api/v2/silences",
-    request_body = NewSilence,
+    request_body = crate::schemas::json::NewSilence,
     responses(
-        (status = 201, body = Silence),
+        (status = 201, body = crate::schemas::json::Silence),
         (status = 403, body = Problem, content_type = "application/problem+json", description = "The token allows only reading."),
         (status = 409, body = Problem, content_type = "application/problem+json", description = "There are too many silences."),
         (status = 413, body = Problem, content_type = "application/problem+json", description = "The body is too large."),

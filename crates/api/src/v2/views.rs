@@ -5,27 +5,21 @@ use std::time::Duration;
 
 use canary_core::reach::Need;
 use canary_core::{
-    CheckedBy, EventKind, Failure, FailureDetail, MemberView, NodeName, Outcome, ServiceCheck,
-    Snapshot, Status, Unmeasured, Wall,
+    CheckedBy, FailureDetail, MemberView, Outcome, ServiceCheck, Snapshot, Status, Unmeasured,
 };
 use canary_insight::reach::ReachState;
 use canary_insight::setup::{self, ProblemKind};
-use canary_insight::{
-    Assessment, Change, Course, Culprit as Blamed, Group as Nodes, Impairment, Kind, NetworkState,
-    Severity, Subkind, SummaryParts, declared, format,
-};
+use canary_insight::{Assessment, Course, Impairment, NetworkState, Severity, declared};
+use canary_queries::convert::event::word;
 #[cfg(test)]
 use utoipa::IntoResponses;
 
-#[cfg(test)]
-use super::Problem;
 use crate::HistoryState;
-pub(crate) use crate::json::time;
+#[cfg(test)]
+use crate::json::Problem;
 use crate::json::{
-    AffectedServices, CheckCounts, Coverage, Culprit, Declaration, Declared, Event, ExplainedPairs,
-    Gap, Gone, Group, Incident, IncidentCounts, IncidentParts, LossyPart, Measured, Network,
-    NodeCounts, OrNewer, PairCounts, RouteLoss, RuleState, RulesState, SetupProblem, Verdict,
-    WaitingFinding,
+    CheckCounts, Coverage, Declaration, Declared, Gone, IncidentCounts, Measured, Network,
+    NodeCounts, PairCounts, RuleState, RulesState, SetupProblem, Verdict, time,
 };
 use crate::pair_matrix::{Cell, MeasuredTime};
 
@@ -207,12 +201,6 @@ impl Network {
     }
 }
 
-impl Gap {
-    pub(super) fn of(period: &std::ops::Range<Wall>) -> Self {
-        Self { from: time(period.start), to: time(period.end) }
-    }
-}
-
 /// How any request may be refused.
 #[cfg(test)]
 #[derive(IntoResponses)]
@@ -230,207 +218,6 @@ pub(crate) enum Refusals {
     /// There were too many failed authentications, or too many questions about the past at once.
     #[response(status = 429, content_type = "application/problem+json")]
     Often(Problem),
-}
-
-impl Event {
-    fn new(sequence: u64, at: Wall, kind: &str) -> Self {
-        Self { sequence, at: time(at), kind: kind.to_owned(), ..Self::default() }
-    }
-
-    /// Converts an event of the mesh.
-    pub(crate) fn of_mesh(sequence: u64, event: &canary_core::Event) -> Self {
-        let base = |kind| Self::new(sequence, event.wall, kind);
-        let node =
-            |kind, name: &NodeName| Self { node: Some(name.as_str().to_owned()), ..base(kind) };
-        let text = |kind, text: String| Self { text: Some(text), ..base(kind) };
-        match &event.kind {
-            EventKind::Joined(name) => node("node_joined", name),
-            EventKind::Restarted(name) => node("node_restarted", name),
-            EventKind::Suspected(name) => node("node_suspected", name),
-            EventKind::Died(name) => node("node_died", name),
-            EventKind::Revived(name) => node("node_revived", name),
-            EventKind::Left(name) => node("node_left", name),
-            EventKind::Missing(name) => Self {
-                text: Some("the mesh expects it, and it is dead".to_owned()),
-                ..node("node_missing", name)
-            },
-            EventKind::Removed(name, why) => {
-                Self { text: Some(why.to_string()), ..node("node_removed", name) }
-            }
-            EventKind::Forgotten(name) => node("node_forgotten", name),
-            EventKind::PathFailed(name, failure) => {
-                let text = Some("an attempt of this bot failed".to_owned());
-                Self { failure: Some(word(*failure)), text, ..node("path_failed", name) }
-            }
-            EventKind::PathRecovered(name) => Self {
-                text: Some("an attempt of this bot succeeded".to_owned()),
-                ..node("path_recovered", name)
-            },
-            EventKind::Stalled(lasted) => text(
-                "bot_stalled",
-                format!("the loop of this bot did not run for {}", format::seconds(*lasted)),
-            ),
-            EventKind::Isolated => base("bot_isolated"),
-            EventKind::Heard => base("bot_heard"),
-            EventKind::NameConflict(target) => {
-                text("name_conflict", format!("another living node has this name, at {target}"))
-            }
-            EventKind::NameRegained => base("name_regained"),
-            EventKind::NotLetIn(why) => text("join_refused", why.clone()),
-        }
-    }
-
-    /// Converts a change of an incident.
-    pub(crate) fn of_incident(sequence: u64, event: &canary_insight::IncidentEvent) -> Self {
-        let kind = match event.change {
-            Change::Opened => "incident_opened",
-            Change::Changed => "incident_changed",
-            Change::Closed => "incident_closed",
-        };
-        Self {
-            incident: Some(Box::new(Incident::of(&event.incident))),
-            ..Self::new(sequence, event.at, kind)
-        }
-    }
-
-    /// Adds the node that the event is about.
-    pub(super) fn of_node(mut self, node: &NodeName) -> Self {
-        self.node = Some(node.as_str().to_owned());
-        self
-    }
-
-    /// Creates a mark.
-    pub(crate) fn mark(sequence: u64, at: Wall, text: String) -> Self {
-        Self { text: Some(text), ..Self::new(sequence, at, "mark") }
-    }
-}
-
-impl Incident {
-    pub(crate) fn of(incident: &canary_insight::IncidentState) -> Self {
-        let network = incident.network.clone();
-        // Clients would take them for pairs of the main network.
-        let none = canary_insight::Pairs::default();
-        let pairs = if network.is_some() { &none } else { &incident.pairs };
-        let mut shape = Self {
-            id: incident.id.to_string(),
-            kind: incident.kind_name().to_owned(),
-            subkind: incident
-                .subkind
-                .filter(|subkind| !Subkind::KINDS.contains(subkind))
-                .map(|subkind| subkind.as_str().to_owned()),
-            severity: incident.severity.as_str().to_owned(),
-            confidence: incident.confidence.as_str().to_owned(),
-            state: if incident.is_open() { "open" } else { "closed" }.to_owned(),
-            since: time(incident.since),
-            opened_at: time(incident.opened),
-            closed_at: incident.closed.map(time),
-            culprit: OrNewer::Known(Culprit::of(&incident.culprit)),
-            pairs: ExplainedPairs {
-                sources: names(&pairs.sources),
-                targets: names(&pairs.targets),
-                both_ways: pairs.both_ways,
-                explained: pairs.explained,
-                contradicting: pairs.contradicting,
-            },
-            evidence: incident.text.evidence.clone(),
-            headline: String::new(),
-            summary: incident.text.summary.clone(),
-            advice: incident.text.advice.clone(),
-            reopened: incident.reopened,
-            planned: incident.silence.clone(),
-            network,
-            parts: Some(IncidentParts::new(&incident.text.parts)),
-            services: (!incident.checks.is_empty()).then(|| AffectedServices {
-                checks: incident.checks.iter().map(ToString::to_string).collect(),
-                nodes: names(&incident.check_hosts),
-            }),
-            lossy_part: incident.lossy_part.as_ref().map(|part| LossyPart {
-                kind: part.kind().to_owned(),
-                addresses: part.addresses().iter().map(ToString::to_string).collect(),
-                routes: incident.routes.iter().map(RouteLoss::of).collect(),
-            }),
-        };
-        shape.write_headline(false);
-        shape
-    }
-
-    /// `None` for the kinds that are subkinds in the library, and for those of newer releases.
-    pub(crate) fn known_kind(&self) -> Option<Kind> {
-        Kind::all().find(|kind| kind.as_str() == self.kind)
-    }
-
-    pub(super) fn is_critical(&self) -> bool {
-        self.severity == Severity::Critical.as_str()
-    }
-}
-
-impl RouteLoss {
-    fn of(route: &canary_insight::links::RouteLoss) -> Self {
-        Self {
-            source: route.ends[0].to_string(),
-            target: route.ends[1].to_string(),
-            hops: route.hops.iter().map(|hop| hop.map(|address| address.to_string())).collect(),
-            passes: route.passes,
-            sent: route.sent,
-            lost: route.lost,
-        }
-    }
-}
-
-impl IncidentParts {
-    fn new(parts: &SummaryParts) -> Self {
-        Self {
-            loss: parts.loss.clone(),
-            latency: parts.latency.clone(),
-            sides: parts.sides.clone(),
-            side_may_be_down: parts.side_may_be_down,
-            service_fault: parts.impairment.map(|impairment| impairment.as_str().to_owned()),
-            found: parts.found.clone(),
-            summary_without_silence: parts.summary_without_silence.clone(),
-            breaks: parts.breaks.iter().copied().map(time).collect(),
-        }
-    }
-}
-
-impl WaitingFinding {
-    pub(super) fn new(finding: &canary_insight::WaitingFinding) -> Self {
-        Self {
-            id: finding.id.to_string(),
-            kind: finding.kind_name().to_owned(),
-            culprit: OrNewer::Known(Culprit::of(&finding.culprit)),
-            found_at: time(finding.found_at),
-            reasons: finding.holds.iter().map(|hold| hold.as_str().to_owned()).collect(),
-            summary: finding.summary(),
-        }
-    }
-}
-
-impl Culprit {
-    fn of(culprit: &Blamed) -> Self {
-        match culprit {
-            Blamed::Node(node) => Self::Node { node: node.as_str().to_owned() },
-            Blamed::Nodes(nodes) => Self::Nodes { group: Group::of(nodes) },
-            Blamed::Path { source, target, both_ways } => Self::Path {
-                source: source.as_str().to_owned(),
-                target: target.as_str().to_owned(),
-                both_ways: *both_ways,
-            },
-            Blamed::Groups { from, to, both_ways } => {
-                Self::Groups { from: Group::of(from), to: Group::of(to), both_ways: *both_ways }
-            }
-            Blamed::Target(target) => Self::Target { target: target.clone() },
-        }
-    }
-}
-
-impl Group {
-    fn of(group: &Nodes) -> Self {
-        Self { label: group.label.clone(), is_rest: group.is_rest, nodes: names(&group.nodes) }
-    }
-}
-
-pub(super) fn names(names: &[NodeName]) -> Vec<String> {
-    names.iter().map(|name| name.as_str().to_owned()).collect()
 }
 
 impl Measured {
@@ -456,11 +243,6 @@ impl Measured {
             age_seconds: cell.age.map(|age| age.as_secs_f64()),
         }
     }
-}
-
-/// The word for a kind of failure.
-pub(super) fn word(failure: Failure) -> String {
-    failure.as_str().to_owned()
 }
 
 /// The bit that marks a stale state.

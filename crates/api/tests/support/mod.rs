@@ -23,6 +23,7 @@ use canary_api::{Config, Content, DetailFuture, Removing, Source, Transport};
 use canary_core::{MemberView, NodeName, NotRemoved, Snapshot};
 use canary_insight::Assessment;
 use canary_net::{Guard, Live, Token, Tokens};
+use canary_queries::{HistorySource, MeshSource};
 use tokio_util::sync::CancellationToken;
 
 pub const TOKEN: &str = "a-token-for-looking";
@@ -30,17 +31,21 @@ pub const TOKEN: &str = "a-token-for-looking";
 /// A mesh whose state the test changes.
 pub struct Shown(pub Mutex<(Arc<Snapshot>, Arc<Assessment>)>);
 
-impl Source for Shown {
+impl MeshSource for Shown {
     fn snapshot(&self) -> Arc<Snapshot> {
         Arc::clone(&self.0.lock().unwrap().0)
     }
 
-    fn snapshot_age(&self) -> Duration {
-        Duration::ZERO
-    }
-
     fn report(&self) -> Arc<Assessment> {
         Arc::clone(&self.0.lock().unwrap().1)
+    }
+}
+
+impl HistorySource for Shown {}
+
+impl Source for Shown {
+    fn snapshot_age(&self) -> Duration {
+        Duration::ZERO
     }
 
     fn transport(&self) -> Transport {

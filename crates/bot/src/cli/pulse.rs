@@ -4,7 +4,7 @@ use std::io::Write as _;
 use std::process::ExitCode;
 
 use canary_api::json::Pulse;
-use canary_api::words::Fact;
+use canary_queries::words::Fact;
 use clap::{ArgMatches, Command};
 use http::{Method, StatusCode};
 

@@ -6,10 +6,10 @@ use std::io::{self, Write};
 use std::time::Duration;
 
 use canary_api::json::{NoticeableFault, PairHistory, PairOnNetwork, PastMeasured};
-use canary_api::words::Fact;
 use canary_core::Wall;
 use canary_history::{Answer, when};
 use canary_insight::format;
+use canary_queries::words::Fact;
 
 use crate::client::{AskError, Client, Reply};
 use crate::command::list::{meant, node_names};

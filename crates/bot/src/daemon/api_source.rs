@@ -7,8 +7,7 @@ use std::time::Duration;
 use canary_alerts::{AlertCounts, AlertOverview, Answer, Monitor, Request, WatchdogState};
 use canary_api::{
     Config, Content, DetailFuture, FileReview, HistoryConfig, HistoryState, Messages,
-    NetworkSource, PeerMark, Recalled, Recalling, Removing, Routing, Source, Summarizing,
-    Transport,
+    NetworkSource, Removing, Source, Transport,
 };
 use canary_core::{MemberView, NodeName, NotRemoved, Snapshot};
 use canary_history::{Minute, StoredEvent, Summary, Wanted};
@@ -19,15 +18,18 @@ use canary_insight::silences::Silence;
 use canary_insight::{Assessment, NotificationRecord};
 use canary_net::{Boxed, Guard};
 use canary_node::{Direction, Kind, Reader};
+use canary_queries::{
+    HistorySource, MeshSource, PeerMark, Recalled, Recalling, Routing, Summarizing,
+};
 use tokio::net::TcpListener;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
-use crate::daemon::diagnosis::{Explained, explain};
-use crate::daemon::history::Archive;
-use crate::daemon::kept;
-use crate::daemon::networks::{Further, call_roll};
-use crate::daemon::setup::Reviews;
+use super::diagnosis::{Explained, explain};
+use super::history::Archive;
+use super::kept;
+use super::networks::{Further, call_roll};
+use super::setup::Reviews;
 
 /// Serves the API of the bot behind `reader` on `listener` until `stop`: REST, `/metrics` and the
 /// health paths. Clients present one of the tokens of `guard`. `content` selects what the API
@@ -160,7 +162,7 @@ impl ReaderSource {
     }
 }
 
-impl Source for ReaderSource {
+impl MeshSource for ReaderSource {
     fn snapshot(&self) -> Arc<Snapshot> {
         self.reader.snapshot()
     }
@@ -168,7 +170,65 @@ impl Source for ReaderSource {
     fn report(&self) -> Arc<Assessment> {
         self.explained.report()
     }
+}
 
+impl HistorySource for ReaderSource {
+    fn route(&self, source: NodeName, target: NodeName) -> Routing {
+        let reader = self.reader.clone();
+        Box::pin(async move { reader.route(source, target).await })
+    }
+
+    fn recall(&self, wanted: Wanted, _: &canary_queries::budget::Permit) -> Recalling {
+        let archive = self.archive.clone();
+        Box::pin(async move {
+            let Some(archive) = archive else { return Recalled::default() };
+            let (records, unanswered) = archive.recall(wanted).await;
+            Recalled { records, unanswered }
+        })
+    }
+
+    fn summarize(
+        &self,
+        source: NodeName,
+        minutes: RangeInclusive<Minute>,
+        _: &canary_queries::budget::Permit,
+    ) -> Summarizing {
+        match self.archive.clone() {
+            Some(archive) => Box::pin(archive.summarize(source, minutes)),
+            None => Box::pin(async { Summary::default() }),
+        }
+    }
+
+    fn remember(&self, events: Vec<StoredEvent>) {
+        if let Some(archive) = &self.archive {
+            archive.record_events(events);
+        }
+    }
+
+    fn silences(&self) -> Vec<Silence> {
+        let all = self.explained.driver.call(|monitor, main| monitor.current_silences(main));
+        match &self.explained.report().network {
+            Some(network) => silences_in(network, &all),
+            None => all,
+        }
+    }
+
+    fn pulse(&self) -> Arc<canary_insight::pulse::View> {
+        self.explained.pulse()
+    }
+
+    fn peer_marks(&self) -> Vec<PeerMark> {
+        self.archive.as_ref().map(|archive| archive.take_marks()).unwrap_or_default()
+    }
+
+    fn network_histories(&self) -> Vec<(String, Option<Arc<dyn HistorySource>>)> {
+        let histories =
+            self.networks.iter().map(|(name, network)| (name.clone(), network.history()));
+        histories.collect()
+    }
+}
+
+impl Source for ReaderSource {
     fn snapshot_age(&self) -> Duration {
         self.reader.snapshot_age()
     }
@@ -180,11 +240,6 @@ impl Source for ReaderSource {
                 reader.describe(&source, &target).await.map_err(|error| error.to_string())?;
             Ok((described.detail, described.age))
         })
-    }
-
-    fn route(&self, source: NodeName, target: NodeName) -> Routing {
-        let reader = self.reader.clone();
-        Box::pin(async move { reader.route(source, target).await })
     }
 
     fn remove(&self, name: NodeName, by: String) -> Removing {
@@ -199,33 +254,6 @@ impl Source for ReaderSource {
         })
     }
 
-    fn recall(&self, wanted: Wanted, _: &canary_api::Permit) -> Recalling {
-        let archive = self.archive.clone();
-        Box::pin(async move {
-            let Some(archive) = archive else { return Recalled::default() };
-            let (records, unanswered) = archive.recall(wanted).await;
-            Recalled { records, unanswered }
-        })
-    }
-
-    fn summarize(
-        &self,
-        source: NodeName,
-        minutes: RangeInclusive<Minute>,
-        _: &canary_api::Permit,
-    ) -> Summarizing {
-        match self.archive.clone() {
-            Some(archive) => Box::pin(archive.summarize(source, minutes)),
-            None => Box::pin(async { Summary::default() }),
-        }
-    }
-
-    fn remember(&self, events: Vec<StoredEvent>) {
-        if let Some(archive) = &self.archive {
-            archive.record_events(events);
-        }
-    }
-
     fn history(&self) -> HistoryState {
         self.archive.as_ref().map(|archive| archive.state()).unwrap_or_default()
     }
@@ -236,24 +264,8 @@ impl Source for ReaderSource {
         }
     }
 
-    fn peer_marks(&self) -> Vec<PeerMark> {
-        self.archive.as_ref().map(|archive| archive.take_marks()).unwrap_or_default()
-    }
-
-    fn pulse(&self) -> Arc<canary_insight::pulse::View> {
-        self.explained.pulse()
-    }
-
     fn test_idle_timeout(&self) {
         self.reader.test_idle_timeout();
-    }
-
-    fn silences(&self) -> Vec<Silence> {
-        let all = self.explained.driver.call(|monitor, main| monitor.current_silences(main));
-        match &self.explained.report().network {
-            Some(network) => silences_in(network, &all),
-            None => all,
-        }
     }
 
     fn networks(&self) -> Vec<(String, NetworkSource)> {

@@ -16,20 +16,21 @@ use std::ops::RangeInclusive;
 use std::sync::mpsc::{SyncSender, sync_channel};
 use std::sync::{Arc, Mutex};
 
-use canary_api::{HistoryConfig, HistoryState, PeerMark};
+use canary_api::{HistoryConfig, HistoryState};
 use canary_core::{MemberView, NodeName, Snapshot};
 use canary_history::{
     Candidate, Minute, Record, SUMMARY_MINUTES, StoredEvent, Summary, Tally, Wanted, add,
     candidates, keepers, missing,
 };
 use canary_node::{Reader, Recall, RecallError};
+use canary_queries::PeerMark;
 use tokio::sync::oneshot;
 use tokio::task::JoinSet;
 
-use crate::daemon::diagnosis::Explained;
-use answerer::{Answerer, REQUEST_MINUTES_MAX, ROW_MINUTES_MAX};
-use keeper::{Keeper, Order, RECORD_INTERVAL, Shared};
-use marks::Marks;
+use self::answerer::{Answerer, REQUEST_MINUTES_MAX, ROW_MINUTES_MAX};
+use self::keeper::{Keeper, Order, RECORD_INTERVAL, Shared};
+use self::marks::Marks;
+use super::diagnosis::Explained;
 
 /// Most requests that wait for the thread.
 const WAITING_MAX: usize = 64;

@@ -1,17 +1,16 @@
-//! The histories of all bots. They are recorded and asked through the code of the API.
+//! The histories of all bots. They are recorded and asked through the same code as in a real bot.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard};
-use std::time::Duration;
 
-use canary_api::past::EventRecorder;
-use canary_api::{
-    DetailFuture, NetworkSource, Permit, Recalled, Recalling, Removing, Source, Transport,
-};
-use canary_core::{MemberView, NodeName, NotRemoved, Snapshot};
+use canary_core::{NodeName, Snapshot};
 use canary_history::{Minute, Record, Recorder, Store, StoredEvent, Wanted, add, missing};
 use canary_insight::silences::Silence;
 use canary_insight::{Assessment, NetworkView, pulse};
+use canary_queries::budget::Permit;
+use canary_queries::record::EventRecorder;
+use canary_queries::record::event_log::EventLog;
+use canary_queries::{HistorySource, MeshSource, Recalled, Recalling};
 
 /// More than any drill records.
 const BYTES_MAX: u64 = 64 << 20;
@@ -40,6 +39,7 @@ impl Stores {
 #[derive(Debug)]
 pub(super) struct Recording {
     recorder: Recorder,
+    log: EventLog,
     events: EventRecorder,
     pub(super) latest: BotState,
 }
@@ -54,7 +54,12 @@ impl Recording {
             networks: Vec::new(),
             waiting: Arc::default(),
         };
-        Self { recorder: Recorder::default(), events: EventRecorder::default(), latest }
+        Self {
+            recorder: Recorder::default(),
+            log: EventLog::default(),
+            events: EventRecorder::default(),
+            latest,
+        }
     }
 
     pub(super) fn observe(
@@ -67,11 +72,21 @@ impl Recording {
             Minute::of(snapshot.now.wall) != Minute::of(self.latest.snapshot.now.wall);
         lock(&self.latest.waiting).extend(self.recorder.observe(&snapshot));
         self.latest = BotState { snapshot, view, silences, ..self.latest.clone() };
-        let source: Arc<dyn Source> = Arc::new(self.latest.clone());
-        self.events.observe(&source, Vec::new());
+        self.record_events();
         if is_new_minute {
             self.write();
         }
+    }
+
+    fn record_events(&mut self) {
+        let source: Arc<dyn HistorySource> = Arc::new(self.latest.clone());
+        let (snapshot, report) = (source.snapshot(), source.report());
+        self.log.read_changes(&snapshot, &report);
+        for event in self.events.new_events(&*source, &snapshot, &report) {
+            self.log.add(event, snapshot.now.wall);
+        }
+        let unstored = self.log.after(self.events.latest_stored());
+        self.events.store(&unstored, &source, &snapshot, &report);
     }
 
     pub(super) fn finish(&mut self) {
@@ -86,14 +101,14 @@ impl Recording {
     }
 }
 
-/// All that the API reads of one bot and network.
+/// All that a query reads of one bot and network.
 #[derive(Clone, Debug)]
 pub(super) struct BotState {
     stores: Stores,
     snapshot: Arc<Snapshot>,
     view: NetworkView,
     silences: Vec<Silence>,
-    pub(super) networks: Vec<(String, NetworkSource)>,
+    pub(super) networks: Vec<(String, Option<Arc<dyn HistorySource>>)>,
     /// The records that are not written yet.
     waiting: Arc<Mutex<Vec<Record>>>,
 }
@@ -120,31 +135,17 @@ impl BotState {
     }
 }
 
-impl Source for BotState {
+impl MeshSource for BotState {
     fn snapshot(&self) -> Arc<Snapshot> {
         Arc::clone(&self.snapshot)
-    }
-
-    fn snapshot_age(&self) -> Duration {
-        Duration::ZERO
     }
 
     fn report(&self) -> Arc<Assessment> {
         Arc::clone(&self.view.assessment)
     }
+}
 
-    fn transport(&self) -> Transport {
-        Transport::default()
-    }
-
-    fn remove(&self, _name: NodeName, _by: String) -> Removing {
-        Box::pin(async { Err(NotRemoved::Unknown) })
-    }
-
-    fn describe(&self, _source: MemberView, _target: NodeName) -> DetailFuture {
-        Box::pin(async { Err("only the past is simulated".to_owned()) })
-    }
-
+impl HistorySource for BotState {
     fn recall(&self, wanted: Wanted, _permit: &Permit) -> Recalling {
         let all = self.snapshot.nodes().map(|of| &of.record.name).chain([&self.snapshot.me.name]);
         let records = match &wanted.source {
@@ -162,12 +163,12 @@ impl Source for BotState {
         self.silences.clone()
     }
 
-    fn networks(&self) -> Vec<(String, NetworkSource)> {
-        self.networks.clone()
-    }
-
     fn pulse(&self) -> Arc<pulse::View> {
         Arc::clone(&self.view.pulse)
+    }
+
+    fn network_histories(&self) -> Vec<(String, Option<Arc<dyn HistorySource>>)> {
+        self.networks.clone()
     }
 }
 

@@ -5,10 +5,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use canary_alerts::Monitor;
-use canary_api::{NetworkSource, Source};
 use canary_core::{Now, Snapshot};
 use canary_history::Minute;
 use canary_insight::{Observation, Observer, Output, roll};
+use canary_queries::HistorySource;
 
 use super::archive::{Recording, Stores};
 use super::directory::DataDirectory;
@@ -113,12 +113,12 @@ impl Bot {
     }
 
     /// Ends its history, and returns it for questions. `None` if it records none.
-    pub(super) fn close_history(&mut self) -> Option<Arc<dyn Source>> {
+    pub(super) fn close_history(&mut self) -> Option<Arc<dyn HistorySource>> {
         let mut recordings = std::mem::take(&mut self.recordings);
         recordings.values_mut().for_each(Recording::finish);
         let mut main = recordings.remove(&None)?.latest;
         for (name, recording) in recordings {
-            main.networks.push((name?, NetworkSource::Own(Arc::new(recording.latest))));
+            main.networks.push((name?, Some(Arc::new(recording.latest))));
         }
         Some(Arc::new(main))
     }

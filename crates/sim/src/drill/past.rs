@@ -9,11 +9,13 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
 
-use canary_api::json::{NetworkReport, NoticeableFault, PairHistory};
-use canary_api::past;
 use canary_core::limits::{CHECK_INTERVAL, DEAD_DIAL_INTERVAL};
 use canary_core::{NodeName, Wall};
 use canary_history::{Answer, when};
+use canary_queries::HistorySource;
+use canary_queries::json::{NetworkReport, NoticeableFault, PairHistory};
+use canary_queries::pair::Asked;
+use canary_queries::reading::Reading;
 use fastrand::Rng;
 
 use super::Drill;
@@ -150,7 +152,7 @@ impl Question {
         let title =
             format!("{} about {} {}, {from} to {to}", company.name(self.asked), names[0], names[1]);
         let bot = &played.bots[self.asked];
-        let answer = ready(past::history(Arc::clone(bot), names.clone(), period.clone()));
+        let answer = history(Arc::clone(bot), names.clone(), &period);
         let mut answer = answer.unwrap_or_default();
         // A bot outside a network of the pair must name another one, which people then ask.
         if let Path::Main(host, _) = self.path
@@ -159,8 +161,7 @@ impl Question {
         {
             outcome.tally.count("referred", 1);
             let inside = Arc::clone(&played.bots[host]);
-            answer =
-                ready(past::history(inside, names.clone(), period.clone())).unwrap_or_default();
+            answer = history(inside, names.clone(), &period).unwrap_or_default();
         }
         outcome.tally.count("answers", 1);
         for (key, is_wrong) in self.judge(&answer, &played.record) {
@@ -169,7 +170,7 @@ impl Question {
         }
         let truth = Truth::of(self.path, self.period.clone(), &played.record);
         if !truth.breaks.is_empty() && !truth.is_partial {
-            let report = ready(past::report(Arc::clone(bot), names, period));
+            let report = report(Arc::clone(bot), names, &period);
             let interval =
                 if self.path.is_check() { CHECK_INTERVAL } else { bot.snapshot().planned_interval };
             let error = truth.error_of(&report, self.period.len());
@@ -273,6 +274,32 @@ impl Truth {
         let unmeasured = (1.0 - report.measured_ratio) * length as f64;
         if excess > 0.0 { excess } else { (excess + unmeasured).min(0.0) }
     }
+}
+
+/// The response of `/api/v2/history`. `None` if the query is refused.
+fn history(
+    bot: Arc<dyn HistorySource>,
+    [source, target]: [NodeName; 2],
+    period: &Range<Wall>,
+) -> Option<PairHistory> {
+    let period = (period.start, period.end);
+    let asked = Asked { source, target, period, step: None, is_whole: true };
+    ready(asked.answer_for_all(&Reading::alone(bot))).ok()
+}
+
+/// The response of `/api/v2/report`.
+fn report(
+    bot: Arc<dyn HistorySource>,
+    sides: [NodeName; 2],
+    period: &Range<Wall>,
+) -> NetworkReport {
+    let names = sides.map(|name| Some(name.to_string()));
+    ready(canary_queries::report::make(
+        &Reading::alone(bot),
+        &names,
+        (period.start, period.end),
+        &drop,
+    ))
 }
 
 /// The result of a question. Simulated records are there at once.

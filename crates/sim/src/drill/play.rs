@@ -5,10 +5,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use canary_alerts::{Decision, Reason};
-use canary_api::Source;
 use canary_core::{Config, Failure, Target, Wall};
 use canary_insight::silences::{Silence, severity};
 use canary_insight::{Id, Severity};
+use canary_queries::HistorySource;
 use fastrand::Rng;
 
 use super::Drill;
@@ -53,7 +53,7 @@ pub(super) struct Recorded {
     /// The time of its first second.
     pub(super) began: Wall,
     /// One for each host.
-    pub(super) bots: Vec<Arc<dyn Source>>,
+    pub(super) bots: Vec<Arc<dyn HistorySource>>,
 }
 
 pub(super) fn play_with_history(drill: &Drill, detail: Detail) -> Recorded {

@@ -4,10 +4,10 @@
 
 use canary_core::Wall;
 use canary_history::when;
+use canary_queries::stored::episodes::Episode;
 
 use super::wall;
 use crate::json::{PairHistory, Point};
-use crate::v2::history::episodes::Episode;
 
 /// The size of the plot in its own units.
 const WIDTH: f64 = 760.0;

@@ -3,10 +3,10 @@
 use std::sync::mpsc::SyncSender;
 use std::sync::{Arc, Mutex};
 
-use canary_api::PeerMark;
 use canary_history::{Minute, Record, SUMMARY_MINUTES, Wanted, moved, packed, packed_latest};
 use canary_net::{Boxed, clock};
 use canary_node::{Historian, Mark, Recall};
+use canary_queries::PeerMark;
 use tokio::sync::oneshot;
 
 use super::keeper::Order;

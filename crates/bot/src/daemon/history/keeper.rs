@@ -206,7 +206,7 @@ impl Keeper {
         let mut records = Vec::new();
         // The check of the files reports those that cannot be read.
         let _ = self.store.read(&events, &mut |record| records.push(record));
-        self.explained.resume(canary_api::open_at_end(&records, now));
+        self.explained.resume(canary_queries::stored::events::open_at_end(&records, now));
     }
 
     /// Notes the times before and after the stored records.

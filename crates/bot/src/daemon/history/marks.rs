@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::time::{Duration, Instant};
 
-use canary_api::PeerMark;
+use canary_queries::PeerMark;
 
 /// The most marks per minute that other bots may send. They send a refused one again.
 const RECEIVED_MAX: (usize, Duration) = (600, Duration::from_secs(60));

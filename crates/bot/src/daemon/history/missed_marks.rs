@@ -8,10 +8,10 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use canary_api::PeerMark;
 use canary_core::{Instance, MemberView, NodeName, Snapshot, Time, Wall, rendezvous};
 use canary_history::{Minute, Wanted};
 use canary_node::{Mark, RecallError};
+use canary_queries::PeerMark;
 
 use super::{Archive, can_ask, has_history, must_wait};
 
@@ -166,14 +166,14 @@ impl Archive {
         let (me, source) = (&self.reader.snapshot().me.name, &member.record.name);
         let theirs =
             self.request(member, source, &Wanted::events_of(source, minutes.clone())).await?;
-        let theirs = canary_api::marks(&theirs, source);
+        let theirs = canary_queries::stored::events::marks(&theirs, source);
         if theirs.is_empty() {
             return Ok(());
         }
         let busy = || RecallError::Unanswered(me.clone(), "it has too many requests".to_owned());
         let near = minutes.start().plus(-1)..=minutes.end().plus(1);
         let own = self.read(Wanted::events_of(me, near)).await.ok_or_else(busy)?;
-        let own = canary_api::marks(&own, me);
+        let own = canary_queries::stored::events::marks(&own, me);
         canary_net::lock(&self.marks).add_missed(theirs, own);
         Ok(())
     }

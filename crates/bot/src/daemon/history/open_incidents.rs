@@ -44,7 +44,7 @@ impl Archive {
                 continue;
             };
             answers += 1;
-            for (id, since) in canary_api::open_at_end(&records, now) {
+            for (id, since) in canary_queries::stored::events::open_at_end(&records, now) {
                 let earliest = open.entry(id).or_insert(since);
                 *earliest = since.min(*earliest);
             }

@@ -211,9 +211,12 @@ impl Archive {
         };
         let events =
             fetched.of(self.request(witness, first, &Wanted::events_of(first, hour.clone())).await);
-        let marks = (canary_api::marks(&events, first), canary_api::marks(&own, me));
+        let marks = (
+            canary_queries::stored::events::marks(&events, first),
+            canary_queries::stored::events::marks(&own, me),
+        );
         canary_net::lock(&self.marks).add_missed(marks.0, marks.1);
-        let mut new = canary_api::missing_events(&own, events);
+        let mut new = canary_queries::stored::events::missing_events(&own, events);
         let mut held: BTreeMap<_, Vec<_>> = BTreeMap::new();
         own.into_iter()
             .for_each(|record| held.entry(record.source().cloned()).or_default().push(record));

@@ -1,0 +1,67 @@
+//! Latency and loss of a pair or a service over time.
+
+use std::sync::Arc;
+
+use axum::extract::rejection::QueryRejection;
+use axum::extract::{Query, State};
+use axum::response::Response;
+use canary_queries::chart::draw;
+use canary_queries::nodes::unknown;
+use canary_queries::reading::days;
+use http::HeaderMap;
+use serde::Deserialize;
+#[cfg(test)]
+use utoipa::IntoParams;
+
+use super::history::USUAL_PERIOD;
+use super::period::period_of;
+use super::questions::Questions;
+use super::response::answer;
+use crate::json::Problem;
+use crate::state::Api;
+
+#[derive(Debug, Default, Deserialize)]
+#[cfg_attr(test, derive(IntoParams))]
+#[cfg_attr(test, into_params(parameter_in = Query))]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Filter {
+    /// A node, or a check by its name or its text.
+    target: String,
+    /// The other node of a pair. For a check, a host that gets a line of its own.
+    source: Option<String>,
+    /// The begin of the period, as for `/api/v2/history`. Default: an hour before the end.
+    #[cfg_attr(test, param(example = "-2h"))]
+    from: Option<String>,
+    /// The end of the period. Default: now.
+    #[cfg_attr(test, param(example = "now"))]
+    to: Option<String>,
+}
+
+/// Latency with its spread, and loss, of a pair or a service over time.
+///
+/// A pair has a line for each direction, and a service for each zone. A line has at most 400 points.
+#[cfg_attr(test, utoipa::path(
+    get,
+    path = "/api/v2/chart",
+    params(Filter),
+    responses(
+        (status = 200, body = crate::schemas::json::Chart),
+        (status = 404, body = Problem, content_type = "application/problem+json", description = "No node or check has this name."),
+        crate::v2::views::Refusals
+    )
+))]
+pub(crate) async fn chart(
+    State(api): State<Arc<Api>>,
+    State(questions): State<Questions>,
+    headers: HeaderMap,
+    filter: Result<Query<Filter>, QueryRejection>,
+) -> Result<Response, Problem> {
+    let Query(Filter { target, source, from, to }) = filter?;
+    let now = api.source.snapshot().now.wall;
+    let period = period_of(from.as_deref(), to.as_deref(), USUAL_PERIOD, now)?;
+    let source = source.map(|name| name.parse().map_err(|_| unknown(&name))).transpose()?;
+    let work = |reading| async move {
+        Ok(answer(&headers, &draw(reading, source, &target, period).await?))
+    };
+    questions.ask(days(period), work).await
+}

@@ -1,0 +1,89 @@
+//! The verdict about an earlier time.
+
+use std::collections::BTreeMap;
+
+use canary_core::Snapshot;
+use canary_insight::{Severity, format};
+use canary_queries::moment::Past;
+use canary_queries::stored::episodes::Episode;
+
+use crate::json::{Coverage, IncidentCounts, NodeCounts, PairCounts, Verdict, time};
+
+/// The verdict of the node that answers.
+pub(super) fn verdict(past: &Past, snapshot: &Snapshot) -> Verdict {
+    let rows = past.nodes.iter().enumerate().filter(|(index, _)| past.lacks_row(*index));
+    let unrecorded: Vec<_> = rows.map(|(_, (name, _))| name.to_string()).collect();
+    let visible = past.nodes.len() - unrecorded.len();
+    let unrecorded = Some(format::list(&unrecorded)).filter(|names| !names.is_empty());
+    let notes = unrecorded.map(|names| format!("none of {names}")).into_iter();
+    let notes: String = notes.chain(past.away(snapshot)).map(|of| format!("; {of}")).collect();
+    let (ok, failed, unknown) = past.counts();
+    let (all, measured, known) = (ok + failed + unknown, ok + failed, past.nodes.len());
+    let critical = past.open.iter().filter(|open| open.incident.is_critical()).count();
+    let worst = if critical > 0 { Severity::Critical } else { Severity::Warning };
+    Verdict {
+        verdict: sentence(past),
+        healthy: critical == 0 && measured > 0 && past.unexplained() == 0,
+        green: Some(ok == all && ok > 0 && past.open.is_empty() && past.has_incidents),
+        severity: past.open.first().map(|_| worst.as_str().to_owned()),
+        as_of: time(past.at),
+        node: snapshot.me.name.to_string(),
+        isolated: false,
+        nodes: NodeCounts { known, visible },
+        pairs: PairCounts { ok, failed, unknown },
+        coverage: Some(Coverage {
+            expected_nodes: known,
+            expected_pairs: all,
+            measured_pairs: measured,
+            not_measured: BTreeMap::from([("no_record".to_owned(), unknown)]),
+            summary: format!("{measured} of {all} pairs have a record{notes}"),
+        }),
+        incidents: IncidentCounts { critical, warning: past.open.len() - critical },
+        left: Some(Vec::new()),
+        history_problem: None,
+        checks: None,
+        reach: None,
+        setup_problems: None,
+        declared: None,
+        network: None,
+        networks: Vec::new(),
+        quoted_incident: past.open.first().map(|first| first.incident.id.clone()),
+        quoted_silence: past.open.first().and_then(Episode::quoted_silence),
+    }
+}
+
+/// The state of the mesh in one sentence.
+fn sentence(past: &Past) -> String {
+    let (ok, failed, unknown) = past.counts();
+    let pairs = ok + failed + unknown;
+    if let Some(first) = past.open.first() {
+        let summary = first.sentence();
+        return match past.unexplained() {
+            0 => summary,
+            many => format!("{summary} {many} other failed pairs have no incident."),
+        };
+    }
+    let worked = match (past.count_excluded(), past.nodes.len()) {
+        (0, nodes) => format!("All {nodes} nodes reached each other"),
+        (_, nodes) if pairs == 1 => format!("The one required pair of {nodes} nodes worked"),
+        (_, nodes) => format!("All {pairs} required pairs of {nodes} nodes worked"),
+    };
+    match (failed, unknown) {
+        _ if pairs == 0 || unknown == pairs => "There is no record of this time.".to_owned(),
+        (0, 0) if past.has_incidents => {
+            format!("{worked}.")
+        }
+        (0, 0) => {
+            format!("{worked}, but there is no record of incidents, such as lost packets.")
+        }
+        (0, unknown) => {
+            let incidents = if past.has_incidents { "" } else { ", and none of incidents" };
+            format!(
+                "No fault is known, but there is no record of {unknown} of {pairs} pairs{incidents}."
+            )
+        }
+        (failed, _) => {
+            format!("{failed} of {pairs} pairs failed; no incident is recorded here.")
+        }
+    }
+}

@@ -1,0 +1,156 @@
+//! How good the network was, as JSON, CSV, words or a page to print.
+
+mod printable;
+
+use std::convert::Infallible;
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::body::Body;
+use axum::extract::rejection::QueryRejection;
+use axum::extract::{Query, State};
+use axum::response::{IntoResponse, Response};
+use canary_core::Wall;
+use canary_history::when;
+use canary_queries::reading::{REPORT_DAYS, Reading};
+use canary_queries::report::{check, make};
+use canary_queries::stored::layout::Layout;
+use canary_queries::words::report::ReportWords;
+use futures_util::{StreamExt as _, stream};
+use http::{HeaderMap, header};
+use serde::Deserialize;
+use tokio::sync::watch;
+#[cfg(test)]
+use utoipa::IntoParams;
+
+use super::live::spell;
+use super::period::period_of;
+use super::questions::{Questions, apart};
+use super::response::{CSV, EVENT_STREAM, answer, preferred};
+use crate::json::{Problem, ReportProgress};
+use crate::state::Api;
+
+/// The period if the request names none.
+const USUAL_PERIOD: Duration = Duration::from_secs(24 * 3600);
+/// The progress is sent at least so often.
+const REPEATED_AFTER: Duration = Duration::from_secs(2);
+
+#[derive(Debug, Default, Deserialize)]
+#[cfg_attr(test, derive(IntoParams))]
+#[cfg_attr(test, into_params(parameter_in = Query))]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Filter {
+    /// One side: a node, or the nodes that had a label in the period, such as `zone=a`. Default: all nodes.
+    source: Option<String>,
+    /// The other side, or a check by its name or its text. Default: all nodes.
+    target: Option<String>,
+    /// A month, such as `2026-11` or `2026-11 Europe/Berlin`, in place of `from` and `to`.
+    #[cfg_attr(test, param(example = "now/M"))]
+    month: Option<String>,
+    /// The begin of the period, as for `/api/v2/history`. Default: a day before the end.
+    #[cfg_attr(test, param(example = "-2h"))]
+    from: Option<String>,
+    /// The end of the period. Default: now.
+    #[cfg_attr(test, param(example = "now"))]
+    to: Option<String>,
+    /// Makes one HTML page about all networks and services instead. It has no `source` or `target`.
+    #[serde(default)]
+    #[cfg_attr(test, param(required = false))]
+    printable: bool,
+}
+
+/// How good the network was: availability, latency, lost packets and incidents.
+///
+/// With `Accept: text/csv` the answer is CSV. A report about large groups takes time. With
+/// `Accept: text/event-stream`, events `progress` with `done` and `all` come first, and then
+/// `report` with the JSON, `csv` with the CSV as a string, and `words` with its text. A printable
+/// report ends with `html` instead.
+#[cfg_attr(test, utoipa::path(
+    get,
+    path = "/api/v2/report",
+    params(Filter),
+    responses(
+        (status = 200, content((crate::schemas::json::NetworkReport = "application/json"), (String = "text/csv"), (String = "text/html"), (String = "text/event-stream"))),
+        (status = 404, body = Problem, content_type = "application/problem+json", description = "No node has this name or label."),
+        crate::v2::views::Refusals
+    )
+))]
+pub(crate) async fn report(
+    State(api): State<Arc<Api>>,
+    State(questions): State<Questions>,
+    headers: HeaderMap,
+    filter: Result<Query<Filter>, QueryRejection>,
+) -> Result<Response, Problem> {
+    let Query(Filter { source, target, month, from, to, printable }) = filter?;
+    if printable && (source.is_some() || target.is_some()) {
+        return Err(Problem::bad_request(
+            "a printable report is about all nodes; leave out source and target",
+        ));
+    }
+    if month.is_some() && (from.is_some() || to.is_some()) {
+        return Err(Problem::bad_request("give either a month, or from and to"));
+    }
+    let now = api.source.snapshot().now.wall;
+    let period = match month {
+        Some(month) => when::parse_month(&month, now)
+            .map_err(|error| Problem::bad_request(error.to_string()))?,
+        None => period_of(from.as_deref(), to.as_deref(), USUAL_PERIOD, now)?,
+    };
+    if printable {
+        return questions
+            .ask(REPORT_DAYS, |reading| printable::respond(reading, period, headers))
+            .await;
+    }
+    questions.ask(REPORT_DAYS, |reading| respond(reading, [source, target], period, headers)).await
+}
+
+async fn respond(
+    reading: Reading,
+    names: [Option<String>; 2],
+    period: (Wall, Wall),
+    headers: HeaderMap,
+) -> Result<Response, Problem> {
+    // The layout of a long period takes time to read, and a client waits only shortly for the head.
+    let present = Layout::present(&reading.source.snapshot(), period.0..period.1);
+    if check(&reading, &names, &present).await.is_err() {
+        check(&reading, &names, &Layout::read(&reading, present.period).await).await?;
+    }
+    let (progress, latest) = watch::channel(String::new());
+    let kind = preferred(&headers, &[CSV, EVENT_STREAM]);
+    if kind != EVENT_STREAM {
+        let report = make(&reading, &names, period, &sending(progress)).await;
+        return Ok(match kind {
+            CSV => {
+                ([(header::CONTENT_TYPE, "text/csv; charset=utf-8")], report.csv()).into_response()
+            }
+            _ => answer(&headers, &report),
+        });
+    }
+    Ok(with_progress(latest, async move {
+        let report = make(&reading, &names, period, &sending(progress)).await;
+        let words = spell("words", None, &ReportWords::new(&report));
+        words + &spell("report", None, &report) + &spell("csv", None, &report.csv())
+    }))
+}
+
+/// Passes the progress of a report on as events of a stream.
+fn sending(events: watch::Sender<String>) -> impl Fn(ReportProgress) + Sync {
+    move |progress| drop(events.send_replace(spell("progress", None, &progress)))
+}
+
+/// Sends the `latest` progress of some work, and then the events that it returns.
+fn with_progress(
+    latest: watch::Receiver<String>,
+    work: impl Future<Output = String> + Send + 'static,
+) -> Response {
+    let making = apart(work);
+    let steps = stream::unfold(latest, |mut latest| async move {
+        // A client ends a request that is silent for long, as while many incidents are read.
+        tokio::time::timeout(REPEATED_AFTER, latest.changed()).await.unwrap_or(Ok(())).ok()?;
+        let step = latest.borrow_and_update().clone();
+        Some((step, latest))
+    });
+    let events = steps.chain(stream::once(making).map(Option::unwrap_or_default));
+    let head = [("content-type", EVENT_STREAM), ("x-accel-buffering", "no")];
+    (head, Body::from_stream(events.map(Ok::<_, Infallible>))).into_response()
+}

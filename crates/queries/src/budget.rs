@@ -1,0 +1,51 @@
+//! Limits the memory of large answers. Only the holder of a [`Permit`] can read the history.
+
+use std::sync::Arc;
+
+use tokio::sync::{OnceCell, OwnedSemaphorePermit, Semaphore};
+
+/// A question needs memory for each day that it reads. All questions together are admitted for so
+/// many, which is less than two months.
+const DAYS_MAX: u32 = 60;
+/// Questions that read more than they were admitted for share so many more.
+const SPARE_DAYS_MAX: u32 = 48;
+
+/// The memory for all questions, in days of one pair.
+#[derive(Clone, Debug)]
+pub struct Room {
+    admitted: Arc<Semaphore>,
+    spare: Arc<Semaphore>,
+}
+
+impl Room {
+    /// A budget of which nothing is in use.
+    pub fn new() -> Self {
+        let days = |days: u32| Arc::new(Semaphore::new(days as usize));
+        Self { admitted: days(DAYS_MAX), spare: days(SPARE_DAYS_MAX) }
+    }
+
+    /// Admits a question. `None` if too many are under way.
+    pub fn admit(&self, days: u32) -> Option<Permit> {
+        let admitted = Arc::clone(&self.admitted).try_acquire_many_owned(days).ok()?;
+        Some(Permit { room: self.clone(), admitted, spare: OnceCell::new() })
+    }
+}
+
+/// The right of one question to read the history.
+#[derive(Debug)]
+pub struct Permit {
+    room: Room,
+    admitted: OwnedSemaphorePermit,
+    spare: OnceCell<Option<OwnedSemaphorePermit>>,
+}
+
+impl Permit {
+    /// Waits until there is room to read so many days. A question waits at most once, so no two
+    /// wait for each other.
+    pub(crate) async fn cover(&self, days: u32) {
+        if days as usize > self.admitted.num_permits() {
+            let waiting = Arc::clone(&self.room.spare).acquire_many_owned(days.min(SPARE_DAYS_MAX));
+            self.spare.get_or_init(|| async { waiting.await.ok() }).await;
+        }
+    }
+}

@@ -1,0 +1,187 @@
+//! Latency and loss of a pair or a service over time.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use canary_core::{NodeName, Wall};
+use canary_history::{CheckHistory, History, Step, Steps, Times, Wanted, zone};
+use canary_insight::silences::{EVERYTHING, covers_service};
+
+use crate::error::QueryError;
+use crate::incidents::{OPEN_BEFORE, events_of, followed};
+use crate::json::{Chart, ChartLine, ChartPoint, ChartSilence, time};
+use crate::nodes::unknown;
+use crate::period::minutes;
+use crate::reading::Reading;
+use crate::report::brief;
+use crate::service_check::{measuring, recall_by_name, records_among};
+use crate::service_name::Service;
+use crate::stored::episodes::{Episode, View};
+use crate::stored::layout::Layout;
+use crate::stored::silences::PastSilence;
+
+/// More colours cannot be told apart.
+const ZONES_MAX: usize = 6;
+
+/// The chart of the paths between two nodes, or of a service. For a service, `source` gets its own line.
+pub async fn draw(
+    reading: Reading,
+    source: Option<NodeName>,
+    target: &str,
+    period: (Wall, Wall),
+) -> Result<Chart, QueryError> {
+    Drawing::new(reading, period).await.chart(source, target).await
+}
+
+/// A chart in the making.
+struct Drawing {
+    reading: Reading,
+    layout: Layout,
+    steps: Steps,
+    episodes: Vec<Episode>,
+    silences: Vec<PastSilence>,
+    lines: Vec<ChartLine>,
+    zones_left_out: usize,
+}
+
+impl Drawing {
+    async fn new(reading: Reading, period: (Wall, Wall)) -> Self {
+        let me = reading.source.snapshot().me.name.clone();
+        let mut records = events_of(&reading, &me, period, OPEN_BEFORE).await;
+        let layout =
+            Layout::of(&reading, &records, canary_history::period(period.0, period.1)).await;
+        let silences = PastSilence::all(&records, &layout.period);
+        let episodes =
+            followed(&reading, &mut records, period.1, View::Worst, |of| of.overlaps(period)).await;
+        let steps = Steps::new(minutes(period));
+        Self { reading, layout, steps, episodes, silences, lines: Vec::new(), zones_left_out: 0 }
+    }
+
+    async fn chart(mut self, source: Option<NodeName>, target: &str) -> Result<Chart, QueryError> {
+        let hosts = BTreeSet::from_iter(source.clone());
+        let service = Service::called(target, &hosts, &self.reading.source.snapshot())?;
+        match (&service, source, target.parse()) {
+            (Some(service), host, _) => self.add_service(service, host).await,
+            (None, Some(source), Ok(target)) => self.add_pair([source, target]).await?,
+            (None, ..) => {
+                let detail = format!("no check is called {target:?}; a pair needs a source, too");
+                return Err(QueryError::NotFound(detail));
+            }
+        }
+        self.lines.retain(|line| !line.points.is_empty());
+        let mut silences = Vec::new();
+        for PastSilence { whole, reason, .. } in &self.silences {
+            silences.extend(whole.time.periods().map(|of| ChartSilence {
+                from: time(of.start),
+                to: time(of.end),
+                reason: reason.clone(),
+            }));
+        }
+        Ok(Chart {
+            check: service.map(|service| service.check.to_string()),
+            from: time(self.layout.period.start),
+            to: time(self.layout.period.end),
+            step_seconds: u64::from(self.steps.length) * 60,
+            lines: self.lines,
+            zones_left_out: self.zones_left_out,
+            incidents: self.episodes.into_iter().map(|of| brief(of, &self.silences)).collect(),
+            silences,
+        })
+    }
+
+    async fn add_pair(&mut self, [source, target]: [NodeName; 2]) -> Result<(), QueryError> {
+        let (there, back) =
+            tokio::join!(self.direction(&source, &target), self.direction(&target, &source));
+        let mut ends = Vec::new();
+        for (from, to, own, other) in
+            [(&source, &target, &there, &back), (&target, &source, &back, &there)]
+        {
+            let node = self.layout.node(from, self.layout.period.end);
+            if node.is_none() && there.samples.is_empty() && back.samples.is_empty() {
+                return Err(unknown(from.as_str()));
+            }
+            ends.extend(node);
+            self.lines.push(ChartLine {
+                label: format!("{from} → {to}"),
+                points: points(self.steps.of_direction(own, other)),
+                server_points: Vec::new(),
+                look_up_points: Vec::new(),
+            });
+        }
+        self.episodes.retain(|episode| episode.concerns(source.as_str(), target.as_str()));
+        self.silences.retain(|silence| ends.iter().any(|node| silence.covers_node(node)));
+        Ok(())
+    }
+
+    async fn direction(&self, source: &NodeName, target: &NodeName) -> History {
+        let minutes = canary_history::minutes(&self.layout.period);
+        let wanted = Wanted::for_summary(source, Some(target.clone()), &minutes);
+        History::of(&self.reading.recall(wanted).await.records, source, target)
+    }
+
+    async fn add_service(&mut self, service: &Service, host: Option<NodeName>) {
+        let snapshot = self.reading.source.snapshot();
+        self.episodes.retain(|of| of.victims.checks.iter().any(|check| service.was(check)));
+        self.silences.retain(|PastSilence { covers, .. }| {
+            covers.iter().any(|entry| entry == EVERYTHING)
+                || covers_service(covers, &service.check, &snapshot)
+        });
+        let zones = self.zones(&measuring(&service.check, &snapshot));
+        self.zones_left_out = zones.len().saturating_sub(ZONES_MAX);
+        let Self { reading, layout: Layout { period, .. }, episodes, steps, lines, .. } = self;
+        for (label, nodes) in zones.into_iter().take(ZONES_MAX) {
+            let paths = records_among(reading, &nodes, service, period, episodes).await.chosen;
+            lines.push(line(label, &paths, steps));
+        }
+        lines.sort_by(|one, other| one.label.cmp(&other.label));
+        if let Some(host) = host {
+            let path = recall_by_name(reading, &host, service, period, episodes).await;
+            lines.push(line(host.to_string(), &[path], steps));
+        }
+    }
+
+    /// The zones with their labels and nodes. Those with victims come first, and then those with `measuring` nodes.
+    fn zones(&self, measuring: &[NodeName]) -> Vec<(String, Times)> {
+        let mut zones: BTreeMap<_, Times> = BTreeMap::new();
+        for (name, stay) in &self.layout.members {
+            let zone =
+                self.layout.node(name, self.layout.period.end).and_then(|of| zone(&of.labels));
+            zones.entry(zone).or_default().insert(name.clone(), stay.clone());
+        }
+        let rest = if zones.len() == 1 { "all hosts" } else { "no zone" };
+        let mut labelled = Vec::new();
+        for (zone, nodes) in zones {
+            labelled
+                .push((zone.map_or_else(|| rest.to_owned(), |zone| format!("zone {zone}")), nodes));
+        }
+        let victims: BTreeSet<_> =
+            self.episodes.iter().flat_map(|of| &of.victims.hosts).flatten().collect();
+        labelled.sort_by_cached_key(|(_, nodes)| {
+            let has_victim = nodes.keys().any(|node| victims.contains(node));
+            (!has_victim, !measuring.iter().any(|node| nodes.contains_key(node)))
+        });
+        labelled
+    }
+}
+
+fn line(label: String, paths: &[CheckHistory], steps: &Steps) -> ChartLine {
+    let check = paths.first().map(|path| &path.check);
+    ChartLine {
+        label,
+        points: points(steps.of_paths(paths.iter().map(|path| &path.network), check)),
+        server_points: points(steps.of_paths(paths.iter().map(|path| &path.server), None)),
+        look_up_points: points(steps.of_paths(paths.iter().map(|path| &path.look_up), None)),
+    }
+}
+
+fn points(steps: Vec<Step>) -> Vec<ChartPoint> {
+    let points = steps.into_iter().map(|Step { at, latency, loss, failed }| ChartPoint {
+        at: time(at.start()),
+        low_seconds: latency.map(|spread| spread.low.as_secs_f64()),
+        median_seconds: latency.map(|spread| spread.median.as_secs_f64()),
+        high_seconds: latency.map(|spread| spread.high.as_secs_f64()),
+        worst_seconds: latency.map(|spread| spread.worst.as_secs_f64()),
+        packet_loss_ratio: loss,
+        failure_ratio: failed,
+    });
+    points.collect()
+}

@@ -1,0 +1,71 @@
+//! Converts a silence to its JSON shape.
+
+use std::collections::BTreeMap;
+
+use canary_core::{Now, Time, Wall};
+use canary_history::when;
+use canary_insight::Severity;
+use canary_insight::silences::{self, severity};
+
+use crate::json::{Silence, time};
+
+impl Silence {
+    /// The shape of a silence, in its state at this time.
+    pub fn of(silence: &silences::Silence, now: Now) -> Self {
+        let wall = |at: Time| {
+            let ahead = at.since(now.time).as_millis() as u64;
+            time(Wall::from_unix_millis(now.wall.unix_millis() + ahead).back(now.time.since(at)))
+        };
+        let state = match silence.is_active(now.time) {
+            true => "active",
+            false if silence.ended.is_none() && now.time < silence.from => "scheduled",
+            false => "ended",
+        };
+        let mut covers = Vec::new();
+        let mut severity_limits = BTreeMap::new();
+        for (entry, limit) in severity::unpack(&silence.covers) {
+            covers.push(entry.to_owned());
+            severity_limits
+                .extend(limit.map(|limit| (entry.to_owned(), limit.as_str().to_owned())));
+        }
+        Self {
+            id: format!("{:08x}", silence.id),
+            covers,
+            severity_limits,
+            reason: silence.reason.clone(),
+            by: silence.by.clone(),
+            from: wall(silence.from),
+            until: wall(silence.ended.as_ref().map_or(silence.until, |(at, _)| *at)),
+            state: state.to_owned(),
+            ended_by: silence.ended.as_ref().map(|(_, by)| by.clone()),
+        }
+    }
+
+    /// The covered parts of the mesh, in words.
+    pub fn subject(&self) -> String {
+        if self.covers.iter().any(|entry| entry == silences::EVERYTHING) {
+            return "the whole mesh".to_owned();
+        }
+        let (warnings, mut parts): (Vec<_>, Vec<_>) =
+            self.covers.iter().cloned().partition(|entry| self.is_for_warnings(entry));
+        if !warnings.is_empty() {
+            let warnings = warnings.join(", ");
+            parts.push(match parts.is_empty() {
+                true => format!("{warnings} (warnings only)"),
+                false => format!("and {warnings} (warnings only)"),
+            });
+        }
+        parts.join(", ")
+    }
+
+    /// Whether an entry of `covers` lets critical alerts through.
+    pub fn is_for_warnings(&self, entry: &str) -> bool {
+        self.severity_limits.get(entry).is_some_and(|limit| limit == Severity::Warning.as_str())
+    }
+
+    /// The begin and the end, as `2026-12-21 10:42:00`.
+    pub fn period(&self) -> [String; 2] {
+        let shown = |at| when::parse(at, Wall::default()).map(when::date_time).unwrap_or_default();
+        [shown(&self.from), shown(&self.until)]
+    }
+}

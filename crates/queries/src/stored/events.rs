@@ -1,0 +1,126 @@
+//! Reads the recorded events, and the marks in them.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use canary_core::joiners::is_unprintable;
+use canary_core::{NodeName, Wall};
+use canary_history::{Record, StoredEvent};
+use canary_insight::Id;
+
+use super::episodes::{Episode, state_of};
+use super::layout;
+use crate::PeerMark;
+use crate::json::Event;
+
+/// The sequence numbers of two runs differ by more than this. They begin with the time of the start
+/// in microseconds.
+const RUN_SEQUENCES: u64 = 1_000_000;
+
+/// A run that lasted longer than this has found the incidents of the run before again, if they were
+/// not over.
+const FOUND_AGAIN_WITHIN: Duration = Duration::from_secs(60);
+
+/// Two bots notice the same event within this time.
+const SAME_EVENT: Duration = Duration::from_secs(20);
+
+/// The maximum length of a mark in characters. A mark is a label in a graph, not a report.
+pub const MARK_CHARS_MAX: usize = 200;
+
+/// Whether a text can be a mark.
+pub fn is_label(text: &str) -> bool {
+    (1..=MARK_CHARS_MAX).contains(&text.chars().count()) && !text.chars().any(is_unprintable)
+}
+
+/// The recorded events with their times.
+pub fn events(records: &[Record]) -> impl Iterator<Item = (Wall, Event)> {
+    records.iter().filter_map(|record| {
+        let Record::Event(stored) = record else { return None };
+        let mut event: Event = serde_json::from_str(&stored.text).ok()?;
+        // Older releases store no headline.
+        event.incident.iter_mut().for_each(|incident| incident.write_headline(false));
+        event.r#break = event.r#break.map(|found| Box::new(found.completed()));
+        Some((stored.at, event))
+    })
+}
+
+/// The incidents that were open when the last run of this bot ended, and when each began. `records`
+/// are those of this bot alone.
+pub fn open_at_end(records: &[Record], now: Wall) -> BTreeMap<Id, Wall> {
+    let mut events: Vec<_> = events(records).collect();
+    events.sort_by_key(|(at, _)| *at);
+    // A run without events has measurements, too.
+    let measured = records.iter().filter_map(|record| match record {
+        Record::Row(row) => Some(row.minute.start()),
+        _ => None,
+    });
+    let active: BTreeSet<Wall> = measured.chain(events.iter().map(|(at, _)| *at)).collect();
+    let has_lasted = |begun: Wall, until: Wall| {
+        let last = active.range(..until).next_back();
+        last.is_some_and(|last| last.back(FOUND_AGAIN_WITHIN) > begun)
+    };
+    let (mut open, mut last) = (BTreeMap::new(), 0);
+    // The incidents of the run before, and when the present one began.
+    let (mut former, mut begun) = (BTreeMap::new(), Wall::default());
+    for (at, event) in events {
+        if event.sequence.abs_diff(last) > RUN_SEQUENCES {
+            if has_lasted(begun, at) {
+                former.clear();
+            }
+            former.append(&mut open);
+            begun = at;
+        }
+        last = event.sequence;
+        let Some(episode) = event.incident.and_then(|incident| Episode::of(*incident, now)) else {
+            continue;
+        };
+        let Ok(id) = u64::from_str_radix(&episode.incident.id, 16) else { continue };
+        former.remove(&Id(id));
+        match episode.until {
+            None => open.insert(Id(id), episode.since),
+            Some(_) => open.remove(&Id(id)),
+        };
+    }
+    if !has_lasted(begun, now) {
+        open.append(&mut former);
+    }
+    open
+}
+
+/// The marks among the records of a bot.
+pub fn marks(records: &[Record], bot: &NodeName) -> Vec<PeerMark> {
+    let mark = |(at, event): (Wall, Event)| {
+        let text = event.text.filter(|text| event.kind == "mark" && is_label(text))?;
+        // A mark that was set at the bot itself has no node.
+        let node = event.node.and_then(|node| node.parse().ok());
+        let node = node.unwrap_or_else(|| bot.clone());
+        Some(PeerMark { at, node, text })
+    };
+    events(records).filter_map(mark).collect()
+}
+
+/// The events of incidents and nodes, and the layouts, that another bot has recorded and this one
+/// has not. Events about that bot itself, and marks, are left out.
+pub fn missing_events(own: &[Record], theirs: Vec<Record>) -> Vec<Record> {
+    let key = |record: &Record| {
+        let Record::Event(stored @ StoredEvent { at, text }) = record else { return None };
+        let subject = match serde_json::from_str(text) {
+            Ok(Event { kind, incident: Some(incident), .. }) => (kind, incident.id),
+            Ok(Event { kind, silence: Some(silence), .. }) => (kind, silence.id),
+            Ok(Event { kind, node: Some(node), .. }) if kind.starts_with("node_") => (kind, node),
+            Ok(Event { kind, r#break: Some(found), .. }) => (kind, found.location.nodes.join(" ")),
+            Ok(_) => return None,
+            Err(_) if layout::is_note(text) => (String::new(), text.clone()),
+            Err(_) => (String::new(), state_of(stored)?.id),
+        };
+        Some((subject, *at))
+    };
+    let known: BTreeSet<_> = own.iter().filter_map(key).collect();
+    let is_missing = |record: &Record| {
+        key(record).is_some_and(|(subject, at)| {
+            let next = known.range((subject.clone(), at.back(SAME_EVENT))..).next();
+            next.is_none_or(|(of, then)| *of != subject || then.back(SAME_EVENT) > at)
+        })
+    };
+    theirs.into_iter().filter(is_missing).collect()
+}

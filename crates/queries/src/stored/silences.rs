@@ -1,0 +1,117 @@
+//! The silences of the past.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+
+use canary_core::check_path::target_name;
+use canary_core::{NodeName, Record, Snapshot, Wall};
+use canary_history::{CheckHistory, Maintenance, Outage, Planned, Spans, when};
+use canary_insight::silences::{covers_node, covers_service, severity};
+use canary_insight::{Impairment, Subkind};
+
+use super::episodes::{Episode, FAILING, parse_all};
+use super::events;
+use super::layout::Layout;
+use crate::json::Silence;
+
+/// A recorded silence.
+pub struct PastSilence {
+    pub(crate) covers: Vec<String>,
+    /// The entries that a person named. Only their downtime can be planned maintenance.
+    planned: Vec<String>,
+    pub(crate) reason: String,
+    pub(crate) whole: Maintenance,
+}
+
+impl PastSilence {
+    fn new(silence: Silence, whole: Maintenance) -> Self {
+        let mut covers = Vec::new();
+        let mut planned = Vec::new();
+        // An older bot has recorded the limits among the entries.
+        for (entry, limit) in severity::unpack(&silence.covers) {
+            covers.push(entry.to_owned());
+            if limit.is_none() && !silence.severity_limits.contains_key(entry) {
+                planned.push(entry.to_owned());
+            }
+        }
+        Self { covers, planned, reason: silence.reason, whole }
+    }
+
+    /// Those that apply in a period.
+    pub(crate) fn all(records: &[canary_history::Record], period: &Range<Wall>) -> Vec<Self> {
+        let mut all: BTreeMap<String, Self> = BTreeMap::new();
+        for (at, event) in events::events(records) {
+            let Some(silence) = event.silence else { continue };
+            let [from, until] =
+                [&silence.from, &silence.until].map(|at| when::parse(at, period.end));
+            let (Ok(from), Ok(until)) = (from, until) else { continue };
+            let whole = Maintenance { set_at: from, time: Spans::from_iter([from..until]) };
+            let known =
+                &mut all.entry(silence.id.clone()).or_insert(Self::new(*silence, whole)).whole;
+            known.set_at = known.set_at.min(at);
+            known.time = known.time.within(&(period.start..until.min(period.end))).collect();
+        }
+        all.into_values().filter(|silence| !silence.whole.time.is_empty()).collect()
+    }
+
+    /// Whether it is planned maintenance that was set before a fault began.
+    pub(crate) fn precedes(&self, episode: &Episode) -> bool {
+        !self.planned.is_empty()
+            && self.whole.precedes(episode.since)
+            && self.whole.time.periods().any(|time| episode.overlaps((time.start, time.end)))
+    }
+
+    pub(crate) fn covers_node(&self, node: &Record) -> bool {
+        self.covers.iter().any(|entry| covers_node(entry, node))
+    }
+
+    pub(crate) fn plans_downtime_of(&self, node: &Record) -> bool {
+        self.planned.iter().any(|entry| covers_node(entry, node))
+    }
+}
+
+/// The silences of some nodes and of the service of some `paths`, in the period of the layout.
+pub fn planned(
+    silences: &[PastSilence],
+    nodes: &BTreeSet<NodeName>,
+    paths: &[CheckHistory],
+    episodes: &[Episode],
+    layout: &Layout,
+    snapshot: &Snapshot,
+) -> Planned {
+    let service = paths.first().map(|path| target_name(&path.check));
+    let checks: BTreeSet<_> =
+        paths.iter().flat_map(|of| of.former.iter().chain([&of.check])).collect();
+    let mut covered: BTreeMap<NodeName, Vec<Maintenance>> = BTreeMap::new();
+    for silence @ PastSilence { whole, .. } in silences {
+        let all = nodes.iter().map(|node| (node.clone(), whole.time.clone())).collect();
+        let mut times = layout.passing(&all, |node| silence.plans_downtime_of(node));
+        if checks.iter().any(|check| covers_service(&silence.planned, check, snapshot)) {
+            times.extend(service.clone().map(|name| (name, whole.time.clone())));
+        }
+        for (name, time) in times {
+            covered.entry(name).or_default().push(Maintenance { set_at: whole.set_at, time });
+        }
+    }
+    let mut outages = Vec::new();
+    for episode @ Episode { incident, victims, .. } in episodes.iter().filter(|of| has_failures(of))
+    {
+        let sides = match &service {
+            Some(name) => [victims.hosts.as_ref().unwrap_or(nodes).clone(), [name.clone()].into()],
+            None => [&incident.pairs.sources, &incident.pairs.targets].map(parse_all),
+        };
+        outages.push(Outage { time: episode.span(), sides });
+    }
+    Planned::new(covered, outages)
+}
+
+fn has_failures(episode @ Episode { incident, .. }: &Episode) -> bool {
+    match incident.known_subkind() {
+        _ if incident.is_critical() => true,
+        Some(Subkind::CheckFailed) => {
+            matches!(episode.impairment(), None | Some(Impairment::Errors))
+        }
+        Some(Subkind::ShortBreaks | Subkind::SomeConnectionsFail) => true,
+        _ => incident.known_kind().is_some_and(|kind| FAILING.contains(&kind)),
+    }
+}

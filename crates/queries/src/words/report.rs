@@ -1,0 +1,255 @@
+//! A report in words.
+
+use std::cmp::Ordering;
+use std::fmt;
+
+use canary_core::check_path::packet_loss;
+use canary_insight::format;
+use serde::Serialize;
+
+use super::{Fact, time};
+use crate::json::{NetworkReport, ReportDirection, ReportHost, ReportIncident, ReportZones};
+
+/// The most incidents, hosts, zones and notices that are listed. The JSON has all.
+const LISTED_MAX: usize = 20;
+
+/// All that the command and the page say about a report.
+#[derive(Debug, Serialize)]
+pub struct ReportWords {
+    /// The incidents and the worst pair. They come first, because an average hides them.
+    trouble: Vec<Fact>,
+    sentences: Vec<String>,
+    figures: Vec<Fact>,
+}
+
+impl ReportWords {
+    /// Describes a report.
+    pub fn new(report: &NetworkReport) -> Self {
+        Self { trouble: report.trouble(), sentences: report.sentences(), figures: report.figures() }
+    }
+
+    /// The lines for a terminal.
+    pub fn lines(&self) -> Vec<String> {
+        let mut lines: Vec<_> = self.trouble.iter().map(Fact::to_string).collect();
+        lines.extend((!self.trouble.is_empty()).then(String::new));
+        lines.extend_from_slice(&self.sentences);
+        lines.push(String::new());
+        lines.extend(self.figures.iter().map(Fact::to_string));
+        lines
+    }
+}
+
+impl NetworkReport {
+    fn trouble(&self) -> Vec<Fact> {
+        let incidents = &self.incidents;
+        if self.availability_ratio.is_none() && incidents.is_empty() {
+            return Vec::new();
+        }
+        let unseen = if self.incident_gaps.is_empty() {
+            ""
+        } else {
+            "; this bot did not record the whole period"
+        };
+        let mut facts = vec![Fact::new("incidents", format!("{}{unseen}", incidents.len()))];
+        let mut worst: Vec<_> = incidents.iter().take(LISTED_MAX).collect();
+        worst.sort_by_key(|incident| &incident.since);
+        for incident @ ReportIncident { id, since, closed_at, headline, .. } in worst {
+            let headline = format!("{}: {headline}", incident.level());
+            facts.push(Fact::of_incident([since, id, &headline], closed_at.as_deref()));
+        }
+        facts.extend(unlisted("incident", incidents.len()));
+        let worst_pair = self.worst_pair.as_ref().filter(|_| self.pairs > 1);
+        facts.extend(worst_pair.map(|pair| Fact::new("worst pair", &pair.summary)));
+        facts
+    }
+
+    /// The availability, and what it leaves out.
+    fn sentences(&self) -> Vec<String> {
+        let mut sentences = vec![self.availability()];
+        // An older bot sends no note.
+        sentences.extend(self.note.as_deref().or(self.explain_availability()).map(str::to_owned));
+        sentences
+    }
+
+    fn availability(&self) -> String {
+        let Self { source, target, .. } = self;
+        let between = match source == target {
+            true if source.contains('=') => format!("within {source}"),
+            true => format!("between {source}"),
+            false => format!("between {source} and {target}"),
+        };
+        let Some(share) = self.availability_ratio.map(|ratio| format::share(ratio, 3)) else {
+            return format!("Unknown: there is no record of the network {between} in this period.");
+        };
+        let mut text = match self.check {
+            Some(_) => {
+                format!("{target} was available to {source} for {share} of the measured time.")
+            }
+            None => {
+                format!("The network {between} was available for {share} of the measured time.")
+            }
+        };
+        text += &format!(" {} of the period was measured.", format::share(self.measured_ratio, 1));
+        // No probe fails towards a host that only dials out, and its own results stop with it.
+        let is_one_way = self.directions.iter().any(|way| way.not_required);
+        if is_one_way && !self.incidents.is_empty() && self.measured_ratio < 1.0 {
+            text += " The rest may be an outage of a host that only dials out: see the incidents.";
+        }
+        text
+    }
+
+    fn figures(&self) -> Vec<Fact> {
+        let pairs = self.pairs;
+        let mut facts = vec![Fact::new("time", self.period())];
+        facts.push(match &self.check {
+            Some(check) => {
+                Fact::new("check", format!("{check}, measured by {pairs} of these nodes"))
+            }
+            None => Fact::new("pairs", format!("{pairs} (both directions count as one)")),
+        });
+        facts.extend(self.away.iter().map(|away| Fact::new("copies", away)));
+        if self.availability_ratio.is_none() {
+            return facts;
+        }
+        self.add_downtime(&mut facts);
+        self.add_latency(&mut facts);
+        facts.extend(self.directions.iter().map(|way| Fact::new("packets", self.packets(way))));
+        facts.extend(
+            self.worst_zones(LISTED_MAX).iter().map(|of| Fact::new("zones", of.to_string())),
+        );
+        facts.extend(unlisted("zones", self.zones.len()));
+        facts.extend(Fact::of_breaks(&self.breaks));
+        for notice in self.notices.iter().rev().take(LISTED_MAX).rev() {
+            facts.push(Fact::new("notice", format!("{}  {}", time(&notice.since), notice.summary)));
+        }
+        facts.push(Fact::new("counting", &self.counting));
+        facts
+    }
+
+    /// Its period, in words.
+    pub fn period(&self) -> String {
+        format!("{} to {} UTC", time(&self.from), time(&self.to))
+    }
+
+    fn add_downtime(&self, facts: &mut Vec<Fact>) {
+        let down = format::downtime(self.down_seconds);
+        let any = format::downtime(self.any_down_seconds as f64);
+        let down = match self.check {
+            _ if self.pairs == 1 => down,
+            Some(_) => format!("{down} for each node, on average; at least one for {any}"),
+            None => format!("{down} for each pair, on average; at least one pair for {any}"),
+        };
+        facts.push(Fact::new("down", down));
+        if self.break_seconds > 0.0 {
+            let each = if self.pairs == 1 { "" } else { " for each pair, on average" };
+            let stalled = format::latency(self.break_seconds);
+            facts.push(Fact::new("stalled", format!("{stalled} more in short breaks{each}")));
+        }
+        if self.planned_down_seconds > 0.0 {
+            let planned = format::downtime(self.planned_down_seconds);
+            facts
+                .push(Fact::new("planned", format!("{planned} down during silences, not counted")));
+        }
+        facts.extend(
+            self.hosts.iter().take(LISTED_MAX).map(|host| Fact::new("host", host.to_string())),
+        );
+        facts.extend(unlisted("host", self.hosts.len()));
+        if let Some(ratio) = self.path_availability_ratio {
+            let share = format::share(ratio, 3);
+            facts.push(Fact::new(
+                "paths",
+                format!("{share} available, without the outages of these hosts"),
+            ));
+        }
+    }
+
+    fn add_latency(&self, facts: &mut Vec<Fact>) {
+        if let Some((median, worst)) = self.median_seconds.zip(self.worst_seconds) {
+            let [median, worst] = [median, worst].map(format::latency);
+            let part = if self.server.is_some() { " for a round trip" } else { "" };
+            facts.push(Fact::new("latency", format!("{median} median, {worst} worst{part}")));
+        }
+        for (label, time) in [("look-up", &self.look_up), ("server", &self.server)] {
+            if let Some(time) = time {
+                let [median, worst] =
+                    [time.median_seconds, time.worst_seconds].map(format::latency);
+                facts.push(Fact::new(label, format!("{median} median, {worst} worst")));
+            }
+        }
+    }
+
+    /// The share of lost packets. A check counts round trips, each of which has two.
+    pub fn loss(&self, way: &ReportDirection) -> Option<f64> {
+        if self.check.is_some() { way.loss_ratio.map(packet_loss) } else { way.loss_ratio }
+    }
+
+    fn packets(&self, way: &ReportDirection) -> String {
+        let ReportDirection { source, target, attempts, failures, retransmissions, .. } = way;
+        let lost = match self.loss(way) {
+            Some(ratio) => format!("{} lost ({})", way.lost_packets, format::share(ratio, 3)),
+            None => "loss not known".to_owned(),
+        };
+        let probes = match way.not_required {
+            true => "only answers, because this direction is not required".to_owned(),
+            false => {
+                format!("{attempts} probes, {failures} failed, {retransmissions} retransmitted")
+            }
+        };
+        format!("{source} → {target}: {lost}; {probes}")
+    }
+
+    /// So many pairs of zones with the lowest availability, sorted by name.
+    pub fn worst_zones(&self, count: usize) -> Vec<&ReportZones> {
+        let mut zones = Vec::from_iter(&self.zones);
+        zones.sort_by(|one, other| {
+            one.availability_ratio.partial_cmp(&other.availability_ratio).unwrap_or(Ordering::Equal)
+        });
+        zones.truncate(count);
+        zones.sort_by_key(|of| &of.zones);
+        zones
+    }
+}
+
+/// Counts the rest of a list.
+fn unlisted(label: &'static str, all: usize) -> Option<Fact> {
+    (all > LISTED_MAX)
+        .then(|| Fact::new(label, format!("{} more; --json has all", all - LISTED_MAX)))
+}
+
+impl ReportIncident {
+    /// Its severity, or `planned`.
+    pub fn level(&self) -> &str {
+        if self.planned.is_some() { "planned" } else { &self.severity }
+    }
+}
+
+impl ReportZones {
+    /// The two zones, in words.
+    pub fn name(&self) -> String {
+        match &self.zones[..] {
+            [one, other] if one == other => format!("within {one}"),
+            zones => zones.join(" ↔ "),
+        }
+    }
+}
+
+impl fmt::Display for ReportZones {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let figures = [
+            self.availability_ratio.map(|ratio| format!("{} available", format::share(ratio, 3))),
+            self.median_seconds.map(|median| format!("{} median", format::latency(median))),
+            self.loss_ratio.map(|ratio| format!("{} lost", format::share(ratio, 3))),
+        ];
+        write!(f, "{}: {}", self.name(), Vec::from_iter(figures.into_iter().flatten()).join(", "))
+    }
+}
+
+impl fmt::Display for ReportHost {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}: unreachable for {}", self.node, format::downtime(self.down_seconds))?;
+        if self.planned_down_seconds > 0.0 {
+            write!(f, ", and for {} as planned", format::downtime(self.planned_down_seconds))?;
+        }
+        Ok(())
+    }
+}
