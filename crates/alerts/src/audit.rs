@@ -1,4 +1,4 @@
-//! The audit trail: who was notified, and why others weren't. No decision reads it.
+//! The audit trail: who was notified, and why others weren't. No decision depends on it.
 
 pub(crate) mod journal;
 pub(crate) mod overview;

@@ -1,4 +1,4 @@
-//! When requests leave this bot, and what follows from their results. The caller does the I/O.
+//! Decides when requests leave this bot, and handles their results. The caller does the I/O.
 
 pub(crate) mod outbox;
 pub(crate) mod sender;

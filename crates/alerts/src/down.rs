@@ -1,6 +1,6 @@
-//! Follows the hosts and checks that fail, and notes when they have recovered.
+//! Tracks which hosts and checks are failing, and when they recover.
 //!
-//! It reads the snapshots themselves. So it goes on while the diagnosis pauses or finds nothing.
+//! It reads the snapshots directly, so it keeps working when the diagnosis stalls or finds nothing.
 
 mod checks;
 mod hosts;
@@ -29,67 +29,68 @@ use crate::types::limits::RECOVERY_TIME_MAX;
 
 /// Older evidence doesn't show that a host or check works now: this bot may have been cut off or paused.
 const EVIDENCE_AGE_MAX: Duration = Duration::from_secs(15);
-/// The pause between two updates for each member. An update reads the checks of all rows.
+/// The pause between updates, per mesh member, because an update reads the checks in every row.
 const PAUSE_PER_MEMBER: Duration = Duration::from_millis(1);
 
-/// The reasons why a host or check that fails is not down. There are no others.
+/// Every reason why a failing host or check doesn't count as down.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Exception {
-    /// The node has left or restarts, or the check has no recent result.
+    /// The node has left or is restarting, or the check has no recent result.
     Gone,
     /// Kubernetes may be adding, draining or deleting the node.
     NodeMayBeRemoved,
     /// Kubernetes may be replacing the pod.
     PodMayBeReplaced,
-    /// The only way to it leads over a dead host.
+    /// The only route to the host or check goes through a dead host.
     Hidden,
-    /// This bot was paused, or lacks the CPU time to measure.
+    /// This bot was paused, or doesn't get enough CPU time to measure.
     Unreliable,
-    /// This bot reaches only silenced nodes, so their outage looks like that of all others.
+    /// This bot only reaches silenced nodes, so their outage looks like an outage of all the others.
     SilencedSide,
-    /// This bot is cut off in a further network, and a bot that it hears reports that.
+    /// This bot is cut off on an additional network, and a bot that it still hears reports the fault.
     OtherSide,
-    /// The check began to fail with a critical incident, and a message names it as a consequence.
+    /// The check started failing with a critical incident, and a notification names it as a consequence.
     Consequence,
 }
 
-/// Why a failure needs no message.
+/// Why a failure needs no notification.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Suppression {
-    /// With the description of the silence.
+    /// Holds the silence's description.
     Silence(String),
     Exception(Exception),
 }
 
-/// A host or check that has failed, and has not recovered.
+/// A host or check that has failed and hasn't recovered yet.
 #[derive(Clone, Debug)]
 pub(crate) struct Failure {
     pub(crate) component: Component,
-    /// Whether it works again.
+    /// Whether the component works again.
     pub(crate) is_repaired: bool,
-    /// When its latest outage began.
+    /// When the latest outage started.
     pub(crate) began: Time,
-    /// From when until when it is known to have been down without a pause.
+    /// The period during which the component is known to have been continuously down.
     pub(crate) down: Range<Time>,
     pub(crate) suppression: Option<Suppression>,
-    /// When it had an excuse last.
+    /// When the failure was last suppressed.
     pub(crate) suppressed_at: Option<Time>,
     pub(crate) origin: Origin,
-    /// When a check last answered in its zone, or for a host for which it fails now.
+    /// When a check last succeeded in its zone, or from a host where it now fails.
     pub(crate) worked_at: Option<Time>,
-    /// When its alert may end, unless it fails again.
+    /// When the alert may resolve, unless the component fails again.
     pub(crate) quiet_at: Time,
-    /// Whether a check works again, and no attempt has proved its recovery yet.
+    /// Whether a check works again, but no attempt has proved its recovery yet.
     pub(crate) awaits_proof: bool,
 }
 
 impl Failure {
-    /// Whether it is known to fail now, with or without an excuse.
+    /// Whether the component is known to be failing now, suppressed or not.
     pub(crate) fn goes_on(&self) -> bool {
         !self.is_repaired && !self.has_exception(Exception::Gone)
     }
 
-    /// A check seems to fail until its last host has measured the repair. That wait was quiet, too.
+    /// A check appears to fail until its last host has measured the repair, so that delay counts
+    /// toward the recovery time.
     fn repair(&mut self, now: Time) {
         if self.goes_on() && matches!(self.component, Component::Check { .. }) {
             let waited = now.since(self.down.end).min(CHECK_INTERVAL);
@@ -109,12 +110,12 @@ impl Failure {
         }
     }
 
-    /// Whether it is a check that fails with a critical incident, and has no other excuse.
+    /// Whether this is an unsuppressed check that fails because of a critical incident.
     pub(crate) fn is_consequence(&self) -> bool {
         self.origin == Origin::Consequence && self.suppression.is_none() && !self.is_repaired
     }
 
-    /// Its name, if it is a host of the main network.
+    /// The host's name, if this is a host on the main network.
     pub(crate) fn main_host(&self) -> Option<&NodeName> {
         match &self.component {
             Component::Host { name, network: None } => Some(name),
@@ -123,16 +124,16 @@ impl Failure {
     }
 }
 
-/// The past of a host or check.
+/// The recent history of a host or check.
 #[derive(Debug)]
 struct Health {
     component: Component,
     seen_at: Time,
-    /// The latest time in which it worked.
+    /// The latest period during which the component worked.
     worked: Option<Range<Time>>,
-    /// The latest moment at which it counted as recovered.
+    /// The last time it counted as recovered.
     recovered_at: Option<Time>,
-    /// Its outages of the last ten minutes, each from the end of its latest excuse.
+    /// Its outages in the last ten minutes. Each starts no earlier than its last suppression.
     outages: Vec<Range<Time>>,
 }
 
@@ -148,14 +149,14 @@ impl Health {
         }
     }
 
-    /// For how long it must work to count as recovered, if outages of this length count.
+    /// How long the component must work to count as recovered, ignoring outages under `length_min`.
     fn quiet_time(&self, length_min: Duration) -> Duration {
         let counted = self.outages.iter().filter(|one| one.end.since(one.start) >= length_min);
         if counted.count() >= REPEATS_MIN { RECOVERY_TIME_MAX } else { RECOVERY_TIME }
     }
 
-    /// Whether this bot learns of a failure so late that it may be over. The end of a cut brings such
-    /// reports about the hosts and zones that it has hidden.
+    /// Whether this bot learned of a failure so late that it may already be over. When a partition
+    /// ends, such reports arrive about the hosts and zones that it was hiding.
     fn may_be_old_report(&self, failure: &Failure, now: Time) -> bool {
         let unseen_since = match &self.worked {
             _ if failure.main_host().is_some() => failure.began,
@@ -166,46 +167,46 @@ impl Health {
     }
 }
 
-/// All that an update reads.
+/// Everything that an update reads.
 #[derive(Clone, Copy)]
 pub(crate) struct Inputs<'a> {
     pub(crate) main: &'a Snapshot,
-    /// The snapshot of each further network in which this host takes part.
+    /// A snapshot of each additional network that this host is on.
     pub(crate) additional: &'a BTreeMap<String, Arc<Snapshot>>,
     pub(crate) silences: &'a [Silence],
-    /// It may be old. Only exceptions depend on it.
+    /// May be out of date. Only suppressions depend on it.
     pub(crate) assessment: &'a Assessment,
 }
 
 impl Inputs<'_> {
     fn is_starved(&self, host: &NodeName) -> bool {
         self.assessment.open.iter().any(|incident| {
-            // Its subkinds, such as a wrong clock, do not keep a bot from measuring.
+            // Subkinds, such as a wrong clock, don't stop a bot from measuring.
             let is_busy = incident.kind == Kind::ObserverUnreliable && incident.subkind.is_none();
             is_busy && blame::nodes(&incident.culprit).contains(host)
         })
     }
 }
 
-/// A host or check that fails in the present snapshots.
+/// A host or check that's failing in the current snapshots.
 struct Failing {
     component: Component,
-    /// From its first to its latest failed result.
+    /// From the first failed result to the latest.
     failed: Range<Time>,
-    /// For how long it may seem to work after it went down. An earlier failure did not make it down.
+    /// How long it may appear to work after going down. Any earlier failure didn't count as down.
     shows_within: Duration,
-    /// Whether nothing of it works, so that an earlier outage may be going on.
+    /// Whether it fails everywhere, in which case an earlier outage may still be going on.
     is_total: bool,
-    /// When a check last answered a host for which it fails now.
+    /// When a check last succeeded from a host where it now fails.
     worked_at: Option<Time>,
-    /// When it last answered the other hosts of its zone.
+    /// When the check last succeeded from the other hosts in its zone.
     zone_worked_at: Option<Time>,
-    /// Since when all attempts of this bot to reach a host have failed.
+    /// Since when all of this bot's attempts to reach a host have failed.
     unanswered_since: Option<Time>,
     suppression: Option<Suppression>,
 }
 
-/// A host or check that works in the present snapshots.
+/// A host or check that's working in the current snapshots.
 struct Working {
     component: Component,
     evidence_at: Time,
@@ -213,7 +214,7 @@ struct Working {
     attempts: Option<Attempts>,
 }
 
-/// The latest attempts of a check that works.
+/// The latest attempts of a working check.
 #[derive(Clone, Copy)]
 struct Attempts {
     failure_ended: Time,
@@ -221,9 +222,9 @@ struct Attempts {
 }
 
 impl Attempts {
-    /// Old successes prove nothing, because a check that has failed again takes a while to show that.
+    /// Old successes prove nothing, because it takes a while to see that a check is failing again.
     fn prove_recovery_from(self, failure: &Failure) -> bool {
-        // One host that keeps failing now and then is a warning, and must not hold the page open.
+        // Intermittent failures on one host are only a warning, and mustn't keep the page open.
         let outage_ended = failure.down.end;
         let failure_ended = self
             .failure_ended
@@ -232,20 +233,20 @@ impl Attempts {
     }
 }
 
-/// The hosts and checks about which the present snapshots say something.
+/// The hosts and checks that the current snapshots have data for.
 #[derive(Default)]
 struct Readings {
     working: Vec<Working>,
     failing: Vec<Failing>,
-    /// The checks that living hosts still have, and that work for none of them. They may have no result.
+    /// Checks that live hosts still run, but that succeed on none of them. They may have no result.
     unproven: BTreeSet<ServiceCheck>,
 }
 
-/// The hosts and checks that fail, as the side of this bot sees them.
+/// The failing hosts and checks, as seen from this bot's side of any partition.
 #[derive(Debug, Default)]
 pub(crate) struct Down {
     pub(crate) failures: BTreeMap<ComponentId, Failure>,
-    /// Identifies the receivers of this bot. See [`Slot::group`](super::share::Share::group).
+    /// Identifies this bot's receivers. See [`Slot::group`](crate::types::slot::Slot::group).
     receivers: u64,
     health: BTreeMap<ComponentId, Health>,
     successes: Successes,
@@ -258,7 +259,7 @@ impl Down {
         Self { receivers, ..Self::default() }
     }
 
-    /// The host or check with this id, if this bot has seen it lately.
+    /// The host or check with this id, if this bot has seen it recently.
     pub(crate) fn component(&self, id: ComponentId) -> Option<&Component> {
         Some(&self.health.get(&id)?.component)
     }
@@ -267,13 +268,14 @@ impl Down {
         self.failures.get(&component).is_some_and(Failure::goes_on)
     }
 
-    /// Whether this bot has ever seen a victim work.
+    /// Whether this bot has ever seen the component work.
     pub(crate) fn has_worked(&self, component: ComponentId) -> bool {
         self.health.get(&component).is_some_and(|health| health.worked.is_some())
     }
 
-    /// Since when a victim hasn't been known to fail. `None` while it does. Without a repair, its bots
-    /// may be restarting, so they get the time to find it again. This bot `started` at that time.
+    /// When the component stopped being known to fail, or `None` while it still fails. If no repair
+    /// was seen, its bots may be restarting, so they get time to find the failure again. `started`
+    /// is when this bot started.
     pub(crate) fn ended_at(&self, component: ComponentId, started: Time) -> Option<Time> {
         match self.failures.get(&component) {
             Some(failure) if failure.goes_on() => None,
@@ -282,24 +284,24 @@ impl Down {
         }
     }
 
-    /// The latest moment at which a victim had worked for its quiet time.
+    /// The last time the component had been working for its whole recovery time.
     pub(crate) fn recovered_at(&self, component: ComponentId) -> Option<Time> {
         self.health.get(&component)?.recovered_at
     }
 
-    /// The latest time in which a victim is known to have worked without a pause.
+    /// The latest period during which the component is known to have worked continuously.
     pub(crate) fn healthy_time(&self, component: ComponentId) -> Option<Range<Time>> {
         let health = self.health.get(&component)?;
         Some(health.worked.as_ref()?.start..health.recovered_at?)
     }
 
-    /// When the latest outage of a victim ended. `None` while it goes on.
+    /// When the component's latest outage ended. `None` while the outage continues.
     pub(crate) fn repaired_at(&self, component: ComponentId) -> Option<Time> {
         let goes_on = self.failures.get(&component).is_some_and(|failure| !failure.is_repaired);
         Some(self.health.get(&component)?.outages.last().filter(|_| !goes_on)?.end)
     }
 
-    /// The recent outages of a victim. Empty if they are too few for a series.
+    /// The component's recent outages. Empty if there are too few to count as flapping.
     pub(crate) fn repeated_outages(&self, component: ComponentId) -> &[Range<Time>] {
         let health = self.health.get(&component).filter(|of| of.outages.len() >= REPEATS_MIN);
         health.map_or(&[], |health| &health.outages)
@@ -344,7 +346,7 @@ impl Down {
             self.health.entry(component).or_insert_with(|| Health::new(&working.component));
         health.seen_at = now;
         let has_failed = self.failures.get(&component).is_some_and(|failure| !failure.is_repaired);
-        // It may have failed while this bot could not see it.
+        // The component may have failed while this bot couldn't see it.
         let unbroken =
             health.worked.take().filter(|of| !has_failed && now.since(of.end) <= EVIDENCE_AGE_MAX);
         let since = unbroken.map_or(now, |worked| worked.start);
@@ -377,7 +379,7 @@ impl Down {
         let id = component.id();
         let health = self.health.entry(id).or_insert_with(|| Health::new(&component));
         health.seen_at = now;
-        // A late packet lets a host seem alive for a moment. Only an answer shows a repair.
+        // A late packet can make a host look alive for a moment. Only a response proves a repair.
         let before = self.failures.remove(&id).filter(|failure| {
             !failure.is_repaired || unanswered_since.is_some_and(|since| since <= failure.down.end)
         });
@@ -420,12 +422,12 @@ impl Down {
         }
         health.outages.retain(|outage| now.since(outage.end) < REOPENED_WITHIN);
         health.outages.push(failure.suppressed_at.unwrap_or(failure.began)..now);
-        // The alert about shorter outages ends by the rules for its incident.
+        // An alert about shorter outages resolves by the rules for its incident.
         failure.quiet_at = now + health.quiet_time(RECOVERY_TIME);
         self.failures.insert(id, failure);
     }
 
-    /// Marks the victims about which nothing is known now, and forgets them some time later.
+    /// Marks the components that have no current data, and eventually forgets them.
     fn forget(&mut self, unproven: &BTreeSet<ServiceCheck>, now: Time) {
         self.health.retain(|_, health| now.since(health.seen_at) < REOPENED_WITHIN);
         self.failures.retain(|component, _| self.health.contains_key(component));
@@ -434,8 +436,8 @@ impl Down {
             if !unseen_for.is_zero() && !failure.is_repaired {
                 failure.suppression = Some(Suppression::Exception(Exception::Gone));
             }
-            // A check that was removed will never prove its recovery. One that only lacks results may
-            // be down again: after a timeout that looks like a rate limit, bots pause.
+            // A removed check will never prove its recovery. A check that only lacks results may be
+            // down again, because bots back off after a timeout that looks like rate limiting.
             let lacks_results = matches!(
                 &failure.component,
                 Component::Check { check, severity: Severity::Critical, .. } if unproven.contains(check)

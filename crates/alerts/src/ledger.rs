@@ -1,5 +1,7 @@
-//! The record of the messages that one receiver got. Every bot has a copy, which it merges with its file and
-//! with the rows of the others. For each alert, the latest message wins.
+//! Records the alerts that one receiver has been notified of.
+//!
+//! Every bot has a copy, which it merges with its file and with the other bots' rows. For each
+//! alert, the latest notification wins.
 
 pub(crate) mod alert;
 pub(crate) mod cover;
@@ -24,34 +26,34 @@ use self::peers::{FaultState, Peer, Peers, read_alerts};
 use crate::types::limits::{ALERTS_MAX, KEEPERS, PEER_TIME_ERROR, TURNS_MAX};
 use crate::types::slot::Slot;
 
-/// How long an end stays in the rows. Later, it is published only for a bot that has missed it.
+/// How long a resolution stays in the rows. After that, it's only published if a bot has missed it.
 const END_PUBLISHED: Duration = Duration::from_secs(3600);
-/// How long an end is remembered for such a bot. A node that is off for longer is forgotten by default.
+/// How long a resolution is kept for such a bot. By default, a node that's off for longer is forgotten.
 const END_KEPT: Duration = Duration::from_secs(7 * 24 * 3600);
-/// How long a bot waits for each one before it to publish an alert that no row has.
+/// How long a bot waits for each bot ahead of it to publish an alert that's in no row.
 const PUBLISH_TURN: Duration = Duration::from_secs(2);
 
 /// An alert, and who publishes it.
 #[derive(Debug)]
 pub(crate) struct Entry {
     pub(crate) alert: Alert,
-    /// That of this bot.
+    /// The state of the fault as this bot sees it.
     pub(crate) state: FaultState,
-    /// The strongest one in the rows of the others.
+    /// The strongest state in the other bots' rows.
     pub(crate) state_of_others: FaultState,
-    /// Whether this bot has sent the latest message.
+    /// Whether this bot sent the latest notification.
     pub(crate) is_mine: bool,
-    /// Whether its sign rests on results that no other bot has yet.
+    /// Whether this bot's evidence of the fault comes from results that no other bot has yet.
     pub(crate) is_witness: bool,
     is_published: bool,
-    /// Since when no row has said all that this bot knows.
+    /// Since when this bot has known something that no row says.
     lacking_since: Option<Time>,
-    /// How many victims it listed and covered in the round before.
+    /// How many components the alert listed and covered in the previous round.
     component_counts: (usize, usize),
     copies: RowCopies,
 }
 
-/// The copies of one alert in the rows of the other bots.
+/// The copies of one alert in the other bots' rows.
 #[derive(Clone, Copy, Debug, Default)]
 struct RowCopies {
     has_older: bool,
@@ -67,21 +69,21 @@ enum EqualCopy {
     BeforeMe,
 }
 
-/// The alerts in the row of another bot. They are unpacked and merged only when they change.
+/// The alerts in another bot's row. They're only unpacked and merged when they change.
 #[derive(Debug, Default)]
 struct MergedRow {
     digest: u64,
     copies: Vec<CopySummary>,
 }
 
-/// All that a bot needs to know about a copy of an alert after merging it.
+/// Everything that a bot needs to remember about a copy of an alert after merging it.
 #[derive(Clone, Copy, Debug)]
 struct CopySummary {
     id: Id,
     version: u64,
     is_open: bool,
     state: FaultState,
-    /// `None` if it lists no victims. Released bots list none, and a row may have no room for them.
+    /// `None` if the copy lists no components. Bots up to 0.3 list none, and a row may be out of room.
     components_digest: Option<u64>,
 }
 
@@ -112,7 +114,7 @@ fn digest(value: &impl Hash) -> u64 {
 #[derive(Debug)]
 pub(crate) struct Ledger {
     slot: Slot,
-    /// By [`Slot::key`].
+    /// Keyed by [`Slot::key`].
     pub(crate) entries: BTreeMap<Id, Entry>,
     rows: BTreeMap<NodeName, MergedRow>,
 }
@@ -130,7 +132,7 @@ impl Ledger {
         self.entries.values().map(|entry| &entry.alert)
     }
 
-    /// Notes a message of this bot.
+    /// Records a notification that this bot has sent.
     pub(crate) fn record(&mut self, alert: Alert) {
         let key = self.slot.key(alert.id);
         self.merge(alert);
@@ -142,7 +144,7 @@ impl Ledger {
         }
     }
 
-    /// Takes over a copy of an alert, unless it is older.
+    /// Adopts a copy of an alert, unless the ledger has a newer one.
     pub(crate) fn merge(&mut self, mut copy: Alert) {
         let key = self.slot.key(copy.id);
         let Some(Entry { alert, is_mine, .. }) = self.entries.get_mut(&key) else {
@@ -170,7 +172,7 @@ impl Ledger {
             alert.advance(copy.is_open, copy.sent_at);
             alert.version = copy.version;
             alert.severity = alert.severity.max(copy.severity);
-            // A released bot may have named further victims.
+            // A bot up to 0.2 may have named more components.
             alert.cover.is_complete = false;
             return;
         }
@@ -180,7 +182,7 @@ impl Ledger {
         *alert = copy;
     }
 
-    /// If there is no room, the oldest end is forgotten.
+    /// If the ledger is full, forgets the oldest alert, preferring resolved ones.
     fn insert(&mut self, key: Id, alert: Alert) {
         let entry = Entry {
             alert,
@@ -200,7 +202,7 @@ impl Ledger {
         }
     }
 
-    /// Merges the rows of the other bots.
+    /// Merges the other bots' rows.
     pub(crate) fn read(&mut self, peers: &Peers<'_>, now: Now) {
         self.entries
             .retain(|_, of| of.alert.is_open || now.wall.since(of.alert.sent_at) < END_KEPT);
@@ -245,7 +247,7 @@ impl Ledger {
         MergedRow { digest, copies }
     }
 
-    /// Merges the alerts that a peer has only in the list that all releases publish.
+    /// Merges the alerts that a peer has only in its legacy list.
     fn merge_legacy_list(
         &mut self,
         peer: &Peer<'_>,
@@ -260,14 +262,14 @@ impl Ledger {
                 self.merge(copy);
             }
         }
-        // With several receivers, a line lacks the last bits of its id.
+        // With several receivers, an id in the legacy list lacks its lowest bits.
         for id in peer.delivery.incidents.iter().filter(|id| self.slot.key(**id) != **id) {
             self.entries.entry(self.slot.key(*id)).and_modify(|entry| entry.alert.id = *id);
         }
         copies
     }
 
-    /// Makes a copy of an alert from a line that has no version. Its time decides instead.
+    /// Turns an entry of the legacy list into an alert. It has no version, so its time decides instead.
     fn read_legacy_entry(&self, listed: &SentAlert, now: Now) -> (FaultState, Alert) {
         let state = if listed.is_seen { FaultState::Ongoing } else { FaultState::Unknown };
         let sent_at = wall(listed.at, now);
@@ -276,11 +278,11 @@ impl Ledger {
         let Some(known) = self.alert(copy.id) else { return (state, copy) };
         copy.id = known.id;
         let is_same_state = known.is_open == copy.is_open;
-        // The times of one message differ a little, because each bot estimates them.
+        // Each bot estimates when a notification was sent, so the times differ a little.
         let error = if is_same_state { PEER_TIME_ERROR } else { Duration::ZERO };
         if sent_at.since(known.sent_at) > error {
             copy.version = copy.version.max(known.version.saturating_add(1));
-            // A second opening has made the alert more severe. A file has no time of a message.
+            // A second opening means that the alert was raised. A 0.2 file has no send time to compare.
             let is_raised = is_same_state && known.is_open && known.version > 0;
             copy.severity = is_raised.then_some(Severity::Critical);
         } else if is_same_state && known.sent_at.since(sent_at) <= error {
@@ -291,15 +293,16 @@ impl Ledger {
         (state, copy)
     }
 
-    /// Decides which alerts this bot publishes. A few keepers publish all, so that a restart loses
-    /// none. Any other bot publishes only what no row before its own has.
+    /// Decides which alerts this bot publishes. A few keepers publish them all, so that a restart
+    /// loses none. Any other bot only publishes what's missing from the rows of the bots ahead of
+    /// it.
     pub(crate) fn choose_published(&mut self, peers: &Peers<'_>, now: Now) {
         for entry in self.entries.values_mut() {
             let Entry { alert, copies, .. } = entry;
             let is_needed =
                 alert.is_open || now.wall.since(alert.sent_at) < END_PUBLISHED || copies.has_older;
             let rank = if is_needed { peers.rank(alert.id, &[]) } else { 0 };
-            // All bots see a victim recover, and the keepers publish that first.
+            // Every bot sees a component recover, so let the keepers publish the change first.
             let counts = (alert.cover.components.len(), alert.cover.covered().count());
             let has_changed = std::mem::replace(&mut entry.component_counts, counts) != counts;
             let since = entry.lacking_since.filter(|_| !has_changed).unwrap_or(now.time);
@@ -312,7 +315,7 @@ impl Ledger {
         }
     }
 
-    /// The alerts for the row of this bot, the most important first.
+    /// The alerts for this bot's row, most important first.
     pub(crate) fn published(&self) -> Vec<&Entry> {
         let mut published: Vec<_> = self.entries.values().filter(|one| one.is_published).collect();
         published.sort_by_key(|entry| Reverse((entry.alert.is_open, entry.alert.sent_at)));
@@ -336,7 +339,7 @@ impl Entry {
         }
     }
 
-    /// The alert in the list that released bots read.
+    /// The alert as an entry of the legacy list.
     pub(crate) fn legacy_entry(&self, slot: Slot, now: Now) -> SentAlert {
         SentAlert {
             incident: slot.key(self.alert.id).0,
@@ -347,14 +350,14 @@ impl Entry {
     }
 }
 
-/// The parts of an alert whose change must reach the rows and the file.
+/// The parts of an alert whose changes must reach the rows and the file.
 pub(crate) fn revision(alert: &Alert) -> Alert {
     let time = Wall::default();
     let cover = Cover { began: time, listed_at: time, ..alert.cover.clone() };
     Alert { sent_at: time, since: time, until: time, cover, ..alert.clone() }
 }
 
-/// The list that released bots read. If it has no room for all, open alerts and the latest count.
+/// Builds the legacy list. If space runs out, open alerts take priority, then the most recent.
 pub(crate) fn sent_alerts(
     receiver: u64,
     legacy_list: impl Iterator<Item = SentAlert>,

@@ -1,4 +1,4 @@
-//! Decides which notifications a bot sends, and when. It does no I/O, and reads no clock.
+//! Decides which notifications a bot sends, and when. It does no I/O and reads no clock.
 //!
 //! `README.md` explains the model, and [`Monitor`] is the entry point.
 

@@ -1,13 +1,13 @@
-//! All steps from the snapshots of a bot to its messages. The daemon and the simulator drive them.
+//! Runs every step from a bot's snapshots to its notifications, for the daemon and the simulator.
 //!
-//! A driver does this:
+//! A driver does the following:
 //!
-//! 1. It passes each of [`Monitor::files`] that exists to [`Monitor::restore`].
-//! 2. It calls [`Monitor::observe`] with its [`Observer`] about once a second, and shows the result.
-//! 3. Once a second and after each answer, it asks for the [`Monitor::next_request`] of each
-//!    receiver. It carries that out, and passes the result to [`Monitor::answer`].
-//! 4. If it has a watchdog, it asks [`Monitor::is_watchdog_due`] every few seconds.
-//! 5. After each of these calls, it carries out [`Monitor::take_outputs`].
+//! 1. Pass each of [`Monitor::files`] that exists to [`Monitor::restore`].
+//! 2. Call [`Monitor::observe`] with an [`Observer`] about once a second, and show the result.
+//! 3. Once a second and after each response, ask for each receiver's [`Monitor::next_request`].
+//!    Run the request, and pass the result to [`Monitor::answer`].
+//! 4. If there's a watchdog, call [`Monitor::is_watchdog_due`] every few seconds.
+//! 5. After each of these calls, apply the outputs from [`Monitor::take_outputs`].
 
 mod baselines;
 mod lists;
@@ -35,7 +35,7 @@ use crate::down::Inputs;
 use crate::holds::reason::Decision;
 use crate::receivers::{AlertCounts, Alerts, ReleasedAlerts};
 
-/// The silences and the alerts of one bot, for all its networks.
+/// One bot's silences and alerts, across all its networks.
 #[derive(Debug)]
 pub struct Monitor {
     silences: SilenceList,
@@ -43,17 +43,17 @@ pub struct Monitor {
     baselines: BaselineFile,
     alerts: Alerts,
     watchdog: Option<Watchdog>,
-    /// The input of the alerts.
+    /// The assessment that alerting works from.
     latest: Option<Arc<Assessment>>,
     /// The observer gets this with its next input.
     restored: Vec<Restored>,
     outputs: Vec<Output>,
 }
 
-/// The start.
+/// Startup.
 impl Monitor {
-    /// Creates an instance that has seen no snapshot. A receiver is known by its position, and all
-    /// bots must give the same receivers in the same order.
+    /// Creates a monitor that hasn't seen a snapshot yet. Receivers are identified by position, so
+    /// all bots must list the same receivers in the same order.
     pub fn new(receivers: &[Receiver]) -> Self {
         Self {
             silences: SilenceList::default(),
@@ -67,15 +67,15 @@ impl Monitor {
         }
     }
 
-    /// The names of the files that it stores.
+    /// The names of the files that the monitor stores.
     pub fn files(&self) -> Vec<String> {
         let lists =
             [SILENCES_FILE, RESTARTS_FILE, USUAL_LOSS_FILE, BASELINES_FILE].map(str::to_owned);
         lists.into_iter().chain(self.alerts.files()).collect()
     }
 
-    /// Continues with a file of the previous run. Returns false if it is damaged. Its readable parts
-    /// still count.
+    /// Restores a file from the previous run. Returns false if the file is damaged, but still uses
+    /// the readable parts.
     pub fn restore(&mut self, name: &str, text: &str, now: Now) -> bool {
         match name {
             SILENCES_FILE => self.silences.restore(text, now),
@@ -90,13 +90,12 @@ impl Monitor {
         }
     }
 
-    /// Continues with the alerts that release 0.2 has stored. They replace those of
-    /// [`Self::restore`].
+    /// Restores the alerts that release 0.2 stored. They replace any from [`Self::restore`].
     pub fn restore_released(&mut self, receiver: usize, stored: ReleasedAlerts, now: Now) {
         self.alerts.restore_released(receiver, stored, now);
     }
 
-    /// See [`canary_insight::Insight::resume`]. `network` is `None` for the main one.
+    /// See [`canary_insight::Insight::resume`]. `network` is `None` for the main network.
     pub fn resume(&mut self, network: Option<&str>, open: BTreeMap<Id, Wall>, now: Now) {
         self.restored.push(Restored::incidents(network, open, now));
     }
@@ -104,7 +103,7 @@ impl Monitor {
 
 /// Inputs.
 impl Monitor {
-    /// Makes a whole observation. A driver that must not wait for it takes these steps by itself.
+    /// Runs a whole observation. A driver that can't afford to block runs these steps itself.
     pub fn observe(
         &mut self,
         observer: &mut Observer,
@@ -116,14 +115,14 @@ impl Monitor {
         self.end_observation(output, main)
     }
 
-    /// Exchanges the lists with the other bots, and returns the input of the observer.
+    /// Exchanges silences and restarts with the other bots, and returns the observer's input.
     pub fn begin_observation(&mut self, main: &Snapshot) -> ObserverInput {
         self.restarts.exchange(main, &mut self.outputs);
         self.outputs.extend(self.silences.exchange(main));
         ObserverInput { silences: self.silences(), restored: std::mem::take(&mut self.restored) }
     }
 
-    /// Takes the output of the observer. The snapshot may be newer than the observed one.
+    /// Processes the observer's output. `main` may be newer than the snapshot that was observed.
     pub fn end_observation(&mut self, output: ObserverOutput, main: &Snapshot) -> Observation {
         let ObserverOutput { observation, outputs } = output;
         let assessment = &observation.main.assessment;
@@ -136,8 +135,8 @@ impl Monitor {
         observation
     }
 
-    /// Lets the alerts continue as if the latest observation had found nothing. Drills show with it that
-    /// no page depends on the diagnosis.
+    /// Makes alerting continue as if the latest observation had found nothing. Drills use this to
+    /// show that no page depends on the diagnosis.
     pub fn discard_findings(&mut self) {
         if let Some(latest) = &mut self.latest {
             let Assessment { open, closed, waiting, dependent_checks, .. } = Arc::make_mut(latest);
@@ -148,29 +147,29 @@ impl Monitor {
         }
     }
 
-    /// Reads the last snapshot before the bot stops. All hosts may be rebooting together.
+    /// Reads a final snapshot before the bot stops, because all hosts may be rebooting together.
     pub fn stop(&mut self, main: &Snapshot) {
         self.store_silences(main);
         self.outputs.extend(self.baselines.write(main));
         self.restarts.exchange(main, &mut self.outputs);
     }
 
-    /// Takes the result of the latest request for a receiver.
+    /// Records the result of the latest request for a receiver.
     pub fn answer(&mut self, receiver: usize, answer: Answer, now: Time) {
         self.alerts.answer(receiver, answer, now);
     }
 
-    /// Takes the result of a test alert. It counts as the latest delivery.
+    /// Records the result of a test alert, which counts as the latest delivery.
     pub fn record_test(&mut self, receiver: usize, failure: Option<DeliveryFailure>) {
         self.alerts.record_test(receiver, failure);
     }
 
-    /// Adds a silence, or its end.
+    /// Adds a silence, or records that one has ended.
     pub fn add_silence(&mut self, silence: Silence) {
         self.silences.silences.add(silence);
     }
 
-    /// For how long a node has been away, if it's expected back from a restart.
+    /// How long a node has been away, if it's expected back from a restart.
     pub fn away_for(&self, node: &NodeName, now: Now) -> Option<Duration> {
         self.restarts.restarts.away_for(node, now.time)
     }
@@ -183,8 +182,8 @@ impl Monitor {
 
 /// Outputs.
 impl Monitor {
-    /// The next thing to do for a receiver. `None` if there is nothing, or if the previous request
-    /// has no answer yet. The snapshots may be newer than the latest observation.
+    /// The next request for a receiver. `None` if there's nothing to do, or if the previous request
+    /// is still in flight. The snapshots may be newer than the latest observation.
     pub fn next_request(
         &mut self,
         receiver: usize,
@@ -192,37 +191,36 @@ impl Monitor {
         additional: &BTreeMap<String, Arc<Snapshot>>,
     ) -> Option<Request> {
         let silences = &self.current_silences(main);
-        // The last incidents of a diagnosis that hangs would keep their alerts open on all bots.
+        // If the diagnosis hangs, its last incidents would keep their alerts open on every bot.
         if self.latest.as_ref()?.is_outdated(main.now.time) {
             self.discard_findings();
         }
         let assessment = self.latest.as_ref()?;
-        // The next observation may be far away.
+        // The next observation may be a long way off.
         if self.alerts.has_new_notifications() {
             self.alerts.exchange(main, advanced(assessment.now, main.now.time), &mut self.outputs);
         }
         self.alerts.next_request(receiver, Inputs { main, additional, silences, assessment })
     }
 
-    /// Why this bot sends a message about each victim to a receiver, or why it does not.
+    /// For each component, why this bot is or isn't notifying the receiver.
     pub fn decisions(&self, receiver: usize) -> impl Iterator<Item = &Decision> {
         self.alerts.decisions(receiver)
     }
 
-    /// The open alerts of each receiver, the latest messages, and the faults without one.
+    /// Each receiver's open alerts, the recent notifications, and the faults that didn't get one.
     pub fn alert_overview(&self, main: &Snapshot) -> AlertOverview {
         self.latest.as_ref().map(|latest| self.alerts.overview(main, latest)).unwrap_or_default()
     }
 
-    /// The messages of all bots that are new since the previous call with the same `cursor`, which
-    /// is 0 at first.
+    /// All bots' notifications that are new since the last call with the same `cursor`. Start with 0.
     pub fn new_notifications(&self, cursor: &mut u64) -> Vec<NotificationRecord> {
         self.alerts.journal.added_since(cursor)
     }
 
-    /// The entries and the files that have changed since the previous call.
+    /// The row entries and files that have changed since the last call.
     pub fn take_outputs(&mut self, now: Now) -> Vec<Output> {
-        // A row that lists sent alerts and has no entry of silences looks like an older release.
+        // A row with a legacy list but no entry for silences would look like an older release.
         if self.latest.is_some() {
             self.alerts.write(now.time, &mut self.outputs);
         }
@@ -234,8 +232,9 @@ impl Monitor {
         self.silences.silences.all()
     }
 
-    /// The same after an exchange with the other bots, if no observation has made one lately. A silence
-    /// must not wait for a long search, or for the pause after it.
+    /// Like [`Self::silences`], but first exchanges them with the other bots if no recent
+    /// observation has. A silence mustn't wait for a slow diagnosis, or for the pause that follows
+    /// one.
     pub fn current_silences(&mut self, main: &Snapshot) -> Vec<Silence> {
         if self.silences.is_overdue(main.now.time) {
             self.outputs.extend(self.silences.exchange(main));
@@ -250,7 +249,7 @@ impl Monitor {
         }
     }
 
-    /// The counters of the messages.
+    /// This bot's notification counters.
     pub fn alert_counts(&self) -> AlertCounts {
         self.alerts.counts()
     }
@@ -258,7 +257,7 @@ impl Monitor {
 
 /// The watchdog.
 impl Monitor {
-    /// Whether this bot has to call the URL now. `url` identifies it among the bots.
+    /// Whether this bot should call the watchdog now. `url` identifies the watchdog across bots.
     pub fn is_watchdog_due(&mut self, url: u64, main: &Snapshot) -> bool {
         let Some(assessment) = &self.latest else { return false };
         let now = main.now.time;
@@ -267,7 +266,7 @@ impl Monitor {
         watchdog.is_due(main, assessment, self.alerts.is_overdue(now))
     }
 
-    /// Takes the result of that call.
+    /// Records the result of a call to the watchdog.
     pub fn record_watchdog_call(&mut self, failure: Option<DeliveryFailure>, main: &Snapshot) {
         if let Some(watchdog) = &mut self.watchdog {
             let call = WatchdogCall { caller: main.me.name.clone(), at: main.now.time, failure };
@@ -275,14 +274,14 @@ impl Monitor {
         }
     }
 
-    /// The calls of all bots with the same URL.
+    /// The calls of all bots with the same watchdog URL.
     pub fn watchdog_state(&self) -> WatchdogState {
         self.watchdog.as_ref().map(|watchdog| watchdog.state.clone()).unwrap_or_default()
     }
 }
 
-/// Adds the problems of further networks as waiting findings. The main network lists them only after
-/// a wait, in which the alert about an earlier form of their fault must stay open.
+/// Adds the problems on additional networks as waiting findings. The main network only lists them
+/// after a delay, during which the alert about an earlier symptom of the same fault must stay open.
 fn with_additional_findings(
     main: &Arc<Assessment>,
     additional: &BTreeMap<String, NetworkView>,

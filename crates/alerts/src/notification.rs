@@ -1,4 +1,4 @@
-//! A message to a receiver.
+//! A notification to a receiver.
 
 pub(crate) mod alertmanager;
 pub(crate) mod undiagnosed;
@@ -21,88 +21,88 @@ use crate::ledger::scope::Scope;
 use crate::types::component::{Component, ComponentId};
 use crate::types::filter::AlertFilter;
 
-/// The kind of a message about an incident.
+/// What a notification says about its incident.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum MessageKind {
-    /// The incident was opened.
+    /// The incident has opened.
     Opened,
-    /// The incident is still open. Only for receivers that forget alerts.
+    /// The incident is still open. Only sent to receivers that forget alerts.
     Repeated,
     /// The incident is over.
     Ended,
 }
 
-/// A message that a receiver needs.
+/// A notification that a receiver needs.
 #[derive(Clone, Debug)]
 pub struct Notification {
-    /// Describes the fault. Its id is that of the alert.
+    /// Describes the fault. Its id is the alert's id.
     pub incident: Arc<IncidentState>,
-    /// The incidents that the message is about, the most important first. There are none if this
-    /// bot has not seen the fault.
+    /// The incidents that the notification is about, most important first. Empty if this bot hasn't
+    /// seen the fault.
     pub members: Vec<Arc<IncidentState>>,
     /// The fault in about ten words.
     pub headline: String,
-    /// The same in the past tense, if its incidents do not give it.
+    /// The headline in the past tense, if it can't be derived from the incidents.
     pub past_headline: Option<String>,
-    /// All messages of an alert have the same ones.
+    /// The labels, which are the same in all of an alert's notifications.
     pub labels: AlertLabels,
-    /// The kind of the message.
+    /// Whether this opens, repeats or resolves the alert.
     pub kind: MessageKind,
-    /// The highest severity that the fault had since the alert was opened.
+    /// The fault's highest severity since the alert opened.
     pub severity: Severity,
-    /// The severity that the alert has at the receiver, if it was lower.
+    /// The alert's current severity at the receiver, if that's lower.
     pub severity_before: Option<Severity>,
-    /// Whether other bots should have sent it before this one.
+    /// Whether another bot should have sent this notification first.
     pub is_takeover: bool,
-    /// Whether its sender is cut off from most nodes.
+    /// Whether the sender is cut off from most nodes.
     pub is_from_minority: bool,
-    /// Whether it repeats an end that the receiver has accepted.
+    /// Whether this repeats a resolution that the receiver has already accepted.
     pub is_repeated_end: bool,
-    /// Whether it ends its alert because a host that is still down was removed.
+    /// Whether the alert resolves because a host was removed while it was still down.
     pub is_removal: bool,
-    /// The hosts and checks that it adds to its alert.
+    /// The hosts and checks that this notification adds to its alert.
     pub cover: Cover,
-    /// A number for each time that its alert became critical, which no other alert with this id has.
-    /// Empty while released bots send.
+    /// A number for each time the alert became critical, unique among alerts with this id. Empty
+    /// while any bot with this receiver runs release 0.3 or earlier.
     pub raises: BTreeSet<u64>,
-    /// The alerts that an Alertmanager gets. If there are none, it gets one with the `labels`.
+    /// The alerts that Alertmanager gets. If this is empty, it gets a single alert with `labels`.
     pub routed: Vec<RoutedAlert>,
 }
 
-/// The part of a message that has one set of labels.
+/// The part of a notification that belongs to one label set.
 #[derive(Clone, Debug)]
 pub struct RoutedAlert {
-    /// Those of a dead host, a zone or an incident.
+    /// The labels of a dead host, a zone or an incident.
     pub labels: AlertLabels,
-    /// Describes its fault.
+    /// Describes the fault under these labels.
     pub incident: Arc<IncidentState>,
-    /// Whether no earlier message of the alert had these labels.
+    /// Whether none of the alert's earlier notifications had these labels.
     pub is_new: bool,
-    /// Whether its victims have recovered before the others.
+    /// Whether the components under these labels have recovered ahead of the others.
     pub is_over: bool,
 }
 
 impl Notification {
-    /// A message about one incident, without labels.
+    /// A notification about one incident, without labels.
     pub fn new(incident: Arc<IncidentState>, kind: MessageKind) -> Self {
         Self::of_members(vec![incident], kind)
     }
 
-    /// The first message about some incidents. It has the id and the labels of the first.
+    /// The first notification about some incidents. It takes the first incident's id and labels.
     pub(crate) fn about(
         members: Vec<Arc<IncidentState>>,
         kind: MessageKind,
         snapshot: &Snapshot,
     ) -> Self {
         let mut notification = Self::of_members(members, kind);
-        // Each bot blames its own node in this incident, and all must give it the same labels.
+        // Each bot blames its own node for this incident, but all must use the same labels.
         if notification.incident.id != pod_network_id() {
             notification.labels = AlertLabels::of(&notification.members[0].culprit, snapshot);
         }
         notification
     }
 
-    /// A further message of an alert. Without `members`, the record of the alert describes it.
+    /// A follow-up notification for an alert. Without `members`, the alert's record describes it.
     pub(crate) fn of_alert(
         alert: &Alert,
         members: Vec<Arc<IncidentState>>,
@@ -118,7 +118,7 @@ impl Notification {
         };
         let incident = Arc::make_mut(&mut notification.incident);
         incident.id = alert.id;
-        // Any other message is about the present form of the fault.
+        // Every other kind of notification is about the fault's current symptom.
         if kind == MessageKind::Ended {
             incident.since = alert.since;
             wording::clear_notes(incident);
@@ -130,7 +130,7 @@ impl Notification {
         notification
     }
 
-    /// There must be a member.
+    /// `members` must not be empty.
     pub(crate) fn of_members(members: Vec<Arc<IncidentState>>, kind: MessageKind) -> Self {
         let mut incident = IncidentState::clone(&members[0]);
         if let Some(culprit) = common_culprit(&members) {
@@ -159,18 +159,18 @@ impl Notification {
         }
     }
 
-    /// The words that follow its headline, without repeating it.
+    /// The text that follows the headline, without repeating it.
     pub fn details(&self, now: Wall) -> String {
-        // The headline of a cut is not that of its incident.
+        // A partition's headline differs from its incident's.
         wording::details(&self.incident, self.past_headline.is_none(), now)
     }
 
-    /// Whether it opens its alert, or makes it critical.
+    /// Whether this opens its alert or raises it to critical.
     pub fn opens_or_raises(&self) -> bool {
         self.kind == MessageKind::Opened || self.severity_before.is_some()
     }
 
-    /// Its effect if it is accepted. `None` if it only repeats an earlier one.
+    /// The effect on the alert if the receiver accepts this notification. `None` for a mere repeat.
     pub fn effect(&self) -> Option<Effect> {
         match self.kind {
             _ if self.severity_before.is_some() => Some(Effect::Raised),
@@ -180,7 +180,7 @@ impl Notification {
         }
     }
 
-    /// Writes all that an opening says into the record of its alert.
+    /// Copies everything that an opening notification says into the alert's record.
     pub(crate) fn describe(&self, alert: &mut Alert) {
         let Self { incident, members, .. } = self;
         alert.severity.get_or_insert(self.severity);
@@ -202,19 +202,19 @@ impl Notification {
         }
     }
 
-    /// Its hosts and checks, and the pairs of its incidents.
+    /// The notification's hosts and checks, and the paths of its incidents.
     pub(crate) fn components(&self) -> BTreeSet<ComponentId> {
         let pairs = self.members.iter().map(|member| Component::Paths(member.id).id());
         self.cover.covered().chain(pairs).collect()
     }
 
-    /// Gives it a headline that is true on each side of a cut, and if the `lost` nodes are dead.
+    /// Sets a headline that's true on either side of a partition, and also if the `lost` nodes are dead.
     pub(crate) fn describe_partition(&mut self, side: &[NodeName], lost: &[NodeName]) {
         self.headline = wording::partition_headline(side, lost, Tense::Present);
         self.past_headline = Some(wording::partition_headline(side, lost, Tense::Past));
     }
 
-    /// Says which victims of its incidents it is about, and `since` when they have failed.
+    /// Says which of the incidents' components are new, and `since` when they've been failing.
     pub(crate) fn describe_new(&mut self, components: &[&Component], since: Wall, now: Wall) {
         let names: BTreeSet<_> = components.iter().map(ToString::to_string).collect();
         if !names.is_empty() {
@@ -228,19 +228,19 @@ impl Notification {
         self.past_headline.clone().unwrap_or_else(|| self.fault().headline(Tense::Past))
     }
 
-    /// The fault of a message that has members.
+    /// Only valid for a notification that has members.
     fn fault(&self) -> Fault<'_> {
         Fault { members: &self.members, culprit: &self.incident.culprit }
     }
 
-    /// Lists hosts and checks that work again, unless the headline has room for all of them.
+    /// Lists the hosts and checks that work again, unless the headline already names them all.
     pub(crate) fn note_recovered(&mut self, components: &[&Component]) {
         let down = components.iter().filter(|component| !matches!(component, Component::Paths(_)));
         let names = down.map(ToString::to_string).collect();
         wording::add_recovered(Arc::make_mut(&mut self.incident), &self.headline, &names);
     }
 
-    /// Says that the fault was over at this time, apart from a small `rest`.
+    /// Says that the fault ended `at` this time, apart from a small `rest`.
     pub(crate) fn close(&mut self, at: Wall, rest: &[Arc<IncidentState>]) {
         if !self.members.is_empty() || self.past_headline.is_some() {
             self.headline = self.headline_in_past();
@@ -253,12 +253,12 @@ impl Notification {
         wording::add_rest(&mut self.headline, rest);
     }
 
-    /// So many bots come before this one.
+    /// `rank` is how many bots come before this one.
     pub(crate) fn with_rank(self, rank: usize) -> Self {
         Self { is_takeover: rank > 0, ..self }
     }
 
-    /// Says whether the fault flaps, and gives it the severity of the message.
+    /// Says whether the fault is flapping, and gives the incident the notification's severity.
     pub(crate) fn with_flapping(mut self, filter: AlertFilter) -> Self {
         let incident = Arc::make_mut(&mut self.incident);
         incident.severity = self.severity;
@@ -269,7 +269,7 @@ impl Notification {
     }
 }
 
-/// The culprit of several incidents. `None` if that of the first one stands for all.
+/// The combined culprit of several incidents. `None` if the first one's culprit stands for them all.
 fn common_culprit(members: &[Arc<IncidentState>]) -> Option<Culprit> {
     let first = &members[0];
     let mut nodes = BTreeSet::new();

@@ -1,4 +1,4 @@
-//! The released form of the scheduler of alerts. It opens one alert for each incident, at once.
+//! The scheduler's API from earlier releases, which opens one alert per incident without waiting.
 
 use std::sync::Arc;
 
@@ -12,16 +12,16 @@ use crate::notification::{MessageKind, Notification};
 use crate::scheduler::AlertScheduler;
 use crate::types::filter::AlertFilter;
 
-/// A message that a receiver needs.
+/// A notification that a receiver needs.
 #[derive(Clone, Debug)]
 pub struct AlertMessage {
-    /// The incident that the message is about.
+    /// The incident that the notification is about.
     pub incident: Arc<Incident>,
-    /// The kind of the message.
+    /// Whether this opens, repeats or resolves the alert.
     pub kind: MessageKind,
-    /// The severity of the alert: the highest one that the incident had since the alert was opened.
+    /// The alert's severity, which is the incident's highest since the alert opened.
     pub severity: Severity,
-    /// The severity that the alert has at the receiver, if it was lower.
+    /// The alert's current severity at the receiver, if that's lower.
     pub severity_before: Option<Severity>,
 }
 
@@ -41,7 +41,7 @@ impl AlertMessage {
     }
 }
 
-/// Decides which messages this bot sends to one receiver.
+/// Decides which notifications this bot sends to one receiver.
 #[derive(Debug)]
 pub struct AlertPlanner {
     receiver: u64,
@@ -49,13 +49,13 @@ pub struct AlertPlanner {
 }
 
 impl AlertPlanner {
-    /// Creates a sender that knows of no alert. `receiver` identifies the receiver. If it `forgets`
-    /// alerts, open ones are repeated.
+    /// Creates a planner with no alerts. `receiver` identifies the receiver. If the receiver
+    /// `forgets` alerts, open ones are repeated.
     pub fn new(receiver: u64, forgets: bool) -> Self {
         Self { receiver, scheduler: AlertScheduler::new(receiver, AlertFilter::AT_ONCE, forgets) }
     }
 
-    /// Declares that these bits of each id name one of several receivers.
+    /// Declares that these bits of each id identify one of several receivers.
     #[doc(hidden)]
     #[must_use]
     pub fn with_receiver_bits(mut self, receiver_bits: u64) -> Self {
@@ -63,39 +63,39 @@ impl AlertPlanner {
         self
     }
 
-    /// The messages that this bot has to send now, the most severe incidents first.
+    /// The notifications that this bot has to send now, most severe first.
     pub fn due(&mut self, snapshot: &Snapshot, report: &Report) -> Vec<AlertMessage> {
         let due = self.scheduler.due(snapshot, &released::to_assessment(report));
         due.iter().map(AlertMessage::from_inner).collect()
     }
 
-    /// Notes that the receiver accepted a message of [`Self::due`].
+    /// Records that the receiver accepted a notification from [`Self::due`].
     pub fn sent(&mut self, notification: &AlertMessage, now: Time) {
         self.scheduler.sent(&notification.to_inner(), now);
     }
 
-    /// Notes that the receiver did not get a message of [`Self::due`].
+    /// Records that a notification from [`Self::due`] didn't reach the receiver.
     pub fn failed(&mut self, notification: &AlertMessage, now: Time) {
         self.scheduler.record(&notification.to_inner(), Outcome::PausedUntil(now), now);
     }
 
-    /// Notes that the receiver works, and refused a message of [`Self::due`].
+    /// Records that the receiver is up, but refused a notification from [`Self::due`].
     pub fn refused(&mut self, notification: &AlertMessage, now: Time) {
         self.scheduler.record(&notification.to_inner(), Outcome::Refused, now);
     }
 
-    /// The alerts that the receiver has, as this bot publishes them in its row.
+    /// The receiver's alerts, as this bot publishes them in its row.
     pub fn published(&self, _snapshot: &Snapshot) -> SentAlerts {
         sent_alerts(self.receiver, self.scheduler.legacy_list())
     }
 
-    /// How many messages the receiver has not accepted yet, although this bot sent them.
+    /// How many notifications this bot has tried to send that the receiver hasn't accepted yet.
     pub fn waiting(&self) -> usize {
         self.scheduler.waiting()
     }
 
-    /// How many incidents were never reported, because the receiver did not accept a message for as
-    /// long as they were known.
+    /// How many incidents were never reported, because they were forgotten before the receiver
+    /// accepted a notification.
     pub fn dropped(&self) -> u64 {
         self.scheduler.dropped()
     }

@@ -1,4 +1,4 @@
-//! The alerts of one bot for all its receivers, and the row entries and files that they share.
+//! Manages one bot's alerts for all its receivers, and the row entries and files that they share.
 
 use canary_core::limits::{ENTRY_BYTES_MAX, SENT_ALERTS_MAX};
 use canary_core::{InnerTopic, Now, SentAlerts, Snapshot, Time};
@@ -18,33 +18,33 @@ use crate::ledger::peers::{FaultState, LISTS_COMPONENTS, PackedAlerts};
 use crate::ledger::{revision, sent_alerts};
 use crate::types::slot::{RECEIVERS_MAX, Slot};
 
-/// A long list of victims leaves so many bytes of a row for each further open alert.
+/// A long component list must leave this many bytes of the row entry for each remaining open alert.
 const ROOM_PER_ALERT: usize = 200;
 const _: () = assert!(ROOM_PER_ALERT * SENT_ALERTS_MAX < ENTRY_BYTES_MAX);
 
-/// The messages of this bot to all receivers together.
+/// Counts of this bot's notifications, summed over all receivers.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct AlertCounts {
-    /// Those that a receiver accepted.
+    /// Notifications that a receiver accepted.
     pub sent: u64,
-    /// The attempts that failed.
+    /// Attempts that failed.
     pub failed: u64,
-    /// The faults that were never reported, because no attempt worked in time.
+    /// Faults that were never reported, because no attempt succeeded in time.
     pub dropped: u64,
-    /// Those that a receiver has not accepted yet.
+    /// Notifications that a receiver hasn't accepted yet.
     pub waiting: u64,
 }
 
-/// The open alerts that release 0.2 has stored for one receiver.
+/// The open alerts that release 0.2 stored for one receiver.
 #[derive(Clone, Debug, Default)]
 pub struct ReleasedAlerts {
-    /// Their incidents. Some may have only an id.
+    /// The alerts' incidents. Some may have only an id.
     pub incidents: Vec<IncidentState>,
     /// Why the latest delivery failed.
     pub failure: Option<DeliveryFailure>,
 }
 
-/// The alerts of one bot. A receiver is known by its position.
+/// One bot's alerts. Receivers are identified by position.
 #[derive(Debug)]
 pub(crate) struct Alerts {
     pub(crate) outboxes: Vec<Outbox>,
@@ -60,7 +60,7 @@ impl Alerts {
         let ids: Vec<_> = receivers.iter().take(RECEIVERS_MAX).map(|one| one.id).collect();
         let mut outboxes = Vec::new();
         for (position, receiver) in receivers.iter().take(RECEIVERS_MAX).enumerate() {
-            // Several services of PagerDuty have one URL.
+            // Several PagerDuty services can share one URL.
             let namesakes = ids[..position].iter().filter(|id| **id == receiver.id).count();
             let key = receiver.id.wrapping_add(namesakes as u64);
             outboxes.push(Outbox::new(*receiver, key, Slot::new(position, &ids)));
@@ -121,12 +121,12 @@ impl Alerts {
         }
     }
 
-    /// Whether the journal lacks a message of this bot.
+    /// Whether any of this bot's notifications isn't in the journal yet.
     pub(crate) fn has_new_notifications(&self) -> bool {
         self.outboxes.iter().any(Outbox::has_records)
     }
 
-    /// Exchanges the latest messages with the other bots. `now` has the clock of most nodes.
+    /// Exchanges recent notifications with the other bots. `now` uses the majority's clock.
     pub(crate) fn exchange(&mut self, snapshot: &Snapshot, now: Now, outputs: &mut Vec<Output>) {
         for outbox in &mut self.outboxes {
             for record in outbox.take_records(&snapshot.me.name) {
@@ -146,7 +146,7 @@ impl Alerts {
         )
     }
 
-    /// Whether any receiver has lacked a critical message for minutes.
+    /// Whether a critical notification has been due for minutes at any receiver.
     pub(crate) fn is_overdue(&self, now: Time) -> bool {
         self.outboxes.iter().any(|outbox| outbox.scheduler.is_overdue(now))
     }
@@ -162,12 +162,12 @@ impl Alerts {
         counts
     }
 
-    /// Adds the entries and the files that have changed.
+    /// Outputs the row entries and files that have changed.
     pub(crate) fn write(&mut self, now: Time, outputs: &mut Vec<Output>) {
         let Some(first) = self.outboxes.first() else { return };
         let group = first.scheduler.slot.group;
         outputs.extend(self.outboxes.iter_mut().filter_map(Outbox::file));
-        // The ledger comes first: a row that has only the list looks like that of a released bot.
+        // The ledger goes first, because a row with only the legacy list looks like release 0.2.
         outputs.extend(self.ledger_entry(now));
         let list =
             sent_alerts(group, self.outboxes.iter().flat_map(|of| of.scheduler.legacy_list()));
@@ -180,7 +180,7 @@ impl Alerts {
         }
     }
 
-    /// The alerts that this bot publishes, if they have changed. Open ones get the room first.
+    /// The alerts that this bot publishes, if they've changed. Open alerts get space first.
     pub(crate) fn ledger_entry(&mut self, now: Time) -> Option<Output> {
         let mut all = Vec::new();
         for Outbox { scheduler, .. } in &self.outboxes {
@@ -194,7 +194,7 @@ impl Alerts {
         }
         let open = all.iter().filter(|(_, entry)| entry.alert.is_open).count();
         let mut packed = PackedAlerts::after(LISTS_COMPONENTS.to_vec());
-        // The copies of one alert for several receivers share their list of victims.
+        // Adjacent copies of an alert for different receivers share their component list.
         all[..open].sort_by_key(|(_, entry)| entry.alert.id);
         for (position, (scheduler, entry)) in all.iter().enumerate() {
             let now = advanced(scheduler.now, now);

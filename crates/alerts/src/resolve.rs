@@ -1,4 +1,4 @@
-//! When an alert resolves: what it still covers, and the words of its resolution.
+//! Decides when an alert resolves, what it covers until then, and what its resolution says.
 
 pub(crate) mod alertmanager;
 pub(crate) mod recovery;

@@ -1,4 +1,4 @@
-//! The inputs of one round of the scheduler.
+//! The inputs to one round of the scheduler.
 
 pub(crate) mod impact;
 
@@ -19,17 +19,17 @@ pub(crate) struct Round<'a> {
     pub(crate) snapshot: &'a Snapshot,
     pub(crate) assessment: &'a Assessment,
     pub(crate) down: &'a Down,
-    /// With the wall clock of the incidents.
+    /// Uses the same wall clock as the incidents.
     pub(crate) now: Now,
-    /// When this bot had its first round.
+    /// When this bot ran its first round.
     pub(crate) started: Time,
     pub(crate) peers: Peers<'a>,
     pub(crate) slot: Slot,
     pub(crate) filter: AlertFilter,
     pub(crate) receiver_kind: ReceiverKind,
-    /// The hosts that fail now in each network.
+    /// The hosts that are failing now on each network.
     pub(crate) lost: LostHosts,
-    /// If this bot has lost several nodes and hears none, its wait for a chat.
+    /// How long this bot waits before sending to a chat, if it has lost several nodes and hears none.
     pub(crate) lone_wait: Option<Duration>,
 }
 
@@ -47,7 +47,7 @@ impl Round<'_> {
         later(wall(at, self.now), at.since(self.now.time))
     }
 
-    /// Until when an incident may have lasted.
+    /// The latest time at which an incident may still have been going on.
     pub(crate) fn latest_sign(&self, incident: &IncidentState) -> Wall {
         incident.lasts_until(self.now.wall)
     }
@@ -57,7 +57,7 @@ impl Round<'_> {
     }
 }
 
-/// Whether an incident is open, and does not seem to be over.
+/// Whether an incident is open and doesn't appear to be over.
 pub(crate) fn is_current(incident: &IncidentState) -> bool {
     incident.is_open() && !incident.seems_over
 }

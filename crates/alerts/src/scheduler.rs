@@ -1,13 +1,13 @@
-//! Decides which messages one receiver lacks, and which of them this bot sends now.
+//! Decides which notifications one receiver needs, and which of them this bot sends now.
 //!
 //! Each round has four steps:
 //!
-//! 1. It *merges* the rows of the other bots into the ledger.
-//! 2. It *follows* each open alert: its incidents, and the victims that it still covers.
-//! 3. It *decides* about each victim. One that no alert covers is news.
-//! 4. It returns the news and the ends, if it is the turn of this bot.
+//! 1. *Merge* the other bots' rows into the ledger.
+//! 2. *Follow* each open alert: its incidents, and the components that it still covers.
+//! 3. *Decide* about each failing component. One that no alert covers needs a notification.
+//! 4. Return the notifications about new failures and the resolutions, if it's this bot's turn.
 //!
-//! There is no queue. A message that was not delivered is still lacking, so it is returned again.
+//! There's no queue. An undelivered notification simply comes up again in a later round.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -42,18 +42,18 @@ use crate::types::component::ComponentId;
 use crate::types::filter::{AlertFilter, ReceiverKind};
 use crate::types::slot::Slot;
 
-/// Decides which messages this bot sends to one receiver.
+/// Decides which notifications this bot sends to one receiver.
 #[derive(Debug)]
 pub struct AlertScheduler {
     pub(crate) slot: Slot,
     filter: AlertFilter,
     receiver_kind: ReceiverKind,
     pub(crate) ledger: Ledger,
-    /// One for each open alert, with its key.
+    /// One for each open alert, keyed like the ledger.
     trackers: BTreeMap<Id, Tracker>,
-    /// When an alert last covered or named each victim that still fails.
+    /// When an alert last covered or named each component that's still failing.
     covered_at: BTreeMap<ComponentId, Time>,
-    /// The keys of the alerts from a file of release 0.2, which has no labels.
+    /// The keys of the alerts restored from a release 0.2 file, which has no labels.
     unlabelled: Vec<Id>,
     new_failures: NewFailures,
     storm: Storm,
@@ -62,18 +62,18 @@ pub struct AlertScheduler {
     started: Option<Time>,
     /// The time of the latest round.
     pub(crate) now: Now,
-    /// As of that round.
+    /// The other bots' attempts, as of the latest round.
     pub(crate) attempts: PeerAttempts,
 }
 
 impl AlertScheduler {
-    /// Creates one that knows of no alert. If the receiver `forgets` alerts, open ones are repeated.
+    /// Creates a scheduler with no alerts. If the receiver `forgets` alerts, open ones are repeated.
     pub fn new(receiver: u64, filter: AlertFilter, forgets: bool) -> Self {
         let receiver_kind = if forgets { ReceiverKind::Alertmanager } else { ReceiverKind::Chat };
         Self::with_slot(Slot::new(0, &[receiver]), filter, receiver_kind)
     }
 
-    /// The same for one of several receivers.
+    /// Like [`Self::new`], for one of several receivers.
     pub(crate) fn with_slot(slot: Slot, filter: AlertFilter, receiver_kind: ReceiverKind) -> Self {
         Self {
             slot,
@@ -93,7 +93,7 @@ impl AlertScheduler {
         }
     }
 
-    /// Continues with the alerts of the previous run.
+    /// Restores the alerts from the previous run.
     pub(crate) fn restore(&mut self, alerts: Vec<Alert>, now: Now) {
         self.ledger = Ledger::new(self.slot);
         self.trackers.clear();
@@ -105,7 +105,7 @@ impl AlertScheduler {
         }
     }
 
-    /// Keeps all lengths and waits if the clock was set.
+    /// Preserves all durations and waits when the clock is set.
     pub(crate) fn follow_clock(&mut self, step: ClockStep) {
         for entry in self.ledger.entries.values_mut() {
             let Alert { sent_at, since, until, cover, .. } = &mut entry.alert;
@@ -117,15 +117,15 @@ impl AlertScheduler {
         self.late.follow_clock(step);
     }
 
-    /// The messages that this bot has to send now: first about new faults, then about the latest.
-    /// They are only about the incidents of the assessment.
+    /// The notifications that this bot has to send now: new faults first, then open alerts, newest
+    /// first. This only considers the incidents in the assessment.
     pub fn due(&mut self, snapshot: &Snapshot, assessment: &Assessment) -> Vec<Notification> {
         // This caller has no journal.
         self.take_lost();
         self.due_with(snapshot, assessment, &Down::default())
     }
 
-    /// The same, and about the hosts and checks that are `down`.
+    /// Like [`Self::due`], but also considers the hosts and checks that are `down`.
     pub(crate) fn due_with(
         &mut self,
         snapshot: &Snapshot,
@@ -212,7 +212,7 @@ impl AlertScheduler {
         self.covered_at.retain(|component, _| down.failures.contains_key(component));
     }
 
-    /// Gives each open alert its incidents. Returns the alerts of each incident.
+    /// Assigns incidents to each open alert, and returns the alerts that each incident matched.
     fn follow(&mut self, impacts: &[Impact], round: &Round<'_>) -> Vec<MatchedAlerts> {
         let mut before = std::mem::take(&mut self.trackers);
         let mut symptoms = BTreeMap::new();
@@ -242,7 +242,7 @@ impl AlertScheduler {
                     }
                     false => found < Match::Inside,
                 };
-                // A busy host that is lost has another fault.
+                // Losing a host that was only overloaded is a separate fault.
                 let kind = entry.alert.summary.as_ref().map(|summary| summary.kind);
                 let is_busy = kind == Some(Kind::ObserverUnreliable)
                     && impact.incident.course == Course::Outage;
@@ -254,7 +254,7 @@ impl AlertScheduler {
         matched_alerts
     }
 
-    /// For each incident, the keys of the open alerts that it belongs to most strongly.
+    /// For each incident, the keys of the open alerts that it matches most strongly.
     fn matches(
         &self,
         impacts: &[Impact],
@@ -272,13 +272,13 @@ impl AlertScheduler {
                 if round.is_grouping() { is_current(incident) } else { incident.is_open() }
             });
             for (position, found) in found.into_iter().enumerate() {
-                // Beside the incident of an alert, another explanation is another fault.
+                // While the alert still has its own incident, another explanation is a separate fault.
                 let found = found.filter(|found| *found != Match::Successor || !is_explained);
                 all[position].extend(found.map(|found| (*key, found)));
             }
         }
         for matches in &mut all {
-            // Each side of a cut may have an alert, and its later forms belong to all of them.
+            // Each side of a partition may have an alert, and later symptoms belong to all of them.
             let strongest = matches.values().copied().min().max(Some(Match::Related));
             matches.retain(|_, found| Some(*found) <= strongest);
         }
@@ -306,12 +306,12 @@ impl AlertScheduler {
         }
     }
 
-    /// Notes that the receiver accepted a message of [`Self::due`].
+    /// Records that the receiver accepted a notification from [`Self::due`].
     pub fn sent(&mut self, notification: &Notification, now: Time) {
         self.record(notification, Outcome::Accepted, now);
     }
 
-    /// Notes what became of a message of [`Self::due`].
+    /// Records the outcome of a notification from [`Self::due`].
     pub(crate) fn record(&mut self, notification: &Notification, outcome: Outcome, now: Time) {
         let opens_or_raises = notification.opens_or_raises();
         let tracker = self.trackers.get_mut(&self.slot.key(notification.incident.id));
@@ -355,7 +355,7 @@ impl AlertScheduler {
             alert.add_raises(&notification.raises);
             alert.cover.began = notification.cover.began;
             if notification.severity_before.is_some() {
-                // Its resolution must be about the outage, and not about the warning before it.
+                // The resolution must describe the outage, not the warning that came before it.
                 alert.summary = Some(notification.summary());
             }
             alert.advance(notification.kind != MessageKind::Ended, sent_at);
@@ -365,7 +365,7 @@ impl AlertScheduler {
         }
     }
 
-    /// The messages that were given up since the previous call.
+    /// The notifications that were dropped since the last call.
     pub(crate) fn take_lost(&mut self) -> Vec<Notification> {
         std::mem::take(&mut self.late.lost)
     }
@@ -379,17 +379,17 @@ impl AlertScheduler {
         self.new_failures.decisions.values()
     }
 
-    /// The alerts that this bot publishes, in the list that released bots read.
+    /// The alerts that this bot publishes, as entries of the legacy list.
     pub(crate) fn legacy_list(&self) -> impl Iterator<Item = canary_core::SentAlert> {
         self.ledger.published().into_iter().map(|entry| entry.legacy_entry(self.slot, self.now))
     }
 
-    /// How many messages the receiver has not accepted yet, although this bot sent them.
+    /// How many notifications this bot has tried to send that the receiver hasn't accepted yet.
     pub(crate) fn waiting(&self) -> usize {
         self.trackers.values().filter(|tracker| tracker.has_failed()).count() + self.late.waiting()
     }
 
-    /// How many faults were never reported, because the receiver accepted no message in time.
+    /// How many faults were never reported, because the receiver didn't accept a notification in time.
     pub(crate) fn dropped(&self) -> u64 {
         self.late.dropped
     }

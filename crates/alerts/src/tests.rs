@@ -1,4 +1,4 @@
-//! Plays a mesh of bots with one receiver, second by second.
+//! Simulates a mesh of bots with one receiver, second by second.
 #![allow(clippy::unwrap_used)]
 
 use std::sync::Arc;
@@ -35,15 +35,15 @@ struct Bot {
     sender: AlertPlanner,
     silences: Silences,
     planned: Planned,
-    /// The side of a partition on which it is; `None` if it is dead.
+    /// Which side of a partition the bot is on. `None` if it's dead.
     side: Option<u8>,
     reaches_receiver: bool,
     sees: bool,
     has_seen: bool,
     row: Option<Arc<Row>>,
-    /// The second of its latest restart, or 0.
+    /// The second at which the bot last restarted, or 0.
     restarted_at: u64,
-    /// How far its wall clock is ahead.
+    /// How far ahead the bot's wall clock is.
     ahead_seconds: i64,
 }
 
@@ -52,7 +52,7 @@ struct Play {
     severity: Severity,
     seconds: u64,
     bots: Vec<Bot>,
-    /// Which bot sent which message in which second.
+    /// The second, sender and kind of each notification.
     got: Vec<(u64, usize, MessageKind)>,
 }
 
@@ -134,7 +134,7 @@ impl Play {
         Now { time, wall: Wall::from_unix_millis(self.seconds * 1000) }
     }
 
-    /// The time by the clocks of one bot.
+    /// The time according to one bot's clocks.
     fn now_of(&self, bot: usize) -> Now {
         let seconds = self.seconds.saturating_add_signed(self.bots[bot].ahead_seconds);
         Now { wall: Wall::from_unix_millis(seconds * 1000), ..self.now() }
@@ -234,7 +234,7 @@ impl Play {
         }
     }
 
-    /// The messages of the first bot a minute later, which all arrive.
+    /// Advances a minute and returns the first bot's notifications, which are all accepted.
     fn next(&mut self, open: &[Arc<Incident>], closed: &[Arc<Incident>]) -> Vec<AlertMessage> {
         self.seconds += 60;
         let (now, snapshot) = (self.now(), self.snapshot(0));
@@ -244,7 +244,7 @@ impl Play {
         notifications
     }
 
-    /// Restarts a bot with the alerts of its file. It knows no incident and no silence.
+    /// Restarts a bot with the alerts from its file. It forgets all incidents and silences.
     fn restart(&mut self, bot: usize, stored: Vec<Alert>) {
         let now = self.now_of(bot);
         let bot = &mut self.bots[bot];
@@ -258,7 +258,7 @@ impl Play {
         self.bots[bot].sender.scheduler.ledger.alerts().cloned().collect()
     }
 
-    /// Lets all living bots see the incident, or see that it is over.
+    /// Makes all live bots see the incident, or see that it's over.
     fn show(&mut self, sees: bool) {
         self.bots.iter_mut().for_each(|bot| bot.sees = sees);
     }
@@ -273,27 +273,27 @@ impl Play {
         order
     }
 
-    /// The messages since the last call, without the times.
+    /// The notifications since the last call, without their times.
     fn take(&mut self) -> Vec<(usize, MessageKind)> {
         self.got.drain(..).map(|(_, bot, kind)| (bot, kind)).collect()
     }
 }
 
 #[test]
-fn one_bot_sends_one_message_when_an_incident_opens_and_one_when_it_ends() {
+fn one_bot_notifies_once_when_an_incident_opens_and_once_when_it_resolves() {
     let mut play = Play::new(5, false);
     let first = play.order()[0];
     play.show(true);
     play.pass(600);
     assert_eq!(play.take(), [(first, Opened)]);
-    // The bots do not close it at the same moment.
+    // The bots don't all close the incident at the same moment.
     play.bots[first].sees = false;
     play.pass(60);
     assert_eq!(play.take(), []);
     play.show(false);
     play.pass(600);
     assert_eq!(play.take(), [(first, Ended)]);
-    // It comes back.
+    // The incident comes back.
     play.show(true);
     play.pass(60);
     assert_eq!(play.take(), [(first, Opened)]);
@@ -307,7 +307,7 @@ fn the_next_bot_takes_over_if_the_first_one_is_dead_or_does_not_reach_the_receiv
     play.show(true);
     play.pass(2);
     assert_eq!(play.take(), [(order[1], Opened)]);
-    // The sender dies. The message has arrived, so it is not repeated.
+    // The sender dies. Its notification has arrived, so no other bot repeats it.
     play.bots[order[1]].side = None;
     play.pass(120);
     assert_eq!(play.take(), []);
@@ -318,7 +318,7 @@ fn the_next_bot_takes_over_if_the_first_one_is_dead_or_does_not_reach_the_receiv
 }
 
 #[test]
-fn a_bot_whose_turn_comes_after_a_short_incident_sends_no_end_without_an_opening() {
+fn a_bot_whose_turn_comes_after_a_short_incident_sends_no_resolution_without_an_opening() {
     let mut play = Play::new(5, false);
     let order = play.order();
     play.bots[order[0]].reaches_receiver = false;
@@ -334,7 +334,7 @@ fn a_bot_whose_turn_comes_after_a_short_incident_sends_no_end_without_an_opening
 }
 
 #[test]
-fn an_open_alert_does_not_end_while_the_first_two_bots_do_not_reach_the_receiver() {
+fn an_open_alert_does_not_resolve_while_the_first_two_bots_do_not_reach_the_receiver() {
     let mut play = Play::new(6, true);
     let order = play.order();
     for bot in &order[..2] {
@@ -349,7 +349,7 @@ fn an_open_alert_does_not_end_while_the_first_two_bots_do_not_reach_the_receiver
 }
 
 #[test]
-fn a_restarted_bot_repeats_no_message() {
+fn a_restarted_bot_repeats_no_notification() {
     let mut play = Play::new(5, false);
     let first = play.order()[0];
     play.show(true);
@@ -364,7 +364,7 @@ fn a_restarted_bot_repeats_no_message() {
 }
 
 #[test]
-fn a_restart_of_the_only_bot_that_sees_an_incident_repeats_no_message() {
+fn a_restart_of_the_only_bot_that_sees_an_incident_repeats_no_notification() {
     let mut play = Play::new(5, false);
     let last = play.order()[4];
     play.bots[last].sees = true;
@@ -385,7 +385,7 @@ fn a_restart_of_the_only_bot_that_sees_an_incident_repeats_no_message() {
 }
 
 #[test]
-fn the_alert_of_a_replaced_incident_ends_with_the_later_fault_that_hides_it() {
+fn the_alert_of_a_replaced_incident_resolves_with_the_later_fault_that_hides_it() {
     let fault = |id: u64, sources: &[&str], target: &str, is_open: bool| {
         let names = |names: &[&str]| names.iter().map(|name| name.parse().unwrap()).collect();
         let (sources, targets) = (names(sources), names(&[target]));
@@ -407,7 +407,7 @@ fn the_alert_of_a_replaced_incident_ends_with_the_later_fault_that_hides_it() {
     };
     assert_eq!(next(&[owl.clone(), path(true)], &[]), [(1, Opened), (2, Opened)]);
     assert_eq!(next(&[owl.clone(), swan(true)], &[path(false)]), [(3, Opened)]);
-    // The owl is still down, which does not concern the others.
+    // The owl is still down, which doesn't affect the other alerts.
     assert_eq!(next(&[owl], &[swan(false), path(false)]), [(3, Ended), (2, Ended)]);
 }
 
@@ -437,10 +437,10 @@ fn a_better_culprit_of_the_same_fault_needs_no_second_alert() {
     };
     assert_eq!(next(&[first(true)], &[]), [(1, Opened, "culprit 1".to_owned())]);
     assert_eq!(next(&[better(true)], &[first(false)]), []);
-    // The end repeats the opening, so that people can match the two.
+    // The resolution repeats the opening, so that people can match the two.
     assert_eq!(next(&[], &[better(false), first(false)]), [(1, Ended, "culprit 1".to_owned())]);
     assert_eq!(next(&[], &[better(false), first(false)]), []);
-    // The node asks to join only after it has lost the others.
+    // The node only asks to join after it has lost the others.
     let (since, subkind) = (Wall::from_unix_millis(5000), Some(Subkind::NodeRefused));
     let refused = Incident { since, opened: since, subkind, ..Incident::clone(&better(true)) };
     assert_eq!(next(&[first(true)], &[]).len(), 1);
@@ -448,7 +448,7 @@ fn a_better_culprit_of_the_same_fault_needs_no_second_alert() {
 }
 
 #[test]
-fn the_end_of_an_alert_does_not_have_the_view_of_a_bot_that_was_cut_off() {
+fn a_resolution_does_not_take_the_view_of_a_bot_that_was_cut_off() {
     let culprit = Culprit::Node(name(0));
     let unreachable = Incident { culprit, ..Incident::clone(&incident(true, Severity::Critical)) };
     let cut_off = Incident { kind: Kind::HostCutOff, ..unreachable.clone() };
@@ -478,7 +478,7 @@ fn an_alert_keeps_the_highest_severity_of_its_incident() {
 }
 
 #[test]
-fn each_side_of_a_partition_reports_it_and_one_of_them_its_end() {
+fn each_side_of_a_partition_reports_it_and_only_one_resolves_it() {
     let mut play = Play::new(6, false);
     for (bot, side) in [0, 0, 0, 1, 1, 1].into_iter().enumerate() {
         play.bots[bot].side = Some(side);
@@ -512,7 +512,7 @@ fn an_incident_that_cut_off_the_receiver_is_reported_once_it_is_reached_again() 
         play.pass(200);
         let first = play.order()[0];
         assert_eq!(play.take(), [(first, Opened), (first, Ended)], "{forgets}");
-        // The same happens again.
+        // The same thing happens again.
         play.bots.iter_mut().for_each(|bot| bot.reaches_receiver = false);
         play.show(true);
         play.pass(60);
@@ -570,7 +570,7 @@ fn an_alert_that_becomes_critical_is_sent_once_more_by_the_bot_that_opened_it() 
     play.show(false);
     play.pass(400);
     play.take();
-    // Another bot opens the next alert, because the first one does not reach the receiver.
+    // Another bot opens the next alert, because the first one can't reach the receiver.
     play.bots[order[0]].reaches_receiver = false;
     play.severity = Severity::Critical;
     play.show(true);
@@ -641,7 +641,7 @@ fn the_same_bot_sends_an_incident_to_all_receivers() {
 }
 
 #[test]
-fn a_failure_of_all_pods_causes_one_message_and_one_more_for_each_long_turn() {
+fn a_failure_of_all_pods_causes_one_notification_and_one_more_for_each_long_turn() {
     let mut play = Play::new(4, false);
     play.id = pod_network_id();
     play.bots.iter_mut().zip(0..).for_each(|(bot, side)| bot.side = Some(side));

@@ -1,7 +1,8 @@
-//! The latest messages of all bots, so that any bot can say who was notified. No decision reads it.
+//! Keeps all bots' recent notifications, so that any bot can say who was notified.
 //!
-//! A bot publishes its messages for some minutes. It does so again whenever a node joins or returns.
-//! Then the bots that have run longest also publish those of the others, whose senders may be gone.
+//! No decision depends on the journal. A bot publishes its own notifications for a few minutes, and
+//! again whenever a node joins or returns. The longest-running bots then also publish everyone
+//! else's, because the senders may be gone.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -18,32 +19,32 @@ use crate::types::limits::{KEEPERS, SAME_FAULT_WITHIN};
 pub(crate) const FILE: &str = "messages";
 /// The first byte of the file.
 const FORMAT: u8 = 1;
-/// Older messages are only in the events of the history.
+/// Older notifications survive only as events in the history.
 const NOTIFICATIONS_MAX: usize = 256;
-/// Every frame repeats the entry, so it has room for only about 70 messages.
+/// Every frame repeats the row entry, so it only has room for about 70 notifications.
 const ENTRY_BYTES_MAX: usize = 8 * 1024;
-/// Even a large mesh has spread a row by then.
+/// Long enough for a row to spread through even a large mesh.
 const PUBLISHED_FOR: Duration = Duration::from_secs(180);
 
 #[derive(Debug)]
 struct Entry {
-    /// Counts up in the order in which this bot has learned of the messages.
+    /// Increases in the order in which this bot learned of the notifications.
     number: u64,
     notification: NotificationRecord,
 }
 
 #[derive(Debug, Default)]
 pub(crate) struct Journal {
-    /// The messages of open alerts first, and then the latest.
+    /// The notifications of open alerts come first, then the rest, newest first.
     entries: Vec<Entry>,
-    /// The number of the latest line, and of the latest one from the file.
+    /// The number of the latest entry, and of the latest one restored from the file.
     latest: u64,
     restored: u64,
-    /// The frames that were read.
+    /// The frame version last read from each bot.
     frames: BTreeMap<Instance, Version>,
-    /// The runs that were present at the previous look, in the order of their names.
+    /// The bot instances that were present last time, sorted by name.
     present: Vec<Instance>,
-    /// When a further one came.
+    /// When a new instance last appeared.
     joined_at: Option<Time>,
     clock: ClockSteps,
     published: Latest<Vec<u64>>,
@@ -51,14 +52,14 @@ pub(crate) struct Journal {
 }
 
 impl Journal {
-    /// All messages, the oldest first.
+    /// All notifications, oldest first.
     pub(crate) fn notifications(&self) -> Vec<NotificationRecord> {
         let mut all: Vec<_> = self.entries.iter().map(|entry| entry.notification.clone()).collect();
         all.sort_by_key(|notification| (notification.at, notification.serial));
         all
     }
 
-    /// The messages that this run has learned of since the previous call with the same `cursor`.
+    /// The notifications that this run has learned of since the last call with the same `cursor`.
     pub(crate) fn added_since(&self, cursor: &mut u64) -> Vec<NotificationRecord> {
         let after = std::mem::replace(cursor, self.latest).max(self.restored);
         let new = self.entries.iter().filter(|entry| entry.number > after);
@@ -79,7 +80,7 @@ impl Journal {
         let mut open = BTreeSet::new();
         for Entry { number, notification } in &self.entries {
             let is_latest = alerts.insert((notification.receiver, notification.alert));
-            // Released bots end alerts without a record, so these must not fill the list.
+            // Older bots resolve alerts without a record, so open alerts mustn't fill the journal.
             if is_latest && notification.effect.leaves_open() && open.len() < NOTIFICATIONS_MAX / 8
             {
                 open.insert(*number);
@@ -102,7 +103,7 @@ impl Journal {
         is_whole
     }
 
-    /// `None` if the file is damaged.
+    /// Returns `None` if the file is damaged.
     pub(crate) fn restore(&mut self, text: &str) -> Option<()> {
         let bytes = STANDARD.decode(text.trim()).ok()?;
         let mut reader = Reader(bytes.strip_prefix(&[FORMAT])?);
@@ -112,7 +113,7 @@ impl Journal {
         is_whole.then_some(())
     }
 
-    /// Reads the rows of the other bots, and adds the entry and the file if they have changed.
+    /// Reads the other bots' rows, and outputs the row entry and the file if they've changed.
     pub(crate) fn exchange(&mut self, snapshot: &Snapshot, now: Now, outputs: &mut Vec<Output>) {
         if let Some(step) = self.clock.read(now) {
             for Entry { notification, .. } in &mut self.entries {
@@ -139,8 +140,8 @@ impl Journal {
         }
     }
 
-    /// Returns whether a node has joined or returned lately. A suspicion does not count: rows must stay
-    /// small under a loss.
+    /// Returns whether a node has recently joined or returned. A node that was only suspected
+    /// doesn't count, because rows must stay small during packet loss.
     fn note_present(&mut self, snapshot: &Snapshot) -> bool {
         let now = snapshot.now.time;
         let present: Vec<_> = snapshot.present().map(|node| node.record.instance).collect();
@@ -180,7 +181,7 @@ impl Journal {
         if !self.stored.replace(self.entries.iter().map(|entry| entry.number).collect()) {
             return None;
         }
-        // After a start, the clock may be behind the stored times.
+        // After a restart, the clock may be behind the stored times.
         let stored_at = self.entries.iter().map(|entry| entry.notification.at).fold(now, Wall::max);
         let mut bytes = vec![FORMAT];
         put_varint(&mut bytes, stored_at.unix_millis());
@@ -191,7 +192,7 @@ impl Journal {
     }
 }
 
-/// Each bot that has tried a message gives it up by itself, and that is one loss.
+/// Every bot that tried to send a notification drops it separately, but that counts as one drop.
 fn is_same(one: &NotificationRecord, other: &NotificationRecord) -> bool {
     let is_copy = one.sender == other.sender && one.serial == other.serial;
     let is_same_loss =

@@ -1,4 +1,4 @@
-//! The state of each receiver for people: its open alerts, and why other faults got no message.
+//! Shows operators each receiver's open alerts, and why other faults got no notification.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -18,59 +18,59 @@ use crate::types::filter::AlertFilter;
 use crate::types::limits::PEER_TIME_ERROR;
 use crate::types::slot::RECEIVERS_MAX;
 
-/// All that one bot knows about the messages of the mesh.
+/// Everything that one bot knows about the mesh's notifications.
 #[derive(Clone, Debug, Default)]
 pub struct AlertOverview {
-    /// Those of this bot by their positions, and then those that only other bots have.
+    /// This bot's receivers in order, followed by those that only other bots have.
     pub receivers: Vec<ReceiverState>,
-    /// The latest messages, the oldest first.
+    /// Recent notifications, oldest first.
     pub notifications: Vec<NotificationRecord>,
 }
 
-/// One receiver.
+/// What one receiver has and hasn't been notified of.
 #[derive(Clone, Debug, Default)]
 pub struct ReceiverState {
     /// See [`NotificationRecord::receiver`].
     pub key: u64,
-    /// The incidents that it wants. `None` if only other bots have it.
+    /// Which incidents the receiver wants. `None` if only other bots have this receiver.
     pub filter: Option<AlertFilter>,
-    /// Its open alerts, and those that have ended lately.
+    /// Open and recently resolved alerts.
     pub alerts: Vec<AlertState>,
-    /// The faults about which it got no message.
+    /// The faults that the receiver wasn't notified of.
     pub unsent: Vec<UnsentFault>,
-    /// The bots whose latest delivery to it failed.
+    /// The bots whose latest delivery to this receiver failed.
     pub failures: BTreeMap<NodeName, DeliveryFailure>,
 }
 
 /// An alert at one receiver.
 #[derive(Clone, Debug)]
 pub struct AlertState {
-    /// Its id.
+    /// The id by which the receiver knows the alert.
     pub id: Id,
-    /// `None` if a released bot has sent it, and no bot has seen its incident since.
+    /// `None` if a bot up to release 0.2 sent the alert, and no bot has seen its incident since.
     pub severity: Option<Severity>,
-    /// Empty in the same case.
+    /// Empty if a bot up to release 0.2 sent the alert, and no bot has seen its incident since.
     pub headline: String,
-    /// The checks that have joined it since its notification.
+    /// The checks that joined the alert after its notification.
     pub joined: BTreeSet<String>,
-    /// When its fault began.
+    /// When the fault started.
     pub since: Wall,
-    /// When its fault ended. `None` while the alert is open.
+    /// When the fault ended. `None` while the alert is open.
     pub until: Option<Wall>,
-    /// When its latest message was sent.
+    /// When the latest notification was sent.
     pub sent_at: Wall,
-    /// The sender of that message. Released bots do not record it.
+    /// Who sent the latest notification. Older bots don't record this.
     pub sender: Option<NodeName>,
 }
 
-/// An incident, or a host or check, about which a receiver got no message.
+/// An incident, host or check that a receiver wasn't notified of.
 #[derive(Clone, Debug)]
 pub struct UnsentFault {
     /// `None` for a host or check.
     pub incident: Option<Arc<IncidentState>>,
-    /// The name of that host or check, or the headline of the incident.
+    /// The name of the host or check, or the incident's headline.
     pub subject: String,
-    /// The latest decision of this bot about it.
+    /// This bot's latest decision about the fault.
     pub reason: Reason,
 }
 
@@ -141,8 +141,8 @@ impl AlertState {
     }
 }
 
-/// This bot has no ledger of that receiver, so the rows must confirm that an alert is open. Their ids
-/// may lack the last bits.
+/// This bot has no ledger for the receiver, so the legacy lists must confirm that an alert is open.
+/// The ids in those lists may lack their lowest bits.
 fn open_at_other_receiver(
     notifications: &[&NotificationRecord],
     snapshot: &Snapshot,
@@ -167,7 +167,7 @@ fn unsent(
     let mut subjects = BTreeSet::new();
     for decision in &reasons.of_components {
         let subject = decision.component.to_string();
-        // A check is one victim in each zone.
+        // A check is a separate component in each zone.
         if subjects.insert((subject.clone(), decision.reason.name())) {
             faults.push(UnsentFault { incident: None, subject, reason: decision.reason.clone() });
         }
@@ -176,13 +176,13 @@ fn unsent(
         let Some(mut reason) = reasons.of(incident) else { continue };
         let mut own = notifications.iter().filter(|notification| has_named(notification, incident));
         let was_sent = own.clone().any(|notification| notification.effect.leaves_open());
-        // The fault may have ended before the turn of this bot.
+        // The fault may have ended before this bot's turn.
         if !incident.is_open() && own.any(|notification| notification.effect == Effect::Dropped) {
             reason = &Reason::Failed(Time::ZERO);
         }
         let is_reported = match reason {
             Reason::CoveredBy(alert) => was_sent || *alert == incident.id,
-            // An open one may have become more severe since.
+            // An open incident may have become more severe since the notification.
             _ => was_sent && !incident.is_open(),
         };
         if !is_reported && !incident.is_replaced {
@@ -198,7 +198,7 @@ fn unsent(
     faults
 }
 
-/// An incident that comes back has the same id.
+/// Compares times as well, because an incident that comes back has the same id.
 fn has_named(notification: &NotificationRecord, incident: &IncidentState) -> bool {
     notification.incidents.contains(&incident.id)
         && notification.at >= incident.since

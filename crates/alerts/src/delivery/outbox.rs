@@ -1,4 +1,4 @@
-//! The alerts of one receiver: which messages it lacks, their delivery, and their file.
+//! Ties together one receiver's scheduler, deliveries and ledger file.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -26,28 +26,28 @@ use crate::types::slot::Slot;
 
 /// The first byte of the file.
 const FORMAT: u8 = 1;
-/// The shortest time between two rounds. A driver may ask more often.
+/// The minimum time between rounds. A driver may ask more often.
 const ROUND_MIN: Duration = Duration::from_millis(500);
-/// How often, and after which pause, an end is sent to an Alertmanager again. A replica that missed
-/// it would notify people again.
+/// How many times a resolution is resent to Alertmanager, and at what interval. A replica that
+/// missed the resolution would notify people again.
 const END_REPEATS: u32 = 4;
 const END_REPEATED_AFTER: Duration = Duration::from_secs(10);
 
 /// The settings of one receiver.
 #[derive(Clone, Copy, Debug)]
 pub struct Receiver {
-    /// Identifies it among the bots.
+    /// Identifies the receiver across bots.
     pub id: u64,
-    /// Identifies it on this host, also among receivers with the same URL.
+    /// Identifies the receiver on this host, even among receivers with the same URL.
     pub file_id: u64,
-    /// How it treats several messages with one id.
+    /// How the receiver treats several notifications with the same id.
     pub kind: ReceiverKind,
-    /// The incidents that it wants.
+    /// Which incidents the receiver wants.
     pub filter: AlertFilter,
 }
 
 impl Receiver {
-    /// The name of the file with its alerts. It stays the same if other receivers are added.
+    /// The name of the receiver's ledger file. Adding other receivers doesn't change it.
     pub fn ledger_file(&self) -> String {
         format!("alerts-ledger-{:016x}", self.file_id)
     }
@@ -60,16 +60,16 @@ pub(crate) struct Outbox {
     pub(crate) key: u64,
     pub(crate) scheduler: AlertScheduler,
     pub(crate) sender: Sender,
-    /// Ends to repeat, and when.
+    /// Resolutions to resend, and when.
     ends: Vec<(Time, Notification)>,
-    /// The messages that the journal lacks.
+    /// The notifications that aren't in the journal yet.
     finished: Vec<Finished>,
     round_at: Option<Time>,
     clock: ClockSteps,
     stored: Latest<(Option<DeliveryFailure>, Vec<Alert>)>,
 }
 
-/// A message that was accepted or given up.
+/// A notification that was accepted or dropped.
 #[derive(Debug)]
 struct Finished {
     notification: Notification,
@@ -92,7 +92,7 @@ impl Outbox {
         }
     }
 
-    /// `None` if the file is damaged. Its whole alerts still count.
+    /// Returns `None` if the file is damaged. Any intact alerts are still restored.
     pub(crate) fn restore(&mut self, text: &str, now: Now) -> Option<()> {
         let bytes = STANDARD.decode(text.trim()).ok()?;
         let mut reader = Reader(bytes.strip_prefix(&[FORMAT])?);
@@ -107,7 +107,7 @@ impl Outbox {
         reader.0.is_empty().then_some(())
     }
 
-    /// These have the lowest version, so each message that another bot knows is newer.
+    /// Restores release 0.2's alerts with the lowest version, so that any other bot's copy wins.
     pub(crate) fn restore_released(&mut self, incidents: Vec<IncidentState>, now: Now) {
         let mut alerts = Vec::new();
         for incident in incidents {
@@ -116,7 +116,7 @@ impl Outbox {
             if incident.culprit != blame::unknown() {
                 Notification::new(Arc::new(incident), MessageKind::Opened).describe(&mut alert);
                 alert.sent_at = alert.since;
-                // The file has the first severity, which may have been raised since.
+                // The file has the initial severity, which may have been raised since.
                 alert.severity.take_if(|severity| *severity == Severity::Warning);
             }
             alerts.push(alert);
@@ -139,14 +139,14 @@ impl Outbox {
         let now = snapshot.now.time;
         if let Some(step) = self.clock.read(assessment.now) {
             self.scheduler.follow_clock(step);
-            // The file has a time of the former clock.
+            // The file's timestamp is from before the clock was set.
             self.stored = Latest::default();
         }
         let Self { scheduler, sender, ends, .. } = self;
         let had_waiting = scheduler.waiting() > 0;
         let dropped = scheduler.dropped();
         let mut notifications = scheduler.due_with(snapshot, assessment, down);
-        // If the receiver itself was down, another bot has shown that it is back.
+        // If the receiver itself was down, another bot's delivery shows that it's back.
         if had_waiting && scheduler.waiting() == 0 && dropped == scheduler.dropped() {
             sender.failure.take_if(|failure| failure.is_outage());
         }
@@ -195,7 +195,7 @@ impl Outbox {
         !self.finished.is_empty()
     }
 
-    /// The messages of this bot since the previous call.
+    /// The notifications that this bot has delivered or dropped since the last call.
     pub(crate) fn take_records(&mut self, me: &NodeName) -> Vec<NotificationRecord> {
         let mut records = Vec::new();
         for Finished { notification, effect, at } in self.finished.drain(..) {
@@ -226,7 +226,7 @@ impl Outbox {
         (lasting, self.scheduler.ledger.alerts().map(revision).collect())
     }
 
-    /// The file, if its contents have changed.
+    /// The ledger file, if its contents have changed.
     pub(crate) fn file(&mut self) -> Option<Output> {
         if self.round_at.is_none() || !self.stored.replace(self.contents()) {
             return None;

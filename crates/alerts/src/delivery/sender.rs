@@ -1,7 +1,7 @@
-//! Decides when the messages for one receiver leave this bot.
+//! Decides when the notifications for one receiver leave this bot.
 //!
-//! The driver carries out one [`Request`] at a time, and passes in its [`Answer`]. A message that is
-//! not delivered stays due, so only the messages of one round wait here.
+//! The driver runs one [`Request`] at a time and passes back its [`Answer`]. An undelivered
+//! notification stays due, so the queue only holds one round's notifications.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -15,27 +15,27 @@ use crate::holds::{Hold, Step, hold};
 use crate::ledger::peers::PeerAttempts;
 use crate::notification::Notification;
 
-/// If an answer takes longer, the other bots learn that this one waits for it.
+/// If a response takes longer than this, the bot tells the others that it's waiting for one.
 const ANSWER_LATE: Duration = Duration::from_secs(4);
-/// The first pause after a failure. It doubles up to the longest one.
+/// The first pause after a failure. It doubles up to `PAUSE_MAX`.
 const PAUSE_MIN: Duration = Duration::from_secs(1);
 const PAUSE_MAX: Duration = Duration::from_secs(30);
 /// The longest pause that a receiver may request.
 const PAUSE_ASKED_MAX: Duration = Duration::from_secs(300);
-/// How often the bot prepares. Alerts may be months apart, and the address must be known when DNS
-/// fails.
+/// How often [`Request::Prepare`] runs. Alerts may be months apart, and the bot must already know
+/// the receiver's address when DNS fails.
 const PREPARE_INTERVAL: Duration = Duration::from_secs(60);
-/// How long a bot that was cut off waits after the repair. By then it knows what the others sent.
+/// How long a bot that was cut off waits after the repair, to learn what the others have sent.
 const REJOIN_PAUSE: Duration = Duration::from_secs(30);
 
 /// Something that the driver has to do for one receiver.
 #[derive(Clone, Debug)]
 pub enum Request {
-    /// Send a message.
+    /// Send a notification.
     Send(Box<Notification>),
-    /// Try to connect, and send nothing.
+    /// Try to connect, without sending anything.
     Connect,
-    /// Resolve the name of the receiver, and read its credentials.
+    /// Look up the receiver's address, and read its credentials.
     Prepare,
 }
 
@@ -45,32 +45,32 @@ pub type Answer = Result<(), Undelivered>;
 /// Why a [`Request`] failed.
 #[derive(Clone, Copy, Debug)]
 pub struct Undelivered {
-    /// How it failed.
+    /// How the request failed.
     pub failure: DeliveryFailure,
-    /// Whether the same request may work later. Otherwise the receiver has refused it.
+    /// Whether a retry may work. If not, the receiver has refused the request.
     pub is_temporary: bool,
-    /// The pause that the receiver asks for, or zero.
+    /// The pause that the receiver asked for, or zero.
     pub pause: Duration,
 }
 
 impl Undelivered {
-    /// A failure that may end at any time.
+    /// A failure that may clear up at any time.
     pub fn temporary(failure: DeliveryFailure) -> Self {
         Self { failure, is_temporary: true, pause: Duration::ZERO }
     }
 }
 
-/// Where this bot and the receiver are in a cut.
+/// Where this bot is in a partition, relative to the receiver.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 enum Side {
     /// This bot hears all nodes.
     #[default]
     Whole,
-    /// It hears most, and has no reason to doubt that it reaches the receiver.
+    /// This bot hears most nodes, and has no reason to doubt that it can reach the receiver.
     Larger,
     Untested,
     WithReceiver,
-    /// It reaches neither the receiver nor all nodes.
+    /// This bot can't reach the receiver, and has lost some nodes too.
     CutOff,
 }
 
@@ -93,38 +93,38 @@ pub(crate) struct Sender {
     side: Side,
     /// How many nodes this bot heard in the latest round.
     visible: usize,
-    /// Whether a connection has worked since the latest failure.
+    /// Whether a connection has succeeded since the latest failure.
     has_connected: bool,
-    /// Whether to test that a failure to connect is over, although no message is due.
+    /// Whether to test if connections work again, even though no notification is due.
     is_test_due: bool,
-    /// Whether the latest answer was late. The next one probably is, too.
+    /// Whether the latest response was slow. If so, the next one probably will be too.
     is_slow: bool,
     /// How many attempts in a row have failed.
     failures: u32,
     paused_until: Time,
-    /// The end of the pause after the repair of a cut.
+    /// When the pause after a repaired partition ends.
     rejoined_at: Time,
     prepare_at: Time,
-    /// Since when this bot has published that it is about to send.
+    /// When this bot announced that it's about to send.
     announced_at: Option<Time>,
-    /// Makes the pauses of the bots differ.
+    /// Adds jitter, so that the bots' pauses differ.
     pub(crate) seed: u64,
 }
 
 impl Sender {
-    /// Whether the messages of the latest round are done.
+    /// Whether the latest round's notifications have all been dealt with.
     pub(crate) fn is_idle(&self) -> bool {
         self.queue.is_empty() && self.running.is_none()
     }
 
-    /// Begins a round with the messages that are due.
+    /// Starts a round with the notifications that are due.
     pub(crate) fn begin(&mut self, notifications: Vec<Notification>) {
         self.queue = notifications.into();
     }
 
-    /// The same for a receiver that would show each copy of a message. Messages become due at
-    /// different times for the bots, so two turns may begin at once. A bot that is not the first
-    /// therefore announces its message, and the others wait.
+    /// Like [`Self::begin`], for a receiver that would show every copy of a notification.
+    /// Notifications become due at different times on different bots, so two turns may start at
+    /// once. A bot that isn't first therefore announces its notification, and the others wait.
     pub(crate) fn begin_alone(
         &mut self,
         notifications: Vec<Notification>,
@@ -144,8 +144,8 @@ impl Sender {
         }
     }
 
-    /// Tests the connection if a cut may lie between this bot and the receiver. An attempt to send
-    /// would not show one that ends while the bot connects.
+    /// Tests the connection if a partition may separate this bot from the receiver. Just trying to
+    /// send wouldn't reveal a partition that ends while the bot is connecting.
     pub(crate) fn follow_partition(&mut self, sight: Sight, others: PeerAttempts, now: Time) {
         let cannot_connect =
             others.cannot_connect || self.failure == Some(DeliveryFailure::NoConnection);
@@ -156,25 +156,25 @@ impl Sender {
         } else if matches!(self.side, Side::Whole | Side::Larger) {
             self.side = Side::Untested;
         } else if self.side == Side::CutOff && sight.visible > self.visible {
-            // The cut may be over, although a node stays lost. Otherwise the next page would find
-            // that out, and then wait for the whole pause.
+            // The partition may be over even though a node is still lost. Without a test now, the
+            // next page would discover the repair and then wait out the whole pause.
             self.is_test_due = true;
         }
         self.visible = sight.visible;
     }
 
-    /// Puts off the messages of this round.
+    /// Postpones this round's notifications.
     fn postpone(&mut self, until: Time) {
         let outcome = Outcome::PausedUntil(until);
         self.outcomes.extend(self.queue.drain(..).map(|notification| (notification, outcome)));
     }
 
-    /// Returns the messages that have got a result since the latest call, with their results.
+    /// Returns the outcomes since the last call, each with its notification.
     pub(crate) fn take_outcomes(&mut self) -> Vec<(Notification, Outcome)> {
         std::mem::take(&mut self.outcomes)
     }
 
-    /// `None` while a request runs.
+    /// Returns `None` while a request is in flight.
     pub(crate) fn next_request(&mut self, now: Time) -> Option<Request> {
         if self.running.is_some() {
             return None;
@@ -202,7 +202,7 @@ impl Sender {
         self.side == Side::Untested || self.is_test_due || may_fail && !self.queue.is_empty()
     }
 
-    /// Takes the result of the request that runs.
+    /// Records the result of the request in flight.
     pub(crate) fn answer(&mut self, answer: Answer, now: Time) {
         let Some(Running { request, since }) = self.running.take() else { return };
         match request {
@@ -213,7 +213,7 @@ impl Sender {
             Request::Connect => self.record_connection(answer, now),
             Request::Prepare => self.record_preparation(answer),
         }
-        // Other bots may have sent the remaining messages by now.
+        // Other bots may have sent the remaining notifications by now.
         if now.since(since) >= ANSWER_LATE {
             self.queue.clear();
         }
@@ -292,15 +292,15 @@ impl Sender {
         }
     }
 
-    /// Whether a turn of this bot would pass unused, because it cannot connect or has just rejoined.
+    /// Whether this bot's turn would go unused, because it can't connect or has just rejoined.
     pub(crate) fn is_blocked(&self, now: Time) -> bool {
         self.side == Side::CutOff
             || self.failure == Some(DeliveryFailure::NoConnection)
             || now < self.rejoined_at
     }
 
-    /// Whether the other bots should wait for the answer to a message, and not send it, too. A bot
-    /// that never gets an answer must not hold them up.
+    /// Whether the other bots should wait for this bot's delivery instead of sending the
+    /// notification too. A bot that never gets a response mustn't hold them up.
     pub(crate) fn is_waiting(&self, now: Time) -> bool {
         let since = match &self.running {
             Some(Running { request: Request::Send(_), since }) => since,
@@ -310,7 +310,7 @@ impl Sender {
         match self.failure {
             None => self.announced_at.is_some() || self.is_slow || now.since(*since) >= ANSWER_LATE,
             Some(DeliveryFailure::NoAnswer) => false,
-            // The other bots are about to try again, too.
+            // The other bots are about to retry too.
             Some(_) => now > *since,
         }
     }

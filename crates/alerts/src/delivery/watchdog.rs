@@ -1,6 +1,6 @@
-//! Decides when this bot calls the URL of an outside service, which pages if the calls stop.
+//! Decides when this bot calls the watchdog, an external service that pages if the calls stop.
 //!
-//! Each bot publishes the result of its latest call. That orders the bots, and the first one calls.
+//! Each bot publishes the result of its latest call. That ranks the bots, and the first one calls.
 
 use std::time::Duration;
 
@@ -10,34 +10,35 @@ use canary_insight::{Assessment, DeliveryEntry, Output};
 
 use crate::holds::LEARNING_TIME;
 
-/// The pause after a call that worked, and between two calls of one bot.
+/// The pause after a successful call, and between any two calls by the same bot.
 const INTERVAL: Duration = Duration::from_secs(60);
-/// The pause before another bot repeats a failed call.
+/// The pause before another bot retries a failed call.
 const RETRIED_AFTER: Duration = Duration::from_secs(5);
-/// The wait for each bot before this one, which may hang. A call and its publication take less.
+/// How long to wait for each bot ahead of this one, in case it hangs. Making a call and publishing
+/// the result takes less time than this.
 const TURN: Duration = Duration::from_secs(45);
 
-/// One call of the URL.
+/// One call to the watchdog's URL.
 #[derive(Clone, Debug)]
 pub struct WatchdogCall {
-    /// The bot that made it.
+    /// The bot that made the call.
     pub caller: NodeName,
-    /// When it ended.
+    /// When the call finished.
     pub at: Time,
-    /// `None` if it worked.
+    /// `None` if the call succeeded.
     pub failure: Option<DeliveryFailure>,
 }
 
-/// The calls of this bot, and of those that it hears.
+/// The watchdog calls of this bot and of the bots that it hears.
 #[derive(Clone, Debug, Default)]
 pub struct WatchdogState {
-    /// The latest one.
+    /// The latest call by any of these bots.
     pub latest: Option<WatchdogCall>,
-    /// A bot whose critical message is overdue. No bot calls then.
+    /// A bot with an overdue critical notification. While there is one, no bot calls.
     pub stopped_by: Option<NodeName>,
 }
 
-/// The place of a bot in the order of callers. Hashes of the names decide between equals.
+/// A bot's position in the order of callers. Hashes of the names break ties.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Standing {
     Worked(u64),
@@ -45,7 +46,7 @@ enum Standing {
     FailedAt(Time),
 }
 
-/// A bot that has the URL.
+/// A bot that's configured with the watchdog's URL.
 struct Caller {
     standing: Standing,
     latest: Option<WatchdogCall>,
@@ -62,7 +63,7 @@ impl Caller {
         Self { standing, latest }
     }
 
-    /// `None` if the bot has another URL, or none.
+    /// Returns `None` if the bot has a different URL, or none.
     fn read(name: &NodeName, row: &Row, url: u64, now: Time) -> Option<Self> {
         let (bytes, age) = InnerTopic::Watchdog.read(row, now)?;
         let mut reader = Reader(bytes);
@@ -76,12 +77,12 @@ impl Caller {
 
 #[derive(Debug)]
 pub(crate) struct Watchdog {
-    /// Identifies the URL among the bots.
+    /// Identifies the URL across bots.
     url: u64,
     own: Option<WatchdogCall>,
-    /// Whether any call of this run has worked.
+    /// Whether any call has succeeded since this bot started.
     has_worked: bool,
-    /// The turns count from this time. It outlasts the death of the latest caller.
+    /// Turns count from this time. It's kept even if the latest caller dies.
     due_at: Time,
     pub(crate) state: WatchdogState,
 }
@@ -99,7 +100,7 @@ impl Watchdog {
         new
     }
 
-    /// Whether this bot calls now. It does not if a critical message of its own `is_overdue`.
+    /// Whether this bot should call now. It doesn't if one of its critical notifications `is_overdue`.
     pub(crate) fn is_due(
         &mut self,
         snapshot: &Snapshot,
@@ -128,7 +129,7 @@ impl Watchdog {
             return false;
         }
         let has_paused = self.own.as_ref().is_none_or(|own| now.since(own.at) >= INTERVAL);
-        // This bot may be the only one with a way out, so it does not wait until all others have tried.
+        // This bot may be the only one with a route out, so it doesn't wait for all the others to try.
         let is_failing = self.state.latest.as_ref().is_some_and(|call| call.failure.is_some());
         let retries = self.has_worked && is_failing;
         has_paused && (retries || now >= self.due_at + TURN * rank)
@@ -142,7 +143,7 @@ impl Watchdog {
         }
     }
 
-    /// Notes a call of this bot, and returns the entry about it.
+    /// Records a call by this bot, and returns the row entry that publishes it.
     pub(crate) fn record(&mut self, call: WatchdogCall) -> Option<Output> {
         self.note(call.clone());
         self.has_worked |= call.failure.is_none();
@@ -150,7 +151,7 @@ impl Watchdog {
         self.entry()
     }
 
-    /// Its age is that of the latest call. Later releases may append to it.
+    /// The entry's age is the age of the latest call. Later releases may append fields.
     fn entry(&self) -> Option<Output> {
         let mut bytes = Vec::new();
         put_varint(&mut bytes, self.url);

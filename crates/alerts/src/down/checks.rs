@@ -1,4 +1,4 @@
-//! A check is down if it fails for several hosts, or for all living hosts that have it.
+//! Finds the checks that are down: failing on several hosts, or on every live host that runs them.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -18,25 +18,25 @@ use canary_insight::silences::ActiveSilences;
 use super::{Attempts, Exception, Failing, Inputs, Readings, Suppression, Working};
 use crate::types::component::Component;
 
-/// With the default timeout, the failure of a host shows so long after its begin: an attempt, its
-/// repeat, and their publication.
+/// How long a check's failure on one host takes to show with the default timeout: an attempt, a
+/// retry, and the time to publish them.
 const FAILURE_SHOWS: Duration = CHECK_ATTEMPT.saturating_mul(CHECK_FAILURES_MIN + 1);
-/// For so long a failing DNS pod may still get look-ups. Kubernetes needs up to 50 s to give up a lost
-/// node, and then takes its pod out of the Service.
+/// How long a failing DNS pod may still get lookups. Kubernetes takes up to 50 s to give up on a
+/// lost node, and only then removes its pod from the Service.
 const DNS_POD_ASKED_MAX: Duration = POD_CHANGE_MAX.saturating_mul(2);
 
-/// The latest result of one host.
+/// One host's latest result.
 #[derive(Clone, Copy)]
 struct HostResult<'a> {
     host: &'a Record,
     result: &'a CheckResult,
-    /// Since when it has been in this state.
+    /// When the check entered this state.
     since: Time,
 }
 
 impl HostResult<'_> {
-    /// When its latest failed attempt ended. A row has only the latest result, so after a recovery it
-    /// is the shortest pause before the first success.
+    /// When the latest failed attempt ended. A row only has the latest result, so after a recovery
+    /// this assumes the shortest possible pause before the first success.
     fn failure_ended(&self) -> Option<Time> {
         let CheckResult { check, state, since, at, has_recovered, .. } = self.result;
         let usual = if check.kind() == CheckKind::Ping { PING_INTERVAL } else { CHECK_INTERVAL };
@@ -47,7 +47,7 @@ impl HostResult<'_> {
         if state.is_failed() { Some(*at) } else { has_recovered.then(|| since.back(pause)) }
     }
 
-    /// When its latest attempt started, at the earliest.
+    /// The earliest time at which the latest attempt can have started.
     fn attempt_started(&self) -> Time {
         let took = match self.result.state {
             CheckState::Ok(Some(took)) => took + TIME_ERROR,
@@ -57,23 +57,23 @@ impl HostResult<'_> {
     }
 }
 
-/// The results of one check, as they count for one severity.
+/// The results of one check, classified for one severity.
 struct Results<'a> {
     check: &'a ServiceCheck,
     severity: Severity,
     failed: Vec<HostResult<'a>>,
     good: Vec<HostResult<'a>>,
-    /// Whether a living host has the check, and no result that counts.
+    /// Whether a live host runs the check but has no usable result.
     lacks_any: bool,
-    /// Whether it works for some hosts, and is a look-up while a DNS pod may be replaced.
+    /// Whether this is a DNS lookup that works on some hosts while Kubernetes may replace a DNS pod.
     follows_dns_pod: bool,
 }
 
-/// Adds each check in each zone that has a result.
+/// Adds a reading for each check in each zone that has a result.
 pub(super) fn read(inputs: Inputs<'_>, successes: &mut Successes, readings: &mut Readings) {
     let Inputs { main, silences, assessment, .. } = inputs;
     let mut checks = main.checks();
-    // These only explain faults of the mesh.
+    // Node checks only serve to explain faults in the mesh.
     checks.retain(|check, _| check.kind() != CheckKind::Node);
     join_node_ports(&mut checks, main);
     leave_out_unable_hosts(&mut checks, main);
@@ -110,7 +110,7 @@ pub(super) fn read(inputs: Inputs<'_>, successes: &mut Successes, readings: &mut
     }
 }
 
-/// Whether a check is of a DNS pod that has just begun to fail. Kubernetes may be replacing it.
+/// Whether this checks a DNS pod that has just started failing. Kubernetes may be replacing the pod.
 fn is_changing_dns_pod(check: &ServiceCheck, by: &CheckedBy, main: &Snapshot) -> bool {
     let failed = by.results.iter().filter(|(_, result)| result.state.is_failed());
     let began = failed.map(|(_, result)| result.since).min();
@@ -139,7 +139,7 @@ impl<'a> Results<'a> {
             follows_dns_pod: false,
         };
         for (host, result) in by.results.iter().filter(|(host, _)| !inputs.is_starved(&host.name)) {
-            // An attempt that began while its host was cut off says nothing about the service.
+            // An attempt that started while its host was cut off says nothing about the service.
             let member = inputs.main.member(&host.name);
             let is_old = member.is_some_and(|member| result.at <= member.since + CHECK_ATTEMPT);
             let own = HostResult { host, result, since: result.since };
@@ -168,14 +168,14 @@ impl<'a> Results<'a> {
         }
     }
 
-    /// `None` if it works for no host at all.
+    /// Returns `None` if the check doesn't work on any host, in any zone.
     fn working(&self, name: &str, now: Time) -> Option<Working> {
         let mut good = Vec::from_iter(self.good.iter().filter(|one| zone(one.host) == name));
         if good.is_empty() {
             good.extend(&self.good);
         }
         let success_started = good.iter().map(|one| one.attempt_started()).max()?;
-        // If it goes on failing for a single host, that is a warning.
+        // If the check keeps failing on a single host, that's only a warning.
         let failed = self
             .failed
             .iter()
@@ -190,7 +190,7 @@ impl<'a> Results<'a> {
         })
     }
 
-    /// Since when these failed results have been enough for the severity.
+    /// Since when the `failed` results have been enough for this severity.
     fn failing_since(&self, failed: &[HostResult<'_>]) -> Option<Time> {
         if self.severity == Severity::Warning {
             return failed.iter().map(|one| one.since).min();
@@ -199,7 +199,7 @@ impl<'a> Results<'a> {
         let mut times: Vec<_> = unanswered.map(|one| one.since).collect();
         times.sort_unstable();
         match times[..] {
-            // One outage has hit both between two of their measurements.
+            // A single outage hit both hosts between two of their attempts.
             [first, second, ..] if second.since(first) <= CHECK_INTERVAL + CHECK_ATTEMPT => {
                 Some(first)
             }
@@ -209,12 +209,12 @@ impl<'a> Results<'a> {
         }
     }
 
-    /// `None` if it fails for no host of this zone.
+    /// Returns `None` if the check doesn't fail on any host in this zone.
     fn failing(&self, name: &str, since: Time) -> Option<Failing> {
         let own = self.failed.iter().filter(|one| zone(one.host) == name);
         let first = own.clone().map(|one| one.since).min()?;
         let latest = own.map(|one| one.result.at).max()?;
-        // A single host may have failed long before it became the only one.
+        // The check may have failed on a single host long before that host became the only one.
         let shows_within = if self.failed.len() > 1 { CHECKS_MISSING_MAX } else { FAILURE_SHOWS };
         let good = self.good.iter().filter(|one| zone(one.host) == name);
         Some(Failing {
@@ -229,7 +229,7 @@ impl<'a> Results<'a> {
         })
     }
 
-    /// The excuse of the check in all zones.
+    /// The suppression that applies to the check in every zone.
     fn suppression(
         &self,
         by: &CheckedBy,
@@ -264,7 +264,7 @@ impl<'a> Results<'a> {
         (is_of_pod && is_new || self.follows_dns_pod).then_some(Exception::PodMayBeReplaced)
     }
 
-    /// The silence of the hosts of a zone for which it fails, if all of them have one.
+    /// The silence on the hosts in this zone where the check fails, if they're all silenced.
     fn silence(&self, name: &str, silences: &ActiveSilences<'_>) -> Option<Suppression> {
         let mut silence = None;
         for one in self.failed.iter().filter(|one| zone(one.host) == name) {
@@ -274,7 +274,7 @@ impl<'a> Results<'a> {
     }
 }
 
-/// Whether a device answers, but loses large packets.
+/// Whether a device responds but drops large packets.
 fn is_impaired(result: &CheckResult) -> bool {
     result.check.kind() == CheckKind::Ping && result.state == CheckState::Failed(Failure::Other)
 }

@@ -1,4 +1,4 @@
-//! A host is down if it is expected, and the side of this bot finds it dead.
+//! Finds the hosts that are down: expected in the mesh, but dead as seen from this bot's side.
 
 use canary_core::{MemberView, NodeName, Snapshot, Status};
 use canary_insight::cluster::Clusters;
@@ -12,19 +12,19 @@ use super::isolation::{Isolation, side};
 use super::{EVIDENCE_AGE_MAX, Exception, Failing, Inputs, Readings, Suppression, Working};
 use crate::types::component::Component;
 
-/// One network of this bot.
+/// One of this bot's networks.
 struct Network<'a> {
-    /// `None` for the main one.
+    /// `None` for the main network.
     name: Option<&'a str>,
     snapshot: &'a Snapshot,
     silences: &'a [Silence],
-    /// The nodes to which only dead ones lead, sorted.
+    /// The nodes that are only reachable through dead ones, sorted.
     hidden: &'a [NodeName],
-    /// Identifies the receivers of this bot.
+    /// Identifies this bot's receivers.
     receivers: u64,
 }
 
-/// Adds the hosts of all networks.
+/// Adds a reading for each host on each network.
 pub(super) fn read(inputs: Inputs<'_>, receivers: u64, readings: &mut Readings) {
     let Inputs { main, silences, assessment, .. } = inputs;
     let hidden = &assessment.reach.hidden;
@@ -48,7 +48,7 @@ impl Network<'_> {
             } else if node.status == Status::Alive
                 && now.since(node.evidence_at) <= EVIDENCE_AGE_MAX
             {
-                // A bot that was cut off may not have learned of a death.
+                // The evidence must be recent: a bot that was cut off may have missed a host's death.
                 let component = self.component(node);
                 working.push(Working { component, evidence_at: node.evidence_at, attempts: None });
             }
@@ -63,7 +63,7 @@ impl Network<'_> {
             inputs.assessment.now,
         );
         let of_all = self.exception_of_all(&lost, &silences, inputs);
-        // The hosts of this side may be down for the side that counts.
+        // The hosts on this side may be down as seen from the side that counts.
         if of_all.is_none() {
             readings.working.extend(working);
         }
@@ -98,7 +98,7 @@ impl Network<'_> {
         Component::Host { name: node.record.name.clone(), network: self.name.map(str::to_owned) }
     }
 
-    /// Whether a node of the main network has the receivers of this bot, and no trouble with them.
+    /// Whether a node on the main network has the same receivers as this bot, and no delivery failure.
     fn can_notify(&self, node: &MemberView) -> bool {
         let Some(row) = &node.row else { return false };
         let delivery = DeliveryEntry::of(row, self.snapshot.now.time).unwrap_or_default();
@@ -110,12 +110,12 @@ impl Network<'_> {
         self.hidden.binary_search(&node.record.name).is_ok()
     }
 
-    /// A host that dies fails on all its networks, and is one victim.
+    /// A dead host fails on all its networks, but only counts once.
     fn is_lost_on_main(&self, node: &NodeName, main: &Snapshot) -> bool {
         self.name.is_some() && main.member(node).is_none_or(|member| !member.status.is_present())
     }
 
-    /// Why the view of this bot does not count.
+    /// Why this bot's view doesn't count, if it doesn't.
     fn exception_of_all(
         &self,
         lost: &[&MemberView],
@@ -134,9 +134,10 @@ impl Network<'_> {
         }
     }
 
-    /// The sides of a further network hear each other through the main one, so a smaller side leaves
-    /// the message to the incident. Without one, a side that is not alone sends, the first by name.
-    /// A node that is silenced, or can't reach the receivers, sends nothing.
+    /// The sides of a partition on an additional network still hear each other over the main one,
+    /// so a smaller side leaves the notification to the incident. Without an incident, a side with
+    /// several nodes sends it, and names break the tie. A node that's silenced or can't reach the
+    /// receivers sends nothing.
     fn has_better_witness(
         &self,
         lost: &[&MemberView],

@@ -1,16 +1,18 @@
-//! How much of the mesh this bot has lost. The sides of a cut cannot tell each other what they have
-//! sent, so this decides the id of an alert, and who sends first.
+//! Measures how much of the mesh this bot has lost.
+//!
+//! The sides of a partition can't tell each other what they've sent, so this decides an alert's id
+//! and who sends first.
 
 use std::cmp::Ordering;
 
 use canary_core::{NodeName, Snapshot};
 
-/// The size of the side of this bot, compared with that of the nodes that it has lost.
+/// How the size of this bot's side compares with the number of nodes that it has lost.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Isolation {
     #[default]
     None,
-    /// The other half has the first name.
+    /// The sides are equal, and the other one has the name that sorts first.
     Half,
     Minority,
     Alone,

@@ -13,38 +13,38 @@ use super::Inputs;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Origin {
     Own,
-    /// It has no incident of its own, and began to fail with a critical one.
+    /// The check has no incident of its own, and started failing along with a critical one.
     Consequence,
-    /// The same with an incident under this silence.
+    /// Like `Consequence`, but this silence covers the incident.
     Silenced(String),
-    /// This bot has started during such an incident, and has never seen the check work.
+    /// This bot started during a critical incident, and has never seen the check work.
     Unknown,
 }
 
-/// How a check began to fail.
+/// How a check started failing.
 #[derive(Clone, Copy)]
 pub(crate) struct Onset {
     pub(crate) began: Time,
-    /// When it last answered a host for which it fails now.
+    /// When the check last succeeded from a host where it now fails.
     pub(crate) worked_at: Option<Time>,
-    /// Whether this bot has ever seen it work in this zone.
+    /// Whether this bot has ever seen the check work in this zone.
     pub(crate) has_worked: bool,
 }
 
 /// A critical incident that may break the path to a service.
 struct Cause {
     since: Wall,
-    /// It explains no failure that began before this.
+    /// The incident can't explain a failure that started before this.
     earliest: Wall,
-    /// When its outages began or grew.
+    /// When the incident's outages started or spread.
     growths: Vec<Wall>,
     silence: Option<String>,
 }
 
-/// The open incidents.
+/// The open incidents that may explain a failing check.
 pub(crate) struct Causes<'a> {
     causes: Vec<Cause>,
-    /// The checks that have one.
+    /// The checks that have an incident of their own.
     diagnosed: Vec<&'a ServiceCheck>,
     now: Now,
 }
@@ -54,14 +54,14 @@ impl<'a> Causes<'a> {
         let now = advanced(assessment.now, main.now.time);
         let mut causes = Vec::new();
         for incident in &assessment.open {
-            // One dead host among others breaks no path to a service.
+            // A single dead host doesn't break the other hosts' paths to a service.
             let is_one_host =
                 blame::is_node_down(incident.kind) && incident.pairs.sources.len() > 1;
             let is_fault =
                 incident.severity == Severity::Critical && incident.course != Course::Setup;
             if is_fault && !is_one_host {
                 let mut growths = loss_times(&incident.pairs, main, now);
-                // The last sign of a host dates a cut. The begin of any other fault is less exact.
+                // A host's last sign of life dates a partition. Other faults have less precise starts.
                 let earliest = match growths.iter().min() {
                     Some(first) => incident.since.min(*first).back(CHECK_ATTEMPT),
                     None => incident.since.back(CHECKS_MISSING_MAX),
@@ -79,12 +79,12 @@ impl<'a> Causes<'a> {
         Self { causes, diagnosed, now }
     }
 
-    /// A cause explains only what began with it.
+    /// A cause only explains failures that started along with it.
     pub(crate) fn origin(&self, check: &ServiceCheck, onset: Onset) -> Origin {
         if self.diagnosed.contains(&check) {
             return Origin::Own;
         }
-        // A dead gateway counts as working while the kernel remembers its address.
+        // A dead gateway appears to work for as long as the kernel caches its address.
         let mut shows_within = CHECKS_MISSING_MAX;
         if check.kind() == CheckKind::Gateway {
             shows_within += NEIGHBOUR_KEPT_MAX;

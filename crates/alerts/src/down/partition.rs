@@ -1,4 +1,4 @@
-//! The hosts that this bot has lost together, and the id of the alert about them.
+//! Finds the hosts that this bot lost together, and the id of the alert about them.
 
 use std::time::Duration;
 
@@ -9,19 +9,19 @@ use super::Down;
 use super::isolation::{Isolation, side};
 use crate::types::ids;
 
-/// The hosts that this bot has lost since some time.
+/// The hosts that this bot has lost since a given time.
 #[derive(Clone, Debug)]
 pub(crate) struct Partition {
     pub(crate) isolation: Isolation,
-    /// All that began to fail from this time on belongs to the cut.
+    /// Everything that started failing from this time on belongs to the partition.
     pub(crate) from: Time,
     /// Sorted.
     pub(crate) lost: Vec<NodeName>,
-    /// The id that all bots use if they are cut off from most others.
+    /// The alert id that every bot uses when it's cut off from most others.
     pub(crate) shared_id: Id,
-    /// When the `lost` hosts began to fail, sorted.
+    /// When the `lost` hosts started failing, sorted.
     times: Vec<Time>,
-    /// How many nodes the two sides have.
+    /// The number of nodes on both sides together.
     nodes: usize,
 }
 
@@ -44,8 +44,9 @@ impl Partition {
         Self { isolation, from, lost, shared_id: ids::partition(&lost_before), times, nodes }
     }
 
-    /// If this bot lost some hosts, and most nodes only after a `pause`, the latest begin of that
-    /// older fault. Each bot has its own times, but all find the same hosts before a pause.
+    /// If this bot first lost a few hosts, and most nodes only after a `pause`, returns the latest
+    /// possible start of the older fault. Each bot has its own times, but all of them find the same
+    /// hosts before the pause.
     pub(crate) fn older_fault_until(&self, pause: Duration) -> Option<Time> {
         let times = &self.times;
         let older = (1..times.len()).find(|at| times[*at].since(times[at - 1]) >= pause)?;

@@ -30,7 +30,7 @@ pub(crate) struct Facts {
     pub(crate) delay: Delay,
     /// How many bots get their turn before this one.
     pub(crate) rank: usize,
-    /// It begins when the fault has lasted for `wait`.
+    /// The turns start when the fault has lasted for `wait`.
     pub(crate) turn: Turn,
 }
 

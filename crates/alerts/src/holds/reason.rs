@@ -6,48 +6,48 @@ use canary_insight::Id;
 use crate::down::Exception;
 use crate::types::component::Component;
 
-/// The result for one victim and one receiver.
+/// What a bot has decided for one component and one receiver.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Decision {
     /// The host, check or incident.
     pub component: Component,
-    /// Why this bot sends a message about it, or why it does not.
+    /// Why this bot is or isn't sending a notification about the component.
     pub reason: Reason,
 }
 
-/// Why a bot sends a message, or why it does not.
+/// Why a bot is or isn't sending a notification.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Reason {
-    /// It sends one now.
+    /// The bot is sending one now.
     Sent,
-    /// It sends one at this time, unless the fault ends or another bot sends it.
+    /// The bot will send one at this time, unless the fault ends or another bot sends it first.
     WaitingUntil(Time, Wait),
-    /// The alert with this id has named the victim.
+    /// The alert with this id has already named the component.
     CoveredBy(Id),
-    /// The silence with this description covers it.
+    /// The silence with this description covers the component.
     SilencedBy(String),
-    /// It does not count as down.
+    /// The host or check doesn't count as down.
     Excepted(Exception),
-    /// The receiver takes only more severe alerts.
+    /// The receiver only takes more severe alerts.
     BelowSeverity,
-    /// The receiver has not accepted the message. The bot tries again at this time.
+    /// The receiver didn't accept the notification. The bot will retry at this time.
     Failed(Time),
 }
 
-/// What a message waits for.
+/// What a notification is waiting for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Wait {
-    /// The fault has not lasted for the `wait` of the receiver.
+    /// The fault hasn't lasted for the receiver's `wait` yet.
     Lasting,
-    /// The receiver has several recent pages open, so further ones go out together.
+    /// The receiver has several recent pages open, so new ones go out together.
     Batch,
-    /// The diagnosis may yet name the cause.
+    /// The diagnosis may still find the cause.
     Diagnosis,
     /// This bot is cut off, and the larger side sends first.
     LargerSide,
-    /// This bot is one of many that cannot tell each other what they have sent.
+    /// This bot is one of many that can't tell each other what they've sent.
     LoneBots,
-    /// Other bots come before this one.
+    /// Other bots get their turn first.
     Turn,
 }
 
@@ -65,7 +65,7 @@ impl Reason {
         }
     }
 
-    /// Whether the receiver lacks a message, or will if the fault lasts.
+    /// Whether the receiver needs a notification, or will if the fault lasts.
     pub(crate) fn needs_notification(&self) -> bool {
         matches!(self, Self::Sent | Self::WaitingUntil(..) | Self::Failed(_))
     }

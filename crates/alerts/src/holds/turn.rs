@@ -1,4 +1,4 @@
-//! The wait of this bot before it sends a message that the receiver lacks.
+//! Works out when it's this bot's turn to send a notification that the receiver still needs.
 
 use std::time::Duration;
 
@@ -6,26 +6,26 @@ use canary_core::Time;
 
 use crate::types::limits::{TURN_LENGTH, TURNS_MAX};
 
-/// The pause after a message that the receiver did not get.
+/// The pause after a notification that didn't reach the receiver.
 const RETRIED_AFTER: Duration = Duration::from_secs(5);
-/// The longest pause after one that it refused. It doubles each time: the settings are probably wrong.
+/// The longest pause after a refusal. The pause doubles each time, as the settings are probably wrong.
 const REFUSED_PAUSE_MAX: Duration = Duration::from_secs(600);
 
-/// The result of sending a message.
+/// The result of sending a notification.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Outcome {
     Accepted,
-    /// The receiver works, and does not accept this message.
+    /// The receiver is up, but rejected this notification.
     Refused,
-    /// The receiver cannot get messages before this time.
+    /// The receiver can't take notifications until this time.
     PausedUntil(Time),
 }
 
-/// One message that the receiver lacks.
+/// This bot's turn to send one notification.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Turn {
     due_since: Time,
-    /// The turns of the bots count from this time.
+    /// The bots' turns count from this time.
     since: Time,
     paused_until: Option<Time>,
     refusals: u32,
@@ -40,14 +40,14 @@ impl Turn {
         self.due_since
     }
 
-    /// When the `rank` bots before this one have had their turns, after a `delay` for all.
+    /// When the `rank` bots ahead of this one have had their turns, after a `delay` that applies to all.
     pub(crate) fn begins_at(&self, rank: usize, delay: Duration) -> Time {
         let first = self.since.max(self.due_since + delay);
         let turn = first + TURN_LENGTH * rank.min(TURNS_MAX) as u32;
         turn.max(self.paused_until.unwrap_or(turn))
     }
 
-    /// Lets the turns begin no sooner than this.
+    /// Keeps the turns from starting before `until`.
     pub(crate) fn postpone(&mut self, until: Time) {
         self.since = self.since.max(until);
     }
@@ -56,7 +56,7 @@ impl Turn {
         self.paused_until.is_some()
     }
 
-    /// The turns begin again, so only one bot sends when the receiver is back.
+    /// Restarts the turns, so that only one bot sends when the receiver is back.
     pub(crate) fn fail(&mut self, outcome: Outcome, now: Time) {
         if let Outcome::PausedUntil(until) = outcome {
             self.since = until;

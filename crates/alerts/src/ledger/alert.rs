@@ -1,4 +1,4 @@
-//! One alert, as all bots record it: its harm, its subject, and the latest message about it.
+//! One alert as every bot records it: its impact, its subject and its latest notification.
 
 use std::collections::BTreeSet;
 
@@ -12,40 +12,40 @@ use super::labels::AlertLabels;
 use super::scope::Scope;
 use crate::types::limits::PEER_TIME_ERROR;
 
-/// The most names of one group of a culprit in a row.
+/// The most names that a row holds for each group in a culprit.
 const NAMES_MAX: usize = 12;
-/// Each side of a cut may raise a warning of its own. More sides than this rarely reach a pager.
+/// Each side of a partition may raise its own warning. More sides than this rarely reach a pager.
 const RAISES_MAX: usize = 8;
 
-/// An alert that a receiver has got. Its times are of the clock of this bot.
+/// An alert that a receiver has been notified of. Its times use this bot's clock.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Alert {
-    /// That of its first incident. It never changes.
+    /// The id of the alert's first incident. It never changes.
     pub(crate) id: Id,
-    /// Orders the messages about it. It is the time of the latest one in milliseconds, unless the
-    /// one before had a higher version.
+    /// Orders the alert's notifications. It's the time of the latest one in milliseconds, unless
+    /// the previous version was already higher.
     pub(crate) version: u64,
-    /// When that message was sent.
+    /// When the latest notification was sent.
     pub(crate) sent_at: Wall,
-    /// Whether it was no end.
+    /// False once the alert has resolved.
     pub(crate) is_open: bool,
-    /// `None` if a released bot has sent it, and no bot has seen its incident since.
+    /// `None` if a bot up to 0.2 sent the alert, and no bot has seen its incident since.
     pub(crate) severity: Option<Severity>,
-    /// When the fault began.
+    /// When the fault started.
     pub(crate) since: Wall,
-    /// Until when it is known to have lasted.
+    /// The latest time at which the fault is known to have been going on.
     pub(crate) until: Wall,
     /// Whether all connections failed at first.
     pub(crate) is_outage: bool,
     pub(crate) scope: Scope,
-    /// `None` in the same case.
+    /// `None` if a bot up to 0.2 sent the alert, and no bot has seen its incident since.
     pub(crate) summary: Option<Summary>,
     pub(crate) cover: Cover,
-    /// The versions at which it became critical. PagerDuty has a further key for each.
+    /// The versions at which the alert became critical. PagerDuty has an extra key for each.
     pub(crate) raises: BTreeSet<u64>,
 }
 
-/// Lets a bot end an alert whose incident it has not seen.
+/// Lets a bot resolve an alert whose incident it hasn't seen.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Summary {
     pub(crate) kind: Kind,
@@ -57,7 +57,7 @@ pub(crate) struct Summary {
 }
 
 impl Alert {
-    /// An open alert of which only the id is known.
+    /// An open alert about which nothing is known but its id.
     pub(crate) fn new(id: Id, sent_at: Wall) -> Self {
         Self {
             id,
@@ -75,7 +75,7 @@ impl Alert {
         }
     }
 
-    /// Notes a further message.
+    /// Records another notification.
     pub(crate) fn advance(&mut self, is_open: bool, sent_at: Wall) {
         self.version = sent_at.unix_millis().max(self.version.saturating_add(1));
         self.sent_at = sent_at;
@@ -90,7 +90,7 @@ impl Alert {
         self.raises = self.raises.union(raises).take(RAISES_MAX).copied().collect();
     }
 
-    /// Whether this copy records a later message than another one, or the same.
+    /// Whether this copy records the same notification as `other`, or a later one.
     pub(crate) fn supersedes(&self, other: &Self) -> bool {
         if self.version == other.version {
             return other.is_open || !self.is_open;
@@ -98,12 +98,12 @@ impl Alert {
         self.version > other.version
     }
 
-    /// Whether both copies are open, and about one fault. Each side of a cut may have sent one.
+    /// Whether both copies are open and about one fault. Each side of a partition may have sent one.
     pub(crate) fn has_fault_of(&self, other: &Self) -> bool {
         self.is_open && other.is_open && apart(self.since, other.since) <= PEER_TIME_ERROR
     }
 
-    /// Stands for its incidents.
+    /// A stand-in for the alert's incidents.
     pub(crate) fn incident(&self) -> IncidentState {
         let mut incident = IncidentState::unknown(self.id, self.since);
         incident.network.clone_from(&self.scope.network);
@@ -115,7 +115,7 @@ impl Alert {
         incident
     }
 
-    /// Later releases may append to it. `previous` is the latest list of victims before it.
+    /// Later releases may append fields. `previous` is the component list that was packed last.
     pub(crate) fn pack(&self, out: &mut Vec<u8>, previous: &ComponentList, now: Wall) {
         put_varint(out, self.id.0);
         put_varint(out, self.version);
@@ -135,7 +135,7 @@ impl Alert {
         self.cover.label_sets.pack(out);
     }
 
-    /// Reads an alert that was packed at `packed_at`. `None` if it is malformed.
+    /// Reads an alert that was packed at `packed_at`. Returns `None` if it's malformed.
     pub(crate) fn read(
         reader: &mut Reader<'_>,
         previous: &ComponentList,
@@ -143,7 +143,7 @@ impl Alert {
     ) -> Option<Self> {
         let mut alert = Self {
             id: Id(reader.varint().ok()?),
-            // A higher one would leave no room for the next message.
+            // A higher version would leave no room for the next notification.
             version: reader.varint().ok().filter(|version| *version < u64::MAX / 2)?,
             sent_at: packed::read_age(reader, packed_at)?,
             since: packed::read_age(reader, packed_at)?,

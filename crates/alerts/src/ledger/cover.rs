@@ -1,7 +1,7 @@
 //! The hosts and checks that an alert has named, and which of them it still covers.
 //!
-//! A victim that has recovered is never covered by the same alert again. So all copies of a list
-//! merge to the same one, in any order.
+//! Once a component has recovered, the same alert never covers it again. That's why copies of a
+//! list merge to the same result in any order.
 
 use std::collections::BTreeMap;
 
@@ -11,20 +11,20 @@ use canary_insight::packed;
 use super::label_sets::LabelSets;
 use crate::types::component::ComponentId;
 
-/// The most victims that an alert takes over from other bots. It is more than the hosts of a mesh.
+/// The most components that an alert adopts from other bots. It's more than a mesh has hosts.
 pub(crate) const COMPONENTS_MAX: usize = 8_192;
 
-/// The victims of one alert.
+/// The components of one alert.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Cover {
     pub(crate) components: ComponentList,
-    /// Whether it has all victims of the messages. Released bots list none.
+    /// Whether this lists every component that the notifications named. Bots up to 0.3 list none.
     pub(crate) is_complete: bool,
-    /// When the victims that were listed last began to fail.
+    /// When the most recently listed components started failing.
     pub(crate) began: Wall,
-    /// When they were listed.
+    /// When those components were listed.
     pub(crate) listed_at: Wall,
-    /// Their labels at an Alertmanager. The alert packs them.
+    /// The components' labels in Alertmanager. The alert packs these, not [`Self::pack`].
     pub(crate) label_sets: LabelSets,
 }
 
@@ -55,7 +55,7 @@ impl Cover {
             .map(|(component, _)| *component)
     }
 
-    /// Adds a copy from the same message.
+    /// Merges a copy from the same notification.
     pub(crate) fn merge(&mut self, copy: &Self) {
         for (component, listing) in &copy.components {
             self.components.entry(*component).and_modify(|own| *own = (*own).min(*listing));
@@ -64,7 +64,7 @@ impl Cover {
         self.extend(copy);
     }
 
-    /// Adds the victims that only another message about the same fault has named.
+    /// Adds the components that only another notification about the same fault has named.
     pub(crate) fn extend(&mut self, other: &Self) {
         for (component, listing) in &other.components {
             if self.components.len() < COMPONENTS_MAX {
@@ -76,8 +76,8 @@ impl Cover {
         self.listed_at = self.listed_at.max(other.listed_at);
     }
 
-    /// The ids are sorted, so their differences take about five bytes each. All receivers of a bot
-    /// mostly get the same victims, so a list that equals the `previous` one is not repeated.
+    /// The ids are sorted, so their deltas take about five bytes each. A bot's receivers mostly get
+    /// the same components, so a list that equals the `previous` one isn't repeated.
     pub(crate) fn pack(&self, out: &mut Vec<u8>, previous: &ComponentList, now: Wall) {
         packed::put_age(out, self.began, now);
         packed::put_age(out, self.listed_at, now);
@@ -94,7 +94,7 @@ impl Cover {
         }
     }
 
-    /// `None` if it is absent or malformed.
+    /// Returns `None` if the cover is missing or malformed.
     pub(crate) fn read(
         reader: &mut Reader<'_>,
         previous: &ComponentList,

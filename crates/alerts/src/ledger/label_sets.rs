@@ -1,4 +1,4 @@
-//! The record of the sets of labels under which an Alertmanager has one alert.
+//! Records the label sets under which Alertmanager has one alert.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,23 +8,23 @@ use canary_insight::packed;
 use super::labels::AlertLabels;
 use crate::types::component::ComponentId;
 
-/// The most places of one alert. So many zones take about a quarter of a row's entry.
+/// The most label sets per alert. This many zones take up about a quarter of a row entry.
 const LABEL_SETS_MAX: usize = 256;
-/// A place with more victims lasts until its alert ends. Rows have no room for longer lists.
+/// A label set with more components lasts until its alert resolves. Rows can't fit longer lists.
 const COMPONENTS_MAX: usize = 16;
 
-/// It is empty if the alert has only the labels of its subject, as with released bots.
+/// Empty if the alert only has the labels of its subject, as with bots up to 0.3.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) struct LabelSets {
     pub(crate) all: BTreeMap<AlertLabels, LabelSet>,
-    /// Whether each host among the victims is a place, even if it is not recorded here.
+    /// Whether every host in the alert has its own label set, even if it isn't recorded here.
     pub(crate) names_hosts: bool,
 }
 
-/// One set of labels.
+/// The state of one label set.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct LabelSet {
-    /// It ends when these have recovered. Without any, it ends with its alert.
+    /// The label set resolves when these have recovered. If there are none, it resolves with its alert.
     pub(crate) components: BTreeSet<ComponentId>,
     pub(crate) is_over: bool,
 }
@@ -57,7 +57,7 @@ impl LabelSets {
         if lasts || set.components.len() > COMPONENTS_MAX {
             set.components.clear();
         }
-        // Labels without a node come first, and stay.
+        // Label sets without a node sort first, so they're kept.
         if self.all.len() > LABEL_SETS_MAX {
             self.all.pop_last();
         }
@@ -75,7 +75,7 @@ impl LabelSets {
         }
     }
 
-    /// `None` if it is absent or malformed.
+    /// Returns `None` if the label sets are missing or malformed.
     pub(crate) fn read(reader: &mut Reader<'_>) -> Option<Self> {
         let mut label_sets = Self { names_hosts: packed::read_flag(reader)?, ..Self::default() };
         for _ in 0..reader.varint().ok()? {

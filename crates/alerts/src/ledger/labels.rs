@@ -1,17 +1,17 @@
-//! The labels of an alert.
+//! Derives an alert's labels from its culprit.
 
 use std::collections::BTreeSet;
 
 use canary_core::{NodeName, Reader, Snapshot};
 use canary_insight::{Culprit, Group, packed};
 
-/// The place of a fault, by which Alertmanager routes its alert. With other labels, it would be
-/// another alert.
+/// The labels that say where a fault is. Alertmanager routes by them, and treats different labels
+/// as a different alert.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct AlertLabels {
-    /// The blamed nodes, with commas between them. It may be empty.
+    /// The blamed nodes, separated by commas. May be empty.
     pub node: String,
-    /// Their zones, or the blamed zones, in the same form.
+    /// The zones of those nodes, or the blamed zones, also separated by commas.
     pub zone: String,
 }
 

@@ -1,4 +1,4 @@
-//! The bots that send alerts to the same receiver: the alerts in their rows, and their order.
+//! The bots that notify the same receiver: the alerts in their rows, and the order of their turns.
 
 use canary_core::{InnerTopic, NodeName, Now, Reader, Row, SentAlert, Snapshot, Wall, stable_hash};
 use canary_insight::{DeliveryEntry, Id, packed};
@@ -7,26 +7,26 @@ use super::alert::Alert;
 use super::cover::{COMPONENTS_MAX, ComponentList};
 use crate::types::slot::{RECEIVERS_MAX, Slot};
 
-/// The state of the fault of an open alert, as one bot knows it.
+/// What one bot knows about the fault behind an open alert.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum FaultState {
-    /// It has not seen the fault, perhaps because it has just started.
+    /// The bot hasn't seen the fault, perhaps because it has just started.
     #[default]
     Unknown,
-    /// It has seen the fault end.
+    /// The bot has seen the fault end.
     Over,
-    /// It sees the fault, or waits for its return.
+    /// The bot sees the fault, or is waiting to see if it comes back.
     Ongoing,
 }
 
-/// Begins the entry of a bot that lists victims. Released bots skip it as a malformed alert.
+/// Starts the row entry of a bot that lists components. Release 0.3 skips it as a malformed alert.
 pub(crate) const LISTS_COMPONENTS: [u8; 2] = [1, 1];
 
-/// The alerts of all receivers in the entry of a row, or those of one in a file.
+/// The alerts of all receivers in a row entry, or of one receiver in a file.
 #[derive(Debug, Default)]
 pub(crate) struct PackedAlerts {
     pub(crate) bytes: Vec<u8>,
-    /// The latest list of victims that was not empty.
+    /// The latest component list that wasn't empty.
     previous: ComponentList,
 }
 
@@ -35,7 +35,7 @@ impl PackedAlerts {
         Self { bytes, previous: ComponentList::new() }
     }
 
-    /// Adds one alert of the receiver at a position, if the bytes then stay within a limit.
+    /// Adds an alert for the receiver at `position`, unless the bytes would then exceed `max`.
     pub(crate) fn add(
         &mut self,
         position: u8,
@@ -59,7 +59,7 @@ impl PackedAlerts {
     }
 }
 
-/// The valid alerts of one receiver in these bytes.
+/// The valid alerts in `bytes` for the receiver at `position`.
 pub(crate) fn read_alerts(bytes: &[u8], position: u8, packed_at: Wall) -> Vec<(FaultState, Alert)> {
     let mut reader = Reader(bytes);
     let mut alerts = Vec::new();
@@ -71,7 +71,7 @@ pub(crate) fn read_alerts(bytes: &[u8], position: u8, packed_at: Wall) -> Vec<(F
         if !alert.cover.components.is_empty() {
             previous.clone_from(&alert.cover.components);
         }
-        // A few bytes can repeat a long list.
+        // Limit the total, because a few bytes are enough to repeat a long list.
         components += alert.cover.components.len();
         if components > COMPONENTS_MAX * RECEIVERS_MAX {
             break;
@@ -89,24 +89,24 @@ pub(crate) fn read_alerts(bytes: &[u8], position: u8, packed_at: Wall) -> Vec<(F
 /// Another bot that has the same receiver.
 pub(crate) struct Peer<'a> {
     pub(crate) name: &'a NodeName,
-    /// The packed alerts of all its receivers, and when they were packed. After a total split, they
-    /// are too many to unpack in every round.
+    /// The packed alerts of all the peer's receivers, and when they were packed. After a total
+    /// split, there are too many to unpack in every round.
     pub(crate) packed: &'a [u8],
     pub(crate) packed_at: Wall,
-    /// The alerts in the list that all releases publish. It has only ids and times.
+    /// The list that every release publishes. It has only ids, times and two flags.
     pub(crate) legacy_list: Vec<SentAlert>,
     pub(crate) delivery: DeliveryEntry,
     generation: Generation,
 }
 
-/// How the release of a peer alerts.
+/// How a peer's release handles alerts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Generation {
     /// Up to 0.2: one alert for each incident, and no ledger.
     PerIncident,
     /// 0.3: a ledger, which lists no components.
     WithLedger,
-    /// It notifies about every host and check that is down.
+    /// Notifies about every host and check that is down.
     Current,
 }
 
@@ -132,10 +132,10 @@ impl<'a> Peer<'a> {
     }
 }
 
-/// The reports of the other bots about their attempts to reach the receiver.
+/// What the other bots report about their attempts to reach the receiver.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct PeerAttempts {
-    /// Whether one is about to send, or waits for an answer.
+    /// Whether any of them is about to send, or is waiting for a response.
     pub(crate) is_sending: bool,
     pub(crate) is_sending_before_me: bool,
     pub(crate) cannot_connect: bool,
@@ -145,15 +145,15 @@ pub(crate) struct PeerAttempts {
 pub(crate) struct Peers<'a> {
     me: &'a NodeName,
     slot: Slot,
-    /// Whether this bot has published that it cannot send to the receiver.
+    /// Whether this bot has published that it can't send to the receiver.
     is_blocked: bool,
     pub(crate) others: Vec<Peer<'a>>,
-    /// Whether one of them is of a release that sends one alert for each incident.
+    /// Whether any peer runs a release up to 0.2, which sends one alert for each incident.
     pub(crate) has_per_incident_peer: bool,
 }
 
 impl<'a> Peers<'a> {
-    /// The `hidden` nodes, which are sorted, are left out. Their rows do not arrive.
+    /// Leaves out the `hidden` nodes, because their rows don't arrive. `hidden` must be sorted.
     pub(crate) fn read(snapshot: &'a Snapshot, hidden: &[NodeName], slot: Slot, now: Now) -> Self {
         let mut others = Vec::new();
         for member in snapshot.present().filter(|of| hidden.binary_search(&of.record.name).is_err())
@@ -168,8 +168,9 @@ impl<'a> Peers<'a> {
         Self { me: &snapshot.me.name, slot, is_blocked, others, has_per_incident_peer }
     }
 
-    /// Whether no node with this receiver runs release 0.3 or earlier. Such a bot ends an alert only
-    /// by its id and by the labels of its subject. A dead one may return, and do that.
+    /// Whether no node with this receiver runs release 0.3 or earlier. Such a bot only resolves an
+    /// alert by its id and the labels of its subject. Dead nodes count too, because they may come
+    /// back.
     pub(crate) fn are_all_upgraded(&self, snapshot: &Snapshot) -> bool {
         let nodes = snapshot.nodes().filter(|node| node.expected || node.status.is_present());
         let mut rows = nodes.filter_map(|node| node.row.as_deref());
@@ -191,14 +192,14 @@ impl<'a> Peers<'a> {
         attempts
     }
 
-    /// How many of the others come before this bot for one alert. The `components` of its fault, which
-    /// are sorted, come last: they may not be able to publish what they have sent.
+    /// How many other bots come before this one for an alert. The affected hosts (`components`,
+    /// sorted) come last, because they may be unable to publish what they've sent.
     pub(crate) fn rank(&self, alert: Id, components: &[NodeName]) -> usize {
         self.count_before(self.others.iter(), alert, components, &[])
     }
 
-    /// The same without the bots that cannot send to the receiver, unless this one cannot either. The
-    /// `returned` ones, which are sorted, were lost while the fault began.
+    /// Like [`Self::rank`], but skips the bots that can't send to the receiver, unless this one
+    /// can't either. `returned` lists the bots that were lost when the fault started, sorted.
     pub(crate) fn rank_among_connected(
         &self,
         alert: Id,
@@ -221,8 +222,8 @@ impl<'a> Peers<'a> {
     ) -> usize {
         let own = self.priority(self.me, alert, components);
         let before = peers.filter(|peer| self.priority(peer.name, alert, components) > own);
-        // Bots that list no victims or have just returned may all lack a message, so together they get
-        // one turn.
+        // Bots that run 0.3 or have just returned may all miss that a notification is due, so they
+        // share a single turn.
         let (counted, others): (Vec<_>, Vec<_>) = before.partition(|peer| {
             peer.generation != Generation::WithLedger && returned.binary_search(&peer.name).is_err()
         });
@@ -233,8 +234,8 @@ impl<'a> Peers<'a> {
         self.priority(peer, alert, &[]) > self.priority(self.me, alert, &[])
     }
 
-    /// All alerts have the same order, so two bots that give one fault different ids do not both
-    /// send. Released bots order by the id.
+    /// The order is the same for all alerts, so two bots that give one fault different ids don't
+    /// both send. Bots up to 0.2 derive the order from the alert's id.
     fn priority<'n>(
         &self,
         name: &'n NodeName,

@@ -1,6 +1,6 @@
-//! The harm that an alert is about: the pairs between two sides, and checks.
+//! The impact that an alert is about: the paths between two sides, and any checks.
 //!
-//! A scope has no direction and no culprit, so all explanations of one fault have about the same.
+//! A scope has no direction or culprit, so all explanations of a fault have about the same scope.
 
 use std::collections::BTreeMap;
 
@@ -10,15 +10,15 @@ use canary_insight::{Culprit, IncidentState, Pairs, Subkind, blame, packed};
 use crate::down::Down;
 use crate::types::component::Component;
 
-/// The most names of one set. A larger one is compared by a sample of this size.
+/// The most names kept for one set. Larger sets are compared by a sample of this size.
 const SAMPLE_MAX: usize = 48;
 
-/// A set of names, as the lowest of their hashes.
+/// A set of names, represented by their lowest hashes.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Sample {
     /// Sorted.
     hashes: Vec<u32>,
-    /// Whether the set has further names, with higher hashes.
+    /// Whether the set has more names, with higher hashes.
     is_truncated: bool,
 }
 
@@ -27,7 +27,7 @@ impl Sample {
         Self::new(nodes.into_iter().map(|node| hash(node.as_str())).collect(), false)
     }
 
-    /// With all of them, however many they are.
+    /// Keeps every hash, however many there are.
     fn whole(mut hashes: Vec<u32>) -> Self {
         hashes.sort_unstable();
         Self { hashes, is_truncated: false }
@@ -53,17 +53,17 @@ impl Sample {
         self.hashes.binary_search(hash).is_ok()
     }
 
-    /// The highest hash about which the sample knows.
+    /// The highest hash that the sample can answer for.
     fn limit(&self) -> u32 {
         self.hashes.last().copied().filter(|_| self.is_truncated).unwrap_or(u32::MAX)
     }
 
-    /// The hashes of which `other` knows whether it has them.
+    /// The hashes that are low enough for `other` to know whether it has them.
     fn known_to(&self, other: &Self) -> &[u32] {
         &self.hashes[..self.hashes.partition_point(|hash| *hash <= other.limit())]
     }
 
-    /// It is false if that is not known.
+    /// Returns false if the samples can't tell.
     fn is_within(&self, other: &Self) -> bool {
         let known = self.known_to(other);
         !known.is_empty() && known.iter().all(|hash| other.has(hash))
@@ -98,7 +98,7 @@ fn hash(name: &str) -> u32 {
     stable_hash(name.bytes()) as u32
 }
 
-/// The hosts that fail now, by the name of their network. That of the main one is empty.
+/// The hosts that are failing now, by network name. The main network's name is empty.
 #[derive(Debug)]
 pub(crate) struct LostHosts(BTreeMap<String, Sample>);
 
@@ -120,7 +120,7 @@ impl LostHosts {
         self.0.get(network.unwrap_or_default())
     }
 
-    /// The ends of the pairs of an incident.
+    /// The endpoints of an incident's paths.
     pub(crate) fn ends(&self, incident: &IncidentState) -> Ends {
         let Some(lost) = self.of(incident.network.as_deref()) else { return Ends::default() };
         let nodes = incident.pairs.sources.iter().chain(&incident.pairs.targets);
@@ -129,24 +129,24 @@ impl LostHosts {
     }
 }
 
-/// The nodes of some pairs.
+/// The endpoints of some paths.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Ends {
     lost: Sample,
     living: Sample,
 }
 
-/// The pairs and checks that suffer. A problem of the set-up, such as a wrong clock, has none.
+/// The affected paths and checks. A setup problem, such as a wrong clock, has none.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Scope {
     /// `None` for the main network.
     pub(crate) network: Option<String>,
-    /// The blamed side of the pairs, or else the smaller one.
+    /// The blamed side of the paths, or else the smaller side.
     near: Sample,
-    /// The other side. Both are equal if the fault lies on all paths.
+    /// The other side. Both sides are equal if the fault affects all paths.
     far: Sample,
     checks: Sample,
-    /// The hosts for which these checks fail. Empty if they fail for all.
+    /// The hosts on which these checks fail. Empty if they fail on all hosts.
     hosts: Sample,
 }
 
@@ -155,7 +155,7 @@ impl Scope {
         let IncidentState { culprit, pairs, checks, network, .. } = incident;
         let empty = Self { network: network.clone(), ..Self::default() };
         match incident.subkind {
-            // These pairs differ from a design, and nothing has broken.
+            // These paths don't match the intended design, but nothing has broken.
             Some(Subkind::ForbiddenConnection | Subkind::NeverWorked) => empty,
             Some(Subkind::CheckFailed) => {
                 let hosts = Sample::of_nodes(blame::nodes(culprit));
@@ -184,12 +184,12 @@ impl Scope {
         !self.near.is_empty()
     }
 
-    /// Whether its pairs lie between two sides, and not among all nodes.
+    /// Whether the paths, if any, run between two sides rather than among all nodes.
     pub(crate) fn has_sides(&self) -> bool {
         !self.has_pairs() || self.near != self.far
     }
 
-    /// Whether `other` has all its pairs. Without pairs, its checks count.
+    /// Whether `other` has all of this scope's paths. If there are no paths, compares the checks.
     pub(crate) fn is_within(&self, other: &Self) -> bool {
         if self.network != other.network {
             return false;
@@ -214,13 +214,13 @@ impl Scope {
         self.is_within(other) || other.is_within(self)
     }
 
-    /// Whether both may explain one fault: one has the other, or they blame a common host.
+    /// Whether both scopes may explain one fault: one contains the other, or they blame a common host.
     pub(crate) fn resembles(&self, other: &Self) -> bool {
         self.is_nested_with(other)
             || self.network == other.network && self.near.overlaps(&other.near)
     }
 
-    /// Whether it is known to have a check, or a host on a side without this bot.
+    /// Whether the scope is known to include this check, or this host on a side that `me` isn't on.
     pub(crate) fn has_component(&self, component: &Component, me: &NodeName) -> bool {
         match component {
             Component::Host { name, network } => {
@@ -233,7 +233,7 @@ impl Scope {
         }
     }
 
-    /// Whether it is known to have a pair of the main network, in either direction.
+    /// Whether the scope is known to include this path on the main network, in either direction.
     pub(crate) fn has_main_pair(&self, one: &NodeName, other: &NodeName) -> bool {
         let [one, other] = [one, other].map(|name| hash(name.as_str()));
         let is_straight = self.near.has(&one) && self.far.has(&other);
@@ -245,19 +245,19 @@ impl Scope {
         self.checks.has(&hash(check.without_name()))
     }
 
-    /// Its pairs, and its checks.
+    /// Splits the scope into its paths and its checks.
     pub(crate) fn split(&self) -> [Self; 2] {
         let Self { network, near, far, checks, hosts } = self.clone();
         [Self { network, near, far, ..Self::default() }, Self { checks, hosts, ..Self::default() }]
     }
 
-    /// Whether each of its pairs has an end that is lost in a network.
+    /// Whether every path has an endpoint that's lost on `network`.
     pub(crate) fn is_lost(&self, lost: &LostHosts, network: Option<&str>) -> bool {
         lost.of(network).is_some_and(|lost| self.near.is_within(lost) || self.far.is_within(lost))
     }
 
-    /// Whether one of its sides is lost, and has a lost end of an outage. The other side must have all
-    /// its living ends.
+    /// Whether one side is lost and includes a lost endpoint of an outage, while the other side
+    /// includes all of the outage's live endpoints.
     pub(crate) fn lies_between(&self, ends: &Ends, lost: &LostHosts) -> bool {
         let Some(lost) = lost.of(self.network.as_deref()) else { return false };
         let sides = [(&self.near, &self.far), (&self.far, &self.near)];
@@ -266,7 +266,7 @@ impl Scope {
         })
     }
 
-    /// Grows until it has all of `other`.
+    /// Grows the scope to include all of `other`.
     pub(crate) fn add(&mut self, other: &Self) {
         if self.is_empty() {
             self.clone_from(other);
@@ -310,7 +310,7 @@ impl Scope {
     }
 }
 
-/// The blamed nodes of some pairs, or else their smaller side. They are sorted.
+/// The blamed side of some paths, or else the smaller side, sorted.
 pub(crate) fn near_side<'a>(culprit: &'a Culprit, pairs: &'a Pairs) -> &'a [NodeName] {
     let Pairs { sources, targets, .. } = pairs;
     if blame::nodes(culprit) == sources || blame::nodes(culprit) == targets {
@@ -342,7 +342,7 @@ mod tests {
             partition.pack(&mut packed);
             assert!(packed.len() < 400, "{hosts}: {} bytes", packed.len());
             assert_eq!(Scope::read(&mut Reader(&packed)).as_ref(), Some(&partition));
-            // The other scope, whether it lies within the cut, and whether it resembles it.
+            // The other scope, whether it lies within the partition, and whether it resembles it.
             for (other, is_within, resembles) in [
                 (between(zone..hosts, 0..zone), true, true),
                 (between(0..zone / 2, zone..hosts), true, true),

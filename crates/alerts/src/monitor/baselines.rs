@@ -1,5 +1,4 @@
-//! Stores the baselines of the checks of this bot. Without them, its next run would learn a fault as
-//! the usual state.
+//! Stores the baselines of this bot's checks, so that its next run doesn't learn a fault as normal.
 
 use std::time::Duration;
 
@@ -11,7 +10,7 @@ use canary_insight::Output;
 use canary_insight::limits::CHECKS_READ;
 
 pub(super) const BASELINES_FILE: &str = "check-baselines";
-/// Baselines that are stored change slowly.
+/// Baselines change slowly once they're stored.
 const WRITE_INTERVAL: Duration = Duration::from_secs(600);
 
 #[derive(Debug, Default)]
@@ -40,7 +39,7 @@ impl BaselineFile {
         self.write(snapshot)
     }
 
-    /// Writes the file if it lacks a baseline, or is old.
+    /// Writes the file if it's missing a baseline or is out of date.
     pub(super) fn write(&mut self, snapshot: &Snapshot) -> Option<Output> {
         let now = snapshot.now.time;
         let row = snapshot.own_row.as_ref()?;

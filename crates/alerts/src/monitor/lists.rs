@@ -1,4 +1,4 @@
-//! Decides when the lists of silences, of restarts and of usual losses are published and stored.
+//! Decides when the lists of silences and restarts are published and stored.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -13,12 +13,11 @@ use canary_insight::{Latest, Output};
 
 pub(super) const SILENCES_FILE: &str = "silences";
 pub(super) const RESTARTS_FILE: &str = "restarts";
-/// The file of silences has a time of the wall clock. It is written again if that clock jumps by more.
+/// The silences file has a wall-clock time, so it's rewritten if the clock jumps by more than this.
 const CLOCK_JUMP_MAX: Duration = Duration::from_secs(5);
-/// The longest pause between two exchanges of silences. Most observations come sooner.
+/// The longest gap between exchanges of silences. Observations usually come sooner.
 const EXCHANGE_PAUSE_MAX: Duration = Duration::from_secs(2);
 
-/// The silences of one bot.
 #[derive(Debug, Default)]
 pub(super) struct SilenceList {
     pub(super) silences: Silences,
@@ -42,7 +41,7 @@ impl SilenceList {
     /// Exchanges silences with the other bots.
     pub(super) fn exchange(&mut self, snapshot: &Snapshot) -> Option<Output> {
         self.exchanged_at = snapshot.now.time;
-        // The first entry only says that this bot knows silences.
+        // The first entry only says that this bot supports silences.
         let is_urgent = self.published.value().is_some();
         if !self.published.replace(Some(self.silences.exchange(snapshot))) {
             return None;
@@ -51,7 +50,7 @@ impl SilenceList {
         Output::entry(RowEntry::new(Topic::Silences, packed), is_urgent)
     }
 
-    /// `now` has the clock of most bots, which later decide whether a stored silence has expired.
+    /// `now` uses the majority's clock, because those bots later decide if a stored silence has expired.
     pub(super) fn store(&mut self, now: Now) -> Option<Output> {
         let has_jumped = self.stored_at.is_some_and(|before| {
             apart(now.wall.back(now.time.since(before.time)), before.wall) > CLOCK_JUMP_MAX
@@ -68,12 +67,12 @@ impl SilenceList {
     }
 }
 
-/// The nodes that one bot expects back.
+/// The nodes that this bot expects back from a restart.
 #[derive(Debug, Default)]
 pub(super) struct RestartList {
     pub(super) restarts: Restarts,
     published: Latest<Vec<(Instance, bool, u64)>>,
-    /// The first look may settle all stored runs. The file must be written then, too.
+    /// The first exchange may settle every stored restart, and the file must still be rewritten then.
     is_restored: bool,
 }
 

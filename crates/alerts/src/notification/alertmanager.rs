@@ -1,5 +1,6 @@
-//! Alertmanager routes and mutes by labels. So it gets an alert once for each *place*: each dead
-//! host, and each other incident.
+//! Splits a notification into label sets, because Alertmanager routes and mutes by labels.
+//!
+//! Each dead host gets its own label set, and so does each other incident.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -14,7 +15,7 @@ use crate::ledger::labels::AlertLabels;
 use crate::round::Round;
 use crate::types::component::ComponentId;
 
-/// Lists the places of a message. `open` is the record of its alert, unless the message opens that.
+/// Fills in a notification's label sets. `open` is the record of its alert, if that's already open.
 pub(crate) fn route(notification: &mut Notification, open: Option<&Alert>, round: &Round<'_>) {
     let mut label_sets = BTreeMap::new();
     if let Some(alert) = open {
@@ -39,7 +40,7 @@ pub(crate) fn route(notification: &mut Notification, open: Option<&Alert>, round
     notification.routed = routed;
 }
 
-/// The recorded places and those of further hosts, each with whether it is over.
+/// The recorded label sets and those of any other hosts, each with whether it has resolved.
 fn all_label_sets(
     cover: &Cover,
     own: &AlertLabels,
@@ -47,7 +48,7 @@ fn all_label_sets(
 ) -> BTreeMap<AlertLabels, bool> {
     let mut all = BTreeMap::new();
     for (labels, LabelSet { components, is_over }) in &cover.label_sets.all {
-        // It may have got a further victim since its end.
+        // The label set may have gained a component since it resolved.
         let is_needed = components.is_empty() || components.iter().any(|id| cover.covers(*id));
         all.insert(labels.clone(), *is_over && !is_needed);
     }
@@ -72,8 +73,8 @@ fn all_label_sets(
     all
 }
 
-/// Describes the checks and warnings with these labels. Dead hosts share the text of the message, so
-/// that one notification can show it.
+/// Describes the checks and warnings with these labels. Dead hosts all share the notification's
+/// text, so that Alertmanager can show it when it groups them.
 fn own_incident(
     notification: &Notification,
     labels: &AlertLabels,

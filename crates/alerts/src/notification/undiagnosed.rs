@@ -1,4 +1,4 @@
-//! Describes the hosts and checks that are down, and that no incident explains.
+//! Describes the hosts and checks that are down, but that no incident explains.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -15,7 +15,7 @@ use crate::down::isolation::side;
 use crate::round::Round;
 use crate::types::component::{Component, ComponentId};
 
-/// Some hosts of one network, or some checks.
+/// Hosts on one network, or checks.
 struct Group<T> {
     members: BTreeSet<T>,
     since: Time,
@@ -32,7 +32,7 @@ impl<T: Ord> Group<T> {
     }
 }
 
-/// The incidents of those of these victims that are down.
+/// Creates incidents for whichever of the `components` are down.
 pub(crate) fn incidents(
     components: impl Iterator<Item = ComponentId>,
     round: &Round<'_>,
@@ -46,8 +46,9 @@ pub(crate) fn incidents(
     incidents
 }
 
-/// The incidents of hosts and checks that failed at these times: one for each network, and one for all
-/// checks. For one victim, it has the id that the diagnosis would choose.
+/// Creates incidents for hosts and checks that failed at the given times: one per network, and one
+/// for all checks. An incident about a single component gets the id that the diagnosis would
+/// choose.
 pub(crate) fn describe<'a>(
     components: impl Iterator<Item = (&'a Component, Time)>,
     round: &Round<'_>,
@@ -107,7 +108,7 @@ fn outage(id: Id, culprit: Culprit, since: Time, round: &Round<'_>) -> IncidentS
         opened: round.now.wall,
         course: Course::Outage,
         severity: Severity::Critical,
-        // The failure is measured, and its cause is not.
+        // The failure was measured, but its cause is unknown.
         confidence: Confidence::Medium,
         ..IncidentState::unknown(id, round.wall(since))
     }

@@ -1,4 +1,4 @@
-//! The words of a message about one or several incidents.
+//! Words a notification about one or more incidents.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -21,14 +21,14 @@ const FULL_LIST_MAX: usize = 20;
 /// The incidents of one alert.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Fault<'a> {
-    /// The most important first. There is at least one.
+    /// Most important first, and never empty.
     pub(crate) members: &'a [Arc<IncidentState>],
-    /// That of all together.
+    /// The combined culprit of all members.
     pub(crate) culprit: &'a Culprit,
 }
 
 impl Fault<'_> {
-    /// The fault in about ten words. They are true even if the diagnosis is not.
+    /// The fault in about ten words, which stay true even if the diagnosis is wrong.
     pub(crate) fn headline(self, tense: Tense) -> String {
         let first = &self.members[0];
         let others = self.members[1..].iter().filter(|other| other.culprit != first.culprit);
@@ -44,7 +44,7 @@ impl Fault<'_> {
         headline
     }
 
-    /// The headline about several hosts that were lost together.
+    /// The headline for several hosts that were lost together.
     fn lost_hosts(self, tense: Tense) -> Option<String> {
         let first = &self.members[0];
         let Culprit::Nodes(group) = self.culprit else { return None };
@@ -79,7 +79,7 @@ impl Fault<'_> {
         })
     }
 
-    /// The text of the first incident, with the others that belong to it.
+    /// The first incident's text, extended to mention the other members.
     pub(crate) fn text(self) -> IncidentText {
         let first = &self.members[0];
         let others = &self.members[1..];
@@ -98,13 +98,13 @@ impl Fault<'_> {
     }
 }
 
-/// The words below the headline of an incident: its times, further facts, and what to do.
+/// The text below an incident's headline: its times, other facts, and what to do.
 pub(crate) fn details(incident: &IncidentState, has_own_headline: bool, now: Wall) -> String {
     let IncidentText { summary, advice, parts, .. } = &incident.text;
     let since = clock(incident.since, now);
     let mut sentences = Vec::new();
     if let Some(closed) = incident.closed.filter(|closed| *closed > incident.since) {
-        // It agrees with the seconds that are shown.
+        // Round first, so that the duration matches the times shown.
         let seconds = closed.unix_millis() / 1000 - incident.since.unix_millis() / 1000;
         let lasted = rounded_length(Duration::from_secs(seconds));
         sentences.push(format!("It lasted {lasted}, from {since} to {}.", clock(closed, now)));
@@ -131,7 +131,7 @@ pub(crate) fn details(incident: &IncidentState, has_own_headline: bool, now: Wal
     sentences.join(" ")
 }
 
-/// Whether the beginning of its summary has no name or figure that its headline lacks.
+/// Whether the headline has every name and number that the start of the summary has.
 fn has_full_headline(incident: &IncidentState) -> bool {
     let parts = &incident.text.parts;
     let has_figure = parts.loss.is_some() || parts.latency.is_some();
@@ -141,7 +141,7 @@ fn has_full_headline(incident: &IncidentState) -> bool {
             .iter()
             .any(|side| side.label.is_none() && !side.is_rest && side.nodes.len() > 2)
     {
-        // The headline only counts the nodes of such a side.
+        // The headline only counts the nodes on such a side, without naming them.
         return false;
     }
     if incident.checks.is_empty() {
@@ -151,7 +151,7 @@ fn has_full_headline(incident: &IncidentState) -> bool {
     is_plain && names_its_check(incident)
 }
 
-/// Whether it is about one check that people have set, and blames its service.
+/// Whether the incident is about a single user-configured check, and blames that check's service.
 fn names_its_check(incident: &IncidentState) -> bool {
     let ([check], Culprit::Target(_)) = (&incident.checks[..], &incident.culprit) else {
         return false;
@@ -159,7 +159,7 @@ fn names_its_check(incident: &IncidentState) -> bool {
     matches!(check.kind(), CheckKind::Http | CheckKind::Tcp | CheckKind::Ping | CheckKind::Dns)
 }
 
-/// Says that an alert ends because these hosts no longer belong to the mesh.
+/// Says that an alert resolves because these hosts no longer belong to the mesh.
 pub(crate) fn add_removed(incident: &mut IncidentState, hosts: &BTreeSet<&NodeName>) {
     let were = inflect(hosts.len(), "was", "were");
     incident
@@ -167,7 +167,8 @@ pub(crate) fn add_removed(incident: &mut IncidentState, hosts: &BTreeSet<&NodeNa
         .add_note(format!("{} {were} removed from the mesh, and not repaired.", list(hosts)));
 }
 
-/// Whether another culprit may explain the pairs of an incident. That of an outage is also its harm.
+/// Whether a different culprit might explain an incident's paths. An outage needs less confidence,
+/// because its culprit is also its impact.
 fn is_in_doubt(incident: &IncidentState) -> bool {
     let confidence_min = match incident.course {
         Course::Setup => Confidence::Low,
@@ -214,20 +215,20 @@ pub(crate) fn add_no_cause(incident: &mut IncidentState) {
     incident.text.add_note("No separate cause is known.".to_owned());
 }
 
-/// The headline of a bot that has lost most nodes. It cannot tell whether its own `side` is cut off, or
-/// the others are dead.
+/// The headline from a bot that has lost most nodes. The bot can't tell whether its own `side` is
+/// cut off or the others are dead.
 pub(crate) fn partition_headline(side: &[NodeName], lost: &[NodeName], tense: Tense) -> String {
     let reach = tense.verb(inflect(side.len(), "reaches", "reach"), "reached");
     let others = count(lost.len(), "node");
     format!("{} {reach} none of the other {others} ({})", list(side), list(lost))
 }
 
-/// Lists all hosts and checks that an operator will have to look at, up to the size of a notification.
+/// Lists every host and check that an operator will have to look at, as far as they fit.
 fn full_list(names: &BTreeSet<String>) -> String {
     list_up_to(FULL_LIST_MAX, names)
 }
 
-/// Says why a page comes late, and lists the hosts and checks that are `down`.
+/// Says why a page is late, and lists the hosts and checks that are `down`.
 pub(crate) fn add_batch(incident: &mut IncidentState, down: &BTreeSet<String>) {
     let why = "Batched because three recent critical alerts were still open";
     incident.text.add_note(match down.len() {
@@ -255,12 +256,12 @@ pub(crate) fn add_recovered(
     }
 }
 
-/// Keeps a Resolved from reading as an all-clear. It must not name what is still down.
+/// Keeps a resolution from reading as an all-clear. The note mustn't name what's still down.
 pub(crate) fn add_still_down(incident: &mut IncidentState) {
     incident.text.add_note("Part of this outage goes on; see `canary-bot alert list`.".to_owned());
 }
 
-/// Names the victims that are new, if others of the same incident have an alert or a silence.
+/// Names the new components when others in the same incident already have an alert or a silence.
 pub(crate) fn add_new(
     headline: &mut String,
     incident: &mut IncidentState,
@@ -275,20 +276,20 @@ pub(crate) fn add_new(
     ));
 }
 
-/// Describes a fault that this bot has not seen, and returns its headline.
+/// Describes a fault that this bot hasn't seen, and returns the headline.
 pub(crate) fn describe_unseen(recorded: Option<&str>, incident: &mut IncidentState) -> String {
     let headline = recorded.map_or_else(|| format!("Incident {}", incident.id), str::to_owned);
     incident.text.summary = format!("{headline}.");
     headline
 }
 
-/// Removes the notes of a page, which may be out of date in its Resolved.
+/// Removes a page's notes, which may be out of date by the time it resolves.
 pub(crate) fn clear_notes(incident: &mut IncidentState) {
     incident.text.parts.notes.clear();
 }
 
-/// Describes an outage whose Resolved can't name any of its hosts and checks, because all are down.
-/// Returns the headline.
+/// Describes an outage whose resolution can't name any of its hosts and checks, because they're all
+/// down. Returns the headline.
 pub(crate) fn describe_earlier_outage(incident: &mut IncidentState) -> String {
     let headline = "An earlier outage ended".to_owned();
     incident.checks.clear();
@@ -296,7 +297,7 @@ pub(crate) fn describe_earlier_outage(incident: &mut IncidentState) -> String {
     headline
 }
 
-/// Says why an alert ends although no bot has seen a repair.
+/// Says why an alert resolves even though no bot has seen a repair.
 pub(crate) fn add_unknown_end(incident: &mut IncidentState) {
     let why = "No bot reports it now: it is over, or its check or rule was removed.";
     incident.text.add_note(why.to_owned());
@@ -312,12 +313,12 @@ pub(crate) fn add_flapping(incident: &mut IncidentState, flapping: Activity) {
     ));
 }
 
-/// Says why people learn of an incident that is over.
+/// Says why an incident is only being reported now that it's over.
 pub(crate) fn add_late(incident: &mut IncidentState) {
     incident.text.add_note("It is over; no bot could report it while it lasted.".to_owned());
 }
 
-/// Names the parts of a fault that outlast its alert, so that its end is no false all-clear.
+/// Names the parts of a fault that outlast its alert, so that the resolution isn't a false all-clear.
 pub(crate) fn add_rest(headline: &mut String, rest: &[Arc<IncidentState>]) {
     if !rest.is_empty() {
         let parts = list(rest.iter().map(|part| part.headline(Tense::Present)));

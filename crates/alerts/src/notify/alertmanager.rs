@@ -12,10 +12,10 @@ use crate::round::Round;
 use crate::round::impact::Impact;
 use crate::types::component::{Component, ComponentId};
 
-/// The labels of further hosts follow from the victims of their alert, so they take no room in rows.
+/// The labels of any other hosts are derived from the alert's components, to save room in rows.
 const HOSTS_RECORDED_MAX: usize = 16;
 
-/// Those of a bot that is cut off. It cannot tell which side suffers, so it blames no host.
+/// The label sets from a bot that's cut off. It can't tell which side is at fault, so it blames no host.
 pub(crate) fn of_partition(lost: &[NodeName], round: &Round<'_>) -> LabelSets {
     let mut label_sets = LabelSets::default();
     for name in lost.iter().chain([&round.snapshot.me.name]) {
@@ -25,7 +25,7 @@ pub(crate) fn of_partition(lost: &[NodeName], round: &Round<'_>) -> LabelSets {
     label_sets
 }
 
-/// Those of any other news, and of the checks that follow from it.
+/// The label sets for any other new failure, and for the checks that fail because of it.
 pub(crate) fn of_failures(
     group: &[Candidate],
     consequences: &[ComponentId],
@@ -34,7 +34,7 @@ pub(crate) fn of_failures(
 ) -> LabelSets {
     let mut label_sets = LabelSets::default();
     let incidents = group.iter().filter_map(|one| one.impact).map(|at| &impacts[at].incident);
-    // All bots must give this one the same labels.
+    // All bots must give this incident the same labels.
     if incidents.clone().any(|incident| incident.id == pod_network_id()) {
         return label_sets;
     }
@@ -64,8 +64,8 @@ pub(crate) fn of_failures(
     label_sets
 }
 
-/// The cut in which this bot has lost the hosts of a group, if it is on the smaller side. Raises, and
-/// messages without a wait, are not sent under the shared id.
+/// The partition in which this bot lost the group's hosts, if it's on the smaller side. Raises, and
+/// notifications without a `wait`, aren't sent under the shared id.
 fn own_partition(group: &[Candidate], round: &Round<'_>) -> Option<Partition> {
     let failures = group.iter().filter_map(|one| round.down.failures.get(&one.id));
     let began = failures.filter(|one| one.main_host().is_some()).map(|one| one.began).min()?;

@@ -1,4 +1,4 @@
-//! Collects the facts about each victim that [`hold`](crate::holds::hold) needs.
+//! Collects the facts that [`hold`](crate::holds::hold) needs about each component.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -22,65 +22,65 @@ use crate::types::component::{Component, ComponentId};
 use crate::types::filter::ReceiverKind;
 use crate::types::limits::{PEER_TIME_ERROR, SAME_FAULT_WITHIN};
 
-/// How long after its wait a message waits for the diagnosis. A check may have begun to fail 15 s
-/// after its fault, and its page must still arrive within 30 s.
+/// How long a notification waits for the diagnosis once `wait` is over. A check may start failing
+/// 15 s after the fault, and its page must still arrive within 30 s.
 const DIAGNOSIS_WAIT: Duration = Duration::from_secs(12);
-/// A bot that is cut off waits for up to three such steps, so that the best view arrives first.
+/// A bot that's cut off waits up to three of these steps, so that the best view arrives first.
 const LARGER_SIDE_STEP: Duration = Duration::from_millis(3300);
 
-/// The open alerts to which one incident belongs.
+/// The open alerts that one incident belongs to.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct MatchedAlerts {
     /// The most severe one.
     pub(crate) alert: Option<(Option<Severity>, Id)>,
-    /// A warning that is about the same harm.
+    /// A warning about the same impact.
     pub(crate) warning: Option<Id>,
 }
 
-/// The alert in which a victim is named.
+/// Which alert will name a component.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Destination {
     New,
-    /// That of all bots that are cut off from most others.
+    /// The alert shared by all bots that are cut off from most others.
     Shared,
-    /// That of the same bots about a fault that was due before their cut.
+    /// Those bots' alert about a fault that was already due before the partition.
     Older,
     /// This open warning, which becomes critical.
     Raised(Id),
 }
 
-/// A victim, and its place in a message.
+/// A component, and how it would fit into a notification.
 #[derive(Clone, Debug)]
 pub(crate) struct Candidate {
     pub(crate) id: ComponentId,
     pub(crate) facts: Facts,
-    /// The position of the incident that describes it.
+    /// The index of the impact whose incident describes the component.
     pub(crate) impact: Option<usize>,
     pub(crate) destination: Destination,
     pub(crate) isolation: Isolation,
-    /// Whether other bots should send its message before this one.
+    /// Whether another bot should send the notification first.
     pub(crate) is_takeover: bool,
-    /// Whether it has waited for the batch of a storm.
+    /// Whether the component has waited for a batch during a storm.
     pub(crate) is_batched: bool,
 }
 
-/// The inputs.
+/// The inputs for deciding about new failures.
 pub(crate) struct Context<'a> {
     pub(crate) impacts: &'a [Impact],
     /// One for each impact.
     pub(crate) matched_alerts: &'a [MatchedAlerts],
     pub(crate) ledger: &'a Ledger,
-    /// When an alert last covered or named each victim that still fails.
+    /// When an alert last covered or named each component that's still failing.
     pub(crate) covered_at: &'a BTreeMap<ComponentId, Time>,
-    /// Until when a storm holds further pages back.
+    /// During a storm, when the next batch of pages goes out.
     pub(crate) batch_at: Option<Time>,
-    /// The failures that recovered while their page waited, each with its name.
+    /// The failures that recovered while their page was waiting, each with its name.
     pub(crate) missed: &'a [(ComponentId, String)],
     pub(crate) round: &'a Round<'a>,
 }
 
 impl Context<'_> {
-    /// The cut that began with the first lost host that needs a message.
+    /// The partition that started with the first lost host that needs a notification.
     pub(crate) fn partition(&self) -> Option<Partition> {
         let lost = self.round.down.failures.iter().filter(|(id, failure)| {
             failure.goes_on()
@@ -92,15 +92,16 @@ impl Context<'_> {
         self.round.is_grouping().then(|| self.round.partition_since(began))
     }
 
-    /// The victims that began to fail until this time were due before the cut. Under the shared id, a
-    /// pager could ignore the only message that names them. A chat shows each message.
+    /// Components that started failing by this time were due before the partition. Under the shared
+    /// id, a pager could ignore the only notification that names them. A chat shows every
+    /// notification.
     fn older_until(&self, partition: Option<&Partition>) -> Option<Time> {
         let Round { filter, receiver_kind, .. } = self.round;
         let partition = partition.filter(|_| *receiver_kind != ReceiverKind::Chat)?;
         partition.older_fault_until(filter.wait.max(SAME_FAULT_WITHIN))
     }
 
-    /// All hosts and checks that fail, and all incidents. The most important comes first.
+    /// All failing hosts and checks, and all incidents, most important first.
     pub(crate) fn candidates(&self, partition: Option<&Partition>) -> Vec<Candidate> {
         let mut describing = BTreeMap::new();
         for (position, impact) in self.impacts.iter().enumerate().rev() {
@@ -133,7 +134,7 @@ impl Context<'_> {
             .or(is_reported.then_some(Suppression::Exception(Exception::Consequence)))
     }
 
-    /// A critical message that is due will name all consequences.
+    /// If a critical notification is due, it will name all the consequences.
     fn suppress_consequences(&self, candidates: &mut [Candidate]) {
         let failures = &self.round.down.failures;
         let (following, others): (Vec<_>, Vec<_>) = candidates
@@ -165,16 +166,16 @@ impl Context<'_> {
         let is_older = partition.is_some()
             && failure.component.is_down()
             && older_until.is_some_and(|until| failure.began <= until);
-        // Each side has its own incident of the cut, and all need one id.
+        // Each side has its own incident for the partition, but they all need the same id.
         let impact = impact.filter(|_| !is_older);
-        // After an excuse or the end of its alert, only a new attempt shows that the fault lasts.
+        // After a suppression or a resolution, only a new attempt shows that the fault continues.
         let mut lasts_at = failure.down.start + self.round.filter.wait;
         if let Some(at) = failure.suppressed_at.max(self.covered_at.get(&id).copied()) {
             lasts_at = lasts_at.max(at + CHECK_ATTEMPT);
         }
         let has_lasted = failure.down.end.max(failure.down.start) >= lasts_at;
         let learned_at = self.round.started + LEARNING_TIME;
-        // The warning of a check that is down goes with its critical message.
+        // When a check is down, its warning goes out with the critical notification.
         let is_minor =
             impact.is_some_and(|of| self.impacts[of].incident.severity > failure.severity());
         let facts = Facts {
@@ -218,7 +219,7 @@ impl Context<'_> {
         self.with_destination(facts.component.id(), facts, Some(position), partition)
     }
 
-    /// An alert that has just ended, and was about this incident. It needs a new one only if it goes on.
+    /// A just-resolved alert about this incident. The incident only needs a new alert if it continues.
     fn ended_alert(&self, impact: &Impact) -> Option<Id> {
         let Impact { incident, scope, .. } = impact;
         let Round { filter, slot, .. } = self.round;
@@ -232,7 +233,8 @@ impl Context<'_> {
         found.map(|alert| alert.id)
     }
 
-    /// Adds the alert of a victim, and the waits that depend on it. It is harm of the `partition`, if any.
+    /// Chooses a component's alert, and adds the waits that depend on that choice. `partition` is
+    /// the one that caused the failure, if any.
     fn with_destination(
         &self,
         id: ComponentId,
@@ -261,7 +263,7 @@ impl Context<'_> {
         if let Destination::Raised(alert) = destination
             && let Some(alert) = self.ledger.alert(alert).filter(|_| !self.round.is_grouping())
         {
-            // Released bots tell a raise from the opening only by its time.
+            // Bots up to 0.2 can only tell a raise from the opening by its time.
             let age = self.round.now.wall.since(alert.sent_at);
             let left = (PEER_TIME_ERROR + CLOSE_AFTER / 2).checked_sub(age);
             facts.lasts_at = facts.lasts_at.or(left.map(|left| self.round.now.time + left));
@@ -278,7 +280,7 @@ impl Context<'_> {
     }
 }
 
-/// Whether a victim is a host that was lost in a cut, or a check that began to fail with it.
+/// Whether this is a host that was lost in the partition, or a check that started failing with it.
 fn is_caused_by(partition: &Partition, failure: &Failure) -> bool {
     let is_in_time = match &failure.component {
         Component::Host { network, .. } => network.is_none(),

@@ -23,7 +23,7 @@ use crate::types::component::{Component, ComponentId};
 use crate::types::filter::ReceiverKind;
 use crate::types::ids;
 
-/// Removes a victim that is due, and all that its message takes along. That victim comes first.
+/// Removes and returns a component that's due, followed by all those that share its notification.
 pub(super) fn take_group(
     position: usize,
     unnotified: &mut Vec<Candidate>,
@@ -41,20 +41,20 @@ pub(super) fn take_group(
     group
 }
 
-/// `fault` describes the incident of the `first` victim.
+/// Whether `other` shares a notification with `first`, whose incident `fault` describes.
 fn takes_along(first: &Candidate, other: &Candidate, fault: &Alert, context: &Context<'_>) -> bool {
-    // A failure that may soon be over must not make a warning critical.
+    // A failure that may soon be over mustn't make a warning critical.
     if other.destination != first.destination || other.facts.severity > first.facts.severity {
         return false;
     }
-    // Under a heavy loss, hosts seem dead now and then.
+    // Under heavy packet loss, hosts look dead now and then.
     let is_of_loss = !fault.is_outage
         && other.facts.lasts_at.is_some()
         && fault.scope.has_component(&other.facts.component, &context.round.snapshot.me.name);
     if is_of_loss {
         return false;
     }
-    // A pager ignores what is new in an alert that is open, so a raise takes nothing else along.
+    // A pager ignores additions to an open alert, so a raise includes nothing unrelated.
     let is_raise = matches!(first.destination, Destination::Raised(_));
     if other.impact == first.impact || is_raise {
         return true;
@@ -69,7 +69,7 @@ fn takes_along(first: &Candidate, other: &Candidate, fault: &Alert, context: &Co
     context.round.is_grouping() && (is_down || is_related || other.is_batched)
 }
 
-/// The message about a group of victims. `None` if nothing describes them.
+/// The notification about a group of components. `None` if nothing describes them.
 pub(super) fn compose(
     group: &[Candidate],
     partition: Option<&Partition>,
@@ -144,7 +144,7 @@ pub(super) fn compose(
     Some(Notification { is_takeover: first.is_takeover, ..notification })
 }
 
-/// Lists the failures of a batch, and those that have recovered while a page was waiting.
+/// Lists the failures in a batch, and those that recovered while a page was waiting.
 fn note_delayed(notification: &mut Notification, group: &[Candidate], context: &Context<'_>) {
     if notification.severity < Severity::Critical {
         return;
@@ -163,15 +163,15 @@ fn note_delayed(notification: &mut Notification, group: &[Candidate], context: &
         .extend(ids.into_iter().map(|id| (id.as_missed(), Listing::Named)));
 }
 
-/// Whether a message is about a check or an older fault, whose id the larger side of a cut may need.
-/// That side could not learn that the id is open.
+/// Whether this bot is on the smaller side of a partition, notifying about a check or an older
+/// fault. The larger side may need the same id, and couldn't learn that it's already open.
 fn is_of_smaller_side(first: &Candidate, notification: &Notification, round: &Round<'_>) -> bool {
     round.is_grouping()
         && (first.destination == Destination::Older || !notification.incident.checks.is_empty())
         && round.partition_since(Time::default()).isolation != Isolation::None
 }
 
-/// Whether a victim is due because its fault has lasted, and not only because it repeats.
+/// Whether a component is due because its fault has lasted, and not just because it's flapping.
 fn has_lasted(candidate: &Candidate, context: &Context<'_>) -> bool {
     match (&candidate.facts.component, candidate.impact) {
         (Component::Paths(_), Some(at)) => {
@@ -181,7 +181,7 @@ fn has_lasted(candidate: &Candidate, context: &Context<'_>) -> bool {
     }
 }
 
-/// Whether a victim may only fail because this bot is cut off from most nodes.
+/// Whether a component may only be failing because this bot is cut off from most nodes.
 fn is_from_minority(candidate: &Candidate, round: &Round<'_>) -> bool {
     let failure = round.down.failures.get(&candidate.id);
     let isolation = match failure.map(|failure| &failure.origin) {
@@ -191,7 +191,7 @@ fn is_from_minority(candidate: &Candidate, round: &Round<'_>) -> bool {
     round.lone_wait.is_some() || isolation > Isolation::Half
 }
 
-/// Lists the hosts and checks of a group, and those `explained` ones that pause in a series of outages.
+/// Lists the group's hosts and checks, and any `explained` ones that are flapping but currently up.
 fn list_components(
     notification: &mut Notification,
     group: &[Candidate],
@@ -204,7 +204,7 @@ fn list_components(
         notification.incident.outages.last().map_or(notification.incident.since, |of| of.start);
     for candidate in group {
         let Some(failure) = failures.get(&candidate.id) else {
-            // The forms of an alert say for how long it covers the pairs of an incident.
+            // An alert's symptoms decide how long it covers an incident's paths.
             notification.cover.components.insert(candidate.id, Listing::Named);
             let impact =
                 candidate.impact.filter(|_| candidate.facts.severity == Severity::Critical);
@@ -234,7 +234,7 @@ fn list_components(
         }
     }
     notification.cover.began = began;
-    // A bot that does not see the victims of an outage leaves it to others to list them.
+    // A bot that can't see an outage's components leaves it to other bots to list them.
     let mut impacts = group.iter().filter_map(|candidate| candidate.impact).map(|at| &impacts[at]);
     notification.cover.is_complete = !impacts.any(Impact::has_unseen_components);
     if has_old && notification.severity_before.is_none() {
@@ -242,7 +242,7 @@ fn list_components(
     }
 }
 
-/// A pager ignores an id that is open. All bots find the same other one.
+/// Finds an unused id, because a pager ignores one that's already open. All bots find the same one.
 pub(super) fn free_id(
     mut id: Id,
     others: &[Notification],

@@ -1,5 +1,6 @@
-//! Reports a fault that ended before the receiver accepted its message. People may otherwise never
-//! learn of a fault that has cut off the receiver.
+//! Reports a fault that ended before the receiver accepted its notification.
+//!
+//! Otherwise, people might never hear about a fault that cut off the receiver.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,23 +22,23 @@ use crate::notification::Notification;
 use crate::round::Round;
 use crate::types::limits::TURN_LENGTH;
 
-/// A first message that the receiver has not accepted.
+/// A first notification that the receiver hasn't accepted.
 #[derive(Debug)]
 struct Unsent {
     notification: Notification,
     pending: Pending,
     due_since: Time,
-    /// When its fault was news for the last time.
+    /// When the fault last needed a notification.
     seen_at: Time,
-    /// Whether an incident of the diagnosis describes it.
+    /// Whether an incident from the diagnosis describes the fault.
     is_diagnosed: bool,
 }
 
-/// What becomes of an unsent message in one round.
+/// What happens to an unsent notification in one round.
 enum Fate {
     Waits,
     Due(Box<Notification>),
-    /// The receiver has learned of the fault in another way, or need not.
+    /// The receiver has heard about the fault some other way, or doesn't need to.
     Needless,
     Dropped,
 }
@@ -46,9 +47,9 @@ enum Fate {
 pub(crate) struct LateReports {
     unsent: Vec<Unsent>,
     pub(crate) missed: Missed,
-    /// How many faults were never reported, because no attempt worked in time.
+    /// How many faults were never reported, because no attempt succeeded in time.
     pub(crate) dropped: u64,
-    /// The messages about them that the journal lacks.
+    /// The dropped notifications that aren't in the journal yet.
     pub(crate) lost: Vec<Notification>,
 }
 
@@ -63,7 +64,7 @@ impl LateReports {
         }
     }
 
-    /// Notes that the receiver did not accept a message. It has a `pending` wait if its fault lasts.
+    /// Records that the receiver didn't accept a notification. `pending` is set if the fault continues.
     pub(crate) fn fail(
         &mut self,
         notification: &Notification,
@@ -94,12 +95,12 @@ impl LateReports {
         });
     }
 
-    /// Forgets all that a message repeats.
+    /// Forgets the unsent notifications that this one makes redundant.
     pub(crate) fn remove(&mut self, notification: &Notification) {
         self.unsent.retain(|unsent| !unsent.is_about(notification));
     }
 
-    /// The reports that this bot has to send now. `awaits_batch` is whether a storm holds pages back.
+    /// The reports that this bot has to send now. `awaits_batch` says if a storm is holding pages back.
     pub(crate) fn due(
         &mut self,
         new_failures: &NewFailures,
@@ -130,7 +131,7 @@ impl LateReports {
         notifications
     }
 
-    /// The report about the failures that no unsent message has any more, or ever had.
+    /// The report about missed failures that aren't, or are no longer, in an unsent notification.
     fn report_missed(&mut self, ledger: &Ledger, round: &Round<'_>) -> Option<Notification> {
         let unsent =
             self.unsent.iter().flat_map(|unsent| unsent.notification.components()).collect();
@@ -186,13 +187,13 @@ impl Unsent {
             None => Some(round.wall(self.seen_at)),
         };
         let Some(closed) = closed else { return Fate::Waits };
-        // The fault may go on in another form, which is then news.
+        // The fault may continue with a different symptom, which would be a new failure.
         if !round.filter.is_at_once() && round.now.wall.since(closed) < RECOVERY_TIME {
             self.pending.turn.postpone(now);
             return Fate::Waits;
         }
         if std::mem::take(&mut self.pending.isolation) > Isolation::Half {
-            // The others need one turn to say what they have sent.
+            // The other bots need one turn to say what they've sent.
             self.pending.turn = Turn::new(now + TURN_LENGTH);
         }
         let rank = round.peers.rank(first.id, near_side(&first.culprit, &first.pairs));
@@ -205,8 +206,8 @@ impl Unsent {
         Fate::Due(Box::new(self.report(closed, round).with_rank(rank)))
     }
 
-    /// A bot that was cut off has seen the fault differently from all others. Any message about pairs
-    /// since it began has also told this.
+    /// A bot that was cut off saw the fault differently from all the others, so any notification
+    /// about paths since the fault started counts as reporting it.
     fn is_reported_by(&self, alert: &Alert, round: &Round<'_>) -> bool {
         let first = &self.notification.members[0];
         let was_cut_off = self.notification.is_from_minority && alert.sent_at >= first.since;
@@ -224,7 +225,7 @@ impl Unsent {
 }
 
 fn as_late_report(mut notification: Notification, round: &Round<'_>) -> Notification {
-    // Nothing critical is sent about a fault that is over.
+    // A fault that's already over is never critical.
     if !round.filter.is_at_once() {
         notification.severity = Severity::Warning;
     }

@@ -26,19 +26,19 @@ struct Outage {
     component: Component,
     began: Time,
     due_since: Time,
-    /// When it was last due.
+    /// When the page was last due.
     seen_at: Time,
 }
 
 #[derive(Debug, Default)]
 pub(crate) struct Missed {
     outages: BTreeMap<ComponentId, Outage>,
-    /// The wait for the late report.
+    /// This bot's turn to send the late report.
     turn: Option<Turn>,
 }
 
 impl Missed {
-    /// Adds the failures whose page is delayed, and forgets those that need no notification any more.
+    /// Adds the failures whose page is delayed, and forgets those that no longer need a notification.
     pub(crate) fn update(
         &mut self,
         new_failures: &NewFailures,
@@ -70,7 +70,7 @@ impl Missed {
         self.outages.retain(|id, _| !components.contains(id));
     }
 
-    /// Those that have recovered, each with its name.
+    /// The missed failures that have recovered, each with its name.
     pub(crate) fn recovered(&self, round: &Round<'_>) -> Vec<(ComponentId, String)> {
         let mut recovered = Vec::new();
         for (id, outage) in self.outages.iter().filter(|(id, _)| !round.down.goes_on(**id)) {
@@ -85,7 +85,7 @@ impl Missed {
         recovered
     }
 
-    /// The late report, if it is this bot's turn to send it. Others report the victims to `leave_out`.
+    /// The late report, if it's this bot's turn to send it. Other reports handle those in `leave_out`.
     pub(crate) fn report(
         &mut self,
         leave_out: &BTreeSet<ComponentId>,
@@ -124,12 +124,12 @@ impl Missed {
         Some(notification.with_rank(rank))
     }
 
-    /// Lets the turns for the late report begin again.
+    /// Restarts the turns for the late report.
     pub(crate) fn wait(&mut self) {
         self.turn = None;
     }
 
-    /// Notes that the receiver didn't accept a notification, which may be the late report.
+    /// Records that the receiver didn't accept a notification, which may be the late report.
     pub(crate) fn fail(&mut self, notification: &Notification, outcome: Outcome, now: Time) {
         if let Some(turn) =
             self.turn.as_mut().filter(|_| notification.incident.id == ids::missed_failures())
@@ -138,14 +138,14 @@ impl Missed {
         }
     }
 
-    /// Gives up all failures, apart from those to `keep`.
+    /// Gives up on all failures except those in `keep`.
     pub(crate) fn drop_all_but(&mut self, keep: &BTreeSet<ComponentId>) {
         self.outages.retain(|id, _| keep.contains(id));
     }
 }
 
 impl Outage {
-    /// The incident of a victim that is no host or check, once it is over.
+    /// For the paths of an incident, returns that incident once it's over.
     fn incident<'a>(&self, round: &Round<'a>) -> Option<&'a Arc<IncidentState>> {
         let Component::Paths(id) = self.component else { return None };
         let latest = round.assessment.incidents().find(|incident| incident.id == id);
@@ -157,8 +157,9 @@ impl Outage {
         if alert.id == ids::missed_failures() {
             return alert.sent_at > round.wall(self.seen_at);
         }
-        // Only the scope has it if the alert is a late report, is resolved, or is from across a partition.
-        // A warning about loss or latency in the same place says nothing about an outage.
+        // A late report, a resolved alert, or one from across a partition only has the component in
+        // its scope. A warning about packet loss or latency in the same scope says nothing about an
+        // outage.
         let is_severe_enough = !self.component.is_down()
             || alert.is_outage
             || alert.severity == Some(Severity::Critical);

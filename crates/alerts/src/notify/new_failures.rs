@@ -1,4 +1,4 @@
-//! Makes the messages about the victims that no open alert covers.
+//! Creates the notifications about components that no open alert covers.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -21,18 +21,18 @@ use crate::round::Round;
 use crate::types::component::{Component, ComponentId};
 use crate::types::limits::{SAME_FAULT_WITHIN, TURN_LENGTH};
 
-/// By then several bots have tried a message, and a receiver has had the time for a restart.
+/// By then several bots have tried to send the notification, and a receiver has had time to restart.
 const OVERDUE_AFTER: Duration = Duration::from_secs(300);
 
-/// The wait of this bot for the message about one victim.
+/// This bot's wait to send the notification about one component.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Pending {
     pub(crate) turn: Turn,
     pub(crate) isolation: Isolation,
-    /// If it is critical, since when it has been due. A turn may begin again, and the wait for a batch
-    /// doesn't count.
+    /// For a critical notification, since when it has been due. Unlike `turn`, this survives a
+    /// restart of the turns. Waiting for a batch doesn't count.
     page_due_since: Option<Time>,
-    /// When it began to wait for a batch.
+    /// When the page started waiting for a batch.
     batched_at: Option<Time>,
 }
 
@@ -42,8 +42,8 @@ impl Pending {
         Self { turn: Turn::new(now), isolation, page_due_since: None, batched_at: None }
     }
 
-    /// Lets a page wait for the next batch, and returns when that leaves. Further pages, such as those
-    /// from across a partition, must not put it off again.
+    /// Makes a page wait for the next batch, and returns when that batch goes out. Later pages,
+    /// such as those from across a partition, mustn't postpone it again.
     fn wait_for_batch(&mut self, next: Option<Time>, now: Time) -> Option<Time> {
         let next = next?;
         let until = next.min(*self.batched_at.get_or_insert(now) + BATCH_INTERVAL);
@@ -63,17 +63,17 @@ impl Pending {
     }
 }
 
-/// The victims that need a message.
+/// The components that need a notification.
 #[derive(Debug, Default)]
 pub(crate) struct NewFailures {
-    /// Those whose fault has lasted.
+    /// The components whose fault has lasted for `wait`.
     pub(crate) pending: BTreeMap<ComponentId, Pending>,
-    /// Those of the latest round.
+    /// The latest round's decisions.
     pub(crate) decisions: BTreeMap<ComponentId, Decision>,
 }
 
 impl NewFailures {
-    /// Decides about each victim, and returns the messages that this bot has to send now.
+    /// Decides about each component, and returns the notifications that this bot has to send now.
     pub(crate) fn due(&mut self, context: &Context<'_>) -> Vec<Notification> {
         let partition = context.partition();
         let mut unnotified = self.decide_all(context, partition.as_ref());
@@ -92,7 +92,7 @@ impl NewFailures {
         notifications
     }
 
-    /// Returns the victims that are news.
+    /// Returns the components that need a notification.
     fn decide_all(
         &mut self,
         context: &Context<'_>,
@@ -106,7 +106,7 @@ impl NewFailures {
             let Candidate { id, isolation, impact, .. } = candidate;
             let mut pending = before.get(&id).copied().unwrap_or(Pending::new(now.time));
             if std::mem::replace(&mut pending.isolation, isolation) > isolation {
-                // The nodes come back one after the other, and then say what they have sent.
+                // The nodes come back one at a time, and only then say what they've sent.
                 pending.turn = Turn::new(now.time + TURN_LENGTH);
             }
             if candidate.facts.is_due() && candidate.facts.severity == Severity::Critical {
@@ -117,7 +117,7 @@ impl NewFailures {
             candidate.facts.turn = pending.turn;
             let facts = &candidate.facts;
             if facts.is_due() {
-                // Each order takes time for every bot, so the victims of an incident share one.
+                // Computing an order takes a pass over all bots, so an incident's components share one.
                 let network = facts.component.network().map(str::to_owned);
                 let order =
                     *orders.entry((impact, isolation, network, facts.severity)).or_insert_with(
@@ -146,7 +146,7 @@ impl NewFailures {
         unnotified
     }
 
-    /// The position of the most severe victim whose message leaves now.
+    /// The index of the most severe component whose notification goes out now.
     fn first_due(&self, unnotified: &[Candidate]) -> Option<usize> {
         let due = (0..unnotified.len())
             .filter(|at| self.decisions[&unnotified[*at].id].reason == Reason::Sent);
@@ -163,13 +163,13 @@ impl NewFailures {
         times.any(|since| now.since(since) >= OVERDUE_AFTER)
     }
 
-    /// Whether a host or check that failed with the fault of an alert is about to get its own. A batch
-    /// may be minutes away, so it doesn't count.
+    /// Whether a host or check that failed along with this alert's fault is about to get its own
+    /// alert. A batch may be minutes away, so it doesn't count.
     pub(crate) fn has_rest_of(&self, alert: &Alert, round: &Round<'_>) -> bool {
         let times = alert.since.back(SAME_FAULT_WITHIN)..=alert.sent_at;
         round.down.failures.iter().any(|(id, failure)| {
             let began = round.wall(failure.began);
-            // An alert may outlast several outages of the victims that it lists.
+            // An alert may outlast several outages of the components that it lists.
             let is_of_later_outage = alert.cover.lists(*id) && began <= alert.until;
             let reason = self.decisions.get(id).map(|decision| &decision.reason);
             failure.severity() == Severity::Critical
@@ -179,7 +179,7 @@ impl NewFailures {
         })
     }
 
-    /// Notes that the receiver did not accept a message. Returns the wait of its first victim.
+    /// Records that the receiver didn't accept a notification. Returns its first component's wait.
     pub(crate) fn fail(
         &mut self,
         notification: &Notification,

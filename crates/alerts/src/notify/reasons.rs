@@ -1,4 +1,4 @@
-//! Remembers why an incident got no message, for as long as the diagnosis lists it.
+//! Remembers why an incident got no notification, for as long as the diagnosis lists the incident.
 
 use std::collections::BTreeMap;
 
@@ -12,9 +12,9 @@ use crate::types::component::{Component, ComponentId};
 
 #[derive(Debug, Default)]
 pub(crate) struct Reasons {
-    /// The latest one for each incident, by its id and the time at which it was opened.
+    /// The latest reason for each incident, keyed by its id and when it opened.
     of_incidents: BTreeMap<(Id, Wall), Reason>,
-    /// The decisions about further hosts and checks that no alert covers.
+    /// The decisions about any other hosts and checks that no alert covers.
     pub(crate) of_components: Vec<Decision>,
 }
 
@@ -47,7 +47,7 @@ impl Reasons {
             else {
                 continue;
             };
-            // A message about some victims leaves the others with their own reasons.
+            // If an alert covers only some components, the others keep their own reasons.
             if !matches!(reason, Reason::CoveredBy(_)) {
                 for id in &ids {
                     rest.remove(id);
@@ -66,7 +66,7 @@ impl Reasons {
     }
 }
 
-/// That of an incident about which there was no decision yet.
+/// The reason for an incident that has had no decision yet.
 fn first_reason(incident: &IncidentState, round: &Round<'_>) -> Reason {
     match &incident.silence {
         Some(silence) => Reason::SilencedBy(silence.clone()),
@@ -77,7 +77,7 @@ fn first_reason(incident: &IncidentState, round: &Round<'_>) -> Reason {
     }
 }
 
-/// The victim that is closest to a message stands for its incident.
+/// The component that's closest to being notified supplies the reason for its incident.
 fn rank(reason: &Reason) -> u8 {
     match reason {
         Reason::CoveredBy(_) => 0,

@@ -1,4 +1,4 @@
-//! The place of this bot among the senders, and its waits when it can't hear the others.
+//! Decides this bot's position among the senders, and how long it waits if it can't hear the others.
 
 use std::time::Duration;
 
@@ -20,13 +20,13 @@ use crate::types::component::ComponentId;
 use crate::types::filter::ReceiverKind;
 use crate::types::limits::TURN_LENGTH;
 
-/// The turn of a bot that is alive for the others, and can never learn what they have sent.
+/// The length of a turn for a bot that the others see as alive, but that can't learn what they've sent.
 const LONG_TURN: Duration = Duration::from_secs(300);
-/// So many lone bots send to a chat in the first long turn. Each later turn has twice as many, so the
-/// last survivor of 5,000 hosts has its turn within an hour.
+/// How many lone bots send to a chat in the first long turn. The number doubles with each turn, so
+/// the last survivor of 5,000 hosts gets its turn within an hour.
 const LONE_SENDERS: usize = 5;
-/// A bot that has lost fewer nodes takes no such turns. It may be the only one that reaches the chat,
-/// and a few further messages are the smaller harm.
+/// A bot that has lost fewer nodes than this skips the long turns. It may be the only one that can
+/// reach the chat, and a few duplicates are the lesser evil.
 const LONE_TURNS_FROM: usize = 16;
 
 /// See [`Context::order`].
@@ -38,8 +38,8 @@ pub(crate) struct Order {
 }
 
 impl Context<'_> {
-    /// The place of this bot in the order of senders, and its wait if it cannot hear the others.
-    /// `since` is when the victim became due.
+    /// This bot's position in the order of senders, and its delay if it can't hear the others.
+    /// `since` is when the component became due.
     pub(crate) fn order(
         &self,
         candidate: &Candidate,
@@ -65,7 +65,7 @@ impl Context<'_> {
             delay = self.round.lone_wait.unwrap_or_default();
         }
         let is_takeover = peers.rank(id, &last) > 0;
-        // A cut does not begin the wait for an incident again, so each sender keeps its turn.
+        // A partition doesn't restart an incident's wait, so each sender keeps its turn.
         let is_down = candidate.facts.component.is_down();
         let returned = if is_down { self.returned(since) } else { Vec::new() };
         let rank = peers.rank_among_connected(id, &last, &returned);
@@ -78,8 +78,8 @@ impl Context<'_> {
         Order { rank, is_takeover, delay }
     }
 
-    /// The blamed hosts of all incidents that may need a message. One message may be about several of
-    /// them, so all have one order of senders.
+    /// The blamed hosts of all incidents that may need a notification. One notification may be
+    /// about several incidents, so they all share one order of senders.
     fn affected_hosts(&self) -> Vec<NodeName> {
         let mut hosts = Vec::new();
         for (Impact { incident, scope, .. }, matched) in
@@ -93,9 +93,10 @@ impl Context<'_> {
         hosts
     }
 
-    /// On the smaller side of a new cut, a warning waits for the end of the cut or for its message. The
-    /// cut has made this bot the first sender, and the others could not learn what it sent. A critical
-    /// loss does not wait, because no other bot may have found it.
+    /// On the smaller side of a new partition, a warning waits until the partition ends or is
+    /// reported. This bot is only the first sender because of the partition, and the others
+    /// couldn't learn what it sent. Critical packet loss doesn't wait, because this may be the only
+    /// bot that has found it.
     fn held_until(
         &self,
         facts: &Facts,
@@ -108,7 +109,7 @@ impl Context<'_> {
         (can_wait && is_cut_off).then(|| began + self.round.filter.wait + TURN_LENGTH)
     }
 
-    /// The senders that were lost within the wait of a victim, sorted. Their own wait begins later.
+    /// The senders that were lost during a component's `wait`, sorted. Their own wait starts later.
     fn returned(&self, due_since: Time) -> Vec<&NodeName> {
         let Round { peers, down, filter, .. } = self.round;
         let mut names = Vec::from_iter(peers.others.iter().map(|peer| peer.name));
@@ -121,7 +122,7 @@ impl Context<'_> {
     }
 }
 
-/// If this bot has lost several nodes and hears none, how long it waits before it sends to a chat.
+/// How long this bot waits before sending to a chat, if it has lost several nodes and hears none.
 pub(crate) fn lone_wait(down: &Down, main: &Snapshot, hidden: &[NodeName]) -> Option<Duration> {
     let lost = down.failures.values().filter(|of| of.goes_on()).filter_map(|of| of.main_host());
     let is_alone = Isolation::new(lost.clone(), main, hidden) == Isolation::Alone;
@@ -130,8 +131,8 @@ pub(crate) fn lone_wait(down: &Down, main: &Snapshot, hidden: &[NodeName]) -> Op
     is_alone.then(|| (LONG_TURN + TURN_LENGTH) * turns)
 }
 
-/// How long this bot leaves a fault to others that see it, too, and cannot tell it what they have
-/// sent. The fault has been due `since` this time.
+/// How long this bot leaves a fault to other bots that see it too, but can't say what they've sent.
+/// `since` is when the fault became due.
 fn long_turn(
     incident: Option<&IncidentState>,
     is_alone: bool,
@@ -141,11 +142,11 @@ fn long_turn(
 ) -> Duration {
     let is_own =
         incident.map_or(is_alone, |of| of.culprit == Culprit::Node(snapshot.me.name.clone()));
-    // The wait has a limit, because a proxy may refuse all bots.
+    // The wait is limited, because a proxy may be refusing all bots.
     if is_own && is_refused(snapshot) {
         return LONG_TURN;
     }
-    // All bots of a cluster may have this incident.
+    // Every bot in a cluster may have this incident.
     if incident.is_some_and(|incident| incident.id == pod_network_id())
         && receiver_kind != ReceiverKind::Alertmanager
     {
@@ -154,7 +155,7 @@ fn long_turn(
     Duration::ZERO
 }
 
-/// Whether the other bots answer, and do not accept the token or the certificate of this one.
+/// Whether the other bots respond, but reject this bot's token or certificate.
 fn is_refused(snapshot: &Snapshot) -> bool {
     let others = snapshot.nodes().count();
     if others == 0 {
@@ -163,7 +164,7 @@ fn is_refused(snapshot: &Snapshot) -> bool {
     let refusing = snapshot.nodes().filter(|node| {
         matches!(node.pair.latest(), Some((Attempt::Failed(failure), _)) if is_refusal(failure))
     });
-    // Two bots refuse each other, and neither may wait.
+    // In a mesh of two, the bots refuse each other, so neither must wait.
     refusing.count() > (others / 2).max(1)
 }
 
@@ -171,8 +172,8 @@ fn is_refusal(failure: Failure) -> bool {
     matches!(failure, Failure::Auth | Failure::Tls)
 }
 
-/// The other nodes that reach no peer in a further network, sorted. Without an incident, they know of
-/// no victim there.
+/// The other nodes that reach no peer on an additional network, sorted. Without an incident, they
+/// don't know of any failed host there.
 fn blind_in(network: &str, main: &Snapshot) -> Vec<NodeName> {
     let blind = main.present().filter(|node| {
         Participant::of(node, network).is_none_or(|participant| participant.is_alone())

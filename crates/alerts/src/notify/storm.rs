@@ -15,17 +15,17 @@ use crate::types::filter::ReceiverKind;
 /// A storm is this many open critical alerts that were sent within this time.
 const PAGES_MIN: usize = 3;
 const PAGES_WITHIN: Duration = Duration::from_secs(30 * 60);
-/// The time from one page to the next batch. It is Alertmanager's default `group_interval`.
+/// The time from one page to the next batch. This is Alertmanager's default `group_interval`.
 pub(crate) const BATCH_INTERVAL: Duration = Duration::from_secs(5 * 60);
 
 #[derive(Debug, Default)]
 pub(crate) struct Storm {
-    /// When the receiver got its latest page. The ledger forgets that once the alert is resolved.
+    /// When the receiver got its latest page. The ledger forgets this once the alert resolves.
     paged_at: Wall,
 }
 
 impl Storm {
-    /// Until when further pages wait. `None` if they don't.
+    /// When the next batch goes out. `None` if pages aren't being held back.
     pub(crate) fn next_batch_at(&mut self, ledger: &Ledger, round: &Round<'_>) -> Option<Time> {
         let now = round.now;
         let mut recent = 0;

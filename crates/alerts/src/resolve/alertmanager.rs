@@ -13,7 +13,7 @@ use crate::round::impact::Impact;
 use crate::round::{Round, is_current};
 use crate::types::component::{Component, ComponentId};
 
-/// Ends the places whose victims have recovered while others are still down.
+/// Resolves the label sets whose components have recovered while others are still down.
 pub(crate) fn end_recovered(alert: &mut Alert, members: &[&Impact], round: &Round<'_>) {
     label_late_checks(&mut alert.cover, round);
     let mut label_sets = std::mem::take(&mut alert.cover.label_sets);
@@ -25,7 +25,7 @@ pub(crate) fn end_recovered(alert: &mut Alert, members: &[&Impact], round: &Roun
         let mut failures = alert.cover.covered().filter_map(|id| round.down.failures.get(&id));
         set.is_over = are_well && failures.any(Failure::goes_on);
     }
-    // A victim may have returned with a loss, which gets no alert of its own.
+    // A host may have come back with packet loss, which gets no alert of its own.
     if label_sets.all.values().any(|set| set.is_over) {
         for Impact { incident, .. } in members.iter().copied() {
             if is_current(incident) && incident.course == Course::Impairment {
@@ -36,8 +36,8 @@ pub(crate) fn end_recovered(alert: &mut Alert, members: &[&Impact], round: &Roun
     alert.cover.label_sets = label_sets;
 }
 
-/// An alert also covers a check whose result in a further zone has arrived after its message. Some
-/// place must stay open for it.
+/// An alert also covers a check whose result from another zone arrived after the notification. Some
+/// label set must stay open for that check.
 fn label_late_checks(cover: &mut Cover, round: &Round<'_>) {
     let label_sets = cover.label_sets.all.values();
     if !cover.label_sets.names_hosts || label_sets.clone().any(|set| set.components.is_empty()) {

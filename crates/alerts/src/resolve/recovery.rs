@@ -1,4 +1,4 @@
-//! Keeps the list of the victims of an open alert up to date.
+//! Keeps an open alert's list of components up to date.
 
 use std::collections::BTreeSet;
 
@@ -17,8 +17,8 @@ use crate::round::impact::Impact;
 use crate::types::component::{Component, ComponentId};
 use crate::types::limits::PEER_TIME_ERROR;
 
-/// Adds the victims that the messages have named without listing them, and releases those that have
-/// recovered. `members` are the incidents of the alert.
+/// Adds the components that notifications have named without listing them, and releases those that
+/// have recovered. `members` are the alert's incidents.
 pub(crate) fn update(
     alert: &mut Alert,
     members: &[&Impact],
@@ -41,7 +41,7 @@ pub(crate) fn update(
             alert.until = alert.until.max(round.wall(failure.down.end));
         }
         let has_recovered = match failure {
-            // A victim that still worked on this side of the cut has another fault.
+            // A component that still worked on this side of the partition has a separate fault.
             Some(_) if is_from_other_side => {
                 let recovered_at = round.down.recovered_at(component).map(|at| round.wall(at));
                 recovered_at > Some(later(alert.cover.began, PEER_TIME_ERROR))
@@ -58,15 +58,15 @@ pub(crate) fn update(
     }
 }
 
-/// Whether the sender of an alert had lost this host, or a victim that worked for this bot all the
-/// time. A spoke lists only its hubs, and not the hosts behind them.
+/// Whether the alert's sender had lost this host, or a component that worked for this bot
+/// throughout. A spoke only lists its hubs, not the hosts behind them.
 fn is_from_other_side(alert: &Alert, round: &Round<'_>) -> bool {
     if own_ids(round).any(|me| alert.cover.lists(me)) {
         return true;
     }
     let hosts = round.snapshot.nodes().map(|node| ComponentId::of_host(&node.record.name, None));
     let mut listed = Vec::from_iter(hosts.filter(|host| alert.cover.lists(*host)));
-    // A check also seems to work while its results are under way, so it needs a sign of the cut.
+    // A check also appears to work while its results are in transit, so require a sign of a partition.
     if has_possible_sender_returned(alert, round) {
         listed.extend(alert.cover.covered());
     }
@@ -76,7 +76,7 @@ fn is_from_other_side(alert: &Alert, round: &Round<'_>) -> bool {
         && times.any(|of| round.wall(of.start) < alert.since && round.wall(of.end) > listed_at)
 }
 
-/// Whether a host has just returned that was lost when an alert was sent, and is not its victim.
+/// Whether a host has just returned that was lost when the alert was sent, but isn't listed in it.
 fn has_possible_sender_returned(alert: &Alert, round: &Round<'_>) -> bool {
     round.down.failures.iter().any(|(id, failure)| {
         let lost = round.wall(failure.began)..round.wall(failure.down.end);
@@ -87,17 +87,17 @@ fn has_possible_sender_returned(alert: &Alert, round: &Round<'_>) -> bool {
     })
 }
 
-/// The hosts that a repaired cut has left behind. They have a fault of their own, which it has hidden.
+/// The hosts still missing after a partition is repaired. The partition was hiding their own fault.
 ///
-/// A host that returns without a restart was only cut off. The cut is repaired if at least as many
-/// have returned in this way as are still missing.
+/// A host that returns without having restarted was only cut off. The partition counts as repaired
+/// once at least as many hosts have returned that way as are still missing.
 fn left_behind(alert: &Alert, round: &Round<'_>) -> Vec<ComponentId> {
     if !alert.is_outage || !round.is_grouping() {
         return Vec::new();
     }
     let mut returned = 0;
     let mut missing = Vec::new();
-    // An alert may outlast several cuts.
+    // An alert may outlast several partitions.
     let mut lost_until = alert.sent_at;
     for node in round.snapshot.nodes() {
         let host = ComponentId::of_host(&node.record.name, None);
@@ -118,13 +118,13 @@ fn left_behind(alert: &Alert, round: &Round<'_>) -> Vec<ComponentId> {
     if returned < missing.len() {
         return Vec::new();
     }
-    // The others would not get an alert of their own.
+    // Any other host wouldn't get an alert of its own.
     missing.retain(|(_, of)| of.suppression.is_none() && round.wall(of.began) <= lost_until);
     missing.into_iter().map(|(host, _)| host).collect()
 }
 
-/// Whether a host of an alert works again. One that has often failed stays covered for longer, but
-/// the others do not wait for that.
+/// Whether one of an alert's hosts works again. A flapping host stays covered for longer, but the
+/// missing hosts don't wait for that.
 fn is_back(host: ComponentId, alert: &Alert, round: &Round<'_>) -> bool {
     if !round.down.failures.contains_key(&host) {
         return !alert.cover.covers(host);
@@ -133,7 +133,7 @@ fn is_back(host: ComponentId, alert: &Alert, round: &Round<'_>) -> bool {
     repaired_at.is_some_and(|at| round.now.time.since(at) >= RECOVERY_TIME)
 }
 
-/// The hosts of an alert that have not come back, and that the mesh no longer expects.
+/// The alert's hosts that haven't come back, and that the mesh no longer expects.
 pub(crate) fn removed_hosts<'a>(alert: &'a Alert, round: &Round<'a>) -> BTreeSet<&'a NodeName> {
     let failures =
         alert.cover.covered().filter_map(|component| round.down.failures.get(&component));
@@ -143,7 +143,7 @@ pub(crate) fn removed_hosts<'a>(alert: &'a Alert, round: &Round<'a>) -> BTreeSet
             hosts.insert(name);
         }
     }
-    // A bot that started after the removal, such as the replacement, has only the record of the alert.
+    // A bot that started after the removal, such as the replacement, only has the alert's record.
     for name in alert.summary.iter().flat_map(|summary| blame::nodes(&summary.culprit)) {
         let id = ComponentId::of_host(name, alert.scope.network.as_deref());
         if alert.cover.covers(id) && !round.down.has_worked(id) && *name != round.snapshot.me.name {
@@ -157,7 +157,7 @@ pub(crate) fn removed_hosts<'a>(alert: &'a Alert, round: &Round<'a>) -> BTreeSet
     hosts
 }
 
-/// Whether a victim of an alert fails, or may soon do so again.
+/// Whether any of an alert's components is failing, or may soon fail again.
 pub(crate) fn is_pending(alert: &Alert, round: &Round<'_>) -> bool {
     let own = alert.cover.covered().filter_map(|component| round.down.failures.get(&component));
     own.chain(other_side(alert, round)).any(|failure| {
@@ -166,8 +166,8 @@ pub(crate) fn is_pending(alert: &Alert, round: &Round<'_>) -> bool {
     })
 }
 
-/// When the probes of this bot last showed that an outage has just turned into a heavy loss. The
-/// diagnosis may need more than the quiet time to find that.
+/// When this bot's probes last showed that an outage has just turned into heavy packet loss. The
+/// diagnosis may take longer than the recovery time to find that.
 pub(crate) fn heavy_loss_at(alert: &Alert, round: &Round<'_>) -> Option<Time> {
     let is_recent = round.now.wall.since(alert.until) <= RECOVERY_TIME;
     if !alert.is_outage || !is_recent || !round.is_grouping() {
@@ -182,21 +182,21 @@ pub(crate) fn heavy_loss_at(alert: &Alert, round: &Round<'_>) -> Option<Time> {
     losses.max()
 }
 
-/// Whether a victim has worked for its quiet time since an alert was sent.
+/// Whether a component has worked for its recovery time since the alert was sent.
 pub(crate) fn has_recovered(component: ComponentId, alert: &Alert, round: &Round<'_>) -> bool {
     let listed_at = alert.cover.listed_at.max(alert.sent_at);
     let recovered_at = round.down.recovered_at(component).map(|at| round.wall(at));
     recovered_at >= Some(later(listed_at, RECOVERY_TIME))
 }
 
-/// The ids of this host on all its networks.
+/// This host's ids on all its networks.
 fn own_ids(round: &Round<'_>) -> impl Iterator<Item = ComponentId> {
     let additional = round.assessment.networks.iter().map(|network| Some(network.name.as_str()));
     additional.chain([None]).map(|network| ComponentId::of_host(&round.snapshot.me.name, network))
 }
 
-/// If this host is a victim of an alert, the hosts that it has lost with that fault. The other victims
-/// may seem healthy from here.
+/// If the alert covers this host, returns the hosts that this bot lost in the same fault. The
+/// alert's other components may look healthy from here.
 fn other_side<'a>(alert: &'a Alert, round: &'a Round<'_>) -> impl Iterator<Item = &'a Failure> {
     let is_component = own_ids(round).any(|me| alert.cover.covers(me));
     let from = alert.cover.began.back(STARTED_TOGETHER);
@@ -209,7 +209,7 @@ fn other_side<'a>(alert: &'a Alert, round: &'a Round<'_>) -> impl Iterator<Item 
     failures.map(|(_, failure)| failure)
 }
 
-/// The failing victims that the messages of an alert have named without listing them.
+/// The failing components that an alert's notifications have named without listing them.
 fn unlisted(
     alert: &Alert,
     members: &[&Impact],
@@ -249,7 +249,7 @@ fn unlisted(
     components
 }
 
-/// Whether a check has failed in a further zone with the others, and only the result is late.
+/// Whether a check failed in another zone along with the rest, and only its result arrived late.
 fn is_late_zone(failure: &Failure, alert: &Alert, round: &Round<'_>) -> bool {
     let Component::Check { check, .. } = &failure.component else { return false };
     let interval = check_path::interval(check).unwrap_or(CHECK_INTERVAL);
@@ -260,7 +260,7 @@ fn is_late_zone(failure: &Failure, alert: &Alert, round: &Round<'_>) -> bool {
             listed.push(check);
         }
     }
-    // The incident may also have other checks of the server, which belong to earlier alerts.
+    // The incident may also include other checks of the same server, which belong to earlier alerts.
     let is_own = listed.is_empty() || listed.contains(&check);
     is_own && round.wall(failure.began) <= alert.sent_at.max(measured_by_all)
 }

@@ -1,5 +1,7 @@
-//! Words the Resolved of an alert. It repeats the headline of the opening, unless that names something
-//! that isn't this alert's, or that is still down. Then it lists what has recovered.
+//! Words an alert's resolution.
+//!
+//! The resolution repeats the opening headline. If that headline names something that isn't this
+//! alert's, or that's still down, the resolution lists what has recovered instead.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -18,15 +20,15 @@ use crate::types::component::{Component, ComponentId};
 
 /// The hosts and checks of an alert.
 struct OwnComponents<'a> {
-    /// Those of its notification that are no longer down.
+    /// The ones from the alert's notification that are no longer down.
     recovered: Vec<&'a Component>,
-    /// The same for the checks that joined it later.
+    /// The checks that joined the alert later and are no longer down.
     stragglers: Vec<&'a Component>,
-    /// Whether any has left the alert while still down, or is down in another zone.
+    /// Whether any component left the alert while still down, or is down in another zone.
     has_rest: bool,
 }
 
-/// The end of an alert whose fault lasted `until` this time. `opening` has its first incidents.
+/// The resolution of an alert whose fault lasted `until` this time. `opening` has its first incidents.
 pub(crate) fn compose(
     alert: &Alert,
     opening: &[Arc<IncidentState>],
@@ -59,7 +61,7 @@ pub(crate) fn compose(
         Arc::make_mut(&mut end.incident).checks = checks.into_iter().cloned().collect();
     }
     end.close(until, &lasting_impairments(alert, round));
-    // A bot that was cut off has listed all other nodes, although they may have been healthy.
+    // A bot that was cut off listed all other nodes, even though they may have been healthy.
     if end.incident.kind != Kind::HostCutOff {
         end.note_recovered(&[own.recovered, own.stragglers].concat());
     }
@@ -102,7 +104,7 @@ impl<'a> OwnComponents<'a> {
         checks.collect()
     }
 
-    /// Whether the opening blamed only these victims, and all that it blamed has recovered.
+    /// Whether the opening blamed only these components, and everything that it blamed has recovered.
     fn fit(&self, summary: &Summary, alert: &Alert, round: &Round<'_>) -> bool {
         let sides = match &summary.culprit {
             Culprit::Target(_) => return summary.culprit == culprit_of(self.checks()),
@@ -123,7 +125,7 @@ impl<'a> OwnComponents<'a> {
     }
 }
 
-/// Whether it is a DNS server that only stopped being critical because another one is back.
+/// Whether this is a DNS server that only stopped being critical because another one is back.
 fn is_dead_spare(component: &Component, round: &Round<'_>) -> bool {
     let Component::Check { check, zone, .. } = component else { return false };
     let id = ComponentId::of_check(check, zone, Severity::Warning);
@@ -136,7 +138,7 @@ fn host_id(name: &NodeName, alert: &Alert) -> ComponentId {
     ComponentId::of_host(name, alert.scope.network.as_deref())
 }
 
-/// The losses and delays that outlast an alert. Without them, its end would be a false all-clear.
+/// The packet loss and latency that outlast an alert. Omitting them would give a false all-clear.
 fn lasting_impairments(alert: &Alert, round: &Round<'_>) -> Vec<Arc<IncidentState>> {
     let mut impacts = Impact::all(round);
     impacts.retain(|Impact { incident, scope, .. }| {

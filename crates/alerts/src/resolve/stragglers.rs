@@ -1,8 +1,8 @@
-//! Lets a check join an open critical alert if the same fault broke it, and it only showed that later.
+//! Lets a check join an open critical alert if the same fault broke it, but the failure showed later.
 //!
-//! A slow check on a dead server and a check behind dead DNS are such *stragglers*. A second fault must
-//! still page. So a check joins only if it hasn't worked since the first fault began, and it leaves
-//! again if it outlasts that fault.
+//! A slow check on a dead server and a check behind dead DNS are such *stragglers*. A second fault
+//! must still page, so a check only joins if it hasn't worked since the first fault started, and it
+//! leaves again if it outlasts that fault.
 
 use canary_core::limits::CHECK_INTERVAL;
 use canary_core::{CheckKind, ServiceCheck, Time, check_path};
@@ -74,7 +74,7 @@ fn release_outlasting(alert: &mut Alert, round: &Round<'_>) {
     }
 }
 
-/// Those of some victims that are down, and that an alert covers.
+/// Whichever of the `components` are down and covered by the alert.
 fn still_down(components: &[ComponentId], alert: &Alert, round: &Round<'_>) -> Vec<ComponentId> {
     let mut own = components.to_vec();
     own.retain(|id| {
@@ -97,7 +97,7 @@ impl Straggler<'_> {
             own.retain(|cause| !is_new_in_zone || !alert.cover.lists(cause.as_straggler()));
             let failures = own.iter().map(|cause| &round.down.failures[cause]);
             let Some(first) = failures.min_by_key(|cause| cause.began) else { continue };
-            // The page about a partition has named the checks behind it, and doesn't wait for them.
+            // A partition's page has named the checks behind the partition, and doesn't wait for them.
             let is_named =
                 first.main_host().is_some() && alert.cover.lists(self.id.as_consequence());
             let is_as_old =
@@ -111,8 +111,8 @@ impl Straggler<'_> {
         }
     }
 
-    /// A page may have named a check beside the dead DNS servers that it needs. If it outlasts them, it
-    /// has a fault of its own, just like a check that joined later.
+    /// A page may have named a check alongside the dead DNS servers that it needs. If the check
+    /// outlasts their outage, it has a fault of its own, just like a check that joined later.
     fn mark_if_dependent(&self, alert: &mut Alert, impacts: &[Impact], round: &Round<'_>) {
         let mut causes = Vec::new();
         for impact in impacts.iter().filter(|impact| !impact.incident.checks.is_empty()) {
@@ -133,11 +133,11 @@ impl Straggler<'_> {
 
     fn join(&self, alert: &mut Alert, round: &Round<'_>) {
         alert.cover.components.insert(self.id, Listing::Covered);
-        // It seemed to work until now, and that must not count as its recovery.
+        // The check appeared to work until now, which mustn't count as its recovery.
         alert.cover.listed_at = round.now.wall;
     }
 
-    /// The same check in the zones in which it is down.
+    /// The same check in every zone where it's down.
     fn other_zones(&self, round: &Round<'_>) -> Vec<ComponentId> {
         let mut zones = Vec::new();
         for (id, failure) in &round.down.failures {
@@ -150,7 +150,7 @@ impl Straggler<'_> {
         zones
     }
 
-    /// The hosts and checks whose fault the diagnosis blames for it.
+    /// The hosts and checks that the diagnosis blames for this check's failure.
     fn diagnosed_causes(&self, impacts: &[Impact], round: &Round<'_>) -> Vec<ComponentId> {
         let host = node_of(self.check, round.snapshot);
         let mut causes = Vec::from_iter(host.map(|of| ComponentId::of_host(&of.record.name, None)));
@@ -167,15 +167,15 @@ impl Straggler<'_> {
         dependents.any(|of| of.check == *self.check && of.cause == impact.incident.id)
     }
 
-    /// Whether its lookups fail because of this DNS outage. Its last successes don't count then: while
-    /// a lookup hangs, the bot connects to the address that it found before.
+    /// Whether the check's DNS lookups fail because of this outage. If so, its last successes don't
+    /// count: while a lookup hangs, the bot connects to the address that it found before.
     fn lacks_dns(&self, cause: &Failure, round: &Round<'_>) -> bool {
         let Component::Check { check: cause, .. } = &cause.component else { return false };
         matches!(cause.kind(), CheckKind::NameServer | CheckKind::Dns)
             && round.assessment.dependent_checks.iter().any(|of| of.check == *self.check)
     }
 
-    /// Whether its first attempt after this time failed, and so did all later ones.
+    /// Whether the check's first attempt after `time` failed, and so did all later ones.
     fn has_failed_since(&self, time: Time, round: &Round<'_>) -> bool {
         let interval = check_path::interval(self.check).unwrap_or(CHECK_INTERVAL);
         // This bot may have missed a success, for example while it was cut off.

@@ -1,5 +1,7 @@
-//! The forms that the fault of an open alert has had, each with its pairs and checks. Until those have
-//! been healthy for their quiet time, they decide which incidents belong to it.
+//! Remembers the symptoms of an open alert's fault, each with its paths and checks.
+//!
+//! A symptom decides which incidents belong to the alert, until its paths and checks have been
+//! healthy for their recovery time.
 
 use std::time::Duration;
 
@@ -15,30 +17,30 @@ use crate::round::impact::Impact;
 use crate::types::component::{Component, ComponentId};
 use crate::types::limits::{RECOVERY_TIME_MAX, SAME_FAULT_WITHIN};
 
-/// How an incident belongs to an alert, the strongest way first.
+/// How an incident belongs to an alert, strongest match first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Match {
-    /// It has the id or the pairs of a form, or explains a victim. If both sides of a cut have sent an
-    /// alert, an incident belongs to both.
+    /// The incident has a symptom's id or paths, or explains a covered component. If both sides of
+    /// a partition have sent an alert, the incident belongs to both.
     Same,
-    /// A message has named it, or it is a symptom or a later form of the fault.
+    /// A notification has named the incident, or it's a side effect or a later symptom of the fault.
     Related,
-    /// It may be a better explanation of the fault that the alert began with.
+    /// The incident may be a better explanation of the alert's original fault.
     Successor,
-    /// It lies within a form, and does not keep the alert open.
+    /// The incident lies within a symptom, and doesn't keep the alert open.
     Inside,
 }
 
-/// One incident of an alert, in one form.
+/// One of an alert's incidents, with one scope that it has had.
 #[derive(Clone, Debug)]
 struct Symptom {
     id: Id,
     scope: Scope,
     since: Wall,
-    /// Whether it stands only for victims that are listed. It may have gained some that no message
-    /// has named.
+    /// Whether the symptom only stands for listed components. Its incident may have gained some
+    /// that no notification has named.
     is_of_components: bool,
-    /// It has recovered at this time, unless there is a further sign.
+    /// When the symptom will count as recovered, unless there's another sign of it.
     quiet_at: Wall,
     quiet_time: Duration,
 }
@@ -57,7 +59,7 @@ impl Symptom {
 pub(crate) struct Symptoms(Vec<Symptom>);
 
 impl Symptoms {
-    /// Those of the record of an alert, as if they had just failed.
+    /// The symptoms in an alert's record, treated as if they had just been seen.
     pub(crate) fn recorded(alert: &Alert, round: &Round<'_>) -> Self {
         let quiet_time = if round.filter.is_at_once() { Duration::ZERO } else { RECOVERY_TIME };
         let quiet_at = later(round.now.wall, quiet_time);
@@ -82,8 +84,8 @@ impl Symptoms {
         self.0.is_empty()
     }
 
-    /// Whether the messages have told exactly the pairs or checks of an incident. The outage of these
-    /// pairs may also be one incident for each host.
+    /// Whether notifications have reported exactly this incident's paths or checks. An outage of
+    /// the reported paths may also show up as one incident per host.
     pub(crate) fn were_reported_as(&self, impact: &Impact, round: &Round<'_>) -> bool {
         let network = &impact.incident.network;
         let mut reported =
@@ -93,15 +95,15 @@ impl Symptoms {
         })
     }
 
-    /// Whether the messages have told an earlier form of an incident.
+    /// Whether notifications have reported an earlier symptom with this incident's id.
     pub(crate) fn were_reported_with_id(&self, impact: &Impact, round: &Round<'_>) -> bool {
         self.0.iter().any(|symptom| !symptom.is_of_components && symptom.has_id(impact, round))
     }
 
     pub(crate) fn find(&self, impact: &Impact, alert: &Alert, round: &Round<'_>) -> Option<Match> {
         let Impact { incident, scope, .. } = impact;
-        // Only its victims keep an outage in an alert, so that it leaves when they have recovered.
-        // A series that pauses has no victim that could be news.
+        // Only an outage's components keep it in an alert, so it leaves once they've recovered. A
+        // flapping incident that's between outages has no component that could be a new failure.
         let has_components = impact.is_of_components && incident.is_open();
         let symptoms = self.0.iter().filter(|symptom| !symptom.is_of_components || !has_components);
         let mut covered =
@@ -109,7 +111,7 @@ impl Symptoms {
         if covered.any(|component| round.down.failures[component].severity() >= incident.severity) {
             return Some(Match::Same);
         }
-        // A message has listed the victims of its outage, so an id or equal pairs say no more.
+        // A notification has listed the outage's components, so a matching id or paths add nothing.
         let is_listed = alert.is_outage && alert.cover.is_complete && impact.is_of_components;
         let same = if is_listed && round.filter.flapping(incident).is_none() {
             Match::Inside
@@ -123,7 +125,7 @@ impl Symptoms {
             return is_successor(impact, alert).then_some(Match::Successor);
         }
         let is_older = incident.since < alert.since && !impact.began_at(alert.since, round);
-        // Without this, a lasting warning would keep the alert of a pager open without end.
+        // Otherwise, a long-lasting warning would keep a pager's alert open forever.
         if is_older && incident.severity < round.filter.severity_min {
             return None;
         }
@@ -153,13 +155,13 @@ impl Symptoms {
         (is_inside && !is_older && !is_lasting).then_some(Match::Inside)
     }
 
-    /// Adds an incident that belongs to the alert, and does not only lie within it.
+    /// Adds an incident that belongs to the alert, rather than just lying within it.
     pub(crate) fn add(&mut self, impact: &Impact, round: &Round<'_>) {
         let Impact { incident, scope, is_of_components, .. } = impact;
         let before = self.0.extract_if(.., |of| {
             of.id == incident.id && of.scope == *scope && of.is_of_components == *is_of_components
         });
-        // While a series pauses, shorter breaks show that it goes on.
+        // Between the outages of a flapping incident, briefer interruptions show that it continues.
         let kept = before.map(|of| of.quiet_at).max().filter(|_| !incident.is_open());
         let earliest = kept.unwrap_or_default().max(round.now.wall);
         if self.0.len() >= OPEN_MAX {
@@ -176,14 +178,14 @@ impl Symptoms {
         });
     }
 
-    /// Keeps the forms with pairs, so that the incident of this loss will belong to them.
+    /// Extends the symptoms with paths, so that the incident for this packet loss will match them.
     pub(crate) fn note_loss(&mut self, at: Wall) {
         for symptom in self.0.iter_mut().filter(|symptom| symptom.scope.has_pairs()) {
             symptom.quiet_at = symptom.quiet_at.max(later(at, RECOVERY_TIME));
         }
     }
 
-    /// Whether a finding or another incident shows that a form is not healthy.
+    /// Whether a finding or another incident shows that a symptom persists.
     pub(crate) fn have_sign(&self, alert: &Alert, all: &[Impact], round: &Round<'_>) -> bool {
         self.0.iter().any(|symptom| {
             let sign = weak_sign(&symptom.scope, alert, all, round);
@@ -192,7 +194,7 @@ impl Symptoms {
         })
     }
 
-    /// Drops the forms that have recovered. Only a good result shows that.
+    /// Drops the symptoms that have recovered. Only a good result proves recovery.
     pub(crate) fn update(&mut self, alert: &Alert, all: &[Impact], round: &Round<'_>) {
         let now = round.now.wall;
         for symptom in &mut self.0 {
@@ -223,16 +225,16 @@ impl Symptoms {
     }
 }
 
-/// Without groups, an alert only takes the incident that replaces its own. A fault that began after
-/// the alert is news, even if it hides the old one.
+/// Without grouping, an alert only adopts the incident that replaces its own. A fault that started
+/// after the alert is a new failure, even if it hides the old one.
 fn is_successor(Impact { incident, scope, .. }: &Impact, alert: &Alert) -> bool {
     let was_there = apart(incident.since, alert.since) <= REPLACED_WITHIN;
     (scope.is_same(&alert.scope) || scope.is_nested_with(&alert.scope) && was_there)
         && alert.severity >= Some(incident.severity)
 }
 
-/// Whether a check began to suffer when the fault of some pairs took this form. A slow server is a
-/// fault of its own.
+/// Whether a check started to degrade when this symptom appeared on some paths. A slow server is a
+/// separate fault.
 fn follows(impact: &Impact, symptom: &Symptom, round: &Round<'_>) -> bool {
     let is_of_checks = !impact.scope.has_pairs() && !impact.scope.is_empty();
     let is_of_server = impact.incident.impairment == Some(Impairment::SlowAnswer);
@@ -242,24 +244,24 @@ fn follows(impact: &Impact, symptom: &Symptom, round: &Round<'_>) -> bool {
         && impact.began_at(symptom.since, round)
 }
 
-/// Whether the hosts of an alert have come back with a loss. The sides of a cut have told different
-/// pairs, so only the hosts show that.
+/// Whether an alert's hosts have come back with packet loss. The sides of a partition have reported
+/// different paths, so only the hosts can show this.
 fn is_rest_of_outage(Impact { incident, .. }: &Impact, alert: &Alert, round: &Round<'_>) -> bool {
     let hosts = hosts_of_listed_loss(incident, alert).into_iter();
     let mut repairs = hosts.filter_map(|host| round.down.repaired_at(host));
     repairs.any(|at| apart(round.wall(at), incident.since) <= SAME_FAULT_WITHIN)
 }
 
-/// Whether a loss is another view of the repeated outages of the hosts of an alert. It may be older
-/// than the alert, whose incident may have begun only with the latest outage.
+/// Whether packet loss is just another view of the alert's flapping hosts. The loss may be older
+/// than the alert, whose incident may only have started with the latest outage.
 fn is_view_of_flapping(Impact { incident, .. }: &Impact, alert: &Alert, round: &Round<'_>) -> bool {
-    // The alert of a lone bot lists all others, and has not said where the fault is.
+    // A lone bot's alert lists all other hosts, so it doesn't say where the fault is.
     if alert.summary.as_ref().is_some_and(|summary| summary.kind == Kind::HostCutOff) {
         return false;
     }
     let me = ComponentId::of_host(&round.snapshot.me.name, incident.network.as_deref());
     let mut hosts = hosts_of_listed_loss(incident, alert);
-    // A victim sees its own outages as those of the others.
+    // An affected host sees its own outages as outages of the others.
     hosts.retain(|host| alert.cover.lists(*host) || alert.cover.lists(me));
     hosts.into_iter().any(|host| {
         let outages = round.down.repeated_outages(host);
@@ -270,7 +272,7 @@ fn is_view_of_flapping(Impact { incident, .. }: &Impact, alert: &Alert, round: &
     })
 }
 
-/// The hosts on both sides of a loss. Empty unless an alert lists all hosts of one side.
+/// The hosts on both sides of an impairment. Empty unless the alert lists all hosts on one side.
 fn hosts_of_listed_loss(incident: &IncidentState, alert: &Alert) -> Vec<ComponentId> {
     if incident.course != Course::Impairment {
         return Vec::new();
@@ -286,7 +288,7 @@ fn hosts_of_listed_loss(incident: &IncidentState, alert: &Alert) -> Vec<Componen
     if is_listed { sides.concat() } else { Vec::new() }
 }
 
-/// The begin and the extent of a loss are estimates, which change as results arrive.
+/// The start and extent of packet loss are estimates, which change as results arrive.
 fn is_other_culprit(Impact { incident, scope, .. }: &Impact, alert: &Alert) -> bool {
     incident.course == Course::Impairment
         && !alert.is_outage
@@ -294,7 +296,7 @@ fn is_other_culprit(Impact { incident, scope, .. }: &Impact, alert: &Alert) -> b
         && scope.resembles(&alert.scope)
 }
 
-/// Whether a later fault that is as bad has all the pairs of a form.
+/// Whether a later fault that's at least as severe includes all of a symptom's paths.
 fn hides(Impact { incident, scope, .. }: &Impact, symptom: &Scope, alert: &Alert) -> bool {
     incident.is_open()
         && Some(incident.severity) >= alert.severity
@@ -302,8 +304,8 @@ fn hides(Impact { incident, scope, .. }: &Impact, symptom: &Scope, alert: &Alert
         && symptom.is_within(scope)
 }
 
-/// The latest sign from a smaller impairment, or from a finding that is no incident yet. Such signs
-/// alone keep an alert open only for some minutes.
+/// The latest sign from a smaller impairment, or from a finding that isn't an incident yet. On
+/// their own, such signs only keep an alert open for a few minutes.
 fn weak_sign(symptom: &Scope, alert: &Alert, all: &[Impact], round: &Round<'_>) -> Option<Wall> {
     if round.now.wall.since(alert.until) > RECOVERY_TIME_MAX {
         return None;
@@ -324,7 +326,7 @@ fn weak_sign(symptom: &Scope, alert: &Alert, all: &[Impact], round: &Round<'_>) 
     signs.into_iter().max()
 }
 
-/// A link may come back with a loss, which at first looks like the rest of its outage.
+/// A link may come back with packet loss, which at first looks like the tail of its outage.
 fn is_harmless(finding: &WaitingFinding, alert: &Alert) -> bool {
     finding.holds.iter().any(|hold| match hold {
         Hold::TooMild | Hold::HostsBusy => true,

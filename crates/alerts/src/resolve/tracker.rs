@@ -1,4 +1,4 @@
-//! Follows the fault of one open alert, and decides when the alert is repeated and ended.
+//! Tracks the fault behind one open alert, and decides when to repeat or resolve the alert.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -22,49 +22,51 @@ use crate::round::{Round, is_current};
 use crate::types::filter::ReceiverKind;
 use crate::types::limits::TURNS_MAX;
 
-/// An alert ends if no bot has known its fault for this time. By then a restarted bot has found it.
+/// An alert resolves if no bot has known of its fault for this long. A restarted bot would have
+/// found the fault by then.
 const UNKNOWN_MAX: Duration = RESUMED_WITHIN.saturating_add(CLOSE_AFTER);
-/// A bot measures a fault that has outlasted its restart within this time.
+/// How soon a restarted bot detects a fault that has outlasted the restart.
 const FOUND_AGAIN_WITHIN: Duration = Duration::from_secs(12);
-/// A receiver that forgets alerts gets them again at this interval. It also reports none that has
-/// ended within its first 30 s, so an alert stays open for as long.
+/// How often alerts are repeated for a receiver that forgets them. Such a receiver also never
+/// reports an alert that resolves in its first 30 s, so alerts stay open for at least this
+/// interval.
 const REPEAT_INTERVAL: Duration = Duration::from_secs(60);
-/// So many bots repeat an alert at that interval. Some more do it three times less often, because
-/// the first ones may not reach the receiver.
+/// How many bots repeat an alert at that interval. A few more do so a third as often, in case the
+/// first ones can't reach the receiver.
 const REPEATERS: usize = 2;
 
-/// The state of the fault of an alert, as this bot sees it.
+/// The state of an alert's fault, as this bot sees it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Phase {
-    /// The alert is from a file, and no bot has seen its fault since.
+    /// The alert was restored from a file, and no bot has seen its fault since.
     Restored,
     Unseen,
-    /// This bot sees the fault, or waits for its return.
+    /// This bot sees the fault, or is waiting to see if it comes back.
     Ongoing,
     /// This bot can't see a repair, because it has lost all other nodes or its diagnosis hangs.
     Blind,
     Over,
-    /// The fault from the file has ended while no bot ran, and a new one has begun.
+    /// The restored alert's fault ended while no bot was running, and a new fault has started.
     Outdated,
 }
 
-/// This bot's observations of the fault of an open alert.
+/// This bot's observations of the fault behind an open alert.
 #[derive(Debug)]
 pub(crate) struct Tracker {
     phase: Phase,
     symptoms: Symptoms,
-    /// Its open incidents, the most important first.
+    /// The alert's open incidents, most important first.
     members: Vec<Arc<IncidentState>>,
-    /// Its incidents when it was opened or raised. Empty if this bot has had no clear view of them.
+    /// The incidents when the alert was opened or raised. Empty if this bot had no clear view of them.
     opening: Vec<Arc<IncidentState>>,
-    /// The highest severity of its incidents.
+    /// The highest severity that the alert's incidents have reached.
     severity_max: Option<Severity>,
-    /// When any bot last published or saw that the fault lasts.
+    /// When any bot last saw or published that the fault continues.
     known_at: Time,
     /// See [`recovery::heavy_loss_at`].
     lossy_at: Option<Time>,
     repeated_at: Time,
-    /// The version of the alert that lacks a further message, and the wait for it.
+    /// The version of the alert that needs another notification, and this bot's turn to send it.
     turn: Option<(u64, Turn)>,
 }
 
@@ -87,7 +89,7 @@ impl Tracker {
         Self { phase: Phase::Restored, ..Self::new(now) }
     }
 
-    /// For an alert that this bot has just opened.
+    /// A tracker for an alert that this bot has just opened.
     pub(crate) fn opened(opening: &Notification, now: Time) -> Self {
         Self { phase: Phase::Over, opening: opening.members.clone(), ..Self::new(now) }
     }
@@ -96,7 +98,7 @@ impl Tracker {
         self.symptoms.follow_clock(step);
     }
 
-    /// The forms of its fault that have not recovered. While this bot sees no fault, it must trust the record.
+    /// The symptoms that haven't recovered. While this bot sees no fault, it has to trust the record.
     pub(crate) fn symptoms(&self, alert: &Alert, round: &Round<'_>) -> Symptoms {
         if self.phase == Phase::Ongoing {
             self.symptoms.clone()
@@ -105,7 +107,7 @@ impl Tracker {
         }
     }
 
-    /// Takes the `own` incidents of the alert, which are among `all`.
+    /// Updates the tracker and the alert from the alert's `own` incidents, which are among `all`.
     pub(crate) fn follow(
         &mut self,
         entry: &mut Entry,
@@ -115,7 +117,7 @@ impl Tracker {
     ) {
         let alert = &mut entry.alert;
         let related = own.iter().filter(|(found, _)| *found < Match::Inside);
-        // A closed incident is a series of short outages that pauses.
+        // A closed incident here is flapping, and currently between outages.
         let (members, paused): (Vec<_>, Vec<_>) =
             related.map(|(_, impact)| *impact).partition(|impact| impact.incident.is_open());
         complete_record(alert, &members, round);
@@ -133,7 +135,7 @@ impl Tracker {
         let is_new =
             !is_still_failing && members.iter().any(|impact| began_after_start(impact, round));
         if self.phase == Phase::Outdated || self.phase == Phase::Restored && is_new {
-            // The file must not hide a new fault.
+            // A restored alert mustn't hide a new fault.
             self.phase = Phase::Outdated;
             entry.state = FaultState::Over;
             return;
@@ -163,7 +165,7 @@ impl Tracker {
             _ => Phase::Unseen,
         };
         entry.state = match self.phase {
-            // Only the hosts of a further network see all signs of its faults.
+            // Only the hosts on an additional network see every sign of its faults.
             _ if is_of_other_network(alert, round) => FaultState::Unknown,
             Phase::Ongoing => FaultState::Ongoing,
             Phase::Over | Phase::Outdated => FaultState::Over,
@@ -182,7 +184,7 @@ impl Tracker {
         round: &Round<'_>,
     ) {
         self.members = members.iter().map(|impact| Arc::clone(&impact.incident)).collect();
-        // A bot that is cut off sees only its own part of the fault, also in the seconds after it.
+        // A bot only sees its own part of the fault while it's cut off, and for seconds afterwards.
         let is_clear = !is_alone
             && self.members.iter().all(|one| is_current(one) && !blames_this_bot(one, round));
         if is_clear {
@@ -224,8 +226,8 @@ impl Tracker {
         }
     }
 
-    /// The end or the repetition that this bot has to send now. While the alert `awaits_page` about a
-    /// rest of its fault, it does not end.
+    /// The resolution or repeat that this bot has to send now. The alert doesn't resolve while it
+    /// `awaits_page` about a remaining part of its fault.
     pub(crate) fn notification(
         &mut self,
         entry: &Entry,
@@ -265,13 +267,13 @@ impl Tracker {
         (is_repeater || rank < TURNS_MAX) && round.now.time.since(self.repeated_at) >= interval
     }
 
-    /// Notes that the receiver has accepted a message.
+    /// Records that the receiver accepted a notification.
     pub(crate) fn note_sent(&mut self, now: Time) {
         self.repeated_at = now;
         self.turn = None;
     }
 
-    /// The wait for its end or its repetition.
+    /// This bot's turn to resolve or repeat the alert.
     pub(crate) fn turn(&mut self) -> Option<&mut Turn> {
         self.turn.as_mut().map(|(_, turn)| turn)
     }
@@ -291,7 +293,7 @@ impl Tracker {
         let mut end = resolution::compose(&entry.alert, &self.opening, until, round);
         if self.severity_max > entry.alert.severity && round.peers.are_all_upgraded(round.snapshot)
         {
-            // A raise may have arrived although its sender got no answer.
+            // A raise may have arrived even though its sender got no response.
             end.raises.insert(entry.alert.version);
         }
         if is_unknown {
@@ -306,7 +308,7 @@ impl Tracker {
     }
 }
 
-/// Restarted bots need many measurements to find that a service still loses packets or fails at times.
+/// Restarted bots need many measurements to find that a service still drops packets or fails at times.
 fn unknown_max(alert: &Alert, round: &Round<'_>) -> Duration {
     let is_impairment = !alert.is_outage && alert.severity == Some(Severity::Warning);
     if !is_impairment || alert.scope.has_pairs() {
@@ -316,7 +318,7 @@ fn unknown_max(alert: &Alert, round: &Round<'_>) -> Duration {
     own.map(|check| COUNTING_WINDOW * check_path::stretch(&check)).max().unwrap_or(UNKNOWN_MAX)
 }
 
-/// The list of released bots does not say how severe an alert is, or what it is about.
+/// Fills in an alert's severity and subject, which the legacy list doesn't have.
 fn complete_record(alert: &mut Alert, members: &[&Impact], round: &Round<'_>) {
     let Some(Impact { incident: first, .. }) = members.first() else { return };
     alert.severity.get_or_insert(round.filter.severity(first).unwrap_or(first.severity));
@@ -324,7 +326,7 @@ fn complete_record(alert: &mut Alert, members: &[&Impact], round: &Round<'_>) {
         let incidents = members.iter().map(|impact| Arc::clone(&impact.incident)).collect();
         Notification::about(incidents, MessageKind::Opened, round.snapshot).describe(alert);
     }
-    // With several receivers, that list also lacks the last bits of an id.
+    // With several receivers, the legacy list also lacks the lowest bits of an id.
     for Impact { incident, .. } in members {
         if round.slot.key(incident.id) == round.slot.key(alert.id) {
             alert.id = incident.id;
@@ -332,7 +334,7 @@ fn complete_record(alert: &mut Alert, members: &[&Impact], round: &Round<'_>) {
     }
 }
 
-/// Whether some incidents are of the kind and severity that an alert has reported.
+/// Whether the incidents have the kind and severity that the alert reported.
 fn are_as_reported(incidents: &[Arc<IncidentState>], alert: &Alert) -> bool {
     let (Some(first), Some(summary)) = (incidents.first(), &alert.summary) else { return false };
     first.kind == summary.kind
@@ -340,13 +342,13 @@ fn are_as_reported(incidents: &[Arc<IncidentState>], alert: &Alert) -> bool {
         && Some(first.severity) >= alert.severity
 }
 
-/// The first signs of a loss may come much later.
+/// Impairments don't count, because the first signs of packet loss may come much later.
 fn began_after_start(Impact { incident, .. }: &Impact, round: &Round<'_>) -> bool {
     incident.course != Course::Impairment
         && incident.since.since(round.wall(round.started)) > FOUND_AGAIN_WITHIN
 }
 
-/// Whether an alert is about a further network in which this host takes no part.
+/// Whether an alert is about an additional network that this host isn't on.
 fn is_of_other_network(alert: &Alert, round: &Round<'_>) -> bool {
     let Some(name) = &alert.scope.network else { return false };
     round.assessment.networks.iter().all(|own| own.name != *name || own.address.is_none())

@@ -1,4 +1,4 @@
-//! Joins each incident with the hosts and checks whose failure it explains.
+//! Matches each incident with the hosts and checks whose failure it explains.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -18,21 +18,21 @@ use crate::ledger::labels::label_of;
 use crate::ledger::scope::{Ends, Scope};
 use crate::types::component::{Component, ComponentId};
 
-/// An incident, with all that suffers from it.
+/// An incident, and everything that it affects.
 #[derive(Clone, Debug)]
 pub(crate) struct Impact {
     pub(crate) incident: Arc<IncidentState>,
     pub(crate) scope: Scope,
-    /// The hosts and checks that it explains, also those that work again.
+    /// The hosts and checks that the incident explains, including those that work again.
     pub(crate) components: Vec<ComponentId>,
-    /// Empty without victims.
+    /// Empty if there are no components.
     pub(crate) ends: Ends,
-    /// Whether it is an outage of these victims, and of nothing else. Then they decide about its alert.
+    /// Whether the incident is only an outage of these components. If so, they decide about its alert.
     pub(crate) is_of_components: bool,
 }
 
 impl Impact {
-    /// Those of the open incidents, and of the closed ones that are short outages of a series.
+    /// The impacts of all open incidents, and of closed ones that are flapping.
     pub(crate) fn all(round: &Round<'_>) -> Vec<Self> {
         let Round { assessment, filter, now, .. } = round;
         let paused = assessment.closed.iter().filter(|incident| {
@@ -43,8 +43,8 @@ impl Impact {
         assessment.open.iter().chain(paused).map(|incident| Self::new(incident, round)).collect()
     }
 
-    /// A culprit may have nodes that the rules connect with none of its other side. They do not
-    /// suffer, and are left out of the pairs.
+    /// A culprit may include nodes that the reachability rules don't connect to any node on the
+    /// other side. Those nodes aren't affected, so they're left out of the paths.
     pub(crate) fn new(incident: &Arc<IncidentState>, round: &Round<'_>) -> Self {
         let snapshot = round.snapshot;
         let mut incident = Arc::clone(incident);
@@ -64,19 +64,19 @@ impl Impact {
         Self { scope: Scope::of(&incident), incident, components, ends, is_of_components }
     }
 
-    /// The severity of an alert about its pairs. `None` if it is too early or too late for one.
+    /// The severity of an alert about the incident's paths. `None` if it's too early or too late.
     pub(crate) fn severity(&self, round: &Round<'_>) -> Option<Severity> {
         let Self { incident, .. } = self;
         let of_flapping = round.filter.flapping_severity(incident);
         if !is_current(incident) {
-            // Nothing critical is sent about a fault that is over.
+            // A fault that's already over is never critical.
             return of_flapping.map(|_| Severity::Warning);
         }
         if self.is_of_components { of_flapping } else { round.filter.severity(incident) }
     }
 
-    /// Its own silence, or that of the victims that stand for it. A spoke that has lost its silenced
-    /// hubs blames itself, so its incident has none.
+    /// The incident's silence, or else that of the components that stand for it. A spoke that has
+    /// lost its silenced hubs blames itself, so its incident has no silence.
     pub(crate) fn silence(&self, round: &Round<'_>) -> Option<String> {
         if self.incident.silence.is_some() || !self.is_of_components {
             return self.incident.silence.clone();
@@ -92,15 +92,15 @@ impl Impact {
         found.cloned()
     }
 
-    /// Whether it is an outage in a further network, and this bot does not see its hosts as down.
+    /// Whether this is an outage on an additional network whose hosts this bot doesn't see as down.
     pub(crate) fn has_unseen_components(&self) -> bool {
         self.incident.network.is_some()
             && self.incident.course == Course::Outage
             && !self.is_of_components
     }
 
-    /// The victims that its checks are about to become. The diagnosis may find an outage critical
-    /// before the results that make it down have arrived.
+    /// The critical components that the incident's checks are about to become. The diagnosis may
+    /// rate an outage critical before the results that make a check count as down have arrived.
     pub(crate) fn checks_not_yet_down(&self, round: &Round<'_>) -> Vec<ComponentId> {
         let mut components = Vec::new();
         if self.is_of_components || self.incident.course != Course::Outage {
@@ -114,13 +114,13 @@ impl Impact {
         components
     }
 
-    /// Whether a message can describe its victims with it.
+    /// Whether a notification can use this incident to describe its components.
     pub(crate) fn can_describe(&self) -> bool {
         is_current(&self.incident) && self.incident.silence.is_none()
     }
 
-    /// Whether it is a series of short outages of the pairs that an alert has named. It may outlast
-    /// the loss as which it began.
+    /// Whether the paths that an alert has named are flapping. The flapping may outlast the packet
+    /// loss that it first appeared to be.
     pub(crate) fn is_flapping_of(&self, alert: &Alert, round: &Round<'_>) -> bool {
         let Self { incident, scope, .. } = self;
         round.filter.flapping(incident).is_some()
@@ -129,8 +129,8 @@ impl Impact {
             && (alert.id == incident.id || alert.scope.is_same(scope))
     }
 
-    /// Whether it began with the fault of an alert, and may have the same cause. An outage here and a
-    /// slow path there have two causes.
+    /// Whether the incident started with the alert's fault, and may have the same cause. An outage
+    /// in one place and a slow path in another have different causes.
     pub(crate) fn began_with(&self, alert: &Alert, round: &Round<'_>) -> bool {
         let Self { incident, scope, .. } = self;
         let is_alike = (incident.course == Course::Outage) == alert.is_outage
@@ -145,21 +145,21 @@ impl Impact {
             && incident.silence.is_none()
     }
 
-    /// Whether it began at about this time. Checks are measured less often than pairs.
+    /// Whether the incident started at about this time. Checks are measured less often than paths.
     pub(crate) fn began_at(&self, time: Wall, round: &Round<'_>) -> bool {
         let later = if self.scope.has_pairs() { Duration::ZERO } else { CHECK_INTERVAL };
         apart(self.incident.since, time) <= STARTED_TOGETHER + round.snapshot.pair_interval + later
     }
 }
 
-/// Whether a victim gets the message that an incident would get. One that has worked for a while
-/// does not, and neither do most with an exception.
+/// Whether a component gets the notification in place of its incident. It doesn't if it has been
+/// working for a while, or under most exceptions.
 fn stands_for(failure: &Failure, incident: &IncidentState, round: &Round<'_>) -> bool {
     let outlasts = incident.last_sign.since(round.wall(failure.down.end));
     let leaves_it = match failure.suppression {
-        // The incident has the same doubtful view as its victims.
+        // The incident has the same doubtful view as its components.
         Some(Suppression::Exception(Exception::SilencedSide | Exception::Unreliable)) => false,
-        // The incident is out of date, or this bot is about to find the victim down.
+        // The incident is out of date, or this bot is about to find the component down.
         Some(Suppression::Exception(Exception::Gone)) => false,
         Some(Suppression::Exception(_)) => true,
         Some(Suppression::Silence(_)) | None => false,
@@ -169,7 +169,7 @@ fn stands_for(failure: &Failure, incident: &IncidentState, round: &Round<'_>) ->
         && (!failure.is_repaired || outlasts < RECOVERY_TIME)
 }
 
-/// The hosts on one side of the pairs of an incident, if all of them have failed.
+/// The hosts on one side of an incident's paths, if they've all failed.
 fn explained_hosts(incident: &IncidentState, round: &Round<'_>) -> Vec<ComponentId> {
     let mut sides = Vec::new();
     if matches!(incident.subkind, Some(Subkind::NodeRefused | Subkind::CertificateExpired)) {
@@ -180,7 +180,7 @@ fn explained_hosts(incident: &IncidentState, round: &Round<'_>) -> Vec<Component
         && incident.subkind != Some(Subkind::ForbiddenConnection);
     if is_outage {
         let Pairs { sources, targets, .. } = &incident.pairs;
-        // The side of this bot is lost only if all pairs fail.
+        // This bot's own side only counts as lost if all paths fail.
         let both = [&sources[..], &targets[..]].into_iter();
         sides.extend(
             both.filter(|side| sources == targets || !side.contains(&round.snapshot.me.name)),
@@ -197,7 +197,7 @@ fn explained_hosts(incident: &IncidentState, round: &Round<'_>) -> Vec<Component
     components.into_iter().collect()
 }
 
-/// The checks of an incident, in the zones of the hosts that it blames.
+/// The incident's checks, in the zones of the hosts that it blames.
 fn explained_checks(incident: &IncidentState, round: &Round<'_>) -> Vec<ComponentId> {
     let blamed = blame::nodes(&incident.culprit).iter();
     let zones: BTreeSet<_> =
@@ -217,7 +217,7 @@ fn explained_checks(incident: &IncidentState, round: &Round<'_>) -> Vec<Componen
     components
 }
 
-/// Keeps the nodes that have a required pair with one of the `others`, if there are any.
+/// Keeps only the nodes with a required path to or from one of the `others`, unless that leaves none.
 fn keep_connected(nodes: &mut Vec<NodeName>, others: &[NodeName], snapshot: &Snapshot) {
     let roles: BTreeSet<_> = others.iter().filter_map(|other| role(other, snapshot)).collect();
     let rules = snapshot.rules();

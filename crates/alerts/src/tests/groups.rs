@@ -1,4 +1,4 @@
-//! Alerts about several incidents, for a receiver with a wait.
+//! Tests alerts that group several incidents, for a receiver with a `wait`.
 
 use std::ops::Range;
 
@@ -13,9 +13,9 @@ use crate::types::filter::AlertFilter;
 struct Pager {
     play: Play,
     scheduler: AlertScheduler,
-    /// Those of all messages.
+    /// The headlines of all accepted notifications.
     headlines: Vec<String>,
-    /// Whether the receiver accepts messages.
+    /// Whether the receiver accepts notifications.
     works: bool,
 }
 
@@ -32,7 +32,7 @@ impl Pager {
         pager
     }
 
-    /// An outage of some hosts of ten, which begins now.
+    /// An outage of some of the ten hosts, starting now.
     fn outage(&self, id: u64, hosts: Range<usize>) -> IncidentState {
         let targets: Vec<_> = hosts.clone().map(name).collect();
         let sources = (0..10).filter(|host| !hosts.contains(host)).map(name).collect();
@@ -47,7 +47,7 @@ impl Pager {
         }
     }
 
-    /// The id and the kind of each message while a bot has these incidents.
+    /// Runs the bot with these incidents, and returns the id and kind of each notification.
     fn pass(&mut self, seconds: u64, incidents: &[&IncidentState]) -> Vec<(u64, MessageKind)> {
         let mut sent = Vec::new();
         for _ in 0..seconds {
@@ -86,7 +86,7 @@ fn incidents_that_begin_together_are_one_alert_until_the_last_one_is_over() {
 }
 
 #[test]
-fn a_part_that_fails_again_is_news_only_if_it_has_recovered() {
+fn a_part_that_fails_again_is_a_new_failure_only_if_it_has_recovered() {
     for (pause, expected) in [(10, &[][..]), (40, &[(2, Opened)]), (900, &[(2, Opened)])] {
         let mut pager = Pager::new(Severity::Warning);
         let [one, other] = [pager.outage(1, 0..3), pager.outage(2, 3..5)];
@@ -98,7 +98,7 @@ fn a_part_that_fails_again_is_news_only_if_it_has_recovered() {
 }
 
 #[test]
-fn news_gets_another_id_if_that_of_its_incident_is_open() {
+fn a_new_failure_gets_another_id_if_the_id_of_its_incident_is_open() {
     let mut pager = Pager::new(Severity::Warning);
     let [one, other] = [pager.outage(1, 0..3), pager.outage(2, 3..5)];
     assert_eq!(pager.pass(60, &[&one, &other]), [(1, Opened)]);

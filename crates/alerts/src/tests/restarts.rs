@@ -1,10 +1,10 @@
-//! Alerts that outlast restarts in a played mesh.
+//! Tests alerts that outlast restarts in a simulated mesh.
 
 use super::*;
 
 #[test]
-fn an_alert_is_sent_once_and_gets_its_end_whichever_bots_restart() {
-    // The pause between two restarts, whether the bots have files, and whether the fault lasts.
+fn an_alert_is_sent_once_and_resolves_whichever_bots_restart() {
+    // The pause between restarts, whether the bots have files, and whether the fault continues.
     for (pause, has_files, lasts) in
         [(8, false, false), (8, false, true), (8, true, false), (0, true, false), (0, true, true)]
     {
@@ -27,11 +27,11 @@ fn an_alert_is_sent_once_and_gets_its_end_whichever_bots_restart() {
 }
 
 #[test]
-fn an_alert_of_bots_that_were_cut_off_gets_its_end_after_their_restart() {
+fn an_alert_from_bots_that_were_cut_off_resolves_after_their_restart() {
     for cut_off in 1..=3 {
         let mut play = Play::new(5, false);
         play.bots[..cut_off].iter_mut().for_each(|bot| bot.sees = true);
-        // No row leaves them, so the others know nothing of the alert.
+        // Their rows don't get out, so the other bots know nothing about the alert.
         play.bots[cut_off..].iter_mut().for_each(|bot| bot.side = None);
         play.pass(60);
         let files: Vec<_> = (0..cut_off).map(|bot| play.file(bot)).collect();
@@ -60,7 +60,7 @@ fn an_outdated_file_does_not_hide_a_fault_that_begins_after_the_restart() {
 }
 
 #[test]
-fn a_bot_that_was_off_while_an_alert_ended_does_not_end_it_again() {
+fn a_bot_that_was_off_when_an_alert_resolved_does_not_resolve_it_again() {
     let mut play = Play::new(3, false);
     play.show(true);
     play.pass(60);

@@ -1,4 +1,4 @@
-//! The victims of an alert in the entry of a row.
+//! Tests how a row entry carries an alert's components.
 
 use canary_core::InnerTopic;
 use canary_core::limits::ENTRY_BYTES_MAX;
@@ -15,7 +15,7 @@ use crate::types::filter::{AlertFilter, ReceiverKind};
 
 const RECEIVERS: u8 = 4;
 
-/// An alert about so many hosts, of which every third has recovered.
+/// An alert about this many hosts, every third of which has recovered.
 fn outage(hosts: usize, now: Now) -> Alert {
     let mut alert = Alert::new(Id(0x700), now.wall);
     Notification::new(Arc::new(IncidentState::unknown(alert.id, now.wall)), Opened)

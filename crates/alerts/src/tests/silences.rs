@@ -1,4 +1,4 @@
-//! Planned maintenance in a played mesh.
+//! Tests silences in a simulated mesh.
 
 use canary_core::{CheckResult, CheckState, HostChecks, ServiceCheck, addresses};
 use canary_insight::Group;
@@ -25,7 +25,7 @@ impl Play {
 }
 
 #[test]
-fn only_a_fault_that_outlasts_its_silence_or_began_before_it_causes_messages() {
+fn only_a_fault_that_outlasts_its_silence_or_began_before_it_causes_notifications() {
     let mut play = Play::new(6, false);
     let silence = play.silence("swan", 600);
     play.bots[5].silences.add(silence);
@@ -136,7 +136,7 @@ fn the_author_of_a_silence_learns_that_another_bot_has_it() {
 
 #[test]
 fn an_expired_silence_does_not_return_with_a_bot_whose_clock_is_late() {
-    // The number of bots, whether the others were off as well, and whether a person ended it.
+    // The number of bots, whether the others were off too, and whether someone ended the silence.
     for (bots, all_are_off, is_ended) in
         [(2, false, false), (2, false, true), (4, false, false), (3, true, false), (2, true, false)]
     {
@@ -184,12 +184,12 @@ fn a_bot_whose_clock_is_ahead_ends_no_silence() {
 }
 
 #[test]
-fn an_incident_stays_planned_after_its_silence_until_its_fault_shows_again() {
+fn an_incident_stays_silenced_after_its_silence_until_its_fault_shows_again() {
     for is_ended_by_hand in [false, true] {
         let mut play = Play::new(3, false);
         let mut silences = vec![play.silence("swan", if is_ended_by_hand { 600 } else { 60 })];
         let (mut marker, begin) = (SilenceMarker::default(), play.seconds);
-        // The second, that of the last sign, and whether the incident is planned.
+        // The current second, the second of the last sign, and whether the incident is silenced.
         for (second, state, is_planned) in
             [(50, 50, true), (60, 55, true), (900, 55, true), (901, 900, false)]
         {
@@ -209,7 +209,7 @@ fn an_incident_stays_planned_after_its_silence_until_its_fault_shows_again() {
 
 #[test]
 fn a_silence_of_a_host_covers_its_checks_under_any_name_or_address() {
-    // The check, the addresses that its name has, and whether a silence of bot-1 covers it.
+    // The check, the addresses that its name resolves to, and whether a silence of bot-1 covers it.
     for (check, found, is_planned) in [
         ("tcp:BOT-1.:5432", "", true),
         ("tcp:10.0.1.1:5432", "", true),

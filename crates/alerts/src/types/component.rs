@@ -5,31 +5,31 @@ use std::fmt;
 use canary_core::{NodeName, ServiceCheck, stable_hash};
 use canary_insight::{Id, Severity};
 
-/// Something that suffers from a fault.
+/// Something that a fault can affect.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Component {
     /// A host on one network.
     Host {
-        /// The name of its node.
+        /// The node's name.
         name: NodeName,
         /// `None` for the main network.
         network: Option<String>,
     },
-    /// A check in one zone. One that is down is two victims, so each severity has its own recovery.
+    /// A check in one zone. A check that's down is two components, so each severity recovers separately.
     Check {
-        /// The check.
+        /// The check itself.
         check: ServiceCheck,
-        /// Empty for the hosts without a zone.
+        /// Empty for hosts without a zone.
         zone: String,
-        /// Critical if it is down, and a warning if it fails for any host.
+        /// Critical if the check is down, and a warning if it fails on any host.
         severity: Severity,
     },
-    /// The pairs of an incident, or whatever else it is about.
+    /// The paths of an incident, or whatever else the incident is about.
     Paths(Id),
 }
 
 impl Component {
-    /// The further network of a host.
+    /// The additional network that a host is on, if any.
     pub(crate) fn network(&self) -> Option<&str> {
         match self {
             Self::Host { network, .. } => network.as_deref(),
@@ -37,7 +37,7 @@ impl Component {
         }
     }
 
-    /// Whether it is a host, or a check that is down.
+    /// Whether this is a host, or a check that's down.
     pub(crate) fn is_down(&self) -> bool {
         matches!(self, Self::Host { .. } | Self::Check { severity: Severity::Critical, .. })
     }
@@ -65,12 +65,12 @@ impl fmt::Display for Component {
     }
 }
 
-/// The hash by which the ledger knows a victim. Rows and files have it, so it must not change.
+/// The hash that identifies a component in the ledger. Rows and files contain it, so it mustn't change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct ComponentId(pub(crate) u64);
 
 impl ComponentId {
-    /// Two hosts have the same id in one of 100,000 meshes of 5,000 hosts.
+    /// With 5,000 hosts, about one mesh in 100,000 has two hosts with the same id.
     pub(crate) const BITS: u32 = 40;
 
     pub(crate) fn of_host(name: &NodeName, network: Option<&str>) -> Self {
@@ -81,22 +81,22 @@ impl ComponentId {
         Self::new(&["check", check.as_str(), zone, severity.as_str()])
     }
 
-    /// Marks in the list of an alert that its message has named a victim as a consequence.
+    /// Marks a component that the alert's notification named as a consequence.
     pub(crate) fn as_consequence(self) -> Self {
         Self::new(&["consequence", &self.0.to_string()])
     }
 
-    /// Marks a check that has joined the alert after its notification.
+    /// Marks a check that joined the alert after its notification.
     pub(crate) fn as_straggler(self) -> Self {
         Self::new(&["straggler", &self.0.to_string()])
     }
 
-    /// Marks a victim whose fault explains such a check.
+    /// Marks a component whose fault explains a straggler.
     pub(crate) fn as_cause(self) -> Self {
         Self::new(&["cause", &self.0.to_string()])
     }
 
-    /// Marks a victim that had recovered again when the notification named it.
+    /// Marks a component that had already recovered when the notification named it.
     pub(crate) fn as_missed(self) -> Self {
         Self::new(&["missed", &self.0.to_string()])
     }

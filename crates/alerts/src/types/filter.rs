@@ -1,7 +1,7 @@
-//! Decides which incidents a receiver gets, how severe they are for it, and when their alerts end.
+//! Decides which incidents a receiver gets, at what severity, and when their alerts resolve.
 //!
-//! An incident shows a fault as soon as it is certain. People get a message only about one that
-//! lasts or repeats, and they get it once.
+//! An incident opens as soon as a fault is certain. People are only notified of a fault that lasts
+//! or repeats, and only once.
 
 use std::ops::Range;
 use std::time::Duration;
@@ -13,24 +13,24 @@ use canary_insight::{Course, IncidentState, Severity};
 
 use super::limits::RECOVERY_TIME_MAX;
 
-/// How a receiver treats several messages with one id.
+/// How a receiver treats several notifications with the same id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ReceiverKind {
-    /// It shows each, as a chat does.
+    /// Shows every notification, as a chat does.
     Chat,
-    /// It wakes a person once, as a pager does.
+    /// Wakes someone up once, as a pager does.
     Pager,
-    /// It merges them, and ends an alert that is not repeated, as Alertmanager does.
+    /// Merges the notifications, and resolves an alert that isn't repeated, as Alertmanager does.
     Alertmanager,
 }
 
-/// The incidents that one receiver wants.
+/// Which incidents one receiver wants.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct AlertFilter {
-    /// Less severe incidents get no alert, until they become so severe.
+    /// Less severe incidents get no alert until they reach this severity.
     pub severity_min: Severity,
-    /// A fault gets an alert only if it still lasts so long after it began, or repeats. With zero,
-    /// each alert opens and ends with its incident.
+    /// A fault only gets an alert if it lasts this long, or repeats. With zero, each alert opens
+    /// and resolves with its incident.
     pub wait: Duration,
 }
 
@@ -45,23 +45,23 @@ impl AlertFilter {
     /// All incidents, without a wait.
     pub const AT_ONCE: Self = Self { severity_min: Severity::Warning, wait: Duration::ZERO };
 
-    /// The severity that an alert about an incident has now. `None` if it is too early for one.
+    /// The current severity of an alert about the incident. `None` if it's too early for an alert.
     pub(crate) fn severity(&self, incident: &IncidentState) -> Option<Severity> {
         self.has_lasted(incident).then_some(incident.severity).max(self.flapping_severity(incident))
     }
 
-    /// Whether it gets an incident that could not be sent while it lasted. That is only a warning,
-    /// unless the receiver wants all at once.
+    /// Whether the receiver gets incidents that couldn't be reported while they lasted. Such a
+    /// report is only a warning, unless `wait` is zero.
     pub(crate) fn wants_late_reports(&self) -> bool {
         self.severity_min == Severity::Warning || self.is_at_once()
     }
 
-    /// Whether the fault, or its latest outage, has lasted for the wait.
+    /// Whether the fault, or its latest outage, has lasted for `wait`.
     pub(crate) fn has_lasted(&self, incident: &IncidentState) -> bool {
         self.time_left(incident).is_zero()
     }
 
-    /// How much longer it must last for that.
+    /// How much longer the fault must last to reach `wait`.
     pub(crate) fn time_left(&self, incident: &IncidentState) -> Duration {
         let began = match (incident.course, incident.outages.last()) {
             (Course::Setup, _) => return Duration::ZERO,
@@ -76,26 +76,26 @@ impl AlertFilter {
         Some(if is_critical { incident.severity } else { Severity::Warning })
     }
 
-    /// The outages of an incident that were too short for an alert, if they repeat.
+    /// An incident's outages that were too short for an alert, if they repeat.
     pub(crate) fn flapping(&self, incident: &IncidentState) -> Option<Activity> {
         let all = incident.outages.iter();
         let short: Vec<_> =
             all.filter(|outage| length(outage) < self.wait + REPAIR_KNOWN_WITHIN).collect();
         let span = short.last()?.end.since(short.first()?.start);
-        // Older outages are forgotten, so a long wait would never be over.
+        // Older outages are forgotten, so without a cap a long `wait` would never be reached.
         let has_lasted = span >= self.wait.min(RECOVERY_TIME_MAX);
         let is_flapping = !self.is_at_once() && short.len() >= REPEATS_MIN && has_lasted;
         let active = short.iter().copied().map(length).sum();
         is_flapping.then_some(Activity { active, span, episodes: short.len() as u32 })
     }
 
-    /// Whether each incident has an alert of its own, which ends with it.
+    /// Whether each incident has its own alert, which resolves with it.
     pub(crate) fn is_at_once(&self) -> bool {
         self.wait.is_zero()
     }
 
-    /// How long the pairs of an incident must be healthy before its alert ends. A fault that comes
-    /// in waves may return, so its alert waits for as long as it has lasted.
+    /// How long an incident's paths must be healthy before its alert resolves. A fault that comes
+    /// in waves may return, so its alert waits for as long as the fault has lasted.
     pub(crate) fn quiet_time(&self, incident: &IncidentState) -> Duration {
         let IncidentState { course, outages, last_sign, .. } = incident;
         if self.is_at_once() || *course == Course::Setup {

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-/// How long a bot waits for each sender before it. By then that bot has sent the notification or given
-/// up, and the others know.
+/// How long a bot waits for each sender ahead of it. By then that sender has delivered the
+/// notification or given up, and the others know.
 pub(crate) const TURN_LENGTH: Duration = Duration::from_secs(15);
 /// No bot waits for more senders than this, because the others may not see the incident at all.
 pub(crate) const TURNS_MAX: usize = 8;

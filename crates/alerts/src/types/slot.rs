@@ -1,31 +1,31 @@
-//! Lets several receivers share the one list of sent alerts that released bots read.
+//! Lets several receivers share the single legacy list that bots up to 0.2 read.
 //!
-//! Each receiver has a ledger of its own, so that one that fails neither delays the others nor makes
-//! them get a message twice. The last bits of an id in the list name the receiver.
+//! Each receiver has its own ledger, so that a failing receiver neither delays the others nor
+//! causes duplicates for them. In the legacy list, the lowest bits of an id identify the receiver.
 
 use canary_core::stable_hash;
 use canary_insight::Id;
 
-/// The most receivers of one bot.
+/// The most receivers that one bot can have.
 pub const RECEIVERS_MAX: usize = 16;
-/// The bits that name the receiver.
+/// The bits that identify the receiver.
 const BITS: u64 = RECEIVERS_MAX as u64 - 1;
 
-/// The part of the list that belongs to one receiver.
+/// One receiver's part of the legacy list.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Slot {
-    /// Identifies all receivers together.
+    /// Identifies the whole set of receivers.
     pub(crate) group: u64,
-    /// The position of this one among them.
+    /// This receiver's position in the set.
     pub(crate) position: u8,
-    /// The bits that it replaces in an id. A single receiver keeps its ids.
+    /// The bits of an id that the position replaces. A single receiver keeps its ids unchanged.
     replaced_bits: u64,
-    /// The bits of an id that do not change the order of the bots, so that one bot sends to all.
+    /// The bits of an id that don't affect the bots' order, so that one bot sends to all receivers.
     pub(crate) ignored_bits: u64,
 }
 
 impl Slot {
-    /// The share of the receiver at a position among the ids of all.
+    /// The slot of the receiver at `position`, given the `ids` of all receivers.
     pub(crate) fn new(position: usize, ids: &[u64]) -> Self {
         if let [only] = ids {
             return Self { group: *only, ..Self::default() };
@@ -34,7 +34,7 @@ impl Slot {
         Self { group, position: position as u8, replaced_bits: BITS, ignored_bits: BITS }
     }
 
-    /// The id that an alert has in the list.
+    /// An alert's id as it appears in the legacy list.
     pub(crate) fn key(self, id: Id) -> Id {
         Id(id.0 & !self.replaced_bits | u64::from(self.position))
     }
