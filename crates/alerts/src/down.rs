@@ -78,7 +78,7 @@ pub(crate) struct Failure {
     /// When a check last succeeded in its zone, or from a host where it now fails.
     pub(crate) worked_at: Option<Time>,
     /// When the alert may resolve, unless the component fails again.
-    pub(crate) quiet_at: Time,
+    pub(crate) recovers_at: Time,
     /// Whether a check works again, but no attempt has proved its recovery yet.
     pub(crate) awaits_proof: bool,
 }
@@ -94,7 +94,7 @@ impl Failure {
     fn repair(&mut self, now: Time) {
         if self.goes_on() && matches!(self.component, Component::Check { .. }) {
             let waited = now.since(self.down.end).min(CHECK_INTERVAL);
-            self.quiet_at = self.quiet_at.back(waited);
+            self.recovers_at = self.recovers_at.back(waited);
         }
         self.is_repaired = true;
     }
@@ -150,7 +150,7 @@ impl Health {
     }
 
     /// How long the component must work to count as recovered, ignoring outages under `length_min`.
-    fn quiet_time(&self, length_min: Duration) -> Duration {
+    fn recovery_time(&self, length_min: Duration) -> Duration {
         let counted = self.outages.iter().filter(|one| one.end.since(one.start) >= length_min);
         if counted.count() >= REPEATS_MIN { RECOVERY_TIME_MAX } else { RECOVERY_TIME }
     }
@@ -355,7 +355,7 @@ impl Down {
             (Some(failure), Some(attempts)) => !attempts.prove_recovery_from(failure),
             _ => false,
         };
-        if now.since(since) >= health.quiet_time(Duration::ZERO) && !awaits_proof {
+        if now.since(since) >= health.recovery_time(Duration::ZERO) && !awaits_proof {
             health.recovered_at = Some(working.evidence_at);
             health.outages.retain(|outage| now.since(outage.end) < REOPENED_WITHIN);
             self.failures.remove(&component);
@@ -394,7 +394,7 @@ impl Down {
             suppressed_at: None,
             origin: Origin::Own,
             worked_at: worked_at.max(zone_worked_at),
-            quiet_at: now,
+            recovers_at: now,
             awaits_proof: false,
         };
         let is_new = before.is_none();
@@ -423,7 +423,7 @@ impl Down {
         health.outages.retain(|outage| now.since(outage.end) < REOPENED_WITHIN);
         health.outages.push(failure.suppressed_at.unwrap_or(failure.began)..now);
         // An alert about shorter outages resolves by the rules for its incident.
-        failure.quiet_at = now + health.quiet_time(RECOVERY_TIME);
+        failure.recovers_at = now + health.recovery_time(RECOVERY_TIME);
         self.failures.insert(id, failure);
     }
 

@@ -27,9 +27,9 @@ use crate::types::limits::{ALERTS_MAX, KEEPERS, PEER_TIME_ERROR, TURNS_MAX};
 use crate::types::slot::Slot;
 
 /// How long a resolution stays in the rows. After that, it's only published if a bot has missed it.
-const END_PUBLISHED: Duration = Duration::from_secs(3600);
+const RESOLUTION_PUBLISHED: Duration = Duration::from_secs(3600);
 /// How long a resolution is kept for such a bot. By default, a node that's off for longer is forgotten.
-const END_KEPT: Duration = Duration::from_secs(7 * 24 * 3600);
+const RESOLUTION_KEPT: Duration = Duration::from_secs(7 * 24 * 3600);
 /// How long a bot waits for each bot ahead of it to publish an alert that's in no row.
 const PUBLISH_TURN: Duration = Duration::from_secs(2);
 
@@ -205,7 +205,7 @@ impl Ledger {
     /// Merges the other bots' rows.
     pub(crate) fn read(&mut self, peers: &Peers<'_>, now: Now) {
         self.entries
-            .retain(|_, of| of.alert.is_open || now.wall.since(of.alert.sent_at) < END_KEPT);
+            .retain(|_, of| of.alert.is_open || now.wall.since(of.alert.sent_at) < RESOLUTION_KEPT);
         for entry in self.entries.values_mut() {
             entry.copies = RowCopies::default();
             entry.state_of_others = FaultState::Unknown;
@@ -299,8 +299,9 @@ impl Ledger {
     pub(crate) fn choose_published(&mut self, peers: &Peers<'_>, now: Now) {
         for entry in self.entries.values_mut() {
             let Entry { alert, copies, .. } = entry;
-            let is_needed =
-                alert.is_open || now.wall.since(alert.sent_at) < END_PUBLISHED || copies.has_older;
+            let is_needed = alert.is_open
+                || now.wall.since(alert.sent_at) < RESOLUTION_PUBLISHED
+                || copies.has_older;
             let rank = if is_needed { peers.rank(alert.id, &[]) } else { 0 };
             // Every bot sees a component recover, so let the keepers publish the change first.
             let counts = (alert.cover.components.len(), alert.cover.covered().count());

@@ -174,7 +174,7 @@ impl AlertScheduler {
         let mut notifications = self.new_failures.due(&context);
         self.reasons.update(&impacts, &self.new_failures.decisions, &round);
         notifications.extend(self.late.due(&self.new_failures, batch_at.is_some(), ledger, &round));
-        self.add_ends_and_repeats(&mut notifications, &round);
+        self.add_resolutions_and_repeats(&mut notifications, &round);
         if hold(Step::Written { bot_started: started }, now.time).is_some() {
             self.label_restored(snapshot);
             notifications.clear();
@@ -285,7 +285,11 @@ impl AlertScheduler {
         all
     }
 
-    fn add_ends_and_repeats(&mut self, notifications: &mut Vec<Notification>, round: &Round<'_>) {
+    fn add_resolutions_and_repeats(
+        &mut self,
+        notifications: &mut Vec<Notification>,
+        round: &Round<'_>,
+    ) {
         let mut open: Vec<_> = self.trackers.iter_mut().collect();
         open.sort_by_key(|(key, _)| Reverse(self.ledger.alert(**key).map(|alert| alert.version)));
         for (key, tracker) in open {

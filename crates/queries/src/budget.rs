@@ -12,12 +12,12 @@ const SPARE_DAYS_MAX: u32 = 48;
 
 /// The memory for all questions, in days of one pair.
 #[derive(Clone, Debug)]
-pub struct Room {
+pub struct MemoryBudget {
     admitted: Arc<Semaphore>,
     spare: Arc<Semaphore>,
 }
 
-impl Room {
+impl MemoryBudget {
     /// A budget of which nothing is in use.
     pub fn new() -> Self {
         let days = |days: u32| Arc::new(Semaphore::new(days as usize));
@@ -27,14 +27,14 @@ impl Room {
     /// Admits a question. `None` if too many are under way.
     pub fn admit(&self, days: u32) -> Option<Permit> {
         let admitted = Arc::clone(&self.admitted).try_acquire_many_owned(days).ok()?;
-        Some(Permit { room: self.clone(), admitted, spare: OnceCell::new() })
+        Some(Permit { budget: self.clone(), admitted, spare: OnceCell::new() })
     }
 }
 
 /// The right of one question to read the history.
 #[derive(Debug)]
 pub struct Permit {
-    room: Room,
+    budget: MemoryBudget,
     admitted: OwnedSemaphorePermit,
     spare: OnceCell<Option<OwnedSemaphorePermit>>,
 }
@@ -44,7 +44,8 @@ impl Permit {
     /// wait for each other.
     pub(crate) async fn cover(&self, days: u32) {
         if days as usize > self.admitted.num_permits() {
-            let waiting = Arc::clone(&self.room.spare).acquire_many_owned(days.min(SPARE_DAYS_MAX));
+            let waiting =
+                Arc::clone(&self.budget.spare).acquire_many_owned(days.min(SPARE_DAYS_MAX));
             self.spare.get_or_init(|| async { waiting.await.ok() }).await;
         }
     }

@@ -120,7 +120,7 @@ impl Drawing {
 
     async fn add_service(&mut self, service: &Service, host: Option<NodeName>) {
         let snapshot = self.reading.source.snapshot();
-        self.episodes.retain(|of| of.victims.checks.iter().any(|check| service.was(check)));
+        self.episodes.retain(|of| of.affected.checks.iter().any(|check| service.was(check)));
         self.silences.retain(|PastSilence { covers, .. }| {
             covers.iter().any(|entry| entry == EVERYTHING)
                 || covers_service(covers, &service.check, &snapshot)
@@ -154,7 +154,7 @@ impl Drawing {
                 .push((zone.map_or_else(|| rest.to_owned(), |zone| format!("zone {zone}")), nodes));
         }
         let victims: BTreeSet<_> =
-            self.episodes.iter().flat_map(|of| &of.victims.hosts).flatten().collect();
+            self.episodes.iter().flat_map(|of| &of.affected.hosts).flatten().collect();
         labelled.sort_by_cached_key(|(_, nodes)| {
             let has_victim = nodes.keys().any(|node| victims.contains(node));
             (!has_victim, !measuring.iter().any(|node| nodes.contains_key(node)))

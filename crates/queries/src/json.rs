@@ -46,3 +46,9 @@ pub fn time(at: Wall) -> String {
     )
     .to_string()
 }
+
+/// Reads a time that [`time`] has written.
+pub fn parse_time(text: &str) -> Option<Wall> {
+    let since_epoch = humantime::parse_rfc3339(text).ok()?.duration_since(UNIX_EPOCH).ok()?;
+    Some(Wall::from_unix_millis(since_epoch.as_millis().try_into().ok()?))
+}

@@ -1,11 +1,11 @@
-//! The mesh at an earlier time, and the incidents of a period.
+//! The whole mesh at an earlier time.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use canary_core::reach::Need;
-use canary_core::{Failure, LatencyCode, NodeName, Snapshot, Status, Wall, check_path};
+use canary_core::{LatencyCode, NodeName, Outcome, Snapshot, Status, Wall, check_path};
 use canary_history::{
     Change, Minute, NODES_EVERY, Needs, Record, Sample, Wanted, lost_share, state_at,
 };
@@ -29,8 +29,8 @@ const GONE_AT_ONCE: usize = 8;
 /// The state of one pair at an earlier time.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct PastCell {
-    /// How the pair failed; `Some(None)` if it worked, `None` if there is no record.
-    pub state: Option<Option<Failure>>,
+    /// `Unknown` if there is no record.
+    pub state: Outcome,
     /// The median latency of the minute.
     pub median: Option<LatencyCode>,
     /// The share of failed probes in the minute.
@@ -115,7 +115,7 @@ impl Past {
             for (index, (target, _)) in self.nodes.iter().enumerate() {
                 let cell = row.as_mut().map(|row| &mut row[index]);
                 // The labels of a forgotten node are lost, so only a record shows its pairs.
-                let is_recorded = cell.as_ref().is_some_and(|cell| cell.state.is_some());
+                let is_recorded = cell.as_ref().is_some_and(|cell| cell.state != Outcome::Unknown);
                 let by_record = if is_recorded { Need::Required } else { Need::NotRequired };
                 let need = needs.between(source, target).unwrap_or(by_record);
                 if need != Need::Required && source != target {
@@ -221,7 +221,7 @@ impl Past {
                 has_waited: is_lossy && is_long,
                 lost: lost_share(lost, answered[0] + answered[1])
                     .filter(|_| is_known && state.is_none()),
-                state: Some(state),
+                state: state.map_or(Outcome::Ok, Outcome::Failed),
                 median: sample.latency.map(|latency| latency.median).filter(|_| state.is_none()),
                 loss: (sample.attempts > 0).then_some(share),
                 usual: sample.usual.filter(|_| state.is_none()),
@@ -230,7 +230,7 @@ impl Past {
         let mut nodes: Vec<_> = all.into_iter().collect();
         // So was a node that was reached.
         for (target, status) in nodes.iter_mut().filter(|(_, status)| *status != Status::Alive) {
-            if sources.iter().any(|source| cell(source, target).state == Some(None)) {
+            if sources.iter().any(|source| cell(source, target).state == Outcome::Ok) {
                 *status = Status::Alive;
             }
         }
@@ -268,20 +268,26 @@ impl Past {
                 targets.extend(index(node));
             }
         }
-        let state = |source: usize, target: usize| self.rows[source].as_ref()?[target].state;
+        let state = |source: usize, target: usize| Some(self.rows[source].as_ref()?[target].state);
         let each = sources.iter().flat_map(|one| targets.iter().map(move |other| (*one, *other)));
         let both =
             |(one, other)| [state(one, other), state(other, one).filter(|_| pairs.both_ways)];
-        let mut states = each.flat_map(both).flatten().peekable();
-        states.peek().is_some() && states.all(|failure| failure.is_none())
+        let mut states =
+            each.flat_map(both).flatten().filter(|state| *state != Outcome::Unknown).peekable();
+        states.peek().is_some() && states.all(|state| state == Outcome::Ok)
     }
 
     /// The numbers of required pairs that worked, that failed, and without a record.
     pub fn counts(&self) -> (usize, usize, usize) {
         let pairs = self.nodes.len() * self.nodes.len().saturating_sub(1) - self.count_excluded();
-        let states = self.rows.iter().flatten().flatten().filter_map(|cell| cell.state);
         let (mut ok, mut failed) = (0, 0);
-        states.for_each(|state| *(if state.is_none() { &mut ok } else { &mut failed }) += 1);
+        for cell in self.rows.iter().flatten().flatten() {
+            match cell.state {
+                Outcome::Ok => ok += 1,
+                Outcome::Failed(_) => failed += 1,
+                Outcome::Unknown => {}
+            }
+        }
         (ok, failed, pairs.saturating_sub(ok + failed))
     }
 
@@ -291,7 +297,7 @@ impl Past {
         let unexplained = rows.flat_map(|((source, _), row)| {
             row.iter().flatten().zip(&self.nodes).filter(move |(cell, (target, _))| {
                 let is_of = |episode: &Episode| episode.concerns(source.as_str(), target.as_str());
-                matches!(cell.state, Some(Some(_))) && !self.open.iter().any(is_of)
+                matches!(cell.state, Outcome::Failed(_)) && !self.open.iter().any(is_of)
             })
         });
         unexplained.count()

@@ -12,7 +12,7 @@ use crate::reading::Reading;
 use crate::stored::episodes::Episode;
 
 /// A further network that may matter to a pair.
-pub struct Further {
+pub struct AdditionalNetwork {
     pub(crate) name: String,
     /// `None` if this bot takes no part in it.
     pub(crate) reading: Option<Reading>,
@@ -25,7 +25,7 @@ pub(crate) fn further(
     reading: &Reading,
     pair: [&NodeName; 2],
     elsewhere: &[Episode],
-) -> Vec<Further> {
+) -> Vec<AdditionalNetwork> {
     let snapshot = reading.source.snapshot();
     let [one, other] = pair.map(|name| {
         let own =
@@ -42,8 +42,12 @@ pub(crate) fn further(
         }
     }
     let all = all.into_iter();
-    all.map(|(name, reading)| Further { is_shared: shared.contains(&name), name, reading })
-        .collect()
+    all.map(|(name, reading)| AdditionalNetwork {
+        is_shared: shared.contains(&name),
+        name,
+        reading,
+    })
+    .collect()
 }
 
 fn networks_of(name: &NodeName, snapshot: &Snapshot) -> BTreeSet<String> {

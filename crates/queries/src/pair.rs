@@ -5,14 +5,14 @@ use std::ops::{Range, RangeInclusive};
 use std::time::Duration;
 
 use canary_core::check_path::packet_loss;
-use canary_core::{LatencyCode, NodeName, ServiceCheck, Snapshot, Wall};
+use canary_core::{LatencyCode, NodeName, Outcome, ServiceCheck, Snapshot, Wall};
 use canary_history::{
     Answer, Finding, History, Incident as Known, Inquiry, Minute, NetworkAnswer, Party, Record,
     Sample, USUAL_MINUTES, Wanted, round_trip_loss, weigh_networks,
 };
 
 use crate::Recalled;
-use crate::convert::event::word;
+use crate::convert::event::{EventType, word};
 use crate::error::QueryError;
 use crate::incidents::concern::meaning;
 use crate::incidents::{FOLLOWED_FOR, OPEN_BEFORE, followed, incidents_of};
@@ -21,7 +21,7 @@ use crate::json::{
     Point, Unanswered, time,
 };
 use crate::moment::Past;
-use crate::networks::{self, Further};
+use crate::networks::{self, AdditionalNetwork};
 use crate::nodes::{away, node, unknown};
 use crate::period::{BOTH_VIEWS_MAX, around, count};
 use crate::reading::Reading;
@@ -40,7 +40,7 @@ const SAME_MARK: Duration = Duration::from_secs(5);
 const LAYOUT_OF_LAST: Duration = Duration::from_secs(24 * 3600);
 
 /// A question about a pair.
-pub struct Asked {
+pub struct PairQuery {
     /// The node that measures.
     pub source: NodeName,
     /// The node or check that is measured.
@@ -72,7 +72,7 @@ struct Read {
     recalled: Recalled,
 }
 
-impl Asked {
+impl PairQuery {
     /// Answers for the main network, and for all others that both nodes share.
     pub async fn answer_for_all(&self, reading: &Reading) -> Result<PairHistory, QueryError> {
         let Answered { mut view, cause, is_required, elsewhere, .. } = self.answer(reading).await?;
@@ -81,7 +81,7 @@ impl Asked {
         }
         let pair = [&self.source, &self.target];
         let mut answers = Vec::new();
-        for Further { name, reading: own, is_shared } in
+        for AdditionalNetwork { name, reading: own, is_shared } in
             networks::further(reading, pair, &elsewhere)
         {
             let answered = match own {
@@ -338,10 +338,12 @@ fn read_events(records: &[Record], inquiry: &mut Inquiry, me: &NodeName) -> Vec<
     let mut marks = Vec::new();
     for (at, event) in events::events(records) {
         let way = ways.iter_mut().find(|(name, _)| event.node.as_deref() == Some(name));
-        match (event.kind.as_str(), way) {
-            ("mark", _) if (period.start..=period.end).contains(&at) => marks.push((at, event)),
-            ("node_left", Some((_, history))) => history.stops.push(at),
-            ("node_restarted", Some((_, history))) => history.starts.push(at),
+        match way {
+            _ if event.is(EventType::Mark) && (period.start..=period.end).contains(&at) => {
+                marks.push((at, event))
+            }
+            Some((_, history)) if event.is(EventType::NodeLeft) => history.stops.push(at),
+            Some((_, history)) if event.is(EventType::NodeRestarted) => history.starts.push(at),
             _ => {}
         }
     }
@@ -459,10 +461,10 @@ impl Others {
             for (column, cell) in cells.iter().flatten().enumerate() {
                 let count = match cell.state {
                     _ if Some(row) == from && Some(column) == to => continue,
-                    Some(None) if Some(column) == to => &mut others.reached_target,
-                    Some(Some(_)) if Some(column) == to => &mut others.missed_target,
-                    Some(None) if Some(row) == from => &mut others.reached_by_source,
-                    Some(Some(_)) if Some(row) == from => &mut others.missed_by_source,
+                    Outcome::Ok if Some(column) == to => &mut others.reached_target,
+                    Outcome::Failed(_) if Some(column) == to => &mut others.missed_target,
+                    Outcome::Ok if Some(row) == from => &mut others.reached_by_source,
+                    Outcome::Failed(_) if Some(row) == from => &mut others.missed_by_source,
                     _ => continue,
                 };
                 *count += 1;

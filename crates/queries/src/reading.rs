@@ -5,7 +5,7 @@ use std::sync::Arc;
 use canary_core::Wall;
 use canary_history::{SUMMARY_MINUTES, Summary, Wanted};
 
-use crate::budget::{Permit, Room};
+use crate::budget::{MemoryBudget, Permit};
 use crate::source::{HistorySource, Recalled};
 
 /// Each question counts for at least so many days.
@@ -38,7 +38,8 @@ impl Reading {
 
     /// A question that shares its room with no other.
     pub fn alone(source: Arc<dyn HistorySource>) -> Self {
-        let permit = Room::new().admit(REPORT_DAYS).expect("an empty room has space for a report");
+        let permit =
+            MemoryBudget::new().admit(REPORT_DAYS).expect("an empty room has space for a report");
         Self { source, permit: Arc::new(permit) }
     }
 

@@ -8,14 +8,15 @@ mod silences;
 use std::sync::Arc;
 
 use canary_core::{Snapshot, Wall};
-use canary_history::{StoredEvent, when};
+use canary_history::StoredEvent;
 use canary_insight::Assessment;
 use futures_util::future::BoxFuture;
 
 use self::notes::Notes;
 use self::pulse::PulseRecorder;
 use self::silences::SilenceEvents;
-use crate::json::Event;
+use crate::convert::event::EventType;
+use crate::json::{Event, parse_time};
 use crate::source::HistorySource;
 use crate::stored::layout::LayoutRecorder;
 
@@ -68,7 +69,7 @@ impl EventRecorder {
         for event in events {
             self.latest_stored = event.sequence;
             // The history has the failures of paths with its measurements.
-            if !event.kind.starts_with("path") {
+            if !event.is(EventType::PathFailed) && !event.is(EventType::PathRecovered) {
                 records.push(stored(event, snapshot.now.wall));
             }
         }
@@ -88,7 +89,7 @@ fn stored(event: &Event, now: Wall) -> StoredEvent {
     // The times of incidents and silences are those of most clocks, and not always of this host's.
     let has_own_clock = event.incident.is_none() && event.silence.is_none();
     StoredEvent {
-        at: when::parse(&event.at, now).ok().filter(|_| has_own_clock).unwrap_or(now),
+        at: parse_time(&event.at).filter(|_| has_own_clock).unwrap_or(now),
         text: serde_json::to_string(event).expect("an event is texts and numbers"),
     }
 }

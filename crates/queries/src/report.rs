@@ -33,7 +33,7 @@ const ALL: &str = "all nodes";
 const COUNTING: &str = "A pair is down in each second in which a probe in either direction got no answer, or was refused while the bot of its target ran. \
     Availability is the share of the measured seconds of all pairs in which they were not down, less the short breaks that the pulse found between probes. Seconds that were not measured, or down during a silence that was set before the outage, count neither way.";
 
-/// Is told how much of a report is done.
+/// Receives the progress of a report.
 pub type Progress<'a> = &'a (dyn Fn(ReportProgress) + Sync);
 
 struct Side {

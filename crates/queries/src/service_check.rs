@@ -91,7 +91,7 @@ pub async fn recall_by_name(
     episodes: &[Episode],
 ) -> CheckHistory {
     let mut history = recall(reading, source, &service.check, period).await;
-    let named = episodes.iter().flat_map(|of| &of.victims.checks).filter(|of| service.was(of));
+    let named = episodes.iter().flat_map(|of| &of.affected.checks).filter(|of| service.was(of));
     let mut named: BTreeMap<_, _> = named.map(|check| (target_name(check), check)).collect();
     named.remove(&target_name(&service.check));
     for check in named.into_values().take(FORMER_MAX) {
@@ -161,7 +161,8 @@ pub async fn records_among(
     episodes: &[Episode],
 ) -> Records {
     let now = measuring(&service.check, &reading.source.snapshot());
-    let own = episodes.iter().filter(|of| of.victims.checks.iter().any(|check| service.was(check)));
+    let own =
+        episodes.iter().filter(|of| of.affected.checks.iter().any(|check| service.was(check)));
     let victims: BTreeSet<NodeName> = parse_all(own.flat_map(|of| of.incident.blamed_nodes()));
     let victims = victims.iter().filter(|name| nodes.contains_key(name) && !now.contains(name));
     let victims: BTreeSet<_> = victims.take(VICTIMS_MAX).collect();

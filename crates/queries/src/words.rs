@@ -4,14 +4,12 @@ pub mod report;
 
 use std::fmt;
 
-use canary_core::Wall;
 use canary_core::joiners::is_unprintable;
-use canary_history::when;
 use canary_insight::format;
 use serde::Serialize;
 
 pub use self::report::ReportWords;
-use crate::json::Break;
+use crate::json::{Break, parse_time};
 
 /// The most breaks that are listed.
 const BREAKS_MAX: usize = 10;
@@ -67,6 +65,7 @@ pub fn time(text: &str) -> String {
 
 /// The length of an incident, or `open`.
 pub fn lasted(since: &str, closed_at: Option<&str>) -> String {
-    let wall = |text| when::parse(text, Wall::default()).unwrap_or_default();
-    closed_at.map_or_else(|| "open".to_owned(), |end| format::lasted(wall(since), wall(end)))
+    let Some(end) = closed_at else { return "open".to_owned() };
+    let [since, end] = [since, end].map(|text| parse_time(text).unwrap_or_default());
+    format::lasted(since, end)
 }

@@ -30,8 +30,8 @@ const FORMAT: u8 = 1;
 const ROUND_MIN: Duration = Duration::from_millis(500);
 /// How many times a resolution is resent to Alertmanager, and at what interval. A replica that
 /// missed the resolution would notify people again.
-const END_REPEATS: u32 = 4;
-const END_REPEATED_AFTER: Duration = Duration::from_secs(10);
+const RESOLUTION_REPEATS: u32 = 4;
+const RESOLUTION_REPEATED_AFTER: Duration = Duration::from_secs(10);
 
 /// The settings of one receiver.
 #[derive(Clone, Copy, Debug)]
@@ -179,7 +179,8 @@ impl Outbox {
                 was_open && outcome == Outcome::Accepted && notification.kind == MessageKind::Ended;
             if has_ended && self.receiver.kind == ReceiverKind::Alertmanager {
                 let end = Notification { is_repeated_end: true, ..notification.clone() };
-                let times = (1..=END_REPEATS).map(|times| now + END_REPEATED_AFTER * times);
+                let times =
+                    (1..=RESOLUTION_REPEATS).map(|times| now + RESOLUTION_REPEATED_AFTER * times);
                 self.ends.extend(times.map(|at| (at, end.clone())));
             }
             if let Some(effect) = notification.effect().filter(|_| outcome == Outcome::Accepted) {

@@ -85,9 +85,8 @@ pub(super) fn read(inputs: Inputs<'_>, successes: &mut Successes, readings: &mut
         let silences = ActiveSilences::new(silences, severity, main, assessment.now);
         for (check, by) in &checks {
             let mut results = Results::new(check, by, severity, &spares, inputs);
-            let is_look_up = matches!(check.kind(), CheckKind::NameServer | CheckKind::Dns);
-            results.follows_dns_pod =
-                has_changing_dns_pod && is_look_up && !results.good.is_empty();
+            let is_lookup = matches!(check.kind(), CheckKind::NameServer | CheckKind::Dns);
+            results.follows_dns_pod = has_changing_dns_pod && is_lookup && !results.good.is_empty();
             if severity == Severity::Critical && results.good.is_empty() {
                 readings.unproven.insert(check.clone());
             }

@@ -192,10 +192,10 @@ impl<'a> Peers<'a> {
         attempts
     }
 
-    /// How many other bots come before this one for an alert. The affected hosts (`components`,
+    /// How many other bots come before this one for an alert. The affected hosts (`affected_hosts`,
     /// sorted) come last, because they may be unable to publish what they've sent.
-    pub(crate) fn rank(&self, alert: Id, components: &[NodeName]) -> usize {
-        self.count_before(self.others.iter(), alert, components, &[])
+    pub(crate) fn rank(&self, alert: Id, affected_hosts: &[NodeName]) -> usize {
+        self.count_before(self.others.iter(), alert, affected_hosts, &[])
     }
 
     /// Like [`Self::rank`], but skips the bots that can't send to the receiver, unless this one
@@ -203,25 +203,25 @@ impl<'a> Peers<'a> {
     pub(crate) fn rank_among_connected(
         &self,
         alert: Id,
-        components: &[NodeName],
+        affected_hosts: &[NodeName],
         returned: &[&NodeName],
     ) -> usize {
         let connected = self
             .others
             .iter()
             .filter(|peer| self.is_blocked || !peer.delivery.is_blocked(self.slot.position));
-        self.count_before(connected, alert, components, returned)
+        self.count_before(connected, alert, affected_hosts, returned)
     }
 
     fn count_before<'p>(
         &self,
         peers: impl Iterator<Item = &'p Peer<'p>>,
         alert: Id,
-        components: &[NodeName],
+        affected_hosts: &[NodeName],
         returned: &[&NodeName],
     ) -> usize {
-        let own = self.priority(self.me, alert, components);
-        let before = peers.filter(|peer| self.priority(peer.name, alert, components) > own);
+        let own = self.priority(self.me, alert, affected_hosts);
+        let before = peers.filter(|peer| self.priority(peer.name, alert, affected_hosts) > own);
         // Bots that run 0.3 or have just returned may all miss that a notification is due, so they
         // share a single turn.
         let (counted, others): (Vec<_>, Vec<_>) = before.partition(|peer| {
@@ -240,7 +240,7 @@ impl<'a> Peers<'a> {
         &self,
         name: &'n NodeName,
         alert: Id,
-        components: &[NodeName],
+        affected_hosts: &[NodeName],
     ) -> (bool, u64, &'n NodeName) {
         let id = if self.has_per_incident_peer {
             alert.0 & !self.slot.ignored_bits
@@ -248,6 +248,6 @@ impl<'a> Peers<'a> {
             self.slot.group
         };
         let hash = stable_hash(name.as_str().bytes().chain([0xff]).chain(id.to_le_bytes()));
-        (self.has_per_incident_peer || components.binary_search(name).is_err(), hash, name)
+        (self.has_per_incident_peer || affected_hosts.binary_search(name).is_err(), hash, name)
     }
 }

@@ -177,16 +177,16 @@ impl Scope {
     }
 
     pub(crate) fn is_empty(&self) -> bool {
-        !self.has_pairs() && self.checks.is_empty()
+        !self.has_paths() && self.checks.is_empty()
     }
 
-    pub(crate) fn has_pairs(&self) -> bool {
+    pub(crate) fn has_paths(&self) -> bool {
         !self.near.is_empty()
     }
 
     /// Whether the paths, if any, run between two sides rather than among all nodes.
     pub(crate) fn has_sides(&self) -> bool {
-        !self.has_pairs() || self.near != self.far
+        !self.has_paths() || self.near != self.far
     }
 
     /// Whether `other` has all of this scope's paths. If there are no paths, compares the checks.
@@ -194,7 +194,7 @@ impl Scope {
         if self.network != other.network {
             return false;
         }
-        if self.has_pairs() {
+        if self.has_paths() {
             let is_straight = self.near.is_within(&other.near) && self.far.is_within(&other.far);
             return is_straight || self.is_crossed_within(other);
         }
@@ -234,7 +234,7 @@ impl Scope {
     }
 
     /// Whether the scope is known to include this path on the main network, in either direction.
-    pub(crate) fn has_main_pair(&self, one: &NodeName, other: &NodeName) -> bool {
+    pub(crate) fn has_main_path(&self, one: &NodeName, other: &NodeName) -> bool {
         let [one, other] = [one, other].map(|name| hash(name.as_str()));
         let is_straight = self.near.has(&one) && self.far.has(&other);
         let is_crossed = self.near.has(&other) && self.far.has(&one);
@@ -280,7 +280,7 @@ impl Scope {
                 self.hosts = Sample::default();
             }
         }
-        if !other.has_pairs() || other.is_within(self) {
+        if !other.has_paths() || other.is_within(self) {
             return;
         }
         let is_crossed = other.is_crossed_within(self) || self.is_crossed_within(other);

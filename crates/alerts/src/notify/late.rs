@@ -214,7 +214,7 @@ impl Unsent {
         let is_recent = alert.is_open || alert.sent_at >= round.wall(self.due_since);
         let is_same = round.slot.key(alert.id) == round.slot.key(self.notification.incident.id)
             || Scope::of(first).resembles(&alert.scope);
-        was_cut_off && alert.scope.has_pairs() || is_recent && is_same
+        was_cut_off && alert.scope.has_paths() || is_recent && is_same
     }
 
     fn report(&self, closed: Wall, round: &Round<'_>) -> Notification {

@@ -161,7 +161,7 @@ pub(crate) fn removed_hosts<'a>(alert: &'a Alert, round: &Round<'a>) -> BTreeSet
 pub(crate) fn is_pending(alert: &Alert, round: &Round<'_>) -> bool {
     let own = alert.cover.covered().filter_map(|component| round.down.failures.get(&component));
     own.chain(other_side(alert, round)).any(|failure| {
-        let may_return = round.now.time < failure.quiet_at || failure.awaits_proof;
+        let may_return = round.now.time < failure.recovers_at || failure.awaits_proof;
         failure.goes_on() || may_return && !round.filter.is_at_once()
     })
 }
@@ -177,7 +177,7 @@ pub(crate) fn heavy_loss_at(alert: &Alert, round: &Round<'_>) -> Option<Time> {
     let losses = round.snapshot.nodes().filter_map(|node| {
         let at = canary_core::heavy_loss_at(node.pair.main())?;
         let is_after_outage = round.wall(at) > alert.until;
-        (is_after_outage && alert.scope.has_main_pair(me, &node.record.name)).then_some(at)
+        (is_after_outage && alert.scope.has_main_path(me, &node.record.name)).then_some(at)
     });
     losses.max()
 }

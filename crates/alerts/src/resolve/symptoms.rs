@@ -41,13 +41,13 @@ struct Symptom {
     /// that no notification has named.
     is_of_components: bool,
     /// When the symptom will count as recovered, unless there's another sign of it.
-    quiet_at: Wall,
-    quiet_time: Duration,
+    recovers_at: Wall,
+    recovery_time: Duration,
 }
 
 impl Symptom {
     fn note_sign(&mut self, sign: Wall) {
-        self.quiet_at = self.quiet_at.max(later(sign, self.quiet_time));
+        self.recovers_at = self.recovers_at.max(later(sign, self.recovery_time));
     }
 
     fn has_id(&self, impact: &Impact, round: &Round<'_>) -> bool {
@@ -61,22 +61,22 @@ pub(crate) struct Symptoms(Vec<Symptom>);
 impl Symptoms {
     /// The symptoms in an alert's record, treated as if they had just been seen.
     pub(crate) fn recorded(alert: &Alert, round: &Round<'_>) -> Self {
-        let quiet_time = if round.filter.is_at_once() { Duration::ZERO } else { RECOVERY_TIME };
-        let quiet_at = later(round.now.wall, quiet_time);
+        let recovery_time = if round.filter.is_at_once() { Duration::ZERO } else { RECOVERY_TIME };
+        let recovers_at = later(round.now.wall, recovery_time);
         let symptoms = alert.scope.split().map(|scope| Symptom {
             id: alert.id,
             scope,
             since: alert.since,
             is_of_components: false,
-            quiet_at,
-            quiet_time,
+            recovers_at,
+            recovery_time,
         });
         Self(symptoms.into())
     }
 
     pub(crate) fn follow_clock(&mut self, step: ClockStep) {
         for symptom in &mut self.0 {
-            step.apply([&mut symptom.since, &mut symptom.quiet_at]);
+            step.apply([&mut symptom.since, &mut symptom.recovers_at]);
         }
     }
 
@@ -162,26 +162,26 @@ impl Symptoms {
             of.id == incident.id && of.scope == *scope && of.is_of_components == *is_of_components
         });
         // Between the outages of a flapping incident, briefer interruptions show that it continues.
-        let kept = before.map(|of| of.quiet_at).max().filter(|_| !incident.is_open());
+        let kept = before.map(|of| of.recovers_at).max().filter(|_| !incident.is_open());
         let earliest = kept.unwrap_or_default().max(round.now.wall);
         if self.0.len() >= OPEN_MAX {
             self.0.remove(0);
         }
-        let quiet_time = round.filter.quiet_time(incident);
+        let recovery_time = round.filter.recovery_time(incident);
         self.0.push(Symptom {
             id: incident.id,
             scope: scope.clone(),
             since: incident.since,
             is_of_components: *is_of_components,
-            quiet_at: later(round.latest_sign(incident), quiet_time).max(earliest),
-            quiet_time,
+            recovers_at: later(round.latest_sign(incident), recovery_time).max(earliest),
+            recovery_time,
         });
     }
 
     /// Extends the symptoms with paths, so that the incident for this packet loss will match them.
     pub(crate) fn note_loss(&mut self, at: Wall) {
-        for symptom in self.0.iter_mut().filter(|symptom| symptom.scope.has_pairs()) {
-            symptom.quiet_at = symptom.quiet_at.max(later(at, RECOVERY_TIME));
+        for symptom in self.0.iter_mut().filter(|symptom| symptom.scope.has_paths()) {
+            symptom.recovers_at = symptom.recovers_at.max(later(at, RECOVERY_TIME));
         }
     }
 
@@ -189,7 +189,7 @@ impl Symptoms {
     pub(crate) fn have_sign(&self, alert: &Alert, all: &[Impact], round: &Round<'_>) -> bool {
         self.0.iter().any(|symptom| {
             let sign = weak_sign(&symptom.scope, alert, all, round);
-            sign.is_some_and(|sign| later(sign, symptom.quiet_time) > round.now.wall)
+            sign.is_some_and(|sign| later(sign, symptom.recovery_time) > round.now.wall)
                 || all.iter().any(|impact| hides(impact, &symptom.scope, alert))
         })
     }
@@ -199,7 +199,7 @@ impl Symptoms {
         let now = round.now.wall;
         for symptom in &mut self.0 {
             // The clock may have been set back.
-            symptom.quiet_at = symptom.quiet_at.min(later(now, RECOVERY_TIME_MAX));
+            symptom.recovers_at = symptom.recovers_at.min(later(now, RECOVERY_TIME_MAX));
             if let Some(sign) = weak_sign(&symptom.scope, alert, all, round) {
                 symptom.note_sign(sign);
             }
@@ -207,21 +207,21 @@ impl Symptoms {
                 continue;
             }
             for impact in all.iter().filter(|impact| hides(impact, &symptom.scope, alert)) {
-                symptom.quiet_at = symptom.quiet_at.max(now);
-                symptom.quiet_at = symptom.quiet_at.max(later(
+                symptom.recovers_at = symptom.recovers_at.max(now);
+                symptom.recovers_at = symptom.recovers_at.max(later(
                     round.latest_sign(&impact.incident),
-                    symptom.quiet_time.min(RECOVERY_TIME),
+                    symptom.recovery_time.min(RECOVERY_TIME),
                 ));
             }
             if round.is_grouping() && symptom.scope.is_lost(&round.lost, None) {
-                symptom.quiet_at = symptom.quiet_at.max(later(now, RECOVERY_TIME));
+                symptom.recovers_at = symptom.recovers_at.max(later(now, RECOVERY_TIME));
             }
             let replaced = round.assessment.closed.iter().filter(|one| one.id == symptom.id);
             if let Some(at) = replaced.filter(|one| one.is_replaced).find_map(|one| one.closed) {
-                symptom.quiet_at = symptom.quiet_at.max(later(at, REPLACED_WITHIN));
+                symptom.recovers_at = symptom.recovers_at.max(later(at, REPLACED_WITHIN));
             }
         }
-        self.0.retain(|symptom| symptom.quiet_at >= now);
+        self.0.retain(|symptom| symptom.recovers_at >= now);
     }
 }
 
@@ -236,11 +236,11 @@ fn is_successor(Impact { incident, scope, .. }: &Impact, alert: &Alert) -> bool 
 /// Whether a check started to degrade when this symptom appeared on some paths. A slow server is a
 /// separate fault.
 fn follows(impact: &Impact, symptom: &Symptom, round: &Round<'_>) -> bool {
-    let is_of_checks = !impact.scope.has_pairs() && !impact.scope.is_empty();
+    let is_of_checks = !impact.scope.has_paths() && !impact.scope.is_empty();
     let is_of_server = impact.incident.impairment == Some(Impairment::SlowAnswer);
     is_of_checks
         && !is_of_server
-        && symptom.scope.has_pairs()
+        && symptom.scope.has_paths()
         && impact.began_at(symptom.since, round)
 }
 

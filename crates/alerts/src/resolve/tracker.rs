@@ -311,7 +311,7 @@ impl Tracker {
 /// Restarted bots need many measurements to find that a service still drops packets or fails at times.
 fn unknown_max(alert: &Alert, round: &Round<'_>) -> Duration {
     let is_impairment = !alert.is_outage && alert.severity == Some(Severity::Warning);
-    if !is_impairment || alert.scope.has_pairs() {
+    if !is_impairment || alert.scope.has_paths() {
         return UNKNOWN_MAX;
     }
     let own = round.snapshot.checks().into_keys().filter(|check| alert.scope.has_check(check));

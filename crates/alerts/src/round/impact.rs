@@ -38,7 +38,7 @@ impl Impact {
         let paused = assessment.closed.iter().filter(|incident| {
             !incident.is_replaced
                 && filter.flapping(incident).is_some()
-                && now.wall.since(incident.last_sign) < filter.quiet_time(incident)
+                && now.wall.since(incident.last_sign) < filter.recovery_time(incident)
         });
         assessment.open.iter().chain(paused).map(|incident| Self::new(incident, round)).collect()
     }
@@ -125,7 +125,7 @@ impl Impact {
         let Self { incident, scope, .. } = self;
         round.filter.flapping(incident).is_some()
             && !round.filter.has_lasted(incident)
-            && scope.has_pairs()
+            && scope.has_paths()
             && (alert.id == incident.id || alert.scope.is_same(scope))
     }
 
@@ -134,8 +134,8 @@ impl Impact {
     pub(crate) fn began_with(&self, alert: &Alert, round: &Round<'_>) -> bool {
         let Self { incident, scope, .. } = self;
         let is_alike = (incident.course == Course::Outage) == alert.is_outage
-            || !scope.has_pairs()
-            || !alert.scope.has_pairs()
+            || !scope.has_paths()
+            || !alert.scope.has_paths()
             || scope.has_sides() && alert.scope.has_sides() && scope.resembles(&alert.scope);
         self.began_at(alert.since, round)
             && is_alike
@@ -147,7 +147,7 @@ impl Impact {
 
     /// Whether the incident started at about this time. Checks are measured less often than paths.
     pub(crate) fn began_at(&self, time: Wall, round: &Round<'_>) -> bool {
-        let later = if self.scope.has_pairs() { Duration::ZERO } else { CHECK_INTERVAL };
+        let later = if self.scope.has_paths() { Duration::ZERO } else { CHECK_INTERVAL };
         apart(self.incident.since, time) <= STARTED_TOGETHER + round.snapshot.pair_interval + later
     }
 }

@@ -96,7 +96,7 @@ impl AlertFilter {
 
     /// How long an incident's paths must be healthy before its alert resolves. A fault that comes
     /// in waves may return, so its alert waits for as long as the fault has lasted.
-    pub(crate) fn quiet_time(&self, incident: &IncidentState) -> Duration {
+    pub(crate) fn recovery_time(&self, incident: &IncidentState) -> Duration {
         let IncidentState { course, outages, last_sign, .. } = incident;
         if self.is_at_once() || *course == Course::Setup {
             return Duration::ZERO;

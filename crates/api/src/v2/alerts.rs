@@ -11,6 +11,7 @@ use canary_alerts::{AlertOverview, AlertState, WatchdogState};
 use canary_core::Now;
 use canary_insight::setup::is_ledger_volatile;
 use canary_insight::{Effect, NotificationRecord};
+use canary_queries::convert::event::EventType;
 
 use crate::alerts::trial::Receivers;
 use crate::alerts::watchdog::Watchdog;
@@ -80,17 +81,17 @@ pub(crate) fn events(source: &dyn Source, own: &Receivers, cursor: &mut u64) -> 
         let AlertMessage { id, effect, severity, headline, receiver, .. } = &message;
         let (kind, text) = match record.effect {
             Effect::Dropped => {
-                ("alert_dropped", format!("{receiver} never got the {severity} alert {id}"))
+                (EventType::AlertDropped, format!("{receiver} never got the {severity} alert {id}"))
             }
-            _ => ("alert_sent", format!("{effect} the {severity} alert {id} at {receiver}")),
+            _ => {
+                (EventType::AlertSent, format!("{effect} the {severity} alert {id} at {receiver}"))
+            }
         };
         events.push(Event {
-            at: message.at.clone(),
-            kind: kind.to_owned(),
             node: Some(message.sender.clone()),
             text: Some(format!("{text}: {headline}")),
             alert: Some(Box::new(message)),
-            ..Event::default()
+            ..Event::new(record.at, kind)
         });
     }
     events

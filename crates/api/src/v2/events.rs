@@ -9,7 +9,6 @@ use axum::extract::{Query, State};
 use axum::response::{IntoResponse, Response};
 use canary_core::Wall;
 use canary_core::joiners::is_unprintable;
-use canary_history::when;
 use canary_queries::incidents::events_of;
 use canary_queries::reading::{Reading, days};
 use canary_queries::stored::events as stored_events;
@@ -25,7 +24,7 @@ use super::paging::Limit;
 use super::period::period_of;
 use super::questions::Questions;
 use super::response::answer;
-use crate::json::{Event, Events, NewMark, Problem};
+use crate::json::{Event, Events, NewMark, Problem, parse_time};
 use crate::state::Api;
 
 #[derive(Debug, Default, Deserialize)]
@@ -118,8 +117,7 @@ async fn recorded(
     let events = events_of(reading, &me, (from, to), 0).await;
     // The history has no events of paths, because it has their changes with the measurements.
     let paths = live.after(after).into_iter().filter(|event| Topic::of(event) == Topic::Pair);
-    let paths =
-        paths.filter_map(|event| Some((when::parse(&event.at, to).ok()?, Event::clone(&event))));
+    let paths = paths.filter_map(|event| Some((parse_time(&event.at)?, Event::clone(&event))));
     let is_wanted = |(at, event): &(Wall, Event)| {
         (from..=to).contains(at) && event.sequence > after && topics.contains(&Topic::of(event))
     };

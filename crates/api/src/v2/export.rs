@@ -17,7 +17,7 @@ use canary_insight::format;
 use canary_queries::incidents::incidents_of;
 use canary_queries::incidents::search::{Found, Which};
 use canary_queries::nodes::node;
-use canary_queries::pair::{Answered, Asked};
+use canary_queries::pair::{Answered, PairQuery};
 use canary_queries::reading::{REPORT_DAYS, Reading};
 use canary_queries::route::recorded::{example, recorded_route, route_of};
 use canary_queries::service_check::measuring;
@@ -28,7 +28,7 @@ use super::incident::Filter;
 use super::incident::search::find;
 use super::questions::Questions;
 use crate::html::{self, table, text};
-use crate::json::{NodeRoute, PairHistory, Problem, RouteTrace};
+use crate::json::{NodeRoute, PairHistory, Problem, RouteTrace, parse_time};
 use crate::source::Source;
 use crate::state::Api;
 
@@ -109,10 +109,10 @@ async fn file(
         .filter(|route| route.check.is_none())
         .and_then(|route| Some([route.source.parse().ok()?, route.target.parse().ok()?]));
     let mut pairs = Vec::from_iter(traced.or_else(|| example(&episode.incident, &snapshot)));
-    let mut checks = episode.victims.checks.iter().filter(|check| has_path(check));
+    let mut checks = episode.affected.checks.iter().filter(|check| has_path(check));
     if let Some(check) = checks.find(|check| called.as_ref().is_none_or(|of| of.was(check))) {
         let mut hosts = measuring(check, &snapshot);
-        if let Some(victims) = &episode.victims.hosts {
+        if let Some(victims) = &episode.affected.hosts {
             hosts.retain(|host| victims.contains(host));
             hosts.extend(victims.iter().cloned());
         }
@@ -129,7 +129,7 @@ async fn file(
         let length = until.since(since).min(SHOWN_MAX) + margin;
         let end = Wall::from_unix_millis(since.unix_millis() + length.as_millis() as u64);
         let period = (since.back(margin).min(now), end.min(now));
-        let asked = Asked { source, target, period, step: None, is_whole: true };
+        let asked = PairQuery { source, target, period, step: None, is_whole: true };
         if let Ok(Answered { view, mut events, .. }) = asked.answer(&reading).await {
             records.append(&mut events);
             history = Some(view);
@@ -150,7 +150,7 @@ async fn file(
 /// The id of the latest incident about a check that had begun at a time.
 async fn latest_about(reading: &Reading, service: &Service, at: Wall) -> Result<String, Problem> {
     let (mut episodes, _) = incidents_of(reading, (at.back(LATEST_WITHIN), at), &[]).await;
-    episodes.retain(|episode| episode.victims.checks.iter().any(|check| service.was(check)));
+    episodes.retain(|episode| episode.affected.checks.iter().any(|check| service.was(check)));
     let latest = episodes.into_iter().max_by_key(|episode| episode.since).ok_or_else(|| {
         Problem::not_found(format!(
             "{} had no incident in 31 days; canary-bot report shows its figures",
@@ -161,7 +161,7 @@ async fn latest_about(reading: &Reading, service: &Service, at: Wall) -> Result<
 }
 
 fn wall(time: &str) -> Wall {
-    when::parse(time, Wall::default()).unwrap_or_default()
+    parse_time(time).unwrap_or_default()
 }
 
 fn document(

@@ -10,7 +10,7 @@ use axum::response::Response;
 use canary_core::NodeName;
 use canary_history::when;
 use canary_queries::nodes::unknown;
-use canary_queries::pair::Asked;
+use canary_queries::pair::PairQuery;
 use canary_queries::period::{count, minutes};
 use canary_queries::reading::days;
 use http::HeaderMap;
@@ -88,7 +88,8 @@ pub(super) async fn history(
         let detail = "source and target are the same node; a node does not measure itself";
         return Err(Problem::bad_request(detail));
     }
-    let asked = Asked { source, target, period, step, is_whole: from.is_some() || to.is_some() };
+    let asked =
+        PairQuery { source, target, period, step, is_whole: from.is_some() || to.is_some() };
     let work = |reading| async move {
         let view = match one_network {
             Some(_) => asked.answer(&reading).await?.view,

@@ -30,7 +30,7 @@ use super::period::time_of;
 use super::questions::Questions;
 use super::response::answer;
 use super::silences::victims;
-use crate::json::{AlertMessage, ChartSubject, Incident, IncidentRecord, Problem};
+use crate::json::{AlertMessage, ChartSubject, Incident, IncidentRecord, Problem, parse_time};
 use crate::runbook::Runbook;
 use crate::source::Source;
 use crate::state::Api;
@@ -151,7 +151,7 @@ fn messages(records: &[Record], asked_id: &str, episode: &Episode) -> Vec<AlertM
     let mut own = Vec::new();
     for (sent_at, message) in all {
         let alert = (message.id.clone(), message.receiver.clone());
-        let began = when::parse(&message.since, sent_at).unwrap_or(sent_at);
+        let began = parse_time(&message.since).unwrap_or(sent_at);
         let is_in_time = sent_at >= episode.since.back(MESSAGE_MARGIN)
             && episode.until.is_none_or(|until| began <= until);
         let names_it = message.is_about(asked_id) || message.is_about(&episode.incident.id);
@@ -170,8 +170,8 @@ fn subjects(episode: &Episode, snapshot: &Snapshot) -> Vec<ChartSubject> {
     let mut subjects = Vec::new();
     // One host among several of its zone would not show in their line.
     let host =
-        episode.victims.hosts.as_ref().filter(|hosts| hosts.len() == 1).and_then(BTreeSet::first);
-    for check in episode.victims.checks.iter().filter(|check| has_path(check)) {
+        episode.affected.hosts.as_ref().filter(|hosts| hosts.len() == 1).and_then(BTreeSet::first);
+    for check in episode.affected.checks.iter().filter(|check| has_path(check)) {
         let source = host.map(ToString::to_string);
         subjects.push(ChartSubject {
             source,

@@ -187,9 +187,7 @@ impl Shown {
             }
             Self::Past(past) => {
                 let cell = |of: &PastCell| Cell {
-                    latest: of.state.map_or(Outcome::Unknown, |state| {
-                        state.map_or(Outcome::Ok, Outcome::Failed)
-                    }),
+                    latest: of.state,
                     total: of.median.map(MeasuredTime::Latency),
                     usual: of.usual,
                     is_slow: of.has_waited,

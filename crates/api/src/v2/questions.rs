@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use axum::response::{IntoResponse, Response};
 use canary_queries::HistorySource;
-use canary_queries::budget::Room;
+use canary_queries::budget::MemoryBudget;
 use canary_queries::reading::Reading;
 use http::{StatusCode, header};
 use tokio::runtime::Handle;
@@ -18,12 +18,12 @@ use crate::permit::hold_until_sent;
 #[derive(Clone)]
 pub(crate) struct Questions {
     source: Arc<dyn HistorySource>,
-    room: Room,
+    budget: MemoryBudget,
 }
 
 impl Questions {
     pub(crate) fn new(source: Arc<dyn HistorySource>) -> Self {
-        Self { source, room: Room::new() }
+        Self { source, budget: MemoryBudget::new() }
     }
 
     /// Answers a question that counts for so many days, or refuses it.
@@ -35,20 +35,20 @@ impl Questions {
     where
         F: Future<Output = Result<Response, Problem>> + Send + 'static,
     {
-        let Some(permit) = self.room.admit(days).map(Arc::new) else {
+        let Some(permit) = self.budget.admit(days).map(Arc::new) else {
             let detail = "this bot answers too many questions about the past now; ask again in some seconds, or ask another bot";
             let refusal = Problem::new(StatusCode::TOO_MANY_REQUESTS, detail);
             return Ok(([(header::RETRY_AFTER, "2")], refusal).into_response());
         };
         let reading = Reading::new(Arc::clone(&self.source), Arc::clone(&permit));
-        let answer = apart(work(reading)).await;
+        let answer = in_own_thread(work(reading)).await;
         let response = answer.ok_or_else(|| Problem::internal("the answer failed"))??;
         Ok(hold_until_sent(response, permit))
     }
 }
 
 /// Runs work in a thread of its own, until it ends or the returned future is dropped.
-pub(crate) fn apart<T: Send + 'static>(
+pub(crate) fn in_own_thread<T: Send + 'static>(
     work: impl Future<Output = T> + Send + 'static,
 ) -> impl Future<Output = Option<T>> {
     let (runtime, stop) = (Handle::current(), CancellationToken::new());

@@ -25,7 +25,7 @@ use utoipa::IntoParams;
 
 use super::live::spell;
 use super::period::period_of;
-use super::questions::{Questions, apart};
+use super::questions::{Questions, in_own_thread};
 use super::response::{CSV, EVENT_STREAM, answer, preferred};
 use crate::json::{Problem, ReportProgress};
 use crate::state::Api;
@@ -143,7 +143,7 @@ fn with_progress(
     latest: watch::Receiver<String>,
     work: impl Future<Output = String> + Send + 'static,
 ) -> Response {
-    let making = apart(work);
+    let making = in_own_thread(work);
     let steps = stream::unfold(latest, |mut latest| async move {
         // A client ends a request that is silent for long, as while many incidents are read.
         tokio::time::timeout(REPEATED_AFTER, latest.changed()).await.unwrap_or(Ok(())).ok()?;

@@ -6,10 +6,84 @@ use canary_insight::{Change, format};
 use crate::json::{Event, Incident, time};
 use crate::source::PeerMark;
 
+/// The `kind` of an event.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[allow(missing_docs, reason = "the API reference describes each one")]
+pub enum EventType {
+    NodeJoined,
+    NodeRestarted,
+    NodeSuspected,
+    NodeDied,
+    NodeRevived,
+    NodeLeft,
+    NodeMissing,
+    NodeRemoved,
+    NodeForgotten,
+    PathFailed,
+    PathRecovered,
+    BotStalled,
+    BotIsolated,
+    BotHeard,
+    NameConflict,
+    NameRegained,
+    JoinRefused,
+    IncidentOpened,
+    IncidentChanged,
+    IncidentClosed,
+    Mark,
+    Notice,
+    Break,
+    SilenceSet,
+    SilenceEnded,
+    AlertSent,
+    AlertDropped,
+}
+
+impl EventType {
+    /// Stored events contain these names.
+    fn as_str(self) -> &'static str {
+        match self {
+            Self::NodeJoined => "node_joined",
+            Self::NodeRestarted => "node_restarted",
+            Self::NodeSuspected => "node_suspected",
+            Self::NodeDied => "node_died",
+            Self::NodeRevived => "node_revived",
+            Self::NodeLeft => "node_left",
+            Self::NodeMissing => "node_missing",
+            Self::NodeRemoved => "node_removed",
+            Self::NodeForgotten => "node_forgotten",
+            Self::PathFailed => "path_failed",
+            Self::PathRecovered => "path_recovered",
+            Self::BotStalled => "bot_stalled",
+            Self::BotIsolated => "bot_isolated",
+            Self::BotHeard => "bot_heard",
+            Self::NameConflict => "name_conflict",
+            Self::NameRegained => "name_regained",
+            Self::JoinRefused => "join_refused",
+            Self::IncidentOpened => "incident_opened",
+            Self::IncidentChanged => "incident_changed",
+            Self::IncidentClosed => "incident_closed",
+            Self::Mark => "mark",
+            Self::Notice => "notice",
+            Self::Break => "break",
+            Self::SilenceSet => "silence_set",
+            Self::SilenceEnded => "silence_ended",
+            Self::AlertSent => "alert_sent",
+            Self::AlertDropped => "alert_dropped",
+        }
+    }
+}
+
 /// The [`EventLog`](crate::record::event_log::EventLog) adds the sequence number.
 impl Event {
-    fn new(at: Wall, kind: &str) -> Self {
-        Self { at: time(at), kind: kind.to_owned(), ..Self::default() }
+    /// An event without details.
+    pub fn new(at: Wall, kind: EventType) -> Self {
+        Self { at: time(at), kind: kind.as_str().to_owned(), ..Self::default() }
+    }
+
+    /// Whether it is of this kind.
+    pub fn is(&self, kind: EventType) -> bool {
+        self.kind == kind.as_str()
     }
 
     /// Converts an event of the mesh.
@@ -19,48 +93,49 @@ impl Event {
             |kind, name: &NodeName| Self { node: Some(name.as_str().to_owned()), ..base(kind) };
         let text = |kind, text: String| Self { text: Some(text), ..base(kind) };
         match &event.kind {
-            EventKind::Joined(name) => node("node_joined", name),
-            EventKind::Restarted(name) => node("node_restarted", name),
-            EventKind::Suspected(name) => node("node_suspected", name),
-            EventKind::Died(name) => node("node_died", name),
-            EventKind::Revived(name) => node("node_revived", name),
-            EventKind::Left(name) => node("node_left", name),
+            EventKind::Joined(name) => node(EventType::NodeJoined, name),
+            EventKind::Restarted(name) => node(EventType::NodeRestarted, name),
+            EventKind::Suspected(name) => node(EventType::NodeSuspected, name),
+            EventKind::Died(name) => node(EventType::NodeDied, name),
+            EventKind::Revived(name) => node(EventType::NodeRevived, name),
+            EventKind::Left(name) => node(EventType::NodeLeft, name),
             EventKind::Missing(name) => Self {
                 text: Some("the mesh expects it, and it is dead".to_owned()),
-                ..node("node_missing", name)
+                ..node(EventType::NodeMissing, name)
             },
             EventKind::Removed(name, why) => {
-                Self { text: Some(why.to_string()), ..node("node_removed", name) }
+                Self { text: Some(why.to_string()), ..node(EventType::NodeRemoved, name) }
             }
-            EventKind::Forgotten(name) => node("node_forgotten", name),
+            EventKind::Forgotten(name) => node(EventType::NodeForgotten, name),
             EventKind::PathFailed(name, failure) => {
                 let text = Some("an attempt of this bot failed".to_owned());
-                Self { failure: Some(word(*failure)), text, ..node("path_failed", name) }
+                Self { failure: Some(word(*failure)), text, ..node(EventType::PathFailed, name) }
             }
             EventKind::PathRecovered(name) => Self {
                 text: Some("an attempt of this bot succeeded".to_owned()),
-                ..node("path_recovered", name)
+                ..node(EventType::PathRecovered, name)
             },
             EventKind::Stalled(lasted) => text(
-                "bot_stalled",
+                EventType::BotStalled,
                 format!("the loop of this bot did not run for {}", format::seconds(*lasted)),
             ),
-            EventKind::Isolated => base("bot_isolated"),
-            EventKind::Heard => base("bot_heard"),
-            EventKind::NameConflict(target) => {
-                text("name_conflict", format!("another living node has this name, at {target}"))
-            }
-            EventKind::NameRegained => base("name_regained"),
-            EventKind::NotLetIn(why) => text("join_refused", why.clone()),
+            EventKind::Isolated => base(EventType::BotIsolated),
+            EventKind::Heard => base(EventType::BotHeard),
+            EventKind::NameConflict(target) => text(
+                EventType::NameConflict,
+                format!("another living node has this name, at {target}"),
+            ),
+            EventKind::NameRegained => base(EventType::NameRegained),
+            EventKind::NotLetIn(why) => text(EventType::JoinRefused, why.clone()),
         }
     }
 
     /// Converts a change of an incident.
     pub(crate) fn of_incident(event: &canary_insight::IncidentEvent) -> Self {
         let kind = match event.change {
-            Change::Opened => "incident_opened",
-            Change::Changed => "incident_changed",
-            Change::Closed => "incident_closed",
+            Change::Opened => EventType::IncidentOpened,
+            Change::Changed => EventType::IncidentChanged,
+            Change::Closed => EventType::IncidentClosed,
         };
         Self {
             incident: Some(Box::new(Incident::of(&event.incident))),
@@ -75,7 +150,7 @@ impl Event {
 
     /// Creates a mark.
     pub fn mark(at: Wall, text: String) -> Self {
-        Self { text: Some(text), ..Self::new(at, "mark") }
+        Self { text: Some(text), ..Self::new(at, EventType::Mark) }
     }
 }
 

@@ -1,13 +1,12 @@
 //! Gives the JSON shape of an incident its headline, so that stored incidents get one, too.
 
 use canary_core::NodeName;
-use canary_history::when;
 use canary_insight::released::sentences;
 use canary_insight::{
     Headline, Id, Impairment, IncidentState, SUBKINDS, Severity, Subkind, SummaryParts, Tense,
 };
 
-use crate::json::{Culprit, Group, Incident, OrNewer};
+use crate::json::{Culprit, Group, Incident, OrNewer, parse_time};
 
 impl Incident {
     /// `None` if it has none, or one of a newer release.
@@ -55,7 +54,7 @@ impl Incident {
         incident.kind = self.known_kind().unwrap_or(incident.kind);
         incident.subkind = self.known_subkind();
         incident.severity = if self.is_critical() { Severity::Critical } else { Severity::Warning };
-        incident.since = when::parse(&self.since, incident.since).ok()?;
+        incident.since = parse_time(&self.since)?;
         incident.pairs.sources = parse_names(&self.pairs.sources)?;
         incident.pairs.targets = parse_names(&self.pairs.targets)?;
         incident.text.summary.clone_from(&self.summary);

@@ -24,7 +24,7 @@ impl Incident {
                 .map(|subkind| subkind.as_str().to_owned()),
             severity: incident.severity.as_str().to_owned(),
             confidence: incident.confidence.as_str().to_owned(),
-            state: if incident.is_open() { "open" } else { "closed" }.to_owned(),
+            state: state(incident.closed),
             since: time(incident.since),
             opened_at: time(incident.opened),
             closed_at: incident.closed.map(time),
@@ -63,10 +63,20 @@ impl Incident {
         Kind::all().find(|kind| kind.as_str() == self.kind)
     }
 
+    pub(crate) fn set_times(&mut self, since: Wall, until: Option<Wall>) {
+        self.since = time(since);
+        self.closed_at = until.map(time);
+        self.state = state(until);
+    }
+
     /// Whether its severity is critical.
     pub fn is_critical(&self) -> bool {
         self.severity == Severity::Critical.as_str()
     }
+}
+
+fn state(closed_at: Option<Wall>) -> String {
+    if closed_at.is_some() { "closed" } else { "open" }.to_owned()
 }
 
 impl RouteLoss {

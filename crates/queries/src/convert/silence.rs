@@ -7,7 +7,33 @@ use canary_history::when;
 use canary_insight::Severity;
 use canary_insight::silences::{self, severity};
 
-use crate::json::{Silence, time};
+use crate::json::{Silence, parse_time, time};
+
+/// The `state` of a silence.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum SilenceState {
+    Scheduled,
+    Active,
+    Ended,
+}
+
+impl SilenceState {
+    pub(crate) fn of(silence: &silences::Silence, now: Time) -> Self {
+        match silence.is_active(now) {
+            true => Self::Active,
+            false if silence.ended.is_none() && now < silence.from => Self::Scheduled,
+            false => Self::Ended,
+        }
+    }
+
+    pub(crate) fn as_str(self) -> &'static str {
+        match self {
+            Self::Scheduled => "scheduled",
+            Self::Active => "active",
+            Self::Ended => "ended",
+        }
+    }
+}
 
 impl Silence {
     /// The shape of a silence, in its state at this time.
@@ -15,11 +41,6 @@ impl Silence {
         let wall = |at: Time| {
             let ahead = at.since(now.time).as_millis() as u64;
             time(Wall::from_unix_millis(now.wall.unix_millis() + ahead).back(now.time.since(at)))
-        };
-        let state = match silence.is_active(now.time) {
-            true => "active",
-            false if silence.ended.is_none() && now.time < silence.from => "scheduled",
-            false => "ended",
         };
         let mut covers = Vec::new();
         let mut severity_limits = BTreeMap::new();
@@ -36,7 +57,7 @@ impl Silence {
             by: silence.by.clone(),
             from: wall(silence.from),
             until: wall(silence.ended.as_ref().map_or(silence.until, |(at, _)| *at)),
-            state: state.to_owned(),
+            state: SilenceState::of(silence, now.time).as_str().to_owned(),
             ended_by: silence.ended.as_ref().map(|(_, by)| by.clone()),
         }
     }
@@ -65,7 +86,6 @@ impl Silence {
 
     /// The begin and the end, as `2026-12-21 10:42:00`.
     pub fn period(&self) -> [String; 2] {
-        let shown = |at| when::parse(at, Wall::default()).map(when::date_time).unwrap_or_default();
-        [shown(&self.from), shown(&self.until)]
+        [&self.from, &self.until].map(|at| parse_time(at).map(when::date_time).unwrap_or_default())
     }
 }

@@ -40,8 +40,8 @@ fn concern(episode: &Episode, names: [&NodeName; 2], layout: &Layout) -> Option<
         blames_address: matches!(incident.culprit, OrNewer::Known(Culprit::Target { .. })),
         encloses_pair,
         is_scattered: episode.scattered().is_some(),
-        checks: episode.victims.checks.iter().cloned().collect(),
-        hosts: episode.victims.hosts.clone(),
+        checks: episode.affected.checks.iter().cloned().collect(),
+        hosts: episode.affected.hosts.clone(),
         impairment: episode.impairment(),
     })
 }

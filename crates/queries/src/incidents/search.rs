@@ -8,7 +8,7 @@ use canary_insight::{Confidence, Effect, Id, IncidentState};
 
 use super::{OPEN_BEFORE, events_of, followed, incidents_of, witnesses};
 use crate::error::QueryError;
-use crate::json::{AlertMessage, Incident};
+use crate::json::{AlertMessage, Incident, parse_time};
 use crate::reading::Reading;
 use crate::stored::episodes::{Episode, View};
 use crate::stored::events;
@@ -157,7 +157,7 @@ async fn in_events(reading: &Reading, id: &str, which: Which) -> Option<Fault> {
     let mut faults: Vec<Fault> = Vec::new();
     for (sent_at, event) in events {
         let Some(message) = event.alert.filter(|message| message.is_about(id)) else { continue };
-        let Ok(since) = when::parse(&message.since, sent_at) else { continue };
+        let Some(since) = parse_time(&message.since) else { continue };
         if message.effect == Effect::Ended.as_str() {
             for fault in &mut faults {
                 fault.until.get_or_insert(sent_at);
@@ -197,10 +197,10 @@ impl Fault {
             evidence: vec!["this bot has recorded only the alert, and no incident".to_owned()],
             headline,
             severity,
-            state: if until.is_some() { "closed" } else { "open" }.to_owned(),
-            closed_at: until.map(crate::json::time),
             ..Incident::of(&state)
         };
-        Episode::new(incident, since, until)
+        let mut episode = Episode::new(incident, since, until);
+        episode.write_times();
+        episode
     }
 }

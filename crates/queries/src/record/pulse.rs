@@ -7,7 +7,8 @@ use canary_core::{Snapshot, Wall};
 use canary_history::StoredEvent;
 use canary_insight::pulse::{Fact, Location, View};
 
-use crate::json::{Break, Event, PulseFact, time};
+use crate::convert::event::EventType;
+use crate::json::{Break, Event, PulseFact};
 use crate::stored::pulse::{NOTICES, Note};
 
 /// A fact that goes on is recorded again after this time. A crash loses so much of it.
@@ -45,7 +46,7 @@ impl PulseRecorder {
             };
             let recorded = ended.extract_if(.., is_same).next().map(|(_, recorded)| recorded);
             if recorded.is_none() && NOTICES.contains(&fact.kind) {
-                notices.push(event("notice", &fact.location, fact.since, &fact.text));
+                notices.push(event(EventType::Notice, &fact.location, fact.since, &fact.text));
             }
             let recorded = recorded
                 .filter(|at| *at == fact.until || snapshot.now.wall.since(*at) < RECORDED_EVERY);
@@ -64,18 +65,16 @@ impl PulseRecorder {
         let breaks =
             self.view.breaks.iter().filter(|found| found.number > known).map(|found| Event {
                 r#break: Some(Box::new(Break::of(found))),
-                ..event("break", &found.location, found.at, &found.text)
+                ..event(EventType::Break, &found.location, found.at, &found.text)
             });
         (breaks.chain(notices).collect(), due.into_iter().map(note).collect())
     }
 }
 
-fn event(kind: &str, location: &Location, began: Wall, text: &str) -> Event {
+fn event(kind: EventType, location: &Location, began: Wall, text: &str) -> Event {
     Event {
-        at: time(began),
-        kind: kind.to_owned(),
         node: if let Location::Node(node) = location { Some(node.to_string()) } else { None },
         text: Some(text.to_owned()),
-        ..Event::default()
+        ..Event::new(began, kind)
     }
 }

@@ -1,46 +1,58 @@
-//! The shape of a silence, and the events of its life.
+//! Turns the changes of silences into events.
 
 use std::collections::BTreeMap;
 
-use canary_core::Now;
+use canary_core::{Now, Wall};
 use canary_insight::silences;
 
-use crate::json::{Event, Silence, time};
+use crate::convert::event::EventType;
+use crate::convert::silence::SilenceState;
+use crate::json::{Event, Silence};
 
-/// The latest state of each silence that has not ended.
+/// The latest state of each silence that has not ended, by its id.
 #[derive(Debug, Default)]
-pub(crate) struct SilenceEvents(BTreeMap<String, Silence>);
+pub(crate) struct SilenceEvents(BTreeMap<String, (SilenceState, Silence)>);
 
 impl SilenceEvents {
     /// The events since the last call, without their sequence numbers.
     pub(crate) fn observe(&mut self, all: &[silences::Silence], now: Now) -> Vec<Event> {
         let mut before = std::mem::take(&mut self.0);
-        let mut changed = Vec::new();
-        for silence in all.iter().map(|silence| Silence::of(silence, now)) {
-            let former = before.remove(&silence.id).map(|former| former.state);
-            let has_ended = silence.state == "ended";
-            if former.map_or(!has_ended, |former| former != silence.state) {
-                changed.push(silence.clone());
+        let mut events = Vec::new();
+        for silence in all {
+            let state = SilenceState::of(silence, now.time);
+            let shape = Silence::of(silence, now);
+            let former = before.remove(&shape.id).map_or(SilenceState::Ended, |(state, _)| state);
+            if state != former {
+                events.push(event(state, shape.clone(), now.wall));
             }
-            self.0.extend((!has_ended).then(|| (silence.id.clone(), silence)));
+            if state != SilenceState::Ended {
+                self.0.insert(shape.id.clone(), (state, shape));
+            }
         }
-        changed.extend(before.into_values().map(|one| Silence { state: "ended".into(), ..one }));
-        let event = |silence: Silence| {
-            let (Silence { reason, by, .. }, [from, until]) = (&silence, silence.period());
-            let (kind, what) = match (silence.state.as_str(), &silence.ended_by) {
-                (_, Some(by)) => ("silence_ended", format!("was ended by {by}")),
-                ("ended", None) => ("silence_ended", "has expired".to_owned()),
-                ("active", _) => ("silence_set", format!("by {by} lasts until {until} UTC")),
-                _ => ("silence_set", format!("by {by} is scheduled for {from} UTC")),
-            };
-            Event {
-                at: time(now.wall),
-                kind: kind.to_owned(),
-                text: Some(format!("the silence of {} {what}: {reason}", silence.subject())),
-                silence: Some(Box::new(silence)),
-                ..Event::default()
-            }
-        };
-        changed.into_iter().map(event).collect()
+        for (_, mut forgotten) in before.into_values() {
+            forgotten.state = SilenceState::Ended.as_str().to_owned();
+            events.push(event(SilenceState::Ended, forgotten, now.wall));
+        }
+        events
+    }
+}
+
+fn event(state: SilenceState, silence: Silence, now: Wall) -> Event {
+    let Silence { reason, by, .. } = &silence;
+    let [from, until] = silence.period();
+    let (kind, what) = match (state, &silence.ended_by) {
+        (_, Some(by)) => (EventType::SilenceEnded, format!("was ended by {by}")),
+        (SilenceState::Ended, None) => (EventType::SilenceEnded, "has expired".to_owned()),
+        (SilenceState::Active, None) => {
+            (EventType::SilenceSet, format!("by {by} lasts until {until} UTC"))
+        }
+        (SilenceState::Scheduled, None) => {
+            (EventType::SilenceSet, format!("by {by} is scheduled for {from} UTC"))
+        }
+    };
+    Event {
+        text: Some(format!("the silence of {} {what}: {reason}", silence.subject())),
+        silence: Some(Box::new(silence)),
+        ..Event::new(now, kind)
     }
 }

@@ -18,7 +18,7 @@ use crate::period::around;
 use crate::reading::Reading;
 use crate::service_check::{Records, record_for, records_among};
 use crate::service_name::Service;
-use crate::stored::episodes::{Episode, Victims};
+use crate::stored::episodes::{AffectedChecks, Episode};
 use crate::stored::layout::Layout;
 use crate::stored::silences::{PastSilence, planned};
 
@@ -49,7 +49,7 @@ pub(crate) async fn make(
     };
     let nodes = paths.iter().flat_map(|path| &path.stand_ins).chain(&hosts.nodes);
     incidents.retain(|episode| {
-        let Victims { checks, hosts } = &episode.victims;
+        let AffectedChecks { checks, hosts } = &episode.affected;
         episode.overlaps(ends)
             && checks.iter().any(|check| service.was(check))
             && hosts.as_ref().is_none_or(|hosts| nodes.clone().any(|node| hosts.contains(node)))

@@ -81,7 +81,7 @@ fn services_of(episodes: &[Episode], snapshot: &Snapshot) -> Vec<Service> {
         let is_by_name = check.name().is_some() && namesakes == 1;
         services.insert(target_name(check), Service { check: check.clone(), is_by_name });
     }
-    let harmed: Vec<_> = episodes.iter().flat_map(|of| &of.victims.checks).collect();
+    let harmed: Vec<_> = episodes.iter().flat_map(|of| &of.affected.checks).collect();
     for check in harmed.iter().copied().filter(|check| has_path(check)) {
         if !services.values().any(|service| service.was(check)) {
             services

@@ -58,7 +58,8 @@ pub async fn recorded_route(
     let now = snapshot.now.wall;
     let mut route = route_of(records, episode, now);
     let ends = example(&episode.incident, &snapshot).into_iter().flatten();
-    let hosts = episode.victims.hosts.iter().flatten().filter(|_| is_of_path(episode.impairment()));
+    let hosts =
+        episode.affected.hosts.iter().flatten().filter(|_| is_of_path(episode.impairment()));
     for bot in ends.chain(hosts.take(HOSTS_ASKED).cloned()) {
         if route.is_none() && snapshot.member(&bot).is_some_and(|of| of.status.is_present()) {
             let theirs = events_of(reading, &bot, (episode.since, episode.since), 0).await;

@@ -10,7 +10,7 @@ use canary_history::{Minute, Record, Seconds, StoredEvent, when};
 use canary_insight::{Assessment, Impairment, Kind, Subkind};
 use serde::{Deserialize, Serialize};
 
-use crate::json::{AffectedServices, Event, Incident, NodeRoute, time};
+use crate::json::{AffectedServices, Event, Incident, NodeRoute, parse_time};
 
 /// Two bots report the same incident with start times that differ by fewer milliseconds.
 const SAME_INCIDENT: u64 = 60_000;
@@ -72,7 +72,7 @@ pub struct Episode {
     /// When the pair of [`View::Of`] joined the incident and left it, if that was while it was open.
     pub(crate) included: [Option<Wall>; 2],
     /// Those of all its states.
-    pub victims: Victims,
+    pub affected: AffectedChecks,
     /// Whether a silence covered its first state.
     pub began_silenced: bool,
     /// Whether its end is only that of the run which recorded it.
@@ -80,10 +80,10 @@ pub struct Episode {
 }
 
 impl Episode {
-    pub(crate) fn of(incident: Incident, now: Wall) -> Option<Self> {
-        let time = |text: &str| when::parse(text, now).ok();
-        let until = incident.closed_at.as_deref().and_then(time);
-        let since = time(&incident.since)?;
+    /// `None` if its start is malformed.
+    pub(crate) fn of(incident: Incident) -> Option<Self> {
+        let since = parse_time(&incident.since)?;
+        let until = incident.closed_at.as_deref().and_then(parse_time);
         Some(Self::new(incident, since, until))
     }
 
@@ -92,39 +92,39 @@ impl Episode {
             since,
             until,
             included: [None; 2],
-            victims: Victims::of(&incident),
+            affected: AffectedChecks::of(&incident),
             began_silenced: incident.planned.is_some(),
             is_cut_short: false,
             incident,
         }
     }
 
-    /// Adds a later state. It has the times, and `replaces` the rest.
-    fn follow(&mut self, mut later: Self, replaces: bool) {
-        let Incident { since, closed_at, state, .. } = &mut later.incident;
-        let times = (since.clone(), closed_at.take(), std::mem::take(state));
-        (self.since, self.until) = (later.since, later.until);
-        self.victims.add(later.victims);
+    /// Takes the times of a later state, and its description too if that `replaces` the current one.
+    fn follow(&mut self, later: Self, replaces: bool) {
+        self.since = later.since;
+        self.until = later.until;
+        self.affected.add(later.affected);
         if replaces {
             self.incident = later.incident;
         }
-        (self.incident.since, self.incident.closed_at, self.incident.state) = times;
     }
 
     /// Extends it to the end of an episode that began during it, and keeps the more severe state.
     fn absorb(&mut self, later: &Self) {
-        self.victims.add(later.victims.clone());
+        self.affected.add(later.affected.clone());
         if later.incident.is_critical() && !self.incident.is_critical() {
-            let Incident { since, closed_at, state, .. } = self.incident.clone();
-            self.incident = Incident { since, closed_at, state, ..later.incident.clone() };
+            self.incident = later.incident.clone();
         }
         if self.until.is_some_and(|until| later.until.is_none_or(|end| end > until)) {
             self.until = later.until;
             self.is_cut_short = later.is_cut_short;
             self.included[1] = later.included[1];
-            self.incident.closed_at.clone_from(&later.incident.closed_at);
-            self.incident.state.clone_from(&later.incident.state);
         }
+    }
+
+    /// Brings the times in its JSON up to date, once all states are joined.
+    pub(crate) fn write_times(&mut self) {
+        self.incident.set_times(self.since, self.until);
     }
 
     /// The incident in one sentence: as the diagnosis wrote it while it is open, and then in the
@@ -211,7 +211,7 @@ pub fn episodes(
     let mut episodes: Vec<(Episode, Wall)> = Vec::new();
     let (mut by_opening, mut by_begin) = (BTreeMap::new(), BTreeMap::new());
     for (seen, incident) in recorded.chain(known) {
-        let Some(later) = Episode::of(incident, now) else { continue };
+        let Some(later) = Episode::of(incident) else { continue };
         let (id, since) = (&later.incident.id, later.since.unix_millis());
         let opening = (id.clone(), later.incident.opened_at.clone());
         let near =
@@ -245,7 +245,8 @@ pub fn episodes(
             _ => {}
         }
         let extent = |of: &Episode| {
-            let harmed = of.incident.pairs.explained + Victims::of(&of.incident).checks.len();
+            let harmed =
+                of.incident.pairs.explained + AffectedChecks::of(&of.incident).checks.len();
             (includes(of), of.incident.is_critical(), of.incident.lossy_part.is_some(), harmed)
         };
         let replaces = match view {
@@ -267,12 +268,11 @@ pub fn episodes(
         if let Some(end) = end.filter(|_| episode.until.is_none() && *latest < now) {
             episode.until = Some(Wall::from_unix_millis(*end));
             episode.is_cut_short = true;
-            episode.incident.state = "closed".to_owned();
-            episode.incident.closed_at = episode.until.map(time);
         }
     }
     let mut episodes = joined(episodes.into_iter().map(|(episode, _)| episode).collect());
     for episode in &mut episodes {
+        episode.write_times();
         episode.incident.write_headline(false);
     }
     episodes.sort_by_key(|episode| (!episode.incident.is_critical(), episode.since));
@@ -302,14 +302,14 @@ struct Sequence {
 
 /// The checks of an incident, and the hosts for which they were bad.
 #[derive(Clone, Debug, Default)]
-pub struct Victims {
+pub struct AffectedChecks {
     /// The checks.
     pub checks: BTreeSet<ServiceCheck>,
     /// `None` if the record does not say.
     pub hosts: Option<BTreeSet<NodeName>>,
 }
 
-impl Victims {
+impl AffectedChecks {
     fn of(incident: &Incident) -> Self {
         if incident.known_subkind() != Some(Subkind::CheckFailed) {
             return Self::default();

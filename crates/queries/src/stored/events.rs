@@ -11,6 +11,7 @@ use canary_insight::Id;
 use super::episodes::{Episode, state_of};
 use super::layout;
 use crate::PeerMark;
+use crate::convert::event::EventType;
 use crate::json::Event;
 
 /// The sequence numbers of two runs differ by more than this. They begin with the time of the start
@@ -71,7 +72,7 @@ pub fn open_at_end(records: &[Record], now: Wall) -> BTreeMap<Id, Wall> {
             begun = at;
         }
         last = event.sequence;
-        let Some(episode) = event.incident.and_then(|incident| Episode::of(*incident, now)) else {
+        let Some(episode) = event.incident.and_then(|incident| Episode::of(*incident)) else {
             continue;
         };
         let Ok(id) = u64::from_str_radix(&episode.incident.id, 16) else { continue };
@@ -90,7 +91,8 @@ pub fn open_at_end(records: &[Record], now: Wall) -> BTreeMap<Id, Wall> {
 /// The marks among the records of a bot.
 pub fn marks(records: &[Record], bot: &NodeName) -> Vec<PeerMark> {
     let mark = |(at, event): (Wall, Event)| {
-        let text = event.text.filter(|text| event.kind == "mark" && is_label(text))?;
+        let is_mark = event.is(EventType::Mark);
+        let text = event.text.filter(|text| is_mark && is_label(text))?;
         // A mark that was set at the bot itself has no node.
         let node = event.node.and_then(|node| node.parse().ok());
         let node = node.unwrap_or_else(|| bot.clone());

@@ -1,18 +1,18 @@
-//! Records the breaks and facts of the pulse, and reads them for questions about the past.
+//! Reads the stored interruptions and facts of the pulse.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::time::Duration;
 
 use canary_core::{NodeName, Wall};
-use canary_history::{Breaks, Incident, IncidentKind, Record, Times, when};
+use canary_history::{Breaks, Incident, IncidentKind, Record, Times};
 use canary_insight::pulse::{self, BreakKind, Fact, FactKind, Location, View};
 use canary_insight::released::sentences;
 use serde::{Deserialize, Serialize};
 
 use super::episodes::events;
 use super::layout::Layout;
-use crate::json::{Break, Event, PulseFact, PulseLocation, time};
+use crate::json::{Break, Event, PulseFact, PulseLocation, parse_time, time};
 
 /// Two bots give times to the same break that differ by at most this.
 const SAME_BREAK: Duration = Duration::from_millis(300);
@@ -28,7 +28,24 @@ pub(crate) struct Note {
     pub(crate) pulse: PulseFact,
 }
 
+/// The values of `scope` that matter to queries.
+#[derive(Clone, Copy)]
+enum Scope {
+    Node,
+    Path,
+    Sides,
+}
+
 impl PulseLocation {
+    fn has_scope(&self, scope: Scope) -> bool {
+        let name = match scope {
+            Scope::Node => "node",
+            Scope::Path => "path",
+            Scope::Sides => "sides",
+        };
+        self.scope == name
+    }
+
     fn of(location: &Location) -> Self {
         let nodes = location.nodes().iter().map(ToString::to_string).collect();
         let other_nodes = match location {
@@ -51,8 +68,8 @@ impl PulseLocation {
                 Some(value.unwrap_or(name.as_str()).to_owned())
             }
             None if self.nodes.is_empty() => Some(name.to_string()),
-            None if self.scope == "path" => self.names(name).then(|| name.to_string()),
-            None if self.scope == "sides" && !self.names(name) => {
+            None if self.has_scope(Scope::Path) => self.names(name).then(|| name.to_string()),
+            None if self.has_scope(Scope::Sides) && !self.names(name) => {
                 self.other_nodes.iter().any(|other| other == name.as_str()).then(String::new)
             }
             None => Some(self.names(name).to_string()),
@@ -150,7 +167,6 @@ impl PastPulse {
         period: &Range<Wall>,
         layout: &Layout,
     ) -> Self {
-        let parse = |text: &str| when::parse(text, period.end).ok();
         let overlaps = |span: &Range<Wall>| span.start < period.end && period.start <= span.end;
         let is_named =
             |location: &PulseLocation| sides.into_iter().flatten().any(|name| location.names(name));
@@ -164,7 +180,7 @@ impl PastPulse {
         let stored = stored.map(|found| found.completed());
         let breaks =
             view.breaks.iter().map(|found| Break::of(found)).chain(stored).filter_map(|found| {
-                let at = parse(&found.at)?;
+                let at = parse_time(&found.at)?;
                 let span = at..Wall::from_unix_millis(
                     at.unix_millis().saturating_add((found.length_seconds * 1e3) as u64),
                 );
@@ -188,7 +204,7 @@ impl PastPulse {
         let facts = view.facts.iter().map(PulseFact::of).chain(stored).filter_map(|fact| {
             let is_idle =
                 fact.is(FactKind::IdleTimeout(Duration::ZERO)) && is_named(&fact.location);
-            let span = parse(&fact.since)?..parse(&fact.until)?;
+            let span = parse_time(&fact.since)?..parse_time(&fact.until)?;
             (overlaps(&span) && (is_idle || fact.location.concerns(sides, span.start, layout)))
                 .then_some((span, fact))
         });
@@ -309,7 +325,7 @@ impl PastPulse {
     /// The facts for people, each in its latest state.
     pub(crate) fn facts(&self) -> Vec<PulseFact> {
         let told = self.facts.iter().map(|(_, fact)| fact).filter(|fact| !fact.summary.is_empty());
-        let is_of_node = |fact: &PulseFact| fact.location.scope == "node";
+        let is_of_node = |fact: &PulseFact| fact.location.has_scope(Scope::Node);
         let latest: BTreeMap<_, _> = told
             .map(|fact| {
                 (

@@ -5,14 +5,14 @@ use std::ops::Range;
 
 use canary_core::check_path::target_name;
 use canary_core::{NodeName, Record, Snapshot, Wall};
-use canary_history::{CheckHistory, Maintenance, Outage, Planned, Spans, when};
+use canary_history::{CheckHistory, Maintenance, Outage, Planned, Spans};
 use canary_insight::silences::{covers_node, covers_service, severity};
 use canary_insight::{Impairment, Subkind};
 
 use super::episodes::{Episode, FAILING, parse_all};
 use super::events;
 use super::layout::Layout;
-use crate::json::Silence;
+use crate::json::{Silence, parse_time};
 
 /// A recorded silence.
 pub struct PastSilence {
@@ -42,9 +42,8 @@ impl PastSilence {
         let mut all: BTreeMap<String, Self> = BTreeMap::new();
         for (at, event) in events::events(records) {
             let Some(silence) = event.silence else { continue };
-            let [from, until] =
-                [&silence.from, &silence.until].map(|at| when::parse(at, period.end));
-            let (Ok(from), Ok(until)) = (from, until) else { continue };
+            let [from, until] = [&silence.from, &silence.until].map(|at| parse_time(at));
+            let (Some(from), Some(until)) = (from, until) else { continue };
             let whole = Maintenance { set_at: from, time: Spans::from_iter([from..until]) };
             let known =
                 &mut all.entry(silence.id.clone()).or_insert(Self::new(*silence, whole)).whole;
@@ -94,10 +93,11 @@ pub fn planned(
         }
     }
     let mut outages = Vec::new();
-    for episode @ Episode { incident, victims, .. } in episodes.iter().filter(|of| has_failures(of))
+    for episode @ Episode { incident, affected, .. } in
+        episodes.iter().filter(|of| has_failures(of))
     {
         let sides = match &service {
-            Some(name) => [victims.hosts.as_ref().unwrap_or(nodes).clone(), [name.clone()].into()],
+            Some(name) => [affected.hosts.as_ref().unwrap_or(nodes).clone(), [name.clone()].into()],
             None => [&incident.pairs.sources, &incident.pairs.targets].map(parse_all),
         };
         outages.push(Outage { time: episode.span(), sides });

@@ -14,7 +14,7 @@ use canary_core::{NodeName, Wall};
 use canary_history::{Answer, when};
 use canary_queries::HistorySource;
 use canary_queries::json::{NetworkReport, NoticeableFault, PairHistory};
-use canary_queries::pair::Asked;
+use canary_queries::pair::PairQuery;
 use canary_queries::reading::Reading;
 use fastrand::Rng;
 
@@ -283,7 +283,7 @@ fn history(
     period: &Range<Wall>,
 ) -> Option<PairHistory> {
     let period = (period.start, period.end);
-    let asked = Asked { source, target, period, step: None, is_whole: true };
+    let asked = PairQuery { source, target, period, step: None, is_whole: true };
     ready(asked.answer_for_all(&Reading::alone(bot))).ok()
 }
 
