@@ -12,9 +12,10 @@ use crate::files::files_below;
 /// The most named closures, such as `let is_open = |…|`, that each crate may have. Other crates may
 /// have none. A function, a method or a loop is easier to read, so these numbers may only fall.
 const CLOSURES_MAX: &[(&str, usize)] = &[
-    ("api", 121),
+    ("api", 93),
     ("bot", 216),
     ("core", 131),
+    ("delivery", 28),
     ("history", 64),
     ("net", 19),
     ("node", 83),

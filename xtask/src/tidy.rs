@@ -20,10 +20,22 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("canary-rpc", &["canary-net"]),
     ("canary-node", &["canary-core", "canary-old-bots", "canary-net", "canary-rpc"]),
     (
+        "canary-delivery",
+        &[
+            "canary-alerts",
+            "canary-core",
+            "canary-insight",
+            "canary-net",
+            "canary-queries",
+            "canary-rpc",
+        ],
+    ),
+    (
         "canary-api",
         &[
             "canary-alerts",
             "canary-core",
+            "canary-delivery",
             "canary-history",
             "canary-insight",
             "canary-net",
@@ -52,6 +64,7 @@ const ARROWS: &[(&str, &[&str])] = &[
             "canary-net",
             "canary-node",
             "canary-queries",
+            "canary-delivery",
             "canary-api",
         ],
     ),

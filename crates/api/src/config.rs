@@ -3,12 +3,12 @@
 use std::path::PathBuf;
 
 use canary_core::NodeName;
+use canary_delivery::alerts::AlertReceiver;
+use canary_delivery::alerts::watchdog::Watchdog;
+use canary_delivery::push::Push;
 use canary_net::{Guard, Live, Tokens};
 
-use crate::alerts::receiver::AlertReceiver;
-use crate::alerts::watchdog::Watchdog;
 use crate::metrics::config::Metrics;
-use crate::metrics::push::receiver::Push;
 
 /// The size of a history in memory: some days of a small mesh, and more than a day of 200 hosts.
 pub const HISTORY_MEMORY_BYTES: u64 = 8 << 20;

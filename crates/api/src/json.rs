@@ -4,6 +4,8 @@
 //! `String`, because later releases add words. The comments of shapes and fields are the text of
 //! `docs/openapi.json`.
 //!
+//! The shapes of stored events and of responses about the past are defined in `canary-queries`.
+//!
 //! A new field must be an `Option`, or have `serde(default)` if no command shows it. Otherwise a
 //! command cannot read the response of an older bot, and a bot cannot read its stored events.
 //! `schema(value_type)` or `schema(required)` documents that this release always sends the field.

@@ -14,8 +14,6 @@ mod of_bot;
 mod of_mesh;
 mod of_pair;
 pub(crate) mod process;
-pub(crate) mod push;
-pub(crate) mod push_counts;
 mod share;
 
 use std::convert::Infallible;
@@ -29,6 +27,8 @@ use canary_alerts::AlertCounts;
 use canary_core::{
     BUCKETS_SECONDS, Histogram, MemberView, NodeName, Pair, ServiceCheck, Snapshot, Status,
 };
+use canary_delivery::MetricSource;
+use canary_delivery::push::counts::Counts;
 use canary_insight::Assessment;
 use canary_insight::silences::Silence;
 use canary_net::Guard;
@@ -36,13 +36,11 @@ use canary_rpc::messages::exposition::MetricFamily;
 use http::{HeaderMap, header};
 use tokio::sync::Semaphore;
 
-use crate::metrics::exposition::{Exposition, Kind};
-use crate::metrics::format::Form;
-use crate::metrics::process::Process;
-use crate::metrics::push_counts::Counts;
+use self::exposition::{Exposition, Kind};
+use self::format::Form;
+use self::process::Process;
 use crate::state::{Api, Key};
 use crate::{HistoryState, Metrics, MetricsLevel, Transport};
-pub(crate) use of_bot::is_of_process;
 
 /// The maximum number of concurrent scrapes whose families are written whole. Each of them holds
 /// megabytes until the client has read the response.
@@ -166,12 +164,20 @@ pub(crate) async fn metrics(State(exporter): State<Arc<Exporter>>, headers: Head
         .into_response()
 }
 
-/// The same metrics for push receivers. Each item has the families of some nodes, and is made when
-/// the receiver needs it.
-pub(crate) fn families(
-    exporter: &Exporter,
-) -> impl Iterator<Item = Vec<MetricFamily>> + Send + use<> {
-    Arc::new(Scrape::new(exporter)).pieces(Form::Protobuf, false).map(Exposition::into_families)
+/// The same metrics for push receivers.
+impl MetricSource for Exporter {
+    fn me(&self) -> Arc<canary_core::Record> {
+        Arc::clone(&self.api.source.snapshot().me)
+    }
+
+    fn process_started(&self) -> Option<f64> {
+        Process::read().start_time_seconds
+    }
+
+    fn families(&self) -> Box<dyn Iterator<Item = Vec<MetricFamily>> + Send> {
+        let pieces = Arc::new(Scrape::new(self)).pieces(Form::Protobuf, false);
+        Box::new(pieces.map(Exposition::into_families))
+    }
 }
 
 /// The end marker of an OpenMetrics response.

@@ -4,16 +4,16 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use canary_alerts::{AlertCounts, AlertOverview, Answer, Request, WatchdogState};
+use canary_alerts::{AlertCounts, AlertOverview};
 use canary_core::{Detail, MemberView, NodeName, NotRemoved};
+use canary_delivery::AlertSource;
 use canary_insight::NotificationRecord;
-use canary_insight::setup::DeliveryFailure;
 use canary_insight::silences::Silence;
 use canary_net::Boxed;
 use canary_queries::HistorySource;
 
 /// The source of the data that the API serves.
-pub trait Source: HistorySource {
+pub trait Source: HistorySource + AlertSource {
     /// Time since the bot last published a snapshot.
     fn snapshot_age(&self) -> Duration;
     /// The counters of the transport.
@@ -31,17 +31,6 @@ pub trait Source: HistorySource {
     fn spread_mark(&self, text: &str) {
         let _ = text;
     }
-    /// See [`canary_alerts::Monitor::next_request`].
-    fn next_alert_request(&self, _receiver: usize) -> Option<Request> {
-        None
-    }
-
-    /// See [`canary_alerts::Monitor::answer`].
-    fn answer_alert_request(&self, _receiver: usize, _answer: Answer) {}
-
-    /// See [`canary_alerts::Monitor::record_test`].
-    fn record_alert_test(&self, _receiver: usize, _failure: Option<DeliveryFailure>) {}
-
     /// The counters of the messages to the receivers of alerts.
     fn alert_counts(&self) -> AlertCounts {
         AlertCounts::default()
@@ -60,19 +49,6 @@ pub trait Source: HistorySource {
     /// See [`canary_alerts::Monitor::new_notifications`].
     fn new_notifications(&self, _cursor: &mut u64) -> Vec<NotificationRecord> {
         Vec::new()
-    }
-
-    /// See [`canary_alerts::Monitor::is_watchdog_due`].
-    fn is_watchdog_due(&self, _url: u64) -> bool {
-        false
-    }
-
-    /// See [`canary_alerts::Monitor::record_watchdog_call`].
-    fn record_watchdog_call(&self, _failure: Option<DeliveryFailure>) {}
-
-    /// See [`canary_alerts::Monitor::watchdog_state`].
-    fn watchdog_state(&self) -> WatchdogState {
-        WatchdogState::default()
     }
 
     /// Compares the files of this bot with the settings in force.

@@ -28,6 +28,9 @@ use canary_core::{
     Labels, LatencyCode, MemberView, MeshName, NodeName, Now, Pair, Record, Refusals, Release,
     Roster, Row, Slower, Snapshot, Standing, State, Status, Target, Time, Timing, Wall,
 };
+use canary_delivery::AlertSource;
+use canary_delivery::push::counts::Counts;
+use canary_delivery::push::{Push, PushProtocol};
 use canary_insight::{Assessment, Insight, assess};
 use canary_net::{Guard, Live, Token, Tokens};
 use canary_queries::{HistorySource, MeshSource};
@@ -35,13 +38,10 @@ use http::{Method, Request, Response, StatusCode, header};
 use serde_json::Value;
 use tower::ServiceExt as _;
 
-use crate::metrics::push_counts::Counts;
 use crate::server::parts::Parts;
 use crate::server::routes;
 use crate::v2::live::Live as Journal;
-use crate::{
-    Config, Content, DetailFuture, HistoryState, Messages, Push, PushProtocol, Source, Transport,
-};
+use crate::{Config, Content, DetailFuture, HistoryState, Messages, Source, Transport};
 
 const TOKEN: &str = "a-token-for-tests";
 /// The names in the order of the mesh. The first node answers the requests. The last name tests
@@ -89,6 +89,8 @@ impl HistorySource for Mesh {
         Box::pin(async { canary_queries::Recalled { records, unanswered: vec![silent] } })
     }
 }
+
+impl AlertSource for Mesh {}
 
 impl Source for Mesh {
     fn snapshot_age(&self) -> Duration {

@@ -102,7 +102,7 @@ pub(crate) struct Settings {
     pub(crate) destinations: Vec<Destination>,
     /// Where alerts are sent, with the credentials for it.
     pub(crate) alerts: Option<(AlertReceiver, TokenSource)>,
-    pub(crate) watchdog: Option<canary_api::Watchdog>,
+    pub(crate) watchdog: Option<canary_delivery::alerts::watchdog::Watchdog>,
     /// Services outside the mesh that this bot measures.
     pub(crate) checks: Vec<CheckSetting>,
     /// Which nodes must reach each other, and which must not.

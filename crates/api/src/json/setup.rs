@@ -1,5 +1,6 @@
 //! The set-up of the bots, and the test of their receivers.
 
+use canary_delivery::alerts::receiver::TestResult;
 use serde::{Deserialize, Serialize};
 
 /// A reason why the mesh may send no alert, or a setting that differs between hosts.
@@ -44,6 +45,13 @@ pub struct TokenGroup {
     /// are dead, have just started, run an earlier release, or are not known here yet.
     pub fingerprints: Option<Vec<u32>>,
     pub nodes: Vec<String>,
+}
+
+impl From<TestResult> for ReceiverTest {
+    fn from(TestResult { receiver, result }: TestResult) -> Self {
+        let problem = result.as_ref().err().cloned();
+        Self { receiver, answers: result.unwrap_or_default(), problem }
+    }
 }
 
 impl Setup {

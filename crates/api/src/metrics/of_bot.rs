@@ -5,21 +5,15 @@ use std::time::UNIX_EPOCH;
 
 use canary_core::check_path::{self, Phase};
 use canary_core::{BUCKETS_SECONDS, CheckResult, CheckState, Snapshot, ping_loss};
+use canary_delivery::push::counts::Counts;
 use canary_insight::pulse::{BreakKind, FactKind};
 use canary_net::Guard;
 
+use super::exposition::{Exposition, Kind};
 use super::of_mesh::described;
+use super::process::Process;
 use super::{Scrape, check_labels, counters, gauges, histograms};
 use crate::HistoryState;
-use crate::metrics::exposition::{Exposition, Kind};
-use crate::metrics::process::Process;
-use crate::metrics::push_counts::Counts;
-
-/// Whether a counter belongs to the process, and therefore continues when a bot restarts in the
-/// same process.
-pub(crate) fn is_of_process(name: &str) -> bool {
-    ["process_cpu_seconds_total", "canary_log_lines_lost_total"].contains(&name)
-}
 
 pub(super) fn bot(scrape: &Scrape, out: &mut Exposition) {
     guarding(&scrape.guard, out);

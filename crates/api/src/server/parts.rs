@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
+use canary_delivery::alerts::trial::Receivers;
+use canary_delivery::push::counts::Counts;
 use canary_net::Stats;
 use tokio::sync::Semaphore;
 
-use crate::alerts::trial::Receivers;
 use crate::config::{Config, Content};
-use crate::metrics::push_counts::Counts;
 use crate::metrics::{Exporter, WHOLE_SCRAPES_MAX};
 use crate::source::Source;
 use crate::state::{Api, Requests};

@@ -5,6 +5,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::extract::ConnectInfo;
+use canary_delivery::alerts::trial::Receivers;
+use canary_delivery::alerts::{self, Dashboard};
+use canary_delivery::push;
 use canary_net::{Accepted, Boxed, IpNet, Limits, Peer, PortTls, Stats};
 use canary_queries::HistorySource;
 use canary_queries::record::EventRecorder;
@@ -16,12 +19,11 @@ use tower::ServiceExt as _;
 use super::networks::Routers;
 use super::parts::Parts;
 use super::routes::router;
-use crate::alerts::trial::Receivers;
 use crate::config::Config;
 use crate::json::Event;
-use crate::metrics::push;
 use crate::source::{NetworkSource, Source};
-use crate::{alerts, v2};
+use crate::state::Api;
+use crate::v2;
 
 /// The API port may use one in this many of the file descriptors that the process may open.
 const API_PORT_SHARE: u64 = 8;
@@ -85,6 +87,12 @@ async fn watch(
     recorder.finish(&*source);
 }
 
+/// `None` if it is turned off.
+fn dashboard(api: &Api, listener: &TcpListener) -> Option<Dashboard> {
+    let port = listener.local_addr().ok().filter(|_| api.has_page)?.port();
+    Some(Dashboard { port, tls: api.guard.tls.clone(), port_forward: api.port_forward.clone() })
+}
+
 /// Serves the API on `listener` until `stop`.
 ///
 /// # Panics
@@ -116,7 +124,8 @@ pub async fn serve(
     let parts = start(config, Arc::clone(&source), &mut tasks);
     for (push, counts) in pushes.into_iter().zip(parts.exporter.pushes.iter()) {
         let push: Boxed<_> = Box::pin(push::run(
-            Arc::clone(&parts.exporter),
+            Arc::clone(&parts.exporter) as _,
+            parts.api.version,
             push,
             Arc::clone(counts),
             stop.clone(),
@@ -125,15 +134,17 @@ pub async fn serve(
     }
     if let Some(receivers) = parts.receivers.all.clone() {
         let alerts: Boxed<_> = Box::pin(alerts::run(
-            Arc::clone(&parts.api),
+            Arc::clone(&source) as _,
             receivers,
-            listener.local_addr().ok(),
+            dashboard(&parts.api, &listener),
+            parts.api.version,
             stop.clone(),
         ));
         tasks.spawn(alerts);
     }
     if let Some(watchdog) = parts.receivers.watchdog.clone() {
-        let calls: Boxed<_> = Box::pin(watchdog.run(Arc::clone(&parts.api), stop.clone()));
+        let calls: Boxed<_> =
+            Box::pin(watchdog.run(Arc::clone(&source) as _, parts.api.version, stop.clone()));
         tasks.spawn(calls);
     }
     let main = router(parts);

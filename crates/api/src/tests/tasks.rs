@@ -20,11 +20,13 @@ impl MeshSource for BrokenAlerts {
 
 impl HistorySource for BrokenAlerts {}
 
-impl Source for BrokenAlerts {
+impl AlertSource for BrokenAlerts {
     fn next_alert_request(&self, _receiver: usize) -> Option<canary_alerts::Request> {
         panic!("a bug in the alerts");
     }
+}
 
+impl Source for BrokenAlerts {
     fn snapshot_age(&self) -> Duration {
         self.0.snapshot_age()
     }
@@ -46,7 +48,7 @@ impl Source for BrokenAlerts {
 async fn the_api_ends_if_the_sender_of_alerts_fails() {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let url = format!("http://{}/alerts", listener.local_addr().unwrap());
-    let alerts = Some(crate::AlertReceiver::new(&url).unwrap());
+    let alerts = Some(canary_delivery::alerts::AlertReceiver::new(&url).unwrap());
     let config = Config::new(Guard::default(), Content { alerts, ..Content::default() }, "1.2.3");
     let source = Arc::new(BrokenAlerts(Mesh::new(snapshot(0, REFUSED))));
 

@@ -9,12 +9,12 @@ use axum::extract::State;
 use axum::{Extension, Json};
 use canary_alerts::{AlertOverview, AlertState, WatchdogState};
 use canary_core::Now;
+use canary_delivery::alerts::trial::Receivers;
+use canary_delivery::alerts::watchdog::Watchdog;
 use canary_insight::setup::is_ledger_volatile;
 use canary_insight::{Effect, NotificationRecord};
 use canary_queries::convert::event::EventType;
 
-use crate::alerts::trial::Receivers;
-use crate::alerts::watchdog::Watchdog;
 use crate::json::{
     AlertMessage, Alerts, Event, FailedDelivery, OpenAlert, ReceiverAlerts, WatchdogCalls, time,
 };

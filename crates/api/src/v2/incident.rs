@@ -11,6 +11,7 @@ use axum::extract::{Path, Query, State};
 use axum::response::Response;
 use canary_core::check_path::has_path;
 use canary_core::{Snapshot, Wall};
+use canary_delivery::runbook::Runbook;
 use canary_history::{Record, when};
 use canary_insight::Effect;
 use canary_queries::incidents::events_of;
@@ -31,7 +32,6 @@ use super::questions::Questions;
 use super::response::answer;
 use super::silences::victims;
 use crate::json::{AlertMessage, ChartSubject, Incident, IncidentRecord, Problem, parse_time};
-use crate::runbook::Runbook;
 use crate::source::Source;
 use crate::state::Api;
 

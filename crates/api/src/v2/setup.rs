@@ -5,13 +5,13 @@ use std::sync::Arc;
 
 use axum::extract::{ConnectInfo, State};
 use axum::{Extension, Json};
+use canary_delivery::alerts::receivers_digest;
+use canary_delivery::alerts::trial::Receivers;
+use canary_delivery::alerts::watchdog::Watchdog;
 use futures_util::future::OptionFuture;
 use http::{HeaderMap, StatusCode};
 
 use super::Problem;
-use crate::alerts::receivers_digest;
-use crate::alerts::trial::Receivers;
-use crate::alerts::watchdog::Watchdog;
 use crate::json::{AlertTest, Setup, TokenGroup};
 use crate::state::Api;
 use crate::token::is_operator;
@@ -73,7 +73,9 @@ pub(super) async fn test_alert(
         return Err(Problem::new(StatusCode::CONFLICT, "another test is running; try again later"));
     };
     let call = OptionFuture::from(receivers.watchdog.as_ref().map(|of| of.test(api.version)));
-    let (receivers, watchdog) = tokio::join!(receivers.test(&api), call);
+    let (receivers, watchdog) = tokio::join!(receivers.test(&*api.source, api.version), call);
+    let receivers = receivers.into_iter().map(Into::into).collect();
+    let watchdog = watchdog.map(Into::into);
     Ok(Json(AlertTest { receivers, watchdog }))
 }
 

@@ -12,6 +12,7 @@ use axum::extract::rejection::{JsonRejection, PathRejection, QueryRejection};
 use axum::extract::{ConnectInfo, Path, Query, State};
 use axum::response::Response;
 use canary_core::{Snapshot, Wall};
+use canary_delivery::version;
 use canary_history::when;
 use canary_insight::silences::{
     self, AHEAD_MAX, LENGTH_MAX, SILENCES_MAX, TEXT_BYTES_MAX, covers_node, severity,
@@ -25,7 +26,6 @@ use super::response::answer;
 use crate::json::{NewSilence, Problem, Silence, Silences};
 use crate::state::Api;
 use crate::token::is_operator;
-use crate::version;
 
 /// Long enough to publish a row, and shorter than the timeout of a command.
 const PASSING_ON_MAX: Duration = Duration::from_secs(4);

@@ -21,6 +21,7 @@ use std::time::Duration;
 
 use canary_api::{Config, Content, DetailFuture, Removing, Source, Transport};
 use canary_core::{MemberView, NodeName, NotRemoved, Snapshot};
+use canary_delivery::AlertSource;
 use canary_insight::Assessment;
 use canary_net::{Guard, Live, Token, Tokens};
 use canary_queries::{HistorySource, MeshSource};
@@ -42,6 +43,8 @@ impl MeshSource for Shown {
 }
 
 impl HistorySource for Shown {}
+
+impl AlertSource for Shown {}
 
 impl Source for Shown {
     fn snapshot_age(&self) -> Duration {

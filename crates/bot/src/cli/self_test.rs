@@ -6,7 +6,10 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use canary_api::json::{AlertTest, ReceiverTest, Setup};
-use canary_api::{AlertReceiver, TEST_TIMEOUT, Watchdog, receivers_digest};
+use canary_delivery::alerts::receiver::TestResult;
+use canary_delivery::alerts::trial::TEST_TIMEOUT;
+use canary_delivery::alerts::watchdog::Watchdog;
+use canary_delivery::alerts::{AlertReceiver, receivers_digest};
 use clap::ArgMatches;
 
 use super::invocation::{FAILED, chosen, drive, print, refuse, request, server};
@@ -159,10 +162,10 @@ fn test_here(
     let mut tests = AlertTest { receivers: Vec::new(), watchdog: None };
     for receiver in receivers.alerts.iter().flat_map(AlertReceiver::all) {
         let result = drive(async { Ok(receiver.test(mesh, name, crate::VERSION).await) })?;
-        tests.receivers.push(ReceiverTest::of(receiver, result));
+        tests.receivers.push(TestResult::of(receiver, result).into());
     }
     if let Some(watchdog) = &receivers.watchdog {
-        tests.watchdog = Some(drive(async { Ok(watchdog.test(crate::VERSION).await) })?);
+        tests.watchdog = Some(drive(async { Ok(watchdog.test(crate::VERSION).await.into()) })?);
     }
     let has_all_accepted = show(&tests)?;
     log::say(format!(

@@ -74,8 +74,10 @@ fn shown(flag: &Flag, given: &Given) -> String {
         // The path of a webhook is a secret.
         _ if flag.key == Key::AlertUrl => AlertReceiver::new(value)
             .map_or_else(|_| HIDDEN.to_owned(), |receiver| receiver.url().to_string()),
-        _ if flag.key == Key::WatchdogUrl => canary_api::Watchdog::new(value)
-            .map_or_else(|_| HIDDEN.to_owned(), |watchdog| watchdog.url.to_string()),
+        _ if flag.key == Key::WatchdogUrl => {
+            canary_delivery::alerts::watchdog::Watchdog::new(value)
+                .map_or_else(|_| HIDDEN.to_owned(), |watchdog| watchdog.url.to_string())
+        }
         // Without a scheme this is no URL, but it may still contain a password.
         ValueKind::Url if !value.contains("://") => HIDDEN.to_owned(),
         _ => without_password(value),

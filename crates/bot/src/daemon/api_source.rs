@@ -10,6 +10,7 @@ use canary_api::{
     NetworkSource, Removing, Source, Transport,
 };
 use canary_core::{MemberView, NodeName, NotRemoved, Snapshot};
+use canary_delivery::AlertSource;
 use canary_history::{Minute, StoredEvent, Summary, Wanted};
 use canary_insight::networks::silences_in;
 use canary_insight::roll::NETWORKS_MAX;
@@ -228,6 +229,32 @@ impl HistorySource for ReaderSource {
     }
 }
 
+impl AlertSource for ReaderSource {
+    fn next_alert_request(&self, receiver: usize) -> Option<Request> {
+        self.explained.driver.next_request(receiver)
+    }
+
+    fn answer_alert_request(&self, receiver: usize, answer: Answer) {
+        self.explained.driver.call(|monitor, main| monitor.answer(receiver, answer, main.now.time));
+    }
+
+    fn record_alert_test(&self, receiver: usize, failure: Option<DeliveryFailure>) {
+        self.explained.driver.call(|monitor, _| monitor.record_test(receiver, failure));
+    }
+
+    fn is_watchdog_due(&self, url: u64) -> bool {
+        self.explained.driver.call(|monitor, main| monitor.is_watchdog_due(url, main))
+    }
+
+    fn record_watchdog_call(&self, failure: Option<DeliveryFailure>) {
+        self.explained.driver.call(|monitor, main| monitor.record_watchdog_call(failure, main));
+    }
+
+    fn watchdog_state(&self) -> WatchdogState {
+        self.explained.driver.read(Monitor::watchdog_state)
+    }
+}
+
 impl Source for ReaderSource {
     fn snapshot_age(&self) -> Duration {
         self.reader.snapshot_age()
@@ -276,18 +303,6 @@ impl Source for ReaderSource {
         self.explained.driver.call(|monitor, _| monitor.add_silence(silence));
     }
 
-    fn next_alert_request(&self, receiver: usize) -> Option<Request> {
-        self.explained.driver.next_request(receiver)
-    }
-
-    fn answer_alert_request(&self, receiver: usize, answer: Answer) {
-        self.explained.driver.call(|monitor, main| monitor.answer(receiver, answer, main.now.time));
-    }
-
-    fn record_alert_test(&self, receiver: usize, failure: Option<DeliveryFailure>) {
-        self.explained.driver.call(|monitor, _| monitor.record_test(receiver, failure));
-    }
-
     fn alert_counts(&self) -> AlertCounts {
         self.explained.driver.read(Monitor::alert_counts)
     }
@@ -313,18 +328,6 @@ impl Source for ReaderSource {
 
     fn new_notifications(&self, cursor: &mut u64) -> Vec<NotificationRecord> {
         self.explained.driver.read(|monitor| monitor.new_notifications(cursor))
-    }
-
-    fn is_watchdog_due(&self, url: u64) -> bool {
-        self.explained.driver.call(|monitor, main| monitor.is_watchdog_due(url, main))
-    }
-
-    fn record_watchdog_call(&self, failure: Option<DeliveryFailure>) {
-        self.explained.driver.call(|monitor, main| monitor.record_watchdog_call(failure, main));
-    }
-
-    fn watchdog_state(&self) -> WatchdogState {
-        self.explained.driver.read(Monitor::watchdog_state)
     }
 
     fn review_files(&self) -> Boxed<FileReview> {

@@ -58,7 +58,8 @@ pub(crate) fn follow(
     let checks = settings.checks_digest();
     let has_named_checks =
         settings.checks.iter().any(|of| !matches!(of.check(), Some(Check::Host)));
-    let receivers = canary_api::receivers_digest(settings.alerts.as_ref().map(|(all, _)| all));
+    let receivers =
+        canary_delivery::alerts::receivers_digest(settings.alerts.as_ref().map(|(all, _)| all));
     let lacks_directory = settings.content.history.directory.is_none();
     let stored = SmallFiles::new(settings.content.history.directory.as_deref());
     let task = async move {

@@ -4,7 +4,7 @@ use std::ops::RangeInclusive;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use canary_api::Watchdog;
+use canary_delivery::alerts::watchdog::Watchdog;
 use canary_net::origin::{Origin, OriginError};
 use canary_net::tls::{Material, Materials, Mode};
 

@@ -9,7 +9,9 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::sync::mpsc::{Receiver, TryRecvError, sync_channel};
 use std::time::{Duration, Instant, SystemTime};
 
-use canary_api::{AlertReceiver, Push, Watchdog};
+use canary_delivery::alerts::AlertReceiver;
+use canary_delivery::alerts::watchdog::Watchdog;
+use canary_delivery::push::Push;
 use canary_net::tls::{Materials, PlainText, Set, TlsError};
 use canary_net::{Alarm, Guard, Live, Reloads, Tokens};
 use canary_node::{Check, CheckSetting};
@@ -18,9 +20,9 @@ use tokio::time::MissedTickBehavior;
 use tokio_util::sync::CancellationToken;
 use tracing::{error, info, warn};
 
-use crate::settings::certificate_expiry::Expiry;
-use crate::settings::tokens::TokenSource;
-use crate::settings::{Destination, Settings};
+use super::certificate_expiry::Expiry;
+use super::tokens::TokenSource;
+use super::{Destination, Settings};
 
 /// How often files are checked. A change takes effect within five seconds, and faster after a
 /// signal.

@@ -4,8 +4,10 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
 use canary_alerts::{Monitor, Request};
-use canary_api::{Content, read_released_alerts, receiver_settings, released_alerts_file};
+use canary_api::Content;
 use canary_core::Snapshot;
+use canary_delivery::alerts::receiver_settings;
+use canary_delivery::alerts::released::{read_released_alerts, released_alerts_file};
 use canary_insight::{NetworkSetting, Observation, Observer, Output};
 use canary_net::clock;
 use canary_node::{Reader, order_search, resume_baselines};

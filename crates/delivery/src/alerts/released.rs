@@ -6,9 +6,8 @@ use canary_alerts::{RECEIVERS_MAX, Receiver, ReleasedAlerts};
 use canary_core::Wall;
 use canary_insight::setup::DeliveryFailure;
 use canary_insight::{Id, IncidentState};
+use canary_queries::json::Incident;
 use serde::Deserialize;
-
-use crate::json::Incident;
 
 #[derive(Debug, Default, Deserialize)]
 struct File {

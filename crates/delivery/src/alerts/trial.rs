@@ -8,11 +8,10 @@ use http::StatusCode;
 use tokio::sync::Semaphore;
 
 use super::message::{self, Reporter};
-use super::receiver::{AlertProtocol, AlertReceiver};
+use super::receiver::{AlertProtocol, AlertReceiver, TestResult};
 use super::watchdog::Watchdog;
-use crate::json::ReceiverTest;
 use crate::outbound::{Delivered, Link, PostError};
-use crate::state::Api;
+use crate::source::AlertSource;
 
 /// The longest time for the test of one receiver. It leaves a slow one the time for an answer.
 pub const TEST_TIMEOUT: Duration = Duration::from_secs(100);
@@ -87,21 +86,24 @@ impl AlertReceiver {
 
 /// The receivers of the running bot.
 #[derive(Debug)]
-pub(crate) struct Receivers {
-    pub(crate) all: Option<AlertReceiver>,
-    pub(crate) watchdog: Option<Watchdog>,
+pub struct Receivers {
+    /// `None` if it has none.
+    pub all: Option<AlertReceiver>,
+    /// Its watchdog.
+    pub watchdog: Option<Watchdog>,
     /// Allows one test at a time.
-    pub(crate) tests: Semaphore,
+    pub tests: Semaphore,
 }
 
 impl Receivers {
-    pub(crate) fn new(all: Option<AlertReceiver>, watchdog: Option<Watchdog>) -> Self {
+    /// No test is running yet.
+    pub fn new(all: Option<AlertReceiver>, watchdog: Option<Watchdog>) -> Self {
         Self { all, watchdog, tests: Semaphore::new(1) }
     }
 
     /// The name of each by its position. URLs that differ only in their secrets get their numbers in
     /// the settings.
-    pub(crate) fn names(&self) -> Vec<String> {
+    pub fn names(&self) -> Vec<String> {
         let Some(all) = &self.all else { return Vec::new() };
         let mut names = Vec::new();
         for receiver in all.in_order() {
@@ -116,32 +118,29 @@ impl Receivers {
     }
 
     /// Tests all of them. The results have the order of the settings.
-    pub(crate) async fn test(&self, api: &Api) -> Vec<ReceiverTest> {
+    pub async fn test(&self, source: &dyn AlertSource, version: &str) -> Vec<TestResult> {
         let Some(all) = &self.all else { return Vec::new() };
         let in_order = all.in_order();
         let mut tests = Vec::new();
         for receiver in all.all() {
             let position = in_order.iter().position(|one| std::ptr::eq(*one, receiver));
-            tests.extend(position.map(|position| test_one(api, receiver, position)));
+            tests.extend(position.map(|position| test_one(source, version, receiver, position)));
         }
         futures_util::future::join_all(tests).await
     }
 }
 
 /// The result counts as the latest delivery to that receiver.
-async fn test_one(api: &Api, receiver: &AlertReceiver, position: usize) -> ReceiverTest {
-    let me = api.source.snapshot().me.clone();
-    let sending = receiver.send_tests(&me.mesh, &me.name, api.version);
+async fn test_one(
+    source: &dyn AlertSource,
+    version: &str,
+    receiver: &AlertReceiver,
+    position: usize,
+) -> TestResult {
+    let me = source.snapshot().me.clone();
+    let sending = receiver.send_tests(&me.mesh, &me.name, version);
     let result = tokio::time::timeout(TEST_TIMEOUT, sending).await;
     let result = result.unwrap_or_else(|_| Err(PostError::late(TEST_TIMEOUT)));
-    api.source.record_alert_test(position, result.as_ref().err().map(PostError::failure));
-    ReceiverTest::of(receiver, result.map_err(|problem| problem.why))
-}
-
-impl ReceiverTest {
-    /// The shape for the result of [`AlertReceiver::test`].
-    pub fn of(receiver: &AlertReceiver, result: Result<Vec<String>, String>) -> Self {
-        let problem = result.as_ref().err().cloned();
-        Self { receiver: receiver.url.to_string(), answers: result.unwrap_or_default(), problem }
-    }
+    source.record_alert_test(position, result.as_ref().err().map(PostError::failure));
+    TestResult::of(receiver, result.map_err(|problem| problem.why))
 }

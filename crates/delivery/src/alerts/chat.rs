@@ -175,7 +175,7 @@ impl<'a> Notice<'a> {
     /// The object for a webhook of an unknown kind. Many chat tools show its `text`.
     pub(super) fn for_webhook(&self) -> Value {
         let Self { message, from, title, .. } = self;
-        let mut incident = crate::json::Incident::of(&message.incident);
+        let mut incident = canary_queries::json::Incident::of(&message.incident);
         incident.headline.clone_from(&message.headline);
         let has_ended = message.kind == MessageKind::Ended;
         json!({

@@ -1,9 +1,9 @@
 //! Timestamps of samples. Receivers require that the timestamps of a series increase.
 
-use std::sync::{LazyLock, Mutex};
+use std::sync::{LazyLock, Mutex, OnceLock};
 use std::time::{Duration, Instant};
 
-use crate::metrics::process::Process;
+use crate::source::MetricSource;
 
 /// How far timestamps may be ahead of the clock after it was set back. Prometheus rejects samples
 /// that are further in the future, so it has none from a clock that was wrong by more than this.
@@ -16,20 +16,20 @@ const SLOWER: u32 = 10;
 static CLOCK: LazyLock<Mutex<Clock>> = LazyLock::new(Mutex::default);
 
 /// The start time of this process, in milliseconds since the epoch.
-static PROCESS_BEGAN: LazyLock<i64> = LazyLock::new(|| {
-    let seconds = Process::read().start_time_seconds;
-    // The system reports the start time relative to its boot time, which has a resolution of
-    // seconds.
-    seconds.map_or(i64::MAX, |seconds| (seconds * 1000.0) as i64).min(system())
-});
+static PROCESS_BEGAN: OnceLock<i64> = OnceLock::new();
 
 /// Returns the timestamp for samples that are read now, in milliseconds since the epoch.
 pub(super) fn now() -> i64 {
     canary_net::lock(&CLOCK).next(system(), Instant::now())
 }
 
-pub(super) fn process_began() -> i64 {
-    *PROCESS_BEGAN
+pub(super) fn process_began(source: &dyn MetricSource) -> i64 {
+    *PROCESS_BEGAN.get_or_init(|| {
+        // The system reports the start time relative to its boot time, which has a resolution of
+        // seconds.
+        let seconds = source.process_started();
+        seconds.map_or(i64::MAX, |seconds| (seconds * 1000.0) as i64).min(system())
+    })
 }
 
 /// Returns the system time in milliseconds since the epoch. The system clock can be set back.

@@ -1,8 +1,7 @@
 //! The section of the runbooks for each kind of incident.
 
 use canary_insight::{Kind, Subkind};
-
-use crate::json::{Culprit, Incident, OrNewer};
+use canary_queries::json::{Culprit, Incident, OrNewer};
 
 const TEXT: &str = include_str!("../../../docs/runbooks.md");
 pub(crate) const URL: &str = "https://github.com/canary-bot/canary-bot/blob/main/docs/runbooks.md";
@@ -11,10 +10,11 @@ const OTHERS: &str = "Other warnings";
 
 /// One section, by its heading.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Runbook(&'static str);
+pub struct Runbook(&'static str);
 
 impl Runbook {
-    pub(crate) fn of(incident: &Incident) -> Self {
+    /// The section for an incident.
+    pub fn of(incident: &Incident) -> Self {
         let is_of_groups = matches!(incident.culprit, OrNewer::Known(Culprit::Groups { .. }));
         Self(match incident.known_subkind() {
             Some(Subkind::NodeRefused) => "CanaryNodeRefused",
@@ -31,12 +31,13 @@ impl Runbook {
         })
     }
 
-    pub(crate) fn url(self) -> String {
+    /// The link to it.
+    pub fn url(self) -> String {
         format!("{URL}#{}", self.0.to_ascii_lowercase().replace(' ', "-"))
     }
 
     /// Its Markdown, without the heading.
-    pub(crate) fn text(self) -> &'static str {
+    pub fn text(self) -> &'static str {
         let sections = TEXT.split("\n## ").filter_map(|section| section.split_once('\n'));
         let mut own = sections.filter(|(heading, _)| heading.trim() == self.0);
         own.next().unwrap_or_default().1.trim()

@@ -1,12 +1,12 @@
 //! Tests of the requests to receivers, and of the handling of their responses.
 #![allow(clippy::unwrap_used)]
 
-use canary_net::origin::Origin;
-use canary_net::{Live, Tokens};
 use std::collections::BTreeSet;
 use std::time::Instant;
 
 use bytes::Bytes;
+use canary_net::origin::Origin;
+use canary_net::{Live, Tokens};
 use canary_rpc::messages::exposition::{Bucket, Distribution, Kind, Label, Metric, Value};
 use http::{HeaderMap, HeaderValue, Request, header};
 use http_body_util::{BodyExt as _, Full};

@@ -16,7 +16,6 @@ use canary_rpc::messages::otlp::{
 use super::Round;
 use super::queue::Batch;
 use super::remote_write::ENDED;
-use crate::metrics::is_of_process;
 
 /// The maximum number of data points in one request.
 const POINTS_MAX: usize = 2_000;
@@ -285,6 +284,12 @@ fn metric(
         unit: unit.to_owned(),
         data: Some(data),
     }
+}
+
+/// Whether a counter belongs to the process, and therefore continues when a bot restarts in the
+/// same process.
+fn is_of_process(name: &str) -> bool {
+    ["process_cpu_seconds_total", "canary_log_lines_lost_total"].contains(&name)
 }
 
 /// Formats requests as text, for tests.

@@ -6,7 +6,7 @@ use canary_net::origin::Origin;
 use canary_net::tls::Set;
 use canary_net::{Live, Tokens};
 
-use crate::metrics::push_counts::PushProtocol;
+use super::counts::PushProtocol;
 
 /// A receiver of metrics.
 #[derive(Clone, Debug)]

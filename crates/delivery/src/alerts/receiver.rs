@@ -256,6 +256,22 @@ impl AlertReceiver {
     }
 }
 
+/// The result of a test notification, or of a test call of the watchdog.
+#[derive(Debug)]
+pub struct TestResult {
+    /// The URL, without its secret parts.
+    pub receiver: String,
+    /// The responses, or why a request wasn't accepted.
+    pub result: Result<Vec<String>, String>,
+}
+
+impl TestResult {
+    /// Adds the receiver to the result of [`AlertReceiver::test`].
+    pub fn of(receiver: &AlertReceiver, result: Result<Vec<String>, String>) -> Self {
+        Self { receiver: receiver.url.to_string(), result }
+    }
+}
+
 /// The settings of all receivers, for [`canary_alerts::Monitor::new`].
 pub fn receiver_settings(receivers: Option<&AlertReceiver>) -> Vec<Receiver> {
     let all = receivers.map(AlertReceiver::in_order).unwrap_or_default();

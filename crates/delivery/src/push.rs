@@ -5,9 +5,10 @@
 //! with a growing delay. Samples that the receiver rejects are dropped. Metrics count all of this.
 
 mod clock;
+pub mod counts;
 mod otlp;
 mod queue;
-pub(crate) mod receiver;
+mod receiver;
 mod remote_write;
 #[cfg(test)]
 mod tests;
@@ -22,15 +23,14 @@ use canary_rpc::messages::exposition::MetricFamily;
 use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
 
-use crate::metrics::push_counts::Counts;
-pub use crate::metrics::push_counts::PushProtocol;
-use crate::metrics::{Exporter, families};
+use self::counts::Counts;
+use self::otlp::Otlp;
+use self::queue::{Batch, Queue};
+use self::remote_write::RemoteWrite;
 use crate::outbound::{FailureThrottle, Link, Post, PostError, words};
-use crate::state::Api;
-use otlp::Otlp;
-use queue::{Batch, Queue};
+use crate::source::MetricSource;
+pub use counts::PushProtocol;
 pub use receiver::Push;
-use remote_write::RemoteWrite;
 
 /// The job name of these metrics, which a scrape would take from its configuration.
 const JOB: &str = "canary-bot";
@@ -62,23 +62,24 @@ enum Writer {
 }
 
 impl Writer {
-    fn new(protocol: PushProtocol) -> Self {
+    fn new(protocol: PushProtocol, source: &dyn MetricSource) -> Self {
         match protocol {
             PushProtocol::RemoteWrite => Self::RemoteWrite(RemoteWrite::default()),
-            PushProtocol::Otlp => Self::Otlp(Otlp::new(clock::process_began(), clock::now())),
+            PushProtocol::Otlp => Self::Otlp(Otlp::new(clock::process_began(source), clock::now())),
         }
     }
 
     fn batches(
         &mut self,
-        api: &Api,
+        source: &dyn MetricSource,
+        version: &str,
         families: impl Iterator<Item = Vec<MetricFamily>>,
     ) -> Vec<Batch> {
-        let me = Arc::clone(&api.source.snapshot().me);
+        let me = source.me();
         let round = Round {
             mesh: me.mesh.as_str(),
             node: me.name.as_str(),
-            version: api.version,
+            version,
             unix_millis: clock::now(),
         };
         match self {
@@ -96,22 +97,23 @@ fn bound(seconds: f64) -> String {
 
 /// Reads the metrics regularly and sends them until `stop`. It then marks its series as ended, if
 /// the receiver accepts that immediately.
-pub(crate) async fn run(
-    exporter: Arc<Exporter>,
+pub async fn run(
+    source: Arc<dyn MetricSource>,
+    version: &'static str,
     push: Push,
     counts: Arc<Counts>,
     stop: CancellationToken,
 ) {
     let outbox = Outbox::new(counts);
-    let mut writer = Writer::new(push.protocol);
-    let delivering = deliver(&push, exporter.api.version, &outbox);
+    let mut writer = Writer::new(push.protocol, &*source);
+    let delivering = deliver(&push, version, &outbox);
     tokio::pin!(delivering);
     tokio::select! {
         () = stop.cancelled() => {}
-        () = collect(&exporter, &push, &mut writer, &outbox) => {}
+        () = collect(&*source, version, &push, &mut writer, &outbox) => {}
         () = &mut delivering => {}
     }
-    let farewell = writer.batches(&exporter.api, std::iter::empty());
+    let farewell = writer.batches(&*source, version, std::iter::empty());
     let mut left =
         outbox.change(|queue| farewell.into_iter().map(|batch| queue.put(batch)).sum::<u64>());
     outbox.news.notify_one();
@@ -170,14 +172,20 @@ impl Outbox {
     }
 }
 
-async fn collect(exporter: &Exporter, push: &Push, writer: &mut Writer, outbox: &Outbox) {
+async fn collect(
+    source: &dyn MetricSource,
+    version: &str,
+    push: &Push,
+    writer: &mut Writer,
+    outbox: &Outbox,
+) {
     // A random delay spreads the requests of bots that started at the same time.
     let begin = tokio::time::Instant::now() + push.interval.mul_f64(fastrand::f64());
     let mut turn = tokio::time::interval_at(begin, push.interval);
     turn.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
     loop {
         turn.tick().await;
-        let batches = writer.batches(&exporter.api, families(exporter));
+        let batches = writer.batches(source, version, source.families());
         let lost: u64 =
             outbox.change(|queue| batches.into_iter().map(|batch| queue.put(batch)).sum());
         give_up(push, outbox, lost);

@@ -49,19 +49,26 @@ impl PushProtocol {
 
 /// The counters of one receiver.
 #[derive(Debug)]
-pub(crate) struct Counts {
-    pub(crate) protocol: PushProtocol,
-    pub(crate) sent: AtomicU64,
-    pub(crate) refused: AtomicU64,
-    pub(crate) dropped: AtomicU64,
-    pub(crate) failures: AtomicU64,
-    pub(crate) waiting_bytes: AtomicU64,
+pub struct Counts {
+    /// That of the receiver.
+    pub protocol: PushProtocol,
+    /// Samples that it accepted.
+    pub sent: AtomicU64,
+    /// Samples that it rejected.
+    pub refused: AtomicU64,
+    /// Samples that were given up.
+    pub dropped: AtomicU64,
+    /// Requests that failed.
+    pub failures: AtomicU64,
+    /// The size of the queue.
+    pub waiting_bytes: AtomicU64,
     /// Milliseconds since the epoch. 0 before the first success.
-    pub(crate) last_success: AtomicU64,
+    pub last_success: AtomicU64,
 }
 
 impl Counts {
-    pub(crate) fn new(protocol: PushProtocol) -> Self {
+    /// Counters that are all zero.
+    pub fn new(protocol: PushProtocol) -> Self {
         let zero = AtomicU64::default;
         Self {
             protocol,

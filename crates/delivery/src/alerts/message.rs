@@ -5,8 +5,8 @@ use std::sync::Arc;
 use canary_alerts::{MessageKind, Notification};
 use canary_core::{MeshName, NodeName, Now, ServiceCheck, Wall};
 use canary_insight::{Confidence, Culprit, Id, IncidentState, IncidentText};
+use canary_queries::json::{Incident, time};
 
-use crate::json::{Incident, time};
 use crate::runbook::{self, Runbook};
 
 /// The id of the test alert.

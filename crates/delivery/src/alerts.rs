@@ -10,46 +10,60 @@ mod alertmanager;
 mod chat;
 mod delivery;
 mod message;
-pub(crate) mod receiver;
-pub(crate) mod released;
+pub mod receiver;
+pub mod released;
 #[cfg(test)]
 mod tests;
-pub(crate) mod trial;
-pub(crate) mod watchdog;
+pub mod trial;
+pub mod watchdog;
 
 use std::convert::Infallible;
-use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
 use canary_alerts::{Answer, Notification, Request, Undelivered};
 use canary_core::Snapshot;
 use canary_insight::setup::DeliveryFailure;
+use canary_net::Live;
+use canary_net::tls::Set;
 use tokio_util::sync::CancellationToken;
 
+use self::message::Reporter;
 use crate::outbound::{FailureThrottle, Link, PostError};
-use crate::state::Api;
-use message::Reporter;
+use crate::source::AlertSource;
 pub use receiver::{AlertProtocol, AlertReceiver, receiver_settings, receivers_digest};
 
 /// How often to look for messages. Incidents change once a second at most. It is not a whole second,
 /// so that an end does not arrive just when a timer of Alertmanager fires.
 const POLL_INTERVAL: Duration = Duration::from_millis(997);
 
-/// Sends alerts until `stop`. Then the other bots take over. `port` is the address of the API port.
-pub(crate) async fn run(
-    api: Arc<Api>,
+/// How people reach the dashboard of this bot. Notifications link to it.
+#[derive(Debug)]
+pub struct Dashboard {
+    /// The API port.
+    pub port: u16,
+    /// The certificates of that port.
+    pub tls: Live<Set>,
+    /// In Kubernetes, the arguments of `kubectl` that forward a port of this pod.
+    pub port_forward: Option<String>,
+}
+
+/// Sends notifications until `stop`. Then the other bots take over.
+pub async fn run(
+    source: Arc<dyn AlertSource>,
     receivers: AlertReceiver,
-    port: Option<SocketAddr>,
+    dashboard: Option<Dashboard>,
+    version: &'static str,
     stop: CancellationToken,
 ) {
     let mut couriers = Vec::new();
     for (position, receiver) in receivers.in_order().into_iter().enumerate() {
         let courier = Courier {
-            api: &api,
+            source: &*source,
             receiver,
             position,
-            port,
+            dashboard: dashboard.as_ref(),
+            version,
             link: Link::default(),
             throttle: FailureThrottle::default(),
             is_failing: false,
@@ -61,10 +75,11 @@ pub(crate) async fn run(
 
 /// Carries out the requests for one receiver.
 struct Courier<'a> {
-    api: &'a Api,
+    source: &'a dyn AlertSource,
     receiver: &'a AlertReceiver,
     position: usize,
-    port: Option<SocketAddr>,
+    dashboard: Option<&'a Dashboard>,
+    version: &'static str,
     link: Link,
     throttle: FailureThrottle,
     /// Whether the latest message failed.
@@ -73,15 +88,15 @@ struct Courier<'a> {
 
 impl Courier<'_> {
     async fn run(mut self) {
-        let Self { api, position, .. } = self;
+        let Self { source, position, .. } = self;
         let mut alarm = canary_net::Alarm::default();
         loop {
-            while let Some(request) = api.source.next_alert_request(position) {
+            while let Some(request) = source.next_alert_request(position) {
                 let answer = tokio::select! {
                     answer = self.carry_out(&request) => answer,
-                    never = keep_polling(api, position) => match never {},
+                    never = keep_polling(source, position) => match never {},
                 };
-                api.source.answer_alert_request(position, answer);
+                source.answer_alert_request(position, answer);
             }
             // Alerts are rare. A firewall may forget a connection that is idle for a long time.
             self.link.close();
@@ -109,16 +124,16 @@ impl Courier<'_> {
     }
 
     async fn send(&mut self, message: &Notification) -> Answer {
-        let Self { api, receiver, .. } = *self;
-        let snapshot = api.source.snapshot();
+        let Self { source, version, receiver, .. } = *self;
+        let snapshot = source.snapshot();
         let page = receiver.page().or_else(|| self.own_page(&snapshot));
         let from = Reporter {
             tunnel: self.tunnel().filter(|_| receiver.page().is_none()),
             checks: snapshot.checks().into_keys().collect(),
-            clock_behind_millis: message::behind_millis(snapshot.now, api.source.report().now),
+            clock_behind_millis: message::behind_millis(snapshot.now, source.report().now),
             ..Reporter::new(&snapshot.me.mesh, &snapshot.me.name, page)
         };
-        let result = receiver.send(message, &from, api.version, &mut self.link).await;
+        let result = receiver.send(message, &from, version, &mut self.link).await;
         let was_failing = std::mem::replace(&mut self.is_failing, result.is_err());
         let answer = result.map_err(|problem| self.log_failure(message, &problem))?;
         if let Some(effect) = message.effect() {
@@ -158,22 +173,23 @@ impl Courier<'_> {
     }
 
     fn tunnel(&self) -> Option<message::Tunnel> {
-        let command = format!("kubectl {} {}", self.api.port_forward.as_ref()?, self.port?.port());
+        let Dashboard { port, port_forward, .. } = self.dashboard?;
+        let command = format!("kubectl {} {port}", port_forward.as_ref()?);
         Some(message::Tunnel { command, page: self.page_at("localhost")? })
     }
 
     fn page_at(&self, host: &str) -> Option<String> {
-        let port = self.port.filter(|_| self.api.has_page)?.port();
-        let scheme = if self.api.guard.tls.get().api.is_some() { "https" } else { "http" };
-        let target = canary_core::Target::new(host, port).ok()?;
+        let Dashboard { port, tls, .. } = self.dashboard?;
+        let scheme = if tls.get().api.is_some() { "https" } else { "http" };
+        let target = canary_core::Target::new(host, *port).ok()?;
         Some(format!("{scheme}://{target}/"))
     }
 }
 
 /// Lets the bot publish that it waits for an answer. There is no further request until then.
-async fn keep_polling(api: &Api, position: usize) -> Infallible {
+async fn keep_polling(source: &dyn AlertSource, position: usize) -> Infallible {
     loop {
         tokio::time::sleep(POLL_INTERVAL).await;
-        api.source.next_alert_request(position);
+        source.next_alert_request(position);
     }
 }

@@ -12,9 +12,9 @@ use http::{HeaderMap, HeaderValue, Method, StatusCode, header};
 use tokio_util::sync::CancellationToken;
 
 use super::delivery::reports_error;
-use crate::json::ReceiverTest;
+use super::receiver::TestResult;
 use crate::outbound::{FailureThrottle, Link, Post, PostError};
-use crate::state::Api;
+use crate::source::AlertSource;
 
 /// Each look reads the rows of all bots.
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
@@ -56,35 +56,37 @@ impl Watchdog {
     }
 
     /// Makes one call.
-    pub async fn test(&self, version: &str) -> ReceiverTest {
+    pub async fn test(&self, version: &str) -> TestResult {
         let result = self.call(version, &mut Link::default()).await;
-        ReceiverTest {
-            receiver: self.url.to_string(),
-            answers: result.iter().map(ToString::to_string).collect(),
-            problem: result.err().map(|problem| problem.why),
-        }
+        let result = result.map(|status| vec![status.to_string()]).map_err(|problem| problem.why);
+        TestResult { receiver: self.url.to_string(), result }
     }
 
     /// Makes the calls of this bot until `stop`.
-    pub(crate) async fn run(self, api: Arc<Api>, stop: CancellationToken) {
-        stop.run_until_cancelled(self.call_in_turn(&api)).await;
+    pub async fn run(
+        self,
+        source: Arc<dyn AlertSource>,
+        version: &'static str,
+        stop: CancellationToken,
+    ) {
+        stop.run_until_cancelled(self.call_in_turn(&*source, version)).await;
     }
 
-    async fn call_in_turn(&self, api: &Api) {
+    async fn call_in_turn(&self, source: &dyn AlertSource, version: &str) {
         let mut link = Link::default();
         let mut alarm = Alarm::default();
         let mut throttle = FailureThrottle::default();
         // This bot may have to take over while DNS fails.
         link.prepare(&self.url).await;
         loop {
-            if api.source.is_watchdog_due(self.digest().into()) {
-                let problem = self.call(api.version, &mut link).await.err();
+            if source.is_watchdog_due(self.digest().into()) {
+                let problem = self.call(version, &mut link).await.err();
                 link.close();
-                api.source.record_watchdog_call(problem.as_ref().map(PostError::failure));
+                source.record_watchdog_call(problem.as_ref().map(PostError::failure));
                 if let Some(PostError { why, .. }) = problem {
                     tracing::warn!(watchdog = %self.url, why, "the call of the watchdog failed; this bot and others try again");
                 }
-            } else if let Some(node) = api.source.watchdog_state().stopped_by
+            } else if let Some(node) = source.watchdog_state().stopped_by
                 && throttle.allows("stopped").is_some()
             {
                 tracing::warn!(%node, "the watchdog is not called, because a critical alert is overdue; run `canary-bot alert list`");

@@ -2,6 +2,7 @@
 #![allow(clippy::unwrap_used)]
 
 use std::collections::BTreeMap;
+use std::net::SocketAddr;
 use std::sync::Mutex;
 use std::sync::atomic::Ordering::Relaxed;
 
@@ -194,9 +195,7 @@ async fn mock(
 
 fn with_token(url: &str) -> AlertReceiver {
     let tokens = canary_net::Tokens::new([canary_net::Token::new("the-key").unwrap()]);
-    AlertReceiver::new(url)
-        .unwrap()
-        .secured(canary_net::Live::new(tokens), canary_net::Live::default())
+    AlertReceiver::new(url).unwrap().secured(Live::new(tokens), Live::default())
 }
 
 /// The text that a tool shows, with its links. It panics if the request breaks a rule of the

@@ -5,10 +5,10 @@ use std::sync::Arc;
 
 use canary_alerts::{MessageKind, Notification, RoutedAlert};
 use canary_core::Wall;
+use canary_queries::json::time;
 use serde_json::{Value, json};
 
 use super::message::{Reporter, runbook_url};
-use crate::json::time;
 
 /// The clock of the Alertmanager is `ahead_millis` ahead of `now`.
 pub(super) fn body(
