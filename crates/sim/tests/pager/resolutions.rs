@@ -208,10 +208,14 @@ fn a_removed_host_ends_as_removed_even_if_the_sender_never_saw_it() {
     assert_eq!(mesh.pass(60).len(), 1);
     mesh.world.remove(mesh.host("a1"), mesh.host("a4"));
     assert!(mesh.pass(10).is_empty());
+    // A clean stop stores the removal. If every bot crashed now, a4 would still count as down.
     for name in ["a1", "a2", "a3"] {
-        mesh.kill(name);
-        mesh.repair(name);
+        let host = mesh.host(name);
+        mesh.bots.stop(&mut mesh.world, host);
     }
+    mesh.pass(3);
+    mesh.kill("a1 a2 a3");
+    mesh.repair("a1 a2 a3");
     let ends = mesh.pass(600);
     assert!(matches!(&ends[..], [end] if end.alert.is_removal), "{:?}", texts(&ends));
 }
