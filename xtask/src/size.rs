@@ -13,14 +13,14 @@ use crate::files::files_below;
 /// have none. A function, a method or a loop is easier to read, so these numbers may only fall.
 const CLOSURES_MAX: &[(&str, usize)] = &[
     ("api", 93),
-    ("bot", 216),
+    ("bot", 215),
     ("core", 131),
     ("delivery", 28),
     ("history", 64),
     ("net", 19),
     ("node", 83),
     ("old-bots", 19),
-    ("queries", 54),
+    ("queries", 53),
     ("rpc", 3),
 ];
 

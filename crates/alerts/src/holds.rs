@@ -1,7 +1,8 @@
-//! Every reason for holding back a notification, in one function: [`hold`].
+//! Every reason for holding back the notification about a new failure, in one function: [`hold`].
 //!
 //! This is what keeps the promise that a host or check that is down for `wait`, and isn't silenced, is
-//! named in an open alert. Other modules only collect facts, and act on what [`hold`] returns.
+//! named in an open alert. Resolutions and late reports choose their own time, and then pass through the
+//! same last steps.
 
 pub(crate) mod facts;
 pub(crate) mod reason;

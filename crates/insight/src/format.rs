@@ -1,4 +1,4 @@
-//! Formats times, durations, percentages and lists for people. Every crate uses these, so that the same
+//! Formats times, durations, percentages and lists for people. Other crates use these too, so that the same
 //! value looks the same in a notification, a command and a report.
 
 use std::fmt::Display;

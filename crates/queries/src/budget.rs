@@ -17,13 +17,16 @@ pub struct MemoryBudget {
     spare: Arc<Semaphore>,
 }
 
-impl MemoryBudget {
-    /// A budget of which nothing is in use.
-    pub fn new() -> Self {
-        let days = |days: u32| Arc::new(Semaphore::new(days as usize));
-        Self { admitted: days(DAYS_MAX), spare: days(SPARE_DAYS_MAX) }
+impl Default for MemoryBudget {
+    fn default() -> Self {
+        Self {
+            admitted: Arc::new(Semaphore::new(DAYS_MAX as usize)),
+            spare: Arc::new(Semaphore::new(SPARE_DAYS_MAX as usize)),
+        }
     }
+}
 
+impl MemoryBudget {
     /// Admits a question. `None` if too many are under way.
     pub fn admit(&self, days: u32) -> Option<Permit> {
         let admitted = Arc::clone(&self.admitted).try_acquire_many_owned(days).ok()?;

@@ -340,7 +340,7 @@ fn read_events(records: &[Record], inquiry: &mut Inquiry, me: &NodeName) -> Vec<
         let way = ways.iter_mut().find(|(name, _)| event.node.as_deref() == Some(name));
         match way {
             _ if event.is(EventType::Mark) && (period.start..=period.end).contains(&at) => {
-                marks.push((at, event))
+                marks.push((at, event));
             }
             Some((_, history)) if event.is(EventType::NodeLeft) => history.stops.push(at),
             Some((_, history)) if event.is(EventType::NodeRestarted) => history.starts.push(at),

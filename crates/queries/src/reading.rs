@@ -38,8 +38,9 @@ impl Reading {
 
     /// A question that shares its room with no other.
     pub fn alone(source: Arc<dyn HistorySource>) -> Self {
-        let permit =
-            MemoryBudget::new().admit(REPORT_DAYS).expect("an empty room has space for a report");
+        let permit = MemoryBudget::default()
+            .admit(REPORT_DAYS)
+            .expect("an empty room has space for a report");
         Self { source, permit: Arc::new(permit) }
     }
 

@@ -65,17 +65,19 @@ async fn watch(
     let mut recorder = EventRecorder::default();
     let history: Arc<dyn HistorySource> = Arc::clone(&source) as _;
     while !stop.is_cancelled() {
+        // They're read first, so that no notification comes before the event of its incident.
+        let mut notifications = Vec::new();
+        if source.report().network.is_none() {
+            notifications = v2::alerts::events(&*source, &receivers, &mut latest_message);
+        }
         let (snapshot, report) = (source.snapshot(), source.report());
         let now = snapshot.now.wall;
         for mark in source.peer_marks() {
             live.add(Event::of_peer_mark(mark), now);
         }
         live.update(&snapshot, &report, source.history());
-        let mut events = recorder.new_events(&*history, &snapshot, &report);
-        if report.network.is_none() {
-            events.extend(v2::alerts::events(&*source, &receivers, &mut latest_message));
-        }
-        for event in events {
+        let events = recorder.new_events(&*history, &snapshot, &report);
+        for event in events.into_iter().chain(notifications) {
             live.add(event, now);
         }
         let unstored = live.after(recorder.latest_stored());

@@ -23,7 +23,7 @@ pub(crate) struct Questions {
 
 impl Questions {
     pub(crate) fn new(source: Arc<dyn HistorySource>) -> Self {
-        Self { source, budget: MemoryBudget::new() }
+        Self { source, budget: MemoryBudget::default() }
     }
 
     /// Answers a question that counts for so many days, or refuses it.

@@ -115,10 +115,10 @@ async fn respond(
     if check(&reading, &names, &present).await.is_err() {
         check(&reading, &names, &Layout::read(&reading, present.period).await).await?;
     }
-    let (progress, latest) = watch::channel(String::new());
+    let (progress, latest) = progress_channel();
     let kind = preferred(&headers, &[CSV, EVENT_STREAM]);
     if kind != EVENT_STREAM {
-        let report = make(&reading, &names, period, &sending(progress)).await;
+        let report = make(&reading, &names, period, &progress).await;
         return Ok(match kind {
             CSV => {
                 ([(header::CONTENT_TYPE, "text/csv; charset=utf-8")], report.csv()).into_response()
@@ -127,15 +127,16 @@ async fn respond(
         });
     }
     Ok(with_progress(latest, async move {
-        let report = make(&reading, &names, period, &sending(progress)).await;
+        let report = make(&reading, &names, period, &progress).await;
         let words = spell("words", None, &ReportWords::new(&report));
         words + &spell("report", None, &report) + &spell("csv", None, &report.csv())
     }))
 }
 
-/// Passes the progress of a report on as events of a stream.
-fn sending(events: watch::Sender<String>) -> impl Fn(ReportProgress) + Sync {
-    move |progress| drop(events.send_replace(spell("progress", None, &progress)))
+/// Turns the progress of a report into events for a stream, which ends when the function is dropped.
+fn progress_channel() -> (impl Fn(ReportProgress) + Sync, watch::Receiver<String>) {
+    let (events, latest) = watch::channel(String::new());
+    (move |progress| drop(events.send_replace(spell("progress", None, &progress))), latest)
 }
 
 /// Sends the `latest` progress of some work, and then the events that it returns.

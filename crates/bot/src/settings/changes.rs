@@ -121,16 +121,36 @@ fn handed_over(config: &Path, sources: &Sources) -> Vec<Option<Stamp>> {
 impl Settings {
     /// A digest of the checks. Their order, and the paths of their secret files, do not count.
     pub(crate) fn checks_digest(&self) -> u32 {
-        let text = |setting: &CheckSetting| {
-            let Some(Check::Http(url)) = setting.check() else { return setting.to_string() };
-            let options = url.options().filter(|(name, _)| !name.ends_with("-file"));
-            format!("{setting} {:?}", BTreeMap::from_iter(options))
-        };
-        let texts: BTreeSet<_> = self.checks.iter().map(text).collect();
-        // 0 sorts first, so a tie between bots with checks and bots without names the latter.
-        match texts.is_empty() {
-            true => 0,
-            false => stable_hash(Vec::from_iter(texts).join("\n").bytes()) as u32,
-        }
+        checks_digest(&self.checks)
+    }
+}
+
+fn checks_digest(checks: &[CheckSetting]) -> u32 {
+    let texts: BTreeSet<_> = checks.iter().map(digested_text).collect();
+    // 0 sorts first, so a tie between bots with checks and bots without names the latter.
+    match texts.is_empty() {
+        true => 0,
+        false => stable_hash(Vec::from_iter(texts).join("\n").bytes()) as u32,
+    }
+}
+
+fn digested_text(setting: &CheckSetting) -> String {
+    let Some(Check::Http(url)) = setting.check() else { return setting.to_string() };
+    let options = url.options().filter(|(name, _)| !name.ends_with("-file"));
+    format!("{setting} {:?}", BTreeMap::from_iter(options))
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+    use super::*;
+
+    /// Don't update this text: bots of different releases would report that their checks differ.
+    #[test]
+    fn the_digest_of_checks_never_changes() {
+        let checks =
+            ["tcp:db:5432#name=db", "https://shop/health"].map(|text| text.parse().unwrap());
+        let hashed = "https://shop/health {}\ntcp:db:5432#name=db";
+        assert_eq!(checks_digest(&checks), stable_hash(hashed.bytes()) as u32);
     }
 }

@@ -8,9 +8,8 @@ use canary_queries::reading::Reading;
 use canary_queries::report::whole_mesh::WholeMeshReport;
 use canary_queries::words::{lasted, time};
 use http::HeaderMap;
-use tokio::sync::watch;
 
-use super::{sending, with_progress};
+use super::{progress_channel, with_progress};
 use crate::html::{self, element, table};
 use crate::json::{NetworkReport, Problem};
 use crate::v2::live::spell;
@@ -24,9 +23,9 @@ pub(super) async fn respond(
     period: (Wall, Wall),
     headers: HeaderMap,
 ) -> Result<Response, Problem> {
-    let (progress, latest) = watch::channel(String::new());
+    let (progress, latest) = progress_channel();
     let making = async move {
-        let report = WholeMeshReport::read(&reading, period, ROWS_MAX, &sending(progress)).await;
+        let report = WholeMeshReport::read(&reading, period, ROWS_MAX, &progress).await;
         Sheet(report).html(&reading.source.snapshot())
     };
     if preferred(&headers, &[EVENT_STREAM]) == EVENT_STREAM {
