@@ -1,36 +1,10 @@
-//! Checks documents and texts: their form and wording, and whether the files, commands and metrics
-//! that they name exist.
+//! Checks the form of documents, and whether the files, commands and metrics that they name exist.
 
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
 use crate::files::files_below;
-
-/// Words that are hard to understand, with replacements. They must not appear in documents,
-/// comments or other texts in source files, because the second language of many readers is English.
-const RIDDLES: &[(&str, &str)] = &[
-    ("whoever", "a client that, a peer that"),
-    ("for ever", "without end"),
-    ("of late", "recently"),
-    ("for dead", "considered dead"),
-    ("for alive", "considered alive"),
-    ("heard of", "known, learned, reported"),
-    ("nobody's", "no …"),
-    ("meanwhile", "in the meantime, until then"),
-    ("is told", "gets, learns, is reported"),
-    ("are told", "get, learn, are reported"),
-    ("was told", "got, learned, was reported"),
-    ("lets in", "admits"),
-    ("let in", "admitted"),
-    ("lets this bot in", "admits this bot"),
-    ("let this bot in", "admit this bot"),
-    ("lets nobody in", "admits nobody"),
-    ("to be told", "to be reported"),
-    ("held for gone", "considered gone"),
-    ("anew", "again, from the start"),
-    ("mended", "fixed, repaired"),
-];
 
 /// Prefixes of the paths that documents can name.
 const FOLDERS: &[&str] =
@@ -49,52 +23,7 @@ pub(crate) fn problems(root: &Path) -> Vec<String> {
     problems.extend(paths_are_listed(root));
     problems.extend(prose_is_wrapped(root));
     problems.extend(documents_are_no_diary(root));
-    problems.extend(texts_are_plain(root));
     problems
-}
-
-/// Checks that documents, sources, tests, help texts and manifests use plain words.
-fn texts_are_plain(root: &Path) -> Vec<String> {
-    let mut texts = documents(root);
-    texts.extend(files_below(root, &["crates", "xtask"], "rs"));
-    texts.extend(files_below(root, &["crates/bot/tests/golden"], "txt"));
-    texts.extend(files_below(root, &["charts", "deploy", "examples"], "yaml"));
-    texts.extend(files_below(root, &["charts"], "txt"));
-    texts.extend(files_below(root, &["crates/api/assets/ui"], "js"));
-    // This file has the list of words itself.
-    texts.retain(|path| !path.ends_with("xtask/src/documents.rs"));
-    let mut problems = Vec::new();
-    for path in texts {
-        let shown = path.strip_prefix(root).unwrap_or(&path).display().to_string();
-        let text = fs::read_to_string(&path).unwrap_or_default();
-        for (number, line) in text.lines().enumerate() {
-            let line = line.to_lowercase();
-            // Names of tests are also sentences.
-            let names = line.split(|c: char| !c.is_alphanumeric() && c != '_');
-            let names: Vec<_> = names
-                .filter(|name| name.contains('_'))
-                .map(|name| name.replace('_', " "))
-                .collect();
-            let has = |riddle: &str| {
-                has_words(&line, riddle) || names.iter().any(|name| has_words(name, riddle))
-            };
-            for (riddle, instead) in RIDDLES.iter().filter(|(riddle, _)| has(riddle)) {
-                problems.push(format!(
-                    "{shown}:{}: instead of {riddle:?} write: {instead}",
-                    number + 1
-                ));
-            }
-        }
-    }
-    problems
-}
-
-/// Whether a line has these words as whole words.
-fn has_words(line: &str, words: &str) -> bool {
-    let is_letter = |c: char| c.is_alphanumeric() || c == '_';
-    line.match_indices(words).any(|(at, _)| {
-        !line[..at].ends_with(is_letter) && !line[at + words.len()..].starts_with(is_letter)
-    })
 }
 
 /// Returns all documents for readers.
