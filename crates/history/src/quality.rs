@@ -86,6 +86,8 @@ pub struct Quality {
     waiting: BTreeMap<NodeName, BTreeMap<NodeName, Runs>>,
     /// The seconds of the day in which any pair was down.
     any_down: Vec<Seconds>,
+    /// The seconds of the day in which any pair was measured.
+    any_measured: Vec<Seconds>,
     /// When each host was lost as a whole.
     lost_hosts: Times,
     zones: Zones,
@@ -113,6 +115,10 @@ pub struct Figures {
     pub broken: Duration,
     /// The seconds in which at least one pair was down.
     pub any_down: u64,
+    /// The seconds in which at least one pair was measured.
+    pub any_measured: u64,
+    /// The seconds in which at least one pair should have been measured.
+    pub any_due: u64,
     /// The median of the hourly medians of all directions.
     pub median: Option<Duration>,
     /// The largest latency.
@@ -122,6 +128,19 @@ pub struct Figures {
 }
 
 impl Figures {
+    /// The share of the time that was measured.
+    ///
+    /// A mesh that is still being set up has few pairs, so a long time without any data would weigh
+    /// little in a sum over pairs. The share of the time with any data is therefore an upper limit.
+    pub fn coverage(&self) -> f64 {
+        let measured = self.up + self.down + self.planned_down;
+        let of_pairs = measured as f64 / self.seconds.max(1) as f64;
+        if self.any_due == 0 {
+            return of_pairs;
+        }
+        of_pairs.min(self.any_measured as f64 / self.any_due as f64)
+    }
+
     /// The packets that were lost on one way, and their share. `None` without an answered probe,
     /// and if no loss has a direction, as in the records of earlier releases.
     /// The probes of both sides use each way, one for requests and the other for answers.
@@ -150,6 +169,7 @@ impl Quality {
             breaks: Breaks::default(),
             waiting: BTreeMap::new(),
             any_down: vec![Seconds::NONE; SUMMARY_MINUTES as usize],
+            any_measured: vec![Seconds::NONE; SUMMARY_MINUTES as usize],
             lost_hosts: Times::new(),
             zones: Zones::default(),
             medians: Medians::default(),
@@ -317,8 +337,8 @@ impl Quality {
         for (target, sources) in std::mem::take(&mut self.waiting) {
             sources.iter().for_each(|(source, runs)| self.count([source, &target], runs, &[]));
         }
-        let any_down = self.any_down.iter_mut().map(|seconds| std::mem::take(seconds).count());
-        self.figures.any_down += any_down.sum::<u64>();
+        self.figures.any_down += take_count(&mut self.any_down);
+        self.figures.any_measured += take_count(&mut self.any_measured);
         self.day = self.day.plus(SUMMARY_MINUTES.into());
     }
 
@@ -377,10 +397,10 @@ impl Quality {
                     self.figures.broken += broken.end.since(broken.start) * length;
                 }
             }
-            if down != Seconds::NONE {
-                let any = self.any_down.iter_mut().skip((minute.0 - self.day.0) as usize);
-                any.take(length as usize).for_each(|seconds| *seconds = *seconds | down);
-            }
+            let first = (minute.0 - self.day.0) as usize;
+            let run = first..first + length as usize;
+            add_to_each(&mut self.any_down[run.clone()], down);
+            add_to_each(&mut self.any_measured[run], up | failing);
             runs.iter_mut().for_each(|run| run.0 -= length);
             minute = minute.plus(length.into());
         }
@@ -405,6 +425,7 @@ impl Quality {
     pub fn figures(&self) -> Figures {
         let mut figures = Figures { median: self.medians.median(), ..self.figures };
         let stays = self.stays();
+        let mut any_due = Spans::default();
         for (index, (stay, one)) in stays.iter().enumerate() {
             let joined = stays[index + 1..].iter().take_while(|(next, _)| next.start < stay.end);
             for (next, other) in joined {
@@ -417,12 +438,15 @@ impl Quality {
                 let first = time.periods().next();
                 figures.pairs += u64::from(first.is_some_and(|of| meeting.contains(&of.start)));
                 let due = time.within(&meeting).map(|period| self.due(period));
-                for Range { start, end } in due.filter(|period| !period.is_empty()) {
-                    figures.seconds +=
-                        end.unix_millis().div_ceil(1_000) - start.unix_millis() / 1_000;
+                for period in due.filter(|period| !period.is_empty()) {
+                    figures.seconds += whole_seconds(period.clone());
+                    if !any_due.cover(&period) {
+                        any_due = any_due.periods().chain([period]).collect();
+                    }
                 }
             }
         }
+        figures.any_due = any_due.periods().map(whole_seconds).sum();
         figures
     }
 
@@ -438,6 +462,25 @@ impl Quality {
         stays.sort_by_key(|(period, _)| period.start);
         stays
     }
+}
+
+/// The number of seconds that a period touches.
+fn whole_seconds(period: Range<Wall>) -> u64 {
+    period.end.unix_millis().div_ceil(1_000) - period.start.unix_millis() / 1_000
+}
+
+fn add_to_each(minutes: &mut [Seconds], seconds: Seconds) {
+    if seconds == Seconds::NONE {
+        return;
+    }
+    for minute in minutes {
+        *minute = *minute | seconds;
+    }
+}
+
+/// Counts the seconds in `minutes` and clears them.
+fn take_count(minutes: &mut [Seconds]) -> u64 {
+    minutes.iter_mut().map(|seconds| std::mem::take(seconds).count()).sum()
 }
 
 /// The nodes that have a time within a period, each with that time.

@@ -249,7 +249,7 @@ impl NetworkReport {
         silences: &[PastSilence],
         period: &Range<Wall>,
     ) -> Self {
-        let Figures { pairs, seconds, up, down, planned_down, broken, .. } = *figures;
+        let Figures { pairs, up, down, planned_down, broken, .. } = *figures;
         let of_each = |seconds: f64| seconds / pairs.max(1) as f64;
         let available = up as f64 - broken.as_secs_f64();
         Self {
@@ -262,7 +262,7 @@ impl NetworkReport {
             break_seconds: of_each(broken.as_secs_f64()),
             planned_down_seconds: of_each(planned_down as f64),
             any_down_seconds: figures.any_down,
-            measured_ratio: (up + down + planned_down) as f64 / seconds.max(1) as f64,
+            measured_ratio: figures.coverage(),
             median_seconds: figures.median.map(|median| median.as_secs_f64()),
             worst_seconds: figures.worst.map(|worst| worst.as_secs_f64()),
             incidents: incidents.into_iter().map(|episode| brief(episode, silences)).collect(),

@@ -444,6 +444,14 @@ async fn nodes_that_never_met_are_no_pair() {
 }
 
 #[tokio::test]
+async fn nodes_that_join_later_do_not_inflate_the_coverage() {
+    // The records begin at 21:34, so they cover 26 of these 130 minutes.
+    let api = api_after(&[mesh_of(2_400, &THEN[..2]), mesh_of(1_700, &THEN)]);
+    let report = api.get("/api/v2/report?from=19:50&to=22:00").await;
+    assert_eq!(report["measured_ratio"], 0.2);
+}
+
+#[tokio::test]
 async fn a_time_without_a_mesh_is_not_measured() {
     let meshes = [mesh_of(2_400, &THEN), mesh_of(1_700, &THEN[..1]), mesh_of(1_100, &THEN)];
     let api = api_after(&meshes);
