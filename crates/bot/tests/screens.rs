@@ -131,7 +131,7 @@ fn status_names_repeated_breaks_as_the_page_does_and_only_once() {
 }
 
 #[test]
-fn a_report_begins_with_its_incidents_and_its_worst_pair() {
+fn a_report_begins_with_its_conclusion() {
     fn answer(path: &str, change: &dyn Fn(&mut Map<String, Value>)) -> (u16, String) {
         if !path.starts_with("/api/v2/report") {
             return (200, of_this_release(path));
@@ -152,7 +152,7 @@ fn a_report_begins_with_its_incidents_and_its_worst_pair() {
             report["measured_ratio"] = json!(0.0004);
         })
     }));
-    assert!(older.starts_with("incidents   1") && !older.contains("worst pair"), "{older}");
+    assert!(older.starts_with("The network ") && !older.contains("worst pair"), "{older}");
     let why = "100.000 % of the measured time. 0.04 % of the period was measured.\nOnly a measured outage";
     assert!(older.contains(why), "{older}");
 }

@@ -130,8 +130,8 @@ export class ReportView {
     const entry = ({ label, text, incident }) =>
       fact(sentence(label), incident ? link(address, address.ofIncident(incident), text) : text);
     this.#card.show(
-      element("dl", {}, ...trouble.flatMap(entry)),
       element("p", { text: sentences.join(" ") }),
+      element("dl", {}, ...trouble.flatMap(entry)),
       element("dl", {}, ...figures.flatMap(entry)),
       element("button", { type: "button", text: "Save as CSV", onclick: saveCsv }),
     );

@@ -71,7 +71,12 @@ fn report() -> Command {
         )
         .args(network_args())
         .after_help(
-            "Without a period, the report is about the last 24 hours.\n\n\
+            "By default, the report covers the last 24 hours.\n\n\
+             Availability is the share of the measured time in which a path or service was up. \
+             A path is down while a probe in either direction gets no response, or is refused \
+             although the target's bot is running. Brief interruptions between probes count as \
+             downtime too. A service is down from a failed check until the next regular check \
+             succeeds. Unmeasured time and planned maintenance count as neither up nor down.\n\n\
              Examples:\n  canary-bot report zone=a zone=b --month 2026-11\n  \
              canary-bot report payments-7 db-1 --from yesterday --to yesterday\n  \
              canary-bot report --month 2026-11 --html > november.html\n  \

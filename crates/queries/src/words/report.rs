@@ -16,25 +16,28 @@ const LISTED_MAX: usize = 20;
 /// All that the command and the page say about a report.
 #[derive(Debug, Serialize)]
 pub struct ReportWords {
-    /// The incidents and the worst pair. They come first, because an average hides them.
-    trouble: Vec<Fact>,
+    /// The conclusion.
     sentences: Vec<String>,
+    /// The incidents and the worst pair, which an average would hide.
+    trouble: Vec<Fact>,
     figures: Vec<Fact>,
 }
 
 impl ReportWords {
     /// Describes a report.
     pub fn new(report: &NetworkReport) -> Self {
-        Self { trouble: report.trouble(), sentences: report.sentences(), figures: report.figures() }
+        Self { sentences: report.sentences(), trouble: report.trouble(), figures: report.figures() }
     }
 
     /// The lines for a terminal.
     pub fn lines(&self) -> Vec<String> {
-        let mut lines: Vec<_> = self.trouble.iter().map(Fact::to_string).collect();
-        lines.extend((!self.trouble.is_empty()).then(String::new));
-        lines.extend_from_slice(&self.sentences);
-        lines.push(String::new());
-        lines.extend(self.figures.iter().map(Fact::to_string));
+        let mut lines = self.sentences.clone();
+        for facts in [&self.trouble, &self.figures] {
+            if !facts.is_empty() {
+                lines.push(String::new());
+                lines.extend(facts.iter().map(Fact::to_string));
+            }
+        }
         lines
     }
 }
@@ -122,7 +125,6 @@ impl NetworkReport {
         for notice in self.notices.iter().rev().take(LISTED_MAX).rev() {
             facts.push(Fact::new("notice", format!("{}  {}", time(&notice.since), notice.summary)));
         }
-        facts.push(Fact::new("counting", &self.counting));
         facts
     }
 
