@@ -6,6 +6,7 @@ pub(crate) mod args;
 pub(crate) mod completion;
 mod help;
 mod history;
+mod incidents;
 mod invocation;
 pub(crate) mod manual;
 mod probe;
@@ -87,6 +88,7 @@ pub fn main() -> ExitCode {
         Some(("pairs", matches)) => pairs(matches),
         Some(("matrix", matches)) => matrix(matches),
         Some(("checks", matches)) => checks(matches),
+        Some(("incidents", matches)) => incidents::run(matches),
         Some(("events", matches)) => events(matches),
         Some(("top", matches)) => show_top(matches),
         Some(("check", matches)) => check(matches),

@@ -9,6 +9,7 @@ pub(crate) mod demo;
 pub(crate) mod doctor;
 pub(crate) mod error;
 pub(crate) mod history;
+pub(crate) mod incidents;
 pub(crate) mod inspect;
 pub(crate) mod list;
 pub(crate) mod probe;

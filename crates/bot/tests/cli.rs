@@ -174,7 +174,7 @@ fn a_token_is_not_repeated_when_it_is_wrong() {
 #[test]
 fn help_reads_as_it_was_reviewed() {
     let commands = "run,demo,tls,token,token add,completion,man,tls dev,status,history,report,export,route,mark,nodes,pairs,matrix,\
-        events,top,check,probe,doctor,alert,assets,config,init,join,silence,pulse,reach,reach suggest";
+        incidents,events,top,check,probe,doctor,alert,assets,config,init,join,silence,pulse,reach,reach suggest";
     let help = |command: &str| {
         (format!("help-{}", command.replace(' ', "-")), format!("{command} --help"))
     };

@@ -157,6 +157,48 @@ fn a_report_begins_with_its_conclusion() {
     assert!(older.contains(why), "{older}");
 }
 
+#[test]
+fn incidents_lists_open_ones_first_and_then_the_newest() {
+    let url = serve_with(|_, path| {
+        assert!(path.ends_with("from=-24h"), "{path}");
+        let mut answer: Value = serde_json::from_str(INCIDENTS).unwrap();
+        let mut open = answer["incidents"][0].take();
+        open["headline"] = json!("The bot on goose is down");
+        let closed = |id: &str, minute: u8| {
+            let mut incident = open.clone();
+            incident["id"] = json!(id);
+            incident["headline"] = json!("\u{202e}duck was unreachable");
+            incident["since"] = json!(format!("2023-11-14T22:{minute}:00.000Z"));
+            incident["closed_at"] = json!(format!("2023-11-14T22:{minute}:53.000Z"));
+            incident
+        };
+        let older = closed("00000000000000aa", 10);
+        let mut newer = closed("00000000000000bb", 20);
+        newer["planned"] = json!("kernel update");
+        (200, json!({ "incidents": [older, open, newer], "gaps": [] }).to_string())
+    });
+
+    let output = bot_command().args(["incidents", "--server", &url]).output().unwrap();
+
+    assert_exit(&output, 0, &[]);
+    assert_golden("screen-incidents.txt", &stdout(&output));
+    assert_eq!(stderr(&output), "");
+}
+
+#[test]
+fn incidents_says_when_there_are_none_and_keeps_that_out_of_scripts() {
+    let url = serve_with(|_, _| (200, r#"{ "incidents": [], "gaps": [] }"#.to_owned()));
+    for (flags, expected) in [
+        (&[][..], "No incidents in the last 24 hours.\n"),
+        (&["--state", "open", "--from", "-7d"], "No open incidents in this period.\n"),
+        (&["--plain"], ""),
+        (&["--json"], "[]\n"),
+    ] {
+        let arguments = ["incidents", "--server", &url];
+        assert_eq!(stdout(&bot_command().args(arguments).args(flags).output().unwrap()), expected);
+    }
+}
+
 /// Changes every object in a response.
 fn edit(value: &mut Value, change: &dyn Fn(&mut Map<String, Value>)) {
     match value {

@@ -7,7 +7,7 @@ use crate::cli::history::{at, period};
 use crate::cli::shared_args::{
     form_args, group, network_args, option, pair, server_args, switch, with_help,
 };
-use crate::cli::{history, pulse, reach, setup, silences, tokens};
+use crate::cli::{history, incidents, pulse, reach, setup, silences, tokens};
 use crate::command::demo::BOTS_MAX;
 use crate::command::{assets, demo};
 use crate::render::matrix::METRICS;
@@ -38,6 +38,7 @@ pub(crate) fn command() -> Command {
         .subcommands([status(), routing()])
         .subcommands(history::commands())
         .subcommands(asking())
+        .subcommand(incidents::command())
         .subcommands([reach::command(), pulse::command(), silences::command(), forgetting()])
         .subcommands([probing(), doctor(), alerting(), config(), certificates()])
         .subcommands([tokens::command(), files(), completion(), manual()])

@@ -15,7 +15,7 @@ const SHORT_MIN: usize = 24;
 
 const GROUPS: [(&str, &str); 5] = [
     ("Start", "init join demo run"),
-    ("See the present", "status top matrix nodes pairs reach checks events pulse"),
+    ("See the present", "status incidents top matrix nodes pairs reach checks events pulse"),
     ("Find a cause", "route history report export probe doctor"),
     ("Operate", "silence mark forget alert check"),
     ("Files and help", "config tls token assets completion man"),

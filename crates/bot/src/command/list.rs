@@ -71,6 +71,10 @@ impl List {
         Self { columns, rows, entries, ..Self::default() }
     }
 
+    pub(crate) fn is_empty(&self) -> bool {
+        self.rows.is_empty()
+    }
+
     /// All nodes, or those in a state.
     pub(crate) async fn nodes(server: &Client, state: Option<&str>) -> Result<Self, AskError> {
         let (nodes, entries) = nodes(server, state).await?;
@@ -431,7 +435,7 @@ async fn all<P: DeserializeOwned, T>(
 }
 
 /// The entries of a list in a response, for `--json`.
-fn entries(mut json: Value, list: &str) -> Vec<Value> {
+pub(crate) fn entries(mut json: Value, list: &str) -> Vec<Value> {
     json.get_mut(list).and_then(Value::as_array_mut).map(std::mem::take).unwrap_or_default()
 }
 
