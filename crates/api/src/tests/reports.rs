@@ -242,6 +242,19 @@ async fn equal_marks_of_different_bots_are_all_listed_and_their_copies_are_not()
     assert_eq!(history["marks"].as_array().unwrap().len(), 2, "{history:#}");
 }
 
+#[tokio::test]
+async fn an_export_by_the_name_of_a_node_has_its_latest_incident() {
+    let api = api();
+    let by_id = text(&api, "/api/v2/incidents/00000000000000aa/export", "text/html").await;
+
+    for node in ["duck", "goose"] {
+        let path = format!("/api/v2/incidents/{node}/export");
+        assert_eq!(text(&api, &path, "text/html").await, by_id, "{node}");
+    }
+    api.refuses("/api/v2/incidents/owl/export", 404, "owl had no incident").await;
+    api.refuses("/api/v2/incidents/goose/export?at=21:50", 404, "goose had no incident").await;
+}
+
 /// The mesh so many seconds ago, with these nodes and their zones. The first one answers.
 fn mesh_of(seconds: u64, nodes: &[(&str, &str)]) -> Snapshot {
     let mut mesh = snapshot(0, REFUSED);

@@ -11,7 +11,7 @@ use axum::extract::rejection::{PathRejection, QueryRejection};
 use axum::extract::{Path, Query, State};
 use axum::response::Response;
 use canary_core::check_path::has_path;
-use canary_core::{Snapshot, Wall};
+use canary_core::{NodeName, Snapshot, Wall};
 use canary_history::{Answer, when};
 use canary_insight::format;
 use canary_queries::incidents::incidents_of;
@@ -39,7 +39,7 @@ const SHOWN_MAX: Duration = Duration::from_secs(7 * 24 * 3600);
 const LISTED_MAX: usize = 50;
 /// The chart of a service is that of the first of so many hosts whose record shows the fault.
 const HOSTS_TRIED_MAX: usize = 9;
-/// The latest incident of a check is looked for in this time.
+/// How far back to look for the latest incident of a node or check.
 const LATEST_WITHIN: Duration = Duration::from_secs(31 * 24 * 3600);
 
 /// One incident as an HTML file to send to a provider.
@@ -49,7 +49,7 @@ const LATEST_WITHIN: Duration = Duration::from_secs(31 * 24 * 3600);
 #[cfg_attr(test, utoipa::path(
     get,
     path = "/api/v2/incidents/{id}/export",
-    params(("id" = String, Path, description = "The id of the incident or of its alert, or the name of a check for its latest incident."), Filter),
+    params(("id" = String, Path, description = "The id of the incident or of its alert, or the name of a node or check for its latest incident."), Filter),
     responses(
         (status = 200, body = String, content_type = "text/html", description = "The file."),
         (status = 404, body = Problem, content_type = "application/problem+json", description = "The bot has no record of this incident."),
@@ -76,8 +76,10 @@ async fn file(
     let snapshot = reading.source.snapshot();
     let now = snapshot.now.wall;
     let called = Service::called(&id, &BTreeSet::new(), &snapshot)?;
-    let id = match &called {
-        Some(service) => latest_about(&reading, service, which.time()).await?,
+    let named_node = id.parse().ok().filter(|name| node(&snapshot, name).is_some());
+    let subject = called.as_ref().map(Subject::Service).or(named_node.map(Subject::Node));
+    let id = match subject {
+        Some(subject) => latest_about(&reading, &subject, which.time()).await?.incident.id,
         None => id,
     };
     let Found { mut episode, mut records, namesakes, .. } =
@@ -147,17 +149,44 @@ async fn file(
     Ok(html::download(&format!("incident-{}", when::date(since)), html))
 }
 
-/// The id of the latest incident about a check that had begun at a time.
-async fn latest_about(reading: &Reading, service: &Service, at: Wall) -> Result<String, Problem> {
+/// A node or check whose name the user gave instead of an incident id.
+enum Subject<'a> {
+    Node(NodeName),
+    Service(&'a Service),
+}
+
+impl Subject<'_> {
+    fn is_involved_in(&self, episode: &Episode) -> bool {
+        match self {
+            Self::Node(node) => episode.incident.culprit_includes(node.as_str()),
+            Self::Service(service) => {
+                episode.affected.checks.iter().any(|check| service.was(check))
+            }
+        }
+    }
+
+    fn name(&self) -> &str {
+        match self {
+            Self::Node(node) => node.as_str(),
+            Self::Service(service) => service.check.title(),
+        }
+    }
+}
+
+/// The latest incident of a node or check that had started by `at`.
+async fn latest_about(
+    reading: &Reading,
+    subject: &Subject<'_>,
+    at: Wall,
+) -> Result<Episode, Problem> {
     let (mut episodes, _) = incidents_of(reading, (at.back(LATEST_WITHIN), at), &[]).await;
-    episodes.retain(|episode| episode.affected.checks.iter().any(|check| service.was(check)));
-    let latest = episodes.into_iter().max_by_key(|episode| episode.since).ok_or_else(|| {
+    episodes.retain(|episode| subject.is_involved_in(episode));
+    episodes.into_iter().max_by_key(|episode| episode.since).ok_or_else(|| {
         Problem::not_found(format!(
-            "{} had no incident in 31 days; canary-bot report shows its figures",
-            service.check
+            "{} had no incident in 31 days; canary-bot incidents lists all incidents",
+            subject.name()
         ))
-    })?;
-    Ok(latest.incident.id)
+    })
 }
 
 fn wall(time: &str) -> Wall {

@@ -87,7 +87,8 @@ fn report() -> Command {
 }
 
 fn export() -> Command {
-    let id = "The id of the incident, as status, history and report show it, or of an alert, or the name of a check for its latest one";
+    let id =
+        "The id of an incident or alert, or the name of a node or check for its latest incident";
     Command::new("export")
         .about("Write one incident as an HTML file to send to a provider")
         .arg(Arg::new("id").required(true).value_name("INCIDENT").help(id))
@@ -95,7 +96,7 @@ fn export() -> Command {
             "Take the latest incident with this id that had begun at this time, {TIME}"
         )))
         .args(network_args())
-        .after_help("Example:\n  canary-bot export 42ceebe991fc33d1 > incident.html")
+        .after_help("Examples:\n  canary-bot export 42ceebe991fc33d1 > incident.html\n  canary-bot export db-2 > incident.html")
 }
 
 fn marking() -> Command {

@@ -165,4 +165,17 @@ impl Incident {
             _ => &[],
         }
     }
+
+    /// Whether the culprit is this node, a group with it, or a path that starts or ends there.
+    pub fn culprit_includes(&self, name: &str) -> bool {
+        match &self.culprit {
+            OrNewer::Known(Culprit::Path { source, target, .. }) => {
+                source == name || target == name
+            }
+            OrNewer::Known(Culprit::Groups { from, to, .. }) => {
+                from.nodes.iter().chain(&to.nodes).any(|node| node == name)
+            }
+            _ => self.blamed_nodes().iter().any(|node| node == name),
+        }
+    }
 }
