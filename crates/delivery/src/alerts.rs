@@ -31,7 +31,10 @@ use tokio_util::sync::CancellationToken;
 use self::message::Reporter;
 use crate::outbound::{FailureThrottle, Link, PostError};
 use crate::source::AlertSource;
-pub use receiver::{AlertProtocol, AlertReceiver, receiver_settings, receivers_digest};
+pub use receiver::{
+    AlertProtocol, AlertReceiver, receiver_label, receiver_name, receiver_settings,
+    receivers_digest,
+};
 
 /// How often to look for messages. Incidents change once a second at most. It is not a whole second,
 /// so that an end does not arrive just when a timer of Alertmanager fires.
@@ -111,7 +114,7 @@ impl Courier<'_> {
             Request::Connect if self.link.connects(url, tls).await => Ok(()),
             Request::Connect => {
                 if let Some(left_out) = self.throttle.allows("connect") {
-                    tracing::warn!(receiver = %url, left_out, "cannot connect to the receiver of alerts; this bot and others try again");
+                    tracing::warn!(receiver = %receiver_label(self.receiver), left_out, "cannot connect to the receiver of alerts; this bot and others try again");
                 }
                 Err(Undelivered::temporary(DeliveryFailure::NoConnection))
             }
@@ -138,14 +141,14 @@ impl Courier<'_> {
         let answer = result.map_err(|problem| self.log_failure(message, &problem))?;
         if let Some(effect) = message.effect() {
             let (effect, severity) = (effect.as_str(), message.severity.as_str());
-            tracing::info!(receiver = %receiver.url, id = %message.incident.id, effect, severity, "alert sent: {}", message.headline);
+            tracing::info!(receiver = %receiver_label(receiver), id = %message.incident.id, effect, severity, "alert sent: {}", message.headline);
         }
         if was_failing {
-            tracing::info!(receiver = %receiver.url, "the receiver of alerts accepts them again");
+            tracing::info!(receiver = %receiver_label(receiver), "the receiver of alerts accepts them again");
         }
         if !answer.missed.is_empty() && self.throttle.allows("replica").is_some() {
             let why = answer.missed.join("; ");
-            tracing::warn!(receiver = %receiver.url, why, "an address of the Alertmanager did not accept an alert; check that replica");
+            tracing::warn!(receiver = %receiver_label(receiver), why, "an address of the Alertmanager did not accept an alert; check that replica");
         }
         Ok(())
     }
@@ -153,7 +156,7 @@ impl Courier<'_> {
     fn log_failure(&mut self, message: &Notification, problem: &PostError) -> Undelivered {
         if let Some(left_out) = self.throttle.allows(&problem.kind) {
             tracing::warn!(
-                receiver = %self.receiver.url,
+                receiver = %receiver_label(self.receiver),
                 incident = %message.incident.id,
                 why = problem.why,
                 left_out,

@@ -28,7 +28,8 @@ impl Alerts {
 #[derive(Clone, Debug, Deserialize, Serialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct ReceiverAlerts {
-    /// Its URL without the secret parts, and its number in the settings if others look the same.
+    /// Its name, if it has one, and its URL without the secret parts. If other receivers look the
+    /// same, its number in the settings follows.
     pub receiver: String,
     /// Its `severity` and `wait`, as in a URL. Null if the answering bot does not have this receiver.
     /// Then `unsent` and `failures` are empty.

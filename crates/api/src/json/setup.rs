@@ -71,7 +71,7 @@ pub struct AlertTest {
 #[derive(Debug, Deserialize, Serialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct ReceiverTest {
-    /// The URL of the receiver, without its secret parts.
+    /// The name of the receiver, if it has one, and its URL without the secret parts.
     pub receiver: String,
     /// Its answers to the test alert and to its end. Empty if it refused one.
     pub answers: Vec<String>,

@@ -2,10 +2,11 @@
 
 use std::fmt::Write as _;
 
+use canary_delivery::alerts::receiver_label;
 use serde_json::json;
 
+use super::list::List;
 use crate::AlertReceiver;
-use crate::command::list::List;
 use crate::settings::flags::{FLAGS, Flag, Key, ValueKind, with_headings};
 use crate::settings::named_files::counted;
 use crate::settings::sources::{Given, Sources};
@@ -73,7 +74,7 @@ fn shown(flag: &Flag, given: &Given) -> String {
     let values = counted(flag, given).iter().map(|value| match flag.kind {
         // The path of a webhook is a secret.
         _ if flag.key == Key::AlertUrl => AlertReceiver::new(value)
-            .map_or_else(|_| HIDDEN.to_owned(), |receiver| receiver.url().to_string()),
+            .map_or_else(|_| HIDDEN.to_owned(), |receiver| receiver_label(&receiver)),
         _ if flag.key == Key::WatchdogUrl => {
             canary_delivery::alerts::watchdog::Watchdog::new(value)
                 .map_or_else(|_| HIDDEN.to_owned(), |watchdog| watchdog.url.to_string())

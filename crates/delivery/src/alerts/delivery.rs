@@ -133,7 +133,7 @@ impl AlertReceiver {
                 Err(problem) if message.kind == MessageKind::Ended => return Err(problem),
                 // The page has arrived, so the record must get its key.
                 Err(PostError { why, .. }) => {
-                    tracing::warn!(receiver = %self.url, why, "a warning stays open until the end of its critical alert");
+                    tracing::warn!(receiver = %super::receiver_label(self), why, "a warning stays open until the end of its critical alert");
                 }
             }
         }

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use canary_alerts::{AlertFilter, RECEIVERS_MAX, Receiver, ReceiverKind};
+use canary_core::joiners::is_unprintable;
 use canary_core::stable_hash;
 use canary_insight::Severity;
 use canary_net::origin::{Origin, OriginError};
@@ -14,7 +15,9 @@ use crate::outbound::Link;
 /// The path of the API that accepts alerts.
 pub(super) const ALERTMANAGER_PATH: &str = "/api/v2/alerts";
 /// The names of the options in the URL of a receiver.
-const OPTIONS: &[&str] = &["format", "page", "severity", "token-file", "wait"];
+const OPTIONS: &[&str] = &["format", "name", "page", "severity", "token-file", "wait"];
+/// Longer names are shortened, because they appear in tables and in every stored notification.
+const NAME_CHARS_MAX: usize = 64;
 /// A longer wait is probably a mistake, such as `30h` for `30s`, and would hide all incidents.
 const WAIT_MAX: Duration = Duration::from_secs(3600);
 
@@ -259,7 +262,7 @@ impl AlertReceiver {
 /// The result of a test notification, or of a test call of the watchdog.
 #[derive(Debug)]
 pub struct TestResult {
-    /// The URL, without its secret parts.
+    /// See [`receiver_label`].
     pub receiver: String,
     /// The responses, or why a request wasn't accepted.
     pub result: Result<Vec<String>, String>,
@@ -268,7 +271,22 @@ pub struct TestResult {
 impl TestResult {
     /// Adds the receiver to the result of [`AlertReceiver::test`].
     pub fn of(receiver: &AlertReceiver, result: Result<Vec<String>, String>) -> Self {
-        Self { receiver: receiver.url.to_string(), result }
+        Self { receiver: receiver_label(receiver), result }
+    }
+}
+
+/// The name that the `name` option gives a receiver, if any.
+pub fn receiver_name(receiver: &AlertReceiver) -> Option<String> {
+    let given = receiver.url.option("name")?.trim();
+    let name: String = given.chars().filter(|c| !is_unprintable(*c)).take(NAME_CHARS_MAX).collect();
+    (!name.is_empty()).then_some(name)
+}
+
+/// How a receiver appears in lists and logs: its name, if any, and its URL without the secret parts.
+pub fn receiver_label(receiver: &AlertReceiver) -> String {
+    match receiver_name(receiver) {
+        Some(name) => format!("{name} ({})", receiver.url),
+        None => receiver.url.to_string(),
     }
 }
 

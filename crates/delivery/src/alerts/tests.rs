@@ -37,6 +37,21 @@ fn the_path_of_the_url_tells_an_alertmanager_from_a_webhook() {
 }
 
 #[test]
+fn a_name_is_shown_but_does_not_change_which_receiver_it_is() {
+    let unnamed = AlertReceiver::new("https://chat/hooks/secret").unwrap();
+    for (options, label) in [
+        ("name=oncall", "oncall (https://chat)"),
+        ("name=on%20call%0A%1B", "on call (https://chat)"),
+        ("name=", "https://chat"),
+    ] {
+        let named = AlertReceiver::new(&format!("https://chat/hooks/secret#{options}")).unwrap();
+        assert_eq!(receiver_label(&named), label);
+        assert_eq!(named.review(false), Ok(Vec::new()));
+        assert_eq!(receivers_digest(Some(&named)), receivers_digest(Some(&unnamed)));
+    }
+}
+
+#[test]
 fn two_bots_give_an_alert_the_same_labels_and_its_end_follows_its_start() {
     let now = Wall::from_unix_millis(1_700_000_000_000);
     let message = message::test(MessageKind::Ended, &"owl".parse().unwrap(), now);

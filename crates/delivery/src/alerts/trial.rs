@@ -8,7 +8,7 @@ use http::StatusCode;
 use tokio::sync::Semaphore;
 
 use super::message::{self, Reporter};
-use super::receiver::{AlertProtocol, AlertReceiver, TestResult};
+use super::receiver::{AlertProtocol, AlertReceiver, TestResult, receiver_label};
 use super::watchdog::Watchdog;
 use crate::outbound::{Delivered, Link, PostError};
 use crate::source::AlertSource;
@@ -101,14 +101,14 @@ impl Receivers {
         Self { all, watchdog, tests: Semaphore::new(1) }
     }
 
-    /// The name of each by its position. URLs that differ only in their secrets get their numbers in
-    /// the settings.
+    /// The label of each, by its position. Receivers that would look the same are numbered in the
+    /// order of the settings.
     pub fn names(&self) -> Vec<String> {
         let Some(all) = &self.all else { return Vec::new() };
         let mut names = Vec::new();
         for receiver in all.in_order() {
-            let mut name = receiver.url.to_string();
-            if all.all().filter(|other| other.url.to_string() == name).count() > 1 {
+            let mut name = receiver_label(receiver);
+            if all.all().filter(|other| receiver_label(other) == name).count() > 1 {
                 let before = all.all().take_while(|other| !std::ptr::eq(*other, receiver)).count();
                 name += &format!(" (receiver {})", before + 1);
             }

@@ -2,6 +2,7 @@
 
 use canary_core::ServiceCheck;
 use canary_core::reach::{Rule, RuleKind};
+use canary_delivery::alerts::{receiver_label, receiver_name};
 use canary_node::CheckSetting;
 
 use crate::AlertReceiver;
@@ -50,7 +51,7 @@ impl List {
     fn shown(self, entry: &str) -> Option<String> {
         Some(match self {
             Self::Checks => entry.parse::<CheckSetting>().ok()?.to_string(),
-            Self::Receivers => AlertReceiver::new(entry).ok()?.url().to_string(),
+            Self::Receivers => receiver_label(&AlertReceiver::new(entry).ok()?),
             Self::Rules(kind) => Rule::parse(kind, entry).ok()?.to_string(),
         })
     }
@@ -104,7 +105,9 @@ impl List {
         }
         let bare = entry.split('#').next().unwrap_or_default();
         let check = shown.parse::<ServiceCheck>().ok().filter(|_| self == Self::Checks);
+        let receiver = AlertReceiver::new(entry).ok().filter(|_| self == Self::Receivers);
         shown == text
+            || receiver.is_some_and(|receiver| is_receiver_called(&receiver, text))
             || self.is_same(entry, text)
             || self.is_same(bare, text)
             || check.is_some_and(|of| of.is_called(text))
@@ -150,6 +153,11 @@ impl List {
     }
 }
 
+/// Whether `text` is the name of a receiver, or its URL as commands show it.
+fn is_receiver_called(receiver: &AlertReceiver, text: &str) -> bool {
+    receiver_name(receiver).is_some_and(|name| name == text) || receiver.url().to_string() == text
+}
+
 /// The option of an entry that begins with this key.
 fn option<'a>(entry: &'a str, key: &str) -> Option<&'a str> {
     entry.split_once('#')?.1.split('&').find(|option| option.starts_with(key))
@@ -181,5 +189,16 @@ mod tests {
         assert_eq!(entries, ["http://lb.example/#name=shop", "http://lb.example/#name=api"]);
         assert_eq!(List::Checks.find(&entries, "api"), Ok(Some(1)));
         assert_eq!(List::Checks.find(&entries[..1], "http://lb.example/#name=api"), Ok(None));
+    }
+
+    #[test]
+    fn a_receiver_is_found_by_its_name_and_renamed_in_place() {
+        let mut entries = Vec::new();
+        for url in ["https://chat/a#name=team", "https://chat/b", "https://chat/b#name=oncall"] {
+            List::Receivers.add(&mut entries, url).unwrap();
+        }
+        assert_eq!(entries, ["https://chat/a#name=team", "https://chat/b#name=oncall"]);
+        assert_eq!(List::Receivers.find(&entries, "oncall"), Ok(Some(1)));
+        assert_eq!(List::Receivers.find(&entries[..1], "https://chat"), Ok(Some(0)));
     }
 }
