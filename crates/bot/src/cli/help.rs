@@ -5,8 +5,7 @@ use clap::Command;
 const USAGE: &str =
     "canary-bot <COMMAND>\n       canary-bot [SETTINGS]    the same as canary-bot run";
 const END: &str = "\
-canary-bot run --help       lists the settings of a bot
-canary-bot COMMAND --help   describes a command
+canary-bot COMMAND --help   describes a command (run --help lists the settings)
 canary-bot --version        prints the version
 ";
 
