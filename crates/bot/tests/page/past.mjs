@@ -56,7 +56,8 @@ await step("a report has the incident, which can be saved as a file", async () =
   await page.click("#report-form button");
   await until(page, "report", "zone=west → zone=east");
   await until(page, "report", failed);
-  assert.match(await text(page, "report"), /^Incidents\d+.*Worst pair.* ↔ .* was available/);
+  const conclusionFirst = /^The network .* was available.*Incidents\d+.*Worst pair.* ↔ /;
+  assert.match(await text(page, "report"), conclusionFirst);
   await accessible(page, "a report");
   await page.screenshot({ path: `${pictures}/report.png`, fullPage: true });
   const printing = page.waitForEvent("download");
