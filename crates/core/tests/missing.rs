@@ -479,6 +479,29 @@ fn a_host_that_stays_down_after_all_bots_were_restarted_is_missing() {
 }
 
 #[test]
+fn a_stored_node_that_a_peer_mentions_is_missing_unless_it_ran_since_the_restart() {
+    let (owl, goose) = (record("owl"), record("goose"));
+    let returned = next_run(&goose);
+    for (what, mentioned, age, expected) in [
+        ("the peer stored it too", &goose, 15, Some(Status::Dead)),
+        ("it ran all the time", &goose, 1, None),
+        ("it was restarted just before this bot", &returned, 15, None),
+    ] {
+        let mut core = restarted(&[&owl, &goose], Duration::from_secs(5));
+        let owl = next_run(&owl);
+        admit(&mut core, &owl, at(10));
+        let mock = |output: &Output, _| match peer_of(output) {
+            Some(peer) if peer.name == owl.name => well(output),
+            _ => fails(output, Failure::Refused),
+        };
+        run(&mut core, 20, 9_500, mock);
+        deliver(&mut core, &owl, silent_for(mentioned, Duration::from_secs(age)), at(9_500));
+        run(&mut core, 9_500, 12_000, mock);
+        assert_eq!(listed(&core, &goose, 12_000), expected, "{what}");
+    }
+}
+
+#[test]
 fn stored_nodes_that_do_not_belong_to_the_mesh_any_more_are_not_missing() {
     let goose = record("goose");
     let other_mesh = Record { mesh: "staging".parse().unwrap(), ..(*goose).clone() };

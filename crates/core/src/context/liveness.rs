@@ -278,6 +278,15 @@ impl Liveness {
         StatusChange::Died
     }
 
+    /// Marks a member as dead since its latest evidence, without the wait of a suspicion.
+    pub(crate) fn go_missing(&mut self, now: Moment) -> StatusChange {
+        if !self.status.is_present() {
+            return StatusChange::None;
+        }
+        *self = Self::missing(self.heartbeat, now.time.since(self.evidence_at), now);
+        StatusChange::Died
+    }
+
     /// Handles a goodbye of the member. After that only a new incarnation is alive again.
     pub fn leave(&mut self, now: Moment) -> StatusChange {
         if self.status == Status::Left {

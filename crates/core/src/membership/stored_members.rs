@@ -15,7 +15,7 @@ use std::sync::Arc;
 
 use super::Membership;
 use crate::context::Context;
-use crate::context::liveness::Status;
+use crate::context::liveness::{Liveness, Status};
 use crate::context::member::Member;
 use crate::context::request_budget::Priority;
 use crate::identity::{Instance, Record, Target};
@@ -149,14 +149,21 @@ impl Membership {
 
     /// The stored nodes that this bot has not found again, and that did not end.
     fn absent<'a>(&'a self, cx: &'a Context) -> impl Iterator<Item = &'a (Arc<Record>, Time)> {
-        let is_found = |member: &Member| {
-            member.known || member.is_present() || member.liveness.status() == Status::Left
-        };
         self.stored.nodes.iter().filter(move |(record, _)| {
-            let slot = cx.members.named(&record.name);
-            !slot.and_then(|slot| cx.members.get(slot)).is_some_and(is_found)
+            let member = cx.members.named(&record.name).and_then(|slot| cx.members.get(slot));
+            !member.is_some_and(|member| self.is_found(member, record))
                 && !self.expected.has_ended(record.instance)
         })
+    }
+
+    /// Whether there is evidence of a stored node from after the list was stored. That a peer
+    /// mentions the node isn't enough, because the peer may have it from its own stored list.
+    fn is_found(&self, member: &Member, stored: &Record) -> bool {
+        let has_run_since = member.record.instance != stored.instance
+            || member.liveness.evidence_at() > self.expected.started();
+        member.known
+            || member.liveness.status() == Status::Left
+            || member.is_present() && has_run_since
     }
 
     /// Finds out which stored nodes are missing. Runs once a second.
@@ -193,6 +200,9 @@ impl Membership {
             }
         }
         for (record, evidence_at) in absent {
+            if let Some(slot) = cx.members.named(&record.name) {
+                cx.change_life(slot, Liveness::go_missing);
+            }
             if let Some(slot) = self.expect_absent(record, evidence_at, cx)
                 && let Some(member) = cx.members.get_mut(slot)
             {
