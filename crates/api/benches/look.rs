@@ -145,7 +145,7 @@ fn twenty_watchers_of_forty() -> bool {
     let (alone, _) = watch(0);
     let (watched, bytes) = watch(20);
     println!(
-        "        40 nodes: {alone:.2} % of a core without watchers, {watched:.2} % with 20, which read {bytes} bytes"
+        "        40 nodes: {alone:.2}% of a core without watchers, {watched:.2}% with 20, which read {bytes} bytes"
     );
     check("twenty watchers of 40 nodes", (watched - alone).max(0.0), 2.0, "% of a core")
 }

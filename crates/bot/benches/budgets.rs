@@ -84,7 +84,7 @@ fn check(what: &str, figure: f64, limit: f64, unit: &str) -> bool {
 /// Compares the CPU time of a bot with the share of a core that its bare `handshakes` take. That
 /// ratio depends little on the machine.
 fn check_cpu(percent: f64, handshakes: f64, ratio_max: f64) -> bool {
-    println!("         {percent:.2} % of a core, bare handshakes {:.2} %", handshakes * 100.0);
+    println!("         {percent:.2}% of a core, bare handshakes {:.2}%", handshakes * 100.0);
     check("CPU", percent / 100.0 / handshakes, ratio_max, "times the handshakes")
 }
 

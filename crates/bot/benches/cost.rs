@@ -143,7 +143,7 @@ fn look(program: &Path, part: Setup) {
     let each = |figure: f64| figure / BOTS as f64;
     println!("  {}", program.display());
     println!(
-        "    a bot: {:.2} % of a core, {:.2} kB/s, {:.1} exchanges/s, {} system calls/s, {} allocations/s",
+        "    a bot: {:.2}% of a core, {:.2} kB/s, {:.1} exchanges/s, {} system calls/s, {} allocations/s",
         each(cpu) * 100.0,
         each(bytes) / 1000.0,
         each(exchanges),

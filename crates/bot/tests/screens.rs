@@ -153,7 +153,8 @@ fn a_report_begins_with_its_conclusion() {
         })
     }));
     assert!(older.starts_with("The network ") && !older.contains("worst pair"), "{older}");
-    let why = "100.000 % of the measured time. 0.04 % of the period was measured.\nOnly a measured outage";
+    let why =
+        "100.000% of the measured time. 0.04% of the period was measured.\nOnly a measured outage";
     assert!(older.contains(why), "{older}");
 }
 

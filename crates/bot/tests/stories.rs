@@ -12,7 +12,7 @@ use crate::support::{
 };
 
 const PROBE_TIMEOUT_NANOS: u64 = 3_000_000_000;
-/// Bots publish latencies as codes that are accurate to 0.05 %.
+/// Bots publish latencies as codes that are accurate to 0.05%.
 const CODE_ERROR: f64 = 1.0005;
 /// The number of threads that read the matrices of a large mesh.
 const LOOKERS: usize = 8;

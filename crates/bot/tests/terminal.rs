@@ -353,7 +353,7 @@ fn a_probe_shows_phases_and_how_it_fails() {
         "{text}"
     );
     assert!(
-        lines[2].starts_with(&format!("{target}: 2 attempts, 0 failed (0 %); total min ")),
+        lines[2].starts_with(&format!("{target}: 2 attempts, 0 failed (0%); total min ")),
         "{text}"
     );
     bots[1].kill();
@@ -488,7 +488,7 @@ fn top_is_live_and_follows_its_keys() {
     terminal.press(&["Up"]);
     terminal.shows("bot-00 -> bot-01: ");
     terminal.press(&["m", "m", "m"]);
-    terminal.shows("bot-01: 0.0 %;");
+    terminal.shows("bot-01: 0.0%;");
     terminal.press(&["m", "m"]);
     bots[1].kill();
     terminal.shows("bot-01 has been unreachable");

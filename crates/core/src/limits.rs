@@ -531,7 +531,7 @@ pub const SEARCH_FLOWS: usize = 42;
 pub const FLOW_TRACES_MAX: u8 = 3;
 /// The same for a flow that loses packets. The further ones follow when all flows are traced.
 pub const LOSSY_FLOW_TRACES_MAX: u8 = 12;
-/// How long the flows are measured. With a loss of 2 %, nearly each one has lost a packet by then.
+/// How long the flows are measured. With a loss of 2%, nearly each one has lost a packet by then.
 pub const SEARCH_TIME: Duration = Duration::from_secs(240);
 /// The search is repeated so often while its incident lasts. The routes may have changed.
 pub const SEARCH_AGAIN_AFTER: Duration = Duration::from_secs(3600);

@@ -27,7 +27,7 @@ fn the_spellings_of_a_rule_have_one_text() {
         (Reach, "role=hub <- *", "*->role=hub"),
         (Reach, "owl ↔ jay", "owl<->jay"),
         (Reach, "same: zone", "same:zone"),
-        (Reach, "a<->b # loss = 0.1 % & rtt = 0.005s", "a<->b#rtt=5ms&loss=0.1%"),
+        (Reach, "a<->b # loss = 0.1% & rtt = 0.005s", "a<->b#rtt=5ms&loss=0.1%"),
         (Reach, "a->b#rtt=250us", "a->b#rtt=0.25ms"),
         (Never, "tier=web → tier=db : 5432", "tier=web->tier=db:5432"),
         (Never, "same:tier:22", "same:tier:22"),

@@ -56,7 +56,7 @@ pub struct Sample {
 pub struct Latency {
     /// The median.
     pub median: LatencyCode,
-    /// The largest. It is exact to 5 % of its distance from the median.
+    /// The largest. It is exact to 5% of its distance from the median.
     pub worst: LatencyCode,
 }
 

@@ -106,7 +106,7 @@ fn the_availability_of_a_month_is_that_of_its_planted_breaks() {
     let planted = breaks.iter().map(|known| known.end - known.start).sum::<u64>() as f64 / 1e3;
     let [found, planted] =
         [down as f64, planted].map(|down| 100.0 * (1.0 - down / (MONTH * 60) as f64));
-    println!("{found:.4} % of {planted:.4} %");
+    println!("{found:.4}% of {planted:.4}%");
     assert!((found - planted).abs() < 0.01 && planted < 99.0, "{found} {planted}");
     assert_eq!((up + down, any_down), (MONTH * 60, down));
 }

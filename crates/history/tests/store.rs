@@ -512,7 +512,7 @@ fn first_version() -> Vec<Record> {
 #[test]
 fn files_of_every_version_are_read() {
     let found = records(&released_file("1", &first_version()), &all());
-    // The worst latency is stored with 5 % of its distance from the median.
+    // The worst latency is stored with 5% of its distance from the median.
     let rounded = records(&packed(&first_version(), usize::MAX), &all());
     assert_eq!(found, rounded);
     assert_eq!(found.len(), first_version().len());

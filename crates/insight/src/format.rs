@@ -123,17 +123,17 @@ pub(crate) fn rounded_latency(latency: Duration) -> String {
     format!("{} ms", (millis / step).round() * step)
 }
 
-/// A number of percent with a fixed number of decimals, such as `8.0 %`.
+/// A number of percent with a fixed number of decimals, such as `8.0%`.
 pub fn percent(number: f64, decimals: usize) -> String {
-    format!("{number:.decimals$} %")
+    format!("{number:.decimals$}%")
 }
 
 /// A number of percent that is already rounded.
 pub(crate) fn rounded_percent(number: impl Display) -> String {
-    format!("{number} %")
+    format!("{number}%")
 }
 
-/// A share with so many decimals. Only the whole is 100 %, and a tiny share gets more decimals.
+/// A share with so many decimals. Only the whole is 100%, and a tiny share gets more decimals.
 pub fn share(ratio: f64, mut decimals: usize) -> String {
     if ratio > 0.0 {
         decimals = decimals.max((-(ratio * 100.0).log10()).ceil() as usize).min(DECIMALS_MAX);

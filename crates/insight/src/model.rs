@@ -111,7 +111,7 @@ pub(crate) struct Model {
     /// The shares of attempts that a cause is first assumed to spoil. The best one is then refined.
     pub(crate) rates: [f64; 4],
     /// If this share of the attempts to connect fails, users notice it more than lost packets.
-    /// On a link that loses 15 % of its packets, one attempt in twenty fails.
+    /// On a link that loses 15% of its packets, one attempt in twenty fails.
     pub(crate) fails_often: f64,
     /// Pairs under one cause differ by up to this factor, so less is no sign of a second cause.
     pub(crate) unevenness: f64,

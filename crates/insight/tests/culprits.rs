@@ -153,7 +153,7 @@ fn connections_that_fail_at_times_are_critical_and_shown_in_per_cent() {
         assert_eq!(incident.culprit.to_string(), culprit, "{}", report.verdict);
         assert_eq!(incident.subkind, Some(Subkind::SomeConnectionsFail));
         assert_eq!(incident.severity, Severity::Critical);
-        contains(&report, &["about 50 % of the connections"]);
+        contains(&report, &["about 50% of the connections"]);
         lab.half.clear();
         let report = watch(&mut lab, &mut insight, 60);
         assert!(report.open.is_empty(), "{}", report.verdict);

@@ -461,9 +461,9 @@ fn a_fault_of_some_paths_between_two_zones_keeps_its_incidents() {
         let ids = |report: &Report| -> BTreeSet<_> {
             report.open.iter().map(|incident| incident.id).collect()
         };
-        assert!(!before.open.is_empty(), "{share} %");
+        assert!(!before.open.is_empty(), "{share}%");
         let state = |report: &Report| (ids(report), report.closed.len());
-        assert_eq!(state(&before), state(&after), "{share} %");
+        assert_eq!(state(&before), state(&after), "{share}%");
     }
 }
 

@@ -51,7 +51,7 @@ impl Observer {
     fn check(&self, side: &str) -> bool {
         let percent = 100.0 * self.used.div_duration_f64(self.due - CUT_AT);
         let named = self.named_after.map_or("never".to_owned(), |at| format!("after {at:.0?}"));
-        println!("the {side} side names the cut {named}, with {percent:.1} % of a core");
+        println!("the {side} side names the cut {named}, with {percent:.1}% of a core");
         self.wrong.iter().for_each(|summary| println!("  wrong: {summary}"));
         self.named_after.is_some_and(|after| after <= NAMED_WITHIN)
             && percent <= CORE_PERCENT_MAX

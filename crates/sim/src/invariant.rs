@@ -242,7 +242,7 @@ pub fn false_deaths(
 
 /// Whether no latency anywhere is above the probe timeout.
 pub fn no_bogus_latency(world: &World, probe_timeout: Duration) -> bool {
-    // A code is exact to 0.05 %, so a latency at the timeout may read as slightly above it.
+    // A code is exact to 0.05%, so a latency at the timeout may read as slightly above it.
     let longest = probe_timeout.mul_f64(1.0005);
     world.snapshots().all(|snapshot| {
         let own = snapshot.members.iter().all(|member| match member.pair.main().latest() {

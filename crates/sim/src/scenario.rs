@@ -98,19 +98,19 @@ pub const ALL: &[Scenario] = &[
         "start-on-little-cpu",
         2,
         overload::start,
-        "all start at one instant, with 5 % of a core each",
+        "all start at one instant, with 5% of a core each",
     ),
     Scenario::new(
         "switch-on-little-cpu",
         2,
         overload::switch,
-        "all packets are lost for 60 s, with 5 % of a core for each host",
+        "all packets are lost for 60 s, with 5% of a core for each host",
     ),
     Scenario::new(
         "pause-on-little-cpu",
         2,
         overload::pause,
-        "all stand still for 20 s, with 5 % of a core for each host",
+        "all stand still for 20 s, with 5% of a core for each host",
     ),
     Scenario::new("chaos", 3, chaos, "faults of all kinds, drawn from the seed, then peace"),
 ];

@@ -43,8 +43,8 @@ const CASES: [Case; 8] = [
     Case { name: "loss, path", fault: LOSS, location: Location::Path, seconds: 420 },
     Case { name: "loss, node", fault: LOSS, location: Location::Node, seconds: 120 },
     Case { name: "loss, zone", fault: LOSS, location: Location::Zone, seconds: 120 },
-    Case { name: "3 % loss, node", fault: LOW_LOSS, location: Location::Node, seconds: 420 },
-    Case { name: "3 % loss, zone", fault: LOW_LOSS, location: Location::Zone, seconds: 420 },
+    Case { name: "3% loss, node", fault: LOW_LOSS, location: Location::Node, seconds: 420 },
+    Case { name: "3% loss, zone", fault: LOW_LOSS, location: Location::Zone, seconds: 420 },
 ];
 
 /// The direction that incidents named.

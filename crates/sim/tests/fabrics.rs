@@ -11,7 +11,7 @@ const SPINE: Switch = Switch::Spine(1);
 const UP: Lossy = Lossy::Wire { from: LEAF, to: SPINE };
 const DOWN: Lossy = Lossy::Wire { from: SPINE, to: LEAF };
 
-/// Four racks and two spines. One link loses 12 %.
+/// Four racks and two spines. One link loses 12%.
 fn usual() -> Fabric {
     Fabric {
         seed: 1,

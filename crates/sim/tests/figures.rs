@@ -55,7 +55,7 @@ fn a_case_with_another_outcome_fails_the_check_until_its_result_is_written() {
 
     let (_, printed) = run(&root, PLAY);
     let score = printed.lines().find(|line| line.contains("name in time")).unwrap();
-    assert!(score.contains("90.0 %, 9 of 10") && score.contains("100.0 %, 10 of 10"), "{printed}");
+    assert!(score.contains("90.0%, 9 of 10") && score.contains("100.0%, 10 of 10"), "{printed}");
     assert!(printed.contains(replay), "{printed}");
     assert_eq!(fs::read_to_string(root.join(FIXED)).unwrap(), written);
 }
@@ -67,7 +67,7 @@ fn the_manual_shows_the_results_and_an_edited_figure_fails_the_check() {
     assert!(page.starts_with("Above\n") && page.ends_with("\nBelow\n"), "{page}");
     assert!(!page.contains("outdated"), "{page}");
 
-    replace_first(&root.join(FIGURES), "| 100.0 %, 10 of 10 |", "| 100.0 %, 99 of 99 |");
+    replace_first(&root.join(FIGURES), "| 100.0%, 10 of 10 |", "| 100.0%, 99 of 99 |");
     let (code, printed) = run(&root, CHECK);
     assert!(code == 1 && printed.contains("figures.md does not show the results"), "{printed}");
 

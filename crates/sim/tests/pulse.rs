@@ -137,7 +137,7 @@ fn a_low_loss_is_remembered_without_the_time_after_its_repair() {
     let during = percent(&mesh.watch(200).open[0].summary);
     mesh.world.impair(Vec::new());
     let after = percent(&mesh.watch(150).closed[0].summary);
-    assert!(after >= 0.85 * during, "{during} %, then {after} %");
+    assert!(after >= 0.85 * during, "{during}%, then {after}%");
 }
 
 #[test]

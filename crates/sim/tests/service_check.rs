@@ -120,7 +120,7 @@ impl Mesh {
 fn an_impaired_path_is_one_warning_that_names_its_hosts_and_ends() {
     let ping = "ping:10.0.0.9#name=printer";
     let table: [(&str, Effect, Range<usize>, &[&str]); 7] = [
-        (DB, LOSS, ALL, &["10 % of the packets between all hosts and db", "accept queue"]),
+        (DB, LOSS, ALL, &["10% of the packets between all hosts and db", "accept queue"]),
         (DB, LOSS, 3..HOSTS, &["packets between zone b and db", "path from there"]),
         (DB, Effect::Drop(0.2), 4..5, &["packets between b4 and db"]),
         (ping, LOSS, ALL, &["packets between all hosts and printer", "limit for pings"]),

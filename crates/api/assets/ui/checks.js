@@ -25,8 +25,8 @@ function failure({ kind }, { status, failure, reason }) {
 function flaws({ results, packet_loss_ratio: loss, error_ratio: errors, window_seconds: time }) {
   const dead = results.find((result) => result.dead_address)?.dead_address;
   return [
-    loss >= 0.005 && `${Math.round(loss * 100)} % of the packets lost in ${time / 60} min`,
-    errors >= 0.005 && `${Math.round(errors * 100)} % failed in ${time / 60} min`,
+    loss >= 0.005 && `${Math.round(loss * 100)}% of the packets lost in ${time / 60} min`,
+    errors >= 0.005 && `${Math.round(errors * 100)}% failed in ${time / 60} min`,
     dead && `${dead} does not work`,
   ].filter(Boolean);
 }

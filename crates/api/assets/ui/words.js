@@ -19,8 +19,8 @@ export function millis(seconds) {
 
 export function percent(ratio) {
   if (ratio === null || ratio === undefined) return "–";
-  if (ratio > 0 && ratio < 0.001) return "<0.1 %";
-  return `${(ratio * 100).toFixed(ratio > 0 && ratio < 0.1 ? 1 : 0)} %`;
+  if (ratio > 0 && ratio < 0.001) return "<0.1%";
+  return `${(ratio * 100).toFixed(ratio > 0 && ratio < 0.1 ? 1 : 0)}%`;
 }
 
 /** A value of a metric with its unit. */
@@ -30,7 +30,7 @@ export const value = (number, unit) => (unit === "ratio" ? percent(number) : dur
 export function tick(number, unit) {
   const short = (scaled) => Number(scaled.toPrecision(3));
   if (number === 0) return "0";
-  if (unit === "ratio") return `${short(number * 100)} %`;
+  if (unit === "ratio") return `${short(number * 100)}%`;
   return number >= 1 ? `${short(number)} s` : `${short(number * 1000)} ms`;
 }
 

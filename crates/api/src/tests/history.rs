@@ -286,8 +286,8 @@ async fn a_stored_incident_gets_a_headline_in_the_right_tense() {
             "Some connections from duck to goose failed",
         ),
         (
-            json!({ "kind": "group_lossy", "summary": "about 10 % of the packets from zone=a (4 nodes) to zone=b (2 nodes) have been lost since 22:03:30 UTC: look." }),
-            "About 10 % of the packets from zone a to zone b were lost",
+            json!({ "kind": "group_lossy", "summary": "about 10% of the packets from zone=a (4 nodes) to zone=b (2 nodes) have been lost since 22:03:30 UTC: look." }),
+            "About 10% of the packets from zone a to zone b were lost",
         ),
         (
             json!({ "kind": "outbound_broken", "subkind": "host_exhausted", "culprit": node }),
@@ -552,8 +552,8 @@ async fn a_node_that_measured_or_was_reached_was_not_dead() {
 
 #[tokio::test]
 async fn a_low_loss_without_an_incident_prevents_the_acquittal_of_its_paths() {
-    let summary = "About 0.5 % of the packets are lost: look at the links and queues there.";
-    let doubt = "Unknown: the probes between duck and owl show no fault, but about 0.5 % of the packets are lost: look at the links and queues there.";
+    let summary = "About 0.5% of the packets are lost: look at the links and queues there.";
+    let doubt = "Unknown: the probes between duck and owl show no fault, but about 0.5% of the packets are lost: look at the links and queues there.";
     for (scope, nodes, from, is_affected) in [
         ("everywhere", &[][..], "-20m", true),
         ("node", &["owl"], "-20m", true),

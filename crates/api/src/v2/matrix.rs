@@ -35,7 +35,7 @@ const MAGIC: &[u8; 4] = b"CBM1";
 /// The state of the pair of a node with itself.
 const SELF: u8 = 0x40;
 /// The lowest bits of a latency are noise, which does not compress. Without them, packed values are
-/// still accurate to 0.8 %.
+/// still accurate to 0.8%.
 const KEPT_BITS: u16 = !7;
 /// Replaces the removed bits by the middle of their range.
 const MIDDLE: u16 = 4;
@@ -249,7 +249,7 @@ impl Shown {
 /// 3 timeout, 4 tls, 5 reset, 6 protocol, 7 auth, 8 identity, 9 local, 13 other), 0x40 (the node
 /// itself), 0x41 (not required) or 0x42 (forbidden). If the result is too old, 0x80 is added. A
 /// value of 0 means that there is no value.
-/// Otherwise a latency is `1 ns · exp((value − 1) · 27.631021 / 16383)`, within 0.8 %, and a ratio
+/// Otherwise a latency is `1 ns · exp((value − 1) · 27.631021 / 16383)`, within 0.8%, and a ratio
 /// is `(value − 1) / 10000`.
 #[cfg_attr(test, utoipa::path(
     get,

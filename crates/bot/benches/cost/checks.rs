@@ -52,5 +52,5 @@ pub(crate) fn look() {
     wait(LOOK, || false);
     let [with, without] =
         [0, 1].map(|bot| (cpu(&bots[bot]) - before[bot]) / begun.elapsed().as_secs_f64() * 100.0);
-    println!("ten checks: {with:.3} % of a core, none: {without:.3} %");
+    println!("ten checks: {with:.3}% of a core, none: {without:.3}%");
 }

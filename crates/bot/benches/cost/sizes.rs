@@ -24,7 +24,7 @@ pub(crate) fn look(program: &Path) {
         let probe = (fast.cpu - slow.cpu) / (fast.probes - slow.probes);
         let mesh = slow.cpu - slow.probes * probe;
         println!(
-            "    {bots} bots: {:.2} % of a core for the mesh, {:.2} ms of CPU for a probe; {:.1} % with {PROBE_RATE_MAX} probes/s",
+            "    {bots} bots: {:.2}% of a core for the mesh, {:.2} ms of CPU for a probe; {:.1}% with {PROBE_RATE_MAX} probes/s",
             mesh * 100.0,
             probe * 1000.0,
             (mesh + PROBE_RATE_MAX * probe) * 100.0,

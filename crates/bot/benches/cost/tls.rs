@@ -88,7 +88,7 @@ pub(crate) fn look(programs: &[PathBuf]) {
 fn print([plain, tls, often, seldom]: [Work; 4], floor: f64) {
     for (name, work) in [("plain", plain), ("TLS", tls)] {
         let (percent, kilobytes) = (work.cpu * 100.0, work.bytes / 1000.0);
-        println!("  a bot of {BOTS}, {name}: {percent:.2} % of a core, {kilobytes:.1} kB/s");
+        println!("  a bot of {BOTS}, {name}: {percent:.2}% of a core, {kilobytes:.1} kB/s");
     }
     println!("  TLS takes {:.2} times the CPU (goal: 1.5)", tls.cpu / plain.cpu);
     let probes = often.probes - seldom.probes;

@@ -34,7 +34,7 @@ pub(crate) fn run(seconds: u32) -> bool {
     let in_steady = cpu_of_each(&steady) - before[0];
     let in_fleet = cpu_of_each(&fleet.lasting) - before[1];
     for (mesh, cpu) in [("steady", in_steady), ("changing", in_fleet)] {
-        println!("         {mesh}: {:.2} % of a core", 100.0 * cpu / f64::from(seconds));
+        println!("         {mesh}: {:.2}% of a core", 100.0 * cpu / f64::from(seconds));
     }
     let path = format!("/api/v2/report?from={begun}");
     let report = get_json(fleet.lasting[0].api(), &path).unwrap();

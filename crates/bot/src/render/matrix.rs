@@ -316,7 +316,7 @@ impl Grid {
             Cell::Forbidden => "forbidden".to_owned(),
             Cell::Failed(kind) => format!("failed ({kind})"),
             Cell::Ok(None) => "ok".to_owned(),
-            Cell::Ok(Some(loss)) if self.is_ratio() => format!("{} %", format::cell_share(*loss)),
+            Cell::Ok(Some(loss)) if self.is_ratio() => format!("{}%", format::cell_share(*loss)),
             Cell::Ok(Some(seconds)) => format::latency(*seconds),
         }
     }

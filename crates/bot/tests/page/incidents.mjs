@@ -203,7 +203,7 @@ await step("the export marks the lossy link, and the report fits one page", asyn
   assert.ok(exported.includes(MARKUP) && exported.includes("core-1.example.net"));
   for (const address of link.addresses) assert.ok(html.includes(`<mark>${address}</mark>`));
   const report = await reviewFile("report", await on(home, "canary-bot report --html"));
-  for (const words of ["a ↔ b", "within b\tmain\t100.000 %", `${MARKUP}\tmain`, "shop was slow"])
+  for (const words of ["a ↔ b", "within b\tmain\t100.000%", `${MARKUP}\tmain`, "shop was slow"])
     assert.ok(report.includes(words), `${words}: ${report}`);
   const printed = await page.pdf({ path: `${pictures}/report.pdf`, format: "A4" });
   assert.equal(printed.toString("latin1").match(/\/Type \/Page\b/g).length, 1);

@@ -30,7 +30,7 @@ struct Scale {
     trouble: u16,
 }
 
-/// For all pairs of this bot: nine losses in a short time, or a loss in more than 2 % of the
+/// For all pairs of this bot: nine losses in a short time, or a loss in more than 2% of the
 /// attempts. With a lower limit, chance would end the calm of a large mesh too often.
 const ALL_PAIRS: Scale = Scale { flaw: 50, trouble: 400 };
 /// For one pair: four losses in seven attempts, or seven slow attempts in eight.

@@ -47,7 +47,7 @@ impl LatencyCode {
         Self(NonZeroU16::MIN.saturating_add(LATENCIES.step(latency) as u16))
     }
 
-    /// The latency of the code, within 0.035 % of (latency + 12 ms).
+    /// The latency of the code, within 0.035% of (latency + 12 ms).
     pub fn decode(self) -> Duration {
         LATENCIES.time(f64::from(self.0.get() - 1))
     }
@@ -66,7 +66,7 @@ impl LatencyCode {
     }
 }
 
-/// The code of a jitter up to 10 s. It is exact to 5 % of (jitter + 0.1 ms), which is enough for an
+/// The code of a jitter up to 10 s. It is exact to 5% of (jitter + 0.1 ms), which is enough for an
 /// estimate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct JitterCode(NonZeroU8);

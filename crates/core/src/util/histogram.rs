@@ -34,7 +34,7 @@ impl Histogram {
 }
 
 /// The resolution of [`Native`]: 2 to the power of this many buckets per factor of two. Each bound
-/// is 9 % above the previous one.
+/// is 9% above the previous one.
 pub const NATIVE_SCHEMA: i32 = 3;
 
 /// A sparse histogram of durations with exponential buckets, like the native histograms of

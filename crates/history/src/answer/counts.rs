@@ -11,7 +11,7 @@ use crate::minute::Minute;
 use crate::sample::Sample;
 use crate::seconds::{Seconds, minutes};
 
-/// The share of a normal distribution below this value is 95 %.
+/// The share of a normal distribution below this value is 95%.
 const NORMAL_95: f64 = 1.645;
 /// The kernel repeats the first packet of a connection after this time. A shorter break only delays
 /// the probe.
@@ -61,7 +61,7 @@ impl Noticeable {
 }
 
 /// How many losses must be expected, so that at least `count` occur in 95 of 100 cases. This is the
-/// approximation of Wilson and Hilferty for a Poisson distribution, and exact to 0.3 %.
+/// approximation of Wilson and Hilferty for a Poisson distribution, and exact to 0.3%.
 fn expected_for(count: f64) -> f64 {
     count * (1.0 - 1.0 / (9.0 * count) + NORMAL_95 / (3.0 * count.sqrt())).powi(3)
 }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-/// A pause is this many times as long as the analysis, which so uses 1 % of a CPU.
+/// A pause is this many times as long as the analysis, which so uses 1% of a CPU.
 const PAUSE_FACTOR: u32 = 100;
 /// The longest pause between two observations.
 pub(crate) const PAUSE_MAX: Duration = Duration::from_secs(30);

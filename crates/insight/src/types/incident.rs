@@ -145,7 +145,7 @@ pub struct IncidentText {
 /// The parts of an incident's text that other texts need, such as its headline.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct SummaryParts {
-    /// The lost packets, such as `5 % of the packets from zone a to zone b`.
+    /// The lost packets, such as `5% of the packets from zone a to zone b`.
     pub loss: Option<String>,
     /// The latency, such as `about 80 ms instead of 1.5 ms`.
     pub latency: Option<String>,

@@ -33,7 +33,7 @@ fn name(part: &Part) -> String {
     }
 }
 
-/// Larger losses are rounded to 5 %.
+/// Larger losses are rounded to 5%.
 fn percent(loss: f64) -> f64 {
     let step = if loss < 0.2 { 1.0 } else { 5.0 };
     (loss * 100.0 / step).round().max(1.0) * step

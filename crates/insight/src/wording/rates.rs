@@ -96,7 +96,7 @@ fn long_connections(facts: &BadPairs) -> Option<String> {
     Some(format!("1 in {one_in} new connections{way} takes over a second{or_fails}"))
 }
 
-/// A share in steps of a tenth, such as `about 50 %`.
+/// A share in steps of a tenth, such as `about 50%`.
 fn tenths(share: f64) -> String {
     format!("about {}", rounded_percent((share * 10.0).round().clamp(1.0, 9.0) * 10.0))
 }

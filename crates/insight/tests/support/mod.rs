@@ -58,7 +58,7 @@ pub struct Lab {
     /// The entry that each host publishes, and the nodes that host 0 has removed.
     pub entries: BTreeMap<usize, canary_core::RowEntry>,
     pub ends: Vec<canary_core::End>,
-    /// Whether every pair has its own latency, from 0.2 to 80 ms, with 5 % noise. The values never
+    /// Whether every pair has its own latency, from 0.2 to 80 ms, with 5% noise. The values never
     /// repeat.
     pub ragged: bool,
     /// The usual latency of all pairs.

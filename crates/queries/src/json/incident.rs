@@ -183,7 +183,7 @@ pub struct ChartSubject {
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(default)]
 pub struct IncidentParts {
-    /// The lost packets, such as `5 % of the packets from zone a to zone b`.
+    /// The lost packets, such as `5% of the packets from zone a to zone b`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub loss: Option<String>,
     /// The latency, such as `about 80 ms instead of 1.5 ms`.

@@ -56,7 +56,7 @@ fn share(suite: &Suite, key: &str, fresh: &Results) -> Result<String, String> {
     let score = suite.scores().into_iter().find(|score| score.key == key);
     let score = score.ok_or_else(|| format!("the suite {} has no score {key}", suite.name))?;
     let total = total(fresh.of(suite.name));
-    Ok(if score.applies_to(&total) { format!("{:.0} %", score.value(&total)) } else { "-".into() })
+    Ok(if score.applies_to(&total) { format!("{:.0}%", score.value(&total)) } else { "-".into() })
 }
 
 fn table(suite: &Suite, fixed: &Results, fresh: &Results) -> String {

@@ -326,7 +326,7 @@ impl fmt::Display for Case {
         write!(
             f,
             "{} hosts in {} zones and {} racks, labels {labelled:?}, cores {cores:?}, \
-             link {:.1?} + {:.1?} with {:.2} % loss, every {probe_interval:?}",
+             link {:.1?} + {:.1?} with {:.2}% loss, every {probe_interval:?}",
             self.hosts(),
             zones[zones.len() - 1] + 1,
             racks.len(),

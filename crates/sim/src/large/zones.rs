@@ -51,7 +51,7 @@ const FAULTS: [Fault; 5] = [
     },
     Fault {
         name: "loss",
-        text: "10 % loss at a host",
+        text: "10% loss at a host",
         culprit: "bot-0011",
         set: |world, on| {
             world.set_way_of(HostId(11), on.then(|| Link { loss: 0.1, ..Link::default() }));

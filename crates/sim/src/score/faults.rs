@@ -647,7 +647,7 @@ pub const ALL: &[Fault] = &[
     ))),
     // The pulse finds this loss, and on a LAN it is an incident.
     without_pulse(healthy(warm(fault(
-        "1 % loss",
+        "1% loss",
         nothing,
         |mesh, _| {
             mesh.world.set_link(Link { loss: 0.01, ..Link::default() });

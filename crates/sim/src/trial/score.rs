@@ -93,7 +93,7 @@ impl Score {
         match self.form {
             Form::Count => format!("{value}"),
             _ if numbers.is_empty() => "-".to_owned(),
-            Form::Share => format!("{value:.1} %, {} of {}", tally.sum(&self.key), numbers.len()),
+            Form::Share => format!("{value:.1}%, {} of {}", tally.sum(&self.key), numbers.len()),
             Form::Mean => format!("{value:.2}"),
             Form::Seconds if numbers.len() == 1 => format!("{value} s"),
             Form::Seconds => format!("{} s, nine of ten in {value} s", quantile(numbers, 5)),
@@ -104,7 +104,7 @@ impl Score {
 
     pub(crate) fn goal_text(&self) -> Option<String> {
         let unit = match self.form {
-            Form::Share => " %".to_owned(),
+            Form::Share => "%".to_owned(),
             Form::Seconds => " s".to_owned(),
             Form::Thousandths(unit) => format!(" {unit}"),
             Form::Count | Form::Mean | Form::Hours => String::new(),

@@ -1,7 +1,7 @@
 //! The CPU time that bots need, and hosts that have little of it.
 //!
 //! The costs are chosen so that a bot at rest needs what `docs/reference/figures.md` gives for a real one:
-//! 1.8 % of a core with 200 hosts, and 2.2 % with 1,000. The difference is the cost of the bytes.
+//! 1.8% of a core with 200 hosts, and 2.2% with 1,000. The difference is the cost of the bytes.
 
 use std::time::Duration;
 

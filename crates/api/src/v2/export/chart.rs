@@ -78,7 +78,7 @@ pub(super) fn draw(history: &PairHistory, points: &[Point], episode: &Episode) -
     }
     let decimals = if top < 0.01 { 2 } else { 0 };
     format!(
-        "<figure><div><span>Lines: 0 to {:.decimals$} ms</span><span>Bars: 0 to 100 %</span></div>\
+        "<figure><div><span>Lines: 0 to {:.decimals$} ms</span><span>Bars: 0 to 100%</span></div>\
          <svg viewBox=\"0 0 {WIDTH} {HEIGHT}\" preserveAspectRatio=\"none\" role=\"img\" \
          aria-label=\"Latency and failed probes\">{bars}<g stroke-width=\"2\">\
          <path d=\"{worst}\" stroke=\"#999\"/><path d=\"{median}\" stroke=\"#1f62c4\"/></g></svg>\

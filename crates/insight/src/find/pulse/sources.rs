@@ -15,7 +15,7 @@ use canary_core::{NodeName, Now, Record, Row, Snapshot, Status, Time, Topic, Ver
 use crate::model::MODEL;
 use crate::types::clock::wall;
 
-/// How far back beats and stalls show a location. At a loss of 0.5 %, a host loses 18 beats in it.
+/// How far back beats and stalls show a location. At a loss of 0.5%, a host loses 18 beats in it.
 pub(super) const WINDOW: Duration = Duration::from_secs(120);
 /// An entry is overdue after two publish intervals and this time, which covers a long stall.
 const ENTRY_DELAY_MAX: Duration = Duration::from_secs(15);
