@@ -28,7 +28,7 @@ use crate::url::encoded;
 const TIMEOUT: Duration = Duration::from_secs(10);
 const RESPONSE_BYTES_MAX: usize = 256 << 20;
 /// Advice for a user without a token.
-const WANTS_TOKEN: &str = "wants a token; give it by --token-file";
+const WANTS_TOKEN: &str = "requires a token; pass one with --token-file";
 
 /// A client for the API of one bot.
 #[derive(Debug)]
@@ -103,7 +103,8 @@ impl Client {
         self.endpoints.iter_mut().for_each(|endpoint| endpoint.gets_token = true);
         let warning = TokenSource::first_warning(path.as_ref());
         let source = warning.as_deref().unwrap_or(path);
-        let advice = format!("does not accept the token in {source}; give another by --token-file");
+        let advice =
+            format!("rejected the token in {source}; pass a different one with --token-file");
         Ok(self.with_token(Some(token), advice))
     }
 

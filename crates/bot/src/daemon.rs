@@ -113,7 +113,8 @@ async fn run_at_each_address(
     if settings.api_tokens.load().map_err(SecretsError)?.is_empty() {
         settings.api_tokens.given.push(new_token()?);
         warn!(
-            "a token for the API was generated and ends with this process; give one by --token-file"
+            "generated a temporary API token that is lost when this process exits; set a permanent \
+             one with --token-file"
         );
     }
     // The chart gives its default in this way if the image may be one that refuses MESH_CHECK.
@@ -212,15 +213,20 @@ async fn run_at(
     let is_closed = has_mesh_token || (mode == Mode::Mutual && client_auth == ClientAuth::Required);
     if !is_closed {
         warn!(
-            "the mesh port is open to anybody who reaches it: give --mesh-token-file and --tls shared, or a CA, a certificate and a key (docs/security.md)"
+            "the mesh port is open to anybody who can reach it; set --mesh-token-file and --tls \
+             shared, or a CA, a certificate and a key (see docs/security.md)"
         );
     }
     if targets.is_empty() {
-        info!(address = %me.target, "no target is given: this bot waits until another one names it as a target");
+        info!(
+            address = %me.target,
+            "no join target is set; waiting for another node to join this one"
+        );
     }
     if (again.derived.listen || again.derived.join) && again.listen.ip().is_loopback() {
         warn!(
-            "no route to other hosts: listening on loopback only, and trying again; --listen-address sets the address"
+            "no route to other hosts; listening on loopback only and retrying (use \
+             --listen-address to choose an address)"
         );
     }
     let stop = CancellationToken::new();
@@ -286,7 +292,11 @@ async fn run_at(
         moved = &mut moving => {
             let to = moved.ok().flatten().ok_or(DaemonError::Died("address".to_owned()))?;
             if let Destination::Main(address) = &to {
-                warn!(from = %me.target, to = %address, "this host has another address: the bot starts again there");
+                warn!(
+                    from = %me.target,
+                    to = %address,
+                    "this host's address changed; restarting on the new address"
+                );
             }
             let members = bot.snapshot().member_list();
             // Peers that are still reachable learn that the bot leaves. The others find the new
@@ -307,7 +317,8 @@ async fn run_at(
             Ok(Stop::Ended(Ended::Well))
         }
         End::NameTaken(holder) if has_held_name && holder.target != me.target => {
-            let why = "waiting for this host's name, which another node has taken; if that is a clone, rename it with --name";
+            let why = "waiting for this host's name, which another node has taken; if that node is \
+                a clone, rename it with --name";
             warn!(name = %settings.name, target = %holder.target, "{why}");
             systemd::waiting(why);
             Ok(Stop::AwaitsName)
@@ -316,7 +327,8 @@ async fn run_at(
             error!(
                 name = %settings.name,
                 target = %holder.target,
-                "the name is taken by a living node; choose another by --name, or stop that one"
+                "the name is taken by a running node; choose a different one with --name, or stop \
+                 that node"
             );
             Ok(Stop::Ended(Ended::NameTaken))
         }
@@ -413,7 +425,7 @@ pub(crate) fn new_token() -> Result<Token, DaemonError> {
         .spawn(writing)
         .map_err(DaemonError::Thread)?;
     // If stdout is not read, the bot must report this instead of hanging at its start.
-    let late = |_| Err(io::Error::new(io::ErrorKind::TimedOut, "it is not read"));
+    let late = |_| Err(io::Error::new(io::ErrorKind::TimedOut, "nothing is reading from it"));
     written.recv_timeout(STDOUT_TIMEOUT).unwrap_or_else(late).map_err(DaemonError::Unwritten)?;
     Ok(token)
 }
@@ -438,7 +450,7 @@ fn raise_file_limit() {
     if current.unwrap_or(u64::MAX) < most.unwrap_or(u64::MAX)
         && let Err(error) = setrlimit(Resource::Nofile, Rlimit { current: most, maximum })
     {
-        tracing::warn!(%error, "cannot raise the limit of open files");
+        tracing::warn!(%error, "cannot raise the open file limit");
     }
 }
 

@@ -23,7 +23,7 @@ pub(crate) fn read_token(path: &str) -> Result<Token, AskError> {
 fn read_pipe(path: &str) -> Result<Token, Box<dyn std::error::Error>> {
     let text = io::read_to_string(File::open(path)?.take(TOKEN_FILE_BYTES_MAX))?;
     let line = text.lines().map(str::trim).find(|line| !line.is_empty());
-    Ok(Token::new(line.ok_or("it has no token")?)?)
+    Ok(Token::new(line.ok_or("no token found")?)?)
 }
 
 /// User and password of a URL, encoded for HTTP Basic authentication (RFC 7617).

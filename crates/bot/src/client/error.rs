@@ -13,49 +13,62 @@ use crate::settings::flags::Key;
 /// Why a request to a bot failed.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum AskError {
-    #[error(
-        "{0} is no address of a bot's API; write HOST:PORT, http://HOST:PORT or https://HOST:PORT"
-    )]
+    #[error("{0} is not a valid API address; use HOST:PORT, http://HOST:PORT or https://HOST:PORT")]
     Url(String),
     #[error("{0}")]
     Token(String),
-    #[error("cannot connect to {url}: {why}; does a bot run there, and is that its API port?")]
+    #[error(
+        "cannot connect to {url}: {why}; check that a bot is running there and that this is its \
+         API port"
+    )]
     Connect { url: String, why: io::Error },
-    #[error("no bot answers on this host; start it, or name another by --server HOST:PORT{tried}")]
+    #[error(
+        "no bot is responding on this host; start it, or query a different one with --server \
+         HOST:PORT{tried}"
+    )]
     Nowhere { tried: String },
     #[error(
-        "no secure channel to {url}: {why}; does its API speak TLS, is its certificate for this name, and does --ca-cert-path name its authority?"
+        "cannot establish a TLS connection to {url}: {why}; check that the API uses TLS, that its \
+         certificate is valid for this name, and that --ca-cert-path points to its CA"
     )]
     Tls { url: String, why: io::Error },
     #[error(transparent)]
     Trust(#[from] TlsError),
-    #[error("{url} did not answer within {} s: the bot hangs, or its host is overloaded; ask another one by --server HOST:PORT", timeout.as_secs())]
+    #[error("{url} did not respond within {} s: the bot is hung or its host is overloaded; query a \
+        different bot with --server HOST:PORT", timeout.as_secs())]
     Late { url: String, timeout: Duration },
-    #[error("no answer from {url}: {why}; is that its API port, and is it https?")]
+    #[error(
+        "no response from {url}: {why}; check that this is the bot's API port, and whether it \
+         needs https"
+    )]
     Broken { url: String, why: Box<dyn std::error::Error + Send + Sync> },
-    #[error("the answer of {url} has more than {} MB; look at a mesh of this size in the page", RESPONSE_BYTES_MAX >> 20)]
+    #[error("the response from {url} is larger than {} MB; use the dashboard for a mesh of this \
+        size", RESPONSE_BYTES_MAX >> 20)]
     Large { url: String },
-    #[error("{0} does not speak plain HTTP; write https://HOST:PORT")]
+    #[error("{0} does not accept plain HTTP; use https://HOST:PORT")]
     Plain(String),
     #[error("{url} {advice}")]
     Unauthorized { url: String, advice: String },
-    #[error("a proxy in front of {url} refuses the request: {advice}")]
+    #[error("a proxy in front of {url} rejected the request: {advice}")]
     Proxy { url: String, advice: &'static str },
-    #[error("{0} is the mesh port of a bot; give its API port, which is usually {port}", port = Key::ApiPort.flag().default)]
+    #[error("{0} is a bot's mesh port; use its API port, which is usually \
+        {port}", port = Key::ApiPort.flag().default)]
     MeshPort(String),
     #[error(
-        "{url} answered {status}; is that the API port of a bot, and is its path right, and http or https?"
+        "{url} returned {status}; check that this is a bot's API port, and that the URL's path and \
+         scheme (http or https) are right"
     )]
     Status { url: String, status: StatusCode, retry_after: Option<Duration> },
     #[error(
-        "the answer of {url} cannot be read: {why}; if that is a bot of another release, ask another bot by --server HOST:PORT"
+        "cannot parse the response from {url}: {why}; if that bot runs a different version, query \
+         another one with --server HOST:PORT"
     )]
     Answer { url: String, why: String },
     #[error("{url}: {older}")]
     Older { url: String, older: Older },
-    #[error("{node} stays in the mesh: {why}")]
+    #[error("cannot remove {node} from the mesh: {why}")]
     Kept { node: String, why: String },
-    #[error("no node is called {0}; canary-bot nodes lists all")]
+    #[error("no node is named {0}; run `canary-bot nodes` to list them")]
     Node(String),
     /// The bot explains why it does not accept a parameter.
     #[error("{0}")]

@@ -94,7 +94,12 @@ pub(crate) fn client(access: Access) -> Client {
     let client = client.with_warnings(warnings).trusting_api(api);
     match access {
         Access::Open => client,
-        _ if !is_known => client.with_token(None, "wants a token, and the settings of this host have mistakes (canary-bot config check); give a token by --token-file".to_owned()),
+        _ if !is_known => client.with_token(
+            None,
+            "requires a token, but this host's settings have errors (see `canary-bot config \
+             check`); fix them, or pass a token with --token-file"
+                .to_owned(),
+        ),
         Access::Read => with_token(client, tokens(&sources)),
         Access::Operate => {
             let operators = api_address::tokens(&sources, None, Key::OperatorTokenFile);
@@ -156,19 +161,24 @@ fn with_token(client: Client, tokens: TokenSource) -> Client {
     match tokens.load() {
         Ok(tokens) => match tokens.into_iter().next() {
             Some(token) => {
-                let advice =
-                    "has another token than its settings here say; give it by --token-file";
+                let advice = "rejected the token from this host's settings; pass the one it uses \
+                    with --token-file";
                 client.with_token(Some(token), advice.to_owned())
             }
             None => client,
         },
         Err(_) if is_denied => {
             let path = path.display();
-            client.with_token(None, format!("wants a token, and this user may not read {path}; run the command with sudo, or give a token by --token-file"))
+            client.with_token(
+                None,
+                format!(
+                    "requires a token, but you don't have permission to read {path}; run the \
+                     command with sudo, or pass a token with --token-file"
+                ),
+            )
         }
-        Err(why) => {
-            client.with_token(None, format!("wants a token, and {why}; give one by --token-file"))
-        }
+        Err(why) => client
+            .with_token(None, format!("requires a token, but {why}; pass one with --token-file")),
     }
 }
 

@@ -11,7 +11,7 @@ const NO_SUCH_PARAMETER: &str = "unknown field `";
 
 /// A feature that a bot lacks.
 #[derive(Debug, thiserror::Error)]
-#[error("this bot runs an older release that {0}; ask another bot by --server HOST:PORT")]
+#[error("this bot runs an older version that {0}; query a newer bot with --server HOST:PORT")]
 pub(crate) struct Older(String);
 
 impl Older {
@@ -22,12 +22,12 @@ impl Older {
 
     /// The bot does not know a parameter, which has the name of its flag.
     pub(super) fn without_parameter(name: &str) -> Self {
-        Self(format!("does not know --{name}"))
+        Self(format!("does not support --{name}"))
     }
 
     /// `None` if the verdict has all fields.
     pub(crate) fn of_verdict(verdict: &Verdict) -> Option<Self> {
-        let fields = "unmeasured pairs, checks or nodes that left";
+        let fields = "unmeasured paths, service checks or nodes that have left";
         verdict.coverage.is_none().then(|| Self::without(fields))
     }
 
@@ -60,7 +60,7 @@ mod tests {
         assert_eq!(NO_SUCH_PARAMETER, "unknown field `");
         for (status, detail, expected) in [
             (404, "API v2 has no such path; see /docs", Some("does not serve /api/v2/nodes")),
-            (400, "at: unknown field `at`, expected `state`", Some("does not know --at")),
+            (400, "at: unknown field `at`, expected `state`", Some("does not support --at")),
             (404, "no node has this name", None),
             (400, "at: not a time", None),
         ] {

@@ -70,9 +70,10 @@ impl Client {
             .any(|challenge| challenge.as_bytes().to_ascii_lowercase().starts_with(b"basic"))
         {
             let advice = match self.has_proxy() {
-                true => "it does not accept the user and the password in --server",
+                true => "it does not accept the username and password in --server",
                 false => {
-                    "it wants a user and a password; give them by --server http://USER:PASSWORD@HOST or https://…"
+                    "it requires a username and password; pass them with --server \
+                     http://USER:PASSWORD@HOST or https://…"
                 }
             };
             return AskError::Proxy { url: self.url(), advice };

@@ -1,7 +1,7 @@
 //! The acceptance test of a mesh: enough nodes are there, and all that is declared was measured.
 
 use canary_api::json::{Incident, Nodes, Pairs, RuleState};
-use canary_insight::{Kind, Subkind};
+use canary_insight::{Kind, Subkind, format};
 
 use crate::client::Client;
 use crate::client::older::Older;
@@ -15,24 +15,28 @@ use crate::command::status::Status;
 /// If the bot does not report whether all pairs are measured.
 pub(crate) fn missing(status: &Status, nodes_min: usize) -> Result<Vec<String>, Older> {
     let verdict = status.verdict();
-    let coverage = verdict.coverage.as_ref().ok_or_else(|| Older::without("unmeasured pairs"))?;
+    let coverage = verdict.coverage.as_ref().ok_or_else(|| Older::without("unmeasured paths"))?;
     let mut missing = Vec::new();
     if verdict.nodes.visible < nodes_min {
-        missing.push(format!("nodes: only {} of {nodes_min} are there", verdict.nodes.visible));
+        missing.push(format!("nodes: only {} of {nodes_min} present", verdict.nodes.visible));
     }
     if coverage.measured_pairs < coverage.expected_pairs {
         missing.push(format!("results: {}", coverage.summary));
     }
     if verdict.pairs.failed > 0 {
-        missing
-            .push(format!("pairs: {} of {} failed", verdict.pairs.failed, coverage.expected_pairs));
+        missing.push(format!(
+            "paths: {} of {} failing",
+            verdict.pairs.failed, coverage.expected_pairs
+        ));
     }
     if let Some(reach) = &verdict.reach {
         for RuleState { kind, rule, pairs, broken, not_measured, .. } in &reach.rules {
             // A newer bot lists the rules that are only not measured with all that is not tested.
             if *broken > 0 || *not_measured > 0 && verdict.declared.is_none() {
                 missing.push(format!(
-                    "{kind} rule '{rule}': {broken} broken and {not_measured} not measured, of {pairs}"
+                    "{kind} rule '{rule}': {broken} broken and {not_measured} not measured, out of \
+                     {}",
+                    format::count(*pairs, "path")
                 ));
             }
         }
@@ -48,7 +52,7 @@ pub(crate) fn missing(status: &Status, nodes_min: usize) -> Result<Vec<String>, 
             // This bot may not see the part of the network that fails.
             if verdict.networks.iter().any(|of| of.name == failing.name && of.green) {
                 missing
-                    .push(format!("network: another bot reports an incident on {}", failing.name));
+                    .push(format!("network: another node reports an incident on {}", failing.name));
             }
         }
         let untested = declared.untested_rules_and_checks().filter(|of| !of.is_by_design);
@@ -82,7 +86,7 @@ pub(crate) async fn details(server: &Client) -> Vec<String> {
         failed.extend(pairs.iter().map(|pair| format!("{} → {}", pair.source, pair.target)));
     }
     let mut lines = Vec::new();
-    for (title, names) in [("nodes that are not visible", absent), ("failed pairs", failed)] {
+    for (title, names) in [("nodes that are not visible", absent), ("failing paths", failed)] {
         if !names.is_empty() {
             lines.push(format!("{title}: {}", some_of(&names)));
         }

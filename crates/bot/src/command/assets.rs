@@ -49,7 +49,7 @@ const ALL: &[(&str, &[File])] = &[
 
 /// Why an embedded file could not be written.
 #[derive(Debug, thiserror::Error)]
-#[error("cannot write {path}; is it there already? --force replaces it")]
+#[error("cannot write {path}; if it already exists, use --force to overwrite it")]
 pub(crate) struct AssetsError {
     path: PathBuf,
     #[source]

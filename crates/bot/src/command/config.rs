@@ -16,10 +16,10 @@ const HIDDEN: &str = "(hidden)";
 
 /// A configuration file that contains every setting as a comment.
 pub(crate) fn sample() -> String {
-    let mut text =
-        "# Settings of canary-bot: give this file by --config. A flag goes before a variable, and a variable before this file.\n\
-                    # Remove the # before what you change.\n"
-            .to_owned();
+    let mut text = "# Settings for canary-bot. Pass this file with --config, and uncomment what \
+        you want to change.\n\
+        # Flags override environment variables, which override this file.\n"
+        .to_owned();
     let mut last = "";
     for (heading, flag) in
         with_headings().filter(|(_, flag)| !matches!(flag.key, Key::Config | Key::DryRun))
@@ -30,7 +30,7 @@ pub(crate) fn sample() -> String {
         }
         let example = flag.example();
         let range =
-            flag.range.map(|(min, max)| format!(". From {min} to {max}")).unwrap_or_default();
+            flag.range.map(|(min, max)| format!(". Range: {min} to {max}")).unwrap_or_default();
         let default = if flag.has_default_value() {
             String::new()
         } else {

@@ -24,7 +24,7 @@ const BACK_HOURS: i64 = 1;
 /// Why nothing was issued.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum IssueError {
-    #[error("{path} is there already; remove it first, or choose another place")]
+    #[error("{path} already exists; remove it first, or choose a different location")]
     Exists { path: PathBuf },
     #[error("cannot write {path}")]
     Write {
@@ -39,18 +39,17 @@ pub(crate) enum IssueError {
         source: io::Error,
     },
     #[error(
-        "the authority in {path} was not made by this command; use its own tools, or choose another place"
+        "the CA in {path} was not created by this command; use that CA's own tools, or choose a \
+         different directory"
     )]
     Authority { path: PathBuf },
-    #[error(
-        "the authority in {path} has expired; move its folder away, and make all certificates again"
-    )]
+    #[error("the CA in {path} has expired; move its directory aside and reissue all certificates")]
     Expired { path: PathBuf },
-    #[error("{name:?} is no name that a certificate can carry; write host names and addresses")]
+    #[error("{name:?} is not a valid name for a certificate; use hostnames or IP addresses")]
     Name { name: String },
-    #[error("cannot make a certificate")]
+    #[error("cannot create a certificate")]
     Certificate(#[from] rcgen::Error),
-    #[error("the system gives no random numbers: {0}")]
+    #[error("cannot get random numbers from the system: {0}")]
     Random(String),
 }
 

@@ -91,7 +91,7 @@ pub(crate) async fn run(demo: Demo) -> Result<bool, RunError> {
         }
         if let Some((_, fault)) = breaks_at.take_if(|(at, _)| Instant::now() >= *at) {
             let (seconds, victim) = (begun.elapsed().as_secs_f64(), NAMES[VICTIM]);
-            let line = format!("{seconds:6.2} s  now: {} {victim}", fault.as_str());
+            let line = format!("{seconds:6.2} s  injecting fault: {} {victim}", fault.as_str());
             screen.say(&line).map_err(RunError::Stdout)?;
             match fault {
                 Fault::Kill if bots.len() > VICTIM => {
@@ -247,14 +247,21 @@ impl<W: Write> Screen<W> {
         token: &Token,
     ) -> io::Result<()> {
         let count = bots.len() + usize::from(one_hangs);
-        writeln!(self.out, "{count} bots on this host; each serves what all of them measure:")?;
+        writeln!(
+            self.out,
+            "Running {count} bots on this host. Each one serves the results of the whole mesh:"
+        )?;
         for Shown { bot, url, .. } in bots {
             writeln!(self.out, "  {:<8} {url}", bot.snapshot().me.name.as_str())?;
         }
         // Show the first bot, because a fault affects another one.
         let url = bots.first().map(|shown| shown.url.as_str()).unwrap_or_default();
-        writeln!(self.out, "\nopen this in a browser:\n  {url}/#token={}", token.reveal())?;
-        writeln!(self.out, "\nor try:\n  TOKEN={}", token.reveal())?;
+        writeln!(
+            self.out,
+            "\nOpen the dashboard in your browser:\n  {url}/#token={}",
+            token.reveal()
+        )?;
+        writeln!(self.out, "\nOr try the API and the terminal view:\n  TOKEN={}", token.reveal())?;
         for path in ["/api/v2/verdict", "/api/v2/pairs", "/metrics"] {
             writeln!(self.out, "  curl -H \"Authorization: Bearer $TOKEN\" {url}{path}")?;
         }
@@ -266,9 +273,14 @@ impl<W: Write> Screen<W> {
         )?;
         if let Some(fault) = fault {
             let seconds = fault.after().as_secs();
-            writeln!(self.out, "\nafter {seconds} s: {} {}", fault.as_str(), NAMES[VICTIM])?;
+            writeln!(
+                self.out,
+                "\nAfter {seconds} s, the demo will {} {}.",
+                fault.as_str(),
+                NAMES[VICTIM]
+            )?;
         }
-        writeln!(self.out, "\nCtrl-C ends it\n")
+        writeln!(self.out, "\nPress Ctrl-C to stop.\n")
     }
 
     /// Writes a line that is not drawn over.
@@ -372,7 +384,10 @@ impl Progress {
 impl fmt::Display for Progress {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (known, pairs, bots) = (self.known, self.pairs(), self.bots);
-        write!(formatter, "each of the {bots} running bots knows {known} of {pairs} pairs")?;
+        write!(
+            formatter,
+            "each of the {bots} running bots has results for {known} of {pairs} paths"
+        )?;
         if self.failing > 0 { write!(formatter, ", {} failing", self.failing) } else { Ok(()) }
     }
 }
@@ -388,7 +403,7 @@ fn fitted(line: &str, table: &str, verdict: &str, high: usize) -> String {
     }
     let shown: String = table.split_inclusive('\n').take(room - 1).collect();
     let left = rows + 1 - room;
-    format!("{line}\n\n{shown}… {left} more lines: enlarge the terminal\n\n{verdict}\n")
+    format!("{line}\n\n{shown}… {left} more lines; enlarge the terminal to see them\n\n{verdict}\n")
 }
 
 #[cfg(test)]

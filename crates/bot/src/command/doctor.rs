@@ -46,7 +46,7 @@ const DESCRIPTORS_LOW: u64 = 4096;
 /// If the clock differs by more than this from those of others, samples have wrong timestamps.
 const CLOCK_MILLIS_MAX: u64 = 5000;
 /// The finding about a direction in which no pair is required.
-const NOT_REQUIRED: &str = "the rules require none";
+const NOT_REQUIRED: &str = "none required by the reachability rules";
 
 /// Another node that answers at a join target.
 #[derive(Debug)]
@@ -85,9 +85,9 @@ impl<W: Write> FindingWriter<'_, W> {
         self.about_cluster().await.map_err(RunError::Stdout)?;
         let runs = self.about_ports(&settings, &guard).await.map_err(RunError::Stdout)?;
         if runs == Runs::Nothing && super::setup::is_service_down() {
-            let remedy = "journalctl -u canary-bot says why; `sudo canary-bot init` starts it with its settings";
-            self.warn("service", "it is enabled, and does not run", remedy)
-                .map_err(RunError::Stdout)?;
+            let remedy = "check `journalctl -u canary-bot`, then run `sudo canary-bot init` to \
+                start it with its current settings";
+            self.warn("service", "enabled, but not running", remedy).map_err(RunError::Stdout)?;
         }
         let known = rules::known_nodes(&settings, runs).await;
         let nodes =
@@ -95,8 +95,9 @@ impl<W: Write> FindingWriter<'_, W> {
         match runs {
             Runs::Here => self.ask_running(&settings, &known).await.map_err(RunError::Stdout),
             Runs::Nothing if joins && nodes.is_empty() && !settings.seeds.is_empty() => {
-                let remedy = "correct the targets above; on the first host of a new mesh that is as it should be";
-                self.warn("ways back", "not looked at: no target answers", remedy)
+                let remedy =
+                    "fix the join targets above; on the first host of a new mesh, this is expected";
+                self.warn("ways back", "not checked: no join target responds", remedy)
                     .map_err(RunError::Stdout)
             }
             Runs::Nothing if joins && !settings.seeds.is_empty() => {
@@ -104,12 +105,13 @@ impl<W: Write> FindingWriter<'_, W> {
             }
             Runs::Nothing | Runs::Hangs | Runs::Another => {
                 let why = match (runs, settings.seeds.is_empty()) {
-                    (Runs::Hangs, _) => "not looked at: the bot that runs here does not answer",
-                    (Runs::Another, _) => "not looked at: the mesh port is taken",
+                    (Runs::Hangs, _) => "not checked: the local bot is not responding",
+                    (Runs::Another, _) => "not checked: the mesh port is in use",
                     (_, true) => {
-                        "not looked at: no target is given, and this bot waits until another names it as one"
+                        "not checked: no join target is set, so this node waits for another one to \
+                         join it"
                     }
-                    (_, false) => "not looked at, as asked",
+                    (_, false) => "skipped, as requested",
                 };
                 self.note("ways back", why).map_err(RunError::Stdout)
             }
@@ -117,7 +119,7 @@ impl<W: Write> FindingWriter<'_, W> {
     }
 
     fn about_settings(&mut self, settings: &Settings, guard: &Guard) -> io::Result<()> {
-        self.ok("settings", "all of them work together")?;
+        self.ok("settings", "valid")?;
         for warning in &settings.warnings {
             self.add(Severity::Warning, "settings", warning, None)?;
         }
@@ -127,44 +129,50 @@ impl<W: Write> FindingWriter<'_, W> {
             Some(_) if set.is_shared() => {
                 self.ok(
                     "certificate",
-                    "made from the mesh token; it does not expire (--tls shared)",
+                    "derived from the mesh token, and never expires (--tls shared)",
                 )?;
             }
             Some(own) => self.ok(
                 "certificate",
-                format!("{}, by {}, until {}", own.subject, own.issuer, own.dates.1),
+                format!("{}, issued by {}, valid until {}", own.subject, own.issuer, own.dates.1),
             )?,
             None if settings.tls.mode == Mode::Edge => {
                 self.note(
                     "certificate",
-                    "the ports are plain: a proxy in front of them ends TLS (--tls edge)",
+                    "none: a proxy in front of the bot terminates TLS (--tls edge)",
                 )?;
             }
             None => {}
         }
         for authority in &set.authorities {
-            self.ok("authority", format!("{}, until {}", authority.subject, authority.dates.1))?;
+            self.ok(
+                "authority",
+                format!("{}, valid until {}", authority.subject, authority.dates.1),
+            )?;
         }
         let has_token = !guard.tokens.get().is_empty();
         let needed = match (has_token, set.requires_certificates) {
-            (true, true) if set.is_shared() => "a certificate that is made from a mesh token",
+            (true, true) if set.is_shared() => "a certificate derived from a mesh token",
             (true, true) => "a mesh token and a certificate",
             (true, false) => "a mesh token",
             (false, true) => "a certificate",
             (false, false) => "",
         };
         if needed.is_empty() {
-            let remedy =
-                "give --mesh-token-file and --tls shared, or a CA, a certificate and a key";
-            self.warn("mesh port", "with these settings anybody who reaches it can join", remedy)?;
+            let remedy = "set --mesh-token-file and --tls shared, or a CA, a certificate and a key";
+            self.warn(
+                "mesh port",
+                "with these settings, anybody who can reach it can join",
+                remedy,
+            )?;
         } else {
             self.ok("mesh port", format!("peers must present {needed}"))?;
         }
         if settings.api_tokens.load().is_ok_and(|tokens| tokens.is_empty())
             && !local_bot::keeps_token()
         {
-            let remedy = "canary-bot token new PATH, then --token-file PATH";
-            self.warn("api token", "none is given: each start makes another", remedy)?;
+            let remedy = "run `canary-bot token new PATH`, then set --token-file PATH";
+            self.warn("api token", "not set, so every start generates a new one", remedy)?;
         }
         Ok(())
     }
@@ -185,7 +193,7 @@ impl<W: Write> FindingWriter<'_, W> {
         match why.is_empty() {
             true => self.note("migration", "old (Go) bots are admitted"),
             false => {
-                self.note("migration", format!("old (Go) bots are kept out: {}", why.join("; ")))
+                self.note("migration", format!("old (Go) bots are refused: {}", why.join("; ")))
             }
         }
     }
@@ -195,22 +203,23 @@ impl<W: Write> FindingWriter<'_, W> {
         let limit = getrlimit(Resource::Nofile).maximum.unwrap_or(u64::MAX);
         match limit {
             u64::MAX => self.ok("descriptors", "no limit")?,
-            DESCRIPTORS_LOW.. => self.ok("descriptors", format!("{limit} may be open"))?,
+            DESCRIPTORS_LOW.. => self.ok("descriptors", format!("up to {limit} open files"))?,
             _ => self.warn(
                 "descriptors",
-                format!("only {limit} may be open"),
-                "raise the hard limit: ulimit -Hn, LimitNOFILE=",
+                format!("only {limit} open files allowed"),
+                "raise the hard limit with `ulimit -Hn`, or with LimitNOFILE= in the systemd unit",
             )?,
         }
         let listen = settings.listen.ip();
         if !own_address::is_here(listen) {
-            let found = format!("{listen} is no address of this host");
-            self.problem("address", found, "correct --listen-address")?;
+            let found = format!("{listen} is not one of this host's addresses");
+            self.problem("address", found, "fix --listen-address")?;
         } else if listen.is_loopback() && !own_address::any_on_loopback(&settings.seeds) {
-            let found = format!("the mesh port listens on {listen}: other hosts cannot reach it");
+            let found =
+                format!("the mesh port listens on {listen}, so other hosts cannot reach it");
             let remedy = match settings.derived.listen {
-                true => "correct this host's route, or give --listen-address",
-                false => "give another --listen-address, unless all bots are on this host",
+                true => "fix this host's routing, or set --listen-address",
+                false => "set a different --listen-address, unless all bots run on this host",
             };
             self.warn("address", found, remedy)?;
         } else {
@@ -228,13 +237,16 @@ impl<W: Write> FindingWriter<'_, W> {
                 let list = joined(&addresses);
                 self.note(
                     "address",
-                    format!("others dial {host}, which is {list}: not this host itself, so something must forward it here"),
+                    format!(
+                        "other nodes connect to {host} ({list}), which is not a local address, so \
+                         something must forward it to this host"
+                    ),
                 )
             }
             Err(why) => self.problem(
                 "address",
-                format!("others dial {host}, which {why}"),
-                "correct --join-address",
+                format!("other nodes connect to {host}, which {why}"),
+                "fix --join-address",
             ),
         }
     }
@@ -257,7 +269,7 @@ impl<W: Write> FindingWriter<'_, W> {
         match (TcpListener::bind(address).map(drop), runs) {
             (Ok(()), _) => self.ok(check, format!("{address} is free"))?,
             (Err(error), Runs::Here) if is_taken(&error) => {
-                self.ok(check, format!("{address} is served"))?;
+                self.ok(check, format!("{address} is in use by the running bot"))?;
             }
             // This was already reported with the mesh port.
             (Err(error), Runs::Hangs) if is_taken(&error) => {}
@@ -288,27 +300,30 @@ impl<W: Write> FindingWriter<'_, W> {
         let Some(target) = target else { return Ok(None) };
         if let Ok(once) = Prober::new(TARGET_TIMEOUT, guard).measure(&target).await {
             if once.name == *name {
-                self.ok(check, format!("{address}: {name} runs here already"))?;
+                self.ok(check, format!("{address}: {name} is already running here"))?;
                 return Ok(Some(Runs::Here));
             }
-            let found = format!("{address}: another bot, {}, has it", once.name);
-            self.problem(check, found, "stop that one, or choose another --listen-port")?;
+            let found = format!("{address} is in use by a different bot, {}", once.name);
+            self.problem(check, found, "stop that bot, or choose a different --listen-port")?;
             return Ok(Some(Runs::Another));
         }
         let runs = self.asked_as(settings).await;
         match runs {
             Runs::Here => {
                 let found = format!(
-                    "{address}: {name} runs here already, with another mesh token or TLS than given here"
+                    "{address}: {name} is already running here, but with a different mesh token or \
+                     TLS settings than this command has"
                 );
-                let remedy = "give this command the flags and variables of that bot; without them no target can be judged";
+                let remedy = "run this command with that bot's flags and environment variables; \
+                    without them, the join target results aren't reliable";
                 self.warn(check, found, remedy)?;
             }
             Runs::Hangs => {
                 let found = format!(
-                    "{address}: the bot that runs here accepts connections and does not answer: it hangs, or this host is overloaded"
+                    "{address}: the local bot accepts connections but doesn't respond; it is hung, \
+                     or this host is overloaded"
                 );
-                self.problem(check, found, "restart it")?;
+                self.problem(check, found, "restart the bot")?;
             }
             Runs::Nothing | Runs::Another => return Ok(None),
         }
@@ -324,12 +339,15 @@ impl<W: Write> FindingWriter<'_, W> {
     ) -> io::Result<()> {
         let remedy = match error.kind() {
             ErrorKind::AddrInUse => {
-                format!("another process has it (ss -ltnp): stop it, or choose another --{flag}")
+                format!(
+                    "another process is using the port; find it with `ss -ltnp` and stop it, or \
+                     choose a different --{flag}"
+                )
             }
             ErrorKind::PermissionDenied => {
-                format!("choose a --{flag} above 1023, or allow CAP_NET_BIND_SERVICE")
+                format!("set --{flag} above 1023, or grant CAP_NET_BIND_SERVICE")
             }
-            _ => "correct --listen-address or --api-address".to_owned(),
+            _ => "fix --listen-address or --api-address".to_owned(),
         };
         self.problem(check, format!("cannot listen on {address}: {error}"), &remedy)
     }
@@ -349,7 +367,7 @@ impl<W: Write> FindingWriter<'_, W> {
             let (Seed::Fixed(target) | Seed::Dns(target)) = seed;
             match (seed, resolved(target.host(), target.port()).await) {
                 (_, Err(why)) => {
-                    let remedy = "correct it, or this host's resolver (/etc/resolv.conf)";
+                    let remedy = "fix the name, or this host's DNS resolver (/etc/resolv.conf)";
                     self.problem("target", format!("{seed}: the name {why}"), remedy)?;
                 }
                 (Seed::Fixed(target), Ok(_)) => targets.push(target.clone()),
@@ -362,7 +380,7 @@ impl<W: Write> FindingWriter<'_, W> {
         }
         if targets.len() > ADDRESSES_MAX {
             let found =
-                format!("{} addresses; the first {ADDRESSES_MAX} are looked at", targets.len());
+                format!("{} addresses; checking only the first {ADDRESSES_MAX}", targets.len());
             self.note("target", found)?;
             targets.truncate(ADDRESSES_MAX);
         }
@@ -372,7 +390,9 @@ impl<W: Write> FindingWriter<'_, W> {
                 Some(false) => {
                     self.note(
                         "target",
-                        format!("{target} is not called: the rules do not require it"),
+                        format!(
+                            "{target} is skipped: the reachability rules don't require this path"
+                        ),
                     )?;
                     continue;
                 }
@@ -405,11 +425,12 @@ impl<W: Write> FindingWriter<'_, W> {
                 }
                 Ok(Ok(Once { name, timing, .. })) => {
                     let took = format::latency(timing.total().as_secs_f64());
-                    self.ok("target", format!("{target} answers as {name} in {took}"))?;
+                    self.ok("target", format!("{target} responded as {name} in {took}"))?;
                     let Some(directions) = required.at(&target, &prober).await else {
-                        let found =
-                            format!("{name} does not report its labels, which the rules need");
-                        self.warn("target", found, "look again in some seconds")?;
+                        let found = format!(
+                            "{name} did not report its labels, which the reachability rules need"
+                        );
+                        self.warn("target", found, "try again in a few seconds")?;
                         continue;
                     };
                     reached.retain(|other| directions.there || *other != target);
@@ -419,7 +440,7 @@ impl<W: Write> FindingWriter<'_, W> {
                     if kind == Failure::Refused && is_own_target(&target, settings).await =>
                 {
                     // The own name may lead to a loopback address, at which the bot does not listen.
-                    let state = if runs == Runs::Here { "" } else { ", which does not run" };
+                    let state = if runs == Runs::Here { "" } else { ", which isn't running" };
                     self.note("target", format!("{target} is this bot{state}"))?;
                 }
                 Ok(Err(Unmeasured {
@@ -428,8 +449,8 @@ impl<W: Write> FindingWriter<'_, W> {
                     ..
                 })) if may_be_silent && !surely_required.contains(&target) => {
                     let found = format!("{target}: {} ({detail})", kind.as_str());
-                    let remedy =
-                        "this is a fault only if the rules require this host to reach that node";
+                    let remedy = "this is only a problem if the reachability rules require this \
+                        host to reach that node";
                     self.warn("target", found, remedy)?;
                 }
                 Ok(Err(Unmeasured { kind, detail, failure_detail: note })) => {
@@ -442,8 +463,8 @@ impl<W: Write> FindingWriter<'_, W> {
                 }
                 Err(_) => self.problem(
                     "target",
-                    format!("{target}: the measurement failed by a fault of its own"),
-                    "please report it",
+                    format!("{target}: the probe failed with an internal error"),
+                    "please report this bug",
                 )?,
             }
         }
@@ -472,8 +493,9 @@ impl<W: Write> FindingWriter<'_, W> {
             let mut pairs = match server.get(&asked).await {
                 Ok(Pairs { pairs, .. }) => pairs,
                 Err(error) => {
-                    let remedy = "give the same settings as that bot has, with its --token-file";
-                    let found = format!("the running bot cannot be asked: {error}");
+                    let remedy =
+                        "run this command with that bot's settings, including its --token-file";
+                    let found = format!("cannot query the running bot: {error}");
                     return self.warn(check, found, remedy);
                 }
             };
@@ -516,8 +538,9 @@ impl<W: Write> FindingWriter<'_, W> {
             };
         }
         if pairs_known == 0 && has_others {
-            let remedy = "its log and canary-bot events say why, in `why=` and as join_refused; docs/troubleshoot.md, \"The mesh does not form\", says what to do";
-            let found = "the bot that runs here is alone, though it has targets";
+            let remedy = "for the reason, check `why=` in its log and join_refused in `canary-bot \
+                events`; then see \"The mesh does not form\" in docs/troubleshoot.md";
+            let found = "the local bot has join targets, but hasn't joined any other node";
             // A target that fails is the cause.
             if !self.has_failure() {
                 self.problem("join", found, remedy)
@@ -525,8 +548,9 @@ impl<W: Write> FindingWriter<'_, W> {
                 self.note("join", found)
             }?;
         } else if pairs_known == 0 && !settings.seeds.is_empty() {
-            let found = "the bot that runs here is alone: its only target is itself";
-            let remedy = "give --target with another host, or name this bot as a target there";
+            let found = "the local bot is alone: its only join target is itself";
+            let remedy =
+                "set --target to another host, or make this node a join target on that host";
             self.warn("join", found, remedy)?;
         }
         // A bot of an earlier release has no rules and no pulse.
@@ -553,12 +577,12 @@ impl<W: Write> FindingWriter<'_, W> {
         let unknown = all - good - failing.len();
         if failing.is_empty() {
             return match unknown {
-                0 if all == 0 => self.note(check, "no other node is known"),
-                0 => self.ok(check, format!("{good} of {all} work")),
+                0 if all == 0 => self.note(check, "no other nodes are known"),
+                0 => self.ok(check, format!("{good} of {all} working")),
                 _ => self.warn(
                     check,
-                    format!("{good} of {all} work; {unknown} not known"),
-                    "look again in some seconds",
+                    format!("{good} of {all} working, {unknown} unknown"),
+                    "try again in a few seconds",
                 ),
             };
         }
@@ -570,23 +594,22 @@ impl<W: Write> FindingWriter<'_, W> {
                 (same.len() > LINES_MAX).then(|| format!("{} more", same.len() - LINES_MAX)),
             );
             let (names, is_back) = (names.join(", "), check == "ways back");
-            let [does, is] = if same.len() == 1 { ["does", "is"] } else { ["do", "are"] };
             let of_token = [Failure::Auth, Failure::Tls].into_iter().find(|of| of.as_str() == kind);
             let (found, advice) = match (kind == LARGE_LOST, is_back) {
                 (true, _) => {
                     let [from, to] = if is_back { [&*names, "here"] } else { ["here", &*names] };
                     (
                         format!("{kind} from {from} to {to}; small ones arrive"),
-                        "look at the MTU of the links between the two",
+                        "check the MTU of the links between these hosts",
                     )
                 }
                 (_, true) => (
-                    format!("{names} {does} not reach this bot: {kind}"),
-                    "open the mesh port of this host to it, and look at --join-address",
+                    format!("{names} cannot reach this node: {kind}"),
+                    "allow inbound connections to this host's mesh port, and check --join-address",
                 ),
                 _ => (
-                    format!("{names} {is} not reached: {kind}"),
-                    "look at that host, its mesh port, and the path to it",
+                    format!("this node cannot reach {names}: {kind}"),
+                    "check that host, its mesh port and the path to it",
                 ),
             };
             self.failed(check, kind, found, of_token.map_or(advice, |kind| remedy(kind, None)))?;
@@ -600,19 +623,23 @@ impl<W: Write> FindingWriter<'_, W> {
         let mut offsets = offsets.to_vec();
         offsets.sort_unstable();
         let Some(median) = offsets.get(offsets.len() / 2).copied() else {
-            return self.note("clock", "not compared: no other node has published anything yet");
+            return self.note("clock", "not checked: no other node has published results yet");
         };
         let direction = if median > 0 { "behind" } else { "ahead of" };
         // Rows have timestamps in eighths of a second and take time to arrive, so a difference
         // below one second is not significant.
         let found = match median.unsigned_abs() {
-            ..1000 => "within a second of the others'".to_owned(),
+            ..1000 => "within a second of the other nodes".to_owned(),
             millis => {
-                format!("{} {direction} the others'", format::latency(millis as f64 / 1000.0))
+                format!("{} {direction} the other nodes", format::latency(millis as f64 / 1000.0))
             }
         };
         if median.unsigned_abs() > CLOCK_MILLIS_MAX {
-            self.warn("clock", found, "set this host's clock (NTP): its samples carry wrong times")
+            self.warn(
+                "clock",
+                found,
+                "sync this host's clock (NTP), or its samples will have wrong timestamps",
+            )
         } else {
             self.ok("clock", found)
         }

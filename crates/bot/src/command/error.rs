@@ -21,11 +21,11 @@ pub(crate) enum RunError {
     #[error(transparent)]
     Ask(#[from] crate::client::AskError),
     #[error(
-        "the verdict on this fault comes up to {} s after the start; give a longer --for",
+        "this fault can take up to {} s from the start to show in the verdict; use a longer --for",
         needed.as_secs()
     )]
     TooShort { needed: Duration },
-    #[error("{0:?} is no node that the bot on this host knows, and no address: {1}")]
+    #[error("{0:?} is neither a node known to the local bot nor a valid address: {1}")]
     Target(String, String),
     #[error("cannot write to stdout")]
     Stdout(#[source] io::Error),

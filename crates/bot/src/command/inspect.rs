@@ -96,32 +96,39 @@ pub(crate) fn offsets(Nodes { nodes, .. }: Nodes) -> Vec<i64> {
 pub(crate) fn remedy(kind: Failure, detail: Option<FailureDetail>) -> &'static str {
     match kind {
         _ if detail == Some(FailureDetail::Accepted) => {
-            "look at the bot there: it hangs, or gets no CPU"
+            "check the bot on that host: it is hung or starved of CPU"
         }
         _ if detail == Some(FailureDetail::Gateway) => "start the bot behind that proxy",
-        Failure::Dns => "correct the name, or this host's resolver (/etc/resolv.conf)",
+        Failure::Dns => "fix the name, or this host's DNS resolver (/etc/resolv.conf)",
         Failure::Refused => {
-            "nothing listens there, or a firewall refuses: start that bot, or correct the port or the firewall"
+            "nothing is listening there, or a firewall rejects the connection; start that bot, or \
+             fix the port or the firewall"
         }
         Failure::Unreachable => {
-            "there is no route, or a firewall refuses: look at the routes of this host and the firewalls on the way"
+            "there is no route, or a firewall rejects the connection; check this host's routes and \
+             the firewalls on the path"
         }
         Failure::Timeout => {
-            "the host is down, or a firewall drops what is sent: open its mesh port to this host"
+            "the host is down, or a firewall is dropping packets; make sure its mesh port is open \
+             to this host"
         }
         Failure::Tls => {
-            "the TLS mode of both sides must fit, and so must their certificates or, with --tls shared, their mesh tokens: compare the `started` lines of both"
+            "both sides need compatible TLS modes and certificates (or, with --tls shared, mesh \
+             tokens); compare the `started` lines in their logs"
         }
         Failure::Reset => {
-            "something cuts the connection: a proxy or a firewall on the way, or the limits of that bot"
+            "something is resetting the connection; check for a proxy or firewall on the path, and \
+             check that bot's limits"
         }
         Failure::Protocol => {
-            "give its mesh port, not its API port, and certificates if it uses TLS (--ca-cert-path); an old (Go) bot answers so, too"
+            "use its mesh port, not its API port, and pass certificates if it uses TLS \
+             (--ca-cert-path); an old (Go) bot also causes this error"
         }
         Failure::Auth => {
-            "give the mesh token of that mesh by --mesh-token-file; or is that an API port? Give the mesh port, 8081 by default"
+            "pass that mesh's token with --mesh-token-file; if this is an API port, use the mesh \
+             port instead (8081 by default)"
         }
-        Failure::Identity => "another bot answers there: correct the target",
-        Failure::Local | Failure::Other => "this host lacks descriptors, ports or memory",
+        Failure::Identity => "a different node responds at that address; fix the target",
+        Failure::Local | Failure::Other => "this host is out of file descriptors, ports or memory",
     }
 }

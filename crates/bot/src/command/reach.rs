@@ -28,10 +28,10 @@ pub(crate) fn write_rules(
 ) -> io::Result<()> {
     let mut text = String::new();
     if rules.is_empty() {
-        text += "This bot has no rules, so all pairs must work.\n\
-            If some cannot, canary-bot reach suggest prints rules that fit.\n";
+        text += "This node has no reachability rules, so every path must work.\n\
+            If some are blocked by design, run `canary-bot reach suggest` for rules that fit.\n";
     } else {
-        let columns = &["KIND", "RULE", "PAIRS", "HOLD", "BROKEN", "NOT MEASURED", "UNTESTABLE"];
+        let columns = &["KIND", "RULE", "PATHS", "OK", "BROKEN", "NOT MEASURED", "UNTESTABLE"];
         let rows = rules.iter().map(|of| {
             let counts = [of.pairs, of.holding, of.broken, of.not_measured, of.untestable];
             let mut row = vec![of.kind.clone(), of.rule.clone()];
@@ -67,7 +67,8 @@ impl Decision {
         for (key, source, target) in [("there", &one, &other), ("back", &other, &one)] {
             let pair = [("source", Some(source.as_str())), ("target", Some(target.as_str()))];
             let mut reply: Reply<Reach> = server.reply(&query(PATH, &pair)).await?;
-            let pair = reply.shape.pair.ok_or_else(|| server.unreadable("it has no pair"))?;
+            let pair =
+                reply.shape.pair.ok_or_else(|| server.unreadable("the pair field is missing"))?;
             decision.text += &format!("{}\n", printable(&sentence(&pair)));
             decision.json[key] = reply.json["pair"].take();
         }
@@ -79,7 +80,7 @@ fn sentence(PairRules { source, target, need, decided_by, further_rules }: &Pair
     let why = match (need.as_str(), decided_by) {
         ("forbidden", Some(rule)) => format!(" by the never rule '{rule}'"),
         (_, Some(rule)) => format!(" by the reach rule '{rule}'"),
-        ("required", None) => ": without a reach rule, all pairs are".to_owned(),
+        ("required", None) => ": there are no reach rules, so every path must work".to_owned(),
         (_, None) => ": no reach rule matches it".to_owned(),
     };
     let mut text = format!("{source} → {target} is {}{why}.", need.replace('_', " "));
@@ -117,7 +118,8 @@ impl Suggestion {
         }
         let mut suggestion = Self::fitting(&present, &matrix, !state.rules.is_empty());
         if !absent.is_empty() {
-            let note = format!("Left out, because dead or not visible: {}.", some_of(&absent));
+            let note =
+                format!("Left out because they're dead or not visible: {}.", some_of(&absent));
             suggestion.notes.insert(0, note);
         }
         Ok(suggestion)
@@ -138,17 +140,22 @@ impl Suggestion {
         }
         let (mut rules, mut notes) = (Vec::new(), Vec::new());
         if has_rules {
-            notes.push("This bot has rules. Pairs that they do not require are not measured, and count as not working.".to_owned());
+            notes.push(
+                "This node already has reachability rules. Paths they don't require aren't \
+                 measured, so they count as not working."
+                    .to_owned(),
+            );
         }
         if unmeasured > 0 {
             notes.push(format!(
-                "Not measured yet: {unmeasured} of {all} pairs. They count as not working, so try again in a minute."
+                "No results yet for {unmeasured} of {all} paths. They count as not working, so try \
+                 again in a minute."
             ));
         }
         if working == 0 {
-            notes.push("No pair works, so no rule can be suggested.".to_owned());
+            notes.push("No paths are working, so there are no rules to suggest.".to_owned());
         } else if working == all {
-            notes.push(format!("All {all} pairs work, so no rule is needed."));
+            notes.push(format!("All {all} paths work, so you don't need any rules."));
         } else {
             let nodes =
                 present.iter().map(|of| LabelledNode { name: &of.name, labels: &of.labels });
@@ -156,12 +163,15 @@ impl Suggestion {
             let cover = suggest(&nodes, |source, target| state(source, target) == "ok");
             if cover.left_out > 0 {
                 notes.push(format!(
-                    "Working pairs that would need too many rules: {}. Give the nodes labels, such as --label role=hub.",
-                    cover.left_out
+                    "Left out {} that would need too many rules. Add labels to the nodes, such as \
+                     --label role=hub.",
+                    format::count(cover.left_out, "working path")
                 ));
             }
             notes.push(format!(
-                "{working} of {all} pairs work. Check these rules before you give them to all bots: a forgotten firewall rule looks like a design."
+                "{working} of {all} paths work. Review these rules before you roll them out to all \
+                 nodes: a path that's blocked by mistake looks the same as one that's blocked by \
+                 design."
             ));
             rules = cover.rules;
         }

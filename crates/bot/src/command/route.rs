@@ -64,19 +64,19 @@ impl PairRoute {
         lines.push(String::new());
         let mut traces = Vec::new();
         for (name, way, from, to) in
-            [("there", there, source, target), ("back", back, target, source)]
+            [("forward", there, source, target), ("return", back, target, source)]
         {
             if let Some(trace) = &way.now {
-                lines.push(format!("{name:14}{from} → {to}  {}", origin(trace)));
+                lines.push(format!("{name:19}{from} → {to}  {}", origin(trace)));
                 traces.push((name.to_owned(), trace));
             }
             if let Some(problem) = &way.problem {
-                lines.push(format!("{name:14}{from} → {to}  no new trace: {problem}"));
+                lines.push(format!("{name:19}{from} → {to}  no new trace: {problem}"));
             }
             if let Some(trace) = &way.before {
                 // A comparison may have another node of the same zone as its target.
-                let (name, to) = (format!("{name} before"), &trace.target);
-                lines.push(format!("{name:14}{from} → {to}  {}", origin(trace)));
+                let (name, to) = (format!("{name} (earlier)"), &trace.target);
+                lines.push(format!("{name:19}{from} → {to}  {}", origin(trace)));
                 traces.push((name, trace));
             }
         }
@@ -113,7 +113,7 @@ async fn is_check(server: &Client, name: &str) -> bool {
 fn origin(trace: &RouteTrace) -> String {
     let ports = match (trace.others_work, trace.is_of_failure) {
         (true, _) => ", which fails while others work",
-        (false, true) => ", with which a probe failed",
+        (false, true) => ", as used by a failed probe",
         (false, false) => "",
     };
     format!("{} UTC, from port {}{ports}", time(&trace.at), trace.source_port)
@@ -139,7 +139,7 @@ fn columns(traces: &[(String, &RouteTrace)]) -> Vec<Vec<String>> {
 fn hop(hop: &RouteHop) -> String {
     match hop.rtt_seconds {
         Some(rtt) => format!("{} {}", or_unknown(hop.address.as_deref()), format::latency(rtt)),
-        None => "no answer".to_owned(),
+        None => "no response".to_owned(),
     }
 }
 
@@ -147,11 +147,11 @@ fn hop(hop: &RouteHop) -> String {
 fn end(trace: &RouteTrace) -> String {
     let by = or_unknown(trace.end_address.as_deref());
     match trace.end.as_str() {
-        "reached" => "arrives".to_owned(),
+        "reached" => "target reached".to_owned(),
         "rejected" => format!("rejected by {by}"),
         "unreachable" => format!("no route from {by}"),
-        "loop" => "a loop".to_owned(),
-        "silent" => "no answer".to_owned(),
+        "loop" => "routing loop".to_owned(),
+        "silent" => "no response".to_owned(),
         other => printable(other),
     }
 }

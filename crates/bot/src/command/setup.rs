@@ -273,7 +273,8 @@ async fn check_hosts(
         }
         if is_listed && failed.iter().all(|(_, obstacle)| obstacle.is_silent) {
             log::say(
-                "canary-bot: warning: no other host answers, so this one waits for them".to_owned(),
+                "canary-bot: warning: no other host is responding, so this one will wait for them"
+                    .to_owned(),
             );
             return Ok(false);
         }
@@ -305,7 +306,9 @@ async fn check_host(
         && required.dials_no_node()
     {
         log::say(format!(
-            "canary-bot: warning: {host} does not answer, and the rules do not require that; give {} as a target to a host that must reach this one",
+            "canary-bot: warning: {host} is not responding, but the reachability rules don't \
+             require this host to reach it; add {} as a join target on a host that must reach this \
+             one",
             own_target(settings)
         ));
         return Ok(Checked::Unrelated);
@@ -313,13 +316,17 @@ async fn check_host(
     let answer = answer.map_err(|Unmeasured { kind, detail, failure_detail }| {
         let remedy = match kind {
             Failure::Tls => {
-                "this must be the mesh port of a bot, and the invitation a current one of its mesh: sudo canary-bot init --print-invitation prints it there"
+                "check that this is a bot's mesh port, and that the invitation is the current one \
+                 for its mesh; run `sudo canary-bot init --print-invitation` on that host to get it"
             }
             _ => remedy(kind, failure_detail),
         };
         let may_pass = matches!(kind, Failure::Refused | Failure::Reset | Failure::Timeout);
         let hint = match may_pass && !settings.rules.is_empty() {
-            true => "; if the rules let this host dial only others, join one of those",
+            true => {
+                "; if the reachability rules only let this host connect to other nodes, join one \
+                 of those"
+            }
             false => "",
         };
         let is_silent = kind.is_silence() || kind == Failure::Dns;
@@ -328,7 +335,7 @@ async fn check_host(
     if running == Some(answer.name.as_str()) {
         return Ok(Checked::Own);
     }
-    let unknown = || Obstacle::passing("it does not report its labels".to_owned());
+    let unknown = || Obstacle::passing("it did not report its labels".to_owned());
     let Directions { there, back, refusal } =
         required.at(host, &prober).await.ok_or_else(unknown)?;
     let way = match running {
@@ -346,18 +353,22 @@ async fn check_host(
         Some(WayBack::Works) | None if there || back => return Ok(Checked::Partner),
         Some(WayBack::Works) | None => return Ok(Checked::Unrelated),
         Some(WayBack::Refused(why)) => {
-            return Err(Obstacle::passing(format!("it does not admit this host: {why}")));
+            return Err(Obstacle::passing(format!("it refused to admit this host: {why}")));
         }
         Some(WayBack::Fails(why)) => format!(
-            "it does not reach this host at {}: {why}; open that port to the other hosts, or correct --listen-address or --join-address",
+            "it cannot reach this host at {}: {why}; open that port to the other hosts, or fix \
+             --listen-address or --join-address",
             own_target(settings)
         ),
         Some(WayBack::OtherMesh(mesh)) => match mesh.as_str() {
-            "" => "its mesh has no name; leave --mesh-name out".to_owned(),
-            name => format!("its mesh has the name {name:?}; give the same --mesh-name"),
+            "" => "its mesh has no name; omit --mesh-name".to_owned(),
+            name => format!("its mesh is named {name:?}; use the same --mesh-name"),
         },
         Some(WayBack::NameTaken(holder)) => {
-            format!("the node at {holder} is also named {}; give another --name", settings.name)
+            format!(
+                "the node at {holder} is also named {}; choose a different --name",
+                settings.name
+            )
         }
     };
     Err(Obstacle::lasting(why))
@@ -370,7 +381,8 @@ async fn check_own_port(settings: &Settings, guard: &Guard) -> Result<(), SetupE
     let answer = Prober::new(ANSWER_TIMEOUT, guard.clone()).measure(&own).await;
     answer.map(drop).map_err(|Unmeasured { detail, .. }| {
         SetupError::Service(format!(
-            "the bot does not answer at {own} with shared TLS ({detail}); look for other settings in systemctl cat canary-bot and /etc/canary-bot/environment"
+            "the bot is not responding at {own} with shared TLS ({detail}); check `systemctl cat \
+             canary-bot` and /etc/canary-bot/environment for conflicting settings"
         ))
     })
 }
@@ -388,13 +400,13 @@ async fn verdict(server: &Client, has_peer: bool) -> Result<Status, SetupError> 
         let why = match asked.await {
             Ok((verdict, _)) if has_peer && verdict.pairs.ok == 0 => {
                 format!(
-                    "the bot measures no other host: {}",
+                    "the bot has no working path to another host: {}",
                     printable(verdict.verdict.trim_end_matches('.'))
                 )
             }
             Ok((verdict, status)) if is_late || verdict.pairs.unknown == 0 => return Ok(status),
             Ok(_) => String::new(),
-            Err(AskError::Nowhere { .. }) => "the bot has ended after its start".to_owned(),
+            Err(AskError::Nowhere { .. }) => "the bot exited after starting".to_owned(),
             Err(error) => canary_net::with_causes(&error),
         };
         if is_late {

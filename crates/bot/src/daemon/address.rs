@@ -38,7 +38,12 @@ pub(super) async fn changed(settings: Settings, reader: Reader) -> IpAddr {
         let is_gone = !own_address::is_here(current);
         if !follows {
             if is_gone && let Some(left_out) = gone.allows() {
-                error!(address = %current, left_out, "this host no longer has the address that this bot was given; other nodes cannot reach it there");
+                error!(
+                    address = %current,
+                    left_out,
+                    "this host no longer has the bot's configured address; other nodes cannot \
+                     reach it there"
+                );
             }
             continue;
         }
@@ -61,7 +66,12 @@ pub(super) async fn changed(settings: Settings, reader: Reader) -> IpAddr {
         let moved = settings.clone().moved_to(found);
         let Err(error) = moved.certificate_loader()(&moved.tls) else { return found };
         if let Some(left_out) = unusable.allows() {
-            error!(address = %found, %error, left_out, "this host has a new address, but the bot cannot use it there");
+            error!(
+                address = %found,
+                %error,
+                left_out,
+                "this host has a new address, but the bot cannot use it"
+            );
         }
     }
 }

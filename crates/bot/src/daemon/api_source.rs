@@ -81,7 +81,8 @@ pub(crate) async fn serve_with_reviews(
     } else {
         // No answer is better than an outdated one that looks current.
         tracing::error!(
-            "the API stops, because the analysis of the mesh failed with an internal error; please report it"
+            "stopping the API because mesh analysis failed with an internal error; please report \
+             this bug"
         );
     }
 }
@@ -156,9 +157,13 @@ struct ReaderSource {
 impl ReaderSource {
     /// Starts to record the history.
     fn new(reader: Reader, explained: Explained, history: &HistoryConfig) -> Self {
-        let archive = Archive::start(reader.clone(), history, explained.clone()).inspect_err(|error| {
-            tracing::error!(%error, "no history is recorded, because its thread cannot be started");
-        });
+        let archive =
+            Archive::start(reader.clone(), history, explained.clone()).inspect_err(|error| {
+                tracing::error!(
+                    %error,
+                    "cannot start the history thread, so no history will be recorded"
+                );
+            });
         Self { reader, explained, archive: archive.ok(), reviews: None, networks: Vec::new() }
     }
 }

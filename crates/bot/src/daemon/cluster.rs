@@ -77,16 +77,17 @@ impl Kubernetes {
             Ok(api) => timeout(START_TIMEOUT, first_labels(api, &node, labels)).await,
             Err(why) => Ok(Err(why.clone())),
         };
-        match read.unwrap_or_else(|_| Err("the API server does not answer".to_owned())) {
+        match read.unwrap_or_else(|_| Err("the API server is not responding".to_owned())) {
             Ok(all) => {
-                info!(node, labels = %all, "read the labels of the Kubernetes node");
+                info!(node, labels = %all, "read the Kubernetes node's labels");
                 *labels = all;
             }
             Err(why) => {
                 warn!(
                     node,
                     why,
-                    "cannot read the labels of the Kubernetes node: this bot publishes no zone until it can; --label zone=NAME gives one"
+                    "cannot read the Kubernetes node's labels, so this node has no zone for now; \
+                     you can set one with --label zone=NAME"
                 );
             }
         }
@@ -126,7 +127,7 @@ impl Kubernetes {
             if let Ok(labels) = with_labels_of(api, node, &self.given).await
                 && labels != reader.snapshot().me.labels
             {
-                info!(node, %labels, "read the labels of the Kubernetes node");
+                info!(node, %labels, "read the Kubernetes node's labels");
                 self.platform.send_modify(|platform| platform.labels = Some(labels));
             }
         }
@@ -162,8 +163,11 @@ pub(crate) async fn blind_spots() -> Option<Vec<BlindSpot>> {
     let (nodes, dns) =
         tokio::join!(api.get::<Object>("/api/v1/nodes?limit=1"), dns::list(&api, &set));
     let failures = [
-        ("the nodes cannot be listed, so a node without a bot is not noticed", nodes.err()),
-        ("the pods of cluster DNS are not checked one by one", dns.err()),
+        (
+            "the cluster's nodes cannot be listed, so a node without a bot goes unnoticed",
+            nodes.err(),
+        ),
+        ("cluster DNS pods are not checked individually", dns.err()),
     ];
     let spot = |(consequence, failed): (_, Option<Failed>)| {
         Some(BlindSpot { consequence, why: failed?.why })
@@ -184,7 +188,7 @@ async fn first_labels(api: &Api, node: &str, given: &Labels) -> Result<Labels, S
             Err(Failed { problem: Problem::Forbidden, why }) => {
                 return Err(format!("{why}; allow the service account to get nodes"));
             }
-            Err(Failed { why, .. }) => tracing::debug!(why, "the API server cannot be asked yet"),
+            Err(Failed { why, .. }) => tracing::debug!(why, "cannot query the API server yet"),
         }
         sleep(PAUSE).await;
     }

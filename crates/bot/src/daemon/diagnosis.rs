@@ -93,11 +93,11 @@ impl Log {
             }
         }
         for problem in self.rule_problems.due(&assessment.reach.problems, assessment.now.time) {
-            warn!("rules: {problem}");
+            warn!("reachability rules: {problem}");
         }
         for found in pulse.breaks.iter().filter(|found| found.number > self.latest_break) {
             if found.kind != pulse::BreakKind::ProcessPaused {
-                info!(kind = found.kind.as_str(), "break: {}", found.text);
+                info!(kind = found.kind.as_str(), "brief interruption: {}", found.text);
             }
         }
         self.latest_break = pulse.breaks.last().map_or(0, |last| last.number);
@@ -138,7 +138,7 @@ fn say(event: &IncidentEvent) {
             let ended = incident.closed.unwrap_or(event.at).unix_millis();
             let lasted = ended.saturating_sub(incident.since.unix_millis()) / 1000;
             let lasted = humantime::format_duration(Duration::from_secs(lasted));
-            info!(%id, kind, %culprit, %lasted, "incident over: {}", incident.text.summary);
+            info!(%id, kind, %culprit, %lasted, "incident resolved: {}", incident.text.summary);
         }
     }
 }

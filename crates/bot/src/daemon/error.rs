@@ -11,29 +11,36 @@ pub(crate) enum DaemonError {
     #[error(transparent)]
     Secrets(#[from] crate::settings::secrets::SecretsError),
     #[error(
-        "cannot listen on {address} for the API; choose another --api-port or --api-address (as --listen-address, if not given)"
+        "cannot listen on {address} for the API; choose a different --api-port or --api-address \
+         (which defaults to --listen-address)"
     )]
     Api {
         address: SocketAddr,
         #[source]
         source: io::Error,
     },
-    #[error("cannot wait for signals")]
+    #[error("cannot install signal handlers")]
     Signal(#[source] io::Error),
-    #[error("this host has no more threads; raise its limit (ulimit -u, pids)")]
+    #[error(
+        "cannot start a thread; raise the process limit (ulimit -u, or the cgroup's pids limit)"
+    )]
     Thread(#[source] io::Error),
-    #[error("the system gives no random numbers for a token: {0}; give one by --token-file")]
+    #[error("cannot get random numbers to generate a token: {0}; pass a token with --token-file")]
     Token(String),
     #[error(
-        "the generated token cannot be shown, because stdout is closed or /dev/null; give one by --token-file"
+        "cannot print the generated token because stdout is closed or /dev/null; pass a token with \
+         --token-file"
     )]
     Unread,
-    #[error("cannot write the generated token to stdout; give one by --token-file")]
+    #[error("cannot write the generated token to stdout; pass a token with --token-file")]
     Unwritten(#[source] io::Error),
     #[error(
-        "the thread {0} ended by a fault of its own; the log above says where. Please report it"
+        "the {0} thread stopped with an internal error; see the log above, and please report this \
+         bug"
     )]
     Died(String),
-    #[error("the bot failed by a fault of its own; the log above says where. Please report it")]
+    #[error(
+        "the bot stopped with an internal error; see the log above, and please report this bug"
+    )]
     Failed,
 }

@@ -158,7 +158,7 @@ impl Archive {
             };
         }
         let Some(own) = self.read(wanted.clone()).await else {
-            let why = "this bot has too many requests for its history".to_owned();
+            let why = "this bot is handling too many history requests".to_owned();
             return (Vec::new(), vec![(snapshot.me.name.clone(), why)]);
         };
         let mut records: BTreeMap<Option<NodeName>, Vec<Record>> = BTreeMap::new();
@@ -255,10 +255,11 @@ impl Archive {
             wanted.target.map_or_else(String::new, |target| format!(" of its probes to {target}"));
         let why = why.unwrap_or_else(|| match is_me || present.is_some() {
             true if !is_me && dialled.is_none() => format!(
-                "no rule lets this bot connect to {name}, and it finds no copy of its record{of} at this time"
+                "the reachability rules don't let this bot connect to {name}, and no copy of \
+                 {name}'s record{of} was found for that time"
             ),
-            true => format!("{name} has no record{of} at this time"),
-            false => format!("{name} is down, and no other node has its record{of} at this time"),
+            true => format!("{name} has no record{of} for that time"),
+            false => format!("{name} is down, and no other node has its record{of} for that time"),
         });
         (name, records, Some(why))
     }

@@ -50,7 +50,7 @@ pub(crate) fn toggle_debug() {
     let is_raised = !IS_RAISED.fetch_xor(true, Ordering::Relaxed);
     let Some(raise) = RAISE.get() else { return };
     // Log this while the level is raised, because the level of the settings may suppress it.
-    let words = "the level of the log was changed by SIGUSR1";
+    let words = "log level changed by SIGUSR1";
     if is_raised {
         raise(true);
         tracing::info!(raised = true, "{words}");

@@ -24,7 +24,11 @@ pub(super) async fn forward(api: SocketAddr) {
     let listener = match canary_net::bind(address).and_then(TcpListener::from_std) {
         Ok(listener) => listener,
         Err(error) => {
-            tracing::warn!(%address, %error, "cannot listen on loopback, so kubectl port-forward does not reach this bot");
+            tracing::warn!(
+                %address,
+                %error,
+                "cannot listen on loopback, so kubectl port-forward won't reach this bot"
+            );
             return;
         }
     };

@@ -80,8 +80,8 @@ impl Addresses {
         for network in settings.networks.iter().filter(|of| !of.is_main(&settings.join.host())) {
             let Network { name, prefix } = network;
             match self.of(network) {
-                Some(address) => info!(%name, %address, "measuring a further network"),
-                None => info!(%name, %prefix, "this host has no address in a further network"),
+                Some(address) => info!(%name, %address, "measuring an additional network"),
+                None => info!(%name, %prefix, "this host has no address on an additional network"),
             }
         }
     }
@@ -104,7 +104,7 @@ impl Addresses {
             let peers = Peers::of(&main.snapshot());
             let updated = self.updated(&settings, &peers).await;
             if settings.networks.iter().any(|network| updated.of(network) != self.of(network)) {
-                warn!("this host has another address in a further network: the bot starts again");
+                warn!("this host's address on an additional network changed; restarting");
                 return updated;
             }
             self = updated;

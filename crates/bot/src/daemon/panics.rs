@@ -9,7 +9,7 @@ use tokio::sync::mpsc;
 pub(super) fn watch() -> mpsc::Receiver<String> {
     let (sender, threads) = mpsc::channel(1);
     std::panic::set_hook(Box::new(move |panic| {
-        tracing::error!(%panic, "a part of this bot failed; please report it");
+        tracing::error!(%panic, "internal error in this bot; please report this bug");
         if tokio::task::try_id().is_none() {
             let _ = sender.try_send(std::thread::current().name().unwrap_or_default().to_owned());
         }

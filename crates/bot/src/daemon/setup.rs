@@ -22,7 +22,7 @@ use crate::settings::secrets::Guards;
 const SOLE_TOKEN: &str = "api-token-fingerprint";
 /// The bot keeps its old secrets in this case, so it would only fail at its next start.
 const FAILED_RELOAD: &str =
-    "a changed certificate, key or token file doesn't work; the log of the bot says why";
+    "a changed certificate, key or token file doesn't work; see the bot's log for the reason";
 /// How often the files are read again.
 const INTERVAL: Duration = Duration::from_secs(5);
 /// How long a request waits for a new review. A lost mount may block it.
@@ -119,9 +119,10 @@ fn log(review: &FileReview) {
         let errors = review.errors.join("; ");
         warn!(
             errors,
-            "the settings have changed, and this bot would not start with them; correct them"
+            "the settings have changed, and this bot would not start with them; fix them before it \
+             restarts"
         );
     } else if review.needs_restart {
-        warn!("the settings have changed, and are not in force; restart this bot");
+        warn!("the settings have changed; restart this bot to apply them");
     }
 }

@@ -50,7 +50,11 @@ impl SmallFiles {
         match canary_net::files::read(&path, FILE_BYTES_MAX) {
             Ok(bytes) => Some(String::from_utf8_lossy(&bytes).into_owned()),
             Err(error) => {
-                tracing::warn!(path = %path.display(), %error, "cannot read a file of the previous run; check --data-dir");
+                tracing::warn!(
+                    path = %path.display(),
+                    %error,
+                    "cannot read a file from the previous run; check --data-dir"
+                );
                 None
             }
         }
@@ -73,7 +77,7 @@ impl SmallFiles {
         let thread = std::thread::Builder::new().name("files".to_owned());
         if let Err(error) = thread.spawn(move || files.write_until_done(&file)) {
             canary_net::lock(&self.writes).next.remove(&path);
-            tracing::warn!(name, %error, "cannot start the thread that writes a file");
+            tracing::warn!(name, %error, "cannot start a thread to write a file");
         }
     }
 
@@ -98,7 +102,7 @@ impl SmallFiles {
                 continue;
             }
             if std::mem::take(&mut has_failed) {
-                tracing::info!(path = %path.display(), "the file can be written again");
+                tracing::info!(path = %path.display(), "the file is writable again");
             }
             let predecessor = canary_net::lock(&self.writes).predecessors.remove(path);
             if let Some(name) = predecessor {
@@ -145,5 +149,9 @@ fn try_replace(path: &Path, text: &str) -> io::Result<()> {
 
 fn log_failure(path: &Path, error: &io::Error) {
     let path = path.display();
-    tracing::warn!(%path, %error, "cannot write a file that the next start needs; check --data-dir");
+    tracing::warn!(
+        %path,
+        %error,
+        "cannot write a file needed for the next start; check --data-dir"
+    );
 }

@@ -14,13 +14,13 @@ const SLOWER_BY: Duration = Duration::from_millis(40);
 /// A fault of the demonstration.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
 pub(crate) enum Fault {
-    /// A bot is killed.
+    /// Kill one bot.
     Kill,
-    /// A bot hangs: its port accepts connections, but the bot does not answer.
+    /// Hang one bot: its port accepts connections, but it doesn't respond.
     Pause,
-    /// No other bot can reach one bot, but this bot can still reach the others.
+    /// Block inbound traffic to one bot, which can still reach the others.
     Cut,
-    /// The path to one bot has a higher latency.
+    /// Add latency on the paths to one bot.
     Slow,
 }
 
@@ -48,8 +48,8 @@ impl Fault {
         match self {
             Self::Kill => "kill",
             Self::Pause => "pause",
-            Self::Cut => "cut off the way in to",
-            Self::Slow => "slow down the way to",
+            Self::Cut => "block inbound traffic to",
+            Self::Slow => "add latency to",
         }
     }
 }

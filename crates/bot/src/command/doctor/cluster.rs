@@ -10,7 +10,7 @@ impl<W: Write> FindingWriter<'_, W> {
     pub(super) async fn about_cluster(&mut self) -> io::Result<()> {
         let Some(spots) = blind_spots().await else { return Ok(()) };
         if spots.is_empty() {
-            return self.ok("kubernetes", "the API server lists the nodes");
+            return self.ok("kubernetes", "the bot can list the cluster's nodes");
         }
         for BlindSpot { consequence, why } in spots {
             self.note("kubernetes", format!("{consequence}: {why}"))?;

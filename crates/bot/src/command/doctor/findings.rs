@@ -31,6 +31,23 @@ impl Severity {
     }
 }
 
+/// The row label of a check. Scripts read the check's name from the JSON, so that can't change.
+fn label(check: &str) -> &str {
+    match check {
+        "ways from here" => "outbound paths",
+        "ways back" => "inbound paths",
+        "target" => "join target",
+        "authority" => "CA",
+        "api port" => "API port",
+        "api token" => "API token",
+        "dns" => "DNS",
+        "descriptors" => "file limit",
+        "packets" => "MTU",
+        "set-up" => "setup",
+        other => other,
+    }
+}
+
 /// Writes each finding at once, and counts the findings.
 #[derive(Debug)]
 pub(crate) struct FindingWriter<'a, W> {
@@ -67,7 +84,8 @@ impl<'a, W: Write> FindingWriter<'a, W> {
             let visible = |text: &str| {
                 text.chars().filter(|c| !canary_core::is_invisible(*c)).collect::<String>()
             };
-            let mut lines = format!("{:8} {check:14} {}\n", severity.as_str(), visible(&found));
+            let mut lines =
+                format!("{:8} {:14} {}\n", severity.as_str(), label(check), visible(&found));
             if let Some(remedy) = remedy {
                 lines += &format!("{:24}-> {}\n", "", visible(remedy));
             }

@@ -39,7 +39,8 @@ impl<W: Write> FindingWriter<'_, W> {
             if !set.iter().any(|set| set.contains(&prefix) || prefix.contains(set)) {
                 let name = if prefix.prefix_len() == 0 { "ipv6" } else { "NAME" };
                 let found = format!(
-                    "{hosts} hosts have an address in {prefix}, which is not measured; to add it, give all bots --network {name}={prefix}"
+                    "{hosts} hosts have an address in {prefix}, which is not measured; to add it, \
+                     set --network {name}={prefix} on all nodes"
                 );
                 self.add(Severity::Note, "network", found, None)?;
             }
@@ -56,14 +57,16 @@ fn doubt(network: &Network, own: &[IpNet]) -> Option<String> {
     let name = &network.name;
     let choice = match &network.address {
         Some(address) => {
-            format!("this host has several addresses in {prefix}, and the bot took {address}")
+            format!("this host has several addresses in {prefix}, and the bot chose {address}")
         }
         None => format!(
-            "the addresses of this host in {prefix} are on a bridge for containers, or other nodes have them too"
+            "this host's addresses in {prefix} are on a container bridge, or other nodes have them \
+             too"
         ),
     };
     Some(format!(
-        "{name}: {choice}; to name one that no other host has, give this host a prefix such as --network {name}={other}"
+        "{name}: {choice}; to pick an address that only this host has, set a narrower prefix here, \
+         such as --network {name}={other}"
     ))
 }
 

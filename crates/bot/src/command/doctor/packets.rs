@@ -32,7 +32,8 @@ impl<W: Write> FindingWriter<'_, W> {
             }
             lost = true;
             let remedy = format!(
-                "correct the MTU of the links on the way, or set that of this host to {}: TLS and databases hang",
+                "fix the MTU of the links on the path, or lower this host's MTU to {}; until then, \
+                 TLS and database connections will hang",
                 sizes.arrives
             );
             self.warn("packets", format!("{target}: {}", of_packets(Some(sizes))), &remedy)?;
@@ -40,7 +41,7 @@ impl<W: Write> FindingWriter<'_, W> {
         match arrive {
             0 => Ok(()),
             _ if lost => Ok(()),
-            _ => self.ok("packets", "the largest that this host sends get to its targets"),
+            _ => self.ok("packets", "full-size packets reach the join targets"),
         }
     }
 }

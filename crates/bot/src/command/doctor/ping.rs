@@ -21,13 +21,17 @@ impl<W: Write> FindingWriter<'_, W> {
             return Ok(());
         }
         let Some(allowed) = allowed_groups() else {
-            return self.warn("ping", "this system has no socket for it", "use tcp: checks");
+            return self.warn(
+                "ping",
+                "this system doesn't support ping sockets",
+                "use `tcp:` checks instead",
+            );
         };
         let own = rustix::process::getegid().as_raw();
         let is_service = own == 0 && Path::new(local_bot::CONFIG).exists();
         let needed = if is_service { DYNAMIC_GROUPS } else { own..=own };
         if allowed.contains(needed.start()) && allowed.contains(needed.end()) {
-            return self.ok("ping", "the kernel allows it");
+            return self.ok("ping", "allowed by the kernel");
         }
         // Groups that may send ping already keep that right.
         let kept = if allowed.is_empty() { needed.clone() } else { allowed };
@@ -35,7 +39,11 @@ impl<W: Write> FindingWriter<'_, W> {
         let remedy = format!(
             "echo 'net.ipv4.ping_group_range = {first} {last}' | sudo tee /etc/sysctl.d/99-canary-bot.conf | sudo sysctl -p -"
         );
-        self.problem("ping", "the kernel forbids it, so ping: checks are not measured", &remedy)
+        self.problem(
+            "ping",
+            "not allowed by the kernel, so `ping:` checks are not measured",
+            &remedy,
+        )
     }
 }
 

@@ -25,7 +25,7 @@ impl<W: Write> FindingWriter<'_, W> {
             return self.note("routes", "not traced: --routes is off");
         }
         if !cfg!(target_os = "linux") {
-            return self.note("routes", "not traced: this needs Linux");
+            return self.note("routes", "not traced: requires Linux");
         }
         for target in targets {
             if is_own_target(target, settings).await {
@@ -36,18 +36,25 @@ impl<W: Write> FindingWriter<'_, W> {
                 // This says nothing about this host.
                 Ok(_) | Err(TraceError::Unresolved(_) | TraceError::Timeout) => continue,
                 Err(why @ TraceError::Local(..)) => {
-                    let remedy = "find out what keeps the bot from setting the TTL of its packets, such as a sandbox";
+                    let remedy = "check what prevents the bot from setting the TTL on its packets, \
+                        such as a sandbox";
                     return self.warn("routes", format!("cannot be traced: {why}"), remedy);
                 }
             };
             let (all, named) = (trace.hops.len(), trace.hops.iter().flatten().count());
             return match (all, named) {
-                (0, _) => self.ok("routes", format!("no router is on the way to {target}")),
+                (0, _) => self.ok("routes", format!("no routers on the path to {target}")),
                 (_, 0) => self.note(
                     "routes",
-                    format!("no router on the way to {target} answers, so a trace cannot show where packets end"),
+                    format!(
+                        "no router on the path to {target} responds, so a traceroute can't show \
+                         where packets are dropped"
+                    ),
                 ),
-                _ => self.ok("routes", format!("{named} of {all} routers on the way to {target} answer")),
+                _ => self.ok(
+                    "routes",
+                    format!("{named} of {all} routers on the path to {target} responded"),
+                ),
             };
         }
         Ok(())

@@ -45,7 +45,7 @@ impl<W: Write> FindingWriter<'_, W> {
         RulesState { rules, problems }: &RulesState,
     ) -> io::Result<()> {
         if problems.is_empty() && !rules.is_empty() {
-            return self.ok("rules", format!("{} in force, and no mistake is known", rules.len()));
+            return self.ok("rules", format!("{} active, no problems found", rules.len()));
         }
         problems.iter().try_for_each(|problem| self.add(Severity::Warning, "rules", problem, None))
     }

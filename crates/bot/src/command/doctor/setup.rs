@@ -13,11 +13,15 @@ impl<W: Write> FindingWriter<'_, W> {
     pub(super) async fn about_setup(&mut self, server: &Client) -> io::Result<()> {
         let Ok(setup) = server.get::<Setup>(Setup::PATH).await else { return Ok(()) };
         for error in &setup.errors {
-            let found = format!("the running bot would not start again: {error}");
+            let found = format!("the running bot would fail to restart: {error}");
             self.problem("settings", found, UNREADABLE_REMEDY)?;
         }
         if setup.needs_restart && setup.errors.is_empty() {
-            self.warn("settings", "they have changed since the bot started", "restart it")?;
+            self.warn(
+                "settings",
+                "changed since the bot started",
+                "restart the bot to apply them",
+            )?;
         }
         self.about_alerts(server).await?;
         let Ok(Verdict { setup_problems, .. }) = server.get("/api/v2/verdict").await else {
@@ -25,7 +29,7 @@ impl<W: Write> FindingWriter<'_, W> {
         };
         let problems = setup_problems.unwrap_or_default();
         if problems.is_empty() {
-            return self.ok("set-up", "all bots have the same receivers and checks");
+            return self.ok("set-up", "all nodes have the same receivers and service checks");
         }
         for problem in problems {
             let severity = match problem.kind.as_str() {
@@ -46,15 +50,15 @@ impl<W: Write> FindingWriter<'_, W> {
     async fn about_alerts(&mut self, server: &Client) -> io::Result<()> {
         let Ok(alerts) = server.get::<Alerts>(Alerts::PATH).await else { return Ok(()) };
         if alerts.is_volatile {
-            let found = "no bot with a receiver has a data directory, so a restart of all bots \
-                forgets dead hosts and open alerts";
-            self.warn("alerts", found, "give the bots --data-dir")?;
+            let found = "no node with a receiver has a data directory, so restarting all bots \
+                would lose track of dead hosts and open alerts";
+            self.warn("alerts", found, "set --data-dir on those nodes")?;
         }
         let Some(WatchdogCalls { state, summary, .. }) = alerts.watchdog else { return Ok(()) };
         match state.as_str() {
             "ok" => self.ok("watchdog", summary),
             "starting" => self.add(Severity::Note, "watchdog", summary, None),
-            _ => self.warn("watchdog", summary, "run canary-bot alert test on that host"),
+            _ => self.warn("watchdog", summary, "run `canary-bot alert test` on that host"),
         }
     }
 }

@@ -18,7 +18,7 @@ impl<W: Write> FindingWriter<'_, W> {
 
 fn described(Traffic { seconds, within_zone_bytes, between_zones_bytes }: Traffic) -> String {
     if seconds < COUNTED_SECONDS_MIN {
-        return "not known before the bot has run for a minute".to_owned();
+        return "unknown until the bot has run for a minute".to_owned();
     }
     let amount = |bytes: u64| {
         let rate = bytes as f64 / seconds;
@@ -26,8 +26,8 @@ fn described(Traffic { seconds, within_zone_bytes, between_zones_bytes }: Traffi
     };
     let all = amount(within_zone_bytes.saturating_add(between_zones_bytes));
     match between_zones_bytes {
-        0 => format!("this bot causes {all}"),
-        between => format!("this bot causes {all}; between zones {}", amount(between)),
+        0 => format!("this bot generates {all}"),
+        between => format!("this bot generates {all}; between zones: {}", amount(between)),
     }
 }
 
@@ -38,12 +38,12 @@ mod tests {
     #[test]
     fn the_traffic_is_given_for_a_second_and_for_a_month() {
         for (seconds, between_zones_bytes, expected) in [
-            (10.0, 0, "not known before the bot has run for a minute"),
-            (100.0, 0, "this bot causes 10.0 kB/s, or 25.9 GB a month"),
+            (10.0, 0, "unknown until the bot has run for a minute"),
+            (100.0, 0, "this bot generates 10.0 kB/s, or 25.9 GB a month"),
             (
                 100.0,
                 2_000_000,
-                "this bot causes 30.0 kB/s, or 77.8 GB a month; between zones 20.0 kB/s, or 51.8 GB a month",
+                "this bot generates 30.0 kB/s, or 77.8 GB a month; between zones: 20.0 kB/s, or 51.8 GB a month",
             ),
         ] {
             let traffic = Traffic { seconds, within_zone_bytes: 1_000_000, between_zones_bytes };

@@ -38,21 +38,23 @@ impl<W: Write> FindingWriter<'_, W> {
                 WayBack::Works => ways.push((name, Way::Ok)),
                 WayBack::Fails(why) => ways.push((name, Way::Failed(why))),
                 WayBack::Refused(why) => {
-                    let found = format!("{name} does not admit this bot: {why}");
-                    let remedy = "docs/troubleshoot.md has the reasons (The mesh does not form)";
+                    let found = format!("{name} refused to admit this node: {why}");
+                    let remedy = "see \"The mesh does not form\" in docs/troubleshoot.md";
                     self.problem("join", found, remedy).map_err(RunError::Stdout)?;
                 }
                 WayBack::OtherMesh(mesh) => {
                     let found = format!("{name} belongs to the mesh {:?}", mesh.as_str());
                     return self
-                        .problem("join", found, "give both the same --mesh-name")
+                        .problem("join", found, "set the same --mesh-name on both nodes")
                         .map_err(RunError::Stdout);
                 }
                 WayBack::NameTaken(holder) => {
-                    let found =
-                        format!("{} is the name of a living node at {holder}", settings.name);
+                    let found = format!(
+                        "the name {} is taken by a running node at {holder}",
+                        settings.name
+                    );
                     return self
-                        .problem("name", found, "choose another --name, or stop that one")
+                        .problem("name", found, "choose a different --name, or stop that node")
                         .map_err(RunError::Stdout);
                 }
             }

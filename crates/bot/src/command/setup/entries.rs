@@ -57,7 +57,7 @@ impl List {
     }
 
     fn describe(self, entry: &str) -> String {
-        let shown = printable(&self.shown(entry).unwrap_or_else(|| "that is invalid".to_owned()));
+        let shown = printable(&self.shown(entry).unwrap_or_else(|| "(invalid)".to_owned()));
         match self {
             Self::Checks => format!("the check {shown}"),
             Self::Receivers => format!("the receiver {shown}"),
@@ -127,7 +127,7 @@ impl List {
         match called[..] {
             [] | [_] => Ok(called.first().copied()),
             _ => Err(SettingError(format!(
-                "--{}: {} entries fit; give the whole text of one, as it was added",
+                "--{}: {} entries match; pass the full text of one, exactly as it was added",
                 self.key(),
                 called.len()
             ))),
@@ -141,7 +141,7 @@ impl List {
         }
         if entries.iter().filter(|entry| self.is_same(entry, text)).count() > 1 {
             return Err(SettingError(format!(
-                "--{}: several checks have this address; add #name= to say which one it replaces",
+                "--{}: several checks have this address; add #name= to say which one to replace",
                 self.key()
             )));
         }

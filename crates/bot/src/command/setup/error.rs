@@ -16,47 +16,60 @@ use crate::settings::sources::SettingError;
 pub(crate) enum SetupError {
     #[error("this command writes to /etc and starts a service; run it with sudo")]
     NotRoot,
-    #[error("this host was not set up by init or join; edit its settings, and restart its bot")]
+    #[error(
+        "this host was not set up by init or join; edit its settings and restart the bot instead"
+    )]
     NotSetUp,
     #[error(
-        "an argument is an invitation, which other users and the history of the shell can read there; give only the host, and paste the invitation when this command asks for it"
+        "don't pass the invitation as an argument, where other users can see it and your shell \
+         history keeps it; pass only the host, and paste the invitation when prompted"
     )]
     InvitationInArguments,
     #[error(transparent)]
     Invitation(#[from] InvitationError),
     #[error(transparent)]
     Rotation(#[from] RotationError),
-    #[error("this step would cut the host off from {}; take the step before it there first", .0.join(", "))]
+    #[error("this step would cut the host off from {}; run the previous step there \
+        first", .0.join(", "))]
     PeersBehind(Vec<String>),
-    #[error("{0}. Make sure that the step before this one has reached all hosts")]
+    #[error("{0}. Make sure the previous step has run on all hosts")]
     Rotated(Box<Self>),
     #[error("cannot read the secret from {0}: {1}")]
     Unread(String, io::Error),
     #[error("{}", .0.iter().map(ToString::to_string).collect::<Vec<_>>().join("\ncanary-bot: "))]
     Settings(Vec<SettingError>),
-    #[error("{0} was not written by init or join, so it is not replaced; move it away")]
+    #[error("{0} was not written by init or join, so it won't be overwritten; move it aside")]
     Foreign(PathBuf),
     #[error(
-        "this host has missed a rotation of the mesh token, or the invitation is outdated, or of another mesh than this host. A member needs no invitation, and hosts that were installed again need that of the members: sudo canary-bot init --print-invitation prints it on a member. If the invitation is the current one, run canary-bot token add, use and prune here with the new mesh token. Only if this host is in the wrong mesh, stop its bot, remove {0}, and run this command again"
+        "the invitation doesn't match this host's mesh token: this host missed a token rotation, \
+         or the invitation is outdated or for a different mesh. A host that is already a member \
+         needs no invitation. A reinstalled host needs the current one: run `sudo canary-bot init \
+         --print-invitation` on a member. If your invitation is current, run `canary-bot token \
+         add`, `use` and `prune` here with the new mesh token. Only if this host is in the wrong \
+         mesh, stop its bot, remove {0}, and run this command again"
     )]
     OtherMesh(&'static str),
-    #[error("this host has no route to other hosts; set up its network, or give --listen-address")]
+    #[error(
+        "this host has no route to other hosts; configure its network, or set --listen-address"
+    )]
     NoAddress,
     #[error(
-        "a bot runs here that was not set up by init or join; stop it, or switch its mesh to TLS as docs/guides/operate.md says"
+        "a bot that was not set up by init or join is already running here; stop it, or switch its \
+         mesh to TLS as described in docs/guides/operate.md"
     )]
     Runs,
     #[error(
-        "cannot listen on {address}: {error}; look at {flags}, and at other programs (ss -ltnp)"
+        "cannot listen on {address}: {error}; check {flags}, and whether another program is using \
+         the port (ss -ltnp)"
     )]
     Listen { address: SocketAddr, flags: &'static str, error: io::Error },
     #[error("cannot join {host}: {why}")]
     Join { host: String, why: String },
-    #[error("the system gives no random numbers: {0}")]
+    #[error("cannot get random numbers from the system: {0}")]
     Random(String),
     #[error("cannot write {0}: {1}")]
     Write(PathBuf, io::Error),
-    #[error("{0}; journalctl -u canary-bot has the log of the bot")]
+    #[error("{0}; see the bot's log with `journalctl -u canary-bot`")]
     Service(String),
     #[error(transparent)]
     Secrets(#[from] SecretsError),
@@ -74,28 +87,31 @@ pub(crate) enum SetupError {
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum RotationError {
     #[error(
-        "standard input has no token; make one by `canary-bot token new PATH`, and add `< PATH`"
+        "no token on standard input; create one with `canary-bot token new PATH`, then add `< \
+         PATH` to this command"
     )]
     Missing,
-    #[error("standard input is not one token; give only the new one, from `canary-bot token new`")]
+    #[error(
+        "standard input must contain exactly one token; pass only the new one, from `canary-bot \
+         token new`"
+    )]
     Malformed,
     #[error(
-        "the new token has fewer than {SHARED_TOKEN_LENGTH_MIN} characters; make one by `canary-bot token new`"
+        "the new token is shorter than {SHARED_TOKEN_LENGTH_MIN} characters; create one with \
+         `canary-bot token new`"
     )]
     Short,
-    #[error("the settings of this host have a token that is not in a file; replace it there")]
-    NotInFile,
     #[error(
-        "the bot of this host has no such token to replace; `canary-bot init` or `join` sets it up"
+        "this host's token is set directly in its settings, not in a token file; replace it there"
     )]
+    NotInFile,
+    #[error("this host has no such token to replace; set it up with `canary-bot init` or `join`")]
     NoFile,
     #[error(
         "this host does not accept the token yet; run `canary-bot token add` on all hosts first"
     )]
     NotAdded,
-    #[error(
-        "this host does not present the token yet; run `canary-bot token use` on all hosts first"
-    )]
+    #[error("this host is not using the token yet; run `canary-bot token use` on all hosts first")]
     NotUsed,
 }
 

@@ -22,14 +22,17 @@ pub(crate) struct Invitation {
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum InvitationError {
     #[error(
-        "no invitation is given; pass it on standard input, by --invitation-file or in CANARY_INVITATION. On a host of the mesh, sudo canary-bot init --print-invitation prints it"
+        "no invitation was provided; pass it on standard input, with --invitation-file or in \
+         CANARY_INVITATION. To get it, run `sudo canary-bot init --print-invitation` on a host in \
+         the mesh"
     )]
     Missing,
     #[error(
-        "this is no invitation, which begins with {PREFIX}; on a host of the mesh, sudo canary-bot init --print-invitation prints it"
+        "this is not an invitation: invitations start with {PREFIX}. To get it, run `sudo \
+         canary-bot init --print-invitation` on a host in the mesh"
     )]
     Foreign,
-    #[error("the invitation is incomplete or has a mistake; copy it again")]
+    #[error("the invitation is incomplete or mistyped; copy it again")]
     Damaged,
 }
 

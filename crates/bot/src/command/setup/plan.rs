@@ -82,8 +82,8 @@ pub(crate) fn uncopied_files(sources: &Sources) -> Vec<SettingError> {
     let uncopied = named.filter(|named| named.paths.iter().any(lacks_copy));
     let problem = |NamedFiles { origin, .. }| {
         SettingError(format!(
-            "{origin} names a file that the service may not read, so it would not start; \
-             `sudo canary-bot init` gives it a copy, and keeps all settings"
+            "{origin} refers to a file that the service cannot read, so it would fail to start; \
+             run `sudo canary-bot init` to give it a copy (all settings are kept)"
         ))
     };
     uncopied.map(problem).collect()
@@ -184,12 +184,14 @@ pub(crate) fn edited(list: List, edit: Edit, given: Given) -> Result<Given, Setu
                     list == List::Receivers && sources.get(Key::AlertTokenFile).is_some();
                 let warning = match has_secret {
                     true => {
-                        ". Whichever receiver comes first there gets the secret of --alert-token-file"
+                        ". Whichever receiver is listed first there gets the secret from \
+                         --alert-token-file"
                     }
                     false => "",
                 };
                 return Err(refusal(SettingError(format!(
-                    "this command does not change {origin}; edit that file, and run sudo canary-bot init{warning}"
+                    "this command does not change {origin}; edit that file, then run `sudo \
+                     canary-bot init`{warning}"
                 ))));
             }
         }
@@ -204,8 +206,8 @@ pub(crate) fn edited(list: List, edit: Edit, given: Given) -> Result<Given, Setu
     }
     if edit == Edit::Add && given.values.iter().any(|text| !values.contains(text)) {
         return Err(refusal(SettingError(format!(
-            "--{}: two of these entries are the same apart from their options, so one would replace \
-             the other; give only one of them",
+            "--{}: two of these entries differ only in their options, so one would replace the \
+             other; pass only one of them",
             list.key()
         ))));
     }
@@ -271,13 +273,15 @@ impl Stored {
         values: &[String],
     ) -> Result<(), SettingError> {
         let value = variable_value(values, flag.takes == FlagValues::Many);
-        self.variables = with_variable(&self.variables, name, value.as_deref()).ok_or_else(|| {
-            let path = environment();
-            SettingError(format!(
-                "{} has a quote that is never closed, so a new line would have no effect; close it",
-                path.display()
-            ))
-        })?;
+        self.variables =
+            with_variable(&self.variables, name, value.as_deref()).ok_or_else(|| {
+                let path = environment();
+                SettingError(format!(
+                    "{} has an unclosed quote, so a line added after it would have no effect; \
+                     close the quote",
+                    path.display()
+                ))
+            })?;
         self.has_new_variables = environment().exists() || !self.variables.is_empty();
         Ok(())
     }
@@ -306,15 +310,15 @@ impl Stored {
     fn review_config(&self, problems: &mut Vec<SettingError>) {
         let sources = &self.config;
         if sources.get(Key::MeshToken).is_some() {
-            problems.push(SettingError(format!(
-                "{CONFIG} has a mesh-token of its own; remove the line"
-            )));
+            problems
+                .push(SettingError(format!("{CONFIG} sets its own mesh-token; remove that line")));
         }
         let has_plain_token =
             sources.get(Key::MeshTokenFile).is_some() && sources.get(Key::Tls).is_none();
         if has_plain_token && !is_set_up() || sources.chooses(Key::PlainText, "send") {
             problems.push(SettingError(format!(
-                "{CONFIG} is for a mesh in plain text, from which this command would cut the host off; follow \"Switch to shared TLS\" in docs/guides/operate.md"
+                "{CONFIG} is for a mesh that uses plain text, and this command would cut the host \
+                 off from it; follow \"Switch to shared TLS\" in docs/guides/operate.md"
             )));
         }
         for (_, path) in TOKEN_FILES {
@@ -338,7 +342,7 @@ fn is_removal(given: &Given) -> bool {
 fn contradiction(theirs: &Sources, key: Key, given: &Given) -> Result<(), SettingError> {
     match theirs.get(key).filter(|theirs| theirs.values != given.values) {
         Some(Given { origin, .. }) => Err(SettingError(format!(
-            "{origin} has another value, and this command does not change that line; remove it"
+            "{origin} has a different value, and this command does not change that line; remove it"
         ))),
         None => Ok(()),
     }
@@ -360,7 +364,8 @@ fn copied_files(sources: &Sources, problems: &mut Vec<SettingError>) -> BTreeSet
         // The message has no path, because a user may have written the secret there.
         if paths.iter().any(|path| !path.starts_with('/') || path.contains(char::is_control)) {
             problems.push(SettingError(format!(
-                "{origin}: the service runs in another directory; write the whole path of each file"
+                "{origin}: the service runs in a different directory; use an absolute path for \
+                 each file"
             )));
         }
         files.extend(paths.into_iter().map(PathBuf::from));
@@ -445,7 +450,7 @@ fn own_text(path: &Path) -> Result<String, SetupError> {
 }
 
 fn toml(settings: &Sources) -> String {
-    let mut text = format!("{HEADER} Settings in config.toml go before these.\n{ONLY_GIVEN}\n");
+    let mut text = format!("{HEADER} Settings in config.toml override these.\n{ONLY_GIVEN}\n");
     for flag in FLAGS {
         let Some(Given { values, .. }) = settings.get(flag.key) else { continue };
         // JSON writes texts and lists as TOML does.

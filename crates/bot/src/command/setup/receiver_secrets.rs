@@ -37,19 +37,20 @@ pub(super) fn follow(
             Some(0) => continue,
             None if written.get(secret_key) == Some(secret) => {
                 notes.push(format!(
-                    "Removed --{secret_key} {path} together with its receiver. If a new receiver needs \
-                     that secret, give the flag again"
+                    "Removed --{secret_key} {path} together with its receiver. If a new receiver \
+                     needs that secret, pass the flag again"
                 ));
                 flags.push(removal(secret_key));
                 continue;
             }
             None => "remove that line first".to_owned(),
             Some(_) => format!(
-                "keep its receiver first, or add #token-file={path} to that URL and remove the setting"
+                "keep its receiver first in the list, or add #token-file={path} to that URL and \
+                 remove the setting"
             ),
         };
         return Err(SettingError(format!(
-            "{} holds the secret of the first --{url_key}, and after this change another \
+            "{} holds the secret for the first --{url_key}, and after this change a different \
              receiver could get it; {remedy}",
             secret.origin
         )));
@@ -118,7 +119,7 @@ mod tests {
     fn a_change_is_refused_if_it_moves_the_receiver_or_the_secret_is_in_a_file_of_the_user() {
         for (urls, written) in [(&[CHAT, PAGER][..], host()), (&[CHAT], Sources::default())] {
             let refusal = change(urls, &written).unwrap_err();
-            assert!(refusal.0.contains("another receiver could get it"), "{refusal}");
+            assert!(refusal.0.contains("a different receiver could get it"), "{refusal}");
         }
     }
 }

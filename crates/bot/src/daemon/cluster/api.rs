@@ -43,15 +43,15 @@ fn reason(error: AskError) -> String {
             format!("cannot connect to the API server at {url}: {why}")
         }
         AskError::Tls { url, why } => {
-            format!("no secure channel to the API server at {url}: {why}")
+            format!("cannot establish a TLS connection to the API server at {url}: {why}")
         }
-        AskError::Late { url, .. } => format!("the API server at {url} did not answer in time"),
-        AskError::Broken { url, why } => format!("no answer from the API server at {url}: {why}"),
+        AskError::Late { url, .. } => format!("the API server at {url} did not respond in time"),
+        AskError::Broken { url, why } => format!("no response from the API server at {url}: {why}"),
         AskError::Answer { url, why } => {
-            format!("the answer of the API server at {url} cannot be read: {why}")
+            format!("cannot parse the response from the API server at {url}: {why}")
         }
         AskError::Unauthorized { .. } | AskError::Trust(_) => error.to_string(),
-        _ => "the API server gave no usable answer".to_owned(),
+        _ => "the API server returned an unusable response".to_owned(),
     }
 }
 
@@ -73,7 +73,8 @@ impl Api {
     /// The API server, as described by the environment of the pod.
     pub(super) fn of_pod() -> Result<Self, String> {
         let variable = |name: &str| {
-            std::env::var(name).map_err(|_| format!("{name} is not set: this is no pod"))
+            std::env::var(name)
+                .map_err(|_| format!("{name} is not set, so this isn't a Kubernetes pod"))
         };
         let host = variable("KUBERNETES_SERVICE_HOST")?;
         let host = if host.contains(':') { format!("[{host}]") } else { host };
@@ -92,9 +93,9 @@ impl Api {
         let token = Token::of_another(String::from_utf8_lossy(&text).trim())
             .map_err(|error| format!("{path}: {error}"))?;
         let server = Client::named(&self.url)
-            .map_err(|_| format!("{} is no address of an API server", self.url))?;
+            .map_err(|_| format!("{} is not a valid API server address", self.url))?;
         let server = server.trusting(vec![Material::File(self.ca.clone())]);
-        Ok(server.with_token(Some(token), "does not accept the token of the pod".to_owned()))
+        Ok(server.with_token(Some(token), "rejected the pod's service account token".to_owned()))
     }
 
     pub(super) async fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T, Failed> {
@@ -108,7 +109,7 @@ impl Api {
                 Err(AskError::Status { status, retry_after, .. }) => (status, retry_after),
                 Err(error) => return Err(failed(Problem::Unavailable, reason(error))),
             };
-            let why = format!("the API server answered {status} to {path}");
+            let why = format!("the API server returned {status} for {path}");
             match status {
                 StatusCode::TOO_MANY_REQUESTS if attempts < ATTEMPTS => {}
                 StatusCode::FORBIDDEN => return Err(failed(Problem::Forbidden, why)),

@@ -63,7 +63,7 @@ pub(super) fn is_pod(part: &Part) -> bool {
 pub(super) async fn list(api: &Api, set: &DaemonSet) -> Result<Vec<Part>, Failed> {
     let Some(service) = &set.dns else { return Ok(Vec::new()) };
     let Some((namespace, name)) = service.split_once('/') else {
-        let why = "the chart gives no permission to list them".to_owned();
+        let why = "the chart doesn't grant permission to list them".to_owned();
         return Err(Failed { problem: Problem::Forbidden, why });
     };
     let path =

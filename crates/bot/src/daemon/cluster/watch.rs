@@ -196,9 +196,9 @@ impl Watch {
             (Ok(false), _) => return,
             (Err(Failed { why, .. }), None) => warn!(
                 why,
-                "cannot list the nodes of the cluster: the bots go on with the nodes that they know"
+                "cannot list the cluster's nodes; continuing with the nodes already known"
             ),
-            (Ok(true), Some(_)) => info!("the nodes of the cluster can be listed again"),
+            (Ok(true), Some(_)) => info!("the cluster's nodes can be listed again"),
             _ => {}
         }
         let others = bots.iter().filter(|(name, _)| has_bot(snapshot, name));

@@ -45,7 +45,8 @@ impl Driver {
             {
                 tracing::warn!(
                     file = name,
-                    "a file of the data directory is damaged; check the disk, and compare `alert list` and `silence list` with what you expect"
+                    "a file in the data directory is corrupt; check the disk, and check that \
+                     `alert list` and `silence list` show what you expect"
                 );
             }
         }

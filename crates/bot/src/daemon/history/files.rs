@@ -15,7 +15,7 @@ const FILE_BYTES_MAX: u64 = 256 << 20;
 fn locked(file: &File, how: FlockOperation) -> io::Result<()> {
     flock(file, how).map_err(|error| {
         if error == Errno::WOULDBLOCK {
-            return io::Error::other("another bot uses this directory; give each its own");
+            return io::Error::other("another bot is using this directory; each bot needs its own");
         }
         error.into()
     })
@@ -43,7 +43,11 @@ impl Directory {
         }
         if self.lock.take().is_some() {
             let directory = self.path.display();
-            tracing::warn!(%directory, "the directory of the history was removed; restart the bot to fetch its records from other bots");
+            tracing::warn!(
+                %directory,
+                "the history directory was removed; restart the bot to fetch its records from \
+                 other nodes"
+            );
         }
         fs::create_dir_all(&self.path)?;
         let writable = OpenOptions::new().create(true).truncate(false).write(true).open(&path)?;

@@ -242,10 +242,14 @@ impl Keeper {
         if matches!(error, ReadError::Io(_) | ReadError::Format(FormatError::Later(_))) {
             static UNREAD: LogThrottle = LogThrottle::new();
             if let Some(left_out) = UNREAD.allows() {
-                warn!(file, %error, left_out, "cannot read a file of the history");
+                warn!(file, %error, left_out, "cannot read a history file");
             }
         } else if self.damaged.insert(file.clone()) {
-            warn!(file, %error, "a file of the history is damaged; its records are fetched from other bots, check the disk");
+            warn!(
+                file,
+                %error,
+                "a history file is corrupt; fetching its records from other nodes; check the disk"
+            );
             let lost = self.store.give_up(&file, error).map(|minutes| {
                 let ends = [minutes.start().start(), minutes.end().start().min(self.now())];
                 shifted(ends[0], -self.behind)..shifted(ends[1], -self.behind)
@@ -379,9 +383,10 @@ impl Keeper {
                 Some(why) => warn!(
                     %directory,
                     why,
-                    "cannot store the history on disk: it is kept in memory, and lost at the end of this process"
+                    "cannot write history to disk; keeping it in memory, where it is lost when \
+                     this process exits"
                 ),
-                None => info!(%directory, "the history is stored on disk again"),
+                None => info!(%directory, "writing history to disk again"),
             }
         }
         *state = HistoryState {

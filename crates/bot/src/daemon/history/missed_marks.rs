@@ -170,7 +170,8 @@ impl Archive {
         if theirs.is_empty() {
             return Ok(());
         }
-        let busy = || RecallError::Unanswered(me.clone(), "it has too many requests".to_owned());
+        let busy =
+            || RecallError::Unanswered(me.clone(), "it is handling too many requests".to_owned());
         let near = minutes.start().plus(-1)..=minutes.end().plus(1);
         let own = self.read(Wanted::events_of(me, near)).await.ok_or_else(busy)?;
         let own = canary_queries::stored::events::marks(&own, me);
@@ -202,7 +203,7 @@ impl Archive {
                     };
                     (member, mark.age) = (present.clone(), set.elapsed());
                 }
-                tracing::warn!(node = %member.record.name, "a node did not take a mark");
+                tracing::warn!(node = %member.record.name, "cannot deliver a mark to a node");
             });
         }
     }

@@ -136,14 +136,14 @@ impl Archive {
                 put_off.push(period.clone());
             }
             if records > 0 {
-                info!(records, "fetched missing records of the history from other bots");
+                info!(records, "fetched missing history records from other nodes");
             }
             match error {
                 Some(RecallError::Unanswered(..)) if tries + 1 < TRIES => {
                     lost.push((period, tries + 1));
                 }
                 Some(error @ RecallError::Unanswered(..)) => {
-                    warn!(%error, "cannot fetch all missing records of the history");
+                    warn!(%error, "cannot fetch some of the missing history records");
                 }
                 _ => {}
             }
@@ -205,7 +205,8 @@ impl Archive {
     ) -> Vec<Record> {
         let (me, first) = (&snapshot.me.name, &witness.record.name);
         let near = hour.start().plus(-1)..=hour.end().plus(1);
-        let busy = || RecallError::Unanswered(me.clone(), "it has too many requests".to_owned());
+        let busy =
+            || RecallError::Unanswered(me.clone(), "it is handling too many requests".to_owned());
         let Some(own) = self.read(Wanted { nodes: false, ..Wanted::all(near) }).await else {
             return fetched.of(Err(busy()));
         };
