@@ -114,7 +114,7 @@ fn words(list: &[Listed]) -> String {
         put_line(&mut text, method, &path, &about);
     }
     guarded.iter().for_each(|listed| put_line(&mut text, "GET", listed.path, listed.about));
-    text.push_str("  and api.v1.ApiService by gRPC, gRPC-Web and Connect\n\n");
+    text.push_str("  and api.v1.ApiService over gRPC, gRPC-Web and Connect\n\n");
     text.push_str("curl -H \"Authorization: Bearer $TOKEN\" http://HOST:PORT/api/v2/verdict\n");
     text
 }
@@ -138,7 +138,7 @@ fn page(html: String) -> Response {
 
 async fn part(Path(name): Path<String>, headers: HeaderMap) -> Response {
     let Some((_, text)) = PARTS.iter().find(|(part, _)| *part == name) else {
-        return (StatusCode::NOT_FOUND, "there is no such part of the page\n").into_response();
+        return (StatusCode::NOT_FOUND, "the dashboard has no such file\n").into_response();
     };
     tagged(&headers, content_type(&name), *text)
 }
@@ -174,9 +174,11 @@ fn documentation(up: &str, list: &[Listed]) -> Response {
     let mut put = |text: &str| html.push_str(text);
     put(&format!("<p>{}</p>", text(&document["info"]["description"])));
     put(&format!(
-        "<p>Everything but the open paths needs a token: <code>Authorization: Bearer TOKEN</code>, or <code>Canary-Authorization</code> with the same value \
-         where a proxy needs the first for itself. The same as a document for tools: \
-         <a href=\"{up}openapi.json\">openapi.json</a>.</p><pre>curl -H \"Authorization: Bearer $TOKEN\" http://HOST:PORT/api/v2/verdict</pre>"
+        "<p>All but the public endpoints need a token: <code>Authorization: Bearer TOKEN</code>, \
+         or <code>Canary-Authorization</code> with the same value if a proxy uses the first header \
+         itself. For a machine-readable version of this reference, see <a \
+         href=\"{up}openapi.json\">openapi.json</a>.</p><pre>curl -H \"Authorization: Bearer \
+         $TOKEN\" http://HOST:PORT/api/v2/verdict</pre>"
     ));
     put("<h2>API v2</h2>");
     for (path, item) in document["paths"].as_object().into_iter().flatten() {
@@ -184,7 +186,9 @@ fn documentation(up: &str, list: &[Listed]) -> Response {
             put(&described(&method.to_uppercase(), path, operation));
         }
     }
-    for (title, is_open) in [("Other paths with a token", false), ("Open paths", true)] {
+    for (title, is_open) in
+        [("Other endpoints that need a token", false), ("Public endpoints", true)]
+    {
         put(&format!("<h2>{title}</h2><table><tbody>"));
         list.iter().filter(|listed| listed.is_open == is_open).for_each(|listed| {
             put(&format!(
@@ -194,10 +198,9 @@ fn documentation(up: &str, list: &[Listed]) -> Response {
         });
         put("</tbody></table>");
     }
-    put(
-        "<p>The same port speaks gRPC, gRPC-Web and Connect for <code>api.v1.ApiService</code>, with server reflection, and \
-         <code>grpc.health.v1.Health</code>, which needs no token.</p><h2>Shapes</h2>",
-    );
+    put("<p>The same port speaks gRPC, gRPC-Web and Connect for <code>api.v1.ApiService</code>, \
+        with server reflection, and <code>grpc.health.v1.Health</code>, which needs no \
+        token.</p><h2>Schemas</h2>");
     for (name, schema) in document["components"]["schemas"].as_object().into_iter().flatten() {
         put(&shape(name, schema));
     }

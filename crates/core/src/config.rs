@@ -71,10 +71,10 @@ impl ConfigError {
     pub fn why(&self) -> String {
         match self {
             Self::Duration { value, min, max, .. } => {
-                format!("{} is out of range; choose from {min} to {max}", spelled(*value))
+                format!("{} is out of range; use a value from {min} to {max}", spelled(*value))
             }
             Self::Number { value, min, max, .. } => {
-                format!("{value} is out of range; choose from {min} to {max}")
+                format!("{value} is out of range; use a value from {min} to {max}")
             }
         }
     }

@@ -435,10 +435,7 @@ impl Core {
         let stall = cx.local_health.handle_input(order, due, cx.outbox.latest(), now.time);
         cx.now = cx.local_health.moment(now);
         if let Some(stall) = stall {
-            warn!(
-                ?stall,
-                "this bot's own loop did not run; this time does not count as silence of other nodes"
-            );
+            warn!(?stall, "this bot's event loop stalled; the gap won't count against other nodes");
             if cx.log.may_tell_stall(cx.now) {
                 cx.record_event(EventKind::Stalled(stall));
             }

@@ -20,14 +20,15 @@ pub struct NodeName(Arc<str>);
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum NameError {
     /// It has no characters.
-    #[error("a node's name is empty; give it one that is unique in the mesh")]
+    #[error("the node name is empty; choose one that is unique in the mesh")]
     Empty,
     /// It is too long.
-    #[error("a node's name has {0} bytes; at most {NAME_BYTES_MAX} are allowed")]
+    #[error("the node name is {0} bytes long; the limit is {NAME_BYTES_MAX}")]
     Long(usize),
     /// It has characters that would corrupt logs and metrics.
     #[error(
-        "a node's name has control or invisible characters, or white space at an end; use letters, digits, dots and dashes"
+        "the node name contains control or invisible characters, or starts or ends with \
+         whitespace; use letters, digits, dots and dashes"
     )]
     Characters,
 }
@@ -91,7 +92,7 @@ pub struct MeshName(Option<Arc<str>>);
 
 /// Why a text is not a valid [`MeshName`].
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("a mesh's name must have at most {MESH_NAME_BYTES_MAX} letters, digits, '-', '_' or '.'")]
+#[error("a mesh name must have at most {MESH_NAME_BYTES_MAX} letters, digits, '-', '_' or '.'")]
 pub struct MeshNameError;
 
 impl MeshName {
@@ -135,10 +136,10 @@ const UNKNOWN_HOST: &str = "unknown.invalid";
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum TargetError {
     /// It names a scheme.
-    #[error("a target has no scheme; write HOST:PORT")]
+    #[error("a target can't include a scheme; use HOST:PORT")]
     Scheme,
     /// It has no port.
-    #[error("a target needs a port; write HOST:PORT, or [ADDRESS]:PORT for IPv6")]
+    #[error("a target needs a port; use HOST:PORT, or [ADDRESS]:PORT for IPv6")]
     PortMissing,
     /// Its port is not a number from 1 to 65535.
     #[error("a target's port must be a number from 1 to 65535")]
@@ -234,16 +235,17 @@ pub struct Labels(BTreeMap<String, String>);
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum LabelError {
     /// There are too many.
-    #[error("a node has more than {LABELS_MAX} labels")]
+    #[error("a node can have at most {LABELS_MAX} labels")]
     Many,
     /// A key is empty, too long or has other characters.
     #[error(
-        "a label's key must have 1 to {LABEL_KEY_BYTES_MAX} letters, digits, '_', '-', '.' or '/'"
+        "a label key must have 1 to {LABEL_KEY_BYTES_MAX} letters, digits, '_', '-', '.' or '/'"
     )]
     Key,
     /// A value is too long or has control characters.
     #[error(
-        "a label's value must have at most {LABEL_VALUE_BYTES_MAX} bytes and no control or invisible characters"
+        "a label value must have at most {LABEL_VALUE_BYTES_MAX} bytes and no control or invisible \
+         characters"
     )]
     Value,
 }

@@ -27,7 +27,9 @@ pub struct Rules {
 
 /// There are more rules than a bot can hold.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("there are {0} rules, and at most {RULES_MAX} are allowed; name nodes by their labels")]
+#[error(
+    "there are {0} reachability rules, but the limit is {RULES_MAX}; use labels to select nodes"
+)]
 pub struct TooManyRules(usize);
 
 /// Some of the rules of a bot: one bit for each position.

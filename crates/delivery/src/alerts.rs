@@ -114,7 +114,10 @@ impl Courier<'_> {
             Request::Connect if self.link.connects(url, tls).await => Ok(()),
             Request::Connect => {
                 if let Some(left_out) = self.throttle.allows("connect") {
-                    tracing::warn!(receiver = %receiver_label(self.receiver), left_out, "cannot connect to the receiver of alerts; this bot and others try again");
+                    tracing::warn!(
+                        receiver = %receiver_label(self.receiver), left_out,
+                        "cannot connect to the alert receiver; this bot and others will retry"
+                    );
                 }
                 Err(Undelivered::temporary(DeliveryFailure::NoConnection))
             }
@@ -144,11 +147,17 @@ impl Courier<'_> {
             tracing::info!(receiver = %receiver_label(receiver), id = %message.incident.id, effect, severity, "alert sent: {}", message.headline);
         }
         if was_failing {
-            tracing::info!(receiver = %receiver_label(receiver), "the receiver of alerts accepts them again");
+            tracing::info!(
+                receiver = %receiver_label(receiver),
+                "the alert receiver is accepting notifications again"
+            );
         }
         if !answer.missed.is_empty() && self.throttle.allows("replica").is_some() {
             let why = answer.missed.join("; ");
-            tracing::warn!(receiver = %receiver_label(receiver), why, "an address of the Alertmanager did not accept an alert; check that replica");
+            tracing::warn!(
+                receiver = %receiver_label(receiver), why,
+                "one Alertmanager address did not accept an alert; check that replica"
+            );
         }
         Ok(())
     }
@@ -160,7 +169,7 @@ impl Courier<'_> {
                 incident = %message.incident.id,
                 why = problem.why,
                 left_out,
-                "the receiver of alerts did not accept one; this bot and others try again"
+                "the alert receiver did not accept a notification; this bot and others will retry"
             );
         }
         Undelivered {

@@ -84,7 +84,7 @@ impl PostError {
     }
 
     pub(crate) fn late(timeout: Duration) -> Self {
-        Self::later("late", format!("no answer within {} s", timeout.as_secs()))
+        Self::later("late", format!("no response within {} s", timeout.as_secs()))
     }
 
     /// The error for an answer whose status says that the request succeeded, and whose body does not.
@@ -188,7 +188,7 @@ impl Link {
         let owned = url.clone();
         let read = || tokio::task::spawn_blocking(move || outbound::token(&owned));
         let reading = timeout(READ_TIMEOUT, self.reading.get_or_insert_with(read)).await;
-        let token = reading.map_err(|_| format!("{url}: reading the file of token-file hangs"))?;
+        let token = reading.map_err(|_| format!("{url}: timed out reading the token-file"))?;
         self.reading = None;
         token.map_err(|error| error.to_string())?
     }
@@ -256,8 +256,8 @@ impl Post<'_> {
             link.avoids_proxy = way.is_none() && answer.is_ok();
             match answer {
                 Err(mut problem) if problem.may_be_the_way => {
-                    let way =
-                        way.map(|proxy| format!("by the proxy {}", proxy.server().authority()));
+                    let way = way
+                        .map(|proxy| format!("through the proxy {}", proxy.server().authority()));
                     problem.why =
                         format!("{}: {}", way.as_deref().unwrap_or("directly"), problem.why);
                     problems.push(problem);
@@ -370,7 +370,7 @@ impl Post<'_> {
         }
         let why = match (moved, String::from_utf8(body.to_vec())) {
             (Some(moved), _) => format!(
-                "{status}: redirects are not followed; if {} is the receiver, write that URL",
+                "{status}: redirects are not followed; if {} is the receiver, use that URL",
                 words(&moved.to_string())
             ),
             (None, Ok(text)) if !text.trim().is_empty() => {

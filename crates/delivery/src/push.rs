@@ -130,7 +130,10 @@ pub async fn run(
         });
     outbox.counts.dropped.fetch_add(left, Relaxed);
     if left > 0 {
-        tracing::warn!(receiver = %push.receiver, samples = left, "ends with samples that the receiver of metrics did not take");
+        tracing::warn!(
+            receiver = %push.receiver, samples = left,
+            "shutting down with samples that the metrics receiver has not accepted"
+        );
     }
 }
 
@@ -204,7 +207,7 @@ fn give_up(push: &Push, outbox: &Outbox, lost: u64) {
             receiver,
             samples = lost,
             left_out,
-            "dropped the oldest samples: the receiver of metrics does not take them as fast as they come"
+            "dropped the oldest samples: the metrics receiver isn't keeping up"
         );
     }
 }
@@ -232,7 +235,10 @@ async fn deliver(push: &Push, version: &str, outbox: &Outbox) {
                         .store(u64::try_from(clock::system()).unwrap_or_default(), Relaxed);
                 }
                 if std::mem::take(&mut is_failing) {
-                    tracing::info!(receiver = %push.receiver, "the receiver of metrics takes them again");
+                    tracing::info!(
+                        receiver = %push.receiver,
+                        "the metrics receiver is accepting samples again"
+                    );
                 }
                 pause = PAUSES.0;
                 continue;
@@ -241,7 +247,11 @@ async fn deliver(push: &Push, version: &str, outbox: &Outbox) {
         };
         counts.failures.fetch_add(1, Relaxed);
         if let Some(left_out) = throttle.allows(&problem.kind) {
-            tracing::warn!(receiver = %push.receiver, why = problem.why, tried_again = problem.is_temporary, left_out, "the receiver of metrics does not take them");
+            tracing::warn!(
+                receiver = %push.receiver, why = problem.why,
+                tried_again = problem.is_temporary, left_out,
+                "the metrics receiver isn't accepting samples"
+            );
         }
         if !problem.is_temporary {
             counts.refused.fetch_add(batch.samples, Relaxed);
@@ -294,8 +304,15 @@ async fn send(
     };
     static LINES: LogThrottle = LogThrottle::new();
     if let Some(left_out) = LINES.allows() {
-        let said = if refused > 0 { "refused some" } else { "took all, and has a warning" };
-        tracing::warn!(%receiver, refused, why = words(&why), left_out, "the receiver of metrics {said}");
+        let said = if refused > 0 {
+            "rejected some samples"
+        } else {
+            "accepted all samples, but sent a warning"
+        };
+        tracing::warn!(
+            %receiver, refused, why = words(&why), left_out,
+            "the metrics receiver {said}"
+        );
     }
     Ok(refused.min(batch.samples))
 }

@@ -176,10 +176,10 @@ impl Wanted {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum FormatError {
     /// The first bytes are those of another kind of file.
-    #[error("it does not begin like a file of the history")]
+    #[error("it doesn't look like a history file")]
     Foreign,
     /// A later release wrote it.
-    #[error("a later release of canary-bot wrote it, in version {0} of the format")]
+    #[error("it was written by a newer version of canary-bot (file format {0})")]
     Later(u8),
 }
 

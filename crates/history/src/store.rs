@@ -576,7 +576,7 @@ pub enum ReadError {
     #[error(transparent)]
     Format(#[from] FormatError),
     /// A record is damaged or incomplete. The records before it were read.
-    #[error("the last {lost} of its {all} bytes begin with a damaged record")]
+    #[error("a damaged record makes the last {lost} of its {all} bytes unreadable")]
     Damaged {
         /// The bytes from that record to the end.
         lost: usize,

@@ -22,51 +22,60 @@ use self::written::{DAY, Day, HOUR, Written};
 pub enum TimeError {
     /// The text has another form, or no such time exists.
     #[error(
-        "{0:?} is no time; write one such as 10:42, yesterday 10:42, -2h, 2026-12-21 10:42 or 2026-12-21T10:42:00+01:00. Times are UTC, unless an offset or a time zone such as Europe/Berlin follows"
+        "{0:?} is not a valid time; try 10:42, yesterday 10:42, -2h, 2026-12-21 10:42 or \
+         2026-12-21T10:42:00+01:00. Times are UTC unless you add an offset or a time zone such as \
+         Europe/Berlin"
     )]
     Form(String),
     /// The text may be a range, or a time with an offset.
     #[error(
-        "{0:?} may be a range or a time with an offset; write a range as 09:00..10:00, and an offset as 09:00 -1000 or 09:00 +1000"
+        "{0:?} could be a range or a time with an offset; write a range as 09:00..10:00, and an \
+         offset as 09:00 -1000 or 09:00 +1000"
     )]
     Ambiguous(String),
     /// The text has several meanings. The second text says how to write each.
-    #[error("{0:?} has several meanings; {1}")]
+    #[error("{0:?} is ambiguous; {1}")]
     Meanings(String, String),
     /// The date is on another day of the week than the text says.
     #[error("{0} is a {day}; correct the date or the day of the week", day = .0.strftime("%A"))]
     Weekday(Date),
     /// The text is no time at which something can begin.
     #[error(
-        "{0:?} is no time; write one such as 22:00, tomorrow 06:00, +2h or 2026-12-21 22:00 Europe/Berlin"
+        "{0:?} is not a valid time; try 22:00, tomorrow 06:00, +2h or 2026-12-21 22:00 \
+         Europe/Berlin"
     )]
     FormAhead(String),
     /// A begin is expected, and the text may be a range.
     #[error(
-        "{0:?} may be a range or a time with an offset; for a range write only its begin, and its length as the duration. Write an offset as 09:00 -1000 or 09:00 +1000"
+        "{0:?} could be a range or a time with an offset; for a range, give only its start, and \
+         use its length as the duration. Write an offset as 09:00 -1000 or 09:00 +1000"
     )]
     RangeAhead(String),
     /// The text is no length of time, or zero.
-    #[error("{0:?} is no length of time; write one such as 30m, 1.5h or 2d")]
+    #[error("{0:?} is not a valid duration; try 30m, 1.5h or 2d")]
     Length(String),
     /// The text is no month.
-    #[error("{0:?} is no month; write one such as 2026-11, November 2026 or last month")]
+    #[error("{0:?} is not a valid month; try 2026-11, November 2026 or last month")]
     Month(String),
     /// A range stands where one time is expected.
-    #[error("{0:?} is a range; give it as the begin of a period that has no other end")]
+    #[error(
+        "{0:?} is a range; you can only use it as the start of a period, without a separate end"
+    )]
     Range(String),
     /// The period has no length.
-    #[error("the period is empty: it begins and ends at {} UTC", date_time(*.0))]
+    #[error("the period is empty: it starts and ends at {} UTC", date_time(*.0))]
     Empty(Wall),
     /// The end is before the begin.
-    #[error("the period begins at {} UTC, after its end at {} UTC; swap the two, or write their days", date_time(*.0), date_time(*.1))]
+    #[error("the period starts at {} UTC, after its end at {} UTC; swap the two, or include their \
+        dates", date_time(*.0), date_time(*.1))]
     Swapped(Wall, Wall),
     /// The begin has not come yet.
     #[error("{} UTC is in the future", date_time(*.0))]
     Future(Wall),
     /// The begin is a time of day within the next hour. Its writer is probably in another time zone.
     #[error(
-        "the period begins at {begin} UTC, and the clock of this bot shows {now} UTC; add the offset of your time zone, as in {begin}+01:00, or write yesterday {begin}",
+        "the period starts at {begin} UTC, but this bot's clock shows {now} UTC; add your time \
+         zone's offset, as in {begin}+01:00, or write yesterday {begin}",
         begin = clock(*.0, false), now = clock(*.1, false)
     )]
     Soon(Wall, Wall),

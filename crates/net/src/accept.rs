@@ -292,7 +292,7 @@ fn boxed_accept(port: Arc<Port>, door: Door, port_tls: PortTls) -> Boxed<()> {
 async fn accept(port: Arc<Port>, door: Door, port_tls: PortTls) {
     let mut listener = match Listener::new(door) {
         Ok(listener) => listener,
-        Err(error) => return error!(%error, "cannot wait for connections"),
+        Err(error) => return error!(%error, "cannot listen for connections"),
     };
     let Port { limits, stats, .. } = &*port;
     let quota = |most, of_address| Quota::new(most, of_address, Arc::clone(&limits.proxies));
@@ -321,7 +321,10 @@ async fn accept(port: Arc<Port>, door: Door, port_tls: PortTls) {
             Err(error) => {
                 stats.failed.fetch_add(1, Ordering::Relaxed);
                 if let Some(left_out) = failing.allows() {
-                    warn!(%error, left_out, "cannot accept a connection; raise the limit of open files if this lasts");
+                    warn!(
+                        %error, left_out,
+                        "cannot accept a connection; if this persists, raise the open file limit"
+                    );
                 }
                 tokio::time::sleep(ACCEPT_PAUSE).await;
                 continue;
@@ -376,7 +379,7 @@ async fn accept(port: Arc<Port>, door: Door, port_tls: PortTls) {
     drop(listener);
     let drained = async { while connections.join_next().await.is_some() {} };
     if tokio::time::timeout(port.limits.drain_time, drained).await.is_err() {
-        debug!("closing connections that did not end in time");
+        debug!("closing connections that did not finish in time");
     }
     connections.shutdown().await;
 }
@@ -487,7 +490,7 @@ impl Port {
             Ok(Ok(stream)) => Some(stream),
             // A health check only connects, and a bot that stops may be in a handshake.
             Ok(Err(error)) if !is_of_tls(&error) => {
-                debug!(%peer, %error, "a client left during the TLS handshake");
+                debug!(%peer, %error, "a client disconnected during the TLS handshake");
                 None
             }
             Ok(Err(error)) => {
@@ -510,15 +513,22 @@ impl Port {
     fn log_refusal(&self, error: &io::Error, shared: Option<RefusedFor>, peer: SocketAddr) {
         match self.refused.allows() {
             Some(left_out) if shared == Some(RefusedFor::TokenWrong) => {
-                warn!(%peer, left_out, "refused a peer: it has another mesh token; give both the same");
+                warn!(
+                    %peer, left_out,
+                    "refused a peer with a different mesh token; use the same token on both"
+                );
             }
             Some(left_out) if shared == Some(RefusedFor::Plain) => {
-                warn!(%peer, left_out, "refused a client that sends plain text; a bot needs --tls shared");
+                warn!(
+                    %peer, left_out,
+                    "refused a plaintext client; if it's a bot, it needs --tls shared"
+                );
             }
             Some(left_out) if shared.is_none() && presents_nothing(error) => warn!(
                 %peer,
                 left_out,
-                "refused a client that presents no certificate; --client-auth optional admits those, such as old (Go) bots"
+                "refused a client without a certificate; to admit such clients, including old (Go) \
+                 bots, set --client-auth optional"
             ),
             Some(left_out) => {
                 warn!(%peer, %error, left_out, "refused a client: the TLS handshake failed");
@@ -625,7 +635,7 @@ impl Port {
                     return;
                 }
                 () = gone.cancelled() => {
-                    debug!(%peer, "an answer was not read");
+                    debug!(%peer, "the client did not read a response");
                     return;
                 }
                 () = silence.as_mut() => {

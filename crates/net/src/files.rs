@@ -30,7 +30,7 @@ pub fn read(path: &Path, most: u64) -> io::Result<Vec<u8>> {
     let opened = OpenOptions::new().read(true).custom_flags(nonblocking).open(path);
     let file = opened.or_else(|error| open_copy(path).ok_or(error))?;
     if !file.metadata()?.is_file() {
-        return Err(io::Error::other("it is no regular file"));
+        return Err(io::Error::other("it is not a regular file"));
     }
     let mut bytes = Vec::new();
     File::take(file, most + 1).read_to_end(&mut bytes)?;
@@ -45,7 +45,7 @@ fn open_copy(path: &Path) -> Option<File> {
 
 /// Why bytes are not valid text.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("line {line} has characters that are not UTF-8; save the file as UTF-8")]
+#[error("line {line} is not valid UTF-8; save the file as UTF-8")]
 pub struct NotText {
     /// The first line that cannot be decoded, counted from 1.
     pub line: usize,
@@ -94,9 +94,9 @@ fn decoded(bytes: &[u8]) -> Result<Cow<'_, str>, NotText> {
 pub fn exposed(path: &Path) -> Option<&'static str> {
     let mode = path.metadata().ok()?.mode();
     if mode & 0o022 != 0 {
-        return Some("others on this host may change it; chmod 600");
+        return Some("other users on this host can change it; run chmod 600 on it");
     }
-    (mode & 0o004 != 0).then_some("others on this host may read it; chmod 600")
+    (mode & 0o004 != 0).then_some("other users on this host can read it; run chmod 600 on it")
 }
 
 #[cfg(test)]

@@ -40,10 +40,10 @@ pub struct Origin {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum OriginError {
     /// It is not a URL of the required form.
-    #[error("write http://HOST:PORT or https://HOST:PORT, with a path where there is one")]
+    #[error("use http://HOST:PORT or https://HOST:PORT, with a path if needed")]
     Form,
     /// It contains a user or a password.
-    #[error("a URL is no place for a user or a password")]
+    #[error("the URL must not contain a user name or password")]
     UserInfo,
 }
 
@@ -53,7 +53,7 @@ pub enum OriginError {
 pub enum DialError {
     #[error("cannot connect to {origin}")]
     Connect { origin: String, source: io::Error },
-    #[error("no secure channel to {origin}")]
+    #[error("cannot establish a TLS connection to {origin}")]
     Tls { origin: String, source: io::Error },
     #[error("{origin} does not speak HTTP")]
     Http { origin: String, source: hyper::Error },
@@ -202,7 +202,7 @@ impl Origin {
             return Ok((self.speak(Box::new(stream)).await?, None));
         }
         let fail = |source| DialError::Tls { origin: self.to_string(), source };
-        let no_config = || fail(io::Error::other("no authorities are given"));
+        let no_config = || fail(io::Error::other("no certificate authorities are configured"));
         let mut config = ClientConfig::clone(&*tls.ok_or_else(no_config)?);
         config.alpn_protocols = vec![b"http/1.1".to_vec()];
         let name = ServerName::try_from(self.host.clone())

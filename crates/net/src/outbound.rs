@@ -86,7 +86,7 @@ impl Proxy {
         // The server sends nothing before the client's handshake, so no byte of it is lost.
         match read_status(stream).await? {
             200..300 => Ok(()),
-            status => Err(io::Error::other(format!("the proxy answers with status {status}"))),
+            status => Err(io::Error::other(format!("the proxy responded with status {status}"))),
         }
     }
 }
@@ -137,7 +137,7 @@ pub async fn read_status(stream: impl AsyncRead + Unpin) -> io::Result<u16> {
                     line.strip_prefix("HTTP/").and_then(|rest| rest.split_whitespace().nth(1));
                 let code = code.and_then(|code| code.parse().ok());
                 let code = code.filter(|code| (100..1000).contains(code));
-                status = Some(code.ok_or_else(|| io::Error::other("the answer is no HTTP"))?);
+                status = Some(code.ok_or_else(|| io::Error::other("the response is not HTTP"))?);
             }
             Some(_) if !matches!(&line[..], b"\n" | b"\r\n") => {}
             Some(100 | 102..200) => status = None,
@@ -160,8 +160,7 @@ pub fn authorization(tokens: &Tokens) -> Option<HeaderValue> {
 /// a user may have written the secret there.
 pub fn lines(url: &Origin, option: &str) -> Result<Vec<String>, String> {
     let Some(path) = url.option(option) else { return Ok(Vec::new()) };
-    let fail =
-        |why: &dyn std::fmt::Display| format!("{url}: cannot use the file of {option}: {why}");
+    let fail = |why: &dyn std::fmt::Display| format!("{url}: cannot use the {option}: {why}");
     let bytes = files::read(path.as_ref(), FILE_BYTES_MAX).map_err(|error| fail(&error))?;
     if bytes.len() as u64 > FILE_BYTES_MAX {
         return Err(fail(&format_args!("it is longer than {FILE_BYTES_MAX} bytes")));
@@ -180,21 +179,23 @@ pub fn lines(url: &Origin, option: &str) -> Result<Vec<String>, String> {
 /// If the file cannot be used.
 pub fn token(url: &Origin) -> Result<Option<Token>, String> {
     let token = lines(url, "token-file")?.first().map(|line| Token::of_another(line));
-    token.transpose().map_err(|error| format!("{url}: cannot use the file of token-file: {error}"))
+    token.transpose().map_err(|error| format!("{url}: cannot use the token-file: {error}"))
 }
 
 /// Warnings about a URL that may have the `known` options.
 pub fn warnings(url: &Origin, known: &[&str]) -> Vec<String> {
     let mut warnings = Vec::new();
     if url.options().any(|(name, _)| !known.contains(&name)) {
-        warnings
-            .push(format!("{url}: a part after # is ignored; options are {}", known.join(", ")));
+        warnings.push(format!(
+            "{url}: ignoring an unknown option after #; valid options are {}",
+            known.join(", ")
+        ));
     }
     if url.option("token-file").is_some() && !url.is_secure() {
-        warnings.push(format!("token-file: the secret goes to {url} in plain text; use https"));
+        warnings.push(format!("token-file: the secret is sent to {url} in plain text; use https"));
     }
     if let Err(name) = Proxy::chosen(url, |name| std::env::var(name).ok()) {
-        warnings.push(format!("{name} is not used for {url}; write http://HOST:PORT"));
+        warnings.push(format!("{name} is ignored for {url}; set it to http://HOST:PORT"));
     }
     warnings
 }

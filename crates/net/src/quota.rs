@@ -106,7 +106,7 @@ pub enum MeterError {
     #[error("the message is longer than {0} bytes")]
     Long(usize),
     /// Too many bytes are under way.
-    #[error("too many bytes are under way; come again later")]
+    #[error("too much data is in flight; try again later")]
     NoRoom,
     /// The connection failed.
     #[error("the message was cut short")]

@@ -94,7 +94,7 @@ impl std::fmt::Display for Material {
                 if path.to_string_lossy().contains(['\n', '\r'])
                     || path.to_string_lossy().contains("-----") =>
             {
-                f.write_str("(a text that is no path)")
+                f.write_str("(a value that is not a path)")
             }
             Self::File(path) => path.display().fmt(f),
             Self::Inline { name, .. } => f.write_str(name),
@@ -126,39 +126,44 @@ pub enum TlsError {
     #[error("{file} is longer than {FILE_BYTES_MAX} bytes")]
     Long { file: String },
     #[error(
-        "{file} has no certificate; it must have one or more in PEM, between BEGIN CERTIFICATE and END CERTIFICATE"
+        "{file} contains no certificate; it needs at least one in PEM format, between BEGIN \
+         CERTIFICATE and END CERTIFICATE"
     )]
     NoCertificate { file: String },
     #[error("{file} has more than {CERTIFICATES_MAX} certificates")]
     ManyCertificates { file: String },
     #[error(
-        "{file} has no private key; it must have one in PEM (PKCS#8, PKCS#1 or SEC1), not encrypted"
+        "{file} contains no private key; it needs an unencrypted one in PEM format (PKCS#8, PKCS#1 \
+         or SEC1)"
     )]
     NoKey { file: String },
     #[error("{file} cannot be read as PEM: {why}")]
     Pem { file: String, why: &'static str },
-    #[error("a certificate in {file} is damaged, or no X.509 certificate")]
+    #[error("a certificate in {file} is damaged, or is not an X.509 certificate")]
     Certificate { file: String },
     #[error(
-        "the key in {key} does not work: it is damaged, or of a kind that is not supported; RSA of 2048 bits or more, ECDSA on P-256, P-384 or P-521, and Ed25519 work"
+        "the key in {key} is damaged or of an unsupported type; use RSA (2048 bits or more), ECDSA \
+         (P-256, P-384 or P-521) or Ed25519"
     )]
     Key { key: String },
     #[error("the TLS library has no protocol version or algorithm to offer")]
     Library,
     #[error(
-        "the first certificate in {file} is a CA's ({subject}); it must be the bot's own, and those that lead to the CA follow it"
+        "the first certificate in {file} is a CA certificate ({subject}); put the bot's own \
+         certificate first, followed by any intermediates"
     )]
     Order { file: String, subject: String },
     #[error(
-        "the CA in {ca} that signed the certificate in {file} ({subject}) does not say that it is one; issue it again with basicConstraints CA:TRUE"
+        "the CA in {ca} that signed the certificate in {file} ({subject}) is not marked as a CA; \
+         reissue it with basicConstraints CA:TRUE"
     )]
     NoAuthority { file: String, subject: String, ca: String },
-    #[error("the key in {key} is not that of the certificate in {certificate} ({subject})")]
+    #[error("the key in {key} does not match the certificate in {certificate} ({subject})")]
     Mismatch { key: String, certificate: String, subject: String },
     #[error("the certificate in {file} ({subject}) expired on {date}")]
     Expired { file: String, subject: String, date: String },
     #[error(
-        "the certificate in {file} ({subject}) is not valid before {date}; is the clock of this host right?"
+        "the certificate in {file} ({subject}) is not valid before {date}; check this host's clock"
     )]
     NotYet { file: String, subject: String, date: String },
     #[error(
@@ -166,18 +171,20 @@ pub enum TlsError {
     )]
     Foreign { file: String, subject: String, ca: String },
     #[error(
-        "the certificate in {file} ({subject}) may not be used as a {purpose}, and a bot is both; issue one with the extended key usages serverAuth and clientAuth"
+        "the certificate in {file} ({subject}) can't be used as a {purpose}, but a bot is both \
+         client and server; issue one with the extended key usages serverAuth and clientAuth"
     )]
     Purpose { file: String, subject: String, purpose: &'static str },
     #[error(
-        "the certificate in {file} ({subject}) is not for {host}, where others dial this bot; it names {names}"
+        "the certificate in {file} ({subject}) is not valid for {host}, the address that other \
+         bots connect to; it names {names}"
     )]
     Name { file: String, subject: String, host: String, names: String },
-    #[error("the certificate in {file} ({subject}) does not work as a {purpose}: {why}")]
+    #[error("the certificate in {file} ({subject}) can't be used as a {purpose}: {why}")]
     Other { file: String, subject: String, purpose: &'static str, why: &'static str },
     #[error("mutual TLS needs a CA, a certificate and its key")]
     Incomplete,
-    #[error("the system has no trusted authorities; install them (ca-certificates), or name a CA")]
+    #[error("the system has no trusted CAs; install them (ca-certificates), or specify a CA")]
     NoSystemRoots,
 }
 
@@ -467,7 +474,7 @@ fn left_out(material: &Material, skipped: &[String]) -> Option<String> {
     let labels = labels.into_iter().collect::<Vec<_>>().join(", ");
     (!skipped.is_empty()).then(|| {
         format!(
-            "{material} has {} sections that are not read ({labels}); convert them to CERTIFICATE",
+            "{material} has {} sections that are ignored ({labels}); convert them to CERTIFICATE",
             skipped.len()
         )
     })
@@ -581,10 +588,12 @@ impl Own {
     fn names(&self, host: &str) -> String {
         let names: Vec<_> = self.facts.names.iter().collect();
         if names.is_empty() {
-            return "nothing but perhaps a common name (CN), which clients ignore; issue one with subjectAltName".to_owned();
+            return "at most a common name (CN), which clients ignore; reissue it with a \
+                subjectAltName extension"
+                .to_owned();
         }
         let kind = if self.facts.names.cover(host) {
-            ", but as the other kind of name: addresses belong to IP:, hosts to DNS:"
+            ", but as the wrong type of name: use IP: for addresses and DNS: for host names"
         } else {
             ""
         };
@@ -655,17 +664,21 @@ impl Own {
 /// another library's error type, so this searches the debug output for its name.
 fn refused_for(kind: &CertificateError) -> &'static str {
     const REASONS: &[(&str, &str)] = &[
-        ("CaUsedAsEndEntity", "it is a CA's; a bot needs one with basicConstraints CA:FALSE"),
-        ("EndEntityUsedAsCa", "a certificate on the way to the CA lacks basicConstraints CA:TRUE"),
-        ("PathLenConstraintViolated", "a CA on the way allows fewer certificates below it"),
-        ("NameConstraintViolation", "the CA may not sign for the names in it (name constraints)"),
+        (
+            "CaUsedAsEndEntity",
+            "it is a CA certificate; a bot needs one with basicConstraints CA:FALSE",
+        ),
+        ("EndEntityUsedAsCa", "a certificate in its chain lacks basicConstraints CA:TRUE"),
+        ("PathLenConstraintViolated", "its chain exceeds a CA's path length constraint"),
+        ("NameConstraintViolation", "the CA's name constraints don't allow the names in it"),
         (
             "UnsupportedSignatureAlgorithm",
-            "it is signed by an algorithm that is too weak or unknown, such as SHA-1; issue it with SHA-256",
+            "its signature algorithm is unknown or too weak, such as SHA-1; reissue it with \
+             SHA-256",
         ),
-        ("UnsupportedCertVersion", "it is not of X.509 version 3"),
-        ("UnsupportedCriticalExtension", "it has a critical extension that is unknown"),
-        ("MaximumPathDepthExceeded", "too many certificates lead to the CA"),
+        ("UnsupportedCertVersion", "it is not an X.509 version 3 certificate"),
+        ("UnsupportedCriticalExtension", "it has an unknown critical extension"),
+        ("MaximumPathDepthExceeded", "its certificate chain is too long"),
     ];
     let text = format!("{kind:?}");
     REASONS

@@ -29,7 +29,7 @@ pub enum TokenError {
     Long,
     /// A header cannot contain one of its characters. The message does not contain any part of the
     /// secret.
-    #[error("character {at} of a token is {what}, which no header can carry")]
+    #[error("character {at} of a token is {what}, which isn't allowed in an HTTP header")]
     Character {
         /// The position of the character, counted from 1.
         at: usize,

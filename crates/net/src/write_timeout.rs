@@ -64,7 +64,7 @@ impl WriteTimeout {
         let stuck =
             self.stuck.get_or_insert_with(|| Box::pin(sleep_until(Instant::now() + timeout)));
         ready!(stuck.as_mut().poll(cx));
-        Poll::Ready(Err(io::Error::new(io::ErrorKind::TimedOut, "the peer does not read")))
+        Poll::Ready(Err(io::Error::new(io::ErrorKind::TimedOut, "the peer has stopped reading")))
     }
 }
 

@@ -50,10 +50,10 @@ const COMMANDS_WAITING_MAX: usize = 16;
 #[derive(Debug, thiserror::Error)]
 pub enum StartError {
     /// The configuration cannot work.
-    #[error("the configuration cannot work: {}", .0.iter().map(ToString::to_string).collect::<Vec<_>>().join("; "))]
+    #[error("invalid configuration: {}", .0.iter().map(ToString::to_string).collect::<Vec<_>>().join("; "))]
     Config(Vec<ConfigError>),
     /// The mesh port cannot be listened on.
-    #[error("cannot listen on {address}; choose another address or port for the mesh")]
+    #[error("cannot listen on {address}; choose a different address or port for the mesh")]
     Listen {
         /// The requested address.
         address: SocketAddr,
@@ -62,7 +62,9 @@ pub enum StartError {
         source: io::Error,
     },
     /// The address listened on cannot be dialled by others.
-    #[error("others cannot dial {address}; give the address at which they reach this bot")]
+    #[error(
+        "other bots cannot connect to {address}; set the address at which they can reach this bot"
+    )]
     Target {
         /// The address listened on.
         address: SocketAddr,
@@ -71,7 +73,7 @@ pub enum StartError {
         source: TargetError,
     },
     /// The operating system returned no random numbers.
-    #[error("the system gives no random numbers: {0}")]
+    #[error("cannot get random numbers from the system: {0}")]
     Random(getrandom::Error),
 }
 

@@ -153,7 +153,7 @@ async fn follow_names(
                     // Keep the known addresses: while the resolver is down, they are still the best
                     // information.
                     let target = &name.name;
-                    tracing::debug!(%target, why, "cannot look up the targets of a name");
+                    tracing::debug!(%target, why, "the DNS lookup for join targets failed");
                     missing |= name.is_joined;
                     let peers = platform.borrow().peers.clone();
                     if name.is_joined && target.host().ends_with(".svc") && !peers.is_empty() {

@@ -291,7 +291,8 @@ impl Driver {
             Event::Ended(task) => {
                 tracing::error!(
                     task,
-                    "a part of this bot ended by itself, and the bot with it; please report it"
+                    "an internal task ended unexpectedly, so the bot is stopping; please report \
+                     this bug"
                 );
                 return Some(End::Failed);
             }

@@ -5,7 +5,10 @@ use canary_net::tls::PeerNames;
 
 /// A peer that claims to be another node than its certificate names.
 #[derive(Clone, Debug, thiserror::Error)]
-#[error("the certificate names {names}: neither the node {node} nor the host of its target")]
+#[error(
+    "the certificate names {names}, which matches neither the node {node} nor the host in its \
+     address"
+)]
 pub(crate) struct Impostor {
     pub(crate) node: String,
     pub(crate) names: String,

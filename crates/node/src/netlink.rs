@@ -222,7 +222,7 @@ fn dump<T>(request: u16, read: impl Fn(&[u8]) -> Option<T>) -> io::Result<Vec<T>
             match bytes(message, 4).map(u16::from_ne_bytes) {
                 Some(NLMSG_DONE) => return Ok(found),
                 Some(NLMSG_ERROR) => {
-                    return Err(io::Error::other("the kernel refuses the request"));
+                    return Err(io::Error::other("the kernel rejected the request"));
                 }
                 _ => found.extend(message.get(16..).and_then(&read)),
             }

@@ -63,11 +63,11 @@ enum ProbeError {
 /// Why a probe needs another attempt.
 #[derive(Clone, Copy, Debug, thiserror::Error)]
 enum Late {
-    #[error("this host did not run")]
+    #[error("this host was stalled")]
     Stalled,
-    #[error("the target supports only HTTP/2, for which no time was left")]
+    #[error("the target supports only HTTP/2, and there was no time left to try it")]
     Http2,
-    #[error("a request that fills a packet was not answered")]
+    #[error("a full-size request got no response")]
     FullPacket {
         /// Whether the packet got lost. Otherwise the target does not support such requests.
         is_lost: bool,
@@ -127,7 +127,7 @@ impl From<CallError> for ProbeError {
                     | StatusCode::GATEWAY_TIMEOUT,
                 ),
             ) => {
-                let detail = format!("{detail}: the proxy answers, the bot behind it is down");
+                let detail = format!("{detail}: the proxy responds, but the bot behind it is down");
                 Self::Failed(Failure::Protocol, Some(FailureDetail::Gateway), detail)
             }
             _ => Self::failed(Failure::Protocol, detail),
@@ -294,7 +294,10 @@ impl Prober {
                     && (packets == Packets::Again
                         || !shows_slow_handshake(&timing) && self.is_size_to_blame(target).await);
                 if is_large_lost {
-                    tracing::debug!(%target, "large packets are lost, and small ones are not");
+                    tracing::debug!(
+                        %target,
+                        "large packets are being lost, but small ones get through"
+                    );
                 }
                 let failure_detail = is_large_lost.then_some(FailureDetail::LargeLost(None));
                 Probed { report: report.with_detail(failure_detail), secured, failed: None }
@@ -311,7 +314,10 @@ impl Prober {
             Err(ProbeError::Discarded(detail)) => {
                 static DISCARDED: LogThrottle = LogThrottle::new();
                 if let Some(left_out) = DISCARDED.allows() {
-                    tracing::warn!(%target, detail, left_out, "a probe was discarded: this host lacks a resource");
+                    tracing::warn!(
+                        %target, detail, left_out,
+                        "a probe was discarded: this host ran out of a resource"
+                    );
                 }
                 // If no other probe holds the resource, fewer probes do not help. The other nodes
                 // then need to know why this one does not answer.
@@ -398,17 +404,17 @@ impl Prober {
         let hangs = || {
             let timeout = self.timeout;
             let detail = format!(
-                "no answer within {timeout:?}: the host accepts connections, its bot hangs"
+                "no response within {timeout:?}: the host accepts connections, but its bot is hung"
             );
             Err(ProbeError::Failed(Failure::Timeout, Some(FailureDetail::Accepted), detail))
         };
         match progress {
             // A name that is not resolved in time is a DNS failure, not a failure of the path.
             Progress::Resolving => {
-                Err(ProbeError::failed(Failure::Dns, "the name was not resolved in time"))
+                Err(ProbeError::failed(Failure::Dns, "the DNS lookup timed out"))
             }
             Progress::Dialling => {
-                let detail = format!("no answer within {:?}", self.timeout);
+                let detail = format!("no response within {:?}", self.timeout);
                 Err(ProbeError::failed(Failure::Timeout, detail))
             }
             Progress::Connected => hangs(),

@@ -56,7 +56,10 @@ pub(crate) async fn run(parts: Parts) {
         }
     };
     if let Err(error) = std::thread::Builder::new().name("pulse".to_owned()).spawn(beat) {
-        tracing::warn!(%error, "this bot has no pulse, because its thread cannot be started; raise the limit of tasks");
+        tracing::warn!(
+            %error,
+            "cannot start the pulse thread, so this bot has no pulse; raise the task limit"
+        );
         return std::future::pending().await;
     }
     let _ = failed.await;

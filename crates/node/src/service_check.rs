@@ -171,13 +171,13 @@ impl Checker {
         match error {
             MeasureError::Failed(failure) => return Some(fails(failure)),
             MeasureError::Explained(failure, why) => {
-                self.warnings.warn(check, "a check fails", &why);
+                self.warnings.warn(check, "a check is failing", &why);
                 return Some(fails(failure));
             }
             MeasureError::NotTried => {}
             MeasureError::PingForbidden => warnings::ping_forbidden(),
             MeasureError::Misconfigured(why) => {
-                self.warnings.warn(check, "a check is not measured; correct --check", &why);
+                self.warnings.warn(check, "a check can't run; fix its --check setting", &why);
             }
         }
         None

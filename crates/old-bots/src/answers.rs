@@ -16,12 +16,12 @@ const HEARTBEAT_MAX: u64 = 1 << 62;
 
 /// The answer if a stuck old bot is at the target.
 pub(crate) const STUCK: JoinAnswer = JoinAnswer::Deferred {
-    why: "it answers, but its own loops are stuck: it measures nothing and admits no node; restart it",
+    why: "it responds, but is stuck: it isn't measuring anything or admitting nodes; restart it",
     pause: Some(Duration::from_secs(15)),
 };
 /// The answer if this bot asks the old bot later, in its turn, or if another new bot asks it.
 pub(crate) const IN_TURN: JoinAnswer = JoinAnswer::Deferred {
-    why: "an old (Go) bot is there, and new bots ask it one after the other",
+    why: "it is an old (Go) bot, and new bots take turns contacting it",
     pause: None,
 };
 
@@ -35,7 +35,7 @@ pub(crate) fn admitted(snapshot: &Snapshot, name: &NodeName, target: &Target) ->
         // The same old bot at another address: keep the known record.
         Some(held) if is_old_bot(&held.record) => JoinAnswer::Admitted(Arc::clone(&held.record)),
         Some(held) => JoinAnswer::Unreachable(format!(
-            "an old (Go) bot there has the name of the node {name} at {}",
+            "the old (Go) bot there has the same name as the node {name} at {}",
             held.record.target
         )),
         None => JoinAnswer::Admitted(Arc::new(record_for(name, target, held))),

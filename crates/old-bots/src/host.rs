@@ -273,7 +273,7 @@ impl<N: Network> Host<N> {
                     return Ok(IdentifiedNode::NewBot(record));
                 }
                 Ok(Response::Busy) => return Ok(IdentifiedNode::Busy),
-                Ok(_) => return Err(failed(target, "its answer does not fit the request")),
+                Ok(_) => return Err(failed(target, "its response does not match the request")),
                 Err(error) if error.unimplemented => {}
                 Err(error) => {
                     self.joins.missed(target, error.call.failure);
@@ -296,7 +296,7 @@ impl<N: Network> Host<N> {
                 Ok(IdentifiedNode::OldBot(Some(known.unwrap_or_else(|| name.clone()))))
             }
             (Joined::Stuck | Joined::Later, None) => {
-                Err(failed(target, "it does not say who it is"))
+                Err(failed(target, "it did not identify itself"))
             }
         }
     }
@@ -356,7 +356,7 @@ impl<N: Network> Host<N> {
     /// Asks an old bot to admit this bot. The answer contains its name and the nodes that it knows.
     async fn admission(&self, target: &Target) -> Result<Joined, CallError> {
         let _turn =
-            self.asking.acquire().await.map_err(|_| failed(target, "this bot is leaving"))?;
+            self.asking.acquire().await.map_err(|_| failed(target, "this bot is shutting down"))?;
         let connection = self.in_time(target, self.network.connect(target)).await?;
         let joining = self.network.join(connection, target);
         let Some(answer) = self.within(JOIN_TIMEOUT, joining).await else {
@@ -487,7 +487,8 @@ impl<N: Network> Host<N> {
                 _ => return answer(answers::IN_TURN),
             },
             Joined::Unnamed => {
-                let holds = "an old (Go) bot there has this bot's name with another target; it forgets that some time after no bot answers there";
+                let holds = "the old (Go) bot there knows this bot's name under a different \
+                    address; it will forget that entry a while after that address stops responding";
                 return answer(JoinAnswer::Unreachable(holds.to_owned()));
             }
         };
@@ -504,7 +505,7 @@ impl<N: Network> Host<N> {
             IdentifiedNode::NewBot(record) => return Ok(Response::Identify(record)),
             IdentifiedNode::Busy => return Ok(Response::Busy),
             IdentifiedNode::OldBot(name) => {
-                name.ok_or_else(|| failed(target, "it does not tell its name"))?
+                name.ok_or_else(|| failed(target, "it did not report its name"))?
             }
         };
         let record = answers::identified(&self.network.snapshot(), &name, target, old_bot);
@@ -524,7 +525,7 @@ impl<N: Network> Host<N> {
             Some(Responder::OldBot(name)) if name != old_bot.name => {
                 return Err(CallError {
                     failure: Failure::Identity,
-                    detail: format!("{target}: it is {name} by now"),
+                    detail: format!("{target}: this address now belongs to {name}"),
                 });
             }
             Some(Responder::OldBot(_)) | None => {}
@@ -625,7 +626,7 @@ impl<N: Network> Host<N> {
 fn late(target: &Target, limit: Duration) -> CallError {
     CallError {
         failure: Failure::Timeout,
-        detail: format!("{target} did not answer within {limit:?}"),
+        detail: format!("{target} did not respond within {limit:?}"),
     }
 }
 

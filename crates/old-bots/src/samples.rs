@@ -71,10 +71,10 @@ impl Sample {
         if !matches!(key, RTT_TOTAL | RTT_REQUEST) {
             return Err("a sample is of an unknown kind");
         }
-        let unix = u64::try_from(ts).map_err(|_| "a sample has no sane time")?;
+        let unix = u64::try_from(ts).map_err(|_| "a sample has an implausible timestamp")?;
         let seconds = now.unix_millis() / 1000;
         if unix > seconds + AHEAD_MAX.as_secs() {
-            return Err("a sample has no sane time");
+            return Err("a sample has an implausible timestamp");
         }
         if unix + AGE_MAX.as_secs() < seconds {
             // The Go program keeps the samples of hosts that are long gone, and sends them with
@@ -84,8 +84,9 @@ impl Sample {
         let latency = match value {
             "NaN" => None,
             digits => {
-                let nanos =
-                    digits.parse().map_err(|_| "a sample's value is no number of nanoseconds")?;
+                let nanos = digits
+                    .parse()
+                    .map_err(|_| "a sample's value is not a number of nanoseconds")?;
                 Some(Duration::from_nanos(nanos)).filter(|latency| *latency <= timeout)
             }
         };

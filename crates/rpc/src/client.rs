@@ -43,10 +43,10 @@ pub enum CallError {
     #[error("the connection failed: {0}")]
     Connection(#[from] h2::Error),
     /// The URI is invalid.
-    #[error("the call cannot be made: {0}")]
+    #[error("cannot build the request: {0}")]
     Request(#[from] http::Error),
     /// The peer refused the call by a status of gRPC.
-    #[error("it answered with gRPC status {code}")]
+    #[error("it responded with gRPC status {code}")]
     Refused {
         /// As gRPC numbers it.
         code: u32,
@@ -54,10 +54,10 @@ pub enum CallError {
         message: String,
     },
     /// Something that does not speak gRPC refused the call.
-    #[error("it answered with HTTP status {0}")]
+    #[error("it responded with HTTP status {0}")]
     Http(StatusCode),
     /// Something that does not speak gRPC answered with content of this type.
-    #[error("it answered with {0} and not with gRPC")]
+    #[error("it responded with {0} instead of gRPC")]
     Foreign(String),
     /// The answer is not one message of gRPC.
     #[error("{0}")]
@@ -112,13 +112,13 @@ pub fn framed(message: &impl buffa::Message) -> Bytes {
 /// If it holds another number of messages, or a compressed one.
 pub fn message_of(body: &[u8]) -> Result<&[u8], &'static str> {
     let (prefix, message) =
-        body.split_at_checked(PREFIX_BYTES).ok_or("the answer has no message")?;
+        body.split_at_checked(PREFIX_BYTES).ok_or("the response contains no message")?;
     if prefix[0] != 0 {
-        return Err("the answer is compressed");
+        return Err("the response is compressed");
     }
     let length = u32::from_be_bytes([prefix[1], prefix[2], prefix[3], prefix[4]]);
     if length as usize != message.len() {
-        return Err("the answer is not one message");
+        return Err("the response is not a single message");
     }
     Ok(message)
 }
@@ -155,7 +155,7 @@ impl Caller {
             && !kind.as_bytes().starts_with(b"application/grpc")
         {
             // People read it on a terminal: visible ASCII, and not much of it.
-            let kind = kind.to_str().unwrap_or("an unreadable type");
+            let kind = kind.to_str().unwrap_or("an unreadable content type");
             return Err(CallError::Foreign(kind.chars().take(TYPE_CHARS_MAX).collect()));
         }
         let mut incoming = response.into_body();
@@ -164,7 +164,7 @@ impl Caller {
             let chunk = chunk?;
             incoming.flow_control().release_capacity(chunk.len())?;
             if answer.len() + chunk.len() > head.answer_max + PREFIX_BYTES {
-                return Err(CallError::Malformed("the answer is too long"));
+                return Err(CallError::Malformed("the response is too long"));
             }
             answer.put(chunk);
         }
@@ -172,7 +172,7 @@ impl Caller {
         match early.or_else(|| trailers.as_ref().and_then(refusal)) {
             Some((0, _)) => {}
             Some((code, message)) => return Err(CallError::Refused { code, message }),
-            None => return Err(CallError::Malformed("the answer has no status of gRPC")),
+            None => return Err(CallError::Malformed("the response has no gRPC status")),
         }
         message_of(&answer).map_err(CallError::Malformed)?;
         Ok(answer.split_off(PREFIX_BYTES).freeze())
@@ -237,12 +237,12 @@ mod tests {
         let ok = Some(&[("grpc-status", "0")][..]);
         assert_eq!(called(200, GRPC, ok).await.unwrap(), [7][..]);
         for (status, kind, end, expected) in [
-            (200, GRPC, Some(&[("grpc-status", "7")][..]), "it answered with gRPC status 7"),
-            (200, GRPC, Some(&[("x", "y")][..]), "the answer has no status of gRPC"),
-            (200, "text/html", None, "it answered with text/html and not with gRPC"),
-            (200, "\u{9b}2J", None, "it answered with an unreadable type and not with gRPC"),
-            (401, "text/html", None, "it answered with HTTP status 401 Unauthorized"),
-            (502, "text/html", None, "it answered with HTTP status 502 Bad Gateway"),
+            (200, GRPC, Some(&[("grpc-status", "7")][..]), "it responded with gRPC status 7"),
+            (200, GRPC, Some(&[("x", "y")][..]), "the response has no gRPC status"),
+            (200, "text/html", None, "it responded with text/html instead of gRPC"),
+            (200, "\u{9b}2J", None, "it responded with an unreadable content type instead of gRPC"),
+            (401, "text/html", None, "it responded with HTTP status 401 Unauthorized"),
+            (502, "text/html", None, "it responded with HTTP status 502 Bad Gateway"),
         ] {
             assert_eq!(called(status, kind, end).await.unwrap_err(), expected);
         }

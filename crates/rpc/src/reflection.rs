@@ -80,7 +80,7 @@ impl Reflection {
     ) -> Result<ServerReflectionResponse, ConnectError> {
         let question = request.message_request.as_ref();
         let question =
-            question.ok_or_else(|| ConnectError::invalid_argument("nothing is asked"))?;
+            question.ok_or_else(|| ConnectError::invalid_argument("the request is empty"))?;
         let answer = match question {
             MessageRequest::FileByFilename(name) => self.file(|file| file.name == name.as_str()),
             MessageRequest::FileContainingSymbol(symbol) => {

@@ -55,7 +55,7 @@ impl Call {
     pub fn bytes(&self) -> Result<&Bytes, ConnectError> {
         match self.request.format() {
             CodecFormat::Proto => Ok(self.request.bytes()),
-            _ => Err(ConnectError::unimplemented("JSON is not spoken here")),
+            _ => Err(ConnectError::unimplemented("JSON is not supported here")),
         }
     }
 

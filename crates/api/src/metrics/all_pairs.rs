@@ -165,7 +165,8 @@ impl Mesh {
                 },
             )
         });
-        let help = "Nodes that have a check of a service outside the mesh, by its state for them. While a service works, most nodes leave it to three of their zone and are not_measuring.";
+        let help = "Nodes that have a service check, by the check's state on each node. While a \
+            service is up, three nodes per zone check it, and most others are not_measuring.";
         gauges(out, "canary_mesh_check_nodes", help, None, series);
     }
 
@@ -178,7 +179,8 @@ impl Mesh {
                 [vec![("source", source.name.as_str())], check_labels(&result.check)].concat();
             (labels, f64::from(u8::from(!result.state.is_failed())))
         });
-        let help = "1 if a service outside the mesh works for a node, 0 if it fails; at most --metrics-pairs-max series, failures first.";
+        let help = "1 if a service check succeeds from a node, 0 if it fails; at most \
+            --metrics-pairs-max series, failures first.";
         gauges(out, "canary_mesh_check_up", help, None, series);
     }
 }
@@ -241,7 +243,8 @@ impl Piece {
             Family::Up => self.pairs(
                 out,
                 "canary_mesh_pair_up",
-                "1 if the latest probe of a pair succeeded, 0 if it failed; no series if the result is unknown or too old.",
+                "1 if the latest probe on a path succeeded, 0 if it failed; absent if the result \
+                 is unknown or too old.",
                 None,
                 |cell| match cell.word() {
                     "ok" => Some(1.0),
@@ -252,39 +255,74 @@ impl Piece {
             Family::Total => self.pairs(
                 out,
                 "canary_mesh_pair_rtt",
-                "Duration of the latest probe of a pair: connect, TLS and first request.",
+                "Duration of the latest probe on a path: connect, TLS and first request.",
                 Some("seconds"),
-                |cell| cell.total.filter(|_| cell.word() == "ok").map(|time| time.duration().as_secs_f64()),
+                |cell| {
+                    cell.total
+                        .filter(|_| cell.word() == "ok")
+                        .map(|time| time.duration().as_secs_f64())
+                },
             ),
             Family::Request => {
-                self.pairs(out, "canary_mesh_pair_request", "Round-trip time of a request alone in the latest probe of a pair.", Some("seconds"), |cell| {
-                    cell.request.filter(|_| cell.word() == "ok").map(|time| time.duration().as_secs_f64())
-                });
+                self.pairs(
+                    out,
+                    "canary_mesh_pair_request",
+                    "Round-trip time of just the request in the latest probe on a path.",
+                    Some("seconds"),
+                    |cell| {
+                        cell.request
+                            .filter(|_| cell.word() == "ok")
+                            .map(|time| time.duration().as_secs_f64())
+                    },
+                );
             }
             Family::Loss => self.pairs(
                 out,
                 "canary_mesh_pair_loss",
-                "Share of failed probes among the latest 64 of a pair.",
+                "Fraction of the last 64 probes on a path that failed.",
                 Some("ratio"),
                 |cell| cell.loss,
             ),
             Family::Age => {
-                self.pairs(out, "canary_mesh_pair_age", "Time since the latest probe of a pair.", Some("seconds"), |cell| {
-                    cell.age.map(|age| age.as_secs_f64())
-                });
+                self.pairs(
+                    out,
+                    "canary_mesh_pair_age",
+                    "Time since the latest probe on a path.",
+                    Some("seconds"),
+                    |cell| cell.age.map(|age| age.as_secs_f64()),
+                );
             }
             Family::ZonePairs => {
                 let series = mesh.zones.iter().flat_map(|((source, target), zones)| {
-                    [("ok", zones.ok), ("failed", zones.failed), ("unknown", zones.unknown)].map(|(state, count)| {
-                        (vec![("source_zone", source.as_str()), ("target_zone", target.as_str()), ("state", state)], count as f64)
-                    })
+                    [("ok", zones.ok), ("failed", zones.failed), ("unknown", zones.unknown)].map(
+                        |(state, count)| {
+                            (
+                                vec![
+                                    ("source_zone", source.as_str()),
+                                    ("target_zone", target.as_str()),
+                                    ("state", state),
+                                ],
+                                count as f64,
+                            )
+                        },
+                    )
                 });
-                gauges(out, "canary_mesh_zone_pairs", "Pairs between the nodes of two zones, by state.", None, series);
+                gauges(
+                    out,
+                    "canary_mesh_zone_pairs",
+                    "Paths between two zones, by state.",
+                    None,
+                    series,
+                );
             }
             Family::ZoneTotal => {
                 let series = mesh.zones.iter().flat_map(|((source, target), zones)| {
                     QUANTILES.into_iter().filter_map(move |(share, word)| {
-                        let labels = vec![("source_zone", source.as_str()), ("target_zone", target.as_str()), ("quantile", word)];
+                        let labels = vec![
+                            ("source_zone", source.as_str()),
+                            ("target_zone", target.as_str()),
+                            ("quantile", word),
+                        ];
                         Some((labels, zones.quantile(share)?))
                     })
                 });
@@ -294,8 +332,15 @@ impl Piece {
             Family::CheckNodes => mesh.write_check_nodes(out),
             Family::CheckUp => mesh.write_check_results(out),
             Family::LeftOut => {
-                let help = "Pairs without series here because there are more than --metrics-pairs-max; the worst pairs have series.";
-                gauges(out, "canary_mesh_pairs_left_out", help, None, [(Vec::new(), mesh.left_out as f64)]);
+                let help = "Paths omitted because there are more than --metrics-pairs-max; the \
+                    worst paths are kept.";
+                gauges(
+                    out,
+                    "canary_mesh_pairs_left_out",
+                    help,
+                    None,
+                    [(Vec::new(), mesh.left_out as f64)],
+                );
             }
         }
     }

@@ -36,7 +36,7 @@ pub(super) fn bot(scrape: &Scrape, out: &mut Exposition) {
     histograms(
         out,
         "canary_api_request_duration",
-        "Time from a request to the API port until its response began.",
+        "Time from receiving an API request to the start of its response.",
         Some("seconds"),
         &BUCKETS_SECONDS,
         requests(),
@@ -69,11 +69,12 @@ fn pulse(Scrape { pulse, snapshot, .. }: &Scrape, out: &mut Exposition) {
     let count = |kind: &BreakKind| {
         (vec![("kind", kind.as_str())], pulse.own_breaks.get(kind).copied().unwrap_or(0))
     };
-    let help = "Short breaks and pauses of this node, of a group with it, or of the whole mesh.";
+    let help = "Brief interruptions and pauses that affected this node, a group that includes it, \
+        or the whole mesh.";
     counters(out, "canary_pulse_breaks", help, BreakKind::ALL.iter().map(count));
     let mut watched = pulse.facts.iter().filter(|fact| fact.kind == FactKind::Watched);
     let is_watched = watched.any(|fact| fact.location.nodes().contains(&snapshot.me.name));
-    let help = "1 if the pulse would find a break of this node that lasts 0.2 s.";
+    let help = "1 if the pulse would detect a 0.2 s interruption of this node.";
     gauges(out, "canary_pulse_watched", help, None, [(Vec::new(), is_watched.into())]);
 }
 
@@ -86,19 +87,20 @@ fn checks(snapshot: &Snapshot, out: &mut Exposition) {
         CheckState::Unmeasured => None,
         state => Some((labels(at), f64::from(u8::from(!state.is_failed())))),
     });
-    let help = "1 if a service outside the mesh works for this bot, 0 if it fails; no series while this bot leaves the check to others.";
+    let help = "1 if a service check succeeds from this bot, 0 if it fails; absent while this bot \
+        leaves the check to others.";
     gauges(out, "canary_check_ok", help, None, ok);
     let took = states.filter_map(|(at, state)| match state {
         CheckState::Ok(Some(took)) => Some((labels(at), took.as_secs_f64())),
         _ => None,
     });
-    let help = "Time until a service outside the mesh answered the latest check of this bot.";
+    let help = "Service response time in this bot's latest check.";
     gauges(out, "canary_check_duration", help, Some("seconds"), took);
     let measured = checks.results.iter().filter(|result| result.state != CheckState::Unmeasured);
     let loss = measured.filter_map(|CheckResult { check, .. }| {
         Some((check_labels(check), ping_loss::ratio(snapshot.own_row.as_ref()?, check)?))
     });
-    let help = "Share of the round trips of a check that lost a packet in the last two minutes.";
+    let help = "Fraction of a check's round trips that lost a packet in the last two minutes.";
     gauges(out, "canary_check_loss", help, Some("ratio"), loss);
     check_paths(&checks.results, snapshot, out);
 }
@@ -118,9 +120,11 @@ fn check_paths(results: &[CheckResult], snapshot: &Snapshot, out: &mut Expositio
             times.extend(path.phases.time(phase).map(|time| (labels, time.as_secs_f64())));
         }
     }
-    let help = "Share of the measurements of a check that failed in the last two minutes, without repeats.";
+    let help = "Fraction of a check's measurements that failed in the last two minutes, not \
+        counting retries.";
     gauges(out, "canary_check_error", help, Some("ratio"), errors);
-    let help = "Time of each phase of the latest measurement of a check: look_up, connection, tls and answer.";
+    let help = "Duration of each phase of a check's latest measurement: look_up, connection, tls \
+        and answer.";
     gauges(out, "canary_check_phase", help, Some("seconds"), times);
 }
 
@@ -133,7 +137,7 @@ fn history(history: &HistoryState, out: &mut Exposition) {
     let help =
         "Whether measurements can be stored in --data-dir. If not (0), they are kept in memory.";
     gauges(out, "canary_history_disk_ok", help, None, works);
-    let help = "Files of the history in which this run has found damage. The log names them.";
+    let help = "History files found to be damaged since the bot started. The log names them.";
     gauges(out, "canary_history_damaged_files", help, None, [(vec![], history.damaged as f64)]);
 }
 
@@ -148,7 +152,8 @@ fn pushed(scrape: &Scrape, out: &mut Exposition) {
             (vec![("protocol", counts.protocol.as_str()), ("result", result)], count.load(Relaxed))
         })
     });
-    let help = "Samples for a metrics receiver: sent, refused (by the receiver) or dropped (for example because the queue was full).";
+    let help = "Samples for a metrics receiver, by result: sent, refused (by the receiver) or \
+        dropped (for example because the queue was full).";
     counters(out, "canary_push_samples", help, results);
     let failures = scrape.pushes.iter().map(|counts| (of(counts), counts.failures.load(Relaxed)));
     counters(
@@ -172,7 +177,8 @@ fn pushed(scrape: &Scrape, out: &mut Exposition) {
         .map(|counts| (counts, counts.last_success.load(Relaxed)))
         .filter(|(_, millis)| *millis > 0);
     let last = last.map(|(counts, millis)| (of(counts), millis as f64 / 1000.0));
-    let help = "When a metrics receiver last accepted samples, since the epoch; no series before the first time.";
+    let help =
+        "Unix time at which a metrics receiver last accepted samples; absent until it first does.";
     gauges(out, "canary_push_last_success_timestamp", help, Some("seconds"), last);
 }
 
@@ -180,40 +186,41 @@ fn pushed(scrape: &Scrape, out: &mut Exposition) {
 fn alerts(counts: &canary_alerts::AlertCounts, out: &mut Exposition) {
     let results = [("sent", counts.sent), ("failed", counts.failed), ("dropped", counts.dropped)];
     let results = results.map(|(result, count)| (vec![("result", result)], count));
-    let help = "Messages of this bot to the receiver of alerts: sent, failed (and tried again) or dropped (because no attempt worked in time).";
+    let help = "Notifications from this bot to the alert receiver, by result: sent, failed (and \
+        retried) or dropped (because no attempt succeeded in time).";
     counters(out, "canary_alert_messages", help, results);
     let waiting = counts.waiting as f64;
-    let help = "Messages of this bot that the receiver of alerts has not accepted yet.";
+    let help = "Notifications from this bot that the alert receiver has not accepted yet.";
     gauges(out, "canary_alert_messages_waiting", help, None, [(vec![], waiting)]);
 }
 
 fn process(process: &Process, out: &mut Exposition) {
     if let Some(seconds) = process.cpu_seconds {
-        let help = "CPU time that the process used.";
+        let help = "CPU time used by the process.";
         out.family("process_cpu", help, Some("seconds"), Kind::Counter).value(&[], seconds);
     }
     let figures = [
         (
             "process_resident_memory",
-            "Memory that the process holds.",
+            "Resident memory size of the process.",
             Some("bytes"),
             process.resident_bytes,
         ),
         (
             "process_virtual_memory",
-            "Address space of the process.",
+            "Virtual memory size of the process.",
             Some("bytes"),
             process.virtual_bytes,
         ),
-        ("process_open_fds", "Open file descriptors of the process.", None, process.open_fds),
+        ("process_open_fds", "Number of open file descriptors.", None, process.open_fds),
         ("process_max_fds", "Maximum number of open file descriptors.", None, process.max_fds),
         (
             "process_start_time",
-            "When the process started, since the epoch.",
+            "Unix time at which the process started.",
             Some("seconds"),
             process.start_time_seconds,
         ),
-        ("process_threads", "Threads of the process.", None, process.threads),
+        ("process_threads", "Number of threads in the process.", None, process.threads),
     ];
     for (name, help, unit, figure) in figures {
         gauges(out, name, help, unit, figure.map(|figure| (vec![], figure)));
@@ -235,7 +242,8 @@ fn guarding(guard: &Guard, out: &mut Exposition) {
     gauges(
         out,
         "canary_reload_broken",
-        "1 while a certificate or token file is invalid and the bot uses its old contents.",
+        "1 while a certificate or token file is invalid and the bot is using its previous \
+         contents.",
         None,
         [(vec![], broken)],
     );
@@ -246,7 +254,7 @@ fn guarding(guard: &Guard, out: &mut Exposition) {
     gauges(
         out,
         "canary_tls_certificate_expiry_timestamp",
-        "When the certificate of this bot expires.",
+        "Unix time at which this bot's certificate expires.",
         Some("seconds"),
         expiry,
     );

@@ -17,7 +17,7 @@ const FAILING_TARGETS_MAX: usize = 16;
 /// The node count of old (Go) bots.
 pub(super) fn legacy_count(snapshot: &Snapshot, out: &mut Exposition) {
     let count = snapshot.present().count() as f64;
-    let help = "Known nodes that are alive or suspected, without this bot.";
+    let help = "Known nodes that are alive or suspected, excluding this one.";
     gauges(out, "node_count", help, None, [(vec![], count)]);
 }
 
@@ -74,7 +74,8 @@ pub(super) fn coverage(coverage: &Coverage, out: &mut Exposition) {
     gauges(
         out,
         "canary_mesh_pairs",
-        "Pairs of all expected nodes, by state: ok, failed, or why the state is unknown.",
+        "Paths between all expected nodes, by state: ok, failed, or the reason why the state is \
+         unknown.",
         None,
         pairs.map(|(state, count)| (vec![("state", state)], count as f64)),
     );
@@ -99,9 +100,11 @@ pub(super) fn rules(scrape: &Scrape, out: &mut Exposition) {
             (vec![("kind", kind), ("rule", text.as_str()), ("state", state)], count as f64)
         })
     });
-    let help = "Pairs of each reach or never rule, by state: holding, broken, not_measured or untestable; only with rules.";
+    let help = "Paths covered by each reach or never rule, by state: holding, broken, not_measured \
+        or untestable; absent without reachability rules.";
     gauges(out, "canary_rule_pairs", help, None, pairs);
-    let help = "Problems of the rules, such as a rule that matches no node; only with rules.";
+    let help = "Problems with the reachability rules, such as a rule that matches no node; absent \
+        without rules.";
     gauges(out, "canary_rule_problems", help, None, [(vec![], reach.problems.len() as f64)]);
 }
 
@@ -111,7 +114,8 @@ pub(super) fn setup(snapshot: &Snapshot, out: &mut Exposition) {
         let problem = problems.iter().find(|problem| problem.kind == kind);
         (vec![("problem", kind.as_str())], problem.map_or(0, |problem| problem.nodes.len()) as f64)
     };
-    let help = "Nodes with a problem of their set-up, such as alerts that are not delivered or settings that are not in force.";
+    let help = "Nodes with a setup problem, such as undelivered alerts or settings that have not \
+        taken effect.";
     gauges(out, "canary_setup_problem_nodes", help, None, ProblemKind::ALL.map(nodes));
 }
 
@@ -164,7 +168,7 @@ pub(super) fn incidents(scrape: &Scrape, out: &mut Exposition) {
     gauges(
         out,
         "canary_incident_info",
-        "Every open incident with its culprit; no series while none is open.",
+        "One series per open incident, with its culprit; absent while none is open.",
         None,
         infos,
     );
@@ -180,11 +184,17 @@ pub(super) fn planned(scrape: &Scrape, out: &mut Exposition) {
     let Scrape { snapshot, report, silences, .. } = scrape;
     let active = || silences.iter().filter(|silence| silence.is_active(snapshot.now.time));
     let count = [(vec![], active().count() as f64)];
-    gauges(out, "canary_silences", "Silences that are active.", None, count);
+    gauges(out, "canary_silences", "Active silences.", None, count);
     let planned = report.open.iter().filter(|incident| incident.silence.is_some());
     let ids: Vec<_> = planned.map(|incident| incident.id.to_string()).collect();
     let ids = ids.iter().map(|id| (vec![("id", id.as_str())], 1.0));
-    gauges(out, "canary_incident_planned", "Every open incident that a silence covers.", None, ids);
+    gauges(
+        out,
+        "canary_incident_planned",
+        "One series per open incident that is silenced.",
+        None,
+        ids,
+    );
     let everyone = 0..snapshot.members.len();
     let mut silenced = Vec::new();
     let mut warnings_silenced = Vec::new();
@@ -203,9 +213,9 @@ pub(super) fn planned(scrape: &Scrape, out: &mut Exposition) {
             None => {}
         }
     }
-    let help = "Every node for which an active silence covers all alerts.";
+    let help = "One series per node whose alerts are all silenced.";
     gauges(out, "canary_node_silenced", help, None, silenced);
-    let help = "Every node for which active silences cover only warnings.";
+    let help = "One series per node for which only warnings are silenced.";
     gauges(out, "canary_node_warnings_silenced", help, None, warnings_silenced);
 }
 
@@ -231,7 +241,7 @@ pub(super) fn clock_offsets(scrape: &Scrape, nodes: &Nodes, out: &mut Exposition
     gauges(
         out,
         "canary_mesh_node_clock_offset",
-        "How far the clock of a node, which dates its samples, is ahead of the clock of this host.",
+        "How far a node's clock, which timestamps its samples, is ahead of this host's clock.",
         Some("seconds"),
         offsets,
     );
@@ -251,7 +261,8 @@ pub(super) fn row_ages(scrape: &Scrape, nodes: &Nodes, out: &mut Exposition) {
     gauges(
         out,
         "canary_mesh_row_age",
-        "Time since a node published the latest results that this bot received; no series before the first results.",
+        "Age of the latest results received from a node, measured from when it published them; \
+         absent until the first results arrive.",
         Some("seconds"),
         ages,
     );
@@ -268,7 +279,8 @@ pub(super) fn mesh(scrape: &Scrape, out: &mut Exposition) {
     gauges(
         out,
         "canary_mesh_unproven_names",
-        "Reported nodes that have not answered this bot in their current incarnation.",
+        "Nodes reported by others that have not responded to this bot in their current \
+         incarnation.",
         None,
         [(vec![], unproven)],
     );
@@ -307,7 +319,7 @@ pub(super) fn mesh(scrape: &Scrape, out: &mut Exposition) {
     counters(
         out,
         "canary_mesh_bytes",
-        "Bytes of the messages between bots, without the framing of HTTP/2.",
+        "Size of the messages between bots in bytes, excluding HTTP/2 framing.",
         bytes,
     );
     let traffic = scrape.transport.traffic;
@@ -315,7 +327,8 @@ pub(super) fn mesh(scrape: &Scrape, out: &mut Exposition) {
     counters(
         out,
         "canary_mesh_traffic_bytes",
-        "Bytes of the connections that this bot opened to other bots: both directions, with the headers of IP and TCP.",
+        "Bytes sent and received on connections that this bot opened to other bots, including IP \
+         and TCP headers.",
         by_zone.map(|(zone, bytes)| (vec![("peer_zone", zone)], bytes)),
     );
     let refused = snapshot.refusals.iter().map(|(refusal, count)| (refusal.as_str(), count));
@@ -334,13 +347,14 @@ pub(super) fn mesh(scrape: &Scrape, out: &mut Exposition) {
     };
     interval(
         "canary_probe_interval",
-        "How often this bot measures a pair, with delays by the rate limit and the slowest pair.",
+        "How often this bot probes each path, including delays caused by the rate limit and the \
+         slowest path.",
         pair_interval(snapshot),
         out,
     );
     interval(
         "canary_mesh_publish_interval",
-        "How often this bot publishes the results of all its pairs.",
+        "How often this bot publishes the results for all its paths.",
         snapshot.publish_interval,
         out,
     );
@@ -362,7 +376,7 @@ pub(super) fn mesh(scrape: &Scrape, out: &mut Exposition) {
     histograms(
         out,
         "canary_probe_schedule_delay",
-        "How late probes started; a long delay makes the results of this host less accurate.",
+        "How late probes started; long delays make this host's results less accurate.",
         Some("seconds"),
         &BUCKETS_SECONDS,
         [(vec![], &snapshot.schedule_delay)],
@@ -391,7 +405,7 @@ fn secured(scrape: &Scrape, out: &mut Exposition) {
     gauges(
         out,
         "canary_node_tls_info",
-        "TLS version and key exchange group of the latest handshake of each node with a peer.",
+        "TLS version and key exchange group in each node's latest handshake with a peer.",
         None,
         infos,
     );
@@ -400,14 +414,15 @@ fn secured(scrape: &Scrape, out: &mut Exposition) {
     gauges(
         out,
         "canary_node_certificate_expiry_timestamp",
-        "Expiry of the certificate of each node or, if it has none, the earliest expiry of the certificates that proxies recently presented to it.",
+        "When each node's certificate expires or, if it has none, the earliest expiry among the \
+         certificates that proxies recently presented to it.",
         Some("seconds"),
         expiries,
     );
     let lifetimes = rows.into_iter().filter_map(|(node, row)| {
         Some((vec![("node", node.as_str())], row?.certificate_lifetime()?.as_secs_f64()))
     });
-    let help = "Whole validity of the certificate of each node that has one.";
+    let help = "Total validity period of each node's certificate, if it has one.";
     gauges(out, "canary_node_certificate_lifetime", help, Some("seconds"), lifetimes);
 }
 

@@ -22,7 +22,7 @@ pub(super) fn probes(snapshot: &Snapshot, nodes: &Nodes, out: &mut Exposition) {
             .chain(failures)
             .map(move |(result, count)| (vec![("target", target), ("result", result)], count))
     });
-    counters(out, "canary_probes", "Probes of a pair, by result.", results);
+    counters(out, "canary_probes", "Probes on a path, by result.", results);
 }
 
 pub(super) fn successes(snapshot: &Snapshot, nodes: &Nodes, out: &mut Exposition) {
@@ -33,7 +33,7 @@ pub(super) fn successes(snapshot: &Snapshot, nodes: &Nodes, out: &mut Exposition
     gauges(
         out,
         "canary_probe_last_success_timestamp",
-        "When a probe of a pair last succeeded, since the epoch; no series before the first one.",
+        "Unix time of the last successful probe on a path; absent until the first one.",
         Some("seconds"),
         successes.iter().map(|(target, at)| (vec![("target", target.as_str())], *at)),
     );
@@ -49,7 +49,8 @@ pub(super) fn segments(snapshot: &Snapshot, nodes: &Nodes, out: &mut Exposition)
 pub(super) fn retransmissions(snapshot: &Snapshot, nodes: &Nodes, out: &mut Exposition) {
     let retransmissions = pairs(snapshot, nodes)
         .map(|(target, pair)| (vec![("target", target)], pair.main().retransmissions));
-    let help = "TCP segments that the kernel retransmitted for successful probes, which makes their latencies higher.";
+    let help = "TCP segments that the kernel retransmitted for successful probes; retransmissions \
+        increase their latency.";
     counters(out, "canary_probe_retransmissions", help, retransmissions);
 }
 
@@ -62,7 +63,8 @@ pub(super) fn lost(snapshot: &Snapshot, nodes: &Nodes, out: &mut Exposition) {
             .into_iter()
             .filter(move |_| lost != Lost::default())
     });
-    let help = "Packets of successful probes that were lost, by direction, as far as it is known; no series for a pair before its first loss.";
+    let help = "Packets lost during successful probes, by direction where known; absent until a \
+        path first loses a packet.";
     counters(out, "canary_probe_lost_packets", help, lost);
 }
 
@@ -73,7 +75,8 @@ pub(super) fn delay(snapshot: &Snapshot, nodes: &Nodes, out: &mut Exposition) {
         [("to_target", delay.to_target()), ("to_source", delay.to_source())]
             .map(|(way, time)| (vec![("target", target), ("direction", way)], time.as_secs_f64()))
     });
-    let help = "How much longer than usual a packet takes, by direction; series only while a pair is slow and the direction is clear.";
+    let help = "Extra packet delay above the baseline, by direction; only present while a path is \
+        slow and the direction is clear.";
     gauges(out, "canary_probe_delay", help, Some("seconds"), ways);
 }
 

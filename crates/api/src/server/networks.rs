@@ -43,7 +43,7 @@ impl Routers {
         let sets_silence = request.method() == Method::POST && request.uri().path() == SILENCES;
         let why = match self.further.get(&name) {
             _ if name == MAIN && sets_silence && !self.further.is_empty() => {
-                "a silence of the main network covers all networks; leave --network out".to_owned()
+                "a silence on the main network covers all networks; omit --network".to_owned()
             }
             _ if name.is_empty() || name == MAIN => return self.main.clone(),
             Some(Some(router)) => return router.clone(),
@@ -51,13 +51,15 @@ impl Routers {
                 let snapshot = self.source.snapshot();
                 let other = bot_in(&name, &[], &snapshot).map(|other| format!(", such as {other}"));
                 let other = other.unwrap_or_default();
-                format!("this host has no address in the network {name}; ask another bot{other}")
+                format!(
+                    "this host has no address on the network {name}; query a different bot{other}"
+                )
             }
             None => {
                 let names = [MAIN].into_iter().chain(self.further.keys().map(String::as_str));
                 let (name, names) = (name.chars().take(NAME_SHOWN_MAX), Vec::from_iter(names));
                 let (name, names) = (String::from_iter(name), names.join(", "));
-                format!("this bot has no network {name:?}; it has {names}")
+                format!("this bot has no network {name:?}; its networks are {names}")
             }
         };
         request.extensions_mut().insert(Unavailable(why));

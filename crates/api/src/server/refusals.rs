@@ -67,7 +67,7 @@ impl Refusal {
         match self {
             Self::NoToken => "no token provided",
             Self::WrongToken | Self::WrongOwnToken => "auth failed",
-            Self::TooMany => "too many failed authentications; come again later",
+            Self::TooMany => "too many failed authentications; try again later",
             Self::NoSuchPath => "Not Found",
             Self::NoSuchMethod => "Method Not Allowed",
         }
@@ -77,12 +77,14 @@ impl Refusal {
     const fn advice(self) -> &'static str {
         match self {
             Self::NoToken | Self::WrongToken => {
-                "give a token of this bot as `Authorization: Bearer TOKEN`"
+                "send one of this bot's tokens as `Authorization: Bearer TOKEN`"
             }
-            Self::WrongOwnToken => "this bot does not know the token",
+            Self::WrongOwnToken => "this bot does not recognise the token",
             Self::TooMany => self.message(),
             Self::NoSuchPath => "API v2 has no such path; see /docs",
-            Self::NoSuchMethod => "this path does not know the method; see the header Allow",
+            Self::NoSuchMethod => {
+                "this endpoint does not support that method; see the Allow header"
+            }
         }
     }
 

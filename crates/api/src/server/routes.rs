@@ -41,12 +41,20 @@ fn endpoint(path: &'static str, about: &'static str, handler: MethodRouter<Arc<A
 /// The paths that need no token.
 fn open() -> Vec<Endpoint> {
     vec![
-        endpoint("/", "The page, for browsers", get(page::index)),
-        endpoint("/docs", "The documentation of the API", get(page::docs)),
+        endpoint("/", "The dashboard", get(page::index)),
+        endpoint("/docs", "The API documentation", get(page::docs)),
         endpoint("/openapi.json", "API v2 as OpenAPI 3.1", get(v2::serve_document)),
         endpoint("/v1/api.swagger.json", "API v1 as OpenAPI 2", get(swagger)),
-        endpoint("/livez", "Whether the loop and the diagnosis of this bot run", get(alive)),
-        endpoint("/readyz", "Whether this bot answers; never depends on others", get(ready)),
+        endpoint(
+            "/livez",
+            "Liveness: whether this bot's event loop and diagnosis are running",
+            get(alive),
+        ),
+        endpoint(
+            "/readyz",
+            "Readiness: whether this bot can respond; never depends on other nodes",
+            get(ready),
+        ),
     ]
 }
 
@@ -58,7 +66,7 @@ fn authenticated(exporter: &Arc<Exporter>) -> Vec<(Dialect, Endpoint)> {
     vec![
         v1(
             "/api/v1/samples",
-            "The latest sample of every pair, in the format of old (Go) bots",
+            "The latest sample for every path, in the format of old (Go) bots",
             get(v1::samples),
         ),
         v1(
@@ -68,15 +76,15 @@ fn authenticated(exporter: &Arc<Exporter>) -> Vec<(Dialect, Endpoint)> {
         ),
         text(
             "/metrics",
-            "This bot's own pairs and health, for Prometheus",
+            "This bot's own paths and health, for Prometheus",
             get(metrics::metrics).with_state(Arc::clone(exporter)),
         ),
         text(
             "/metrics/mesh",
-            "The last values of all pairs, for a Prometheus that scrapes one bot alone",
+            "The latest values for all paths, for a Prometheus that scrapes only one bot",
             get(all_pairs::metrics).with_state(Arc::clone(exporter)),
         ),
-        v1("/version", "The version of the program", get(program_version)),
+        v1("/version", "The program's version", get(program_version)),
     ]
 }
 
@@ -147,9 +155,9 @@ async fn alive(State(api): State<Arc<Api>>) -> Response {
     let age = api.source.snapshot_age();
     let report_age = api.source.snapshot().now.time.since(api.source.report().now.time);
     let problem = if age >= STUCK_AFTER {
-        format!("the bot's loop has not run for {} s\n", age.as_secs())
+        format!("the bot's event loop has not run for {} s\n", age.as_secs())
     } else if report_age > REPORT_AGE_MAX {
-        format!("the diagnosis has had no result for {} s\n", report_age.as_secs())
+        format!("the diagnosis has not produced a result for {} s\n", report_age.as_secs())
     } else {
         return "ok\n".into_response();
     };
@@ -167,11 +175,11 @@ async fn ready(State(api): State<Arc<Api>>, uri: http::Uri) -> Response {
         return (StatusCode::SERVICE_UNAVAILABLE, "the verdict is not green\n").into_response();
     }
     if !api.source.snapshot().settled {
-        let words = "this bot has just started, and learns which nodes the mesh expects\n";
+        let words = "this bot has just started, and is learning which nodes the mesh expects\n";
         return (StatusCode::SERVICE_UNAVAILABLE, words).into_response();
     }
     if api.source.history().is_restoring {
-        let words = "this bot has just started, and fetches its history from other bots\n";
+        let words = "this bot has just started, and is fetching its history from other bots\n";
         return (StatusCode::SERVICE_UNAVAILABLE, words).into_response();
     }
     alive(State(api)).await

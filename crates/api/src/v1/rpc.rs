@@ -46,7 +46,9 @@ impl ApiService {
         // A blocking thread keeps the bot responsive.
         let answer =
             tokio::task::spawn_blocking(move || Ok(hold(samples(&snapshot, &call)?, turn)));
-        answer.await.map_err(|_| ConnectError::new(ErrorCode::Unavailable, "the bot is leaving"))?
+        answer
+            .await
+            .map_err(|_| ConnectError::new(ErrorCode::Unavailable, "the bot is shutting down"))?
     }
 
     fn list_nodes(&self, call: &Call) -> Result<Bytes, ConnectError> {
@@ -76,7 +78,8 @@ fn samples(snapshot: &Snapshot, call: &Call) -> Result<Bytes, ConnectError> {
         count += samples.len();
         if count > SAMPLES_MAX {
             let words = format!(
-                "there are more than {SAMPLES_MAX} samples, too many for one message; ask GET /api/v1/samples, which streams"
+                "there are more than {SAMPLES_MAX} samples, too many for one message; use GET \
+                 /api/v1/samples, which streams them"
             );
             return Err(ConnectError::new(ErrorCode::ResourceExhausted, words));
         }

@@ -80,9 +80,10 @@ pub(crate) fn events(source: &dyn Source, own: &Receivers, cursor: &mut u64) -> 
         let message = message(&record, &overview, &names);
         let AlertMessage { id, effect, severity, headline, receiver, .. } = &message;
         let (kind, text) = match record.effect {
-            Effect::Dropped => {
-                (EventType::AlertDropped, format!("{receiver} never got the {severity} alert {id}"))
-            }
+            Effect::Dropped => (
+                EventType::AlertDropped,
+                format!("{receiver} never received the {severity} alert {id}"),
+            ),
             _ => {
                 (EventType::AlertSent, format!("{effect} the {severity} alert {id} at {receiver}"))
             }
@@ -138,7 +139,8 @@ fn calls(Watchdog { url, .. }: &Watchdog, calls: WatchdogState, now: Now) -> Wat
         (Some(node), _) => (
             "stopped",
             format!(
-                "{url} is not called, because {node} has had a page due for five minutes that no bot has delivered"
+                "{url} is not being called, because a page from {node} has been due for five \
+                 minutes and no bot has delivered it"
             ),
         ),
         (None, None) => ("starting", format!("no bot has called {url} yet")),
@@ -147,7 +149,7 @@ fn calls(Watchdog { url, .. }: &Watchdog, calls: WatchdogState, now: Now) -> Wat
                 format!("{} called {url} {} s ago", call.caller, now.time.since(call.at).as_secs());
             match call.failure {
                 Some(failure) => {
-                    ("failing", format!("{text}, and that failed ({})", failure.describe()))
+                    ("failing", format!("{text}, but the call failed ({})", failure.describe()))
                 }
                 None if now.time.since(call.at) > CALL_LATE => ("failing", text),
                 None => ("ok", text),

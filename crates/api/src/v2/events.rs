@@ -74,7 +74,7 @@ pub(super) async fn events(
     let Query(Filter { after, topics, limit: Limit(limit), from, to }) = filter?;
     let topics = Topic::list(topics.as_deref())?;
     if after > AFTER_MAX {
-        return Err(Problem::bad_request(format!("after is at most {AFTER_MAX}")));
+        return Err(Problem::bad_request(format!("after must be at most {AFTER_MAX}")));
     }
     if from.is_some() || to.is_some() {
         let now = api.source.snapshot().now.wall;
@@ -167,7 +167,7 @@ pub(super) async fn mark(
         }
         Marked::TooMany => Err(Problem::new(
             StatusCode::TOO_MANY_REQUESTS,
-            "30 marks were set within a minute; set the next one later",
+            "the limit of 30 marks per minute has been reached; try again later",
         )),
     }
 }

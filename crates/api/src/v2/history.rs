@@ -66,7 +66,7 @@ pub(super) struct Filter {
     params(Filter),
     responses(
         (status = 200, body = crate::schemas::json::PairHistory),
-        (status = 404, body = Problem, content_type = "application/problem+json", description = "No node has this name, now or in the record."),
+        (status = 404, body = Problem, content_type = "application/problem+json", description = "No node has this name, now or in the history."),
         super::views::Refusals
     )
 ))]
@@ -103,12 +103,12 @@ pub(super) async fn history(
 fn step_of(text: &str, minutes: u32) -> Result<u32, Problem> {
     let step = when::period(text).map_err(|_| {
         Problem::bad_request(format!(
-            "{text:?} is no length of time; write a step such as 1m, 15m or 1h"
+            "{text:?} is not a valid duration; use a step such as 1m, 15m or 1h"
         ))
     })?;
     let step = u32::try_from(step.as_secs() / 60).unwrap_or(u32::MAX).max(1);
     if minutes.div_ceil(step) > POINTS_MAX {
-        let detail = format!("that is more than {POINTS_MAX} points; choose a longer step");
+        let detail = format!("that would be more than {POINTS_MAX} points; use a longer step");
         return Err(Problem::bad_request(detail));
     }
     Ok(step)

@@ -67,7 +67,8 @@ impl Topic {
         let named = |name: &str| Self::ALL.into_iter().find(|topic| topic.as_str() == name);
         let unknown = || {
             Problem::bad_request(
-                "topics must be some of verdict, incident, node, pair, mark and alert, separated by commas",
+                "topics must be a comma-separated list of verdict, incident, node, pair, mark or \
+                 alert",
             )
         };
         let names = topics.split(',').map(str::trim).filter(|name| !name.is_empty());

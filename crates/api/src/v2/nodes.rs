@@ -199,7 +199,7 @@ pub(super) async fn node(
 ) -> Result<Response, Problem> {
     let Path(name) = name?;
     let matrix = PairMatrix::of(api.source.snapshot());
-    let unknown = || Problem::not_found("no node has this name; /api/v2/nodes lists all");
+    let unknown = || Problem::not_found("no node has this name; /api/v2/nodes lists them all");
     let name: NodeName = name.parse().map_err(|_| unknown())?;
     let node = if name == matrix.snapshot().me.name {
         Node::me(&matrix)

@@ -54,7 +54,9 @@ pub(crate) fn key_of<const PARTS: usize>(
         parts.try_into().ok()
     };
     let refused = || {
-        Problem::bad_request("page_token is not a token of this path; leave it out to begin again")
+        Problem::bad_request(
+            "page_token is not valid for this endpoint; omit it to start from the beginning",
+        )
     };
     read().map(Some).ok_or_else(refused)
 }

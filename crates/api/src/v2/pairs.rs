@@ -145,7 +145,7 @@ pub(super) async fn pairs(
         let pairs = list(&PairMatrix::of(snapshot), &filter, after.as_ref());
         hold_until_sent(answer(&headers, &pairs), permit)
     });
-    list.await.map_err(|_| Problem::internal("the list could not be made"))
+    list.await.map_err(|_| Problem::internal("the list could not be built"))
 }
 
 fn list(matrix: &PairMatrix, filter: &Filter, after: Option<&[String; 2]>) -> Pairs {
@@ -200,7 +200,9 @@ pub(super) async fn pair(
     let now = matrix.snapshot().now;
     let cell = matrix.cell(source, target);
     let details = match (matrix.member(source), matrix.member(target)) {
-        _ if cell.excluded.is_some() => Err("the pair is not required".to_owned()),
+        _ if cell.excluded.is_some() => {
+            Err("the reachability rules don't require this path".to_owned())
+        }
         (Some(other), _) => api.source.describe(other.clone(), matrix.name(target).clone()).await,
         (None, Some(member)) => Ok((member.pair.detail(now.time), Duration::ZERO)),
         (None, None) => Err("there is no such pair".to_owned()),

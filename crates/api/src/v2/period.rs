@@ -34,7 +34,9 @@ pub(crate) fn period_of(
     let (from, to) =
         when::parse_period(from, to, usual, now).map_err(|error| refused(error.to_string()))?;
     if to.back(PERIOD_MAX) > from {
-        return Err(refused("a period has at most 31 days; ask for a part of it".to_owned()));
+        return Err(refused(
+            "a period can be at most 31 days long; request a shorter one".to_owned(),
+        ));
     }
     Ok((from, to))
 }

@@ -25,14 +25,14 @@ pub(super) async fn pulse(State(api): State<Arc<Api>>, headers: HeaderMap) -> Re
     let ways = || held.iter().flatten();
     let summary = held.as_ref().map(|_| {
         let ways: Vec<_> = ways().map(|(way, _)| way.as_str()).collect();
-        format!("{} holds connections {}.", snapshot.me.name, ways.join(", "))
+        format!("{} has open connections {}.", snapshot.me.name, ways.join(", "))
     });
     let tested = ways().filter(|(_, idle)| *idle != IdleLimit::default());
     let pulse = Pulse {
         is_beating: held.is_ok(),
         summary: summary.unwrap_or_else(Clone::clone),
         counters_problem: own_entry(&snapshot).filter(|entry| entry.are_counters_hidden).map(
-            |_| "The counters of the host are not visible to a pod without hostNetwork.".to_owned(),
+            |_| "The host's counters are not visible to a pod without hostNetwork.".to_owned(),
         ),
         idle_tests: tested.map(|(way, idle)| idle_text(way, *idle)).collect(),
         watched_nodes: view.facts.iter().filter(|fact| fact.kind == FactKind::Watched).count(),
@@ -50,7 +50,7 @@ pub(super) async fn pulse(State(api): State<Arc<Api>>, headers: HeaderMap) -> Re
     post,
     path = "/api/v2/pulse/idle-test",
     responses(
-        (status = 202, description = "The test begins."),
+        (status = 202, description = "The test will start shortly."),
         (status = 409, body = Problem, content_type = "application/problem+json", description = "The bot has no pulse."),
         super::views::Refusals
     )
@@ -70,7 +70,7 @@ fn own_entry(snapshot: &Snapshot) -> Option<Entry> {
 fn held(snapshot: &Snapshot) -> Result<Vec<(String, IdleLimit)>, String> {
     let none = |why: &str| format!("{} has no pulse: {why}.", snapshot.me.name);
     if snapshot.own_row.is_none() {
-        return Err(none("it knows no other bot"));
+        return Err(none("it doesn't know any other bots"));
     }
     let entry = own_entry(snapshot).ok_or_else(|| none("it needs Linux and --pulse on"))?;
     let way = |connection: &Connection| {

@@ -36,13 +36,14 @@ impl Questions {
         F: Future<Output = Result<Response, Problem>> + Send + 'static,
     {
         let Some(permit) = self.budget.admit(days).map(Arc::new) else {
-            let detail = "this bot answers too many questions about the past now; ask again in some seconds, or ask another bot";
+            let detail = "this bot is handling too many history queries; try again in a few \
+                seconds, or query a different bot";
             let refusal = Problem::new(StatusCode::TOO_MANY_REQUESTS, detail);
             return Ok(([(header::RETRY_AFTER, "2")], refusal).into_response());
         };
         let reading = Reading::new(Arc::clone(&self.source), Arc::clone(&permit));
         let answer = in_own_thread(work(reading)).await;
-        let response = answer.ok_or_else(|| Problem::internal("the answer failed"))??;
+        let response = answer.ok_or_else(|| Problem::internal("the query failed"))??;
         Ok(hold_until_sent(response, permit))
     }
 }

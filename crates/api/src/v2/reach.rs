@@ -47,7 +47,7 @@ pub(super) async fn reach(
                 || Problem::not_found("there is no such pair; /api/v2/nodes lists all names");
             Some(pair_rules(source, target, &api.source.snapshot()).ok_or_else(unknown)?)
         }
-        _ => return Err(Problem::bad_request("give both source and target, or neither")),
+        _ => return Err(Problem::bad_request("set both source and target, or neither")),
     };
     Ok(answer(&headers, &Reach { state: RulesState::of(&api.source.report().reach), pair }))
 }

@@ -37,8 +37,8 @@ pub(super) struct Author {
     path = "/api/v2/nodes/{name}",
     params(("name" = String, Path, description = "The name of the node."), Author),
     responses(
-        (status = 204, description = "The node is removed."),
-        (status = 403, body = Problem, content_type = "application/problem+json", description = "The token allows only reading."),
+        (status = 204, description = "The node was removed."),
+        (status = 403, body = Problem, content_type = "application/problem+json", description = "The token is read-only."),
         (status = 404, body = Problem, content_type = "application/problem+json", description = "No node has this name."),
         (status = 409, body = Problem, content_type = "application/problem+json", description = "The node is not dead."),
         super::views::Refusals
@@ -52,8 +52,8 @@ pub(super) async fn remove(
     author: Result<Query<Author>, QueryRejection>,
 ) -> Result<StatusCode, Problem> {
     let (Path(name), Query(Author { by })) = (name?, author?);
-    let by = operator(&api, &headers, peer, by, "the removal of nodes")?;
-    let unknown = || Problem::not_found("no node has this name; /api/v2/nodes lists all");
+    let by = operator(&api, &headers, peer, by, "removing nodes")?;
+    let unknown = || Problem::not_found("no node has this name; /api/v2/nodes lists them all");
     let name: NodeName = name.parse().map_err(|_| unknown())?;
     match api.source.remove(name, by).await {
         Ok(()) => Ok(StatusCode::NO_CONTENT),
@@ -75,7 +75,7 @@ pub(super) fn operator(
 ) -> Result<String, Problem> {
     let by = by.unwrap_or_else(|| peer.ip().to_canonical().to_string());
     if !(1..=BY_CHARS_MAX).contains(&by.chars().count()) || by.chars().any(is_invisible) {
-        let detail = format!("by must have 1 to {BY_CHARS_MAX} characters that can be seen");
+        let detail = format!("by must have 1 to {BY_CHARS_MAX} visible characters");
         return Err(Problem::bad_request(detail));
     }
     if is_operator(api, headers) {
@@ -86,7 +86,7 @@ pub(super) fn operator(
             "this bot does not allow {change}; start it with --operator-token-file, or set operatorToken.existingSecret.name in the Helm chart"
         )
     } else {
-        "this token allows reading alone; use one of --operator-token-file".to_owned()
+        "this token is read-only; use one from --operator-token-file".to_owned()
     };
     Err(Problem::new(StatusCode::FORBIDDEN, detail))
 }

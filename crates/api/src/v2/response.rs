@@ -40,7 +40,7 @@ impl Problem {
 
     /// A fault of the bot itself.
     pub(crate) fn internal(what: &str) -> Self {
-        Self::new(StatusCode::INTERNAL_SERVER_ERROR, format!("{what}; please report it"))
+        Self::new(StatusCode::INTERNAL_SERVER_ERROR, format!("{what}; please report this bug"))
     }
 }
 
@@ -56,7 +56,7 @@ impl From<QueryRejection> for Problem {
     fn from(rejection: QueryRejection) -> Self {
         let text = rejection.body_text();
         let why = text.strip_prefix("Failed to deserialize query string: ").unwrap_or(&text);
-        Self::bad_request(format!("the query does not work: {why}; /docs lists the parameters"))
+        Self::bad_request(format!("invalid query: {why}; /docs lists the parameters"))
     }
 }
 
@@ -80,7 +80,7 @@ impl From<JsonRejection> for Problem {
         let status = rejection.status();
         let detail = match status {
             StatusCode::PAYLOAD_TOO_LARGE => {
-                format!("the body may hold at most {BODY_BYTES_MAX} bytes")
+                format!("the body can be at most {BODY_BYTES_MAX} bytes")
             }
             _ => rejection.body_text(),
         };
@@ -159,7 +159,10 @@ pub(crate) async fn negotiate(request: Request, next: Next) -> Response {
     if is_acceptable(request.headers(), types) {
         return next.run(request).await;
     }
-    refuse(StatusCode::NOT_ACCEPTABLE, format!("this path answers with {}", types.join(" or ")))
+    refuse(
+        StatusCode::NOT_ACCEPTABLE,
+        format!("this endpoint only responds with {}", types.join(" or ")),
+    )
 }
 
 #[cfg(test)]

@@ -54,7 +54,7 @@ pub(super) async fn setup(
     path = "/api/v2/alerts/test",
     responses(
         (status = 200, body = AlertTest),
-        (status = 403, body = Problem, content_type = "application/problem+json", description = "The token allows only reading."),
+        (status = 403, body = Problem, content_type = "application/problem+json", description = "The token is read-only."),
         (status = 409, body = Problem, content_type = "application/problem+json", description = "Another test is running."),
         super::views::Refusals
     )
@@ -66,7 +66,8 @@ pub(super) async fn test_alert(
     headers: HeaderMap,
 ) -> Result<Json<AlertTest>, Problem> {
     if !is_operator(&api, &headers) && !is_on_this_host(peer, &headers) {
-        let detail = "a test from another host needs a token of --operator-token-file";
+        let detail =
+            "running a test from a different host needs a token from --operator-token-file";
         return Err(Problem::new(StatusCode::FORBIDDEN, detail));
     }
     let Ok(_only_test) = receivers.tests.try_acquire() else {

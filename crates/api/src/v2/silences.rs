@@ -63,7 +63,7 @@ fn lasting(api: &Api) -> impl Iterator<Item = silences::Silence> {
     request_body = crate::schemas::json::NewSilence,
     responses(
         (status = 201, body = crate::schemas::json::Silence),
-        (status = 403, body = Problem, content_type = "application/problem+json", description = "The token allows only reading."),
+        (status = 403, body = Problem, content_type = "application/problem+json", description = "The token is read-only."),
         (status = 409, body = Problem, content_type = "application/problem+json", description = "There are too many silences."),
         (status = 413, body = Problem, content_type = "application/problem+json", description = "The body is too large."),
         (status = 415, body = Problem, content_type = "application/problem+json", description = "The body is not JSON."),
@@ -95,19 +95,20 @@ pub(super) async fn set(
     // A silence with a typing error would let the alerts through.
     if let Some(entry) = entries.all().find(|entry| !exists(entry)) {
         return Err(invalid(format!(
-            "{entry:?} is no node, label or check of this mesh, and no open incident; canary-bot nodes and canary-bot checks list them. Put a reason of several words in quotes"
+            "{entry:?} is not a node, label, check or open incident in this mesh; see canary-bot \
+             nodes and canary-bot checks. If the reason has several words, put it in quotes"
         )));
     }
     let reason =
         reason.replace(char::is_whitespace, " ").replace(canary_core::joiners::is_unprintable, "");
     let reason = reason.trim().to_owned();
     if entries.all().next().is_none() || reason.is_empty() || exists(&reason) {
-        return Err(invalid("name the nodes, labels or checks, and then give a reason".to_owned()));
+        return Err(invalid("list the nodes, labels or checks, followed by a reason".to_owned()));
     }
     let length = when::period(&duration)
-        .map_err(|error| invalid(format!("{error}. A silence lasts at most 7 days")))?;
+        .map_err(|error| invalid(format!("{error}. A silence can last at most 7 days")))?;
     if length > LENGTH_MAX {
-        return Err(invalid("write a duration of at most 7 days, such as 30m or 2h".to_owned()));
+        return Err(invalid("use a duration of at most 7 days, such as 30m or 2h".to_owned()));
     }
     let begin =
         from.map_or(Ok(now.wall), |from| begin(&from, length, now.wall).map_err(invalid))?;
@@ -121,11 +122,12 @@ pub(super) async fn set(
     let silence = silences::Silence { id, covers, reason, by, from, until, ended: None };
     if !silence.has_valid_texts() {
         return Err(invalid(format!(
-            "names, reason and author may have {TEXT_BYTES_MAX} bytes together; use a label, or a shorter reason"
+            "the names, reason and author can total at most {TEXT_BYTES_MAX} bytes; use a label, \
+             or a shorter reason"
         )));
     }
     if lasting(&api).count() >= SILENCES_MAX {
-        let detail = format!("a mesh has at most {SILENCES_MAX} silences; end one first");
+        let detail = format!("a mesh can have at most {SILENCES_MAX} silences; end one first");
         return Err(Problem::new(StatusCode::CONFLICT, detail));
     }
     let shape = Silence::of(&silence, now);
@@ -154,7 +156,8 @@ impl Entries {
             };
             if victims.is_empty() {
                 return Err(format!(
-                    "the incident {entry} has no victims of its own; name nodes or labels, or use --all"
+                    "incident {entry} has no affected nodes or services of its own; list nodes or \
+                     labels, or use --all"
                 ));
             }
             for victim in victims {
@@ -194,9 +197,9 @@ async fn add(api: &Api, silence: silences::Silence) {
 fn begin(text: &str, length: Duration, now: Wall) -> Result<Wall, String> {
     match when::parse_ahead(text, length, now).map_err(|error| error.to_string())? {
         at if now.since(at) >= length => {
-            Err(format!("a silence from {} UTC is over already", when::date_time(at)))
+            Err(format!("a silence starting at {} UTC would already be over", when::date_time(at)))
         }
-        at if at.since(now) > AHEAD_MAX => Err("a silence begins within 31 days".to_owned()),
+        at if at.since(now) > AHEAD_MAX => Err("a silence must start within 31 days".to_owned()),
         at => Ok(at),
     }
 }
@@ -210,7 +213,7 @@ fn begin(text: &str, length: Duration, now: Wall) -> Result<Wall, String> {
     params(("id" = String, Path, description = "The id of the silence."), Author),
     responses(
         (status = 204, description = "The silence has ended."),
-        (status = 403, body = Problem, content_type = "application/problem+json", description = "The token allows only reading."),
+        (status = 403, body = Problem, content_type = "application/problem+json", description = "The token is read-only."),
         (status = 404, body = Problem, content_type = "application/problem+json", description = "No active or scheduled silence has this id."),
         super::views::Refusals
     )
@@ -226,7 +229,8 @@ pub(super) async fn end(
     let ended =
         Some((api.source.snapshot().now.time, operator(&api, &headers, peer, by, "silences")?));
     let silence = lasting(&api).find(|silence| u32::from_str_radix(&id, 16) == Ok(silence.id));
-    let unknown = "no active or scheduled silence has this id; canary-bot silence list shows all";
+    let unknown =
+        "no active or scheduled silence has this id; canary-bot silence list shows them all";
     let silence = silence.ok_or_else(|| Problem::not_found(unknown))?;
     add(&api, silences::Silence { ended, ..silence }).await;
     Ok(StatusCode::NO_CONTENT)

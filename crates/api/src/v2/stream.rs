@@ -79,7 +79,7 @@ impl Watcher {
     params(Filter),
     responses(
         (status = 200, body = String, content_type = "text/event-stream", description = "Events until the client or the bot ends the stream."),
-        (status = 503, body = Problem, content_type = "application/problem+json", description = "64 other clients already use this stream."),
+        (status = 503, body = Problem, content_type = "application/problem+json", description = "64 other clients are already using this stream."),
         super::views::Refusals
     )
 ))]
@@ -94,7 +94,7 @@ pub(super) async fn stream(
     let full = |_| {
         Problem::new(
             StatusCode::SERVICE_UNAVAILABLE,
-            format!("{WATCHERS_MAX} others watch this bot; watch another one"),
+            format!("{WATCHERS_MAX} clients are already watching this bot; use a different bot"),
         )
     };
     let permit = Arc::clone(&live.permits).try_acquire_owned().map_err(full)?;

@@ -99,7 +99,10 @@ impl Log {
     pub(crate) fn name_claimed(&mut self, claimant: &Record, held_at: &Target, now: Moment) {
         if let Some(left_out) = self.names_claimed.allows(now.time) {
             let (name, target) = (&claimant.name, &claimant.target);
-            warn!(%name, %target, %held_at, left_out, "a node claims the name of a living one and is refused; give it another name");
+            warn!(
+                %name, %target, %held_at, left_out,
+                "refused a node whose name is already in use; give it a different name"
+            );
         }
     }
 
@@ -112,7 +115,10 @@ impl Log {
     pub(crate) fn joiner_unreachable(&mut self, joiner: &Record, why: &str, now: Moment) {
         if let Some(left_out) = self.joiners.allows(now.time) {
             let (node, target) = (&joiner.name, &joiner.target);
-            warn!(%node, %target, why, left_out, "a node asks to join and is not reached at its address");
+            warn!(
+                %node, %target, why, left_out,
+                "a node is trying to join, but isn't reachable at its address"
+            );
         }
     }
 
@@ -120,7 +126,11 @@ impl Log {
     pub(crate) fn other_mesh(&mut self, joiner: &Record, now: Moment) {
         if let Some(left_out) = self.other_meshes.allows(now.time) {
             let (node, target, mesh) = (&joiner.name, &joiner.target, joiner.mesh.as_str());
-            warn!(%node, %target, mesh, left_out, "a node of another mesh asks to join and is refused; compare --mesh-name");
+            warn!(
+                %node, %target, mesh, left_out,
+                "a node from a different mesh is trying to join and was refused; compare \
+                 --mesh-name on both"
+            );
         }
     }
 
@@ -148,11 +158,9 @@ impl Log {
 /// The meaning of a note, as text for the log.
 fn meaning(detail: FailureDetail) -> Option<&'static str> {
     match detail {
-        FailureDetail::Accepted => Some("the host accepts connections, its bot hangs"),
-        FailureDetail::Gateway => {
-            Some("the proxy in front of it answers, the bot behind it is down")
-        }
-        FailureDetail::Exhausted => Some("this host lacks descriptors, ports or memory"),
+        FailureDetail::Accepted => Some("the host accepts connections, but its bot is hung"),
+        FailureDetail::Gateway => Some("the proxy responds, but the bot behind it is down"),
+        FailureDetail::Exhausted => Some("this host is out of file descriptors, ports or memory"),
         FailureDetail::Intermittent | FailureDetail::LargeLost(_) => None,
     }
 }
@@ -222,7 +230,10 @@ impl Context {
                 } else if let Some(left_out) = self.log.unknown_nodes.allows(now.time) {
                     let (node, target) = (&member.record.name, &member.record.target);
                     let kind = kind.map_or("none", Failure::as_str);
-                    warn!(%node, %target, kind, left_out, "a node that others know never answered this bot");
+                    warn!(
+                        %node, %target, kind, left_out,
+                        "a node that others know has never responded to this bot"
+                    );
                 }
             }
             (Some(since), None) if member.pair.failing_since().is_none() => {
@@ -280,26 +291,37 @@ impl Context {
         match topic {
             Topic::Dead => warn!(
                 nodes = count,
-                known, names, "many nodes are dead at once: a partition, or this host is cut off"
+                known,
+                names,
+                "many nodes are dead at once; either the network is partitioned or this host is \
+                 cut off"
             ),
             Topic::Back => info!(nodes = count, known, names, "nodes are back"),
             Topic::Unreached => warn!(
                 nodes = count,
-                known, names, "this bot cannot reach many nodes: its own way out, or a partition"
+                known,
+                names,
+                "this bot cannot reach many nodes; either its outbound traffic is failing or the \
+                 network is partitioned"
             ),
-            Topic::Reached => info!(nodes = count, known, names, "this bot reaches nodes again"),
+            Topic::Reached => info!(nodes = count, known, names, "this bot can reach nodes again"),
             Topic::LargeLost => warn!(
                 nodes = count,
                 known,
                 names,
-                "large packets from here do not get to many nodes, small ones do; look at the MTU of the links on the way"
+                "large packets to many nodes are being lost, but small ones get through; check the \
+                 MTU along the paths"
             ),
             Topic::LargeArrive => {
-                info!(nodes = count, known, names, "large packets get to these nodes again");
+                info!(nodes = count, known, names, "large packets are reaching these nodes again");
             }
         }
         for change in &gathered.changes {
-            debug!(node = %change.name, target = %change.target, kind = change.kind.map(Failure::as_str), ?topic, "one of many");
+            debug!(
+                node = %change.name, target = %change.target,
+                kind = change.kind.map(Failure::as_str), ?topic,
+                "one of many affected nodes"
+            );
         }
     }
 
@@ -326,13 +348,16 @@ impl Context {
             (Some((_, logged)), true) if !*logged => {
                 *logged = true;
                 let (others, kind) = (failures.len(), failures.first().map(|kind| kind.as_str()));
-                warn!(address = %me.target, others, kind, "all others fail to reach this bot: a firewall, or a wrong address?");
+                warn!(
+                    address = %me.target, others, kind,
+                    "no other node can reach this bot; check its firewall and its address"
+                );
             }
             (Some((since, logged)), false) => {
                 if *logged {
                     info!(
                         failed_for = shown(now.time.since(*since)),
-                        "others reach this bot again"
+                        "other nodes can reach this bot again"
                     );
                 }
                 self.log.unreached = None;
@@ -364,7 +389,8 @@ impl Context {
             error!(
                 seconds,
                 direction,
-                "this host's clock is far from the others'; set it, or its samples carry wrong times"
+                "this host's clock is far off from the other nodes'; correct it, or its samples \
+                 will have wrong timestamps"
             );
         }
     }
@@ -379,13 +405,17 @@ fn log_one(topic: Topic, change: &Change, rows: &PartnerRows) {
         }
         Topic::Back => info!(%node, %target, gone_for = lasted, "a node is back"),
         Topic::Reached => {
-            info!(%node, %target, failed_for = lasted, "this bot reaches a node again");
+            info!(%node, %target, failed_for = lasted, "this bot can reach a node again");
         }
         Topic::LargeLost => {
-            warn!(%node, %target, "large packets from here do not get to a node, small ones do; look at the MTU of the links on the way");
+            warn!(
+                %node, %target,
+                "large packets to a node are being lost, but small ones get through; check the MTU \
+                 along the path"
+            );
         }
         Topic::LargeArrive => {
-            info!(%node, %target, "large packets get to a node again");
+            info!(%node, %target, "large packets are reaching a node again");
         }
         Topic::Unreached => {
             let (reached_by, asked) = reached_by(node, rows);

@@ -120,9 +120,9 @@ fn notice_isolation(membership: &Membership, cx: &mut Context) {
         return;
     }
     if isolated {
-        warn!("this bot receives nothing from others: its own network may be cut");
+        warn!("this bot isn't receiving anything from other nodes; its own network may be down");
     } else {
-        info!("this bot receives messages from others again");
+        info!("this bot is receiving messages from other nodes again");
     }
     cx.record_event(if isolated { EventKind::Isolated } else { EventKind::Heard });
 }

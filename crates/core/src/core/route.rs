@@ -120,7 +120,7 @@ impl Core {
                 cx.call(&peer, purpose, request, ROUTE_TIMEOUTS[0]);
                 return;
             }
-            _ => NoTrace::Failed("the bot that was asked does not know the source".to_owned()),
+            _ => NoTrace::Failed("the relaying bot doesn't know the source node".to_owned()),
         };
         cx.reply(id, Response::Route(Err(why)));
     }
@@ -130,8 +130,11 @@ impl Core {
 fn relay(id: RequestId, mut relayed: RelayedRoute, cx: &mut Context) {
     let source = cx.members.member_of_instance(relayed.source);
     let why = match source.is_none_or(|source| source.is_dialled) {
-        true => "this bot does not reach its bot, and no other one can pass the request on",
-        false => "the rules give this bot no way to ask its bot; run the command there",
+        true => "this bot can't reach the source's bot, and no other bot can relay the request",
+        false => {
+            "the reachability rules don't let this bot query the source's bot; run the command \
+             there"
+        }
     };
     let relays = std::iter::from_fn(|| relayed.relays.pop());
     let mut relays = relays.filter_map(|slot| cx.members.get(slot));
@@ -161,7 +164,7 @@ pub(super) fn answered(
             return relay(id, relayed, cx);
         }
         (Err(error), _) => {
-            Err(NoTrace::Failed(format!("its bot did not answer: {}", error.detail)))
+            Err(NoTrace::Failed(format!("its bot didn't respond: {}", error.detail)))
         }
     };
     cx.reply(id, Response::Route(route));

@@ -22,19 +22,20 @@ use crate::row::cell::Failure;
 /// The answer to a joiner at whose target another node, or no bot, answers.
 const ANOTHER_ANSWERS: &str = "another answers there";
 /// The answer to a joiner that this bot need not reach, in a mesh that anybody may join.
-const CREDENTIALS_MISSING: &str =
-    "no connection; a host that only dials out needs a mesh with a mesh token or certificates";
+const CREDENTIALS_MISSING: &str = "no connection; an outbound-only host can only join a mesh that \
+    uses a mesh token or certificates";
 
 /// The answer to a host that tests its way back, if this bot need not reach it.
 const OTHER_RULES: &str =
-    "its rules do not require that; give this host the same --reach and --never";
+    "its reachability rules don't require that; use the same --reach and --never on this host";
 
 /// The answer to a joiner after a failed dial-back. It is enough to correct the joiner's set-up,
 /// and too little to scan other hosts through this bot.
 fn reason_for_joiner(failure: Failure) -> &'static str {
     match failure {
         Failure::Tls | Failure::Auth => {
-            "it presents no credentials there that are accepted; compare certificates and mesh tokens of both"
+            "the credentials presented at that address were rejected; compare the certificates and \
+             mesh tokens on both nodes"
         }
         Failure::Protocol | Failure::Identity => ANOTHER_ANSWERS,
         Failure::Dns
@@ -177,13 +178,13 @@ impl Membership {
             IdentifyOutcome::Same(record)
             | IdentifyOutcome::OtherIncarnation(record)
             | IdentifyOutcome::OtherName(record) => {
-                let detail = format!("another node answers there: {}", record.name);
+                let detail = format!("a different node responds at that address: {}", record.name);
                 report_unreachable(&joiner, &detail, cx);
                 JoinAnswer::Unreachable(ANOTHER_ANSWERS.to_owned())
             }
             IdentifyOutcome::Busy => JoinAnswer::Busy,
             IdentifyOutcome::Unexpected => {
-                report_unreachable(&joiner, "it gives an unexpected answer", cx);
+                report_unreachable(&joiner, "it sent an unexpected response", cx);
                 JoinAnswer::Unreachable(ANOTHER_ANSWERS.to_owned())
             }
             // The answer may have been waiting while the loop of this bot stalled.

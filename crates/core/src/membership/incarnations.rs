@@ -241,7 +241,10 @@ impl Membership {
         } else if is_known {
             // A node that never answered this bot is logged as new when it first answers.
             if moved {
-                info!(node = %name, %target, %labels, "a node is at another address: it moved, or another host took its name");
+                info!(
+                    node = %name, %target, %labels,
+                    "a node has a new address; either it moved or a different host took its name"
+                );
             } else {
                 info!(node = %name, %target, %labels, "a node restarted");
             }
@@ -276,7 +279,7 @@ impl Membership {
             return Some(slot);
         }
         if cx.members.get(slot).is_some_and(|member| member.known) {
-            info!(node = %name, %target, %labels, "a new node");
+            info!(node = %name, %target, %labels, "a new node joined");
             cx.record_event(EventKind::Joined(name.clone()));
         }
         cx.add(Fact::Added { slot, has_answered: introducer.is_none() });
@@ -318,7 +321,7 @@ impl Membership {
             cx.dial_limiter.remove(&member.record.target);
             if !was_known {
                 let Record { name, target, labels, .. } = &*member.record;
-                info!(node = %name, %target, %labels, "a new node");
+                info!(node = %name, %target, %labels, "a new node joined");
                 let name = name.clone();
                 cx.record_event(EventKind::Joined(name));
             }

@@ -399,7 +399,10 @@ impl Membership {
     pub(crate) fn believe_missing(&self, slot: Slot, cx: &mut Context) {
         let Some(member) = cx.members.get(slot) else { return };
         let Record { name, target, labels, .. } = &*member.record;
-        info!(node = %name, %target, %labels, "a node is missing: the mesh expects it, and it is dead");
+        info!(
+            node = %name, %target, %labels,
+            "a node is missing: the mesh expects it, but it is dead"
+        );
         cx.record_event(EventKind::Missing(name.clone()));
         cx.members.expect(slot);
         cx.add(Fact::NamesChanged);

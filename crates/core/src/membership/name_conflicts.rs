@@ -344,7 +344,7 @@ impl Membership {
             }
             _ => {
                 if yielded {
-                    info!("no other node has this name any more");
+                    info!("the name conflict is resolved");
                     cx.record_event(EventKind::NameRegained);
                     self.naming.standing = Standing::Member;
                 }
@@ -433,7 +433,8 @@ impl Membership {
             warn!(
                 name = %holder.name,
                 target = %holder.target,
-                "another living node has this bot's name: this bot publishes nothing until the other is gone; give one of them another name"
+                "another running node has this bot's name, so this bot won't publish results until \
+                 that node is gone; rename one of them"
             );
             cx.record_event(EventKind::NameConflict(holder.target.to_string()));
             cx.add(Fact::NameYielded);

@@ -23,7 +23,7 @@ use crate::util::time::Time;
 /// How long this bot waits for the reason of an end.
 const REASON_WAIT: Duration = Duration::from_secs(10);
 /// The reason that is used if none arrives.
-const UNEXPLAINED: &str = "another bot says that it left, and gives no reason";
+const UNEXPLAINED: &str = "another bot reported that it left, without giving a reason";
 
 /// Ends that this bot decided, the latest last.
 #[derive(Debug, Default)]
@@ -55,10 +55,10 @@ pub enum NotRemoved {
     #[error("no node has this name")]
     Unknown,
     /// The node is alive, or was a moment ago.
-    #[error("the node lives; stop its bot first")]
+    #[error("the node is still alive; stop its bot first")]
     Lives,
     /// The bot was too busy to handle the request.
-    #[error("the bot has too much to do; try again")]
+    #[error("the bot is too busy; try again")]
     Busy,
 }
 
@@ -150,7 +150,7 @@ impl Membership {
             let Some(member) = cx.members.get_mut(slot) else { continue };
             member.ended_at = None;
             let name = member.record.name.clone();
-            info!(node = %name, %why, "a dead node is removed from the mesh");
+            info!(node = %name, %why, "removed a dead node from the mesh");
             cx.record_event(EventKind::Removed(name, why));
         }
     }

@@ -412,7 +412,10 @@ impl Membership {
                 && now.since(seed.failing_since) >= WRONG_AFTER
             {
                 seed.logged = true;
-                warn!(target = %seed.target, why, "a target does not admit this bot; check it, or remove it");
+                warn!(
+                    target = %seed.target, why,
+                    "a join target isn't admitting this bot; check the target, or remove it"
+                );
             }
         }
     }
@@ -432,13 +435,21 @@ impl Membership {
         let may_be_wrong = self.seeds.wrong().next().is_some();
         match problems.first() {
             Some((target, why)) if !may_be_wrong => {
-                warn!(%target, why, targets_failing = problems.len(), "no target can admit this bot now, and it knows no other node");
+                warn!(
+                    %target, why, targets_failing = problems.len(),
+                    "no join target can admit this bot right now, and it knows no other node"
+                );
             }
             Some((target, why)) => {
-                warn!(%target, why, targets_failing = problems.len(), "no target admits this bot, and it knows no other node; check its targets");
+                warn!(
+                    %target, why, targets_failing = problems.len(),
+                    "no join target has admitted this bot, and it knows no other node; check the \
+                     join targets"
+                );
             }
             None => warn!(
-                "this bot is alone: no target leads to another one, and none has joined; give --target"
+                "this bot is alone: no join target leads to another bot, and none has joined; set \
+                 --target"
             ),
         }
     }

@@ -41,7 +41,10 @@ impl Membership {
                 cx.report_vouched(slot);
                 if let Some(member) = cx.members.get(slot) {
                     let (name, target) = (member.record.name.clone(), &member.record.target);
-                    info!(node = %name, %target, labels = %member.record.labels, "a new node, which others reach and this bot does not");
+                    info!(
+                        node = %name, %target, labels = %member.record.labels,
+                        "a new node joined; other nodes can reach it, but this bot can't"
+                    );
                     cx.record_event(EventKind::Joined(name));
                 }
                 cx.add(Fact::NamesChanged);

@@ -110,33 +110,38 @@ pub struct RuleError {
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 enum Problem {
-    #[error("a rule has at most {RULE_BYTES_MAX} bytes, and no control or invisible characters")]
+    #[error(
+        "a rule can have at most {RULE_BYTES_MAX} bytes, and no control or invisible characters"
+    )]
     Text,
     #[error(
-        "the rule was cut at '>', which a shell takes for a redirection to a file; put the rule in quotes"
+        "the rule was cut off at '>', which the shell treats as a redirection; put the rule in \
+         quotes"
     )]
     CutByShell,
-    #[error("the rule has no arrow, '->' or '<->'; in a shell, put the rule in quotes")]
+    #[error("the rule has no arrow ('->' or '<->'); in a shell, put the rule in quotes")]
     NoArrow,
-    #[error("the rule has more than one arrow; separate rules by commas")]
+    #[error("the rule has more than one arrow; separate rules with commas")]
     Arrows,
-    #[error("a side of the rule is empty")]
+    #[error("one side of the rule is empty")]
     EmptySide,
-    #[error("the side {0:?} is not one label KEY=VALUE, the name of one node, or '*'")]
+    #[error("the side {0:?} must be a single KEY=VALUE label, a single node name, or '*'")]
     Side(String),
-    #[error("{0:?} after 'same:' is not the key of a label")]
+    #[error("{0:?} after 'same:' is not a valid label key")]
     Key(String),
-    #[error("{0:?} is not a port from 1 to 65535; give each TCP port a rule of its own")]
+    #[error("{0:?} is not a port from 1 to 65535; use a separate rule for each TCP port")]
     Port(String),
-    #[error("a number is no rule; give each port a rule of its own")]
+    #[error("a number on its own is not a rule; use a separate rule for each port")]
     PortAlone,
     #[error("only a never rule can have a port; bots measure the mesh port")]
     PortOfReach,
     #[error("only a reach rule can have limits after '#'")]
     LimitsOfNever,
-    #[error("the limit {0:?} is not rtt=TIME up to 60s, or loss=SHARE% above 0 and below 100")]
+    #[error(
+        "the limit {0:?} must be rtt=TIME (up to 60s) or loss=PERCENT% (above 0 and below 100)"
+    )]
     Limit(String),
-    #[error("the limit {0:?} is given twice")]
+    #[error("the limit {0:?} is set twice")]
     LimitTwice(String),
 }
 

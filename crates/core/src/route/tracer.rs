@@ -350,9 +350,9 @@ impl Tracer {
         // A peer must not be able to direct packets at a third party.
         let refusal = match (member.proven, member.known) {
             (true, _) => None,
-            _ if !member.is_dialled => {
-                Some(NoTrace::Failed("no rule lets the source connect to the target".to_owned()))
-            }
+            _ if !member.is_dialled => Some(NoTrace::Failed(
+                "no reachability rule lets the source connect to the target".to_owned(),
+            )),
             (false, false) => Some(NoTrace::UnknownTarget),
             // Other nodes reach it. Its address is blocked after each failed probe of this pair, so
             // only the budget of all unproven addresses decides.

@@ -173,22 +173,22 @@ impl Cell {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum PackError {
     /// They end inside a value.
-    #[error("the packed bytes end inside a value")]
+    #[error("the packed data ends in the middle of a value")]
     Short,
     /// A tag or a flag is unknown.
-    #[error("the packed bytes have an unknown tag")]
+    #[error("the packed data has an unknown tag")]
     Tag,
     /// A number does not fit.
-    #[error("the packed bytes have a number out of range")]
+    #[error("the packed data has a number out of range")]
     Range,
     /// There are more or fewer values than announced.
-    #[error("the packed bytes hold another number of values than announced")]
+    #[error("the packed data has a different number of values than it declares")]
     Count,
     /// There are more bytes than allowed.
-    #[error("the packed bytes are more than allowed")]
+    #[error("the packed data is too long")]
     Long,
     /// Positions or names are not in ascending order.
-    #[error("the packed bytes are not in ascending order")]
+    #[error("the packed data is not in ascending order")]
     Order,
 }
 

@@ -95,7 +95,7 @@ pub struct ServiceCheck(Arc<str>);
 
 /// The text is empty, too long, or has characters that cannot be in the address of a service.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("a check has at most {SERVICE_CHECK_BYTES_MAX} visible characters and no spaces")]
+#[error("a check can have at most {SERVICE_CHECK_BYTES_MAX} visible characters and no spaces")]
 pub struct CheckTextError;
 
 impl FromStr for ServiceCheck {

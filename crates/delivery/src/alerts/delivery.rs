@@ -133,7 +133,10 @@ impl AlertReceiver {
                 Err(problem) if message.kind == MessageKind::Ended => return Err(problem),
                 // The page has arrived, so the record must get its key.
                 Err(PostError { why, .. }) => {
-                    tracing::warn!(receiver = %super::receiver_label(self), why, "a warning stays open until the end of its critical alert");
+                    tracing::warn!(
+                        receiver = %super::receiver_label(self), why,
+                        "a warning will stay open until its critical alert is resolved"
+                    );
                 }
             }
         }

@@ -171,7 +171,7 @@ impl AlertReceiver {
     /// If an option cannot work. The text says why.
     pub fn review(&self, has_credentials: bool) -> Result<Vec<String>, String> {
         if self.others.len() >= RECEIVERS_MAX {
-            return Err(format!("a bot has at most {RECEIVERS_MAX} receivers; remove some"));
+            return Err(format!("a bot can have at most {RECEIVERS_MAX} receivers; remove some"));
         }
         let mut warnings = Vec::new();
         for (index, receiver) in self.all().enumerate() {
@@ -179,16 +179,19 @@ impl AlertReceiver {
             warnings.extend(outbound::warnings(url, OPTIONS));
             if url.option("format").is_some_and(|name| AlertProtocol::named(name).is_none()) {
                 let names = FORMATS.map(|(name, _)| name).join(", ");
-                return Err(format!("{url}: there is no such format; choose one of {names}"));
+                return Err(format!("{url}: unknown format; use one of {names}"));
             }
             if url.option("page").is_some() && receiver.page().is_none() {
-                return Err(format!("{url}: page is no URL; write page=https://HOST/"));
+                return Err(format!(
+                    "{url}: the page option must be a URL; use page=https://HOST/"
+                ));
             }
             receiver.filter()?;
             let has_token = outbound::token(url)?.is_some() || has_credentials && index == 0;
             if receiver.protocol == AlertProtocol::PagerDuty && !has_token {
                 return Err(format!(
-                    "{url} needs the integration key; put it into a file, and add #token-file=PATH to the URL"
+                    "{url} needs the integration key; put it in a file, and add #token-file=PATH \
+                     to the URL"
                 ));
             }
         }
@@ -208,16 +211,18 @@ impl AlertReceiver {
             let named =
                 Severity::ALL.into_iter().find(|one| one.as_str().eq_ignore_ascii_case(name));
             let Some(severity) = named else {
-                return Err(format!("{url}: there is no such severity; write warning or critical"));
+                return Err(format!("{url}: unknown severity; use warning or critical"));
             };
             filter.severity_min = severity;
         }
         if let Some(text) = url.option("wait") {
             filter.wait = match humantime::parse_duration(text) {
                 Ok(wait) if wait <= WAIT_MAX => wait,
-                Ok(_) => return Err(format!("{url}: wait is too long; it may be up to 1h")),
+                Ok(_) => return Err(format!("{url}: wait is too long; the maximum is 1h")),
                 Err(_) => {
-                    return Err(format!("{url}: wait is no time with a unit; write wait=30s"));
+                    return Err(format!(
+                        "{url}: wait must be a duration with a unit; for example, wait=30s"
+                    ));
                 }
             };
         }

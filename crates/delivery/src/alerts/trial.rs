@@ -52,7 +52,7 @@ impl AlertReceiver {
             let answer = self.send_patiently(&message, &from, version, &mut link).await;
             let answer = answer.map_err(|mut problem| {
                 if is_alertmanager && problem.status == Some(StatusCode::NOT_FOUND) {
-                    problem.why += "; if it is no Alertmanager, write the URL with its path";
+                    problem.why += "; if this isn't an Alertmanager, include the path in the URL";
                 }
                 problem
             })?;

@@ -84,12 +84,19 @@ impl Watchdog {
                 link.close();
                 source.record_watchdog_call(problem.as_ref().map(PostError::failure));
                 if let Some(PostError { why, .. }) = problem {
-                    tracing::warn!(watchdog = %self.url, why, "the call of the watchdog failed; this bot and others try again");
+                    tracing::warn!(
+                        watchdog = %self.url, why,
+                        "the watchdog call failed; this bot and others will retry"
+                    );
                 }
             } else if let Some(node) = source.watchdog_state().stopped_by
                 && throttle.allows("stopped").is_some()
             {
-                tracing::warn!(%node, "the watchdog is not called, because a critical alert is overdue; run `canary-bot alert list`");
+                tracing::warn!(
+                    %node,
+                    "not calling the watchdog, because a critical alert is overdue; run \
+                     `canary-bot alert list`"
+                );
             }
             alarm.tick(POLL_INTERVAL).await;
         }

@@ -315,7 +315,7 @@ async fn a_redirect_is_reported_and_not_followed() {
     let problem = send(&push, "1.2.3", &batch, &mut Link::default()).await.err().unwrap();
     assert_eq!(
         problem.why,
-        "308 Permanent Redirect: redirects are not followed; if https://other.example/write is the receiver, write that URL"
+        "308 Permanent Redirect: redirects are not followed; if https://other.example/write is the receiver, use that URL"
     );
 }
 

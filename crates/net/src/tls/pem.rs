@@ -97,7 +97,7 @@ fn sections(bytes: &[u8]) -> Vec<Section> {
         let Some((label, body)) =
             begun.split_once(DASHES).filter(|(label, _)| is_label(label) && !label.is_empty())
         else {
-            let why = "a BEGIN line is damaged; it has five dashes at each end";
+            let why = "a BEGIN line is malformed; it needs five dashes at each end";
             sections.push(Section { label: String::new(), der: Err(why) });
             rest = begun;
             continue;
@@ -106,7 +106,7 @@ fn sections(bytes: &[u8]) -> Vec<Section> {
         let (der, after) = match body[..next].find(END) {
             Some(end) => (decode(label, &body[..end]), &body[end + END.len()..]),
             None => (
-                Err("an END line is missing: the text is cut off, or its lines are gone"),
+                Err("an END line is missing: the text is truncated, or has lost its line breaks"),
                 &body[next..],
             ),
         };
@@ -119,13 +119,13 @@ fn sections(bytes: &[u8]) -> Vec<Section> {
 fn decode(label: &str, body: &str) -> Result<Vec<u8>, &'static str> {
     if label.contains("ENCRYPTED") || body.contains("4,ENCRYPTED") {
         return Err(
-            "the key is encrypted; write it without a passphrase (openssl pkey -in FILE -out FILE)",
+            "the key is encrypted; remove the passphrase (openssl pkey -in FILE -out FILE)",
         );
     }
     // Headers as in RFC 1421 contain a colon, which base64 does not use.
     let lines = body.lines().filter(|line| !line.contains(':'));
     let body: String = lines.flat_map(str::chars).filter(|c| !c.is_whitespace()).collect();
-    BASE64.decode(body).map_err(|_| "the text between BEGIN and END is no base64")
+    BASE64.decode(body).map_err(|_| "the text between BEGIN and END is not valid base64")
 }
 
 /// Returns the certificate without the data that OpenSSL appends to it (`X509_CERT_AUX`): the uses

@@ -65,16 +65,19 @@ pub enum PlainText {
 pub enum SharedError {
     /// There is no token.
     #[error(
-        "--tls shared needs a mesh token; make one by canary-bot token new PATH, and give it to all bots by --mesh-token-file"
+        "--tls shared needs a mesh token; create one with canary-bot token new PATH, and pass it \
+         to every bot with --mesh-token-file"
     )]
     NoToken,
     /// The token at this position, counted from 1, is too short.
     #[error(
-        "mesh token {0} has fewer than {SHARED_TOKEN_LENGTH_MIN} characters, and with --tls shared anybody who reaches the mesh port can test guesses of it; make one by canary-bot token new PATH"
+        "mesh token {0} has fewer than {SHARED_TOKEN_LENGTH_MIN} characters, and with --tls shared \
+         anyone who can reach the mesh port can try to brute-force it; create one with canary-bot \
+         token new PATH"
     )]
     Short(usize),
     /// A library failed.
-    #[error("cannot make a certificate from the mesh token: {0}")]
+    #[error("cannot derive a certificate from the mesh token: {0}")]
     Library(String),
 }
 

@@ -58,7 +58,7 @@ impl Builder {
             let switching = bot.stop.clone().run_until_cancelled_owned(switch.run(guard.clone()));
             canary_net::spawn(async move {
                 if let Some(Err(error)) = switching.await {
-                    error!(%address, %error, "cannot wait for connections");
+                    error!(%address, %error, "cannot listen for connections");
                 }
             });
         }

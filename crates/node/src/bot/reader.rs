@@ -126,8 +126,8 @@ impl Reader {
         self.commands.try_send(command).map_err(|_| NoTrace::Busy)?;
         match tokio::time::timeout(ROUTE_TIMEOUT, answer).await {
             Ok(Ok(Ok(Response::Route(route)))) => route.map(|route| *route),
-            Ok(_) => Err(NoTrace::Failed("this bot is ending".to_owned())),
-            Err(_) => Err(NoTrace::Failed("there was no answer in time".to_owned())),
+            Ok(_) => Err(NoTrace::Failed("this bot is shutting down".to_owned())),
+            Err(_) => Err(NoTrace::Failed("the request timed out".to_owned())),
         }
     }
 

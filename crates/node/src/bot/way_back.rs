@@ -118,7 +118,7 @@ impl Builder {
                 _ if identified() > before => WayBack::Works,
                 Ok(Response::Join(JoinAnswer::Unreachable(why))) => WayBack::Fails(why),
                 Ok(Response::Join(JoinAnswer::OtherMesh(mesh))) => WayBack::OtherMesh(mesh),
-                Ok(_) => WayBack::Refused("it has too much to do".to_owned()),
+                Ok(_) => WayBack::Refused("it is too busy".to_owned()),
                 Err(error) => WayBack::Refused(error.detail),
             };
             failures += usize::from(way != WayBack::Works);

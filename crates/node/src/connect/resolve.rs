@@ -54,13 +54,15 @@ pub(crate) enum LookupError {
     #[error("the name {name} could not be resolved: {why}")]
     Failed { name: String, why: String },
     /// There was no answer in time.
-    #[error("the name {0} could not be resolved in time: the name server does not answer")]
+    #[error("the DNS lookup for {0} timed out: the DNS server isn't responding")]
     Silent(String),
     /// This host could not start a thread for the look-up.
-    #[error("this host has no thread to resolve the name {0}")]
+    #[error("this host couldn't start a thread to resolve the name {0}")]
     NoThread(String),
     /// The address only has a meaning on the host that uses it.
-    #[error("{0} is loopback, link-local or no host's address, and this bot is reached elsewhere")]
+    #[error(
+        "{0} is a loopback, link-local or non-host address, but this bot's own address is not local"
+    )]
     Local(String),
 }
 

@@ -19,11 +19,11 @@ pub(crate) type Channel<I> = Either<I, Box<TlsStream<I>>>;
 /// text.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum SecureError {
-    #[error("no certificate can be for the host {0}")]
+    #[error("{0} is not a valid host name for a certificate")]
     Name(String),
     #[error("the TLS handshake failed: {}", words(.0))]
     Handshake(#[source] io::Error),
-    #[error("the peer speaks {0} and not h2")]
+    #[error("the peer speaks {0} instead of h2")]
     Protocol(String),
 }
 
@@ -32,15 +32,17 @@ pub(crate) fn words(error: &io::Error) -> String {
     use rustls::{AlertDescription, CertificateError, Error, InvalidMessage};
     match error.get_ref().and_then(|inner| inner.downcast_ref::<Error>()) {
         Some(Error::InvalidMessage(InvalidMessage::InvalidContentType)) => {
-            "the other does not speak TLS; is it without certificates or --tls shared?".to_owned()
+            "the peer does not speak TLS; is it running without certificates or --tls shared?"
+                .to_owned()
         }
         Some(
             Error::InvalidCertificate(CertificateError::ApplicationVerificationFailure)
             | Error::AlertReceived(AlertDescription::AccessDenied),
-        ) => "it has another mesh token; give both the same".to_owned(),
+        ) => "it has a different mesh token; use the same token on both".to_owned(),
         Some(Error::InvalidCertificate(
             CertificateError::UnknownIssuer | CertificateError::BadSignature,
-        )) => "its certificate is not of a CA that this bot trusts; compare --tls and --ca-cert-path on both"
+        )) => "its certificate is not signed by a CA that this bot trusts; compare --tls and \
+            --ca-cert-path on both"
             .to_owned(),
         Some(Error::InvalidCertificate(
             CertificateError::Expired | CertificateError::ExpiredContext { .. },
@@ -51,10 +53,14 @@ pub(crate) fn words(error: &io::Error) -> String {
         }
         Some(Error::AlertReceived(
             AlertDescription::UnknownCA | AlertDescription::DecryptError,
-        )) => "it does not trust the CA of this bot's certificate; compare --ca-cert-path on both"
-            .to_owned(),
+        )) => {
+            "it does not trust the CA that signed this bot's certificate; compare --ca-cert-path \
+             on both"
+                .to_owned()
+        }
         Some(Error::AlertReceived(AlertDescription::CertificateRequired)) => {
-            "it wants a certificate, and this bot has none; give it --server-cert-path".to_owned()
+            "it requires a client certificate, but this bot has none; set --server-cert-path"
+                .to_owned()
         }
         _ => error.to_string(),
     }

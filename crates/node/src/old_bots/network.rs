@@ -77,10 +77,11 @@ impl canary_old_bots::Network for Network {
     fn found_stuck(&self, target: &Target, old_bot: Option<&NodeName>, is_stuck: bool) {
         let node = old_bot.map_or("unknown", NodeName::as_str);
         if is_stuck {
-            let what = "an old (Go) bot answers, but its own loops are stuck: it measures nothing and admits no node; restart it";
+            let what = "an old (Go) bot responds, but is stuck: it isn't measuring anything or \
+                admitting nodes; restart it";
             warn!(%target, node, "{what}");
         } else {
-            info!(%target, node, "an old (Go) bot admits others again");
+            info!(%target, node, "an old (Go) bot is admitting nodes again");
         }
     }
 
@@ -120,7 +121,7 @@ impl canary_old_bots::Network for Network {
     async fn join(&self, link: Link, target: &Target) -> Result<Admission, CallError> {
         let answer = self.links.call(&link, target, &path("JoinMesh"), framed(&self.me())).await?;
         let answer = pb::JoinMeshResponse::decode_from_slice(&answer).map_err(|why| {
-            let detail = format!("{target} gave a malformed answer: {why}");
+            let detail = format!("{target} sent a malformed response: {why}");
             CallError { failure: Failure::Protocol, detail }
         })?;
         let nodes = valid_nodes(answer.nodes).collect();
@@ -147,7 +148,7 @@ impl canary_old_bots::Network for Network {
         for page in pages(samples) {
             let pushing = self.call(target, "PushSamples", framed(&page));
             tokio::time::timeout(CALL_TIMEOUT, pushing).await.unwrap_or_else(|_| {
-                let detail = format!("{target} did not take samples within {CALL_TIMEOUT:?}");
+                let detail = format!("{target} did not accept samples within {CALL_TIMEOUT:?}");
                 Err(CallError { failure: Failure::Timeout, detail })
             })?;
         }

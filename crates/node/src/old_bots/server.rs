@@ -57,7 +57,7 @@ impl OldBotService {
         // `mesh.v2`.
         let is_named = |names: &PeerNames| names.cover(name.as_str()) || names.cover(target.host());
         if !ctx.extensions().get().is_none_or(is_named) {
-            let why = "the certificate names neither the node nor the host of its target";
+            let why = "the certificate names neither the node nor the host in its address";
             return Err(ConnectError::new(ErrorCode::PermissionDenied, why));
         }
         let event = OldBotEvent::Node { name, target, discovered_by, reporter: reporter(ctx) };
@@ -74,7 +74,7 @@ impl OldBotService {
 }
 
 fn busy() -> ConnectError {
-    ConnectError::new(ErrorCode::ResourceExhausted, "too much to do; come again later")
+    ConnectError::new(ErrorCode::ResourceExhausted, "too busy; try again later")
 }
 
 /// The source of a report, as precisely as sources can be distinguished: the network of its

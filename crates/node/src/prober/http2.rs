@@ -42,7 +42,10 @@ pub(super) async fn ask(
     let requests = async {
         let answer = send_request().await?;
         let Some(first_request) = take_lap(&clock) else {
-            return Err(ProbeError::failed(Failure::Protocol, "it answered before it was asked"));
+            return Err(ProbeError::failed(
+                Failure::Protocol,
+                "it responded before the request was sent",
+            ));
         };
         let (name, incarnation, instance) = match old_bot {
             // The answer is empty: the old bot was identified when it was admitted.
@@ -52,7 +55,7 @@ pub(super) async fn ask(
             Some(_) => {
                 return Err(ProbeError::failed(
                     Failure::Protocol,
-                    "the answer to a probe of an old bot is not empty",
+                    "expected an empty probe response from an old (Go) bot",
                 ));
             }
             None => read_probe_response(&answer)
@@ -79,7 +82,7 @@ pub(super) async fn ask(
                     Err(error) => error.into(),
                     Ok(()) => ProbeError::failed(
                         Failure::Reset,
-                        "the connection was closed before the answer",
+                        "the connection was closed before the response arrived",
                     ),
                 })),
             },

@@ -30,7 +30,7 @@ pub enum TraceError {
     #[error("this host cannot send packets to {0}: {1}")]
     Local(IpAddr, io::Error),
     /// The trace took too long.
-    #[error("the routers took too long to answer")]
+    #[error("the routers took too long to respond")]
     Timeout,
 }
 
@@ -175,7 +175,7 @@ mod system {
                 Reply::End(end) => break end,
                 // Without the report of the router, a loop, a reject and a missing route look the same.
                 Reply::Expired(None) if is_last => {
-                    return Err(io::Error::other("this trace needs Linux 5.8"));
+                    return Err(io::Error::other("this trace needs Linux 5.8 or later"));
                 }
                 // A packet that expires after the usual number of hops was sent in a circle.
                 Reply::Expired(_) if is_last => break TraceEnd::Loop,

@@ -39,7 +39,7 @@ impl Client {
     pub(super) async fn carry_out(&self, dial: &Dial, me: Instance) -> (Outcome, Option<Dialled>) {
         let opening = timeout(OPEN_TIMEOUT, Box::pin(self.open(dial, me)));
         let Ok(Some((mut dialled, wanted, welcome))) = opening.await else {
-            tracing::debug!(target = %dial.peer.target, "a connection of the pulse was not accepted");
+            tracing::debug!(target = %dial.peer.target, "a pulse connection was not accepted");
             return (Outcome::Failed, None);
         };
         let is_relayed = dialled.socket().local_addr().is_ok_and(|own| own.port() != welcome.port);

@@ -21,10 +21,10 @@ const TIMEOUT: Duration = Duration::from_millis(1500);
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum RecallError {
     /// It has no history: it is an old bot, or of an earlier release.
-    #[error("{0} records no history")]
+    #[error("{0} doesn't record history")]
     None(NodeName),
     /// It did not answer.
-    #[error("{0} could not be asked: {1}")]
+    #[error("could not query {0}: {1}")]
     Unanswered(NodeName, String),
 }
 
@@ -89,8 +89,10 @@ impl Recaller {
             Ok(Ok(Ok(answer))) => Ok(answer),
             Ok(Ok(Err(Unanswered::Unimplemented))) => Err(RecallError::None(name.clone())),
             Ok(Ok(Err(Unanswered::Failed(why)))) => Err(unanswered(&why)),
-            Ok(Err(_)) => Err(unanswered(&format!("no answer within {} ms", TIMEOUT.as_millis()))),
-            Err(_) => Err(unanswered("this bot is ending")),
+            Ok(Err(_)) => {
+                Err(unanswered(&format!("no response within {} ms", TIMEOUT.as_millis())))
+            }
+            Err(_) => Err(unanswered("this bot is shutting down")),
         }
     }
 }

@@ -36,13 +36,13 @@ pub struct Described {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum DescribeError {
     /// The source does not speak `mesh.v2`.
-    #[error("{0} is an old (Go) bot, which has no details")]
+    #[error("{0} is an old (Go) bot, which doesn't report details")]
     OldBot(NodeName),
     /// Too many requests are under way.
-    #[error("too many details are being asked for; try again in a second")]
+    #[error("too many requests for details; try again in a second")]
     Busy,
     /// The source did not answer.
-    #[error("{0} could not be asked: {1}")]
+    #[error("could not query {0}: {1}")]
     Unanswered(NodeName, String),
 }
 
@@ -90,10 +90,10 @@ impl Describer {
             let asked = links.describe(&record, from, &target);
             match tokio::time::timeout(TIMEOUT, asked).await {
                 Ok(result) => result.map_err(|error| error.detail),
-                Err(_) => Err(format!("no answer within {} s", TIMEOUT.as_secs())),
+                Err(_) => Err(format!("no response within {} s", TIMEOUT.as_secs())),
             }
         });
-        let result = asking.await.unwrap_or_else(|_| Err("this bot is ending".to_owned()));
+        let result = asking.await.unwrap_or_else(|_| Err("this bot is shutting down".to_owned()));
         let result = result.map_err(|why| DescribeError::Unanswered(name.clone(), why));
         self.keep(key, result.clone());
         result.map(|detail| Described { detail, age: Duration::ZERO })

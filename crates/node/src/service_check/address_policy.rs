@@ -33,10 +33,10 @@ pub enum Forbidden {
     #[error("it is a link-local or metadata address, which checks never connect to")]
     Metadata,
     /// It is an address of this host that the setting does not name.
-    #[error("it leads to this host itself, which the setting does not name")]
+    #[error("it points to this host itself, which the check doesn't name explicitly")]
     Loopback,
     /// No single host has it.
-    #[error("it is not the address of a host")]
+    #[error("it is not a host address")]
     NoHost,
 }
 

@@ -170,7 +170,7 @@ async fn ask(
         Answer::Failed | Answer::Truncated => Err(MeasureError::Failed(Failure::Dns)),
         Answer::Refused => Err(MeasureError::Explained(
             Failure::Protocol,
-            format!("{} refuses the question", server.ip()),
+            format!("{} refused the query", server.ip()),
         )),
         _ => Ok(reply),
     }

@@ -123,7 +123,7 @@ impl Measurer {
 
     /// The request of a URL. Its files may be on a mount that hangs.
     async fn request(&self, check: &ServiceCheck, url: Origin) -> Result<Request, MeasureError> {
-        let late = format!("{url}: a file is not read in time; look at its file system");
+        let late = format!("{url}: timed out reading one of its files; check the file system");
         let request = self.blocking.run(check, move || Request::of(&url)).await;
         request.unwrap_or(Err(late)).map_err(MeasureError::Misconfigured)
     }

@@ -121,10 +121,7 @@ impl Ping {
 
     fn too_large(&self) -> MeasureError {
         let size = self.size.unwrap_or(USUAL_BYTES);
-        MeasureError::Explained(
-            Failure::Other,
-            format!("{size} bytes of data exceed the MTU of the path"),
-        )
+        MeasureError::Explained(Failure::Other, format!("{size} bytes of data exceed the path MTU"))
     }
 }
 
@@ -147,7 +144,7 @@ pub(super) async fn answers(address: SocketAddr) -> Option<Duration> {
 /// Why no request was answered.
 #[derive(Debug, thiserror::Error)]
 enum PingError {
-    #[error("the kernel does not allow the socket")]
+    #[error("the kernel does not allow ping sockets")]
     Forbidden,
     #[error(transparent)]
     Io(#[from] io::Error),

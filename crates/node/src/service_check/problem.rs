@@ -12,7 +12,7 @@ use crate::connect::failure::{ErrorSource, connect_error_source};
 use crate::connect::resolve::Resolver;
 
 pub(super) const PING_FORBIDDEN: &str =
-    "the kernel forbids ping; `canary-bot doctor` says how to allow it";
+    "the kernel doesn't allow ping; run `canary-bot doctor` to see how to enable it";
 
 /// Why there is no result.
 #[derive(Debug, PartialEq, Eq)]
@@ -118,7 +118,8 @@ pub(super) fn allowed(
     match forbidden {
         // Filters in name servers answer with such an address, and no program can use it.
         Some(Forbidden::NoHost) if allowed.is_empty() => {
-            let why = "its name leads to no host, as if a DNS filter blocks it";
+            let why =
+                "its name doesn't resolve to a host address, so a DNS filter may be blocking it";
             Err(MeasureError::Explained(Failure::Dns, why.to_owned()))
         }
         Some(why) if allowed.is_empty() => Err(why.into()),

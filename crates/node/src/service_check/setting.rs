@@ -23,7 +23,9 @@ const MYSQL_PORT: u16 = 3306;
 /// The places that `host` takes: for a gateway, an API server and the name servers. Further gateways
 /// take places that are free.
 const HOST_CHECKS_MAX: usize = 2 + NAME_SERVERS_MAX;
-pub(super) const MYSQL_WARNING: &str = "MySQL and MariaDB count each measurement as a broken login, and block this host after max_connect_errors of them; set host_cache_size=0 on the server, or check another port";
+pub(super) const MYSQL_WARNING: &str = "MySQL and MariaDB count each probe as an interrupted \
+    login, and block this host after max_connect_errors of them; set host_cache_size=0 on the \
+    server, or check a different port";
 
 /// A setting that adds checks of services outside the mesh.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -46,11 +48,12 @@ pub enum Check {
 pub enum CheckError {
     /// It has none of the forms.
     #[error(
-        "it is no check; write host, dns:NAME, ping:HOST, tcp:HOST:PORT, closed:HOST:PORT, or a URL with http or https"
+        "it is not a valid check; use host, dns:NAME, ping:HOST, tcp:HOST:PORT, closed:HOST:PORT, \
+         or an http or https URL"
     )]
     Form,
     /// The name of a `dns:` check is no domain name.
-    #[error("it has no domain name; write dns:NAME, such as dns:db.example.net")]
+    #[error("it needs a valid domain name; use dns:NAME, such as dns:db.example.net")]
     Name,
     /// The target of a `tcp:` or `closed:` check is invalid.
     #[error("{0}")]
@@ -62,7 +65,7 @@ pub enum CheckError {
     #[error(transparent)]
     Text(#[from] canary_core::CheckTextError),
     /// The address is not allowed.
-    #[error("{0}; choose another address")]
+    #[error("{0}; use a different address")]
     Forbidden(Forbidden),
 }
 
@@ -71,7 +74,8 @@ pub enum CheckError {
 pub enum ChecksError {
     /// There are too many.
     #[error(
-        "there are {count} checks, and a bot has at most {SERVICE_CHECKS_MAX}; remove some (host counts as {HOST_CHECKS_MAX})"
+        "there are {count} checks, but the limit is {SERVICE_CHECKS_MAX} per bot; remove some \
+         (host counts as {HOST_CHECKS_MAX})"
     )]
     Many {
         /// How many there are.
@@ -175,19 +179,24 @@ pub enum CheckSettingError {
     #[error(transparent)]
     Check(#[from] CheckError),
     /// The host of a `ping:` check is invalid.
-    #[error("it has no host; write ping:HOST with a name or an address, and without a port")]
+    #[error("it needs a valid host; use ping:HOST with a name or an address, and no port")]
     Host,
     /// The size of a `ping:` check is invalid.
     #[error(
-        "size is no number of bytes up to {PING_BYTES_MAX}; write #size=1472 for an MTU of 1500"
+        "size must be a number of bytes up to {PING_BYTES_MAX}; use #size=1472 for an MTU of 1500"
     )]
     Size,
     /// The name is invalid.
-    #[error("a name has only letters, digits and the signs - _ . /; write #name=printer-2")]
+    #[error(
+        "a name can only contain letters, digits and the characters - _ . /; for example, \
+         #name=printer-2"
+    )]
     Name,
     /// This kind of check does not have an option.
     #[error(
-        "it has an unknown option or value; write name=NAME, every=30s (2s to 5m), rtt=20ms (at most 60s), loss=1% (below 100%) or judge=up, or size=1472 for ping:; closed: has only name and every, and host has none"
+        "it has an unknown option or value; use name=NAME, every=30s (2s to 5m), rtt=20ms (at most \
+         60s), loss=1% (below 100%), judge=up or, for ping: checks, size=1472. closed: checks only \
+         take name and every, and host takes no options"
     )]
     Option,
 }

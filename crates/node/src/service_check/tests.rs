@@ -30,15 +30,15 @@ fn a_check_is_read_and_its_text_has_no_secrets() {
     }
     assert_eq!("Host".parse(), Ok(Check::Host));
     for (text, why) in [
-        ("db.example", "write host, dns:NAME"),
-        ("udp:db:53", "write host, dns:NAME"),
-        ("dns:db:53", "write dns:NAME"),
-        ("dns:", "write dns:NAME"),
+        ("db.example", "use host, dns:NAME"),
+        ("udp:db:53", "use host, dns:NAME"),
+        ("dns:db:53", "use dns:NAME"),
+        ("dns:", "use dns:NAME"),
         ("tcp:db", "port"),
-        ("https://user:secret@a", "no place for a user"),
+        ("https://user:secret@a", "must not contain a user"),
         ("http://169.254.169.254/latest", "link-local or metadata"),
         ("tcp:[::ffff:169.254.169.254]:80", "link-local or metadata"),
-        ("tcp:0.0.0.0:80", "not the address of a host"),
+        ("tcp:0.0.0.0:80", "not a host address"),
     ] {
         let error = text.parse::<Check>().unwrap_err().to_string();
         assert!(error.contains(why), "{text}: {error}");
@@ -61,9 +61,9 @@ fn a_setting_may_be_a_ping_and_have_a_name() {
         assert_eq!((check.as_str(), check.title(), check.host()), (shown, title, host));
     }
     for (text, why) in [
-        ("ping:", "write ping:HOST"),
-        ("ping:10.0.0.9:80", "without a port"),
-        ("ping:224.0.0.1", "not the address of a host"),
+        ("ping:", "use ping:HOST"),
+        ("ping:10.0.0.9:80", "and no port"),
+        ("ping:224.0.0.1", "not a host address"),
         ("ping:a#size=70000", "#size=1472"),
         ("ping:a#name=a,b", "#name=printer-2"),
         ("tcp:a:1#size=1", "unknown option"),

@@ -82,13 +82,17 @@ impl Request {
         };
         let given = url.options().filter(|(name, _)| *name == "status");
         let statuses: Option<Vec<_>> = given.map(|(_, text)| status(text)).collect();
-        let mut statuses = statuses
-            .ok_or_else(|| format!("{url}: write a status such as status=401 or status=200-299"))?;
+        let mut statuses = statuses.ok_or_else(|| {
+            format!(
+                "{url}: invalid status; use a code or a range, such as status=401 or status=200-299"
+            )
+        })?;
         statuses.extend(statuses.is_empty().then_some(200..=399));
         let timeout = url.option("timeout").map_or(Ok(TIMEOUTS.0), humantime::parse_duration).ok();
         let timeout = timeout.filter(|timeout| !timeout.is_zero() && *timeout <= TIMEOUTS.1);
-        let timeout = timeout
-            .ok_or_else(|| format!("{url}: write a timeout up to 20s, such as timeout=10s"))?;
+        let timeout = timeout.ok_or_else(|| {
+            format!("{url}: invalid timeout; use a duration of up to 20s, such as timeout=10s")
+        })?;
         let agent = concat!("canary-bot/", env!("CARGO_PKG_VERSION"));
         let mut headers = HeaderMap::new();
         headers.extend(HeaderValue::try_from(url.authority()).map(|host| (header::HOST, host)));
@@ -104,9 +108,9 @@ impl Request {
         let given: Option<HeaderMap> =
             outbound::lines(url, "header-file")?.iter().map(read).collect();
         // They replace headers of the same name.
-        headers.extend(
-            given.ok_or_else(|| format!("{url}: write each line of header-file as NAME: VALUE"))?,
-        );
+        headers.extend(given.ok_or_else(|| {
+            format!("{url}: each line of the header-file must have the form NAME: VALUE")
+        })?);
         Ok(Self { url: url.clone(), statuses, timeout, headers })
     }
 
@@ -302,23 +306,25 @@ fn problem(error: io::Error) -> MeasureError {
         Error::InvalidCertificate(bad) => match bad {
             Bad::Expired | Bad::ExpiredContext { .. } => "a certificate has expired",
             Bad::NotValidYet | Bad::NotValidYetContext { .. } => {
-                "a certificate is not valid yet, or the clock of this host is behind"
+                "a certificate is not valid yet, or this host's clock is behind"
             }
             Bad::NotValidForName | Bad::NotValidForNameContext { .. } => {
-                "the certificate is for another name"
+                "the certificate is for a different name"
             }
             Bad::UnknownIssuer => {
-                "the authority is not trusted, or an intermediate certificate is missing"
+                "the CA is not trusted, or an intermediate certificate is missing"
             }
-            _ => "the certificate is not accepted",
+            _ => "the certificate was rejected",
         },
         Error::InvalidMessage(_) => "the port does not use TLS",
         Error::AlertReceived(Alert::CertificateRequired) => {
             "the server requires a client certificate"
         }
-        Error::AlertReceived(Alert::UnrecognisedName) => "the server does not serve this name",
+        Error::AlertReceived(Alert::UnrecognisedName) => {
+            "the server does not recognise this host name"
+        }
         Error::AlertReceived(Alert::ProtocolVersion | Alert::HandshakeFailure)
-        | Error::PeerIncompatible(_) => "there is no common version or cipher of TLS",
+        | Error::PeerIncompatible(_) => "there is no TLS version or cipher in common",
         _ => "the TLS handshake failed",
     };
     let is_certificate = matches!(tls, Error::InvalidCertificate(_));

@@ -33,7 +33,7 @@ impl Warnings {
         let logged = all.entry(check.clone()).or_default();
         if !std::mem::replace(&mut logged.has_seen_mysql, true) {
             drop(all);
-            self.warn(check, "a check may lock this host out", MYSQL_WARNING);
+            self.warn(check, "a check may get this host locked out", MYSQL_WARNING);
         }
     }
 
@@ -47,6 +47,6 @@ impl Warnings {
 pub(super) fn ping_forbidden() {
     static LINES: LogThrottle = LogThrottle::new();
     if LINES.allows().is_some() {
-        tracing::warn!("checks by ping are not measured: {PING_FORBIDDEN}");
+        tracing::warn!("ping checks can't run: {PING_FORBIDDEN}");
     }
 }

@@ -89,7 +89,7 @@ impl Link {
 }
 
 fn late(target: &Target, timeout: Duration) -> CallError {
-    let detail = format!("{target} did not answer within {timeout:?}");
+    let detail = format!("{target} did not respond within {timeout:?}");
     CallError { failure: Failure::Timeout, detail }
 }
 
@@ -217,7 +217,7 @@ impl Links {
                     call.failure = first_failure(&link.first_error).unwrap_or(call.failure);
                 }
                 if call.failure == Failure::Reset && link.scheme == "http" {
-                    call.detail.push_str("; does it want TLS?");
+                    call.detail.push_str("; does it require TLS?");
                 }
                 return Err(Unanswered { unimplemented, call });
             }
@@ -283,7 +283,7 @@ impl Links {
     /// to another host.
     pub(super) async fn link_to(&self, member: &Record) -> Result<Link, CallError> {
         if !self.snapshot.borrow().dials(member) {
-            let detail = "no rule lets this bot connect to it".to_owned();
+            let detail = "no reachability rule lets this bot connect to it".to_owned();
             return Err(CallError { failure: Failure::Unreachable, detail });
         }
         self.member_link(&member.target).await
@@ -517,7 +517,7 @@ fn message_len(framed: &Bytes) -> usize {
 }
 
 fn malformed(target: &Target, why: &str) -> CallError {
-    let detail = format!("{target} gave a malformed answer: {why}");
+    let detail = format!("{target} sent a malformed response: {why}");
     CallError { failure: Failure::Protocol, detail }
 }
 
@@ -532,12 +532,12 @@ fn explain(target: &Target, error: &client::CallError) -> CallError {
                 };
                 (failure, format!("the connection to {target} failed: {}", tls::words(io)))
             }
-            None => (Failure::Reset, format!("{target} closed the connection without an answer")),
+            None => (Failure::Reset, format!("{target} closed the connection without responding")),
         },
         // Our own API port sends this to a client without a token.
         client::CallError::Refused { message, .. } if message == "no token provided" => (
             Failure::Auth,
-            format!("{target} is a bot's API port; give its mesh port, 8081 by default"),
+            format!("{target} is a bot's API port; use its mesh port, 8081 by default"),
         ),
         client::CallError::Refused { message, .. } => {
             let failure = match error.code() {
@@ -547,9 +547,10 @@ fn explain(target: &Target, error: &client::CallError) -> CallError {
                 _ => Failure::Protocol,
             };
             let is_token = error.code() == Some(ErrorCode::Unauthenticated);
-            let advice = if is_token { "; give this bot the token of the others" } else { "" };
+            let advice =
+                if is_token { "; give this bot the same mesh token as the others" } else { "" };
             let message = wire::detail(message);
-            (failure, format!("{target} answered with an error: {message}{advice}"))
+            (failure, format!("{target} responded with an error: {message}{advice}"))
         }
         client::CallError::Http(status) => {
             let failure = match status.as_u16() {
@@ -558,15 +559,15 @@ fn explain(target: &Target, error: &client::CallError) -> CallError {
                 429 | 502..=504 => Failure::Reset,
                 _ => Failure::Protocol,
             };
-            (failure, format!("{target} answered with HTTP status {status}"))
+            (failure, format!("{target} responded with HTTP status {status}"))
         }
         client::CallError::Malformed(why) => return malformed(target, why),
         client::CallError::Foreign(kind) => {
             let kind = wire::detail(kind);
-            (Failure::Protocol, format!("{target} is no bot: it answered with {kind}"))
+            (Failure::Protocol, format!("{target} is not a bot: it responded with {kind}"))
         }
         client::CallError::Request(why) => {
-            (Failure::Protocol, format!("{target} is not a target that can be called: {why}"))
+            (Failure::Protocol, format!("cannot build a request to {target}: {why}"))
         }
     };
     CallError { failure, detail }

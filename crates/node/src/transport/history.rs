@@ -107,7 +107,7 @@ impl MeshService {
         let is_label =
             (1..=MARK_CHARS_MAX).contains(&text.chars().count()) && !text.chars().any(is_invisible);
         if !is_label {
-            return Err(malformed("the mark is too long, or has characters that cannot be seen"));
+            return Err(malformed("the mark is too long, or contains invisible characters"));
         }
         let node = request.node.parse().map_err(|_| malformed("the node is missing"))?;
         let mark =
@@ -120,5 +120,5 @@ impl MeshService {
 }
 
 fn busy() -> ConnectError {
-    ConnectError::new(ErrorCode::ResourceExhausted, "too many requests; come again later")
+    ConnectError::new(ErrorCode::ResourceExhausted, "too many requests; try again later")
 }

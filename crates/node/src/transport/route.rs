@@ -52,7 +52,7 @@ fn read(answer: pb::TraceResponse) -> TraceResult {
     // An end that only a later release knows reads like no trace.
     let Some(now) = answer.now.into_option().and_then(read) else {
         let detail = Some(answer.detail).filter(|detail| !detail.is_empty());
-        let detail = detail.unwrap_or_else(|| "its bot sent no trace that can be read".to_owned());
+        let detail = detail.unwrap_or_else(|| "its bot didn't send a readable trace".to_owned());
         return Err(NoTrace::from_code(answer.problem, detail));
     };
     Ok(Box::new(Route { now, before: answer.before.into_option().and_then(read) }))

@@ -144,14 +144,16 @@ impl MeshService {
                 http::header::RETRY_AFTER,
                 http::HeaderValue::from_static("1"),
             )]);
-            ConnectError::new(ErrorCode::ResourceExhausted, "too many requests; come again later")
+            ConnectError::new(ErrorCode::ResourceExhausted, "too many requests; try again later")
                 .with_headers(later)
         })?;
         match tokio::time::timeout(ANSWER_TIME, answer).await {
             Ok(Ok(Ok(response))) => Ok(response),
             Ok(Ok(Err(impostor))) => Err(self.refuse_impostor(ctx, &impostor)),
-            Ok(Err(_)) => Err(ConnectError::new(ErrorCode::Unavailable, "the bot is leaving")),
-            Err(_) => Err(ConnectError::new(ErrorCode::DeadlineExceeded, "no answer in time")),
+            Ok(Err(_)) => {
+                Err(ConnectError::new(ErrorCode::Unavailable, "the bot is shutting down"))
+            }
+            Err(_) => Err(ConnectError::new(ErrorCode::DeadlineExceeded, "the request timed out")),
         }
     }
 
@@ -162,7 +164,8 @@ impl MeshService {
 
     /// A bot without a history answers like a release that has none.
     pub(super) fn historian(&self) -> Result<&Arc<dyn Historian>, ConnectError> {
-        let none = || ConnectError::new(ErrorCode::Unimplemented, "this bot records no history");
+        let none =
+            || ConnectError::new(ErrorCode::Unimplemented, "this bot doesn't record history");
         self.historian.get().ok_or_else(none)
     }
 }

@@ -201,7 +201,7 @@ fn instance(raw: u64) -> Option<Instance> {
 }
 
 fn roster_id(bytes: &[u8]) -> Result<RosterId, Malformed> {
-    let bytes: [u8; 16] = bytes.try_into().map_err(|_| "a roster's id has not 16 bytes")?;
+    let bytes: [u8; 16] = bytes.try_into().map_err(|_| "a roster ID is not 16 bytes long")?;
     Ok(RosterId(u128::from_le_bytes(bytes)))
 }
 

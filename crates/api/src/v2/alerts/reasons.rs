@@ -11,17 +11,17 @@ pub(super) fn unsent(fault: &UnsentFault, now: Time) -> UnsentAlert {
     let is_over = incident.is_some_and(|incident| !incident.is_open() || incident.seems_over);
     let (reason, detail) = match &fault.reason {
         Reason::WaitingUntil(_, Wait::Lasting) if is_over => {
-            ("too_short", "it ended within the wait of this receiver".to_owned())
+            ("too_short", "it recovered within this receiver's wait time".to_owned())
         }
         Reason::WaitingUntil(_, Wait::Batch) if is_over => (
             "batched",
-            "it recovered while it waited for a batch, so it gets no page of its own".to_owned(),
+            "it recovered while waiting for a batch, so it won't get a page of its own".to_owned(),
         ),
         Reason::WaitingUntil(..) if is_over => {
-            ("too_short", "it ended before the turn of this bot".to_owned())
+            ("too_short", "it recovered before it was this bot's turn to send".to_owned())
         }
         Reason::Sent | Reason::Failed(_) if is_over => {
-            ("failed", "the delivery failed while it lasted".to_owned())
+            ("failed", "delivery failed while the fault lasted".to_owned())
         }
         reason => (reason.name(), detail(reason, now)),
     };
@@ -41,12 +41,12 @@ fn detail(reason: &Reason, now: Time) -> String {
         Reason::WaitingUntil(until, wait) => {
             format!("{}{}", of_wait(*wait), time_left(*until, now))
         }
-        Reason::CoveredBy(alert) => format!("it belongs to the alert {alert}"),
+        Reason::CoveredBy(alert) => format!("it is covered by alert {alert}"),
         Reason::SilencedBy(silence) => silence.clone(),
         Reason::Excepted(exception) => of_exception(*exception).to_owned(),
-        Reason::BelowSeverity => "this receiver takes only critical alerts".to_owned(),
+        Reason::BelowSeverity => "this receiver only gets critical alerts".to_owned(),
         Reason::Failed(until) => {
-            format!("the delivery failed, and this bot tries again{}", time_left(*until, now))
+            format!("delivery failed, and this bot will retry{}", time_left(*until, now))
         }
     }
 }
@@ -60,26 +60,26 @@ fn time_left(until: Time, now: Time) -> String {
 
 fn of_wait(wait: Wait) -> &'static str {
     match wait {
-        Wait::Lasting => "this bot has not yet seen it last for the wait of this receiver",
+        Wait::Lasting => "this bot hasn't seen it last as long as this receiver's wait time yet",
         Wait::Batch => {
-            "three recent critical alerts are still open, so it goes out with the next batch"
+            "three recent critical alerts are still open, so it will go out with the next batch"
         }
-        Wait::Diagnosis => "the diagnosis may yet name its cause",
-        Wait::LargerSide => "this bot is cut off, and the larger side sends first",
-        Wait::LoneBots => "bots that cannot hear each other take turns",
-        Wait::Turn => "other bots send before this one",
+        Wait::Diagnosis => "the diagnosis may still find its cause",
+        Wait::LargerSide => "this bot is cut off, and the larger side of the partition sends first",
+        Wait::LoneBots => "bots that can't reach each other take turns sending",
+        Wait::Turn => "other bots get their turn to send first",
     }
 }
 
 fn of_exception(exception: Exception) -> &'static str {
     match exception {
-        Exception::Gone => "it has left, restarts, or has no recent result",
+        Exception::Gone => "it has left, is restarting, or has no recent result",
         Exception::NodeMayBeRemoved => "Kubernetes may be adding or removing the node",
         Exception::PodMayBeReplaced => "Kubernetes may be replacing the pod",
-        Exception::Hidden => "it is hidden behind a dead host",
-        Exception::Unreliable => "this bot was paused, or lacks CPU time",
-        Exception::SilencedSide => "this bot reaches only silenced nodes",
-        Exception::OtherSide => "the other side of the cut reports it",
-        Exception::Consequence => "it follows from another critical fault",
+        Exception::Hidden => "it is only reachable through a host that is down",
+        Exception::Unreliable => "this bot was paused, or is short of CPU time",
+        Exception::SilencedSide => "this bot can only reach silenced nodes",
+        Exception::OtherSide => "the other side of the partition reports it",
+        Exception::Consequence => "it is a consequence of another critical fault",
     }
 }

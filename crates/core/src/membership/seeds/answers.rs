@@ -28,7 +28,7 @@ impl Membership {
         match result {
             Ok(Response::Join(answer)) => self.follow_join_answer(target, sent_at, answer, cx),
             Ok(Response::Busy) => self.follow_join_answer(target, sent_at, JoinAnswer::Busy, cx),
-            Ok(_) => self.not_admitted(index, "it gave an unexpected answer".to_owned(), cx),
+            Ok(_) => self.not_admitted(index, "it sent an unexpected response".to_owned(), cx),
             Err(error) => {
                 self.not_admitted(index, error.detail, cx);
                 if let Some(seed) = self.seeds.asked_mut(index) {
@@ -57,7 +57,7 @@ impl Membership {
             }
             JoinAnswer::NameTaken(holder) => {
                 let reason = format!(
-                    "the name {} is held by a living node at {}",
+                    "the name {} is already used by a running node at {}",
                     holder.name, holder.target
                 );
                 self.not_admitted(index, reason, cx);
@@ -85,7 +85,7 @@ impl Membership {
             }
             JoinAnswer::Busy => {
                 let longest = cx.config.join_interval.max(BUSY_TARGET_WAIT);
-                self.back_off(index, "it has too much to do".to_owned(), longest, cx);
+                self.back_off(index, "it is too busy".to_owned(), longest, cx);
             }
             JoinAnswer::Deferred { why, pause } => {
                 self.not_admitted(index, why.to_owned(), cx);
@@ -97,14 +97,17 @@ impl Membership {
                 }
             }
             JoinAnswer::Unknown(number) => {
-                let reason = format!("it gave an answer of a later release (number {number})");
+                let reason = format!(
+                    "it sent a response that only a newer version understands (code {number})"
+                );
                 self.not_admitted(index, reason, cx);
             }
             JoinAnswer::OtherMesh(theirs) => {
                 let theirs = theirs.as_str();
                 let ours = cx.record().mesh.as_str();
                 let reason = format!(
-                    "it belongs to the mesh {theirs:?} and this bot to {ours:?}; give both the same --mesh-name"
+                    "it belongs to the mesh {theirs:?} and this bot to {ours:?}; set the same \
+                     --mesh-name on both"
                 );
                 self.not_admitted(index, reason, cx);
             }
@@ -132,7 +135,8 @@ impl Membership {
             _ => {
                 let index = seed.as_ref().and_then(|target| self.seeds.find(target));
                 let reason = format!(
-                    "it says that this bot's name is held by a node at {}, which does not answer by it",
+                    "it says that a node at {} is using this bot's name, but nothing responds \
+                     there under that name",
                     holder.target
                 );
                 self.not_admitted(index, reason, cx);

@@ -84,13 +84,13 @@ pub struct Route {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum NoTrace {
     /// The setting is off, or the operating system does not support it.
-    #[error("its bot traces no routes: --routes is off there, or its system is not Linux")]
+    #[error("its bot doesn't trace routes: --routes is off there, or the host isn't running Linux")]
     Off,
     /// The bot speaks an earlier version of the protocol.
-    #[error("its bot is of a release that traces no routes")]
+    #[error("its bot runs a version that can't trace routes")]
     Unsupported,
     /// Too many traces are waiting.
-    #[error("too many routes are being traced; try again in some seconds")]
+    #[error("too many routes are being traced; try again in a few seconds")]
     Busy,
     /// The bot that should trace does not know the target.
     #[error("its bot does not know the target")]

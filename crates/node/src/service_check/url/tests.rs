@@ -164,7 +164,7 @@ async fn a_failure_of_tls_has_its_reason_and_only_a_bad_certificate_is_blamed() 
     for (address, kind, reason) in [
         (server("127.0.0.1", &root, (-9, -1)).await, Failure::Tls, "has expired"),
         (server("127.0.0.1", &root, (1, 9)).await, Failure::Tls, "not valid yet"),
-        (server("127.0.0.2", &root, (-1, 9)).await, Failure::Tls, "another name"),
+        (server("127.0.0.2", &root, (-1, 9)).await, Failure::Tls, "a different name"),
         (server("127.0.0.1", &middle, (-1, 9)).await, Failure::Tls, "intermediate"),
         (serve("HTTP/1.1 400 No\r\n\r\n").await.0, Failure::Protocol, "does not use TLS"),
     ] {

@@ -60,7 +60,7 @@ impl MeshService {
                 && (member.proven || !snapshot.dials(&member.record))
         });
         let Some(caller) = caller else {
-            return Err(ConnectError::new(ErrorCode::PermissionDenied, "join first"));
+            return Err(ConnectError::new(ErrorCode::PermissionDenied, "join the mesh first"));
         };
         if let Some(names) = context.extensions().get::<PeerNames>() {
             Impostor::unless(names, &caller.record)
@@ -78,7 +78,7 @@ impl MeshService {
     ) -> Result<Arc<Snapshot>, ConnectError> {
         let snapshot = self.sent_by_member(context, from)?;
         if to != snapshot.me.instance.0 {
-            let why = "another node answers here";
+            let why = "this address belongs to a different node";
             return Err(ConnectError::new(ErrorCode::FailedPrecondition, why));
         }
         Ok(snapshot)
@@ -94,7 +94,10 @@ impl MeshService {
         static IMPOSTORS: LogThrottle = LogThrottle::new();
         if let Some(left_out) = IMPOSTORS.allows() {
             let peer = ctx.extensions().get::<Peer>().map(|peer| peer.0.ip().to_string());
-            tracing::warn!(peer, %impostor, left_out, "refused a peer that speaks as another node than its certificate names");
+            tracing::warn!(
+                peer, %impostor, left_out,
+                "refused a peer whose certificate doesn't match the node it claims to be"
+            );
         }
         ConnectError::new(ErrorCode::PermissionDenied, impostor.to_string())
     }
@@ -111,10 +114,11 @@ fn log_tokenless(peer: Option<&Peer>, path: &str) {
     static OLD_BOTS: LogThrottle = LogThrottle::new();
     static OTHERS: LogThrottle = LogThrottle::new();
     let (throttle, what) = match path.starts_with("/mesh.v1.") {
-        true => (&OLD_BOTS, "an old (Go) bot stays outside: it cannot present a mesh token"),
-        false => {
-            (&OTHERS, "refused a peer: its mesh token is missing or wrong; give both the same")
-        }
+        true => (&OLD_BOTS, "refused an old (Go) bot: it cannot present a mesh token"),
+        false => (
+            &OTHERS,
+            "refused a peer: its mesh token is missing or wrong; use the same token on both",
+        ),
     };
     if let Some(left_out) = throttle.allows() {
         let peer = peer.map(|peer| peer.0.ip().to_string());

@@ -86,5 +86,5 @@ pub(crate) fn malformed(why: impl std::fmt::Display) -> ConnectError {
 }
 
 pub(crate) fn unexpected() -> ConnectError {
-    ConnectError::new(ErrorCode::Internal, "the answer does not fit the request")
+    ConnectError::new(ErrorCode::Internal, "the response does not match the request")
 }
