@@ -234,28 +234,28 @@ macro_rules! settings {
 settings! {
     /// How often each pair is measured while the budget allows it. Shorter finds faults sooner and
     /// costs probes.
-    probe_interval: Time, "probe-interval" = "3s" in "100ms"..="24h", "How often to measure each pair. The rate limit can make this interval longer. So does a calm mesh of more than 50 hosts, unless this or the rate is given";
+    probe_interval: Time, "probe-interval" = "3s" in "100ms"..="24h", "How often to probe each path. The rate limit can lengthen this interval. A calm mesh of more than 50 nodes also probes less often, unless you set this or the rate limit";
     /// No probe outlives this, and no reported latency is above it.
-    probe_timeout: Time, "probe-timeout" = "3s" in "100ms"..="60s", "Time after which an unanswered probe has failed";
+    probe_timeout: Time, "probe-timeout" = "3s" in "100ms"..="60s", "How long to wait for a response before a probe counts as failed";
     /// Probes per second of this bot, at most. It bounds the cost in a large mesh by stretching the
     /// pair interval, which is shown.
-    probe_rate_max: Number, "probe-rate-max" = "50" in "0.1"..="10000", "Maximum number of probes per second. In a large mesh, the bot measures each pair less often to keep this limit";
+    probe_rate_max: Number, "probe-rate-max" = "50" in "0.1"..="10000", "Maximum number of probes per second. In a large mesh, the bot probes each path less often to stay within this limit";
     /// Probes per second that all bots together send to one old (Go) bot, for which each probe is
     /// expensive. The core gets this limit through [`OutsideGossip`](crate::OutsideGossip).
     original_rate_max: Number, "original-rate-max" = "5" in "0.1"..="10000", "Maximum number of probes per second that all new bots together send to one old (Go) bot";
     /// Every interval this bot exchanges digests with `gossip_fanout` others.
     gossip_interval: Time, "gossip-interval" = "1s" in "100ms"..="60s", "How often to exchange gossip digests with other nodes";
     /// Exchanges per gossip interval.
-    gossip_fanout: Count, "gossip-fanout" = "2" in "1"..="16", "Number of nodes to exchange digests with in each gossip interval. A mesh of medium size uses half of them while all is well";
+    gossip_fanout: Count, "gossip-fanout" = "2" in "1"..="16", "Number of nodes to exchange digests with in each gossip interval. A medium-sized mesh uses half as many while it is healthy";
     /// Bytes per second that gossip may send. It stretches the publish interval, which is shown.
     gossip_rate_max: Count, "gossip-rate-max" = "256000" in "10000"..="1000000000", "Maximum number of bytes per second that gossip sends";
     /// How often the whole own row is published; changes of state travel at once.
-    publish_interval: Time, "publish-interval" = "10s" in "1s"..="24h", "How often to publish all samples of this bot. Changes of state are published immediately";
+    publish_interval: Time, "publish-interval" = "10s" in "1s"..="24h", "How often to publish all of this bot's samples. State changes are published immediately";
     /// Longest pause between two attempts to join at a target that is not busy, in a small mesh.
-    join_interval: Time, "join-interval" = "3s" in "100ms"..="600s", "Longest pause between two attempts to join the mesh through a target. It is longer if the target is busy, or the mesh has more than 60 nodes";
+    join_interval: Time, "join-interval" = "3s" in "100ms"..="600s", "Maximum time between attempts to join the mesh through a join target. The bot waits longer if the target is busy, or if the mesh has more than 60 nodes";
     /// How long a dead node is expected to come back. Friday's outage must not be forgotten on
     /// Saturday.
-    retain_nodes: Time, "retain-nodes" = "168h" in "60s"..="8784h", "How long a dead node stays an open incident, and how long the bot tries to reach it. `canary-bot forget` ends this earlier";
+    retain_nodes: Time, "retain-nodes" = "168h" in "60s"..="8784h", "How long a dead node stays an open incident, and how long the bot keeps trying to reach it. Use `canary-bot forget` to remove the node sooner";
     /// How long a row is kept without news of it.
-    retain_samples: Time, "retain-samples" = "24h" in "60s"..="8784h", "How long to keep the samples of a node after its last update. Samples of dead nodes are not listed";
+    retain_samples: Time, "retain-samples" = "24h" in "60s"..="8784h", "How long to keep a node's samples after its last update. Samples from dead nodes are not listed";
 }
