@@ -97,7 +97,7 @@ plain_text() { release --set "tls.shared=true,mesh.MESH_PLAIN_TEXT=$1" && rolled
 set_tokens() {
     local since; since=$(now)
     kubectl -n canary create secret generic canary-mesh --dry-run=client -o yaml --from-literal=token="$(printf '%s\n' "$@")" |
-        kubectl replace -f - >/dev/null && within 180 has_logged "$since" 'files of secrets were read again' n{1..4} && is_green
+        kubectl replace -f - >/dev/null && within 180 has_logged "$since" 'reloaded secret files' n{1..4} && is_green
 }
 
 # The two commands of the old program. Cluster DNS remembers for 30 s that the second Service did not exist.

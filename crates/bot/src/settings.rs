@@ -147,7 +147,8 @@ impl Settings {
         {
             let path = path.display();
             self.warnings.push(format!(
-                "the history cannot be stored in {path}: {error}; the bot keeps it in memory until --data-dir is a directory that its user can write"
+                "cannot store history in {path}: {error}; the bot will keep it in memory until \
+                 --data-dir is a directory it can write to"
             ));
         }
         self
@@ -248,7 +249,7 @@ impl Settings {
         let shared = parser.shared(&mesh_tokens);
         let proxies = parser.each(
             Key::ProxyAddress,
-            "write an address, or a network such as 10.0.0.0/8",
+            "use an IP address, or a network such as 10.0.0.0/8",
             parse::network,
         );
         let content = parser.content();
@@ -267,7 +268,8 @@ impl Settings {
         let token_given =
             [Key::MeshToken, Key::MeshTokenFile].into_iter().any(|key| sources.get(key).is_some());
         if protocol == Protocol::V1 && token_given {
-            let words = "--mesh-protocol v1 is for a mesh of old (Go) bots, which cannot present a mesh token; remove one or the other";
+            let words = "--mesh-protocol v1 is for a mesh of old (Go) bots, which don't support \
+                mesh tokens; remove either the flag or the token";
             parser.problems.push(SettingError(words.to_owned()));
         }
         for accepted in [Key::CleanupNodes, Key::CleanupSamples] {
@@ -282,9 +284,10 @@ impl Settings {
         let listen = SocketAddr::new(listen_ip.unwrap_or(outbound), listen_port);
         let api_listen = SocketAddr::new(api_ip.unwrap_or(outbound), api_port);
         if listen == api_listen && listen.port() != 0 {
-            parser
-                .problems
-                .push(SettingError(format!("the mesh and the API cannot both listen on {listen}; change --listen-port or --api-port")));
+            parser.problems.push(SettingError(format!(
+                "the mesh and the API cannot both listen on {listen}; change --listen-port or \
+                 --api-port"
+            )));
         }
         let Parser { problems, temporary, warnings, .. } = parser;
         match name {
@@ -340,7 +343,7 @@ impl Parser<'_> {
                 && given.values.len() > 1
             {
                 let words = format!(
-                    "{} is given {} times; the last one counts",
+                    "{} is set {} times; using the last value",
                     given.origin,
                     given.values.len()
                 );
@@ -369,7 +372,7 @@ impl Parser<'_> {
         match parse(&value) {
             Ok(parsed) => Some(parsed),
             Err(error) => {
-                self.problem(&given, format!("{value:?} does not work: {error}"));
+                self.problem(&given, format!("{value:?} is invalid: {error}"));
                 None
             }
         }
@@ -403,13 +406,13 @@ impl Parser<'_> {
                     let advice = match error {
                         // A list without quotes is neither TOML nor JSON.
                         _ if value.matches('[').count() != value.matches(']').count() => {
-                            "write a list as a,b without brackets".to_owned()
+                            "list the values as a,b without brackets".to_owned()
                         }
                         error if error.contains(';') => error,
                         error => format!("{error}; {remedy}"),
                     };
                     let value = parse::shown(value);
-                    self.problem(given, format!("{value:?} does not work: {advice}"));
+                    self.problem(given, format!("{value:?} is invalid: {advice}"));
                 }
             }
         }
@@ -425,7 +428,7 @@ impl Parser<'_> {
             Ok(name) => Some(name),
             Err(error) => {
                 self.problems.push(SettingError(format!(
-                    "--name is not given, and the host name {host:?} is none: {error}"
+                    "the host name {host:?} is not a valid node name: {error}; set --name"
                 )));
                 None
             }
@@ -449,7 +452,7 @@ impl Parser<'_> {
     }
 
     fn port(&mut self, key: Key) -> u16 {
-        self.value(key, |value| parse::whole::<u16>(value).ok_or("write a number from 0 to 65535"))
+        self.value(key, |value| parse::whole::<u16>(value).ok_or("use a number from 0 to 65535"))
     }
 
     fn address(&mut self, key: Key) -> Option<IpAddr> {
@@ -470,13 +473,14 @@ impl Parser<'_> {
             let target = with_port.clone().or_else(|_| Target::new(value, 1));
             let target = target.map_err(|_| {
                 let host = value.split_once(':').map_or(value, |(host, _)| host);
-                let words = "write HOST or HOST:PORT, IPv6 addresses in brackets";
+                let words = "use HOST or HOST:PORT, with IPv6 addresses in brackets";
                 check_host(host).err().unwrap_or_else(|| words.to_owned())
             })?;
             check_host(target.host())?;
             if target.host().parse::<IpAddr>().is_ok_and(|ip| ip.is_unspecified()) {
                 let words =
-                    "other nodes cannot dial it; write the address at which others reach this host";
+                    "other nodes can't connect to a wildcard address; use the address where they \
+                     can reach this host";
                 return Err(words.to_owned());
             }
             Ok(with_port.map_or_else(|_| Join::Host(target.host().to_owned()), Join::Target))
@@ -487,11 +491,8 @@ impl Parser<'_> {
     fn checks(&mut self) -> Vec<CheckSetting> {
         let mut all = Vec::new();
         for given in self.sources.all(Key::Check) {
-            let mut checks = self.each_of(
-                given,
-                "write host, dns:NAME, ping:HOST or tcp:HOST:PORT",
-                parse::check,
-            );
+            let mut checks =
+                self.each_of(given, "use host, dns:NAME, ping:HOST or tcp:HOST:PORT", parse::check);
             checks.retain(|check| !all.contains(check));
             all.extend(checks.iter().cloned());
             if let Err(error) = CheckSetting::verify_all(&all) {
@@ -509,8 +510,8 @@ impl Parser<'_> {
     }
 
     fn labels(&mut self) -> Labels {
-        let pairs = self.each(Key::Label, "write KEY=VALUE", |value| {
-            let (key, value) = value.split_once('=').ok_or("it has no =")?;
+        let pairs = self.each(Key::Label, "use KEY=VALUE", |value| {
+            let (key, value) = value.split_once('=').ok_or("the = is missing")?;
             Ok::<_, &str>((key.to_owned(), value.to_owned()))
         });
         let mut keys = BTreeSet::new();
@@ -519,7 +520,7 @@ impl Parser<'_> {
         for key in twice {
             self.problem_of(
                 Key::Label,
-                format!("{key:?} is given more than once; give it one value"),
+                format!("{key:?} is set more than once; a label can only have one value"),
             );
         }
         Labels::new(pairs).unwrap_or_else(|error| {
@@ -536,10 +537,10 @@ impl Parser<'_> {
             let value = match kind {
                 Kind::Time => self.one(key, time).map(Value::Time),
                 Kind::Number => self
-                    .one(key, |value| value.parse().map_err(|_| "write a number such as 12.5"))
+                    .one(key, |value| value.parse().map_err(|_| "use a number such as 12.5"))
                     .map(Value::Number),
                 Kind::Count => self
-                    .one(key, |value| parse::whole::<u64>(value).ok_or("write a whole number"))
+                    .one(key, |value| parse::whole::<u64>(value).ok_or("use a whole number"))
                     .map(|n| Value::Number(n as f64)),
             };
             value.into_iter().for_each(|value| config.set(name, value));
@@ -555,6 +556,6 @@ impl Parser<'_> {
     }
 
     fn switch(&mut self, key: Key) -> bool {
-        self.value(key, |value| flags::boolean(value).ok_or("write true or false"))
+        self.value(key, |value| flags::boolean(value).ok_or("use true or false"))
     }
 }

@@ -297,17 +297,23 @@ fn settings_that_cannot_work_are_refused_and_repeat_no_secret() {
         (&["--remote-write-url", "http://a:99999/write"][..], "write http://HOST:PORT"),
         (
             &["--remote-write-url", "http://owl:a-secret@a/write"],
-            "give them by --remote-write-token-file",
+            "pass the credentials with --remote-write-token-file",
         ),
         (
             &["--otlp-url", "collector:4318/?key=a-secret"],
             "write http://HOST:PORT or https://HOST:PORT",
         ),
-        (&["--otlp-token-file", &token], "nothing is sent anywhere without --otlp-url"),
+        (&["--otlp-token-file", &token], "this has no effect without --otlp-url"),
         (&["--alert-url", "a:9093/?key=a-secret"], "write http://HOST:PORT"),
-        (&["--alert-url", "http://owl:a-secret@a/hook"], "give them by --alert-token-file"),
-        (&["--otlp-url", "http://a", "--push-interval", "10ms"], "choose from 1s to 1h"),
-        (&["--otlp-url", "http://a", "--push-ca-cert-path", &token], "nothing is sent to https"),
+        (
+            &["--alert-url", "http://owl:a-secret@a/hook"],
+            "pass the credentials with --alert-token-file",
+        ),
+        (&["--otlp-url", "http://a", "--push-interval", "10ms"], "must be between 1s and 1h"),
+        (
+            &["--otlp-url", "http://a", "--push-ca-cert-path", &token],
+            "no receiver or service check uses https",
+        ),
         (&["--otlp-url", "https://a", "--push-ca-cert-path", &token], "has no certificate"),
     ] {
         let mut command = bot_command();

@@ -86,7 +86,7 @@ fn a_rotation_fails_no_probe() {
     let before: Vec<_> = bots.iter().map(failures).collect();
     for tokens in [&[OLD, NEW][..], &[NEW, OLD], &[NEW]] {
         for bot in &bots {
-            let reloads = || bot.logged().matches("tokens of the mesh").count();
+            let reloads = || bot.logged().matches("reloaded secret files").count();
             let before = reloads();
             directory.write(bot.name(), &tokens.join("\n"));
             eventually!(secs(10), || reloads() > before);
@@ -169,8 +169,11 @@ fn settings_that_cannot_work_are_refused_and_doctor_reports_plain_text() {
         (&["--tls", "shared"][..], "needs a mesh token"),
         (&["--tls", "shared", "--mesh-token", "sixteen-letters-"], "canary-bot token new"),
         (&["--tls", "shared", "--mesh-token", OLD, "--client-auth", "off"], "remove --client-auth"),
-        (&["--tls", "shared", "--mesh-token", OLD, "-t", "http://127.0.0.1:1"], "remove http://"),
-        (&["--plain-text", "accept", "--mesh-token", OLD], "only to --tls shared"),
+        (
+            &["--tls", "shared", "--mesh-token", OLD, "-t", "http://127.0.0.1:1"],
+            "remove either http://",
+        ),
+        (&["--plain-text", "accept", "--mesh-token", OLD], "only applies with --tls shared"),
     ] {
         assert_exit(&run(&["config", "check"], flags), 2, &[words]);
     }

@@ -78,41 +78,41 @@ fn a_value_is_the_same_in_every_source() {
 fn a_value_that_cannot_be_meant_is_named_with_its_remedy_in_every_source() {
     let directory = Directory::new();
     for (setting, text, code, words) in [
-        ("target", "127.0.0.010:43001", 2, "write 127.0.0.10"),
-        ("target", "10.0.0.256:8081", 2, "no IPv4 address"),
-        ("target", "dns:10.0.0.256:8081", 2, "no IPv4 address"),
-        ("check", "ping:10.9.0.50-52", 2, "is a range of addresses"),
-        ("check", "tcp:10.9.0.50-10.9.0.52:22", 2, "is a range of addresses"),
-        ("check", "ping:10.9.0.0/24", 2, "is a network; write each address"),
-        ("check", "ping:fe80::2%eth0", 2, "cannot name an interface"),
-        ("network", "storage = 10.5.0.0", 2, "the prefix has no length"),
+        ("target", "127.0.0.010:43001", 2, "use 127.0.0.10"),
+        ("target", "10.0.0.256:8081", 2, "not a valid IPv4 address"),
+        ("target", "dns:10.0.0.256:8081", 2, "not a valid IPv4 address"),
+        ("check", "ping:10.9.0.50-52", 2, "is an address range"),
+        ("check", "tcp:10.9.0.50-10.9.0.52:22", 2, "is an address range"),
+        ("check", "ping:10.9.0.0/24", 2, "is a network; list each address"),
+        ("check", "ping:fe80::2%eth0", 2, "can't include an interface"),
+        ("network", "storage = 10.5.0.0", 2, "the prefix length is missing"),
         ("target", "süd.example:8081", 2, "xn--"),
         ("target", "owl:8081 # first", 2, "comment"),
-        ("target", "[owl:8081, duck:8081]", 2, "write a list as a,b without brackets"),
-        ("api-address", "127.0.0.010", 2, "write 127.0.0.10"),
-        ("join-address", "127.0.0.010", 2, "write 127.0.0.10"),
-        ("proxy-address", "010.0.0.0/8", 2, "write 10.0.0.0"),
-        ("otlp-url", "http://10.0.0.256:4318/", 2, "no IPv4 address"),
-        ("probe-interval", "5M", 2, "write minutes as 5m"),
-        ("retain-nodes", "1M", 0, "M stands for months"),
-        ("listen-port", "8081 # mesh", 2, "write a number"),
+        ("target", "[owl:8081, duck:8081]", 2, "list the values as a,b without brackets"),
+        ("api-address", "127.0.0.010", 2, "use 127.0.0.10"),
+        ("join-address", "127.0.0.010", 2, "use 127.0.0.10"),
+        ("proxy-address", "010.0.0.0/8", 2, "use 10.0.0.0"),
+        ("otlp-url", "http://10.0.0.256:4318/", 2, "not a valid IPv4 address"),
+        ("probe-interval", "5M", 2, "for minutes, use m, as in 5m"),
+        ("retain-nodes", "1M", 0, "M means months"),
+        ("listen-port", "8081 # mesh", 2, "use a number"),
         ("ui", "perhaps", 2, "choose on or off"),
         ("token-file", "/nonexistent/token\r", 2, "/nonexistent/token cannot be read"),
         ("ca-cert-path", "/nonexistent/ca.pem\r", 2, "cannot read /nonexistent/ca.pem: "),
         ("ca-cert-path", "-----BEGIN CERTIFICATE-----", 2, "a text that is no path"),
         ("token", "first-token and-more", 2, "character 12 of a token is white space"),
-        ("token", "first-token-of-mine-1 ; geheimnis-of-mine-2", 2, "write several tokens as "),
-        ("token-file", "/run/credentials/none.service/token", 2, "turn on nesting"),
+        ("token", "first-token-of-mine-1 ; geheimnis-of-mine-2", 2, "list multiple tokens as "),
+        ("token-file", "/run/credentials/none.service/token", 2, "enable nesting"),
         ("token-file", "~/token", 2, "~ and variables are not expanded here"),
         ("ca-cert-path", "$HOME/ca.pem", 2, "~ and variables are not expanded here"),
         ("token-file", "./nothing/token", 2, "/nothing/token cannot be read"),
-        ("probe-rate-max", "1.000", 0, "1.000 is read as 1; write 1000"),
-        ("otlp-url", "http://owl:4318", 0, "receivers usually have /v1/metrics"),
+        ("probe-rate-max", "1.000", 0, "1.000 is read as 1; use 1000"),
+        ("otlp-url", "http://owl:4318", 0, "most receivers expect /v1/metrics"),
         ("mesh-token", "süßes-geheimnis", 2, "character 2 of a token is not ASCII"),
         ("mesh-token", "TOKEN", 2, "placeholder"),
         ("name", "$HOSTNAME", 0, "$HOSTNAME is not expanded"),
-        ("name", "owl # first", 0, "includes the text after #"),
-        ("name", "Zu\u{308}rich", 0, "type it again"),
+        ("name", "owl # first", 0, "the text after # is read as part of the value"),
+        ("name", "Zu\u{308}rich", 0, "retype it"),
         ("name", "%H", 0, "placeholder"),
         ("name", "{{ inventory_hostname }}", 0, "placeholder"),
         ("name", "<name>", 0, "placeholder"),
@@ -181,25 +181,25 @@ fn mistakes_of_the_file_are_named_with_line_and_remedy() {
         (
             bytes("name = owl\nui = \"off\"\nprobe-rate-max = 12,5\n"),
             2,
-            &["line 1; texts stand in quotes", "line 3; numbers have a point"][..],
+            &["line 1; put strings in quotes", "line 3; use a decimal point"][..],
         ),
-        (bytes("name: owl\n"), 2, &["line 1; write name = \"", "with = in place of :"]),
-        (bytes("name\u{a0}= \"owl\"\n"), 2, &["line 1; it has a no-break space"]),
-        (bytes("name = “owl”\n"), 2, &["line 1; it has typographic quotes"]),
+        (bytes("name: owl\n"), 2, &["line 1; use = instead of :", "as in name = \""]),
+        (bytes("name\u{a0}= \"owl\"\n"), 2, &["line 1; replace the non-breaking space"]),
+        (bytes("name = “owl”\n"), 2, &["line 1; replace the curly quotes"]),
         (b"# first\nname = \"Z\xfcrich\"\n".to_vec(), 2, &["line 2 has", "save the file as UTF-8"]),
-        (bytes("listen-port = 08081\n"), 2, &["line 1; numbers begin without zeros"]),
-        (bytes("[label]\nrack = 0123\n"), 2, &["line 2; numbers begin without zeros"]),
-        (bytes("token-file = \"C:\\tokens\\api\"\n"), 2, &["line 1; a text with backslashes"]),
-        (bytes("token-file = \"no/token\"\n"), 2, &["begins in the current directory, /"]),
-        (bytes("ca-cert-path = \"no.pem\"\n"), 2, &["begins in the current directory, /"]),
-        (bytes("ui = on\n"), 2, &["line 1; texts stand in quotes, as in \"on\""]),
+        (bytes("listen-port = 08081\n"), 2, &["line 1; remove the leading zeros"]),
+        (bytes("[label]\nrack = 0123\n"), 2, &["line 2; remove the leading zeros"]),
+        (bytes("token-file = \"C:\\tokens\\api\"\n"), 2, &["line 1; put strings with backslashes"]),
+        (bytes("token-file = \"no/token\"\n"), 2, &["from the current directory, /"]),
+        (bytes("ca-cert-path = \"no.pem\"\n"), 2, &["from the current directory, /"]),
+        (bytes("ui = on\n"), 2, &["line 1; put strings in quotes, as in \"on\""]),
         (bytes("probe-rate-max = 1.000\n"), 0, &["1.000 is read as 1;"]),
-        (bytes("ui = [\"on\"]\n"), 2, &["for ui in line 1; write ui = \"on\""]),
-        (bytes("\u{feff}nmae = \"owl\"\n"), 2, &["key nmae in line 1", "did you mean name?"]),
+        (bytes("ui = [\"on\"]\n"), 2, &["for ui on line 1; use ui = \"on\""]),
+        (bytes("\u{feff}nmae = \"owl\"\n"), 2, &["key nmae on line 1", "did you mean name?"]),
         (bytes("name = \"NAME\"\n"), 2, &["placeholder"]),
-        (bytes("mesh-name = 2026.10\n"), 0, &["2026.10 as 2026.1; write it in quotes"]),
+        (bytes("mesh-name = 2026.10\n"), 0, &["2026.10 as 2026.1; put it in quotes"]),
         (bytes("listen-port = 8081.0\n"), 0, &[]),
-        (bytes("target = \"\"\n"), 2, &["an empty text for target in line 1"]),
+        (bytes("target = \"\"\n"), 2, &["an empty string for target on line 1"]),
         (wide, 0, &[]),
     ] {
         let file = directory.path("file.toml");
@@ -236,7 +236,7 @@ fn quotes_without_a_name_are_no_name() {
     let output = config("check", &[], &[("MESH_NAME", "\"\"")]);
     let said = stderr(&output);
     assert_eq!(output.status.code(), Some(2), "{said}");
-    assert!(said.starts_with("canary-bot: MESH_NAME: \"\" does not work"), "{said}");
+    assert!(said.starts_with("canary-bot: MESH_NAME: \"\" is invalid"), "{said}");
 }
 
 #[test]
@@ -250,7 +250,7 @@ fn a_port_after_an_address_without_brackets_is_a_warning() {
         let output = config("check", &["--join-address", address], &[]);
         let said = stderr(&output);
         assert_eq!(output.status.code(), Some(0), "{said}");
-        assert_eq!(said.contains("write [2001:db8::7]:8081"), is_ambiguous, "{said}");
+        assert_eq!(said.contains("use [2001:db8::7]:8081"), is_ambiguous, "{said}");
     }
 }
 
@@ -282,11 +282,11 @@ fn every_authority_of_a_bundle_is_read_or_named() {
         // The second authority has signed the bot's certificate.
         let output = check(&bundle);
         assert_exit(&output, 0, &[]);
-        assert!(!stderr(&output).contains("left out"), "{}", stderr(&output));
+        assert!(!stderr(&output).contains("skipping a certificate"), "{}", stderr(&output));
     }
     let foreign = first.replace("CERTIFICATE", "PKCS7");
     let said = stderr(&check(format!("{foreign}{second}").as_bytes()));
-    assert!(said.contains("left out") && said.contains("PKCS7"), "{said}");
+    assert!(said.contains("skipping a certificate") && said.contains("PKCS7"), "{said}");
 }
 
 #[test]

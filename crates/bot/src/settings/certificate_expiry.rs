@@ -12,11 +12,12 @@ const EXPIRY_REPEAT: (Duration, Duration) =
     (Duration::from_secs(24 * 3600), Duration::from_secs(3600));
 
 /// The bot reads its files again, but systemd passes copies of them to a service that starts.
-const RENEW: &str = "renew it; the file is read again, by a systemd service after a restart";
+const RENEW: &str =
+    "renew it; the bot reloads the file automatically, but a systemd service needs a restart";
 
 /// Warnings about certificates that are in use.
 pub(crate) fn warnings(set: &Set) -> Vec<String> {
-    let left_out = set.left_out.iter().map(|why| format!("a certificate is left out: {why}"));
+    let left_out = set.left_out.iter().map(|why| format!("skipping a certificate: {why}"));
     left_out.chain(ending(set, SystemTime::now())).collect()
 }
 
@@ -26,7 +27,7 @@ fn ending(set: &Set, now: SystemTime) -> Vec<String> {
         set.own.iter().chain(&set.authorities).filter_map(|facts| Some((facts, left(facts, now)?)));
     soon.map(|(facts, left)| {
         format!(
-            "the certificate of {} ends on {}, in {}",
+            "the certificate for {} expires on {}, in {}",
             facts.subject,
             facts.dates.1,
             rounded_length(left)
@@ -73,14 +74,16 @@ impl Expiry {
             error!(
                 subject,
                 date,
-                "this bot's certificate has expired: no probe and no call by TLS can succeed; {RENEW}"
+                "this bot's certificate has expired, so all probes and requests over TLS will \
+                 fail; {RENEW}"
             );
         }
         for facts in set.authorities.iter().filter(|facts| now >= facts.not_after) {
             error!(
                 subject = facts.subject,
                 date = facts.dates.1,
-                "an authority has expired: what it signed is refused; renew both"
+                "a CA has expired, so the certificates it signed are rejected; renew the CA and \
+                 those certificates"
             );
         }
     }

@@ -16,8 +16,8 @@ use super::sources::{Origin, SettingError, Sources, variables_beside, written_be
 use super::{Settings, named_files};
 
 /// The advice for settings that work for a command, and not for the running bot.
-pub(crate) const UNREADABLE_REMEDY: &str = "the service has its own user and variables; \
-    to give it a secret file, run `canary-bot join` or `init` again";
+pub(crate) const UNREADABLE_REMEDY: &str = "the service has its own user and environment; to \
+    give it access to a secret file, run `canary-bot join` or `init` again";
 
 /// The configuration file of a bot, and the settings with which the bot started.
 #[derive(Debug)]
@@ -89,7 +89,7 @@ impl ConfigFiles {
                 let is_gone = self.readable[path] && !path.exists();
                 let gone = is_gone.then(|| io::ErrorKind::NotFound.into());
                 if let Some(error) = files::read(path, 0).err().or(gone) {
-                    errors.push(SettingError(format!("{origin}: a file cannot be read: {error}")));
+                    errors.push(SettingError(format!("{origin}: cannot read a file: {error}")));
                 }
             }
         }

@@ -47,10 +47,10 @@ impl Parser<'_> {
     /// Refuses a placeholder from `config init` that would otherwise pass as a valid value.
     fn refuse_placeholder(&mut self, flag: &Flag, given: &Given) {
         let remedy = match flag.kind {
-            ValueKind::Token => "make one by canary-bot token new",
+            ValueKind::Token => "create a token with canary-bot token new",
             // NAME is a valid host name, so these only count as placeholders in the file.
             ValueKind::Name | ValueKind::Label | ValueKind::Pair if is_from_file(given) => {
-                "write a value, or remove the line"
+                "set a real value or remove the line"
             }
             _ => return,
         };
@@ -58,14 +58,15 @@ impl Parser<'_> {
         if given.values.iter().any(|value| value == placeholder) {
             self.problem(
                 given,
-                format!("{placeholder} is the placeholder of canary-bot config init; {remedy}"),
+                format!("{placeholder} is a placeholder from canary-bot config init; {remedy}"),
             );
         }
     }
 
     fn lint_comments(&mut self, flag: &Flag, given: &Given) {
         if given.values.iter().any(|value| has_comment(flag.kind, value)) {
-            let what = "the value includes the text after #; put the comment on a line of its own";
+            let what = "the text after # is read as part of the value; put the comment on a line \
+                of its own";
             // A bot that does not start shows no warnings.
             match self.problems.is_empty() {
                 true => self.warn(given, what),
@@ -78,7 +79,7 @@ impl Parser<'_> {
     fn lint_urls(&mut self, given: &Given) {
         if given.values.iter().any(|url| ["${", "$(", "{{"].iter().any(|start| url.contains(start)))
         {
-            self.warn(given, "a variable in the URL is not expanded here; write its value");
+            self.warn(given, "variables in the URL are not expanded; use the actual value");
         }
     }
 
@@ -103,7 +104,7 @@ impl Parser<'_> {
     /// The messages don't repeat the path, because a user may have put a token there by mistake.
     fn explain_missing_path(&mut self, flag: &Flag, given: &Given, path: &str) {
         if path.starts_with("~/") || variable(path).is_some() {
-            self.problem(given, "~ and variables are not expanded here; write the whole path");
+            self.problem(given, "~ and variables are not expanded here; use the full path");
         } else if flag.key != Key::DataDir // The bot creates this directory.
             && Path::new(path).is_relative()
             && is_from_file(given)
@@ -112,7 +113,7 @@ impl Parser<'_> {
             let start = start.display();
             self.problem(
                 given,
-                format!("a relative path begins in the current directory, {start}"),
+                format!("relative paths are resolved from the current directory, {start}"),
             );
         }
     }
@@ -129,7 +130,8 @@ impl Parser<'_> {
             && address.parse::<Ipv6Addr>().is_ok()
         {
             self.warnings.push(format!(
-                "{}: {value} is read as an address without a port; write [{address}]:{port} if {port} is the port",
+                "{}: {value} is read as an address without a port; use [{address}]:{port} if \
+                 {port} is the port",
                 given.origin
             ));
         }
@@ -144,7 +146,8 @@ impl Parser<'_> {
         let empty = self.sources.empty_variables(&ACCESS_CONTROLS);
         if !has_token && !wants_certificates && !empty.is_empty() {
             let words = format!(
-                "{}: an empty variable counts as unset, so the mesh port is open to everyone who can reach it; set a mesh token, or certificates",
+                "{}: an empty variable counts as unset, so the mesh port is open to anyone who \
+                 can reach it; set a mesh token or certificates",
                 empty.join(", ")
             );
             self.warnings.push(words);
@@ -161,7 +164,7 @@ fn lint_thousands(value: &str) -> Option<String> {
     let (whole, rest) = value.split_once('.')?;
     let is_group = rest.len() == 3 && (1..=3).contains(&whole.len()) && !whole.starts_with('0');
     let number: f64 = value.parse().ok().filter(|_| is_group)?;
-    Some(format!("{value} is read as {number}; write {whole}{rest} if you mean thousands"))
+    Some(format!("{value} is read as {number}; use {whole}{rest} if you mean thousands"))
 }
 
 /// Whether a value ends in a comment. Environment files keep a trailing comment as part of the value.
@@ -178,18 +181,21 @@ fn has_comment(kind: ValueKind, value: &str) -> bool {
 /// The warning about an unexpanded variable, a template placeholder or decomposed accents.
 fn lint_text(value: &str) -> Option<String> {
     if let Some(variable) = variable(value) {
-        return Some(format!("{variable} is not expanded here; write its value"));
+        return Some(format!("{variable} is not expanded here; use the actual value"));
     }
     if is_unreplaced(value.split_once('=').map_or(value, |(_, value)| value)) {
         return Some(format!(
-            "{value:?} is a placeholder, which is not replaced here; write a value"
+            "{value:?} is a placeholder that was never filled in; use the actual value"
         ));
     }
     // Combining marks after a letter, if both also exist as a single character (Unicode NFD).
     let is_mark = |c: char| matches!(c, '\u{300}'..='\u{304}' | '\u{306}'..='\u{30c}' | '\u{327}' | '\u{328}');
     let mut letters = value.chars().zip(value.chars().skip(1));
     letters.any(|(letter, mark)| letter.is_ascii_alphabetic() && is_mark(mark)).then(|| {
-        format!("{value:?} stores accents as separate characters (Unicode NFD), so the same text does not match when typed; type it again")
+        format!(
+            "{value:?} stores accents as separate characters (Unicode NFD), so it won't match \
+             the same text when typed; retype it"
+        )
     })
 }
 

@@ -25,17 +25,20 @@ impl FromStr for Network {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let (name, prefix) = text.split_once('=').ok_or("it has no name")?;
+        let (name, prefix) = text.split_once('=').ok_or("the name is missing")?;
         let (name, prefix) = (name.trim().to_ascii_lowercase(), prefix.trim());
         let is_valid = |sign: u8| sign.is_ascii_alphanumeric() || b"-_".contains(&sign);
         if name.is_empty() || name.len() > NAME_BYTES_MAX || !name.bytes().all(is_valid) {
-            return Err(format!("a name has at most {NAME_BYTES_MAX} letters, digits, - or _"));
+            return Err(format!("the name must be 1 to {NAME_BYTES_MAX} letters, digits, - or _"));
         }
         if name == MAIN {
-            return Err("this is the name of the network of --join-address; choose another".into());
+            return Err(
+                "that name is reserved for the --join-address network; choose a different one"
+                    .into(),
+            );
         }
         if !prefix.contains('/') {
-            return Err("the prefix has no length".to_owned());
+            return Err("the prefix length is missing".to_owned());
         }
         let prefix = parse::network(&prefix.replace(['[', ']'], ""))?.trunc();
         let is_local = match prefix.addr() {
@@ -43,7 +46,9 @@ impl FromStr for Network {
             IpAddr::V6(first) => first.is_loopback() || first.is_unicast_link_local(),
         };
         if is_local {
-            return Err("a bot uses no loopback or link-local address; give another prefix".into());
+            return Err(
+                "loopback and link-local addresses aren't supported; use a different prefix".into(),
+            );
         }
         Ok(Self { name, prefix })
     }
@@ -65,7 +70,7 @@ impl Network {
 
 impl Parser<'_> {
     pub(super) fn networks(&mut self) -> Vec<Network> {
-        let remedy = "write NAME=PREFIX, such as storage=10.5.0.0/24 or ipv6=::/0";
+        let remedy = "use NAME=PREFIX, such as storage=10.5.0.0/24 or ipv6=::/0";
         let mut networks = self.each(Key::Network, remedy, Network::from_str);
         networks.sort_by(|one, other| one.name.cmp(&other.name));
         networks.dedup();
@@ -77,7 +82,7 @@ impl Parser<'_> {
             );
         }
         if networks.len() > NETWORKS_MAX {
-            self.problem_of(Key::Network, format!("give at most {NETWORKS_MAX} networks"));
+            self.problem_of(Key::Network, format!("at most {NETWORKS_MAX} networks are allowed"));
         }
         networks
     }

@@ -33,16 +33,15 @@ impl Parser<'_> {
         let legacy = self.choice(Key::MetricsLegacy, on_or_off);
         let page = self.choice(Key::Ui, on_or_off);
         let pairs_max = self.value(Key::MetricsPairsMax, |value| {
-            parse::whole::<u32>(value).ok_or("write a whole number")
+            parse::whole::<u32>(value).ok_or("use a whole number")
         });
         let metrics = Metrics { level, nodes_shared, legacy, pairs_max: pairs_max as usize };
-        let pins =
-            self.each(Key::MetricsPin, "write SOURCE/TARGET, the names of two nodes", |value| {
-                let (source, target) =
-                    value.split_once('/').ok_or_else(|| "it has no /".to_owned())?;
-                let name = |text: &str| text.parse::<NodeName>().map_err(|error| error.to_string());
-                Ok::<_, String>((name(source)?, name(target)?))
-            });
+        let pins = self.each(Key::MetricsPin, "use two node names, as in SOURCE/TARGET", |value| {
+            let (source, target) =
+                value.split_once('/').ok_or_else(|| "the / is missing".to_owned())?;
+            let name = |text: &str| text.parse::<NodeName>().map_err(|error| error.to_string());
+            Ok::<_, String>((name(source)?, name(target)?))
+        });
         let history = self.history();
         Content { metrics, page, pins, history, ..Content::default() }
     }
@@ -58,7 +57,7 @@ impl Parser<'_> {
     fn history(&mut self) -> HistoryConfig {
         let given = self.one(Key::DataDir, |path| match path.to_ascii_lowercase().as_str() {
             "false" | "true" | "off" | "no" | "null" => {
-                Err("write the path of a directory, or leave the setting out")
+                Err("use a directory path, or remove the setting")
             }
             _ => Ok(PathBuf::from(path)),
         });
@@ -73,8 +72,8 @@ impl Parser<'_> {
         };
         let bytes_max = self.one(Key::HistorySize, |value| match parse::size(value) {
             Some(bytes) if bytes >= HISTORY_BYTES_MIN => Ok(bytes),
-            Some(_) => Err("choose at least 1MB"),
-            None => Err("write a size such as 500MB or 2GiB"),
+            Some(_) => Err("the minimum is 1MB"),
+            None => Err("use a size such as 500MB or 2GiB"),
         });
         HistoryConfig { directory, bytes_max: bytes_max.unwrap_or(usual) }
     }
@@ -85,7 +84,7 @@ impl Parser<'_> {
             Duration::from_secs(1)..=Duration::from_secs(3600);
         let interval = self.value(Key::PushInterval, |value| match time(value) {
             Ok(interval) if INTERVALS.contains(&interval) => Ok(interval),
-            Ok(_) => Err("choose from 1s to 1h".to_owned()),
+            Ok(_) => Err("must be between 1s and 1h".to_owned()),
             Err(error) => Err(error),
         });
         let mut destinations = Vec::new();
@@ -104,7 +103,7 @@ impl Parser<'_> {
                 Ok(origin) => {
                     if origin.path().split('?').next() == Some("/") {
                         self.warnings.push(format!(
-                            "{}: the URL has no path; receivers usually have {usual}",
+                            "{}: the URL has no path; most receivers expect {usual}",
                             given.origin
                         ));
                     }
@@ -138,9 +137,9 @@ impl Parser<'_> {
         let (given, value) = self.given(Key::WatchdogUrl)?;
         let watchdog = Watchdog::new(&value).map_err(|error| match error {
             OriginError::UserInfo => {
-                format!("{error}; put them into a file, and add #token-file=PATH")
+                format!("{error}; put the credentials in a file and add #token-file=PATH")
             }
-            OriginError::Form => format!("it does not work: {}", parse::why_no_url(&value, &error)),
+            OriginError::Form => format!("invalid URL: {}", parse::why_no_url(&value, &error)),
         });
         match watchdog.clone().and_then(|watchdog| watchdog.review()) {
             Ok(warnings) => self.warnings.extend(warnings),
@@ -158,7 +157,7 @@ impl Parser<'_> {
             ..TokenSource::default()
         };
         if self.sources.get(url).is_none() {
-            self.problem(&given, format!("nothing is sent anywhere without --{url}"));
+            self.problem(&given, format!("this has no effect without --{url}"));
         }
         match credentials.read() {
             Ok(loaded) => {
@@ -174,16 +173,17 @@ impl Parser<'_> {
 
     fn warn_of_plain_text(&mut self, file: Key, credentials: &TokenSource, origin: &Origin) {
         if credentials.file.is_some() && !origin.is_secure() {
-            self.warnings
-                .push(format!("--{file}: the secret goes to {origin} in plain text; use https"));
+            self.warnings.push(format!(
+                "--{file}: the credentials are sent to {origin} in plain text; use https"
+            ));
         }
     }
 
     /// Reports a text that is no URL. It may contain a key, so the message does not repeat it.
     fn no_url(&mut self, given: &Given, value: &str, error: &OriginError, file: Key) {
         let why = match error {
-            OriginError::UserInfo => format!("{error}; give them by --{file}"),
-            OriginError::Form => format!("it does not work: {}", parse::why_no_url(value, error)),
+            OriginError::UserInfo => format!("{error}; pass the credentials with --{file}"),
+            OriginError::Form => format!("invalid URL: {}", parse::why_no_url(value, error)),
         };
         self.problem(given, why);
     }
@@ -200,12 +200,13 @@ impl Parser<'_> {
         let trust = Materials { mode: Mode::Edge, ca, ..Materials::default() };
         match (paths, is_needed) {
             (Some(given), _) if given.values.is_empty() => {
-                self.problem(&given, "no path is given; name the file, or leave the setting out");
+                self.problem(&given, "the path is empty; specify a file or remove the setting");
             }
             (Some(given), false) => {
                 self.problem(
                     &given,
-                    "nothing is sent to https or checked there; remove it, or write https",
+                    "no receiver or service check uses https; remove this setting or use an \
+                     https URL",
                 );
             }
             (_, false) => return Materials::default(),

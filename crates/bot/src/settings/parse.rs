@@ -25,13 +25,13 @@ pub(crate) fn time(text: &str) -> Result<Duration, String> {
     });
     // The library's error is about single characters of the text, so it is replaced.
     humantime::parse_duration(&units.collect::<String>())
-        .map_err(|_| "it is no length of time; write one such as 3s, 500ms or 24h".to_owned())
+        .map_err(|_| "not a duration; use a value such as 3s, 500ms or 24h".to_owned())
 }
 
 /// Advice about a duration whose unit may differ from the one that the user meant.
 pub(super) fn unit_to_check(text: &str) -> Option<&'static str> {
     let mut units = text.split(|c: char| !c.is_alphabetic());
-    units.any(|unit| unit == "M").then_some("M stands for months; write minutes as 5m")
+    units.any(|unit| unit == "M").then_some("M means months; for minutes, use m, as in 5m")
 }
 
 /// Parses a whole number, which programs also write as `8081.0`.
@@ -96,12 +96,12 @@ pub(super) fn shown(value: &str) -> Cow<'_, str> {
 pub(crate) fn check_host(host: &str) -> Result<(), String> {
     if !host.is_ascii() {
         return Err(format!(
-            "{host} has letters that are not ASCII; write the name as DNS has it, which begins with xn--"
+            "{host} contains non-ASCII characters; use its Punycode form, which starts with xn--"
         ));
     }
     let is_numeric = host.bytes().all(|sign| sign.is_ascii_digit() || b".-".contains(&sign));
     if is_numeric && host.contains('-') && host.matches('.').count() >= 3 {
-        return Err(format!("{host} is a range of addresses; write each address by itself"));
+        return Err(format!("{host} is an address range; list each address separately"));
     }
     let labels: Vec<_> = host.trim_end_matches('.').split('.').collect();
     let is_number = |label: &&str| {
@@ -116,8 +116,13 @@ pub(crate) fn check_host(host: &str) -> Result<(), String> {
     let parts: Option<Vec<u8>> = labels.iter().map(|label| label.parse().ok()).collect();
     let meant = parts.and_then(|parts| <[u8; 4]>::try_from(parts).ok()).map(Ipv4Addr::from);
     Err(meant.map_or_else(
-        || format!("{host} is no IPv4 address; write four numbers from 0 to 255, as in 192.0.2.10"),
-        |meant| format!("{host} is no IPv4 address; write {meant}, without zeros before a number"),
+        || {
+            format!(
+                "{host} is not a valid IPv4 address; use four numbers from 0 to 255, as in \
+                 192.0.2.10"
+            )
+        },
+        |meant| format!("{host} is not a valid IPv4 address; use {meant}, without leading zeros"),
     ))
 }
 
@@ -125,7 +130,7 @@ pub(crate) fn check_host(host: &str) -> Result<(), String> {
 pub(crate) fn target(text: &str) -> Result<Target, String> {
     match seed(text)? {
         Seed::Fixed(target) => Ok(target),
-        Seed::Dns(_) => Err("write one host as HOST:PORT".to_owned()),
+        Seed::Dns(_) => Err("specify a single host as HOST:PORT".to_owned()),
     }
 }
 
@@ -144,24 +149,28 @@ pub(super) fn seed(text: &str) -> Result<Seed, String> {
 /// Parses a check of a service outside the mesh.
 pub(super) fn check(text: &str) -> Result<CheckSetting, String> {
     if has_login(text) {
-        return Err("it has a user or a password; put them into a file, and add #token-file=PATH to the URL".to_owned());
+        return Err(
+            "the URL contains a username or password; put the credentials in a file and add \
+             #token-file=PATH to the URL"
+                .to_owned(),
+        );
     }
     let (scheme, rest) = text.split_once(':').unwrap_or_default();
     let host = rest.split('#').next().unwrap_or(rest);
     match scheme.to_ascii_lowercase().as_str() {
         "tcp" | "closed" | "dns" | "ping" if rest.starts_with("//") => {
-            return Err("remove //".to_owned());
+            return Err("remove the //".to_owned());
         }
-        "dns" if rest.contains(':') => return Err("remove the port, and write dns:NAME".to_owned()),
+        "dns" if rest.contains(':') => return Err("remove the port and use dns:NAME".to_owned()),
         "ping" if host.parse::<IpNet>().is_ok() => {
-            return Err(format!("{host} is a network; write each address by itself"));
+            return Err(format!("{host} is a network; list each address separately"));
         }
         "ping" if host.contains('%') => {
             return Err(
-                "an address cannot name an interface; write one that is not link-local".to_owned()
+                "the address can't include an interface; use one that is not link-local".to_owned()
             );
         }
-        "icmp" => return Err("write ping:HOST".to_owned()),
+        "icmp" => return Err("use ping:HOST".to_owned()),
         _ => {}
     }
     let check = text.parse::<CheckSetting>().map_err(|error| error.to_string())?;
@@ -181,7 +190,7 @@ pub(super) fn address(text: &str) -> Result<IpAddr, NoAddress> {
         return Ok(ip);
     }
     if bare.parse::<SocketAddr>().is_ok() {
-        let why = "write the address alone; ports have settings of their own";
+        let why = "leave out the port, which has its own setting";
         return Err(NoAddress::Mistake(why.to_owned()));
     }
     check_host(bare).map_err(NoAddress::Mistake)?;
@@ -192,7 +201,9 @@ pub(super) fn address(text: &str) -> Result<IpAddr, NoAddress> {
         })?;
     let found: Vec<_> = answers.flatten().map(|answer| answer.sockaddr.ip()).collect();
     let found = found.iter().find(|ip| ip.is_ipv4()).or(found.first());
-    found.copied().ok_or_else(|| NoAddress::Mistake("the name has no address".to_owned()))
+    found
+        .copied()
+        .ok_or_else(|| NoAddress::Mistake("the name doesn't resolve to any address".to_owned()))
 }
 
 /// Why a setting gives no address to listen on.
@@ -201,11 +212,13 @@ pub(super) enum NoAddress {
     #[error("{0}")]
     Mistake(String),
     #[error(
-        "it is no address, and no name that this host knows ({0}); write an address of this host, or 0.0.0.0 or :: for all"
+        "not an IP address or a name that this host can resolve ({0}); use one of this host's \
+         addresses, or 0.0.0.0 or :: for all of them"
     )]
     Unknown(std::io::Error),
     #[error(
-        "no DNS server answers for this name ({0}); check the resolver, or write an address of this host, or 0.0.0.0 or :: for all"
+        "no DNS server responded for this name ({0}); check the resolver, or use one of this \
+         host's addresses, or 0.0.0.0 or :: for all of them"
     )]
     DnsFails(std::io::Error),
 }
@@ -214,7 +227,7 @@ pub(super) enum NoAddress {
 pub(super) fn network(text: &str) -> Result<IpNet, String> {
     check_host(text.split_once('/').map_or(text, |(address, _)| address))?;
     let address = || text.parse::<IpAddr>().ok().map(IpNet::from);
-    text.parse().ok().or_else(address).ok_or_else(|| "it is no address and no network".to_owned())
+    text.parse().ok().or_else(address).ok_or_else(|| "not an IP address or network".to_owned())
 }
 
 /// Explains why a text is no URL of an HTTP server. The rest of the text may be a secret, so the
@@ -224,7 +237,7 @@ pub(crate) fn why_no_url(text: &str, error: &OriginError) -> String {
         ["http", "https"].iter().any(|known| known.eq_ignore_ascii_case(scheme))
     };
     let Some((_, rest)) = text.split_once("://").filter(has_scheme) else {
-        return format!("it does not begin with http:// or https://; {error}");
+        return format!("it must start with http:// or https://; {error}");
     };
     if *error != OriginError::Form || rest.contains('@') {
         return error.to_string();
@@ -232,13 +245,13 @@ pub(crate) fn why_no_url(text: &str, error: &OriginError) -> String {
     let is_refused = |c: char| c.is_whitespace() || c.is_ascii_control() || "\"<>\\^`".contains(c);
     if let Some((index, c)) = text.chars().enumerate().find(|(_, c)| is_refused(*c)) {
         let spelled = encoded(&c.to_string());
-        return format!("character {} cannot be in a URL; write it as {spelled}", index + 1);
+        return format!("character {} is not allowed in a URL; encode it as {spelled}", index + 1);
     }
     let authority = rest.split(['/', '?', '#']).next().unwrap_or_default();
     let (host, port) = match authority.rsplit_once(']') {
         Some((host, rest)) => (host.trim_start_matches('['), rest.strip_prefix(':')),
         None if authority.matches(':').count() > 1 => {
-            return format!("an IPv6 address stands in brackets, as in [::1]; {error}");
+            return format!("IPv6 addresses must be in brackets, as in [::1]; {error}");
         }
         None => match authority.split_once(':') {
             Some((host, port)) => (host, Some(port)),
@@ -250,14 +263,14 @@ pub(crate) fn why_no_url(text: &str, error: &OriginError) -> String {
     }
     let is_number = |port: &str| port.bytes().all(|digit| digit.is_ascii_digit());
     let mistake = match port {
-        _ if host.is_empty() => "it has no host".to_owned(),
-        Some("") => "it has a colon without a port".to_owned(),
-        Some(port) if !is_number(port) => "its port is no number".to_owned(),
+        _ if host.is_empty() => "the host is missing".to_owned(),
+        Some("") => "the port is missing after the colon".to_owned(),
+        Some(port) if !is_number(port) => "the port is not a number".to_owned(),
         Some(port) if port.parse::<u16>().is_ok_and(|port| port > 0) => {
-            format!("{host} is no name of a host")
+            format!("{host} is not a valid host name")
         }
-        Some(port) => format!("{port} is no port, which is from 1 to 65535"),
-        None => format!("{host} is no name of a host"),
+        Some(port) => format!("{port} is not a valid port (1 to 65535)"),
+        None => format!("{host} is not a valid host name"),
     };
     format!("{mistake}; {error}")
 }
@@ -288,8 +301,8 @@ mod tests {
             said
         };
         for (host, remedy) in [
-            ("127.0.0.010", "write 127.0.0.10"),
-            ("010.0.0.1", "write 10.0.0.1"),
+            ("127.0.0.010", "use 127.0.0.10"),
+            ("010.0.0.1", "use 10.0.0.1"),
             ("10.0.0.256", "from 0 to 255"),
             ("127.1", "four numbers"),
             ("2130706433", "four numbers"),
@@ -311,18 +324,18 @@ mod tests {
     #[test]
     fn the_mistake_in_a_url_is_named_without_its_secrets() {
         for (text, mistake) in [
-            ("owl:9093/secret", "does not begin with http://"),
-            ("htps://owl/secret", "does not begin with http://"),
-            ("http:/owl/secret", "does not begin with http://"),
-            ("http:///secret", "it has no host"),
-            ("http://:9093/secret", "it has no host"),
-            ("http://owl:/secret", "a colon without a port"),
-            ("http://owl:x9093/secret", "its port is no number"),
-            ("http://owl:99999/secret", "99999 is no port"),
-            ("http://owl:0/secret", "0 is no port"),
-            ("http://owl..net/secret", "owl..net is no name of a host"),
+            ("owl:9093/secret", "must start with http://"),
+            ("htps://owl/secret", "must start with http://"),
+            ("http:/owl/secret", "must start with http://"),
+            ("http:///secret", "the host is missing"),
+            ("http://:9093/secret", "the host is missing"),
+            ("http://owl:/secret", "the port is missing after the colon"),
+            ("http://owl:x9093/secret", "the port is not a number"),
+            ("http://owl:99999/secret", "99999 is not a valid port"),
+            ("http://owl:0/secret", "0 is not a valid port"),
+            ("http://owl..net/secret", "owl..net is not a valid host name"),
             ("http://::1:9093/secret", "in brackets"),
-            ("http://owl/secret hook", "character 18 cannot be in a URL; write it as %20"),
+            ("http://owl/secret hook", "character 18 is not allowed in a URL; encode it as %20"),
             ("http://owl:se cret@owl/", "write http://HOST:PORT"),
             ("http://me:secret@owl/", "no place for a user"),
         ] {
@@ -369,7 +382,7 @@ mod tests {
         assert_eq!(time("1M").unwrap(), time("1 month").unwrap());
         assert_eq!(time("1M 2H").unwrap(), time("1 month 2h").unwrap());
         for text in ["3", "1,5s", "PT3S", ""] {
-            assert!(time(text).unwrap_err().contains("; write"), "{text}");
+            assert!(time(text).unwrap_err().contains("; use"), "{text}");
         }
     }
 }

@@ -18,7 +18,7 @@ impl Parser<'_> {
                             Some(line) => format!("{}, line {line}", given.origin),
                             None => given.origin.to_string(),
                         };
-                        let problem = format!("{place}: {text:?} does not work: {error}");
+                        let problem = format!("{place}: {text:?} is invalid: {error}");
                         self.problems.push(SettingError(problem));
                     }
                 }

@@ -31,7 +31,7 @@ const POLL_INTERVAL: Duration = Duration::from_secs(2);
 const READ_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The name of the mesh tokens in the log.
-const MESH_TOKENS: &str = "tokens of the mesh";
+const MESH_TOKENS: &str = "mesh tokens";
 
 /// Why a token, a certificate or a key cannot be read.
 #[derive(Debug, thiserror::Error)]
@@ -118,7 +118,9 @@ impl Watched {
             });
             match began {
                 Ok(_) => self.reading = Some((reading, Instant::now())),
-                Err(error) => self.fail(format!("no thread to read files: {error}"), reloads),
+                Err(error) => {
+                    self.fail(format!("cannot start a thread to read files: {error}"), reloads)
+                }
             }
         }
     }
@@ -136,10 +138,7 @@ impl Watched {
                         apply();
                         self.broken = None;
                         reloads.done.fetch_add(1, Relaxed);
-                        info!(
-                            what = self.what,
-                            "files of secrets were read again and are in force"
-                        );
+                        info!(what = self.what, "reloaded secret files");
                     }
                     Some(Err(why)) => self.fail(why, reloads),
                     None => {}
@@ -148,7 +147,10 @@ impl Watched {
             Err(TryRecvError::Empty) if since.elapsed() > READ_TIMEOUT => {
                 let seconds = READ_TIMEOUT.as_secs();
                 self.fail(
-                    format!("reading hangs for more than {seconds} s: a lost mount?"),
+                    format!(
+                        "the read has been hanging for more than {seconds} s; check for a lost \
+                         mount"
+                    ),
                     reloads,
                 );
             }
@@ -156,7 +158,7 @@ impl Watched {
             Err(TryRecvError::Disconnected) => {
                 self.reading = None;
                 self.fail(
-                    "reading failed by a fault of this bot; please report it".to_owned(),
+                    "the read failed because of a bug in canary-bot; please report it".to_owned(),
                     reloads,
                 );
             }
@@ -166,7 +168,11 @@ impl Watched {
     fn fail(&mut self, why: String, reloads: &Reloads) {
         if self.broken.as_ref() != Some(&why) {
             reloads.failed.fetch_add(1, Relaxed);
-            error!(what = self.what, %why, "changed files of secrets do not work; what was read before stays in force. Correct the file");
+            error!(
+                what = self.what,
+                %why,
+                "cannot reload secret files; keeping the previous contents until you fix them"
+            );
             self.broken = Some(why);
         }
     }
@@ -200,12 +206,12 @@ impl Secrets {
             proxies: settings.proxies.clone().into(),
             reloads: Arc::clone(&secrets.reloads),
         };
-        let tokens = secrets.add_tokens("tokens of the API", &settings.api_tokens)?;
-        let operators = secrets.add_tokens("tokens of operators", &settings.operator_tokens)?;
+        let tokens = secrets.add_tokens("API tokens", &settings.api_tokens)?;
+        let operators = secrets.add_tokens("operator tokens", &settings.operator_tokens)?;
         let api = Guard { tokens, tls: secrets.in_force.clone(), ..mesh.clone() };
         let guards = Guards { api, mesh, operators };
 
-        let what = "authorities for receivers of metrics and alerts";
+        let what = "CAs for metrics and alert receivers";
         let trusted = secrets.add_set(what, &settings.push_trust, Materials::load)?;
         let checks_trust =
             match settings.checks.iter().filter_map(CheckSetting::check).any(Check::is_secure) {
@@ -213,7 +219,7 @@ impl Secrets {
                 false => &Materials::default(),
             };
         // Checked URLs may be public, even if the receivers have an authority of their own.
-        let what = "authorities for checked URLs";
+        let what = "CAs for service checks";
         let checks_trusted = secrets.add_set(what, checks_trust, Materials::load_with_system)?;
 
         let mut receivers =
@@ -223,12 +229,12 @@ impl Secrets {
                 protocol: *protocol,
                 receiver: origin.clone(),
                 interval: *interval,
-                credentials: secrets.add_tokens("tokens for a receiver of metrics", credentials)?,
+                credentials: secrets.add_tokens("metrics receiver credentials", credentials)?,
                 tls: trusted.clone(),
             });
         }
         // An authority for an internal server must not stop alerts to a public chat tool.
-        let (what, trust) = ("authorities for receivers of alerts", &settings.push_trust);
+        let (what, trust) = ("CAs for alert receivers", &settings.push_trust);
         let is_used = settings.alerts.is_some() || settings.watchdog.is_some();
         let trusted = match is_used && !trust.ca.is_empty() {
             true => secrets.add_set(what, trust, Materials::load_with_system)?,
@@ -237,7 +243,7 @@ impl Secrets {
         receivers.watchdog =
             settings.watchdog.clone().map(|of| Watchdog { tls: trusted.clone(), ..of });
         if let Some((receiver, credentials)) = &settings.alerts {
-            let tokens = secrets.add_tokens("tokens for the receiver of alerts", credentials)?;
+            let tokens = secrets.add_tokens("alert receiver credentials", credentials)?;
             receivers.alerts = Some(receiver.clone().secured(tokens, trusted));
         }
         Ok((secrets, guards, receivers))
@@ -309,7 +315,7 @@ impl Secrets {
             let (set, in_force) =
                 (load_set(&read).map_err(|error| error.to_string())?, in_force.clone());
             Ok(Box::new(move || {
-                set.left_out.iter().for_each(|why| warn!("a certificate is left out: {why}"));
+                set.left_out.iter().for_each(|why| warn!("skipping a certificate: {why}"));
                 in_force.swap(set);
             }) as Apply)
         };

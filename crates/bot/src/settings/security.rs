@@ -35,7 +35,7 @@ impl Parser<'_> {
                             Origin::File(..) => "[\"A\", \"B\"]",
                             _ => "A,B",
                         };
-                        self.problem(&given, format!("{error}; write several tokens as {several}"));
+                        self.problem(&given, format!("{error}; list multiple tokens as {several}"));
                     }
                 }
             }
@@ -52,7 +52,11 @@ impl Parser<'_> {
         let is_both =
             |token: &Token| reading.iter().any(|reading| reading.reveal() == token.reveal());
         if source.load().is_ok_and(|tokens| tokens.iter().any(is_both)) {
-            self.problem_of(Key::OperatorTokenFile, "it has a token of the API, whose holders may only read; make another by canary-bot token new");
+            self.problem_of(
+                Key::OperatorTokenFile,
+                "the file contains a read-only API token; create a separate operator token with \
+                 canary-bot token new",
+            );
         }
         source
     }
@@ -72,7 +76,8 @@ impl Parser<'_> {
                 _ => format!("--{file}"),
             };
             let words = format!(
-                "{flags}: a token of fewer than {TOKEN_LENGTH_MIN} characters can be guessed; make one by canary-bot token new"
+                "{flags}: tokens shorter than {TOKEN_LENGTH_MIN} characters can be guessed; \
+                 create one with canary-bot token new"
             );
             self.warnings.push(words);
         }
@@ -89,15 +94,25 @@ impl Parser<'_> {
             (true, false) => Mode::Mutual,
             (false, _) => mode,
         };
-        self.each(Key::Target, "write HOST:PORT or dns:NAME:PORT", |value| {
-            let (scheme, rest) = value.split_once("://").map_or((None, value), |(scheme, rest)| (Some(scheme), rest));
+        self.each(Key::Target, "use HOST:PORT or dns:NAME:PORT", |value| {
+            let (scheme, rest) = value
+                .split_once("://")
+                .map_or((None, value), |(scheme, rest)| (Some(scheme), rest));
             match (scheme, mode) {
-                (None, _) | (Some("http"), Mode::None) | (Some("https"), Mode::Edge | Mode::Mutual) => {}
+                (None, _)
+                | (Some("http"), Mode::None)
+                | (Some("https"), Mode::Edge | Mode::Mutual) => {}
                 (Some("https"), Mode::None) => {
-                    return Err("nothing says how to verify it; name a CA by --ca-cert-path, or use --tls edge".to_owned());
+                    return Err(
+                        "there is no CA to verify it with; set --ca-cert-path or use --tls edge"
+                            .to_owned(),
+                    );
                 }
-                (Some("http"), _) => return Err("this bot dials TLS only; remove http://, or the TLS settings".to_owned()),
-                (Some(other), _) => return Err(format!("{other} is no scheme that bots speak")),
+                (Some("http"), _) => return Err(
+                    "this bot only connects over TLS; remove either http:// or the TLS settings"
+                        .to_owned(),
+                ),
+                (Some(other), _) => return Err(format!("the {other} scheme is not supported")),
             }
             parse::seed(rest.trim_end_matches('/'))
         })
@@ -110,7 +125,13 @@ impl Parser<'_> {
         match base64::engine::general_purpose::STANDARD.decode(bare) {
             Ok(pem) => Some(Material::Inline { name: given.origin.to_string(), pem }),
             Err(_) => {
-                self.problem(&given, format!("it is not base64; write the PEM file through base64 -w0, or name the file by --{key}-path"));
+                self.problem(
+                    &given,
+                    format!(
+                        "not valid base64; encode the PEM file with base64 -w0, or pass its path \
+                         with --{key}-path"
+                    ),
+                );
                 None
             }
         }
@@ -120,9 +141,8 @@ impl Parser<'_> {
         let file = self.given(path).map(|(_, path)| Material::File(path.into()));
         let text = self.inline(inline);
         if file.is_some() && text.is_some() {
-            self.problems.push(SettingError(format!(
-                "--{path} and --{inline} are both given; give one of them"
-            )));
+            self.problems
+                .push(SettingError(format!("--{path} and --{inline} are both set; use only one")));
         }
         file.or(text)
     }
@@ -139,7 +159,7 @@ impl Parser<'_> {
             if plain_text != PlainText::Refuse {
                 self.problem_of(
                     Key::PlainText,
-                    "it applies only to --tls shared; add that, or remove it",
+                    "this only applies with --tls shared; add --tls shared or remove this setting",
                 );
             }
             return None;
@@ -150,10 +170,14 @@ impl Parser<'_> {
         }
         self.warnings.extend(match plain_text {
             PlainText::Send => Some(
-                "--plain-text send: this bot sends the mesh token and all data unencrypted; when all bots have --tls shared, go on with --plain-text accept".to_owned(),
+                "--plain-text send: this bot sends the mesh token and all data unencrypted; once \
+                 every bot has --tls shared, switch to --plain-text accept"
+                    .to_owned(),
             ),
             PlainText::Accept => Some(
-                "--plain-text accept: the mesh port still accepts plain text; when no bot sends any, remove the setting, and replace the mesh token".to_owned(),
+                "--plain-text accept: the mesh port still accepts plain text; once no bot sends \
+                 plain text, remove this setting and rotate the mesh token"
+                    .to_owned(),
             ),
             _ => None,
         });
@@ -224,7 +248,7 @@ impl Parser<'_> {
         if let Some(given) = given.as_ref().filter(|given| given.values.is_empty()) {
             // An unset variable of a script must not lead to plain text, or to trust in other
             // authorities.
-            self.problem(given, "no path is given; name the file, or leave the setting out");
+            self.problem(given, "the path is empty; specify a file or remove the setting");
         }
         let paths = given.map(|given| given.values).unwrap_or_default();
         let ca: Vec<_> = paths
@@ -237,29 +261,32 @@ impl Parser<'_> {
         let mut say = |what: &str| self.problems.push(SettingError(what.to_owned()));
         if certificate.is_some() != key.is_some() {
             say(if key.is_some() {
-                "a key is given without its certificate; add --server-cert-path or --server-cert"
+                "a key is set without its certificate; add --server-cert-path or --server-cert"
             } else {
-                "a certificate is given without its key; add --server-key-path or --server-key"
+                "a certificate is set without its key; add --server-key-path or --server-key"
             });
         }
         let (authority, pair) = (!ca.is_empty(), certificate.is_some() || key.is_some());
         let is_shared = self.sources.chooses(Key::Tls, "shared");
         match (pinned, authority, pair) {
-            (_, true, false) if is_shared => say(
-                "with --tls shared, certificates are only for the API port, which needs a certificate and its key; add them, or remove the CA",
-            ),
+            (_, true, false) if is_shared => {
+                say("with --tls shared, certificates only apply to the API port, which needs a \
+                    certificate and its key; add them or remove the CA")
+            }
             _ if is_shared => {}
             (None, _, false) | (None | Some(Mode::Mutual), true, true) => {}
             (Some(Mode::None), false, false) | (Some(Mode::Edge), _, false) => {}
-            (None, false, true) => say(
-                "a certificate is given and no CA, so no peer could be verified; add --ca-cert-path, a self-signed certificate may be its own",
-            ),
-            (Some(Mode::None), ..) => say(
-                "--tls none contradicts the certificates that are given; remove one or the other",
-            ),
-            (Some(Mode::Edge), _, true) => say(
-                "with --tls edge the ports are plain and no certificate is presented; remove it, or use --tls mutual",
-            ),
+            (None, false, true) => {
+                say("a certificate is set without a CA, so peers can't be verified; add \
+                    --ca-cert-path (a self-signed certificate can be its own CA)")
+            }
+            (Some(Mode::None), ..) => {
+                say("--tls none conflicts with the certificate settings; remove one or the other")
+            }
+            (Some(Mode::Edge), _, true) => {
+                say("with --tls edge, the bot listens in plain text and presents no certificate; \
+                    remove the certificate or use --tls mutual")
+            }
             (Some(Mode::Mutual), ..) => {
                 let needed = [
                     (authority, "--ca-cert-path"),
@@ -268,17 +295,17 @@ impl Parser<'_> {
                 ];
                 let missing: Vec<_> =
                     needed.iter().filter(|(given, _)| !given).map(|(_, flag)| *flag).collect();
-                say(&format!("--tls mutual lacks {}", missing.join(" and ")));
+                say(&format!("--tls mutual requires {}", missing.join(" and ")));
             }
         }
         if is_auth_given && is_shared {
             if client_auth != ClientAuth::Required {
-                say("with --tls shared every peer needs a certificate; remove --client-auth");
+                say("with --tls shared, every peer must present a certificate; remove \
+                    --client-auth");
             }
         } else if is_auth_given && mode != Mode::Mutual {
-            say(
-                "--client-auth sets which clients of the mesh port need a certificate, and only --tls mutual has TLS there; remove it, or add a CA, a certificate and a key",
-            );
+            say("--client-auth only applies with --tls mutual, where the mesh port asks for \
+                client certificates; remove it, or add a CA, a certificate and a key");
         }
         let materials =
             Materials { mode, client_auth, ca, certificate, key, host: join.map(Join::host) };

@@ -176,7 +176,7 @@ impl Sources {
                 Entry::Occupied(first) if self.is_set_up && flag.kind == ValueKind::Url => {
                     let first = &first.get().origin;
                     self.warnings
-                        .push(format!("{origin} has no effect, because {first} goes first"));
+                        .push(format!("{origin} has no effect, because {first} overrides it"));
                 }
                 Entry::Occupied(_) => {}
             }
@@ -250,7 +250,7 @@ fn variables(
         }
         let Ok(value) = value.into_string() else {
             problems.push(SettingError(format!(
-                "{name}: its value is no UTF-8 text; nothing of it is used"
+                "{name}: the value is not valid UTF-8, so it can't be used"
             )));
             continue;
         };
@@ -263,9 +263,8 @@ fn variables(
         }
         if !is_known {
             let hint = did_you_mean(&name, FLAGS.iter().map(Flag::variable));
-            problems.push(SettingError(format!(
-                "{name}: no setting has this variable{hint}; unset it"
-            )));
+            let unset = if hint.is_empty() { "; unset it" } else { " If not, unset it" };
+            problems.push(SettingError(format!("{name}: unknown variable{hint}{unset}")));
             continue;
         }
         variables.insert(name, value);

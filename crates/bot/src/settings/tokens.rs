@@ -17,7 +17,7 @@ pub(crate) const TOKEN_FILE_BYTES_MAX: u64 = 128 * 1024;
 pub(crate) const TOKEN_LENGTH_MIN: usize = 16;
 
 const NO_CREDENTIALS: &str =
-    "; systemd has passed no credentials: in an LXC or Incus container, turn on nesting";
+    "; systemd didn't pass any credentials: in an LXC or Incus container, enable nesting";
 
 /// Whether a path is that of a credential of systemd, and the service has none at all.
 fn lacks_credentials(path: &Path) -> bool {
@@ -75,7 +75,10 @@ impl TokenSource {
     pub(crate) fn first(path: &Path) -> Result<Token, String> {
         let source = Self { file: Some(path.to_owned()), ..Self::default() };
         let first = source.load().and_then(|tokens| {
-            tokens.into_iter().next().ok_or_else(|| format!("{}: it has no token", path.display()))
+            tokens
+                .into_iter()
+                .next()
+                .ok_or_else(|| format!("{}: the file contains no token", path.display()))
         });
         first.or_else(|why| {
             let text = source.contents().map_err(|_| why.clone())?;
@@ -98,7 +101,10 @@ impl TokenSource {
                     (path.display().to_string(), NO_CREDENTIALS)
                 }
                 Ok(path) if is_path => (path.display().to_string(), ""),
-                _ => ("the file of tokens".to_owned(), "; write its whole path, not the token"),
+                _ => (
+                    "the token file".to_owned(),
+                    "; pass the file's full path, not the token itself",
+                ),
             };
             let text = self
                 .contents()
@@ -121,7 +127,7 @@ impl TokenSource {
                         loaded.warnings.extend(warning.map(at));
                     }
                     Err(error) => {
-                        return Err(at(format!("{error}; write one token on each line")));
+                        return Err(at(format!("{error}; put one token on each line")));
                     }
                 }
             }
@@ -129,19 +135,21 @@ impl TokenSource {
             // So this bot accepts the comment, and presents another line: every bot that has that
             // line accepts it, and a bot without the comment accepts nothing else.
             let remedy = match loaded.tokens.len() == before {
-                true => "is the only token; if it is a comment, write the token below it",
-                false => "still counts as a token; delete the line if it is a comment",
+                true => "is the only token; if it's a comment, add the token below it",
+                false => "still counts as a token; delete the line if it's a comment",
             };
             for (line, token) in commented {
                 loaded.tokens.push(token);
                 let path = path.display();
                 loaded
                     .warnings
-                    .push(format!("{path}: line {line}: the line begins with # and {remedy}"));
+                    .push(format!("{path}: line {line}: the line starts with # but {remedy}"));
             }
             if loaded.tokens.len() == before {
                 let path = path.display();
-                return Err(format!("{path}: the file has no token; write one a line"));
+                return Err(format!(
+                    "{path}: the file contains no token; put one token on each line"
+                ));
             }
             // A bot must still start with the maximum number of lines.
             let room = TOKENS_MAX.saturating_sub(loaded.tokens.len());
@@ -172,7 +180,8 @@ impl TokenSource {
         let is_receiver = self.purpose == Purpose::Receiver;
         let token = if is_receiver { Token::of_another(text) } else { Token::new(text) }?;
         if is_unreplaced(text) {
-            let words = "the token is a placeholder, or a variable that is not expanded here; write the token itself";
+            let words =
+                "the token is a placeholder or an unexpanded variable; use the actual token";
             return Ok((token, Vec::new(), Some(words.to_owned())));
         }
         // No bearer token has any of these (RFC 6750 section 2.1), but a password may.
@@ -194,20 +203,21 @@ impl TokenSource {
                 };
                 format!("character {at} of the token is {name}")
             }
-            None if named_value(text).is_some() => "the token begins with a name and =".to_owned(),
+            None if named_value(text).is_some() => "the token starts with a name and =".to_owned(),
             None => return Ok((token, others, None)),
         };
         let remedy = match self.purpose {
             Purpose::Api | Purpose::Operator if others.is_empty() => {
-                "it counts as a part of the token; write each token separately"
+                "it's treated as part of the token; list each token separately"
             }
             Purpose::Api | Purpose::Operator => {
-                "the API accepts the whole text and each token in it; write each token separately, without quotes and brackets"
+                "the API accepts both the whole string and each token in it; list each token \
+                 separately, without quotes or brackets"
             }
             Purpose::Mesh => {
-                "it counts as a part of the token; to remove it, rotate the token on all bots"
+                "it's treated as part of the token; to remove it, rotate the token on every node"
             }
-            Purpose::Receiver => "it is sent as a part of the token; write the text without quotes",
+            Purpose::Receiver => "it's sent as part of the token; remove the quotes",
         };
         Ok((token, others, Some(format!("{what}; {remedy}"))))
     }
@@ -219,7 +229,7 @@ impl TokenSource {
         };
         let bytes = canary_net::files::read(path, TOKEN_FILE_BYTES_MAX)?;
         if bytes.len() as u64 > TOKEN_FILE_BYTES_MAX {
-            let words = format!("it has more than {TOKEN_FILE_BYTES_MAX} bytes");
+            let words = format!("it's larger than {TOKEN_FILE_BYTES_MAX} bytes");
             return Err(std::io::Error::other(words));
         }
         let text = canary_net::files::text(&bytes).map_err(std::io::Error::other)?;
@@ -314,7 +324,7 @@ mod tests {
         // Bots that have only the second line accept no other token.
         let (tokens, warnings) = read(Purpose::Mesh, &format!("#{B}\n{A}\n")).unwrap();
         assert_eq!(tokens, [A.to_owned(), format!("#{B}")]);
-        assert!(warnings.contains("line 1: the line begins with #"), "{warnings}");
+        assert!(warnings.contains("line 1: the line starts with #"), "{warnings}");
         assert_eq!(read(Purpose::Mesh, &format!("#{B}\n")).unwrap().0, [format!("#{B}")]);
     }
 

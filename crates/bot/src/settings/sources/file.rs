@@ -40,7 +40,7 @@ pub(crate) fn read(path: &Path) -> Result<String, String> {
     let (file, mut bytes) = (std::fs::File::open(path).map_err(unreadable)?, Vec::new());
     file.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes).map_err(unreadable)?;
     if bytes.len() as u64 > FILE_BYTES_MAX {
-        return Err(format!("is too large; it may have {FILE_BYTES_MAX} bytes"));
+        return Err(format!("is too large; the limit is {FILE_BYTES_MAX} bytes"));
     }
     let text = canary_net::files::text(&bytes).map_err(|error| format!("cannot be read: {error}"));
     text.map(std::borrow::Cow::into_owned)
@@ -77,7 +77,7 @@ pub(super) fn settings(
             let settable = FLAGS.iter().filter(|flag| flag.key != Key::Config);
             let hint = did_you_mean(&key, settable.map(|flag| flag.name.to_owned()));
             problem(format!(
-                "has the unknown key {key} in line {line}; its keys are the flags' names{hint}"
+                "has an unknown key {key} on line {line}; keys are the same as flag names{hint}"
             ));
             continue;
         };
@@ -90,7 +90,8 @@ pub(super) fn settings(
             // In TOML, all lines below [label] are labels. One of them may be a secret.
             let (line, key) = (line_at(key.span().start), key.get_ref());
             problem(format!(
-                "has {key} in line {line} below [{name}]; move the setting above [{name}], or write the label as {name} = [\"{key}=VALUE\"]",
+                "has {key} under [{name}] on line {line}; move the setting above [{name}], or \
+                 write the label as {name} = [\"{key}=VALUE\"]",
                 name = flag.name
             ));
             continue;
@@ -102,7 +103,7 @@ pub(super) fn settings(
                     && values.first().is_some_and(|read| read != number.as_str())
                 {
                     warnings.push(format!(
-                        "{} in {}: TOML reads the number {} as {}; write it in quotes",
+                        "{} in {}: TOML reads the number {} as {}; put it in quotes",
                         flag.name,
                         path.display(),
                         number.as_str(),
@@ -116,7 +117,7 @@ pub(super) fn settings(
             }
             Err(what) => {
                 let (name, example) = (flag.name, flag.example());
-                problem(format!("has {what} for {name} in line {line}; write {name} = {example}"));
+                problem(format!("has {what} for {name} on line {line}; use {name} = {example}"));
             }
         }
     }
@@ -125,11 +126,11 @@ pub(super) fn settings(
 
 /// The entries of a list, or the value of any other setting. Otherwise returns what is wrong.
 fn given(flag: &Flag, value: &DeValue<'_>) -> Result<Vec<String>, &'static str> {
-    const WRONG_KIND: &str = "a value of the wrong kind";
+    const WRONG_KIND: &str = "a value of the wrong type";
     let entries = |value: &DeValue<'_>, source| {
         let text = scalar(value).ok_or(WRONG_KIND)?;
         let entries = values(flag, &text, source);
-        if entries.is_empty() { Err("an empty text") } else { Ok(entries) }
+        if entries.is_empty() { Err("an empty string") } else { Ok(entries) }
     };
     match value {
         DeValue::Array(items) if flag.takes == FlagValues::Many => {
@@ -173,7 +174,7 @@ fn scalar(value: &DeValue<'_>) -> Option<String> {
 /// Describes an error in a line of TOML, and how to correct it.
 fn mistake(text: &str, line: usize, error: &Error) -> String {
     if error.message().contains("duplicate key") {
-        return format!("has the key of line {line} twice; remove one of the two");
+        return format!("has a duplicate key on line {line}; remove one of them");
     }
     let written = text.lines().nth(line - 1).unwrap_or_default();
     let value = written.split_once('=').map_or("", |(_, value)| trimmed(value));
@@ -182,32 +183,32 @@ fn mistake(text: &str, line: usize, error: &Error) -> String {
     if let Some(flag) = FLAGS.iter().find(|flag| flag.name == key) {
         let (name, example) = (flag.name, flag.example());
         return format!(
-            "is no TOML in line {line}; write {name} = {example}, with = in place of :"
+            "has invalid TOML on line {line}; use = instead of :, as in {name} = {example}"
         );
     }
     let is_number = |text: &str| text.bytes().all(|c| c.is_ascii_digit()) && !text.is_empty();
     let remedy = if written.contains(['“', '”', '„', '‘', '’']) {
-        "it has typographic quotes; write \" instead"
+        "replace the curly quotes with \""
     } else if written.contains(|c: char| c.is_whitespace() && !c.is_ascii()) {
-        "it has a no-break space; write a blank instead"
+        "replace the non-breaking space with a regular one"
     } else if written
         .split_once('=')
         .is_some_and(|(key, _)| key.contains('/') && !key.contains(['"', '\'']))
     {
         "put the key in quotes, as in \"example.net/zone\" = \"a\""
     } else if value.split_once(',').is_some_and(|(a, b)| is_number(a) && is_number(b)) {
-        "numbers have a point, as in 12.5"
+        "use a decimal point, as in 12.5"
     } else if value
         .strip_prefix('0')
         .is_some_and(|rest| rest.starts_with(|c: char| c.is_ascii_digit()))
     {
-        "numbers begin without zeros, as in 8081; a text with them stands in quotes"
+        "remove the leading zeros, as in 8081, or put the value in quotes if it's a string"
     } else if value.contains('"') && value.contains('\\') {
-        "a text with backslashes stands in single quotes, as in 'a\\b'"
+        "put strings with backslashes in single quotes, as in 'a\\b'"
     } else if value.starts_with(|c: char| c.is_alphabetic()) {
-        "texts stand in quotes, as in \"on\""
+        "put strings in quotes, as in \"on\""
     } else {
-        "texts stand in quotes, lists in brackets with commas"
+        "put strings in quotes, and lists in brackets with commas between items"
     };
-    format!("is no TOML in line {line}; {remedy}")
+    format!("has invalid TOML on line {line}; {remedy}")
 }
