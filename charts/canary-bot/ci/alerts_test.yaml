@@ -24,7 +24,7 @@ tests:
           - exp_labels: { job: canary, culprit: duck, severity: warning }
             exp_annotations:
               summary: duck is unreachable
-              description: "Bots of canary that say so: 1. `canary-bot status` at any of them gives the sentence and the evidence."
+              description: "Reported by 1 of the bots in job canary. Run `canary-bot status` on any of them to see the cause and the evidence."
               runbook_url: https://github.com/canary-bot/canary-bot/blob/main/docs/runbooks.md#canarynodeunreachable
   # A bot was killed: two others state it, one after the other, and call it differently for a while. One page.
   - interval: 30s
@@ -53,7 +53,7 @@ tests:
           - exp_labels: { job: canary, culprit: duck, severity: critical }
             exp_annotations:
               summary: duck is unreachable
-              description: "Bots of canary that say so: 2. `canary-bot status` at any of them gives the sentence and the evidence."
+              description: "Reported by 2 of the bots in job canary. Run `canary-bot status` on any of them to see the cause and the evidence."
               runbook_url: https://github.com/canary-bot/canary-bot/blob/main/docs/runbooks.md#canarynodeunreachable
       - { eval_time: 8m, alertname: CanarySamplesStale, exp_alerts: [] }
       - { eval_time: 8m, alertname: CanaryMeshPartitioned, exp_alerts: [] }
@@ -62,8 +62,8 @@ tests:
         exp_alerts:
           - exp_labels: { job: canary, instance: duck, severity: warning }
             exp_annotations:
-              summary: Prometheus cannot scrape duck
-              description: If the mesh reaches it (no CanaryNodeUnreachable), look at its API port, its token and its network policy.
+              summary: "Prometheus can't scrape duck"
+              description: "If the other nodes can still reach this bot (CanaryNodeUnreachable isn't firing), check its API port, API token and network policy."
               runbook_url: https://github.com/canary-bot/canary-bot/blob/main/docs/runbooks.md#canarybotdown
   # Every other kind, each for long enough.
   - interval: 30s
@@ -104,98 +104,98 @@ tests:
         exp_alerts:
           - exp_labels: { job: canary, culprit: owl, severity: critical }
             exp_annotations:
-              summary: owl cannot reach any other host
-              description: "Bots of canary that say so: 1. Its outgoing connections, resolver or ports are broken, the host is cut off, or no target admits it."
+              summary: "owl can't reach any other node"
+              description: "Either the host is cut off, it has a problem with outgoing connections, DNS or ports, or no join target admits it. Run `canary-bot doctor` there. Reported by 1 of the bots in job canary."
               runbook_url: https://github.com/canary-bot/canary-bot/blob/main/docs/runbooks.md#canarynodecannotreachothers
       - eval_time: 10m
         alertname: CanaryMeshPartitioned
         exp_alerts:
           - exp_labels: { job: canary, culprit: "zone=a <-> zone=b", severity: critical }
             exp_annotations:
-              summary: "The network is cut: zone=a <-> zone=b"
-              description: "Bots of canary that say so: 1. The other side may say more: ask a bot there, too."
+              summary: "Network partition: zone=a <-> zone=b"
+              description: "Run `canary-bot status` on both sides, because each may know something that the other doesn't. Reported by 1 of the bots in job canary."
               runbook_url: https://github.com/canary-bot/canary-bot/blob/main/docs/runbooks.md#canarymeshpartitioned
       - eval_time: 10m
         alertname: CanaryConnectionsFailing
         exp_alerts:
           - exp_labels: { job: canary, culprit: "zone=b <-> rest", severity: critical }
             exp_annotations:
-              summary: "Many connections fail: zone=b <-> rest"
-              description: "Bots of canary that say so: 1. Others work: one of several parallel links is broken (ECMP or LAG), a link flaps, or two machines have one address."
+              summary: "Many connections are failing: zone=b <-> rest"
+              description: "Other connections still work, which points to a broken ECMP or LAG member, a flapping link or a duplicate IP address. Run `canary-bot status` to see which. Reported by 1 of the bots in job canary."
               runbook_url: https://github.com/canary-bot/canary-bot/blob/main/docs/runbooks.md#canaryconnectionsfailing
       - eval_time: 10m
         alertname: CanaryPathFailing
         exp_alerts:
           - exp_labels: { job: canary, culprit: owl -> duck, severity: warning }
             exp_annotations:
-              summary: The path owl -> duck fails
-              description: "Look at the path between the two; the sentence of `canary-bot status` says what is known of both."
+              summary: "The path owl -> duck is failing"
+              description: "Check the routes and firewall rules between the two nodes. Run `canary-bot status` to see what's known about each end."
               runbook_url: https://github.com/canary-bot/canary-bot/blob/main/docs/runbooks.md#canarypathfailing
       - eval_time: 10m
         alertname: CanaryLargePacketsLost
         exp_alerts:
           - exp_labels: { job: canary, culprit: zone=a <-> zone=d, severity: critical }
             exp_annotations:
-              summary: "Large packets are lost: zone=a <-> zone=d"
-              description: "Small ones arrive: an MTU black hole, in which TLS and databases hang. Look at the MTU of the links on the path; `canary-bot status` names the size."
+              summary: "Large packets are being dropped: zone=a <-> zone=d"
+              description: "Small packets still get through, so this is an MTU black hole, which makes TLS and database connections hang. Run `canary-bot status` to see the size limit, and check the MTU of each link on the path."
               runbook_url: https://github.com/canary-bot/canary-bot/blob/main/docs/runbooks.md#canarylargepacketslost
       - eval_time: 10m
         alertname: CanaryCheckFailed
         exp_alerts:
           - exp_labels: { job: canary, culprit: "name-server:10.0.0.2", severity: critical }
             exp_annotations:
-              summary: "A service outside the mesh fails: name-server:10.0.0.2"
-              description: "`canary-bot checks` at any bot lists the hosts for which it fails, and how."
+              summary: "Service check is failing: name-server:10.0.0.2"
+              description: "Run `canary-bot checks` on any node to see which nodes are affected and how the check fails."
               runbook_url: https://github.com/canary-bot/canary-bot/blob/main/docs/runbooks.md#canarycheckfailed
       - eval_time: 10m
         alertname: CanaryForbiddenConnection
         exp_alerts:
           - exp_labels: { job: canary, culprit: web-1 -> db-2, severity: critical }
             exp_annotations:
-              summary: "A forbidden connection works: web-1 -> db-2"
-              description: "A never rule forbids it. `canary-bot status` at any bot names the rule and the pairs."
+              summary: "A forbidden connection is getting through: web-1 -> db-2"
+              description: "A `--never` reachability rule forbids this connection. Run `canary-bot status` on any node to see the rule and the paths that violate it."
               runbook_url: https://github.com/canary-bot/canary-bot/blob/main/docs/runbooks.md#canaryforbiddenconnection
       - eval_time: 10m
         alertname: CanaryPathSlow
         exp_alerts:
           - exp_labels: { job: canary, kind: group_lossy, culprit: zone=a -> zone=c, severity: warning }
             exp_annotations:
-              summary: zone=a -> zone=c is slow or loses packets (group_lossy)
-              description: Compared with what is usual for each of its pairs, or with the limit of a rule.
+              summary: "High latency or packet loss: zone=a -> zone=c (group_lossy)"
+              description: "The affected paths are worse than their baseline, or exceed a limit in a reachability rule. Run `canary-bot status` on any node for details."
               runbook_url: https://github.com/canary-bot/canary-bot/blob/main/docs/runbooks.md#canarypathslow
       - eval_time: 10m
         alertname: CanarySamplesStale
         exp_alerts:
           - exp_labels: { job: canary, source: swan, severity: warning }
             exp_annotations:
-              summary: swan is alive and publishes nothing
-              description: "Other bots have had no results from it for 11m 40s: its samples are old."
+              summary: "swan is alive but isn't publishing results"
+              description: "The other bots haven't received results from this node for 11m 40s, so its data is stale and faults could go unnoticed."
               runbook_url: https://github.com/canary-bot/canary-bot/blob/main/docs/runbooks.md#canarysamplesstale
       - eval_time: 12m
         alertname: CanaryProberOverloaded
         exp_alerts:
           - exp_labels: { job: canary, instance: a, severity: warning }
             exp_annotations:
-              summary: a measures late
-              description: "One probe in a hundred starts 2.485s late: the host is starved or throttled, and its numbers say little."
+              summary: "Probes are starting late on a"
+              description: "1% of probes start at least 2.485s late. The host is overloaded or CPU-throttled, so its measurements are unreliable."
               runbook_url: https://github.com/canary-bot/canary-bot/blob/main/docs/runbooks.md#canaryproberoverloaded
       - eval_time: 90m
         alertname: CanaryCertificateExpiring
         exp_alerts:
           - exp_labels: { job: canary, node: owl, severity: warning }
             exp_annotations:
-              summary: The certificate of owl ends in 9d 22h 30m 0s
-              description: "Renew it. The bot reads the new file by itself; if it is a systemd service, restart it."
+              summary: "owl's certificate expires in 9d 22h 30m 0s"
+              description: "Renew the certificate. The bot reloads the new file automatically, unless it runs as a systemd service, in which case you need to restart it."
               runbook_url: https://github.com/canary-bot/canary-bot/blob/main/docs/runbooks.md#canarycertificateexpiring
           - exp_labels: { job: canary, node: hen, severity: warning }
             exp_annotations:
-              summary: The certificate of hen ends in 1h 0m 0s
-              description: "Renew it. The bot reads the new file by itself; if it is a systemd service, restart it."
+              summary: "hen's certificate expires in 1h 0m 0s"
+              description: "Renew the certificate. The bot reloads the new file automatically, unless it runs as a systemd service, in which case you need to restart it."
               runbook_url: https://github.com/canary-bot/canary-bot/blob/main/docs/runbooks.md#canarycertificateexpiring
           - exp_labels: { job: canary, node: hen, severity: critical }
             exp_annotations:
-              summary: The certificate of hen ends in 1h 0m 0s
-              description: "Renew it now: after that, no new connection from or to the node works."
+              summary: "hen's certificate expires in 1h 0m 0s"
+              description: "Renew the certificate now. Once it expires, all new connections to and from the node will fail."
               runbook_url: https://github.com/canary-bot/canary-bot/blob/main/docs/runbooks.md#canarycertificateexpiring
   # A host that restarted with an old token is refused, and reports that it cannot reach any other host. An unknown host raises no alert.
   - interval: 30s
@@ -215,21 +215,21 @@ tests:
         exp_alerts:
           - exp_labels: { job: canary, culprit: web-2, severity: critical }
             exp_annotations:
-              summary: web-2 is not admitted to the mesh
-              description: "Bots of canary that say so: 2. `canary-bot status` at any of them says why: its mesh token, its certificate or its mesh name."
+              summary: "The mesh is refusing to let web-2 join"
+              description: "Reported by 2 of the bots in job canary. Run `canary-bot status` on any of them to see whether the problem is the host's mesh token, certificate or mesh name."
               runbook_url: https://github.com/canary-bot/canary-bot/blob/main/docs/runbooks.md#canarynoderefused
           - exp_labels: { job: canary, culprit: 10.66.1.99, severity: warning }
             exp_annotations:
-              summary: 10.66.1.99 is not admitted to the mesh
-              description: "Bots of canary that say so: 1. `canary-bot status` at any of them says why: its mesh token, its certificate or its mesh name."
+              summary: "The mesh is refusing to let 10.66.1.99 join"
+              description: "Reported by 1 of the bots in job canary. Run `canary-bot status` on any of them to see whether the problem is the host's mesh token, certificate or mesh name."
               runbook_url: https://github.com/canary-bot/canary-bot/blob/main/docs/runbooks.md#canarynoderefused
       - eval_time: 2m
         alertname: CanaryNodeCannotReachOthers
         exp_alerts:
           - exp_labels: { job: canary, culprit: web-2, severity: critical }
             exp_annotations:
-              summary: web-2 cannot reach any other host
-              description: "Bots of canary that say so: 1. Its outgoing connections, resolver or ports are broken, the host is cut off, or no target admits it."
+              summary: "web-2 can't reach any other node"
+              description: "Either the host is cut off, it has a problem with outgoing connections, DNS or ports, or no join target admits it. Run `canary-bot doctor` there. Reported by 1 of the bots in job canary."
               runbook_url: https://github.com/canary-bot/canary-bot/blob/main/docs/runbooks.md#canarynodecannotreachothers
   # A host did not come back, and deliveries fail. A mesh without receivers raises no alert.
   - interval: 30s
@@ -247,8 +247,8 @@ tests:
         exp_alerts:
           - exp_labels: { job: canary, culprit: swan, severity: warning }
             exp_annotations:
-              summary: swan did not come back from a restart
-              description: See whether the host is up, and why its bot does not start.
+              summary: "swan hasn't come back after a restart"
+              description: "Check that the host is up, and then check the bot's log to see why it hasn't started."
               runbook_url: https://github.com/canary-bot/canary-bot/blob/main/docs/runbooks.md#canarynodenotback
       - { eval_time: 20m, alertname: CanaryCannotAlert, exp_alerts: [] }
       - eval_time: 35m
@@ -256,8 +256,8 @@ tests:
         exp_alerts:
           - exp_labels: { job: canary, problem: delivery_fails, severity: warning }
             exp_annotations:
-              summary: "The set-up of the bots has a problem: delivery_fails"
-              description: "`canary-bot status` at any bot names the hosts and the remedy."
+              summary: "Canary Bot has a configuration problem: delivery_fails"
+              description: "Run `canary-bot status` on any node to see which hosts are affected and how to fix it."
               runbook_url: https://github.com/canary-bot/canary-bot/blob/main/docs/runbooks.md#canarycannotalert
   # No bot can be scraped any more: a wrong token, a network policy, or all are down.
   - interval: 30s
@@ -272,8 +272,8 @@ tests:
         exp_alerts:
           - exp_labels: { job: canary, instance: a, severity: warning }
             exp_annotations:
-              summary: Prometheus cannot scrape a
-              description: If the mesh reaches it (no CanaryNodeUnreachable), look at its API port, its token and its network policy.
+              summary: "Prometheus can't scrape a"
+              description: "If the other nodes can still reach this bot (CanaryNodeUnreachable isn't firing), check its API port, API token and network policy."
               runbook_url: https://github.com/canary-bot/canary-bot/blob/main/docs/runbooks.md#canarybotdown
   # Rolling restart, scaling down, one lost packet, a slow moment: nobody is woken, and nobody mailed.
   - interval: 30s
@@ -342,8 +342,8 @@ tests:
         exp_alerts:
           - exp_labels: { job: canary-bot, mesh: north, source: duck, severity: warning }
             exp_annotations:
-              summary: duck is alive and publishes nothing
-              description: "Other bots have had no results from it for 8m 0s: its samples are old."
+              summary: "duck is alive but isn't publishing results"
+              description: "The other bots haven't received results from this node for 8m 0s, so its data is stale and faults could go unnoticed."
               runbook_url: https://github.com/canary-bot/canary-bot/blob/main/docs/runbooks.md#canarysamplesstale
   # A silence covers a dead node for ten minutes, and the fault outlasts it.
   - interval: 30s
