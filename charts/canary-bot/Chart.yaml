@@ -1,6 +1,6 @@
 apiVersion: v2
 name: canary-bot
-description: Measures the network between the hosts of a distributed system by a communicating mesh
+description: Measures the network between your nodes and tells you what is broken
 type: application
 version: 0.5.0
 appVersion: 0.5.0

@@ -1,133 +1,142 @@
-# What to run: DaemonSet (one bot on every node) or Deployment (one bot for a site). If it is empty, a Deployment is made
-# where mesh.MESH_NAME is set, and a DaemonSet otherwise.
+# What to run: DaemonSet (one bot per node) or Deployment (one bot for a site). If empty, you get a Deployment when
+# mesh.MESH_NAME is set, and a DaemonSet otherwise.
 kind: ""
 
 image:
-  # Repository of the image.
+  # Image repository.
   repository: ghcr.io/canary-bot/canary-bot
-  # Tag of the image, in quotes if it is a number such as "1.10"; the chart's appVersion if it is empty.
+  # Image tag. Defaults to the chart's appVersion. Quote it if it looks like a number, such as "1.10".
   tag: ""
-  # Digest of the image, such as sha256:…; it goes before the tag.
+  # Image digest, such as sha256:…, which overrides the tag.
   digest: ""
-  # When to pull it.
+  # Image pull policy.
   pullPolicy: IfNotPresent
-# Secrets with which to pull the image.
+# Secrets for pulling the image.
 imagePullSecrets: []
 
-# Part of the resources' names in place of the chart's name.
+# Replaces the chart's name in resource names.
 nameOverride: ""
-# The resources' name in place of RELEASE-canary-bot.
+# Replaces the whole RELEASE-canary-bot prefix in resource names.
 fullnameOverride: ""
 
-# Settings of the bot as MESH_ variables, such as MESH_PROBE_INTERVAL. Every flag has one. MESH_TOKEN, MESH_MESH_TOKEN,
-# MESH_SERVER_KEY, MESH_ALERT_URL and MESH_WATCHDOG_URL go into a Secret, all others into a ConfigMap. Write names and tokens of digits in quotes.
+# Bot settings as MESH_ environment variables, such as MESH_PROBE_INTERVAL. Every flag has one. MESH_TOKEN,
+# MESH_MESH_TOKEN, MESH_SERVER_KEY, MESH_ALERT_URL and MESH_WATCHDOG_URL are stored in a Secret, and the rest in a
+# ConfigMap. Quote names and tokens that are all digits.
 mesh: {}
-# Further environment variables of the container, as Kubernetes spells them.
+# Extra environment variables for the container, in Kubernetes syntax.
 addEnv: []
-# Bots of other clusters or sites to join, such as other.example.net:8081.
+# Bots to join in other clusters or sites, such as other.example.net:8081.
 externalPeers: []
-# Services outside the mesh that all bots measure. host: cluster DNS, the API server, Services, kube-proxy and the gateway.
-# Others are dns:NAME, ping:HOST, tcp:HOST:PORT, URLs and closed:HOST:PORT. An empty list turns this off.
+# Service checks that every bot runs. "host" covers cluster DNS, the API server, Services, kube-proxy and the gateway.
+# You can also use dns:NAME, ping:HOST, tcp:HOST:PORT, URLs and closed:HOST:PORT. An empty list turns service checks
+# off.
 checks: [host]
-# Pairs that must work, such as "role=spoke->role=hub" or "same:zone". Other pairs are not dialled. If it is empty, all must work.
+# Reachability rules for paths that must work, such as "role=spoke->role=hub" or "same:zone". Other paths aren't probed.
+# If empty, every path must work.
 reach: []
-# Pairs that must not work, such as "tier=web->tier=db" or "tier=web->tier=db:5432". It wins over reach.
+# Reachability rules for paths that must be blocked, such as "tier=web->tier=db" or "tier=web->tier=db:5432". These
+# override reach.
 never: []
-# Further networks to measure, as NAME=PREFIX, such as "storage=10.5.0.0/24". A pod needs an address in each.
+# Additional networks to measure, as NAME=PREFIX, such as "storage=10.5.0.0/24". A pod needs an address in each one.
 networks: []
-# Measure both IPv4 and IPv6 in a cluster that has both. The family of the pod's first address is the main network.
+# Measure both IPv4 and IPv6 in a dual-stack cluster. The main network is the family of the pod's first address.
 dualStack: false
-# Address family to listen on: IPv4 or IPv6 (which listens on both where the node does). With hostNetwork,
-# IPv4 stands for the primary address of the node, of either family.
+# Address family to listen on: IPv4 or IPv6. IPv6 listens on both families if the node does. With hostNetwork, IPv4
+# means the node's primary address, whichever family it is.
 ipFamily: IPv4
-# Label every bot with the zone and the region of its node. It needs permission to read nodes. If it is off, the bots
-# read nothing from the API server, and expectNodes has no effect.
+# Label each bot with its node's zone and region. Requires permission to read nodes. If you turn this off, the bots read
+# nothing from the API server and expectNodes has no effect.
 zoneFromNode: true
-# Let the Node objects decide which bots of a DaemonSet are expected. It needs permission to list nodes, and to read the
-# DaemonSet, its pods and their events.
+# Use the Node objects to decide which of a DaemonSet's bots should be running. Requires permission to list nodes, and
+# to read the DaemonSet, its pods and their events.
 expectNodes: true
-# Service of cluster DNS as NAMESPACE/NAME, whose pods are measured one by one. It needs permission to list EndpointSlices;
-# "none" turns this off. On OpenShift the default stands for openshift-dns/dns-default.
+# The cluster DNS Service, as NAMESPACE/NAME. Each of its pods is checked separately, which requires permission to list
+# EndpointSlices. Set it to "none" to turn this off. On OpenShift, the default means openshift-dns/dns-default.
 clusterDns: kube-system/kube-dns
 
 auth:
-  # Bearer token for the API. Prefer existingSecret: values are stored in the release.
+  # Bearer token for the API. Prefer existingSecret, because Helm stores values in the release.
   token: ""
   existingSecret:
-    # Secret that holds the token for the API.
+    # Secret that holds the API token.
     name: ""
-    # Its key. The value is one line.
+    # Key in that Secret. Its value must be a single line.
     key: token
 meshToken:
   existingSecret:
-    # Secret that holds the token which bots present to each other.
+    # Secret that holds the mesh token, which bots use to authenticate to each other.
     name: ""
-    # Its key. The value has one token a line; the first is presented.
+    # Key in that Secret. Its value has one token per line, and bots present the first one.
     key: token
 operatorToken:
   existingSecret:
-    # Secret that holds the token for setting silences and removing dead nodes. Without it nobody can.
+    # Secret that holds the operator token. Without it, nobody can create silences or remove dead nodes.
     name: ""
-    # Its key. The value has one token a line.
+    # Key in that Secret. Its value has one token per line.
     key: token
 
 tls:
-  # Mutual TLS between the bots, from the token of meshToken alone. It needs no certificates, also for a DaemonSet. The token
-  # must have at least 32 characters.
+  # Use mutual TLS between bots, derived from the mesh token (meshToken). This needs no certificates, and also works for
+  # a DaemonSet. The token must be at least 32 characters long.
   shared: false
-  # Secret with tls.crt, tls.key and ca.crt: mutual TLS on both ports. For a Deployment: its certificate is for the host of
-  # MESH_JOIN_ADDRESS.
+  # Secret with tls.crt, tls.key and ca.crt, for mutual TLS on both ports. This is for a Deployment, and the certificate
+  # must be for the host in MESH_JOIN_ADDRESS.
   existingSecret: ""
   certManager:
-    # Have cert-manager make that Secret.
+    # Have cert-manager create the TLS Secret.
     enabled: false
-    # Issuer to ask; its CA is the one that all bots trust.
+    # Issuer of the certificate. All bots trust its CA.
     issuerRef: {}
-    # How long a certificate is valid.
+    # Certificate lifetime.
     duration: 2160h
-    # How long before its end it is renewed.
+    # How long before expiry to renew the certificate.
     renewBefore: 720h
-    # Names and addresses in the certificate besides the host of MESH_JOIN_ADDRESS and those of the Services.
+    # Extra names and addresses for the certificate. It already covers the Services and the host in MESH_JOIN_ADDRESS.
     dnsNames: []
-# PEM text of authorities, mounted at /cert/ca-root-global-cert.crt; name that path in mesh.MESH_CA_CERT_PATH.
+# CA certificates as PEM text, mounted at /cert/ca-root-global-cert.crt. Set mesh.MESH_CA_CERT_PATH to that path to use
+# them.
 caRootGlobalCert: ""
 
-# Bots of a Deployment; null if an autoscaler decides. More than one need names of their own: leave mesh.MESH_NAME out.
+# Number of bots in a Deployment, or null to leave it to an autoscaler. With more than one, leave mesh.MESH_NAME unset
+# so that each bot gets its own name.
 replicaCount: 1
-# How a DaemonSet is updated. Helm raises 10% to two pods in a small cluster, and an upgrade adds the pods that are down.
+# DaemonSet update strategy. In a small cluster, Helm raises the 10% to two pods. During an upgrade, it also adds the
+# number of pods that are already down.
 updateStrategy:
   type: RollingUpdate
   rollingUpdate:
     maxUnavailable: 10%
-# Use the network of the node: measure what the node's own programs see. Pod Security "baseline" and "restricted" forbid it.
+# Use the node's network, to measure what programs on the node itself see. The "baseline" and "restricted" Pod Security
+# levels forbid this.
 hostNetwork: false
-# Priority class of the pods.
+# Priority class for the pods.
 priorityClassName: ""
-# Time for saying goodbye.
+# Seconds that a bot has to leave the mesh and shut down cleanly.
 terminationGracePeriodSeconds: 10
 
 serviceAccount:
-  # Make a service account.
+  # Create a service account.
   create: true
-  # Its annotations.
+  # Service account annotations.
   annotations: {}
-  # Its name; that of the release if it is empty.
+  # Service account name. If empty, the chart names the account after the release.
   name: ""
 rbac:
-  # Make the roles that zoneFromNode, expectNodes and clusterDns need.
+  # Create the roles that zoneFromNode, expectNodes and clusterDns need.
   create: true
-  # Make nothing outside the namespace of the release. The bots then know neither the nodes, nor their zones, nor the pods
-  # of cluster DNS.
+  # Don't create anything outside the release's namespace. The bots then can't see nodes, their zones or the cluster DNS
+  # pods.
   namespaced: false
 
-# Annotations of the pods. linkerd.io/inject is disabled if it is not among them: bots would measure the proxy.
+# Pod annotations. linkerd.io/inject defaults to disabled, because the bots would otherwise measure the proxy.
 podAnnotations: {}
-# Labels of the pods. sidecar.istio.io/inject is "false" (if it is no annotation either), and istio.io/dataplane-mode none, if
-# they are not among them.
+# Pod labels. sidecar.istio.io/inject defaults to "false" (unless you set it as an annotation), and
+# istio.io/dataplane-mode defaults to none.
 podLabels: {}
-# Keep the id 65532 on OpenShift, too. `helm upgrade` sees by itself that a release runs with it, but Argo CD does not.
+# Keep user and group ID 65532 on OpenShift. `helm upgrade` detects that a release already runs with this ID, but Argo
+# CD doesn't.
 keepUserId: false
-# Security context of the pods. On OpenShift the id 65532 is left out, because the platform assigns one.
+# Pod security context. On OpenShift, the chart omits ID 65532 because the platform assigns its own.
 podSecurityContext:
   runAsNonRoot: true
   runAsUser: 65532
@@ -135,144 +144,147 @@ podSecurityContext:
   fsGroup: 65532
   seccompProfile:
     type: RuntimeDefault
-# Security context of the container.
+# Container security context.
 securityContext:
   allowPrivilegeEscalation: false
   readOnlyRootFilesystem: true
   capabilities:
     drop: [ALL]
-# Resources of the container. docs/reference/figures.md tells what a bot costs by the size of its mesh.
+# Container resource requests and limits. See docs/reference/figures.md for a bot's resource usage at different mesh
+# sizes.
 resources:
   requests:
     cpu: 20m
     memory: 32Mi
   limits:
     memory: 256Mi
-# Which nodes get a bot.
+# Node selector that limits which nodes get a bot.
 nodeSelector: {}
-# Taints that the pods tolerate. If it is null, a DaemonSet tolerates all; [] tolerates none.
+# Pod tolerations. With null, a DaemonSet tolerates every taint. Use [] to tolerate none.
 tolerations: null
-# Affinity of the pods. Without a nodeAffinity, a DaemonSet keeps off nodes that are virtual or not Linux.
+# Pod affinity. Unless you set a nodeAffinity, a DaemonSet avoids virtual and non-Linux nodes.
 affinity: {}
 history:
-  # Volume for the history of each bot, as Kubernetes spells it, such as {hostPath: {path: /var/lib/canary-bot}}. If it is
-  # empty, an emptyDir, which ends with the pod.
+  # Volume for each bot's history, in Kubernetes syntax, such as {hostPath: {path: /var/lib/canary-bot}}. Defaults to an
+  # emptyDir, which is deleted with the pod.
   volume: {}
-# Further volumes of the pods.
+# Extra volumes for the pods.
 extraVolumes: []
-# Further mounts of the container.
+# Extra volume mounts for the container.
 extraVolumeMounts: []
 
 service:
-  # Type of both Services, where they have none of their own.
+  # Default type for both Services.
   type: ClusterIP
-  # Annotations of both Services.
+  # Annotations for both Services.
   annotations: {}
   api:
-    # Type of the Service RELEASE-canary-bot-api.
+    # Type of the RELEASE-canary-bot-api Service.
     type: ""
-    # Port of the Service RELEASE-canary-bot-api.
+    # Port of the RELEASE-canary-bot-api Service.
     port: 8080
-    # Port of the container; that of mesh.MESH_API_PORT, or 8080, if it is empty.
+    # Container port. Defaults to mesh.MESH_API_PORT, or 8080 if that isn't set.
     targetPort: ""
   mesh:
-    # Type of the Service RELEASE-canary-bot-mesh, such as LoadBalancer where other sites join.
+    # Type of the RELEASE-canary-bot-mesh Service, such as LoadBalancer if other sites need to join.
     type: ""
-    # Port of the Service RELEASE-canary-bot-mesh.
+    # Port of the RELEASE-canary-bot-mesh Service.
     port: 8081
-    # Port of the container; that of mesh.MESH_LISTEN_PORT, or 8081, if it is empty.
+    # Container port. Defaults to mesh.MESH_LISTEN_PORT, or 8081 if that isn't set.
     targetPort: ""
 
 ingress:
   api:
-    # Route HTTP from outside to the API and the page.
+    # Create an Ingress that routes external HTTP traffic to the API and the dashboard.
     enabled: false
     # Ingress class.
     className: ""
-    # Annotations, which differ by controller.
+    # Ingress annotations, which depend on your controller.
     annotations: {}
-    # Hosts with their paths, such as [{host: canary.example.net, paths: [{path: /, pathType: Prefix}]}].
+    # Hosts and their paths, such as [{host: canary.example.net, paths: [{path: /, pathType: Prefix}]}].
     hosts: []
-    # Certificates, such as [{secretName: canary-tls, hosts: [canary.example.net]}].
+    # TLS certificates, such as [{secretName: canary-tls, hosts: [canary.example.net]}].
     tls: []
   mesh:
-    # Route gRPC from outside to the mesh port; the bots need mesh.MESH_TLS=edge then.
+    # Create an Ingress that routes external gRPC traffic to the mesh port. Requires mesh.MESH_TLS=edge.
     enabled: false
     # Ingress class.
     className: ""
-    # Annotations. Most controllers need one to speak gRPC to the backend.
+    # Ingress annotations. Most controllers need one to use gRPC to the backend.
     annotations: {}
-    # Hosts with their paths.
+    # Hosts and their paths.
     hosts: []
-    # Certificates, by Secret.
+    # TLS certificates, in the same format as ingress.api.tls.
     tls: []
 
 gateway:
   api:
-    # Make an HTTPRoute to the API and the page.
+    # Create an HTTPRoute to the API and the dashboard.
     enabled: false
-    # Gateways that it belongs to.
+    # Gateways to attach the route to.
     parentRefs: []
-    # Host names. Where both routes belong to one listener, those of the other route must differ.
+    # Hostnames for the route. If both routes share a listener, their hostnames must differ.
     hostnames: []
   mesh:
-    # Make a GRPCRoute to the mesh port, by Gateway API 1.1 or newer; the bots need mesh.MESH_TLS=edge then.
+    # Create a GRPCRoute to the mesh port. Requires Gateway API 1.1 or newer, and mesh.MESH_TLS=edge.
     enabled: false
-    # Gateways that it belongs to.
+    # Gateways to attach the route to.
     parentRefs: []
-    # Host names.
+    # Hostnames for the route.
     hostnames: []
 
 networkPolicy:
-  # Admit to the pods what a mesh needs, and nothing else.
+  # Create a NetworkPolicy that allows only the traffic that the mesh needs.
   enabled: false
-  # Who else may reach the mesh port, such as [{ipBlock: {cidr: 192.0.2.0/24}}] for bots of other sites.
+  # Extra sources that may reach the mesh port, such as [{ipBlock: {cidr: 192.0.2.0/24}}] for bots at other sites.
   meshFrom: []
-  # Who may reach the API port; everybody if it is empty.
+  # Sources that may reach the API port. If empty, anyone can.
   apiFrom: []
-  # Further egress rules, for checks, alerts and other sites. If it is empty and the values name any of these, all egress is allowed.
+  # Extra egress rules for service checks, alert receivers and other sites. If this is empty and your values configure
+  # any of those, all egress is allowed.
   egress: []
 
 podMonitor:
-  # Have the Prometheus operator scrape every bot.
+  # Create a PodMonitor, so that the Prometheus operator scrapes every bot.
   create: false
-  # How often.
+  # Scrape interval.
   interval: 30s
-  # Labels by which a Prometheus finds it.
+  # Labels that your Prometheus uses to select the PodMonitor.
   labels: {}
 serviceMonitor:
-  # The same by way of the Service; one of the two is enough.
+  # Create a ServiceMonitor, which scrapes every bot through the Service. Use either this or podMonitor.
   create: false
-  # How often.
+  # Scrape interval.
   interval: 30s
-  # Path of the metrics.
+  # Metrics path.
   path: /metrics
-  # Token to present; that of auth if it is empty.
+  # Bearer token for scraping. Defaults to the token from auth.
   token: ""
-  # Labels by which a Prometheus finds it.
+  # Labels that your Prometheus uses to select the ServiceMonitor.
   labels: {}
 prometheusRule:
-  # Make the alerts.
+  # Create a PrometheusRule with the alerting rules.
   create: false
-  # Labels by which a Prometheus finds it.
+  # Labels that your Prometheus uses to select the PrometheusRule.
   labels: {}
 grafanaDashboard:
-  # Make ConfigMaps with the dashboards, for Grafana's sidecar.
+  # Create ConfigMaps with the Grafana dashboards, for Grafana's sidecar to load.
   create: false
-  # Labels by which the sidecar finds them.
+  # Labels that the sidecar uses to find the ConfigMaps.
   labels:
     grafana_dashboard: "1"
 
 test:
-  # Image of `helm test`; that of the bot if it is empty.
+  # Image for `helm test`. Defaults to the bot's image.
   image: ""
-  # Seconds that `helm test` waits for a green verdict. With 0 it only tests that a bot answers.
+  # Seconds that `helm test` waits for the mesh to be healthy. With 0, it only checks that a bot responds.
   greenWithin: 60
-  # If it is set, such as 2m, `helm test` runs `canary-bot status --wait` instead, which names what is missing. This needs
-  # auth.token or auth.existingSecret.
+  # Set a duration, such as 2m, to have `helm test` run `canary-bot status --wait` instead, which reports what's
+  # missing. Requires auth.token or auth.existingSecret.
   wait: ""
-  # The fewest nodes with which that test passes. If only this is set, the test waits for greenWithin seconds.
+  # Minimum number of nodes for that test to pass. If you set this without test.wait, the test waits for greenWithin
+  # seconds.
   nodes: 0
 
-# Not used; kept so that values of the original's chart are accepted.
+# Unused. It's here so that values files for the original Go program's chart still work.
 autoscaling: {}

@@ -1,4 +1,5 @@
-# Made from charts/canary-bot by the test chart.rs with UPDATE_GOLDEN=1; deploy/kubernetes/README.md says how to use it.
+# Generated from charts/canary-bot by the chart.rs test with UPDATE_GOLDEN=1.
+# See deploy/kubernetes/README.md for how to use it.
 ---
 # Source: canary-bot/templates/serviceaccount.yaml
 apiVersion: v1
@@ -143,7 +144,7 @@ metadata:
     app.kubernetes.io/component: api
 spec:
   type: ClusterIP
-  # A page goes on with the bot that it began with.
+  # Keeps a dashboard session on the same bot.
   sessionAffinity: ClientIP
   ports:
     - name: apiport
@@ -170,7 +171,7 @@ metadata:
     app.kubernetes.io/component: mesh
 spec:
   type: ClusterIP
-  # Peers decide by themselves who is there.
+  # The bots decide for themselves which peers are up.
   publishNotReadyAddresses: true
   ports:
     - name: meshport
@@ -183,7 +184,7 @@ spec:
     app.kubernetes.io/instance: canary
 ---
 # Source: canary-bot/templates/services.yaml
-# Every bot by its own address: where they find each other.
+# Headless Service that lists every bot's address, so that the bots can find each other.
 apiVersion: v1
 kind: Service
 metadata:
@@ -237,12 +238,12 @@ spec:
         istio.io/dataplane-mode: none
         sidecar.istio.io/inject: "false"
       annotations:
-        # A change of the settings restarts the pods; nothing else does.
+        # These checksums restart the pods when the settings change, and only then.
         checksum/config: cde21c112e6178c39e3731efe54be23e4be0267632f1690f1e3a39c4eda9babd
         checksum/secret: 01ba4719c80b6fe911b091a7c05124b64eeece964e09c058ef8f9805daca546b
         linkerd.io/inject: disabled
     spec:
-      # Variables of Services, such as MESH_PORT of one that is called mesh, are none of the bot's settings.
+      # Service link variables, such as MESH_PORT for a Service named mesh, would look like bot settings.
       enableServiceLinks: false
       serviceAccountName: "canary-canary-bot"
       automountServiceAccountToken: true
@@ -286,7 +287,7 @@ spec:
             - name: meshport
               containerPort: 8081
               protocol: TCP
-          # Names and the labels of the node are looked up before the ports are served.
+          # The bot resolves names and reads the node's labels before it starts serving.
           startupProbe:
             exec:
               command: [/canary-bot, check]

@@ -48,49 +48,49 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{- $named := hasKey .Values.mesh "MESH_NAME" }}
 {{- $kind := default (ternary "Deployment" "DaemonSet" $named) .Values.kind }}
 {{- if and $named (eq $kind "DaemonSet") }}
-{{- fail "mesh.MESH_NAME names one bot, and a DaemonSet has one on every node: leave it out (each takes the name of its node), or set kind: Deployment" }}
+{{- fail "mesh.MESH_NAME names a single bot, but a DaemonSet runs one on every node: remove it (each bot is named after its node), or set kind: Deployment" }}
 {{- end }}
 {{- if and $named (gt (int .Values.replicaCount) 1) }}
-{{- fail "mesh.MESH_NAME names one bot, and replicaCount is larger than 1: leave the name out (each takes the name of its pod), or set replicaCount: 1" }}
+{{- fail "mesh.MESH_NAME names a single bot, but replicaCount is greater than 1: remove the name (each bot is named after its pod), or set replicaCount: 1" }}
 {{- end }}
 {{- if and (include "canary-bot.tlsSecret" .) (or (eq $kind "DaemonSet") (gt (int .Values.replicaCount) 1)) }}
-{{- fail "tls gives all bots one certificate, and several bots are dialled at addresses of their own: use meshToken with tls.shared, or mount a certificate of each node by extraVolumes and name it in mesh.MESH_SERVER_CERT_PATH" }}
+{{- fail "tls.existingSecret and tls.certManager provide a single certificate, but this release runs several bots, each at its own address: use meshToken with tls.shared, or mount a per-node certificate with extraVolumes and point mesh.MESH_SERVER_CERT_PATH at it" }}
 {{- end }}
 {{- $mode := get .Values.mesh "MESH_TLS" }}
 {{- $hasMeshToken := or .Values.meshToken.existingSecret.name (hasKey .Values.mesh "MESH_MESH_TOKEN") (hasKey .Values.mesh "MESH_MESH_TOKEN_FILE") (hasKey .Values.mesh "MESH_CONFIG") }}
 {{- range .Values.addEnv }}{{ if regexMatch "^MESH_(MESH_TOKEN|CONFIG)" (toString .name) }}{{ $hasMeshToken = true }}{{ end }}{{ end }}
 {{- if and (eq $mode "shared") (not $hasMeshToken) }}
-{{- fail "tls.shared makes certificates from the mesh token, and there is none: set meshToken.existingSecret.name" }}
+{{- fail "tls.shared derives certificates from the mesh token, but no mesh token is configured: set meshToken.existingSecret.name" }}
 {{- end }}
 {{- if and (include "canary-bot.tlsSecret" .) (not (has $mode (list "" "mutual" "shared"))) }}
-{{- fail (printf "tls makes the ports speak TLS, and mesh.MESH_TLS is %s: remove one of them" $mode) }}
+{{- fail (printf "tls.existingSecret or tls.certManager turns on TLS for both ports, but mesh.MESH_TLS is %s: remove one of them" $mode) }}
 {{- end }}
 {{- range $which := list "api" "mesh" }}
 {{- $ingress := get $.Values.ingress $which }}
 {{- if and $ingress.enabled (not $ingress.hosts) }}
-{{- fail (printf "ingress.%s.hosts is empty: name a host, such as [{host: canary.example.net}]" $which) }}
+{{- fail (printf "ingress.%s.hosts is empty: add a host, such as [{host: canary.example.net}]" $which) }}
 {{- end }}
 {{- end }}
 {{- $isKnown := not (include "canary-bot.tlsIsElsewhere" .) }}
 {{- if and $isKnown (or .Values.ingress.mesh.enabled .Values.gateway.mesh.enabled) (ne $mode "edge") (or (eq $mode "shared") (not (include "canary-bot.servesTls" .))) }}
-{{- fail "an ingress or a gateway in front of the mesh port ends TLS: set mesh.MESH_TLS=edge, so that the bots dial TLS" }}
+{{- fail "an ingress or gateway in front of the mesh port terminates TLS: set mesh.MESH_TLS=edge so that the bots connect over TLS" }}
 {{- end }}
 {{- $dialsTls := or (include "canary-bot.servesTls" .) (eq $mode "edge") (and (eq $mode "") (or (hasKey .Values.mesh "MESH_CA_CERT") (hasKey .Values.mesh "MESH_CA_CERT_PATH"))) }}
 {{- if eq $mode "shared" }}{{ $dialsTls = ne (get .Values.mesh "MESH_PLAIN_TEXT") "send" }}{{ end }}
 {{- range .Values.externalPeers }}
 {{- if and $isKnown (hasPrefix "https://" .) (not $dialsTls) }}
-{{- fail (printf "externalPeers has %s, and the bots would dial it in plain text: set mesh.MESH_TLS=edge, or remove https://" .) }}
+{{- fail (printf "externalPeers contains %s, but the bots would connect to it in plain text: set mesh.MESH_TLS=edge, or remove https://" .) }}
 {{- else if and $isKnown (hasPrefix "http://" .) $dialsTls }}
-{{- fail (printf "externalPeers has %s, and the bots dial TLS only: remove http://" .) }}
+{{- fail (printf "externalPeers contains %s, but the bots only connect over TLS: remove http://" .) }}
 {{- else if and (regexMatch "^([^/]*//)?([a-zA-Z]+:)?[0-9.]+:" .) (not (regexMatch "(^|[/:])((25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])[.:]){4}[0-9]+/*$" .)) }}
-{{- fail (printf "externalPeers has %s, whose address is none: write four numbers from 0 to 255, without zeros before them" .) }}
+{{- fail (printf "externalPeers contains %s, which has an invalid IPv4 address: use four numbers from 0 to 255, without leading zeros" .) }}
 {{- end }}
 {{- end }}
 {{- if and .Values.gateway.api.enabled .Values.gateway.mesh.enabled (include "canary-bot.routesCollide" .Values.gateway) }}
-{{- fail "gateway.api and gateway.mesh share a listener and a host name, where a Gateway accepts only one of the two routes: give each gateway.*.hostnames of its own, or a sectionName for each in gateway.*.parentRefs" }}
+{{- fail "gateway.api and gateway.mesh share a listener and a hostname, so the Gateway would accept only one of the two routes: set different gateway.*.hostnames, or set a sectionName for each in gateway.*.parentRefs" }}
 {{- end }}
 {{- if and .Values.podMonitor.create .Values.serviceMonitor.create }}
-{{- fail "podMonitor.create and serviceMonitor.create scrape every bot twice: choose one" }}
+{{- fail "podMonitor.create and serviceMonitor.create are both set, so every bot would be scraped twice: choose one" }}
 {{- end }}
 {{- $kind }}
 {{- end }}
@@ -233,7 +233,7 @@ exec:
 {{/* How a Prometheus presents itself. */}}
 {{- define "canary-bot.authorization" -}}
 {{- if not (or (include "canary-bot.tokenSecret" .) (get .Values.mesh "MESH_TOKEN")) }}
-{{- fail "each bot would make a token of its own, and Prometheus could present none: set auth.existingSecret.name, auth.token or mesh.MESH_TOKEN" }}
+{{- fail "Prometheus can't authenticate, because each bot would generate its own API token: set auth.existingSecret.name, auth.token or mesh.MESH_TOKEN" }}
 {{- end }}
 authorization:
   credentials:
@@ -258,7 +258,7 @@ tlsConfig:
       key: ca.crt
   serverName: {{ include "canary-bot.joinHost" . | quote }}
   {{- else }}
-  # The certificates are mounted by the values: which authority signed them is not known here.
+  # The certificates come from your values, so the chart doesn't know which CA signed them.
   insecureSkipVerify: true
   {{- end }}
 {{- else }}

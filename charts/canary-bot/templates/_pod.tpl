@@ -9,12 +9,12 @@ metadata:
     {{- include "canary-bot.selectorLabels" . | nindent 4 }}
     {{- toYaml (merge (deepCopy .Values.podLabels) $unmeshed.labels) | nindent 4 }}
   annotations:
-    # A change of the settings restarts the pods; nothing else does.
+    # These checksums restart the pods when the settings change, and only then.
     checksum/config: {{ include (print $.Template.BasePath "/configmap.yaml") . | sha256sum }}
     checksum/secret: {{ include (print $.Template.BasePath "/secret.yaml") . | sha256sum }}
     {{- toYaml (merge (deepCopy .Values.podAnnotations) $unmeshed.annotations) | nindent 4 }}
 spec:
-  # Variables of Services, such as MESH_PORT of one that is called mesh, are none of the bot's settings.
+  # Service link variables, such as MESH_PORT for a Service named mesh, would look like bot settings.
   enableServiceLinks: false
   serviceAccountName: {{ include "canary-bot.serviceAccountName" . | quote }}
   automountServiceAccountToken: {{ .Values.zoneFromNode }}
@@ -106,7 +106,7 @@ spec:
         - name: meshport
           containerPort: {{ include "canary-bot.meshPort" . }}
           protocol: TCP
-      # Names and the labels of the node are looked up before the ports are served.
+      # The bot resolves names and reads the node's labels before it starts serving.
       startupProbe:
         {{- include "canary-bot.liveness" . | nindent 8 }}
         periodSeconds: 2

@@ -16,7 +16,7 @@ for numbers and booleans, as it was typed.
 {{- end }}
 {{- if .Values.tls.shared }}
 {{- if ne (default "shared" (get $mesh "MESH_TLS")) "shared" }}
-{{- fail (printf "tls.shared is set, and mesh.MESH_TLS is %s: remove one of them" (get $mesh "MESH_TLS")) }}
+{{- fail (printf "tls.shared is set, but mesh.MESH_TLS is %s: remove one of them" (get $mesh "MESH_TLS")) }}
 {{- end }}
 {{- $_ := set $mesh "MESH_TLS" "shared" }}
 {{- end }}
@@ -54,9 +54,9 @@ without a value is off.
 {{- else }}
 {{- $text := include "canary-bot.text" (dict "name" $path "value" .value) }}
 {{- if and $text (has .name (list "MESH_API_PORT" "MESH_LISTEN_PORT")) }}
-{{- if not (regexMatch "^[0-9]{1,9}$" $text) }}{{ fail (printf "%s is %q: write a port from 1 to 65535" $path $text) }}{{ end }}
+{{- if not (regexMatch "^[0-9]{1,9}$" $text) }}{{ fail (printf "%s is %q: use a port from 1 to 65535" $path $text) }}{{ end }}
 {{- $port := atoi $text }}
-{{- if or (lt $port 1) (gt $port 65535) }}{{ fail (printf "%s is %d: write a port from 1 to 65535" $path $port) }}{{ end }}
+{{- if or (lt $port 1) (gt $port 65535) }}{{ fail (printf "%s is %d: use a port from 1 to 65535" $path $port) }}{{ end }}
 {{- $text = toString $port }}
 {{- end }}
 {{- /* The templates compare it, and the bot takes it in any case. */}}
@@ -74,11 +74,11 @@ once, while a bot or a mesh with another name runs.
 {{- if kindIs "string" .value }}
 {{- trim .value }}
 {{- else if kindIs "bool" .value }}
-{{- fail (printf "%s is text, and YAML reads its value as %t, as it reads yes, no, on and off: write it in quotes" .name .value) }}
+{{- fail (printf "%s must be a string, but YAML read it as the boolean %t (this also happens with yes, no, on and off): put it in quotes" .name .value) }}
 {{- else if not (kindIs "float64" .value) }}
 {{- .value }}
 {{- else if or (ne (floor .value) .value) (ge .value 9007199254740992.0) (le .value -9007199254740992.0) }}
-{{- fail (printf "%s is text, and YAML reads its value as a number, which may change it (0123 to 83, 1.10 to 1.1, and the last digits of long ones): write it in quotes" .name) }}
+{{- fail (printf "%s must be a string, but YAML read it as a number, which can change it (0123 becomes 83, 1.10 becomes 1.1, and long numbers lose their last digits): put it in quotes" .name) }}
 {{- else }}
 {{- toJson .value }}
 {{- end }}

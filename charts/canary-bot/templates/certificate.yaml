@@ -15,7 +15,7 @@ spec:
     algorithm: ECDSA
     size: 256
     rotationPolicy: Always
-  # A bot is a server and a client.
+  # A bot is both a server and a client.
   usages: [digital signature, server auth, client auth]
   {{- $full := include "canary-bot.fullname" . }}
   {{- $hosts := dict "dnsNames" list "ipAddresses" list }}
@@ -32,7 +32,7 @@ spec:
   {{- end }}
   issuerRef:
     {{- if not .Values.tls.certManager.issuerRef }}
-    {{- fail "tls.certManager.issuerRef is needed: name the issuer, such as {name: mesh-ca, kind: Issuer}" }}
+    {{- fail "tls.certManager.issuerRef is required: set it to your issuer, such as {name: mesh-ca, kind: Issuer}" }}
     {{- end }}
     {{- toYaml .Values.tls.certManager.issuerRef | nindent 4 }}
 {{- end }}

@@ -20,7 +20,7 @@
 {{- end }}
 {{- $networks := concat (default list .Values.networks) (ternary (list "ipv4=0.0.0.0/0" "ipv6=::/0") list (default false .Values.dualStack)) }}
 {{- if and $networks (hasKey $public "MESH_NETWORK") }}
-{{- fail "mesh.MESH_NETWORK is set beside networks or dualStack: remove one of them" }}
+{{- fail "mesh.MESH_NETWORK can't be combined with networks or dualStack: remove one of them" }}
 {{- else if $networks }}
 {{- $_ := set $public "MESH_NETWORK" (join "," $networks) }}
 {{- end }}

@@ -16,7 +16,7 @@ spec:
       {{- include "canary-bot.selectorLabels" . | nindent 6 }}
   podMetricsEndpoints:
     - port: apiport
-      # The label "node" names the node that a series is about, which is often not the scraped one.
+      # The "node" label is the node that a series describes, which often isn't the one being scraped.
       honorLabels: true
       path: /metrics
       interval: {{ .Values.podMonitor.interval }}
@@ -42,7 +42,7 @@ spec:
       app.kubernetes.io/component: api
   endpoints:
     - port: apiport
-      # The label "node" names the node that a series is about, which is often not the scraped one.
+      # The "node" label is the node that a series describes, which often isn't the one being scraped.
       honorLabels: true
       path: {{ .Values.serviceMonitor.path }}
       interval: {{ .Values.serviceMonitor.interval }}

@@ -13,7 +13,7 @@ spec:
       {{- include "canary-bot.selectorLabels" . | nindent 6 }}
   policyTypes: [Ingress, Egress]
   ingress:
-    # Bots measure each other here: all of this namespace, whichever release they are of, and those that were named.
+    # The mesh port is open to bots from any release in this namespace, and to networkPolicy.meshFrom.
     - from:
         - podSelector:
             matchLabels:
@@ -43,7 +43,7 @@ spec:
         - podSelector:
             matchLabels:
               app.kubernetes.io/name: {{ include "canary-bot.name" . }}
-    # Cluster DNS, the usual ports of API servers, kubelet and kube-proxy.
+    # Cluster DNS, common API server ports, kubelet and kube-proxy.
     - ports:
         - { port: 53, protocol: UDP }
         - { port: 5353, protocol: UDP }
@@ -53,11 +53,11 @@ spec:
     {{- if .Values.networkPolicy.egress }}
     {{- toYaml .Values.networkPolicy.egress | nindent 4 }}
     {{- else if $goesOutside }}
-    # The chart does not know the addresses of checks, receivers and other sites.
+    # Allows all egress, because the chart doesn't know the addresses of service checks, receivers and other sites.
     - {}
     {{- end }}
 ---
-# The pod of `helm test` looks up the Service of the API, and asks a bot.
+# Lets the `helm test` pod resolve the API Service and query a bot.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:

@@ -18,10 +18,10 @@ metadata:
 spec:
   type: {{ default $root.Values.service.type $service.type }}
   {{- if eq $which "api" }}
-  # A page goes on with the bot that it began with.
+  # Keeps a dashboard session on the same bot.
   sessionAffinity: ClientIP
   {{- else }}
-  # Peers decide by themselves who is there.
+  # The bots decide for themselves which peers are up.
   publishNotReadyAddresses: true
   {{- end }}
   ports:
@@ -36,7 +36,7 @@ spec:
     {{- include "canary-bot.selectorLabels" $root | nindent 4 }}
 ---
 {{- end }}
-# Every bot by its own address: where they find each other.
+# Headless Service that lists every bot's address, so that the bots can find each other.
 apiVersion: v1
 kind: Service
 metadata:

@@ -30,7 +30,7 @@ spec:
   {{- if not (kindIs "invalid" .Values.replicaCount) }}
   replicas: {{ .Values.replicaCount }}
   {{- end }}
-  # The old bot leaves before the new one of the same name comes.
+  # The old bot must stop before a new one with the same name starts.
   strategy:
     type: Recreate
   {{- end }}

@@ -305,14 +305,14 @@ fn values_that_cannot_work_are_refused_with_what_to_do() {
         return;
     }
     for (set, words) in [
-        ("kind=DaemonSet,mesh.MESH_NAME=owl", "leave it out (each takes the name of its node)"),
-        ("replicaCount=2,mesh.MESH_NAME=owl", "leave the name out"),
+        ("kind=DaemonSet,mesh.MESH_NAME=owl", "remove it (each bot is named after its node)"),
+        ("replicaCount=2,mesh.MESH_NAME=owl", "remove the name"),
         ("tls.existingSecret=x", "use meshToken"),
         ("kind=Deployment,replicaCount=3,tls.existingSecret=x", "use meshToken"),
         ("kind=Deployment,tls.existingSecret=x,mesh.MESH_TLS=edge", "remove one of them"),
         ("tls.shared=true", "set meshToken.existingSecret.name"),
         ("tls.shared=true,mesh.MESH_TLS=edge", "remove one of them"),
-        ("ingress.api.enabled=true", "name a host"),
+        ("ingress.api.enabled=true", "add a host"),
         ("gateway.mesh.enabled=true", "set mesh.MESH_TLS=edge"),
         ("serviceMonitor.create=true,serviceMonitor.token=x", "set auth.existingSecret.name"),
         ("mesh.MESH_PROBE_INTERVALL=1s", "MESH_PROBE_INTERVALL"),
@@ -383,7 +383,8 @@ fn manifests_for_those_without_helm_are_what_the_chart_makes() {
     let (done, manifests) = said(command.args(["--set", secrets]));
     assert!(done, "{manifests}");
     let text = format!(
-        "# Made from charts/canary-bot by the test chart.rs with UPDATE_GOLDEN=1; deploy/kubernetes/README.md says how to use it.\n{manifests}"
+        "# Generated from charts/canary-bot by the chart.rs test with UPDATE_GOLDEN=1.\n\
+         # See deploy/kubernetes/README.md for how to use it.\n{manifests}"
     );
     if std::env::var_os("UPDATE_GOLDEN").is_some() {
         std::fs::write(file, &text).unwrap();

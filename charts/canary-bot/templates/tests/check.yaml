@@ -3,7 +3,7 @@
 {{- $accepts := or .Values.test.wait .Values.test.nodes }}
 {{- $tls := include "canary-bot.tlsSecret" . }}
 {{- if and $accepts (not (include "canary-bot.tokenSecret" .)) }}
-{{- fail "test.wait and test.nodes need the token of the API: set auth.existingSecret.name or auth.token" }}
+{{- fail "test.wait and test.nodes need the API token: set auth.existingSecret.name or auth.token" }}
 {{- end }}
 apiVersion: v1
 kind: Pod
@@ -11,7 +11,7 @@ metadata:
   name: {{ include "canary-bot.fullname" . }}-test
   namespace: {{ .Release.Namespace }}
   labels:
-    # Not one of the bots: no Service leads to it.
+    # This pod isn't a bot, so no Service may select it.
     app.kubernetes.io/name: {{ include "canary-bot.name" . }}-test
     app.kubernetes.io/instance: {{ .Release.Name }}
     {{- $unmeshed := include "canary-bot.unmeshed" . | fromYaml }}

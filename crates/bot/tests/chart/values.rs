@@ -109,7 +109,7 @@ fn rules_reach_the_bot_and_helm_test_can_be_the_acceptance_test() {
     let all = manifests("reach: []");
     assert!(!settings(&all).contains_key("MESH_REACH") && arguments(&all).contains("check"));
     for (values, advice) in [
-        ("test: {nodes: 3}", "need the token of the API"),
+        ("test: {nodes: 3}", "need the API token"),
         ("{never: [a->b], mesh: {MESH_NEVER: a->c}}", "remove one of them"),
     ] {
         let (done, why) = render_values(values);
@@ -181,7 +181,7 @@ fn values_that_yaml_changed_are_refused_with_the_advice_to_quote_them() {
     }
     for port in ["eighty", "0", "65536", "8081.5"] {
         let (done, why) = render_values(&format!("mesh: {{ MESH_LISTEN_PORT: \"{port}\" }}"));
-        assert!(!done && why.contains("write a port from 1 to 65535"), "{port}: {why}");
+        assert!(!done && why.contains("use a port from 1 to 65535"), "{port}: {why}");
     }
 }
 
