@@ -1,5 +1,5 @@
-# Three bots, Prometheus and Grafana: `deploy/image/build`, then `docker compose -f deploy/compose/compose.yaml up`.
-# The page of a bot: http://127.0.0.1:8080 (token: for-a-first-look); Grafana: http://127.0.0.1:3000.
+# Three bots, Prometheus and Grafana. Run `deploy/image/build`, then `docker compose -f deploy/compose/compose.yaml up`.
+# The dashboard is at http://127.0.0.1:8080 (token: for-a-first-look), and Grafana is at http://127.0.0.1:3000.
 x-bot: &bot
   image: canary-bot:local
   read_only: true
@@ -39,6 +39,6 @@ services:
       - ./grafana/provisioning:/etc/grafana/provisioning:ro
       - ../../charts/canary-bot/files/dashboards:/var/lib/grafana/dashboards:ro
 secrets:
-  # The bots run as another user and warn about it, but this file must stay readable for them.
+  # The bots warn about this file's permissions, but it has to stay readable because they run as a different user.
   api-token:
     file: ./api-token

@@ -1,4 +1,4 @@
-# Scrapes every bot: each serves its own pairs.
+# Scrapes every bot, because each one exports metrics for its own paths.
 global:
   scrape_interval: 15s
   evaluation_interval: 15s
