@@ -1,4 +1,4 @@
-//! Two bots in one program, which measure each other: `cargo run --example embed`.
+//! Runs two bots that probe each other in a single process: `cargo run --example embed`.
 
 #![expect(clippy::print_stdout, reason = "the result")]
 

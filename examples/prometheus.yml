@@ -2,18 +2,18 @@ global:
   scrape_interval: 15s
   evaluation_interval: 15s
 
-# `canary-bot assets rules` writes alerts that go with it.
-# rule_files: [canary-bot.rules.yaml]
+# `canary-bot assets rules` writes the matching alerting rules.
+# rule_files: [canary-bot-alerts.yaml]
 
 scrape_configs:
-  # Every bot tells of its own pairs, with histograms.
+  # Each bot exports metrics for its own paths, including histograms.
   - job_name: canary-bot
     authorization:
       credentials_file: api-token
     static_configs:
       - targets: ["canary-1.example.net:8080", "canary-2.example.net:8080", "canary-3.example.net:8080"]
 
-  # The last values of all pairs, from one bot.
+  # One bot is enough to get the latest values for every path in the mesh.
   - job_name: canary-bot-mesh
     metrics_path: /metrics/mesh
     authorization:
