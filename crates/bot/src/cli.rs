@@ -210,7 +210,7 @@ fn events(matches: &ArgMatches) -> Result<ExitCode, RunError> {
                 Err(error) if !is_broken => {
                     is_broken = true;
                     let error = canary_net::with_causes(&error);
-                    log::say(format!("canary-bot: {error}; trying again"));
+                    log::say(format!("canary-bot: {error}; retrying"));
                 }
                 Err(_) => {}
             }
@@ -267,9 +267,11 @@ fn check(matches: &ArgMatches) -> Result<ExitCode, RunError> {
         Ok(true) => (0, "ok".to_owned()),
         Ok(false) if wait.is_some() => (
             UNHEALTHY,
-            "the verdict is not green; `canary-bot status` in a pod says why".to_owned(),
+            "the verdict is not green; run `canary-bot status` in a pod to see why".to_owned(),
         ),
-        Ok(false) => (UNHEALTHY, format!("the loop of the bot at {} does not run", server.url())),
+        Ok(false) => {
+            (UNHEALTHY, format!("the bot at {} is hung: its main loop isn't running", server.url()))
+        }
         Err(error) => (UNHEALTHY, canary_net::with_causes(&error)),
     };
     let said = match matches.get_flag("json") {
@@ -291,8 +293,11 @@ fn forget(matches: &ArgMatches) -> Result<ExitCode, RunError> {
         server.remove(&node, &by).await?;
         Ok(node)
     })?;
-    writeln!(io::stdout(), "{node} is removed: its incident ends on every bot within seconds")
-        .map_err(RunError::Stdout)?;
+    writeln!(
+        io::stdout(),
+        "Removed {node}. Its incident will be resolved on every node within seconds."
+    )
+    .map_err(RunError::Stdout)?;
     Ok(ExitCode::SUCCESS)
 }
 
@@ -402,7 +407,7 @@ fn complete(matches: &ArgMatches) -> Result<ExitCode, RunError> {
 fn man(matches: &ArgMatches) -> Result<ExitCode, RunError> {
     let names = matches.get_many::<String>("command").into_iter().flatten();
     let Some(chosen) = manual::find(command(), names.map(String::as_str)) else {
-        log::say("canary-bot: there is no such command; see canary-bot --help".to_owned());
+        log::say("canary-bot: unknown command; see canary-bot --help".to_owned());
         return Ok(ExitCode::from(USAGE));
     };
     let page = manual::page(chosen).map_err(RunError::Stdout)?;

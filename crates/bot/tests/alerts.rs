@@ -208,9 +208,9 @@ fn a_test_alert_tells_what_the_receiver_answers() {
     let address = webhook.address;
     let accepted = format!(
         "http://{address} accepted the test alert: 200 OK\n\
-         http://{address} accepted its end: 200 OK\n\
-         canary-bot: --alert-url is given, so this command has sent the test itself; \
-         a bot may have another user, other files or another proxy\n"
+         http://{address} accepted the resolution: 200 OK\n\
+         canary-bot: you passed --alert-url, so this command sent the test itself; \
+         a running bot may use a different user, files or proxy\n"
     );
     assert_eq!(test(&format!("http://{address}/hooks/a-secret")), (true, accepted));
     assert_eq!(
@@ -532,7 +532,7 @@ fn a_silence_reaches_every_bot_marks_its_incident_and_survives_a_restart() {
         let server = ["--server", &bot.api().to_string(), "--token-file", &operators];
         said(bot_command().arg("silence").args(words.split(' ')).args(server))
     };
-    assert!(!silence(&bots[0], "list").1.contains("older release"));
+    assert!(!silence(&bots[0], "list").1.contains("older version"));
     assert!(bots[0].ask(&["silence", "bot-02", "--for=1h", "x"]).1.contains("reading alone"));
     for (words, why) in [
         ("zone=x --for 2h uplink", "no node, label or check"),
@@ -547,7 +547,7 @@ fn a_silence_reaches_every_bot_marks_its_incident_and_survives_a_restart() {
     }
     assert!(silence(&bots[0], "--all --for 1h --from +1d later").0);
     let (works, set) = silence(&bots[0], "bot-02 --for 2h --by ann uplink");
-    assert!(works && set.starts_with("no alerts about bot-02 from "), "{set}");
+    assert!(works && set.starts_with("Silenced bot-02 from "), "{set}");
     bots[2].kill();
     let is_planned = |incident: &Value| {
         incident["planned"].as_str().is_some_and(|mark| mark.starts_with("uplink (ann, until "))

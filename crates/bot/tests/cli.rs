@@ -156,7 +156,7 @@ fn every_value_that_is_completed_is_taken_and_another_is_refused_with_those() {
     for (flag, values) in completed.iter().filter(|(flag, _)| !foreign.contains(flag)) {
         let tried = |value: &str| stderr(&canary_bot(&["run", "--dry-run", flag, value], &[]));
         for value in values {
-            assert!(!tried(value).contains("does not work"), "{flag} {value}: {}", tried(value));
+            assert!(!tried(value).contains("is invalid"), "{flag} {value}: {}", tried(value));
         }
         let (last, others) = values.split_last().unwrap();
         let choose = format!("choose {} or {last}", others.join(", "));
@@ -196,7 +196,7 @@ fn a_configuration_is_checked_and_shown_with_the_source_of_each_value() {
     let root = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
     let example = format!("{root}/examples/canary-bot.toml");
     let checked = canary_bot(&["config", "check", "--config", &example], &[]);
-    assert_exit(&checked, 0, &["the configuration works"]);
+    assert_exit(&checked, 0, &["the configuration is valid"]);
     let wrong = canary_bot(
         &["config", "check", "--config", &example, "--probe-interval", "1y", "--listen-port", "x"],
         &[],
@@ -227,7 +227,7 @@ fn a_directory_that_cannot_have_the_history_is_a_warning() {
             canary_bot(&["config", "check", "--name", "owl", "--data-dir", directory], &[]);
         let said = stderr(&checked);
         assert_eq!(checked.status.code(), Some(0), "{said}");
-        let warning = format!("the history cannot be stored in {directory}: ");
+        let warning = format!("cannot store history in {directory}: ");
         assert_eq!(said.contains(&warning), !is_usable, "{said}");
     }
     assert!(!folder.exists(), "a check creates nothing");
@@ -364,9 +364,10 @@ fn valid_but_unlikely_settings_cause_a_warning() {
     assert_exit(&output, 0, &[]);
     assert_eq!(
         stderr(&output),
-        "canary-bot: warning: --token, --token-file: a token of fewer than 16 characters can be guessed; make one by canary-bot token new\n\
-         canary-bot: warning: --name is given 2 times; the last one counts\n\
-         canary-bot: the configuration works\n"
+        "canary-bot: warning: --token, --token-file: tokens shorter than 16 characters can be \
+         guessed; create one with canary-bot token new\n\
+         canary-bot: warning: --name is set 2 times; using the last value\n\
+         canary-bot: the configuration is valid\n"
     );
     let shown = canary_bot(&["config", "show", "--plain", "--name", "owl", "--name", "swan"], &[]);
     assert!(stdout(&shown).contains("name\tswan\t--name"), "{}", stdout(&shown));
@@ -532,13 +533,13 @@ fn settings_in_an_unusual_form_are_read_as_meant_or_refused_with_the_cause() {
     let directory = Directory::new();
     let many_keys: String = (0..40_000).map(|number| format!("k{number} = 1\n")).collect();
     for (text, code, said) in [
-        ("history-size = '1.5GB'", 0, "works"),
-        ("alert-url = 'http://localhost/hook/${SECRET}'", 0, "is not expanded"),
-        ("data-dir = false", 2, "write the path of a directory"),
+        ("history-size = '1.5GB'", 0, "is valid"),
+        ("alert-url = 'http://localhost/hook/${SECRET}'", 0, "are not expanded"),
+        ("data-dir = false", 2, "use a directory path"),
         ("[label]\ntopology.kubernetes.io/zone = 'a'", 2, "put the key in quotes"),
-        ("check = 'tcp://localhost:5432'", 2, "remove //"),
+        ("check = 'tcp://localhost:5432'", 2, "remove the //"),
         ("check = 'dns:db.example.net:53'", 2, "remove the port"),
-        (&"x y\n".repeat(40_000), 2, "is no TOML"),
+        (&"x y\n".repeat(40_000), 2, "has invalid TOML"),
         (&many_keys, 2, "unknown key"),
     ] {
         let file = directory.write("config.toml", text);

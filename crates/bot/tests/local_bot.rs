@@ -44,8 +44,9 @@ fn the_bot_of_the_package_is_found_without_any_flag() {
             "as another user: canary-bot: http://{address}:8080 wants a token, and this user may not read /etc/canary-bot/api-token"
         ),
         "a probe presents the mesh token",
-        "a probe of a stranger: without a mesh token, because the bot on this host knows no node at this target",
-        "a probe by another user: without the certificates and the mesh token of the bot on this host: ",
+        "a probe of a stranger: probing without a mesh token, because the bot on this host knows \
+         no node at this address",
+        "a probe by another user: probing without the local bot's certificates and mesh token: ",
         &format!("without a route: {node}"),
         "without a bot: canary-bot: no bot answers on this host",
     ];

@@ -96,7 +96,7 @@ fn only_commas_and_line_ends_separate_rules_in_every_source() {
         };
         assert_prints(&config(["show", "--plain"]), 0, &[&format!("reach\t{one},{other}\t")]);
         let checked = stderr(&config(["check", "--name=owl"]));
-        assert_eq!(checked, "canary-bot: the configuration works\n", "{flags:?} {variable}");
+        assert_eq!(checked, "canary-bot: the configuration is valid\n", "{flags:?} {variable}");
     }
 }
 

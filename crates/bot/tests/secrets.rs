@@ -137,7 +137,7 @@ fn a_mistake_in_a_chain_names_the_certificate_that_has_it() {
     let ca = directory.write("ca.pem", &authority.pem());
     let key = directory.write("owl-key.pem", &key);
     let run = |text: &str| stderr(&dry_run_with(&ca, &directory.write("owl.pem", text), &key));
-    assert!(run(&certificate).contains("the configuration works"));
+    assert!(run(&certificate).contains("the configuration is valid"));
     let wrong_order = run(&format!("{}{certificate}", authority.pem()));
     assert!(wrong_order.contains("it must be the bot's own"), "{wrong_order}");
     let (nameless, _) = authority.issue("owl", &[], GOOD);

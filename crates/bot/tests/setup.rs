@@ -72,10 +72,10 @@ fn a_changed_file_fails_the_test_of_alerts_until_the_bot_is_restarted() {
 
     bots[0].signal("TERM");
     assert!(bots[0].ended(LIMIT).is_some());
-    assert_exit(&on_host(&plans[0], &["alert", "test"]), 0, &["no bot runs on this host"]);
+    assert_exit(&on_host(&plans[0], &["alert", "test"]), 0, &["no bot is running on this host"]);
     bots[0] = plans[0].start();
     wait_for(&bots[1], &["one_receiver"]);
-    assert_exit(&on_host(&plans[0], &["alert", "test"]), 0, &["the running bot bot-00 has sent"]);
+    assert_exit(&on_host(&plans[0], &["alert", "test"]), 0, &["sent by the running bot on bot-00"]);
     assert_eq!(webhook.texts().len(), 4);
 }
 
@@ -96,7 +96,7 @@ fn the_running_bot_refuses_a_secret_file_that_only_the_command_can_read() {
     let mut check = bot_command();
     check.current_dir(&home.0).args(["config", "check", "--token", TOKEN]);
     let output = check.args(plan.flags()).args(&plan.more).output().unwrap();
-    assert_exit(&output, 2, &["the running bot would not start again", "token-file"]);
+    assert_exit(&output, 2, &["the running bot would fail to restart", "token-file"]);
     wait_for(&bot, &["would_not_start", "no_receiver"]);
 }
 
@@ -114,7 +114,7 @@ fn a_pending_restart_fails_the_test_of_a_receiver_whose_secret_may_have_changed(
     service.env("CREDENTIALS_DIRECTORY", &copies.0);
     let bot = plan.start_by(service);
     bot.wait_for_log(LIMIT, "started");
-    assert_exit(&on_host(&plan, &["alert", "test"]), 0, &["has sent the test"]);
+    assert_exit(&on_host(&plan, &["alert", "test"]), 0, &["the test was sent by the running bot"]);
     directory.write("key", "another-key-of-the-pager");
     assert_exit(&on_host(&plan, &["alert", "test"]), 1, &["restart it"]);
 }
@@ -148,7 +148,7 @@ fn a_test_of_another_file_does_not_reach_the_receiver_of_the_running_bot() {
     let bot = running.start();
     bot.wait_for_log(LIMIT, "started");
     let tried = Plan { more: tried.more, ..running };
-    assert_exit(&on_host(&tried, &["alert", "test"]), 0, &["has sent the test itself"]);
+    assert_exit(&on_host(&tried, &["alert", "test"]), 0, &["this command sent the test itself"]);
     assert_eq!(webhooks.map(|webhook| webhook.texts().len()), [0, 2]);
 }
 
@@ -177,7 +177,11 @@ fn a_delivery_that_fails_is_known_to_every_bot_until_one_works() {
     wait_for(&bots[0], &["delivery_fails"]);
 
     let _webhook = Webhook::listen(address, None);
-    assert_exit(&on_host(&plans[0], &["alert", "test"]), 0, &["has sent the test"]);
+    assert_exit(
+        &on_host(&plans[0], &["alert", "test"]),
+        0,
+        &["the test was sent by the running bot"],
+    );
     wait_for(&bots[1], &[]);
 }
 

@@ -45,7 +45,7 @@ fn a_service_whose_warning_was_silenced_by_its_id_pages_when_it_goes_down() {
     let server = ["--server", &bots[0].api().to_string(), "--token-file", &operators];
     let words = ["silence", warning["id"].as_str().unwrap(), "--for=1h", "known"];
     let (is_set, text) = said(bot_command().args(words).args(server));
-    assert!(is_set && text.starts_with("no alerts about shop (warnings only) from"), "{text}");
+    assert!(is_set && text.starts_with("Silenced shop (warnings only) from"), "{text}");
     assert!(!text.contains("older"), "{text}");
 
     is_down.store(true, Relaxed);

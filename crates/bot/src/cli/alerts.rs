@@ -19,7 +19,10 @@ const SHOWN_MAX: usize = 20;
 
 pub(super) fn list_command() -> Command {
     Command::new("list")
-        .about("Show the open alerts and the latest messages of each receiver, and why other faults got none")
+        .about(
+            "List each receiver's open alerts and recent notifications, and why any faults \
+             weren't sent",
+        )
         .args(form_args())
         .args(server_args())
         .after_help("Exit codes: 0 success, 1 the request to the bot failed, 2 usage error.")
@@ -57,12 +60,12 @@ fn sections(receiver: &ReceiverAlerts, alerts: &Alerts) -> [Section; 3] {
         Section {
             word: "unsent",
             title: "Not sent",
-            columns: &["BEGAN (UTC)", "INCIDENT", "SEVERITY", "REASON", "WHAT"],
+            columns: &["STARTED (UTC)", "INCIDENT", "SEVERITY", "REASON", "WHAT"],
             rows: receiver.unsent.iter().cloned().map(unsent_row).collect(),
         },
         Section {
             word: "message",
-            title: "Latest messages",
+            title: "Recent notifications",
             columns: &["AT (UTC)", "ID", "SEVERITY", "BY", "WHAT"],
             rows: messages.cloned().map(message_row).collect(),
         },
@@ -109,7 +112,8 @@ fn write_tables(alerts: &Alerts, out: &mut impl Write) -> io::Result<()> {
     if alerts.receivers.iter().all(|receiver| receiver.options.is_none()) {
         writeln!(
             out,
-            "This bot has no --alert-url. Only a bot with one knows why a fault was not sent.\n"
+            "This bot has no --alert-url, so it can't tell why a fault wasn't sent. Query a bot \
+             that has one.\n"
         )?;
     }
     for receiver in &alerts.receivers {
@@ -137,20 +141,15 @@ fn write_heading(receiver: &ReceiverAlerts, out: &mut impl Write) -> io::Result<
         text += &format!(", {} not sent", unsent.len());
     }
     if *dropped > 0 {
-        text += &format!(", {dropped} never arrived");
+        text += &format!(", {dropped} never delivered");
     }
     let mut lines = vec![text];
     lines.extend(options.as_ref().map(|options| format!("Options: {options}")));
     if let [first, others @ ..] = &failures[..] {
-        let more = if others.is_empty() {
-            String::new()
-        } else {
-            format!(" and on {} more", others.len())
-        };
-        lines.push(format!(
-            "The latest delivery failed on {} ({}){more}.",
-            first.node, first.failure
-        ));
+        let more =
+            if others.is_empty() { String::new() } else { format!(" and {} more", others.len()) };
+        lines
+            .push(format!("The last delivery failed on {} ({}){more}.", first.node, first.failure));
     }
     for line in lines {
         writeln!(out, "{}", printable(&line))?;

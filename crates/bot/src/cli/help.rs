@@ -2,22 +2,21 @@
 
 use clap::Command;
 
-const USAGE: &str =
-    "canary-bot <COMMAND>\n       canary-bot [SETTINGS]    the same as canary-bot run";
+const USAGE: &str = "canary-bot <COMMAND>\n       canary-bot [SETTINGS]    same as canary-bot run";
 const END: &str = "\
-canary-bot COMMAND --help   describes a command (run --help lists the settings)
-canary-bot --version        prints the version
+canary-bot COMMAND --help   help for a command (run --help lists all settings)
+canary-bot --version        print the version
 ";
 
 /// The description of a command is cut at a comma only after so many characters.
-const SHORT_MIN: usize = 24;
+const SHORT_MIN: usize = 25;
 
 const GROUPS: [(&str, &str); 5] = [
-    ("Start", "init join demo run"),
-    ("See the present", "status incidents top matrix nodes pairs reach checks events pulse"),
-    ("Find a cause", "route history report export probe doctor"),
+    ("Get started", "init join demo run"),
+    ("Current state", "status incidents top matrix nodes pairs reach checks events pulse"),
+    ("Troubleshoot", "route history report export probe doctor"),
     ("Operate", "silence mark forget alert check"),
-    ("Files and help", "config tls token assets completion man"),
+    ("Configuration and help", "config tls token assets completion man"),
 ];
 
 pub(super) fn grouped(command: Command) -> Command {

@@ -37,17 +37,20 @@ fn history() -> Command {
         .about("Show whether the network between two nodes caused a problem")
         .args(pair())
         .args(period())
-        .arg(switch("json", "Write JSON"))
+        .arg(switch("json", "Print JSON"))
         .args(network_args())
-        .mut_args(with_help("target", "The other node, or a check"))
-        .mut_args(with_help("network", "Only this network [default: all that both nodes are in]"))
+        .mut_args(with_help("target", "The other node, or a service check"))
+        .mut_args(with_help(
+            "network",
+            "Only look at this network [default: every network that both nodes are on]",
+        ))
         .after_help(
             "Examples:\n  canary-bot history payments-7 db-1 --from 02:40 --to 02:55\n  \
              canary-bot history payments-7 db-1 --from -2h\n  \
              canary-bot history payments-7 tcp:db.example.net:5432\n  \
              canary-bot history payments-7 db-1 --from yesterday 02:40-02:55 Europe/Berlin\n\n\
-             Exit codes: 0 not the network, 1 the request to the bot failed, 2 usage error, \
-             3 it was the network, 5 it is not known.",
+             Exit codes: 0 it wasn't the network, 1 the request to the bot failed, \
+             2 usage error, 3 it was the network, 5 there isn't enough data to tell.",
         )
 }
 
@@ -56,17 +59,17 @@ fn report() -> Command {
     let month =
         option("month", "MONTH", "A whole month, such as 2026-11 or \"2026-11 Europe/Berlin\"");
     Command::new("report")
-        .about("Show how good the network was: availability, latency, lost packets and incidents")
+        .about("Report on network quality: availability, latency, packet loss and incidents")
         .arg(side(
             "source",
-            "A node, or the nodes with a label such as zone=a [default: all nodes]",
+            "A node, or all nodes with a label such as zone=a [default: all nodes]",
         ))
-        .arg(side("target", "The other side, or the name of a check [default: all nodes]"))
+        .arg(side("target", "The other side, or the name of a service check [default: all nodes]"))
         .arg(month.conflicts_with_all(["from", "to"]))
         .args(period())
-        .args([switch("json", "Write JSON").conflicts_with("csv"), switch("csv", "Write CSV")])
+        .args([switch("json", "Print JSON").conflicts_with("csv"), switch("csv", "Print CSV")])
         .arg(
-            switch("html", "Write one printable page about all networks and services")
+            switch("html", "Generate a printable HTML report on all networks and services")
                 .conflicts_with_all(["json", "csv", "source", "target"]),
         )
         .args(network_args())
@@ -82,43 +85,51 @@ fn report() -> Command {
              canary-bot report --month 2026-11 --html > november.html\n  \
              canary-bot report --from -7d --csv > week.csv\n\n\
              Exit codes: 0 success, 1 the request to the bot failed, 2 usage error, \
-             5 there is no record of the period.",
+             5 no data for the period.",
         )
 }
 
 fn export() -> Command {
-    let id =
-        "The id of an incident or alert, or the name of a node or check for its latest incident";
+    let id = "ID of an incident or alert, or the name of a node or service check to export \
+        its latest incident";
     Command::new("export")
-        .about("Write one incident as an HTML file to send to a provider")
+        .about("Export an incident as an HTML file, for example to send to a provider")
         .arg(Arg::new("id").required(true).value_name("INCIDENT").help(id))
         .arg(at().help(format!(
-            "Take the latest incident with this id that had begun at this time, {TIME}"
+            "Export the latest matching incident that had started by this time, {TIME}"
         )))
         .args(network_args())
-        .after_help("Examples:\n  canary-bot export 42ceebe991fc33d1 > incident.html\n  canary-bot export db-2 > incident.html")
+        .after_help(
+            "Examples:\n  canary-bot export 42ceebe991fc33d1 > incident.html\n  \
+             canary-bot export db-2 > incident.html",
+        )
 }
 
 fn marking() -> Command {
     let text = Arg::new("text").required(true).num_args(1..).value_name("TEXT");
     Command::new("mark")
-        .about("Record a change that people made, such as a deployment, on every bot")
-        .arg(text.help("What was done: at most 200 characters"))
+        .about("Record a change, such as a deployment, on every node")
+        .arg(text.help("What changed, in at most 200 characters"))
         .args(server_args())
 }
 
 /// How to write a time, for the help.
-const TIME: &str =
-    "such as 10:42, \"yesterday 10:42\", -2h or RFC 3339; in UTC, unless a time zone follows";
+const TIME: &str = "such as 10:42, \"yesterday 10:42\", -2h or RFC 3339. Times are in UTC \
+    unless you add a time zone";
 /// An earlier time.
 pub(super) fn at() -> Arg {
-    option("at", "TIME", format!("Show an earlier time, {TIME}")).allow_hyphen_values(true)
+    option("at", "TIME", format!("Show the state at an earlier time, {TIME}"))
+        .allow_hyphen_values(true)
 }
 
-/// The begin and the end of a period.
+/// The start and the end of a period.
 pub(super) fn period() -> [Arg; 2] {
-    let from = option("from", "TIME", format!("Begin of the period or a range, {TIME}"));
-    let to = option("to", "TIME", "End of the period; a day stands for its end [default: now]");
+    let from = option("from", "TIME", format!("Start of the period (or a whole range), {TIME}"));
+    let to = option(
+        "to",
+        "TIME",
+        "End of the period; a date without a time means the end of that day [default: now]",
+    );
     [from.alias("since"), to.alias("until")].map(|arg| arg.allow_hyphen_values(true))
 }
 
@@ -145,7 +156,7 @@ fn name_other_networks(server: &Client) {
         let name = printable(&network.name);
         let _ = writeln!(
             io::stderr(),
-            "canary-bot: this leaves out the network {name}; to see it, add --network {name}"
+            "canary-bot: the {name} network is not included; add --network {name} to see it"
         );
     }
 }
@@ -181,7 +192,7 @@ fn run_export(matches: &ArgMatches) -> Result<ExitCode, RunError> {
     print(|out| html.lines().try_for_each(|line| writeln!(out, "{}", printable(line))))?;
     if let Some(note) = html.lines().last().and_then(|line| line.strip_prefix("<!-- ")) {
         let note = printable(note.trim_end_matches(" -->"));
-        let _ = writeln!(io::stderr(), "canary-bot: {note}; --at selects an earlier one");
+        let _ = writeln!(io::stderr(), "canary-bot: {note}; use --at to select an earlier one");
     }
     Ok(ExitCode::SUCCESS)
 }
@@ -191,6 +202,6 @@ fn run_mark(matches: &ArgMatches) -> Result<ExitCode, RunError> {
     let words: Vec<_> = matches.get_many::<String>("text").into_iter().flatten().collect();
     let text = words.into_iter().map(String::as_str).collect::<Vec<_>>().join(" ");
     request(server.mark(text.trim()))?;
-    writeln!(io::stdout(), "marked: {}", printable(text.trim())).map_err(RunError::Stdout)?;
+    writeln!(io::stdout(), "Added mark: {}", printable(text.trim())).map_err(RunError::Stdout)?;
     Ok(ExitCode::SUCCESS)
 }

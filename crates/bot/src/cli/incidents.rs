@@ -15,7 +15,7 @@ use crate::command::list::Form;
 use crate::daemon::log;
 
 pub(super) fn command() -> Command {
-    let state = option("state", "STATE", "Only incidents in this state");
+    let state = option("state", "STATE", "Only show incidents in this state");
     Command::new("incidents")
         .about("List open and recent incidents")
         .args(network_args())
@@ -25,7 +25,8 @@ pub(super) fn command() -> Command {
         .after_help(
             "By default, the list covers the last 24 hours. Open incidents come first, and each \
              incident is shown at its worst. Use status to see the evidence for an open one.\n\n\
-             Examples:\n  canary-bot incidents\n  canary-bot incidents --from -7d --state closed\n\n\
+             Examples:\n  canary-bot incidents\n  \
+             canary-bot incidents --from -7d --state closed\n\n\
              Exit codes: 0 success, even with open incidents, 1 the request to the bot failed, \
              2 usage error.",
         )

@@ -77,39 +77,39 @@ const EXAMPLES: &str = "\
 .SH EXAMPLES
 .TP
 canary\\-bot demo
-A whole mesh in one process, with a link for the browser.
+Run a whole mesh in one process, and print a link to its dashboard.
 .TP
 canary\\-bot \\-\\-name eagle \\-\\-target bird\\-owl:8081 \\-\\-target bird\\-hawk:8081
-A bot that joins at two others.
+Start a bot that joins the mesh through two others.
 .TP
 canary\\-bot status
-What is wrong with the mesh, by the bot of this host.
+Ask the bot on this host whether anything is wrong with the mesh.
 .TP
 canary\\-bot status \\-\\-server bird\\-owl:8080 \\-\\-token\\-file token
-The same by another bot.
+Ask a bot on a different host.
 ";
 
 const AROUND: &str = "\
 .SH FILES
 .TP
 /etc/canary\\-bot/config.toml
-Where the systemd unit has the settings (\\-\\-config). Commands that ask a bot find it by them.
+The systemd service's settings (\\-\\-config). Commands also use them to find the local bot.
 .TP
 /etc/canary\\-bot/config.auto.toml
-The settings that init and join write. Those of config.toml go before them.
+Settings written by init and join. config.toml overrides them.
 .TP
 /etc/canary\\-bot/api\\-token
-Where it has the token of the API (\\-\\-token\\-file). Such commands read it, too.
+The service's API token (\\-\\-token\\-file). Commands also use it to query the local bot.
 .SH SIGNALS
 .TP
 SIGTERM, SIGINT
-Leave the mesh and end.
+Leave the mesh and exit.
 .TP
 SIGHUP
-Read certificates and tokens again.
+Reload certificates and tokens.
 .TP
 SIGUSR1
-Log at level debug from now on; once more: as before.
+Switch to debug logging. Send it again to switch back.
 .SH SEE ALSO
 https://github.com/canary\\-bot/canary\\-bot
 ";

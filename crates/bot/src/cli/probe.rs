@@ -57,7 +57,7 @@ fn credentials(
             Err(problems) => {
                 let _ = writeln!(
                     io::stderr(),
-                    "without the certificates and the mesh token of the bot on this host: {problems}"
+                    "probing without the local bot's certificates and mesh token: {problems}"
                 );
                 Default::default()
             }
@@ -68,7 +68,8 @@ fn credentials(
         if !may_have_it {
             let _ = writeln!(
                 io::stderr(),
-                "without a mesh token, because the bot on this host knows no node at this target; to present one, give --mesh-token-file"
+                "probing without a mesh token, because the bot on this host knows no node at \
+                 this address; pass --mesh-token-file to send one"
             );
         }
         return Ok((materials, if may_have_it { tokens } else { Vec::new() }));
@@ -111,7 +112,8 @@ fn targets(matches: &ArgMatches) -> Result<(Vec<Target>, bool), RunError> {
         let shares = |of: &&(String, String)| of.1 == *address && Some(&of.0) != name.as_ref();
         if let Some((other, _)) = known.iter().find(shares).filter(|_| address != text) {
             log::say(format!(
-                "canary-bot: warning: {other} also has the address {address}; each line names the node that answers"
+                "canary-bot: warning: {other} also has the address {address}; each line shows \
+                 which node responded"
             ));
         }
         crate::settings::target(address).map_err(|why| RunError::Target(text.clone(), why))

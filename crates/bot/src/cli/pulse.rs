@@ -18,12 +18,12 @@ use crate::text::{escaped, printable, time};
 
 pub(super) fn command() -> Command {
     Command::new("pulse")
-        .about("Show short breaks, low loss and idle timeouts")
+        .about("Show brief interruptions, low packet loss and idle timeouts")
         .arg(switch(
             "test-idle",
-            "Look for the idle timeout of this bot's path now, instead of once a day",
+            "Test the idle timeout on this node's path now, instead of waiting for the daily test",
         ))
-        .arg(switch("json", "Write JSON"))
+        .arg(switch("json", "Print JSON"))
         .args(network_args())
         .after_help("Exit codes: 0 success, 1 the request to the bot failed, 2 usage error.")
 }
@@ -32,7 +32,10 @@ pub(super) fn run(matches: &ArgMatches) -> Result<ExitCode, RunError> {
     let server = server(matches, Access::Read)?;
     let Reply { shape, json }: Reply<Pulse> = request(server.reply("/api/v2/pulse"))?;
     let mut lines = vec![shape.summary, String::new()];
-    lines.push(format!("watched     {} nodes, for breaks of 0.2 s or more", shape.watched_nodes));
+    lines.push(format!(
+        "watching    {} nodes for interruptions of 0.2 s or longer",
+        shape.watched_nodes
+    ));
     lines.extend(shape.counters_problem.map(|problem| format!("counters    {problem}")));
     lines.extend(shape.idle_tests.iter().map(|result| format!("idle test   {result}")));
     if matches.get_flag("test-idle") {
@@ -43,7 +46,8 @@ pub(super) fn run(matches: &ArgMatches) -> Result<ExitCode, RunError> {
             StatusCode::ACCEPTED,
         ))?;
         lines.push(
-            "idle test   A new test begins within a minute. Its results will show here.".to_owned(),
+            "idle test   A new test will start within a minute. Its results will appear here."
+                .to_owned(),
         );
     }
     lines.extend(
@@ -54,7 +58,10 @@ pub(super) fn run(matches: &ArgMatches) -> Result<ExitCode, RunError> {
     );
     lines.extend(Fact::of_breaks(&shape.breaks).iter().map(Fact::to_string));
     lines.extend(
-        shape.breaks.is_empty().then(|| "breaks      none since this bot started".to_owned()),
+        shape
+            .breaks
+            .is_empty()
+            .then(|| "seen        no brief interruptions since this bot started".to_owned()),
     );
     let lines: Vec<_> = lines.iter().map(|line| printable(line)).collect();
     let text = match matches.get_flag("json") {

@@ -20,16 +20,20 @@ use crate::text::{escaped, rule_flag};
 pub(super) fn command() -> Command {
     let [source, target] = pair().map(|node| node.required(false));
     let suggest = Command::new("suggest")
-        .about("Print few rules that require exactly the pairs that work now")
+        .about(
+            "Suggest a small set of reachability rules that require exactly the paths that work \
+             now",
+        )
         .after_help(
-            "Check the rules before you use them: a forgotten firewall rule looks like a design.\n\n\
-             Exit codes: 0 success, 1 the request to the bot failed, 2 usage error, \
-             5 pairs are not measured yet, or none works.",
+            "Review the rules before you use them: a path blocked by a forgotten firewall rule \
+             looks intentional.\n\n\
+             Exit codes: 0 success, 1 the request to the bot failed, 2 usage error, 5 some paths \
+             haven't been measured yet, or none works.",
         );
     Command::new("reach")
-        .about("Show which nodes must reach each other: all rules, or those of two nodes")
+        .about("Show the reachability rules: all of them, or those that apply to two nodes")
         .args([source.requires("target"), target])
-        .arg(switch("json", "Write JSON").global(true))
+        .arg(switch("json", "Print JSON").global(true))
         .args(network_args().map(|arg| arg.global(true)))
         .subcommand(suggest)
         // A node may have that name.

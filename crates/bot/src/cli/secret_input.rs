@@ -58,7 +58,7 @@ fn ask(name: &str) -> io::Result<String> {
     hidden.local_modes.remove(LocalModes::ECHO | LocalModes::ISIG);
     hidden.special_codes[SpecialCodeIndex::VEOL] = CTRL_C;
     tcsetattr(&stdin, OptionalActions::Now, &hidden)?;
-    let _ = write!(io::stderr(), "Paste {name}, and press Enter. It is not shown: ");
+    let _ = write!(io::stderr(), "Paste {name} and press Enter (input is hidden): ");
     let text = read(&stdin, true);
     let _ = writeln!(io::stderr());
     // Discard further pasted lines, which the shell would run.

@@ -37,7 +37,7 @@ pub(super) fn alert(matches: &ArgMatches) -> Result<ExitCode, RunError> {
     let settings = Settings::parse(&sources, problems);
     for key in RECEIVER_SETTINGS {
         if let Some(Given { origin: flag @ Origin::Flag(_), .. }) = sources.get(key) {
-            return test_here(settings, &format!("{flag} is given"));
+            return test_here(settings, &format!("you passed {flag}"));
         }
     }
     if chosen(matches, "server").is_some_and(|server| !server.is_empty()) {
@@ -53,14 +53,14 @@ pub(super) fn alert(matches: &ArgMatches) -> Result<ExitCode, RunError> {
         settings.as_ref().map_or_else(|_| local_bot::client(Access::Read), local_bot::described);
     match request(server.get(Setup::PATH)) {
         Ok(setup) if is_for_another_bot(&sources, settings.as_ref().ok(), &setup) => {
-            test_here(settings, "the bot on this host runs with other settings than the given ones")
+            test_here(settings, "the bot on this host is running with different settings")
         }
         Ok(setup) => test_at(server, &setup, settings.as_ref().ok()),
         Err(RunError::Ask(AskError::Nowhere { .. })) => {
-            test_here(settings, "no bot runs on this host")
+            test_here(settings, "no bot is running on this host")
         }
         Err(error) => {
-            test_here(settings, &format!("the bot on this host cannot be asked ({error})"))
+            test_here(settings, &format!("the bot on this host couldn't be queried ({error})"))
         }
     }
 }
@@ -102,20 +102,21 @@ fn test_at(
     let differs = has_other_receivers || has_other_watchdog(settings, setup);
     let problem = match (&setup.errors[..], differs, setup.needs_restart) {
         ([first, ..], ..) => Some(format!(
-            "the settings of {node} have changed, and its bot would not start with them: {}",
+            "{node}'s settings have changed, and its bot would fail to start with them: {}",
             printable(first)
         )),
         (_, true, _) => Some(format!(
-            "the bot {node} runs with other receivers than its settings here have; restart it, and test again"
+            "the bot on {node} is running with different receivers from those now configured; \
+             restart it and test again"
         )),
         (_, _, true) => Some(format!(
-            "the settings of {node} have changed since its bot started; restart it, and test again"
+            "{node}'s settings have changed since its bot started; restart it and test again"
         )),
         _ => None,
     };
     if setup.receivers_digest == 0 && setup.watchdog_digest.is_none() {
         let Some(problem) = problem else {
-            let words = format!("the bot {node} has no receiver of alerts; give it --alert-url");
+            let words = format!("{node} has no alert receiver; set --alert-url on its bot");
             return Ok(refuse(&[SettingError(words)]));
         };
         log::say(format!("canary-bot: {problem}"));
@@ -124,7 +125,7 @@ fn test_at(
     let server = server.with_timeout(ANSWER_TIMEOUT);
     let tests = request(server.post("/api/v2/alerts/test"))?;
     let has_all_accepted = show(&tests)?;
-    log::say(format!("canary-bot: the running bot {node} has sent the test"));
+    log::say(format!("canary-bot: the test was sent by the running bot on {node}"));
     if let Some(problem) = &problem {
         log::say(format!("canary-bot: {problem}"));
     }
@@ -155,7 +156,7 @@ fn test_here(
     };
     let (.., receivers) = Secrets::load(&settings)?;
     if receivers.alerts.is_none() && receivers.watchdog.is_none() {
-        let words = format!("{why}, and the settings have no receiver of alerts; give --alert-url");
+        let words = format!("{why}, and no alert receiver is configured; set --alert-url");
         return Ok(refuse(&[SettingError(words)]));
     }
     let (mesh, name) = (&settings.config.mesh_name, &settings.name);
@@ -169,7 +170,8 @@ fn test_here(
     }
     let has_all_accepted = show(&tests)?;
     log::say(format!(
-        "canary-bot: {why}, so this command has sent the test itself; a bot may have another user, other files or another proxy"
+        "canary-bot: {why}, so this command sent the test itself; a running bot may use a \
+         different user, files or proxy"
     ));
     Ok(ExitCode::from(if has_all_accepted { 0 } else { FAILED }))
 }
@@ -182,7 +184,7 @@ fn show(AlertTest { receivers: tests, watchdog }: &AlertTest) -> Result<bool, Ru
         if tests.iter().filter(|other| other.receiver == *receiver).count() > 1 {
             url = format!("{url} (receiver {number})");
         }
-        for (message, answer) in ["the test alert", "its end"].iter().zip(answers) {
+        for (message, answer) in ["the test alert", "the resolution"].iter().zip(answers) {
             print(|out| writeln!(out, "{url} accepted {message}: {}", printable(answer)))?;
         }
         if let Some(why) = problem {
@@ -196,10 +198,10 @@ fn show(AlertTest { receivers: tests, watchdog }: &AlertTest) -> Result<bool, Ru
         let name = format!("the watchdog {}", printable(receiver));
         match problem {
             Some(why) => {
-                log::say(format!("canary-bot: {name} did not accept a call: {}", printable(why)));
+                log::say(format!("canary-bot: {name} did not accept the ping: {}", printable(why)));
             }
             None => print(|out| {
-                writeln!(out, "{name} accepted a call: {}", printable(&answers.concat()))
+                writeln!(out, "{name} accepted the ping: {}", printable(&answers.concat()))
             })?,
         }
     }
@@ -219,7 +221,7 @@ pub(super) fn conclude_check(sources: &Sources, mut settings: Settings, asks: bo
         let refusal = |error: &String| {
             let error = printable(error);
             SettingError(format!(
-                "the running bot would not start again: {error}; {UNREADABLE_REMEDY}"
+                "the running bot would fail to restart: {error}; {UNREADABLE_REMEDY}"
             ))
         };
         if !setup.errors.is_empty() {
@@ -233,6 +235,6 @@ pub(super) fn conclude_check(sources: &Sources, mut settings: Settings, asks: bo
     for warning in &settings.warnings {
         log::say(format!("canary-bot: warning: {warning}"));
     }
-    log::say("canary-bot: the configuration works".to_owned());
+    log::say("canary-bot: the configuration is valid".to_owned());
     ExitCode::SUCCESS
 }

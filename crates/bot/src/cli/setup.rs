@@ -46,12 +46,15 @@ const SETTINGS: [Key; 20] = [
     Key::ApiAddress,
     Key::ApiPort,
 ];
-const AFTER_HELP: &str = "The command writes tokens and settings to /etc/canary-bot, gives the systemd service \
-    copies of the files that the settings name, and starts it. Without systemd it prints the command that runs the bot. \
-    Run it again after a file has changed, or to change a setting: the others stay. A flag replaces all its earlier values, \
-    and an empty one removes them. To change a single check, receiver or rule, use config add or config remove. \
-    The checks of config.toml always stay. If the command fails, it undoes its changes.\n\n\
-    Exit codes: 0 the host is set up, 1 it is not, 2 usage or configuration error.";
+const AFTER_HELP: &str = "Writes tokens and settings to /etc/canary-bot, gives the systemd \
+    service copies of any files that the settings refer to, and starts the service. Without \
+    systemd, it prints the command that starts the bot. If anything fails, it rolls back its \
+    changes.\n\n\
+    Run it again after you change one of those files, or to change a setting; other settings are \
+    kept. A flag replaces all of its earlier values, and an empty value clears them. Service \
+    checks in config.toml are always kept. To change a single service check, receiver or \
+    reachability rule, use config add or config remove.\n\n\
+    Exit codes: 0 the host is set up, 1 setup failed, 2 usage or configuration error.";
 
 fn settings() -> impl Iterator<Item = &'static Flag> {
     FLAGS.iter().filter(|flag| SETTINGS.contains(&flag.key))
@@ -60,8 +63,10 @@ fn settings() -> impl Iterator<Item = &'static Flag> {
 pub(super) fn commands() -> [Command; 2] {
     // The service does not get the variables of this command, so it reads none.
     let arg = |flag: &Flag| {
-        let help =
-            flag.help.replace("prefer the variable or the file", "it is stored for root alone");
+        let help = flag.help.replace(
+            "prefer the environment variable or the configuration file",
+            "it's stored where only root can read it",
+        );
         flag.arg().help(format!("{help} [default: {}]", flag.default))
     };
     let command = |name, about| {
@@ -69,17 +74,36 @@ pub(super) fn commands() -> [Command; 2] {
     };
     let hosts = Arg::new("host").required(true).num_args(1..).value_name("HOST[:PORT]");
     [
-        command("init", "Set up the first host of a mesh with TLS, and show the invitation for all others").arg(
-            switch("print-invitation", "Write only the invitation to stdout, also if that is no terminal. It is a secret. On a host of a mesh, this changes nothing"),
-        ).arg(
-            switch("new-invitation", "Only write the invitation of a new mesh to stdout. With it, all hosts can be set up by the same join command").exclusive(true),
+        command(
+            "init",
+            "Set up the first host of a new mesh with TLS, and print the invitation for the \
+             other hosts",
+        )
+        .arg(switch(
+            "print-invitation",
+            "Print only the invitation (a secret) to stdout, even if that isn't a terminal. \
+             Changes nothing if this host is already in a mesh",
+        ))
+        .arg(
+            switch(
+                "new-invitation",
+                "Print an invitation for a new mesh and do nothing else, so that you can set up \
+                 every host with the same join command",
+            )
+            .exclusive(true),
         ),
-        command("join", "Set up this host as a member of a mesh, with the invitation that init shows")
-            .arg(hosts.help("Hosts of the mesh. One of them must answer, unless this host is among them, or the rules let this host dial no other"))
+        command("join", "Set up this host and join a mesh, using the invitation from init")
+            .arg(hosts.help(
+                "Hosts in the mesh. At least one must respond, unless this host is in the list \
+                 or the reachability rules don't let it connect to any other",
+            ))
             .arg(option(
                 "invitation-file",
                 "PATH",
-                format!("File with the invitation [default: the variable {VARIABLE}, or else standard input]"),
+                format!(
+                    "File containing the invitation [default: the {VARIABLE} variable, or else \
+                     standard input]"
+                ),
             )),
     ]
 }
@@ -90,12 +114,12 @@ pub(super) fn edit_commands() -> [Command; 2] {
     let commands = [
         (
             "add",
-            "Add a check, receiver or rule on this host, and keep the others",
+            "Add a service check, receiver or reachability rule on this host",
             "--check 'tcp:db.example.net:5432#name=db'",
         ),
         (
             "remove",
-            "Remove a check, receiver or rule on this host, and keep the others",
+            "Remove a service check, receiver or reachability rule from this host",
             "--check db",
         ),
     ];
@@ -104,12 +128,20 @@ pub(super) fn edit_commands() -> [Command; 2] {
         Command::new(name)
             .about(about)
             .args(flags.map(|flag| flag.arg().help(flag.help)))
-            .group(ArgGroup::new("entry").args(keys.map(|key| key.flag().name)).required(true).multiple(true))
+            .group(
+                ArgGroup::new("entry")
+                    .args(keys.map(|key| key.flag().name))
+                    .required(true)
+                    .multiple(true),
+            )
             .after_help(format!(
-                "For a host that init or join has set up. The command checks the new settings, and restarts the \
-                 service if they differ. If that fails, it undoes its changes. Run it on every host.\n\n\
-                 Example:\n  sudo canary-bot config {name} {example}\n\n\
-                 Exit codes: 0 the host has these settings, 1 it has not, 2 usage or configuration error."
+                "For hosts set up with init or join. Keeps your other entries, validates the new \
+                 settings, and restarts the service if they changed. If that fails, it rolls \
+                 back its changes. Run it on every host.\n\n\
+                 Example:\n  \
+                 sudo canary-bot config {name} {example}\n\n\
+                 Exit codes: 0 the settings were applied, 1 they weren't, 2 usage or \
+                 configuration error."
             ))
     })
 }
@@ -165,11 +197,12 @@ pub(super) fn init(matches: &ArgMatches) -> Result<ExitCode, RunError> {
     let host = own.strip_suffix(&format!(":{}", Key::ListenPort.flag().default)).unwrap_or(&own);
     let _ = write!(text, "\nOn every other host, run:\n\n  sudo canary-bot join {host}{mesh}\n\n");
     if !rules.is_empty() {
-        text += "Add the labels by which the rules name that host, as --label KEY=VALUE.\n\
-            If the rules do not let it dial this host, name a host that it may dial.\n";
+        text += "Add --label KEY=VALUE for each label that the reachability rules use to match \
+            that host.\n\
+            If the rules don't let it connect to this host, name one that it can connect to.\n";
     }
     if has_shared {
-        text += "Add the same receivers and checks, and copy their files first.\n";
+        text += "Pass the same receivers and service checks, and copy any files they need first.\n";
     }
     let invitation = done.invitation.reveal();
     if matches.get_flag("print-invitation") {
@@ -178,10 +211,13 @@ pub(super) fn init(matches: &ArgMatches) -> Result<ExitCode, RunError> {
     } else if io::stdout().is_terminal() {
         let _ = writeln!(
             text,
-            "It asks for this invitation. Keep it secret: it admits any host.\n\n{invitation}"
+            "The command will ask for this invitation. Keep it secret: any host can join with \
+             it.\n\n\
+             {invitation}"
         );
     } else {
-        text += "It asks for the invitation, which is a secret. To see it: sudo canary-bot init --print-invitation\n";
+        text += "The command will ask for the invitation, which is a secret. To see it, run: \
+            sudo canary-bot init --print-invitation\n";
     }
     print(|out| out.write_all(text.as_bytes()))?;
     Ok(ExitCode::SUCCESS)
@@ -226,7 +262,7 @@ fn target(host: &str) -> Result<Target, SetupError> {
         Err(_) => format!("{host}:{port}"),
     };
     crate::settings::target(&with_port).map_err(|why| {
-        SetupError::Settings(vec![SettingError(format!("{host:?} is no host: {why}"))])
+        SetupError::Settings(vec![SettingError(format!("{host:?} is not a valid host: {why}"))])
     })
 }
 
@@ -250,7 +286,7 @@ fn report(Done { settings, written, entries, has_started, status, .. }: &Done) -
         log::say(format!("canary-bot: warning: {warning}"));
     }
     let mut text = match written.is_empty() {
-        true => "No file was changed.\n".to_owned(),
+        true => "No files changed.\n".to_owned(),
         false => written.iter().map(|path| format!("Wrote {path}\n")).collect(),
     };
     text.extend(entries.iter().map(|sentence| format!("{sentence}\n")));
@@ -262,7 +298,10 @@ fn report(Done { settings, written, entries, has_started, status, .. }: &Done) -
         let run =
             format!("{} run --config {CONFIG} --data-dir /var/lib/canary-bot", program.display());
         return format!(
-            "{text}\nsystemd does not run here. Start the bot with this command, or restart it if a file has changed:\n\n  sudo {run}\n"
+            "{text}\n\
+             systemd isn't running on this host. Start the bot with this command, or restart it \
+             if any files changed:\n\n  \
+             sudo {run}\n"
         );
     };
     let page =
@@ -274,7 +313,10 @@ fn report(Done { settings, written, entries, has_started, status, .. }: &Done) -
     let _ = status.write(room(), &mut verdict);
     let _ = write!(
         text,
-        "\n{} runs at {}, with TLS.\nIts page is {page}. To see the token: sudo tail -n 1 {TOKEN}\n\n{}",
+        "\n\
+         {} is running at {} with TLS.\n\
+         The dashboard is at {page}. To see its token, run: sudo tail -n 1 {TOKEN}\n\n\
+         {}",
         settings.name,
         own_target(settings),
         String::from_utf8_lossy(&verdict)

@@ -23,18 +23,18 @@ pub(super) fn switch(name: &'static str, help: &'static str) -> Arg {
 
 pub(super) fn form_args() -> [Arg; 2] {
     [
-        switch("json", "Write JSON").conflicts_with("plain"),
-        switch("plain", "Write lines with tabs between columns, without a header"),
+        switch("json", "Print JSON").conflicts_with("plain"),
+        switch("plain", "Print tab-separated columns without a header"),
     ]
 }
 
 /// Flags that select the bot to ask, its token, and the authorities to trust.
 pub(super) fn server_args() -> [Arg; 3] {
-    let server = "API of the bot to ask, such as owl:8080 or https://owl/canary \
+    let server = "API address of the bot to query, such as owl:8080 or https://owl/canary \
         [default: the bot on this host]";
-    let token = "File whose first line is a token for that API \
-        [default: the token of the bot on this host]";
-    let ca = "PEM file with the authorities to trust for https [default: the system's]";
+    let token =
+        "File with an API token on its first line [default: the token of the bot on this host]";
+    let ca = "PEM file with the CAs to trust for HTTPS [default: the system CAs]";
     [
         option("server", "URL", server).env("CANARY_SERVER"),
         option("token-file", "PATH", token).env("CANARY_TOKEN_FILE"),
@@ -46,7 +46,7 @@ pub(super) fn server_args() -> [Arg; 3] {
 pub(super) fn network_args() -> [Arg; 4] {
     let [server, token, ca] = server_args();
     let help =
-        "Further network to use, by its name in the bot's --network [default: the main network]";
+        "Additional network to query, as named in the bot's --network [default: the main network]";
     [option("network", "NAME", help), server, token, ca]
 }
 

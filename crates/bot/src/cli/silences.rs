@@ -22,26 +22,38 @@ use crate::url::encoded;
 const PATH: &str = "/api/v2/silences";
 
 pub(super) fn command() -> Command {
-    let words =
-        "Nodes, labels such as zone=b, checks, or the id of an open incident; then the reason";
-    let from = "When it begins, such as 22:00, \"tomorrow 06:00 Europe/Berlin\" or +2h. \
-        Times are UTC, unless a time zone follows [default: now]";
-    let by = || option("by", "WHO", "The author. Every bot shows it [default: USER at HOST]");
-    let id = Arg::new("id").required(true).value_name("ID").help("Id of the silence");
-    let no_end = |_: &str| Err::<String, _>("give the length with --for, as in --for 2h");
+    let words = "What to silence (nodes, labels such as zone=b, service checks or an open \
+        incident's ID), followed by the reason";
+    let from = "When the silence starts, such as 22:00, \"tomorrow 06:00 Europe/Berlin\" or +2h. \
+        Times are in UTC unless you add a time zone [default: now]";
+    let by = || {
+        option(
+            "by",
+            "WHO",
+            "Who is making this change, as shown on every node [default: USER at HOST]",
+        )
+    };
+    let id = Arg::new("id").required(true).value_name("ID").help("ID of the silence");
+    let no_end = |_: &str| Err::<String, _>("use --for to set a duration, as in --for 2h");
     let until = Arg::new("until").long("until").alias("to").hide(true).value_parser(no_end);
     Command::new("silence")
-        .about("Announce planned maintenance, which causes no alerts")
+        .about("Silence alerts, for example during planned maintenance")
         .arg(Arg::new("words").required(true).num_args(1..).value_name("WHAT").help(words))
-        .arg(switch("all", "Cover the whole mesh"))
-        .arg(option("for", "TIME", "How long it lasts, such as 2h. At most 7 days").required(true))
+        .arg(switch("all", "Silence the whole mesh"))
+        .arg(
+            option("for", "TIME", "How long the silence lasts, such as 2h (at most 7 days)")
+                .required(true),
+        )
         .arg(option("from", "TIME", from).allow_hyphen_values(true))
-        .args([until, by(), switch("json", "Write JSON")])
+        .args([until, by(), switch("json", "Print JSON")])
         .args(network_args())
-        .mut_args(with_help("network", "Cover only this further network [default: all networks]"))
+        .mut_args(with_help(
+            "network",
+            "Only silence this additional network [default: all networks]",
+        ))
         .subcommands([
             Command::new("list")
-                .about("List the silences that are active or scheduled")
+                .about("List active and scheduled silences")
                 .args(form_args())
                 .args(server_args()),
             Command::new("end").about("End a silence").args([id, by()]).args(server_args()),
@@ -53,11 +65,12 @@ pub(super) fn command() -> Command {
              canary-bot silence <COMMAND>",
         )
         .after_help(
-            "Incidents are still measured, recorded and shown, as planned. If one outlasts the \
-             silence, its alert is sent. With the id of a warning, critical alerts still go out. \
-             The token must be in the --operator-token-file of the bot. \
-             On a host with the package, put sudo before the command.\n\n\
-             Examples:\n  canary-bot silence zone=b --for 2h \"new uplink\"\n  \
+            "Incidents are still detected, recorded and shown, but marked as silenced. If one \
+             outlasts the silence, its alert is sent then. Silencing a warning by its ID still \
+             lets critical alerts through. Requires a token from the bot's \
+             --operator-token-file. If you installed the package, run this command with sudo.\n\n\
+             Examples:\n  \
+             canary-bot silence zone=b --for 2h \"new uplink\"\n  \
              canary-bot silence --all --from 22:00 --for 30m \"core router\"\n  \
              canary-bot silence 42ceebe991fc33d1 --for 8h \"repair in the morning\"\n  \
              canary-bot silence end 5f3a09c1\n\n\
@@ -100,7 +113,8 @@ fn set(matches: &ArgMatches) -> Result<(), RunError> {
     let text = match matches.get_flag("json") {
         true => escaped(&format!("{:#}", json!(silence))),
         false => printable(&format!(
-            "no alerts about {subject} from {from} to {until} UTC; to end that: canary-bot silence end {id}"
+            "Silenced {subject} from {from} to {until} UTC. To end it early, run: canary-bot \
+             silence end {id}"
         )),
     };
     print(|out| writeln!(out, "{text}"))?;
@@ -129,7 +143,9 @@ fn end(matches: &ArgMatches) -> Result<(), RunError> {
     let id = chosen(matches, "id").unwrap_or_default();
     let path = format!("{PATH}/{}?by={}", encoded(id), encoded(&author(matches)));
     request(server.request(Method::DELETE, &path, None, StatusCode::NO_CONTENT))?;
-    print(|out| writeln!(out, "the silence has ended; incidents that are still open cause alerts"))
+    print(|out| {
+        writeln!(out, "Ended the silence. Incidents that are still open will now trigger alerts.")
+    })
 }
 
 /// Names the bots that won't treat the `shown` silences as they should.
@@ -138,13 +154,15 @@ fn warn(all: &Silences, shown: &[Silence]) {
         shown.iter().any(|one| one.covers.iter().any(|entry| one.is_for_warnings(entry)));
     if is_for_warnings && !all.severity_ignored_by.is_empty() {
         log::say(printable(&format!(
-            "canary-bot: warning: bots older than 0.5.0 treat a silence of warnings as a full silence, so an outage may not page: {}; upgrade them",
+            "canary-bot: warning: bots older than 0.5.0 silence critical alerts along with \
+             warnings, so an outage may not page anyone; upgrade {}",
             all.severity_ignored_by.join(", ")
         )));
     }
     if !all.ignored_by.is_empty() {
         log::say(printable(&format!(
-            "canary-bot: warning: bots of an older release ignore silences and still send alerts: {}; upgrade them",
+            "canary-bot: warning: bots on an older version ignore silences and will still send \
+             alerts; upgrade {}",
             all.ignored_by.join(", ")
         )));
     }

@@ -114,7 +114,7 @@ fn run_with(settings: Settings, sources: &Sources) -> Result<ExitCode, RunError>
 
 fn report_wait(problems: &[SettingError], sources: &Sources) {
     for problem in problems {
-        let text = format!("waiting to start until this clears: {problem}");
+        let text = format!("waiting to start until this is resolved: {problem}");
         log::say_at(Level::WARN, &text, logs_json(sources));
         systemd::waiting(&text);
     }

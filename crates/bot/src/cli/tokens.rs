@@ -13,28 +13,29 @@ use crate::command::error::RunError;
 use crate::command::setup::SetupError;
 use crate::command::setup::rotation::{Kind, Rotated, Step, rotate};
 
-const ROTATION: &str = "To rotate the mesh token, run add, use and prune, each on all hosts before the next. \
-    To rotate the API token, run add, give the token to all clients, and run prune. \
-    Each step reads the new token from standard input, restarts the service, and can be repeated. \
-    With shared TLS, it is refused if a host that this one dials has missed the step before.\n\n\
+const ROTATION: &str = "To rotate the mesh token, run add, use and prune in that order, \
+    finishing each step on every host before you start the next. To rotate the API token, run \
+    add, switch all clients to the new token, then run prune. Each step reads the new token from \
+    standard input, restarts the service, and is safe to repeat. With shared TLS, a step is \
+    refused if a host that this one connects to has missed the previous step.\n\n\
     Example: sudo canary-bot token add mesh < new-token\n\n\
-    Exit codes: 0 the step is done, 1 it is not, 2 usage or configuration error.";
+    Exit codes: 0 the step succeeded, 1 it failed, 2 usage or configuration error.";
 
 pub(super) fn command() -> Command {
     let path = Arg::new("path").required(true).value_name("PATH");
     let new = Command::new("new")
         .about("Write a random token to a new file that only its owner can read")
-        .arg(path.help("New file for the token; it must not exist. Use - for stdout"));
-    group("token", "Make and rotate tokens").after_help(ROTATION).subcommands([
+        .arg(path.help("File to create, which must not exist yet. Use - for stdout"));
+    group("token", "Create and rotate tokens").after_help(ROTATION).subcommands([
         new,
-        step("add", "Accept a new token beside the old ones", &["mesh", "api"]),
-        step("use", "Present the new mesh token to other bots", &["mesh"]),
+        step("add", "Accept a new token in addition to the old ones", &["mesh", "api"]),
+        step("use", "Start sending the new mesh token to other bots", &["mesh"]),
         step("prune", "Accept only the new token", &["mesh", "api"]),
     ])
 }
 
 fn step(name: &'static str, about: &'static str, kinds: &'static [&'static str]) -> Command {
-    let kind = Arg::new("kind").required(true).value_name("KIND").help("The token to rotate");
+    let kind = Arg::new("kind").required(true).value_name("KIND").help("Which token to rotate");
     Command::new(name).about(about).arg(kind.value_parser(kinds.to_vec())).after_help(ROTATION)
 }
 
@@ -63,7 +64,7 @@ pub(super) fn run(matches: &ArgMatches) -> Result<ExitCode, RunError> {
 fn report(rotated: &Rotated, out: &mut io::StdoutLock<'static>) -> io::Result<()> {
     match rotated.is_written {
         true => writeln!(out, "Wrote {}", rotated.path.display())?,
-        false => writeln!(out, "No file was changed.")?,
+        false => writeln!(out, "No files changed.")?,
     }
     if rotated.is_restarted {
         writeln!(out, "Started the service.")?;

@@ -142,281 +142,224 @@ macro_rules! settings {
 
 settings! {
     Target = many(
-        "target",
-        ValueKind::Other("HOST:PORT"),
-        "none",
-        "Address of a bot to join: HOST:PORT, or dns:NAME:PORT for every address of a DNS name. The address of this node may be among them",
+        "target", ValueKind::Other("HOST:PORT"), "none",
+        "Bot to join the mesh through: HOST:PORT, or dns:NAME:PORT for every address that a DNS \
+         name resolves to. The list may include this node",
     ).short('t');
     RemoveUnlisted = switch(
         "remove-unlisted",
-        "Remove a dead node from the mesh when no dns: target lists it any more. Use this only with DNS names that list every host, healthy or not, \
-         such as a headless Kubernetes Service with publishNotReadyAddresses",
+        "Remove a dead node from the mesh once no dns: target lists it. Only use this with DNS \
+         names that list every host, healthy or not, such as a headless Kubernetes Service with \
+         publishNotReadyAddresses",
     );
     Name = one(
-        "name",
-        ValueKind::Name,
-        "host name",
-        "Name of this node, unique in the mesh",
+        "name", ValueKind::Name, "host name",
+        "This node's name, which must be unique in the mesh",
     ).short('n');
     MeshName = one(
-        "mesh-name",
-        ValueKind::Name,
-        "none",
-        "Name of the mesh. This bot refuses bots with another mesh name or with none. It also refuses old (Go) bots",
+        "mesh-name", ValueKind::Name, "none",
+        "Name of the mesh. If set, this bot refuses bots that have a different mesh name or \
+         none, including old (Go) bots",
     );
     ListenAddress = one(
-        "listen-address",
-        ValueKind::Other("ADDRESS"),
-        "address of the outbound interface",
-        "Address that the mesh port listens on, such as 0.0.0.0, :: or localhost",
+        "listen-address", ValueKind::Other("ADDRESS"), "address of the outbound interface",
+        "Address to listen on for mesh traffic, such as 0.0.0.0, :: or localhost",
     );
     ListenPort = one(
-        "listen-port",
-        ValueKind::Other("PORT"),
-        "8081",
-        "Port of the mesh; 0 picks a free one",
+        "listen-port", ValueKind::Other("PORT"), "8081",
+        "Port to listen on for mesh traffic; 0 picks a free one",
     );
     JoinAddress = one(
-        "join-address",
-        ValueKind::Other("HOST[:PORT]"),
-        "the listen address",
-        "Address at which other nodes reach this node",
+        "join-address", ValueKind::Other("HOST[:PORT]"), "the listen address",
+        "Address that other nodes use to reach this node",
     );
-    Label = many("label", ValueKind::Label, "none", "Label of this node, such as zone=a");
+    Label = many("label", ValueKind::Label, "none", "Label for this node, such as zone=a");
     KubernetesNode = one(
-        "kubernetes-node",
-        ValueKind::Name,
-        "none",
-        "Name of the Kubernetes node that this bot runs on. Its zone and region become labels of this node if the service account may read it",
+        "kubernetes-node", ValueKind::Name, "none",
+        "Kubernetes node that this bot runs on. Its zone and region are added as labels if the \
+         service account can read the Node object",
     );
     Routes = one(
-        "routes",
-        ValueKind::Other("on|off"),
-        "on",
-        "Trace the route to nodes that this bot does not reach, to a node of each zone once an hour, and for canary-bot route. Also look for broken parallel links. This needs Linux and no privileges",
+        "routes", ValueKind::Other("on|off"), "on",
+        "Trace routes to unreachable nodes, to one node per zone every hour, and for canary-bot \
+         route. Also detect broken parallel links. Requires Linux, but no privileges",
     );
     Pulse = one(
-        "pulse",
-        ValueKind::Other("on|off"),
-        "on",
-        "Hold connections to about three peers, to find short breaks, low loss, cut connections and idle timeouts. Also read why this host drops packets. This needs Linux and no privileges",
+        "pulse", ValueKind::Other("on|off"), "on",
+        "Keep connections open to about three peers to detect brief interruptions, low packet \
+         loss, dropped connections and idle timeouts. Also report why this host drops packets. \
+         Requires Linux, but no privileges",
     );
     ApiAddress = one(
-        "api-address",
-        ValueKind::Other("ADDRESS"),
-        "the listen address",
-        "Address that the API port listens on",
+        "api-address", ValueKind::Other("ADDRESS"), "the listen address",
+        "Address to listen on for the API",
     );
     ApiPort = one(
-        "api-port",
-        ValueKind::Other("PORT"),
-        "8080",
-        "Port of the API; 0 picks a free one",
+        "api-port", ValueKind::Other("PORT"), "8080",
+        "Port to listen on for the API; 0 picks a free one",
     ).short('p');
     Token = many(
-        "token",
-        ValueKind::Token,
-        "generated, printed on stdout",
-        "Bearer token for the API. Prefer --token-file, because other users of the host can read the command line",
+        "token", ValueKind::Token, "generated, printed on stdout",
+        "Bearer token for the API. Prefer --token-file, because other users on the host can see \
+         the command line",
     );
     TokenFile = one(
-        "token-file",
-        ValueKind::Path,
-        "none",
-        "File with bearer tokens for the API, one per line",
+        "token-file", ValueKind::Path, "none",
+        "File with API bearer tokens, one per line",
     );
     OperatorTokenFile = one(
-        "operator-token-file",
-        ValueKind::Path,
-        "none",
-        "File with bearer tokens for the API, one per line, that also allow canary-bot silence and canary-bot forget",
+        "operator-token-file", ValueKind::Path, "none",
+        "File with operator tokens, one per line. These are API tokens that also allow \
+         canary-bot silence and canary-bot forget",
     );
     MetricsLevel = one(
-        "metrics-level",
-        ValueKind::Other("LEVEL"),
-        "histograms",
-        "Metrics of each pair in /metrics: off (none), pairs (counters and sums) or histograms. The number of pairs grows with the square of the number of nodes. minimal is like off, and only three bots report each node, for large meshes",
+        "metrics-level", ValueKind::Other("LEVEL"), "histograms",
+        "Per-path detail in /metrics: off, pairs (counters and sums) or histograms. The number \
+         of paths grows with the square of the node count. For large meshes, minimal is like \
+         off, but only three bots report on each node",
     );
     MetricsPairsMax = one(
-        "metrics-pairs-max",
-        ValueKind::Number,
-        "10000",
-        "Maximum number of pairs in /metrics/mesh. If there are more, it shows the worst ones. Metrics between zones are always included",
+        "metrics-pairs-max", ValueKind::Number, "10000",
+        "Maximum number of paths in /metrics/mesh. If there are more, the worst ones are kept. \
+         Zone-to-zone metrics are always included",
     );
     MetricsPin = many(
-        "metrics-pin",
-        ValueKind::Pair,
-        "none",
-        "Pair that /metrics/mesh includes before any other pair",
+        "metrics-pin", ValueKind::Pair, "none",
+        "Path to include in /metrics/mesh ahead of all others",
     );
-    Ui = one("ui", ValueKind::Other("on|off"), "on", "Serve the web page at / of the API port");
+    Ui = one("ui", ValueKind::Other("on|off"), "on", "Serve the dashboard at / on the API port");
     DataDir = one(
-        "data-dir",
-        ValueKind::Path,
-        "the systemd state directory, or none",
-        "Directory for the history of the measurements, open alerts and silences. Each bot needs its own. Without a directory, they are kept in memory and end with the process",
+        "data-dir", ValueKind::Path, "the systemd state directory, or none",
+        "Directory for measurement history, open alerts and silences. Each bot needs its own. \
+         Without one, they're kept in memory and lost when the bot exits",
     );
     HistorySize = one(
-        "history-size",
-        ValueKind::Other("SIZE"),
-        "256MB in a directory, 8MB in memory",
+        "history-size", ValueKind::Other("SIZE"), "256MB in a directory, 8MB in memory",
         "Maximum size of the history, such as 500MB. The oldest measurements are removed first",
     );
     Network = many(
-        "network",
-        ValueKind::Network,
-        "none",
-        "Further network to measure, such as storage=10.5.0.0/24 or ipv6=::/0. A host without an address in it takes no part. \
-         Give all bots the same networks",
+        "network", ValueKind::Network, "none",
+        "Additional network to measure, such as storage=10.5.0.0/24 or ipv6=::/0. Hosts with no \
+         address in it are skipped. Use the same networks on every node",
     );
     Reach = many(
-        "reach",
-        ValueKind::Rule,
-        "all pairs",
-        "Pairs that must work, such as 'role=spoke->role=hub', 'role=hub<->*' or 'same:zone'. A side is a label, a node or *. \
-         Other pairs are not dialled. Limits follow a #, as in #rtt=5ms&loss=0.1%. Give all bots the same rules",
+        "reach", ValueKind::Rule, "all pairs",
+        "Paths that must work, such as 'role=spoke->role=hub', 'role=hub<->*' or 'same:zone'. \
+         Each side is a label, a node or *. Bots don't connect over other paths. Add limits \
+         after a #, as in #rtt=5ms&loss=0.1%. Use the same rules on every node",
     );
     Never = many(
-        "never",
-        ValueKind::Rule,
-        "none",
-        "Pairs that must not work, such as 'tier=web->tier=db', or one port of them, such as 'tier=web->tier=db:5432'. \
-         It wins over --reach. A connection that succeeds is a critical incident",
+        "never", ValueKind::Rule, "none",
+        "Paths that must be blocked, such as 'tier=web->tier=db', or 'tier=web->tier=db:5432' \
+         for a single port. Overrides --reach. A successful connection opens a critical incident",
     );
     Check = many(
-        "check",
-        ValueKind::Check,
-        "none",
-        "Service outside the mesh to measure: host (the name servers and the default gateways of this host and, in Kubernetes, the API server), \
-         dns:NAME, ping:HOST, tcp:HOST:PORT, a URL with http or https, or closed:HOST:PORT for a port that must not accept connections. Options \
-         follow a #: #name=printer-2 and #every=30s for all but host, #rtt=50ms&loss=10% for own limits, #judge=up to report only outages, #size=1472 for a ping, and for a URL #status=401&timeout=10s&token-file=PATH&header-file=PATH",
+        "check", ValueKind::Check, "none",
+        "Service to check: host (this host's DNS servers and default gateways, plus the API \
+         server in Kubernetes), dns:NAME, ping:HOST, tcp:HOST:PORT, an http or https URL, or \
+         closed:HOST:PORT for a port that must not accept connections. Add options after a #: \
+         #name=printer-2 and #every=30s (except for host), #rtt=50ms&loss=10% for custom limits, \
+         #judge=up to report only outages, #size=1472 for a ping, and \
+         #status=401&timeout=10s&token-file=PATH&header-file=PATH for a URL",
     );
     RemoteWriteUrl = one(
-        "remote-write-url",
-        ValueKind::Url,
-        "none",
-        "URL to send metrics to by Prometheus remote write, such as https://prometheus/api/v1/write",
+        "remote-write-url", ValueKind::Url, "none",
+        "Prometheus remote write URL to send metrics to, such as https://prometheus/api/v1/write",
     );
     RemoteWriteTokenFile = one(
-        "remote-write-token-file",
-        ValueKind::Path,
-        "none",
-        "File with the credentials for --remote-write-url: a bearer token, or USER:PASSWORD",
+        "remote-write-token-file", ValueKind::Path, "none",
+        "File with credentials for --remote-write-url: a bearer token or USER:PASSWORD",
     );
     OtlpUrl = one(
-        "otlp-url",
-        ValueKind::Url,
-        "none",
-        "URL to send metrics to by OTLP over HTTP, such as http://collector:4318/v1/metrics",
+        "otlp-url", ValueKind::Url, "none",
+        "OTLP/HTTP URL to send metrics to, such as http://collector:4318/v1/metrics",
     );
     OtlpTokenFile = one(
-        "otlp-token-file",
-        ValueKind::Path,
-        "none",
-        "File with the credentials for --otlp-url: a bearer token, or USER:PASSWORD",
+        "otlp-token-file", ValueKind::Path, "none",
+        "File with credentials for --otlp-url: a bearer token or USER:PASSWORD",
     );
     PushInterval = one("push-interval", ValueKind::Duration, "15s", "How often to send metrics");
     PushCaCertPath = many(
-        "push-ca-cert-path",
-        ValueKind::Path,
-        "the system's authorities",
-        "PEM file with the certificate authorities to trust at an https URL to which metrics or alerts are sent, or which is checked",
+        "push-ca-cert-path", ValueKind::Path, "the system's authorities",
+        "PEM file with the CAs to trust when sending metrics or alerts over HTTPS, and for HTTPS \
+         service checks",
     );
     AlertUrl = many(
-        "alert-url",
-        ValueKind::Url,
-        "none",
-        "URL to send incidents to: an Alertmanager, such as http://alertmanager:9093, or a webhook. Slack, Mattermost, Teams, Discord, Google Chat, \
-         PagerDuty and ntfy get their own formats. Options follow a #, as in #format=ntfy&token-file=PATH&page=URL or \
-         #severity=critical&wait=2m. The URL of a webhook is a secret: prefer the variable or the file",
+        "alert-url", ValueKind::Url, "none",
+        "Where to send alerts: an Alertmanager, such as http://alertmanager:9093, or a webhook. \
+         Slack, Mattermost, Teams, Discord, Google Chat, PagerDuty and ntfy get their native \
+         formats. Add options after a #, as in #format=ntfy&token-file=PATH&page=URL or \
+         #severity=critical&wait=2m. Use #name=oncall to name the receiver in lists, logs and \
+         the dashboard. A webhook URL is a secret, so prefer the environment variable or the \
+         configuration file",
     );
     AlertTokenFile = one(
-        "alert-token-file",
-        ValueKind::Path,
-        "none",
-        "File with the credentials for the first --alert-url: a bearer token, or USER:PASSWORD",
+        "alert-token-file", ValueKind::Path, "none",
+        "File with credentials for the first --alert-url: a bearer token or USER:PASSWORD",
     );
     WatchdogUrl = one(
-        "watchdog-url",
-        ValueKind::Url,
-        "none",
-        "URL of an outside service that pages if it is not called, such as Healthchecks.io, Uptime Kuma or Better Stack. One bot calls it \
-         every minute. Let the service allow five minutes without a call. The URL is a secret: prefer the variable or the file",
+        "watchdog-url", ValueKind::Url, "none",
+        "URL of a dead man's switch that pages you when pings stop, such as Healthchecks.io, \
+         Uptime Kuma or Better Stack. One bot pings it every minute; set it to allow five \
+         minutes without a ping. The URL is a secret, so prefer the environment variable or the \
+         configuration file",
     );
     Tls = one(
-        "tls",
-        ValueKind::Other("MODE"),
-        "depends on the certificates given",
-        "none: no TLS. edge: this bot listens without TLS behind a proxy that terminates TLS, and uses TLS to connect to other nodes. mutual: TLS \
-         with certificates on both sides. shared: mutual TLS between bots from the mesh token alone, without files of certificates. \
-         By default, a CA alone selects edge, and a CA with a certificate and a key selects mutual",
+        "tls", ValueKind::Other("MODE"), "depends on the certificates given",
+        "TLS mode. none: no TLS. edge: listen in plain text behind a TLS-terminating proxy, and \
+         connect to other nodes over TLS. mutual: TLS with certificates on both sides. shared: \
+         mutual TLS between bots, derived from the mesh token, with no certificate files. By \
+         default, a CA alone selects edge, and a CA with a certificate and key selects mutual",
     );
     PlainText = one(
-        "plain-text",
-        ValueKind::Other("USE"),
-        "refuse",
-        "Plain text between bots, while a running mesh switches to --tls shared. send: connect in plain text, and accept both. \
-         accept: connect with TLS, and accept both. refuse: only TLS",
+        "plain-text", ValueKind::Other("USE"), "refuse",
+        "Allow plain text between bots while you migrate a running mesh to --tls shared. send: \
+         connect in plain text and accept both. accept: connect over TLS and accept both. \
+         refuse: TLS only",
     );
     ClientAuth = one(
-        "client-auth",
-        ValueKind::Other("WHO"),
-        "required",
-        "Whether peers must present a certificate in mutual mode: required, optional or off. Use optional while the mesh has old (Go) bots",
+        "client-auth", ValueKind::Other("WHO"), "required",
+        "Whether peers must present a certificate in mutual mode: required, optional or off. Use \
+         optional while the mesh still has old (Go) bots",
     );
     CaCertPath = many(
-        "ca-cert-path",
-        ValueKind::Path,
-        "none; with --tls edge the system's authorities",
-        "PEM file with the certificate authorities to trust",
+        "ca-cert-path", ValueKind::Path, "none; with --tls edge the system's authorities",
+        "PEM file with the CAs to trust",
     );
     CaCert = one(
-        "ca-cert",
-        ValueKind::Other("BASE64"),
-        "none",
-        "Certificate authorities to trust, as base64 of the PEM text",
+        "ca-cert", ValueKind::Other("BASE64"), "none",
+        "CAs to trust, as base64-encoded PEM",
     );
     ServerCertPath = one(
-        "server-cert-path",
-        ValueKind::Path,
-        "none",
-        "PEM file with this bot's certificate and its chain, presented to bots and to API clients",
+        "server-cert-path", ValueKind::Path, "none",
+        "PEM file with this bot's certificate chain, which it presents to other bots and API \
+         clients",
     );
     ServerKeyPath = one(
-        "server-key-path",
-        ValueKind::Path,
-        "none",
-        "PEM file with the private key of this bot's certificate",
+        "server-key-path", ValueKind::Path, "none",
+        "PEM file with the private key for this bot's certificate",
     );
     ServerCert = one(
-        "server-cert",
-        ValueKind::Other("BASE64"),
-        "none",
-        "This bot's certificate and its chain, as base64 of the PEM text",
+        "server-cert", ValueKind::Other("BASE64"), "none",
+        "This bot's certificate chain, as base64-encoded PEM",
     );
     ServerKey = one(
-        "server-key",
-        ValueKind::Other("BASE64"),
-        "none",
-        "Private key of this bot's certificate, as base64 of the PEM text. Prefer --server-key-path, because other users of the host can read the command line",
+        "server-key", ValueKind::Other("BASE64"), "none",
+        "Private key for this bot's certificate, as base64-encoded PEM. Prefer \
+         --server-key-path, because other users on the host can see the command line",
     );
     MeshToken = many(
-        "mesh-token",
-        ValueKind::Token,
-        "none",
-        "Token that peers must present on the mesh port. This bot presents the first one to other bots. Prefer --mesh-token-file",
+        "mesh-token", ValueKind::Token, "none",
+        "Token that peers must present on the mesh port. If there are several, this bot sends \
+         the first. Prefer --mesh-token-file",
     );
     MeshTokenFile = one(
-        "mesh-token-file",
-        ValueKind::Path,
-        "none",
+        "mesh-token-file", ValueKind::Path, "none",
         "File with mesh tokens, one per line",
     );
     ProxyAddress = many(
-        "proxy-address",
-        ValueKind::Other("ADDRESS[/BITS]"),
-        "none",
-        "Proxies whose clients share one address. Limits per address do not apply to them",
+        "proxy-address", ValueKind::Other("ADDRESS[/BITS]"), "none",
+        "Proxies whose clients all share one address, and which are exempt from per-address limits",
     );
     ProbeInterval = of_core("probe-interval");
     ProbeTimeout = of_core("probe-timeout");
@@ -429,42 +372,37 @@ settings! {
     RetainNodes = of_core("retain-nodes");
     RetainSamples = of_core("retain-samples");
     LogLevel = one(
-        "log-level",
-        ValueKind::Other("LEVEL"),
-        "info",
-        "error (act now), warn (check soon), info (events of the mesh), debug or trace (for developers)",
+        "log-level", ValueKind::Other("LEVEL"), "info",
+        "Log level: error (act now), warn (check soon), info (mesh events), debug or trace (for \
+         developers)",
     );
-    LogFormat = one("log-format", ValueKind::Other("FORMAT"), "text", "text or json");
+    LogFormat = one("log-format", ValueKind::Other("FORMAT"), "text", "Log format: text or json");
     Debug = switch("debug", "Same as --log-level debug");
-    DebugGrpc = switch("debug-grpc", "Also log messages of the RPC and HTTP libraries");
+    DebugGrpc = switch("debug-grpc", "Also log messages from the RPC and HTTP libraries");
     Config = one(
-        "config",
-        ValueKind::Path,
-        "none",
-        "Configuration file in TOML. Its keys are the flag names. For NAME.toml, the file NAME.auto.toml of init and join adds the settings that it leaves out",
+        "config", ValueKind::Path, "none",
+        "TOML configuration file, with flag names as keys. Settings missing from NAME.toml are \
+         read from NAME.auto.toml, which init and join write",
     );
-    DryRun = switch("dry-run", "Check the whole configuration, report all errors, and exit");
+    DryRun = switch("dry-run", "Validate the configuration, report all errors and exit");
     MeshProtocol = one(
-        "mesh-protocol",
-        ValueKind::Other("PROTOCOL"),
-        "auto",
-        "Protocol between bots. auto: detect old (Go) bots and admit them. v2: refuse old bots. v1: use only the protocol of old bots, for a single \
-         new bot in a mesh of old bots",
+        "mesh-protocol", ValueKind::Other("PROTOCOL"), "auto",
+        "Protocol between bots. auto: detect old (Go) bots and admit them. v2: refuse old bots. \
+         v1: speak only the old protocol, for a single new bot in a mesh of old ones",
     );
     OriginalRateMax = of_core("original-rate-max");
     MetricsLegacy = one(
-        "metrics-legacy",
-        ValueKind::Other("on|off"),
-        "on",
-        "Also serve the metrics of old (Go) bots: node_count and, with --metrics-level histograms, rtt",
+        "metrics-legacy", ValueKind::Other("on|off"), "on",
+        "Also serve the metrics that old (Go) bots expose: node_count, plus rtt with \
+         --metrics-level histograms",
     );
     CleanupNodes = switch(
         "cleanup-nodes",
-        "No effect: a flag of old (Go) bots. Cleanup is always on",
+        "Ignored; accepted for compatibility with old (Go) bots. Cleanup is always on",
     );
     CleanupSamples = switch(
         "cleanup-samples",
-        "No effect: a flag of old (Go) bots. Cleanup is always on",
+        "Ignored; accepted for compatibility with old (Go) bots. Cleanup is always on",
     );
 }
 
@@ -474,15 +412,15 @@ const HEADINGS: &[(Key, &str)] = &[
     (Key::Target, "Mesh"),
     (Key::ApiAddress, "API"),
     (Key::DataDir, "History"),
-    (Key::Network, "Which nodes must reach each other"),
-    (Key::Check, "Checks of services outside the mesh"),
+    (Key::Network, "Networks and reachability rules"),
+    (Key::Check, "Service checks"),
     (Key::RemoteWriteUrl, "Sending metrics"),
     (Key::AlertUrl, "Alerts"),
     (Key::Tls, "Security"),
     (Key::ProbeInterval, "Timing and limits"),
-    (Key::LogLevel, "Log"),
+    (Key::LogLevel, "Logging"),
     (Key::Config, "Configuration"),
-    (Key::MeshProtocol, "Compatibility with old bots, the original Go program of this name"),
+    (Key::MeshProtocol, "Compatibility with old bots (the original Go canary-bot)"),
 ];
 
 impl Key {
@@ -653,7 +591,8 @@ pub(crate) fn joined(
                 if !command.get_subcommands().any(|known| known.get_name() == value) =>
             {
                 return Err(format!(
-                    "canary-bot: {switch}: {value:?} does not work: write true or false, as in {switch}=false"
+                    "canary-bot: {switch}: {value:?} is invalid: use true or false, as in \
+                     {switch}=false"
                 ));
             }
             _ => joined.push(argument),

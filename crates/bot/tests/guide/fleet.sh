@@ -41,7 +41,7 @@ ssh canary-2 'rm /run/does-not-start && systemctl start'
 
 # Single entries come and go, and none is removed without a word.
 ssh canary-3 "canary-bot config add --check 'tcp:canary-2.example.net:8080#name=api'" | grep '^Added the check tcp:canary-2'
-ssh canary-3 "canary-bot config add --check 'tcp:canary-2.example.net:8080#name=api'" | grep 'No file was changed'
+ssh canary-3 "canary-bot config add --check 'tcp:canary-2.example.net:8080#name=api'" | grep 'No files changed'
 ssh canary-3 canary-bot config show | grep -F tcp:canary-1.example.net:8080,tcp:canary-2
 fails canary-3 'tcp:HOST:PORT' 'canary-bot config add --check nonsense'
 ssh canary-3 canary-bot config remove --check api | grep '^Removed the check tcp:canary-2'

@@ -8,7 +8,7 @@ fails canary-3 'invitation is outdated' 'canary-bot join canary-1.example.net' <
 pid=$(ssh canary-3 cat /run/pid)
 for step in add use prune; do
     printf '\xef\xbb\xbf"%s"\r\n' "$(cat new-token)" | ssh canary-3 canary-bot token $step mesh >said
-    grep -x 'No file was changed.' said
+    grep -x 'No files changed.' said
 done
 [ "$(ssh canary-3 cat /run/pid)" = "$pid" ]
 
