@@ -5,6 +5,7 @@ mod copies;
 mod membership;
 mod own;
 mod presence;
+mod request_errors;
 mod service_check;
 mod track;
 

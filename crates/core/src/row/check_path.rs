@@ -124,7 +124,7 @@ pub struct CheckPath {
     pub dead_address: Option<IpAddr>,
     /// The HTTP status of the latest failure.
     pub error_status: Option<u16>,
-    /// The recent attempts that were no repeats.
+    /// The number of recent attempts. Releases up to 0.4 leave out the repeats.
     pub requests: u8,
     /// Those of them that failed.
     pub errors: u8,

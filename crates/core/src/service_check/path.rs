@@ -221,7 +221,7 @@ impl Path {
     pub(super) fn published(&self, publish_interval: Duration, now: Time) -> CheckPath {
         let attempts = self.younger_than(self.published_for(publish_interval), now);
         let has_dead_address = attempts.clone().any(|attempt| attempt.has_dead_address);
-        let requests = self.recent(now).filter(|attempt| !attempt.is_repeat());
+        let requests = self.recent(now);
         CheckPath {
             count: self.count,
             usual: self.round_trip.median().or(self.answer.median()),

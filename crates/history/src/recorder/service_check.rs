@@ -12,6 +12,7 @@ use canary_core::{
 };
 
 use super::presence::is_silent;
+use super::request_errors::RequestErrors;
 use super::track::{Clock, Pace, ProbeResult, Track};
 use crate::segment::{Change, Record, Row};
 
@@ -43,6 +44,9 @@ struct PathTrack {
     network: Target,
     server: Target,
     look_up: Option<Target>,
+    errors: RequestErrors,
+    /// Whether the latest attempt was a repeat that succeeded.
+    has_good_repeat: bool,
 }
 
 #[derive(Debug)]
@@ -60,6 +64,12 @@ impl Target {
         self.track.sample.losses = self.track.sample.losses.saturating_add(count.into());
     }
 
+    fn count(&mut self, attempt: &PathAttempt) {
+        let sample = &mut self.track.sample;
+        sample.attempts = sample.attempts.saturating_add(1);
+        sample.failures = sample.failures.saturating_add(attempt.failure.is_some().into());
+    }
+
     /// Returns whether its state changed.
     fn add(
         &mut self,
@@ -69,9 +79,8 @@ impl Target {
         clock: Clock,
     ) -> bool {
         let PathAttempt { at, failure, is_accepted, .. } = *attempt;
+        self.count(attempt);
         let sample = &mut self.track.sample;
-        sample.attempts = sample.attempts.saturating_add(1);
-        sample.failures = sample.failures.saturating_add(failure.is_some().into());
         sample.usual = timed.and_then(|timed| timed.exceeded).or(sample.usual);
         let latency = timed.map(|timed| timed.took);
         self.track.add(ProbeResult { failure, is_accepted, latency, at }, pace, clock)
@@ -89,6 +98,8 @@ impl PathTrack {
             network: Target::new(check_path::target_name(check)),
             server: Target::new(check_path::server_name(check)),
             look_up: check_path::look_up_name(check).map(Target::new),
+            errors: RequestErrors::default(),
+            has_good_repeat: false,
         }
     }
 
@@ -116,7 +127,45 @@ impl PathTrack {
         self.is_overdue = valid_from.is_some_and(|at| published_at.since(at) > pause * 7 / 4);
     }
 
-    /// Returns whether the state of the path changed.
+    /// Adds an attempt of `source`, and the changes of state that it shows.
+    fn read(
+        &mut self,
+        attempt: &PathAttempt,
+        source: &NodeName,
+        (pace, clock): (Pace, Clock),
+        changes: &mut Vec<Change>,
+    ) {
+        let recovery = self.early_recovery(attempt.at);
+        self.errors.add(attempt);
+        self.has_good_repeat = attempt.is_repeat() && attempt.failure.is_none();
+        if attempt.is_repeat() {
+            // It counts as a request, but the failure before it holds for the interval.
+            self.count_losses(attempt);
+            self.network.count(attempt);
+            return;
+        }
+        if let Some(recovery) = recovery
+            && self.network.track.add(recovery, pace, clock)
+        {
+            changes.push(recovery.to_change(source, &self.network.name, true, clock));
+        }
+        let had_failed = self.network.track.has_failed();
+        if self.add(attempt, pace, clock) {
+            let PathAttempt { at, failure, is_accepted, .. } = *attempt;
+            let result = ProbeResult { failure, is_accepted, latency: None, at };
+            changes.push(result.to_change(source, &self.network.name, had_failed, clock));
+        }
+    }
+
+    /// The end of the latest failure, if it counts for only a part of the time until `next`.
+    fn early_recovery(&self, next: Time) -> Option<ProbeResult> {
+        let track = &self.network.track;
+        let failed_at = track.valid_from.filter(|_| self.has_good_repeat && track.has_failed())?;
+        let at = failed_at + next.since(failed_at).mul_f64(self.errors.failure_weight()?);
+        Some(ProbeResult { failure: None, is_accepted: false, latency: None, at })
+    }
+
+    /// Adds a regular attempt. Returns whether the state of the path changed.
     fn add(&mut self, attempt: &PathAttempt, pace: Pace, clock: Clock) -> bool {
         if attempt.answer.is_some() || attempt.may_hide_loss {
             self.server.add(attempt, attempt.answer, pace, clock);
@@ -129,6 +178,11 @@ impl PathTrack {
         if attempt.failure.is_some() {
             self.end_old_success(attempt.at, pace, clock);
         }
+        self.count_losses(attempt);
+        self.network.add(attempt, attempt.round_trip, pace, clock)
+    }
+
+    fn count_losses(&mut self, attempt: &PathAttempt) {
         if attempt.failed_before >= OUTAGE_FAILURES {
             // Its packets were lost to the outage, also if it ends with this attempt.
         } else if attempt.failure.is_none() {
@@ -137,7 +191,6 @@ impl PathTrack {
             let [unanswered, _] = &mut self.network.track.sample.lost;
             *unanswered = unanswered.saturating_add(attempt.lost.into());
         }
-        self.network.add(attempt, attempt.round_trip, pace, clock)
     }
 
     /// A host that has left a check to others measures again when it fails for them. Its latest success
@@ -258,19 +311,8 @@ impl Source {
             {
                 track.network.track.valid_from = None;
             }
-            // A failure holds until the next regular attempt, as a success does.
-            for attempt in path.since(read).iter().filter(|attempt| !attempt.is_repeat()) {
-                let has_failed = track.network.track.has_failed();
-                if track.add(attempt, pace, clock) {
-                    changes.push(Change {
-                        at: clock.wall_at(attempt.at),
-                        source: node.name.clone(),
-                        target: track.network.name.clone(),
-                        failure: attempt.failure,
-                        is_accepted: attempt.is_accepted,
-                        failed_before: has_failed && attempt.failure.is_some(),
-                    });
-                }
+            for attempt in path.since(read) {
+                track.read(attempt, &node.name, (pace, clock), changes);
             }
             track.note_frame(clock.now.time.back(row.frame_age(clock.now.time)), snapshot);
         }
