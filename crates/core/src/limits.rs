@@ -553,6 +553,8 @@ pub const CHECK_INTERVAL: Duration = Duration::from_secs(10);
 pub const CHECK_INTERVAL_UNSEEN: Duration = Duration::from_secs(60);
 /// How often a bot sends a ping to a device. After a loss, it sends half as many.
 pub const PING_INTERVAL: Duration = Duration::from_secs(4);
+/// A ping counts as lost if its reply takes longer than this.
+pub const PING_TIMEOUT: Duration = Duration::from_millis(1500);
 /// That pause is at least this for each bot that measures the device. A common firewall answers
 /// one request a second.
 pub const PING_PAUSE_PER_BOT: Duration = Duration::from_millis(1300);

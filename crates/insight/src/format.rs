@@ -5,6 +5,7 @@ use std::fmt::Display;
 use std::time::{Duration, UNIX_EPOCH};
 
 use canary_core::Wall;
+use canary_core::limits::PING_TIMEOUT;
 
 use crate::model::limits::NAMES_LISTED;
 
@@ -67,7 +68,21 @@ pub fn lasted(from: Wall, to: Wall) -> String {
     ))
 }
 
-/// The same for seconds that may have a fraction.
+/// The same for a sentence, such as `53 seconds` or `2 minutes 5 seconds`.
+pub fn lasted_in_words(from: Wall, to: Wall) -> String {
+    let total = (to.unix_millis() / 1_000).saturating_sub(from.unix_millis() / 1_000) as usize;
+    let days = (total / 86_400, "day");
+    let hours = (total / 3600 % 24, "hour");
+    let minutes = (total / 60 % 60, "minute");
+    let seconds = (total % 60, "second");
+    let units = [days, hours, minutes, seconds].into_iter();
+    let largest = units.skip_while(|(number, _)| *number == 0).take(2);
+    let words = largest.filter(|(number, _)| *number > 0).map(|(number, unit)| count(number, unit));
+    let text = Vec::from_iter(words).join(" ");
+    if text.is_empty() { "less than a second".to_owned() } else { text }
+}
+
+/// A duration in words, for seconds that may have a fraction.
 pub fn downtime(seconds: f64) -> String {
     if seconds > 0.0 && seconds < 1.0 {
         return "less than 1 s".to_owned();
@@ -98,6 +113,11 @@ pub fn age(seconds: f64) -> String {
 /// Seconds with one decimal, such as `1.5 s`.
 pub fn seconds(length: Duration) -> String {
     format!("{:.1} s", length.as_secs_f64())
+}
+
+/// What a ping that counts as lost really shows. Its reply may still have come later.
+pub fn no_ping_reply() -> String {
+    format!("no reply within {}", seconds(PING_TIMEOUT))
 }
 
 /// A time in a suitable unit, with three digits.
@@ -142,6 +162,36 @@ pub fn share(ratio: f64, mut decimals: usize) -> String {
     percent(if ratio < 1.0 { (ratio * 100.0).min(below) } else { 100.0 }, decimals)
 }
 
+/// A measured rate, such as packet loss, as precise as its sample supports. `events` is how many
+/// packets were lost, or how many requests failed. Only an exact 0 or 1 shows as 0% or 100%.
+pub fn rate(ratio: f64, events: f64) -> String {
+    if ratio <= 0.0 || ratio >= 1.0 {
+        return percent(ratio.clamp(0.0, 1.0) * 100.0, 0);
+    }
+    // Near 100%, it's the successes that are rare and that limit the precision.
+    let rare = ratio.min(1.0 - ratio) * 100.0;
+    let rare_events = (events * rare / (ratio * 100.0)).max(1.0);
+    // The width of the 95% confidence interval.
+    let uncertainty = 4.0 * rare / rare_events.sqrt();
+    let first_digit = 10_f64.powf(rare.log10().floor());
+    let step = if rare >= 20.0 && uncertainty >= 10.0 {
+        5.0
+    } else if rare >= 10.0 || uncertainty < first_digit {
+        first_digit / 10.0
+    } else {
+        first_digit
+    };
+    let decimals = (-step.log10().round()).clamp(0.0, DECIMALS_MAX as f64) as usize;
+    let step = if step == 5.0 { step } else { 0.1_f64.powi(decimals as i32) };
+    let rounded = (ratio * 100.0 / step).round() * step;
+    percent(rounded.clamp(step, 100.0 - step), decimals)
+}
+
+/// A share of time, such as availability. The closer it is to 0% or 100%, the more decimals it has.
+pub fn share_of_time(ratio: f64) -> String {
+    rate(ratio, f64::INFINITY)
+}
+
 /// A share in a cell of the matrix, without the percent sign. Only none at all shows as 0.
 pub fn cell_share(ratio: f64) -> String {
     if ratio > 0.0 && ratio < 0.001 { "<0.1".to_owned() } else { format!("{:.1}", ratio * 100.0) }
@@ -172,10 +222,13 @@ pub fn list_up_to(max: usize, names: impl IntoIterator<Item: ToString>) -> Strin
     list_and_more(&shown, names.count())
 }
 
-/// Some names, and the number of those that are left out.
+/// Some names as a list in a sentence, with the number of those that are left out.
 pub(crate) fn list_and_more(shown: &[String], more: usize) -> String {
-    match more {
-        0 => shown.join(", "),
+    match (shown, more) {
+        ([others @ .., last], 0) if !others.is_empty() => {
+            format!("{} and {last}", others.join(", "))
+        }
+        (_, 0) => shown.concat(),
         _ => format!("{} and {more} more", shown.join(", ")),
     }
 }
@@ -209,6 +262,32 @@ pub fn capitalized(mut text: String) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_rate_is_as_precise_as_its_sample() {
+        for (ratio, events, text) in [
+            (0.0, 0.0, "0%"),
+            (1.0, 7.0, "100%"),
+            (0.0812, 30.0, "8%"),
+            (0.0812, 5000.0, "8.1%"),
+            (0.144, 20.0, "14%"),
+            (0.48, 20.0, "50%"),
+            (0.48, 5000.0, "48%"),
+            (0.004_4, 5.0, "0.4%"),
+            (0.000_001_2, 1.0, "0.0001%"),
+            (0.999_6, 2500.0, "99.96%"),
+            (0.96, 24.0, "96%"),
+        ] {
+            assert_eq!(rate(ratio, events), text, "{ratio} from {events} events");
+        }
+    }
+
+    #[test]
+    fn a_list_reads_like_a_sentence() {
+        let names = ["a", "b", "c", "d", "e"];
+        let lists = [0, 1, 2, 3, 5].map(|length| list(&names[..length]));
+        assert_eq!(lists, ["", "a", "a and b", "a, b and c", "a, b, c and 2 more"]);
+    }
 
     #[test]
     fn latencies_have_three_digits() {

@@ -31,20 +31,20 @@ pub use self::headline::{Headline, Tense, on_network};
 pub(crate) use self::pairs::latency_notice;
 use self::sentence::Draft;
 pub use self::trace::route_text;
-use crate::format::{clock, count};
+use crate::format::clock;
 use crate::types::facts::{Remark, Statement};
 use crate::types::finding::Finding;
 use crate::types::incident::IncidentText;
 
 /// Begins the advice of an incident that seems to be over.
-pub(crate) const ADVICE_SEEMS_OVER: &str = "it seems to be over; ";
+pub(crate) const ADVICE_SEEMS_OVER: &str = "It appears to have recovered. ";
 
 /// The text of an incident that began at `since`, and came back `reopened` times.
 pub(crate) fn describe(finding: &Finding, since: Wall, reopened: u32, now: Wall) -> IncidentText {
     let mut draft = match &finding.statement {
         Statement::Pairs(facts) => pairs::describe(facts, finding),
         Statement::Pattern(pattern) => reach::describe_pattern(pattern),
-        Statement::Reach(problem) => reach::describe(problem, since, now),
+        Statement::Reach(problem) => reach::describe(problem),
         Statement::Reported(problem) => reported::describe(problem, &finding.culprit, now),
         Statement::Check(problem) => service_check::describe(problem, &finding.culprit),
         Statement::MissingBots(missing) => cluster::describe(missing),
@@ -57,8 +57,8 @@ pub(crate) fn describe(finding: &Finding, since: Wall, reopened: u32, now: Wall)
     }
     draft.evidence.extend(finding.doubts.iter().map(doubt::evidence));
     if reopened > 0 {
-        let times = count(reopened as usize, "time");
-        draft.evidence.push(format!("this incident was over and came back, {times}"));
+        let times = if reopened == 1 { "once".to_owned() } else { format!("{reopened} times") };
+        draft.evidence.push(format!("this incident has reopened {times}"));
     }
     draft.finish(since, now)
 }
@@ -73,9 +73,9 @@ fn add_remark(remark: &Remark, draft: &mut Draft) {
         Remark::NeverWorked { has_rules } => reach::add_never_worked(*has_rules, draft),
         Remark::HostIsUp { network } => networks::add_host_is_up(network, draft),
         Remark::NodeLeft(node) => {
-            draft.prepend(format!("{node} left the mesh before a repair was measured"));
+            draft.prepend(format!("{node} left the mesh before any recovery was seen"));
             draft.evidence.push(format!(
-                "this incident ends when {node} is back and works, or by `canary-bot forget`"
+                "this incident stays open until {node} is healthy again, or you run `canary-bot forget`"
             ));
         }
     }
@@ -83,19 +83,19 @@ fn add_remark(remark: &Remark, draft: &mut Draft) {
 
 /// Says that an open incident has no new evidence, so that people do not take it for the present.
 pub(crate) fn add_seems_over(text: &mut IncidentText) {
-    text.summary.push_str(" It seems to be over.");
+    text.summary.push_str(" It appears to have recovered.");
     text.advice.insert_str(0, ADVICE_SEEMS_OVER);
 }
 
 /// Says that an incident is closed although its pairs still fail.
 pub(crate) fn add_replaced(text: &mut IncidentText) {
-    text.summary.push_str(" Another incident explains it now.");
+    text.summary.push_str(" Another incident now covers this.");
 }
 
 /// Says that the host of a failing check announced a restart.
 pub(crate) fn add_rebooting(text: &mut IncidentText, host: &NodeName, at: Wall, now: Wall) {
     let at = clock(at, now);
-    text.add_note(format!("Its host {host} is rebooting: it announced a restart at {at}."));
+    text.add_note(format!("Its host {host} announced a reboot at {at}."));
 }
 
 impl IncidentText {

@@ -12,7 +12,7 @@ export function worst(open, isPast = false) {
     return { text: open[0].headline ?? open[0].summary, detail: "", covered: open.slice(0, 1) };
   const names = down.map(({ culprit }) => culprit.node).sort();
   const or = down.every(({ kind }) => kind === "bot_down") ? "" : " or cut off";
-  const state = network ? `unreachable on the network ${network}` : `down${or}`;
+  const state = network ? `unreachable on the ${network} network` : `down${or}`;
   return {
     text: `${names.length} nodes ${isPast ? "were" : "are"} ${state}`,
     detail: list(names),

@@ -117,7 +117,7 @@ export class IncidentView {
     const capital = (text) => this.#page.shown.matrix?.sentence(text) ?? text;
     const found = incident.parts?.found;
     const present = incident.advice && `. ${capital(incident.advice)}`;
-    const advice = until ? found && `. Found then: ${found}` : present;
+    const advice = until ? found && `. Diagnosis at the time: ${found}` : present;
     const words = element(
       "div",
       {},

@@ -52,7 +52,7 @@ export class MissingView extends CardView {
     return incidents.filter(isRefused).map((incident) => {
       const text = incident.headline;
       const since = [" since ", moment(incident.since)];
-      return element("li", {}, element("b", { text }), ...since, `: ${incident.advice}.`);
+      return element("li", {}, element("b", { text }), ...since, `. ${incident.advice}.`);
     });
   }
 

@@ -106,9 +106,11 @@ impl Networks {
             let own = measured.iter().find(|own| own.name == name);
             let mut summary = match own {
                 Some(own) => own.assessment.verdict.clone(),
-                None if is_main => format!("The network {name} is the main one."),
+                None if is_main => format!("The {name} network is the main one."),
                 None => {
-                    format!("This host has no address in {prefix}, and takes no part in {name}.")
+                    format!(
+                        "This host has no address in {prefix}, so it isn't on the {name} network."
+                    )
                 }
             };
             let snapshot = own.map(|own| own.snapshot).or(is_main.then_some(main));

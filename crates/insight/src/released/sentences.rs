@@ -11,14 +11,19 @@ use canary_core::ServiceCheck;
 
 use crate::types::incident::{Subkind, SummaryParts};
 use crate::wording::ADVICE_SEEMS_OVER;
-use crate::wording::silences::EVIDENCE_PLANNED;
+use crate::wording::silences::EVIDENCE_SILENCED;
+
+/// How released versions began the same two texts. A program may have kept their incidents.
+const RELEASED_SEEMS_OVER: &str = "it seems to be over; ";
+const RELEASED_SILENCED: &str = "planned maintenance: ";
 
 pub(super) fn seems_over(advice: &str) -> bool {
-    advice.starts_with(ADVICE_SEEMS_OVER)
+    advice.starts_with(ADVICE_SEEMS_OVER) || advice.starts_with(RELEASED_SEEMS_OVER)
 }
 
 pub(super) fn silence(evidence: &[String]) -> Option<&str> {
-    evidence.last()?.strip_prefix(EVIDENCE_PLANNED)
+    let last = evidence.last()?;
+    last.strip_prefix(EVIDENCE_SILENCED).or(last.strip_prefix(RELEASED_SILENCED))
 }
 
 /// The evidence has a line for each failing check, which begins with it. The first word of other
@@ -40,7 +45,8 @@ pub fn summary_parts(subkind: Option<Subkind>, summary: &str, advice: &str) -> S
     };
     let latency = summary.split(", ").find(|part| part.contains(" ms instead of "));
     SummaryParts {
-        detail: String::new(),
+        lead: String::new(),
+        service: None,
         notes: Vec::new(),
         network: None,
         loss_search: None,

@@ -1,6 +1,7 @@
 //! Incidents, and the events of their life.
 
 mod culprit;
+mod failing_service;
 mod impairment;
 mod kind;
 pub mod packed;
@@ -13,6 +14,7 @@ use std::sync::Arc;
 use canary_core::{NodeName, ServiceCheck, Wall, stable_hash};
 
 pub use self::culprit::{Culprit, Group, Pairs, Way};
+pub use self::failing_service::{FailingService, ServiceSymptom};
 pub use self::impairment::Impairment;
 pub use self::kind::{Confidence, Kind, SUBKINDS, Severity, Subkind};
 pub use self::part::{Part, RouteLoss};
@@ -132,9 +134,9 @@ pub enum Course {
 /// An incident in words.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct IncidentText {
-    /// A summary in one sentence.
+    /// What's wrong and since when, followed by the advice.
     pub summary: String,
-    /// The last part of the summary: more about the cause, and what to do.
+    /// The summary's sentences about the cause and what to do, without the last full stop.
     pub advice: String,
     /// The evidence, one sentence each.
     pub evidence: Vec<String>,
@@ -145,7 +147,7 @@ pub struct IncidentText {
 /// The parts of an incident's text that other texts need, such as its headline.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct SummaryParts {
-    /// The lost packets, such as `5% of the packets from zone a to zone b`.
+    /// The lost packets, such as `5% of packets from zone a to zone b`.
     pub loss: Option<String>,
     /// The latency, such as `about 80 ms instead of 1.5 ms`.
     pub latency: Option<String>,
@@ -166,8 +168,10 @@ pub struct SummaryParts {
     pub network: Option<String>,
     /// A sentence that names the link or router that loses the packets, or says why none is named.
     pub loss_search: Option<String>,
-    /// The words in brackets, such as `timeout`. Empty if there are none.
-    pub detail: String,
+    /// The summary's first sentence, which says what's wrong. Empty in a stored incident.
+    pub lead: String,
+    /// The services whose checks fail.
+    pub service: Option<FailingService>,
     /// The sentences that a message has added to the summary.
     pub notes: Vec<String>,
 }

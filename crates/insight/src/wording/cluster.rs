@@ -3,17 +3,21 @@
 use canary_core::NodeName;
 
 use super::sentence::Draft;
-use crate::format::{count, inflect, list};
+use crate::format::{capitalized, count, inflect, list};
 use crate::types::facts::cluster::{
     BlindSpot, Census, ClusterRemark, MISSING_LISTED_MAX, Missing, MissingBots, Phase, Problem,
     State,
 };
 
-const OVERLAY: &str = "look at the overlay or the CNI plugin";
+const OVERLAY: &str = "Check the overlay network or the CNI plugin";
 
 pub(super) fn describe(MissingBots { census, nodes }: &MissingBots) -> Draft {
     let first = &nodes[0];
-    let mut draft = Draft::new(format!("{} had none", count_bots(census, nodes)), why(first));
+    let mut draft = Draft::new(
+        format!("No bot has been running on {}", missing(census, nodes)),
+        capitalized(why(first)),
+    );
+    draft.evidence.push(count_bots(census));
     draft.append(inspect_missing(&census.namespace, first));
     draft.evidence.extend(nodes.iter().map(|one| format!("{}: {}", one.node, why(one))));
     draft
@@ -22,34 +26,35 @@ pub(super) fn describe(MissingBots { census, nodes }: &MissingBots) -> Draft {
 pub(super) fn add_remark(remark: &ClusterRemark, draft: &mut Draft) {
     match remark {
         ClusterRemark::OverlayMtu => {
-            draft.insert("the MTU that the CNI plugin sets must leave room for the overlay");
+            draft.insert("The CNI plugin's MTU must leave room for the overlay's headers");
         }
-        ClusterRemark::Conntrack => draft.insert("a full conntrack table has the same effect"),
+        ClusterRemark::Conntrack => draft.insert("A full conntrack table has the same effect"),
         ClusterRemark::NoPodAnswers => draft.advise(format!(
-            "the other nodes answer, their pods do not: {OVERLAY}, here or on all nodes; \
-             `kubectl -n kube-system get pods -o wide`"
+            "The other nodes respond, but their pods don't. {OVERLAY}, on this node or on all of \
+             them. Run `kubectl -n kube-system get pods -o wide`"
         )),
         ClusterRemark::NodesAnswer => draft.advise(format!(
-            "the nodes reach each other, their pods do not: {OVERLAY}, and for a NetworkPolicy"
+            "The nodes can reach each other, but their pods can't. {OVERLAY}, and look for a NetworkPolicy"
         )),
         ClusterRemark::MayBePolicy => draft.advise(
-            "look for a NetworkPolicy that denies the traffic of the bots, and at the CNI plugin: \
+            "Check the CNI plugin, and look for a NetworkPolicy that blocks the bots. Run \
              `kubectl get networkpolicy -A`",
         ),
         ClusterRemark::NodeAnswers(node) => {
-            draft.advise(format!("{node} answers, its pods do not: {OVERLAY}"));
+            draft.advise(format!("{node} responds, but its pods don't. {OVERLAY}"));
         }
         ClusterRemark::OnlyNewConnectionsFail => {
-            draft.insert("the node itself answers, so look for a NetworkPolicy, too");
+            draft.insert("The node itself responds, so look for a NetworkPolicy too");
         }
         ClusterRemark::PodState(pod) => draft.evidence.push(why(pod)),
         ClusterRemark::PodIsReason { pod, node_answers } => {
-            let mut advice = why(pod);
-            if *node_answers {
-                advice = format!("{} answers, but {advice}", pod.node);
-            }
+            let mut advice = if *node_answers {
+                format!("{} responds, but {}", pod.node, why(pod))
+            } else {
+                capitalized(why(pod))
+            };
             if pod.state == State::Pending && pod.phase != Phase::Delayed {
-                advice += "; look at its CNI plugin";
+                advice += ". Check its CNI plugin";
             }
             draft.advise(advice);
         }
@@ -69,50 +74,51 @@ pub(super) fn nodes_without_bot(census: &Census) -> String {
         }
         Some(first) => format!(": {}", why(first)),
     };
-    format!("No fault is known, but only {} none{reason}.", count_bots(census, &census.missing))
+    let missing = missing(census, &census.missing);
+    format!("No incidents, but only {}. There's none on {missing}{reason}.", count_bots(census))
 }
 
 /// A sentence for the end of the verdict, about a part of a cluster that the bots do not see.
 pub(super) fn blind_spot(spot: BlindSpot) -> &'static str {
     match spot {
-        BlindSpot::Zones => "The zones of the nodes are not known.",
-        BlindSpot::DnsPods => "The pods of cluster DNS are not checked one by one.",
+        BlindSpot::Zones => "The nodes' zones are unknown.",
+        BlindSpot::DnsPods => "Cluster DNS pods aren't checked individually.",
         BlindSpot::Nodes(Problem::Unavailable) => {
-            "The API server does not list the nodes, so a new node without a bot is not noticed."
+            "The API server isn't listing nodes, so a new node without a bot would go unnoticed."
         }
         BlindSpot::Nodes(Problem::Forbidden) => {
-            "The bots may not list the nodes of the cluster, so a node without a bot is not noticed."
+            "The bots aren't allowed to list the cluster's nodes, so a node without a bot would go unnoticed."
         }
     }
 }
 
-/// Such as `3 of 4 nodes have a bot; n4 has`.
-fn count_bots(census: &Census, missing: &[Missing]) -> String {
+/// Such as `3 of 4 nodes have a bot`.
+fn count_bots(census: &Census) -> String {
     let with_bot = census.expected.saturating_sub(census.lacking);
-    let others = if census.lacking > MISSING_LISTED_MAX { ", among others," } else { "" };
-    format!(
-        "{with_bot} of {} {} a bot; {}{others} {}",
-        count(census.expected, "node"),
-        inflect(with_bot, "has", "have"),
-        list(missing.iter().map(|one| &one.node)),
-        inflect(missing.len(), "has", "have"),
-    )
+    let have = inflect(with_bot, "has", "have");
+    format!("{with_bot} of {} {have} a bot", count(census.expected, "node"))
+}
+
+/// The names of the nodes without a bot.
+fn missing(census: &Census, nodes: &[Missing]) -> String {
+    let names = list(nodes.iter().map(|one| &one.node));
+    if census.lacking > MISSING_LISTED_MAX { format!("{names} (among others)") } else { names }
 }
 
 /// Why a node has no bot.
 fn why(Missing { state, reason, .. }: &Missing) -> String {
     let why = match state {
-        State::Unknown => "the state of its pod is not known",
+        State::Unknown => "the state of its pod is unknown",
         State::NotReady => "Kubernetes reports that the node is not ready",
-        State::NoPod => "no pod was made for it, perhaps because of Pod Security or a quota",
-        State::Pending => "its pod has not started",
+        State::NoPod => "no pod was created for it, perhaps because of Pod Security or a quota",
+        State::Pending => "its pod hasn't started",
         State::Stopped if is_crashing(reason) => {
-            "its bot fails to start or keeps crashing; after an upgrade, check the new values"
+            "its bot fails to start or keeps crashing, perhaps because of new chart values"
         }
         State::Stopped => "its bot has stopped",
-        State::Terminating => "its old pod does not end, perhaps because of the CNI plugin",
+        State::Terminating => "its old pod is stuck terminating, perhaps because of the CNI plugin",
         State::Running => {
-            "its pod runs, but is not in the mesh: look at the overlay or the CNI plugin"
+            "its pod is running but hasn't joined the mesh, so check the overlay network or the CNI plugin"
         }
     };
     if reason.is_empty() { why.to_owned() } else { format!("{why} ({reason})") }
@@ -128,17 +134,17 @@ fn inspect_missing(namespace: &str, Missing { node, state, reason, .. }: &Missin
     match state {
         State::Stopped if is_crashing(reason) => {
             format!(
-                "`kubectl -n {namespace} logs -l app.kubernetes.io/name=canary-bot --tail 3 --prefix`"
+                "Run `kubectl -n {namespace} logs -l app.kubernetes.io/name=canary-bot --tail 3 --prefix`"
             )
         }
-        State::NotReady => format!("`kubectl describe node {node}`"),
+        State::NotReady => format!("Run `kubectl describe node {node}`"),
         State::NoPod | State::Pending | State::Terminating => {
-            format!("`kubectl -n {namespace} events --types Warning`")
+            format!("Run `kubectl -n {namespace} events --types Warning`")
         }
         State::Unknown | State::Stopped | State::Running => inspect_pods(node),
     }
 }
 
 fn inspect_pods(node: &NodeName) -> String {
-    format!("`kubectl get pods -A -o wide --field-selector spec.nodeName={node}`")
+    format!("Run `kubectl get pods -A -o wide --field-selector spec.nodeName={node}`")
 }

@@ -12,26 +12,26 @@ impl Declared {
 
 /// The state of a further network with a gap.
 pub(crate) fn of_network(network: &str, gap: &Gap) -> String {
-    format!("The network {network} is not tested: {}.", reason(gap))
+    format!("The {network} network isn't being tested: {}.", reason(gap))
 }
 
 fn reason(gap: &Gap) -> String {
     match gap {
-        Gap::NoPair => "it applies to no pair".to_owned(),
-        Gap::PairsWithoutResult(pairs) => format!("no recent result of {}", count(*pairs, "pair")),
+        Gap::NoPair => "it doesn't apply to any path".to_owned(),
+        Gap::PairsWithoutResult(pairs) => format!("no recent result for {}", count(*pairs, "path")),
         Gap::Untestable(pairs) => {
-            format!("NAT or a shared address hides the target of {}", count(*pairs, "pair"))
+            format!("NAT or a shared address hides the target of {}", count(*pairs, "path"))
         }
         Gap::TooFewHosts { prefix, hosts } => {
             let hosts = if *hosts == 0 { "no host" } else { "only one host" };
-            format!("{hosts} has a usable address in {prefix}; correct --network")
+            format!("{hosts} has a usable address in {prefix}; check --network")
         }
         Gap::OnlyMainAddresses => {
-            "its prefix has only addresses of the main network; correct --network".to_owned()
+            "its prefix only contains main-network addresses; check --network".to_owned()
         }
-        Gap::NoRule => "no rule applies to a pair of its hosts; correct --reach".to_owned(),
+        Gap::NoRule => "no reachability rule applies to its hosts; check --reach".to_owned(),
         Gap::NotKnownClosed(pairs) => {
-            format!("no result yet of {}", count(*pairs, "forbidden pair"))
+            format!("no result yet for {}", count(*pairs, "forbidden path"))
         }
         Gap::JustStarted => "its bot has just started".to_owned(),
         Gap::NoResult => "no bot has a recent result".to_owned(),

@@ -17,43 +17,46 @@ fn reason(doubt: &Doubt) -> String {
             return format!("{} is possible, but less likely", rival(other.as_ref()));
         }
         Doubt::CloseCause => "another cause explains the failures almost as well",
-        Doubt::BetterCause => "another cause explains it better now",
-        Doubt::ManyResultsMissing => "the results of many nodes are missing",
+        Doubt::BetterCause => "another cause now explains it better",
+        Doubt::ManyResultsMissing => "results from many nodes are missing",
         Doubt::PossibleCause => "another cause is possible, but less likely",
-        Doubt::FewMeasurements => "only few measurements show it",
-        Doubt::FewTurns => "these pairs have been measured only a few times",
-        Doubt::SomePairsWork => "some of its pairs work",
-        Doubt::OwnResultsMissing => "the results of these nodes are missing",
-        Doubt::UnnamedNodes => "no label names these nodes, so it may be a part of a wider fault",
-        Doubt::UnnamedGroups => "several faults can look the same, and no label names these groups",
+        Doubt::FewMeasurements => "only a few measurements show it",
+        Doubt::FewTurns => "these paths have only been measured a few times",
+        Doubt::SomePairsWork => "some of its paths still work",
+        Doubt::OwnResultsMissing => "results from these nodes are missing",
+        Doubt::UnnamedNodes => "these nodes share no label, so this may be part of a wider fault",
+        Doubt::UnnamedGroups => {
+            "several faults can look the same, and these groups have no labels to tell them apart"
+        }
         Doubt::HiddenZones => "without labels, a fault between zones looks the same at first",
-        Doubt::PartOfWiderFault => "it may be a part of a wider fault",
+        Doubt::PartOfWiderFault => "it may be part of a wider fault",
         Doubt::SilentSide => "no results arrive from one side, so its nodes may be down instead",
         Doubt::RefusedWhileRunning => {
             "its address has also refused connections while the bot was running"
         }
         Doubt::RefusedByAll => "connections are refused, so all other nodes may be down instead",
         Doubt::SimultaneousFault => {
-            "another fault began at the same time, so both may have one cause"
+            "another fault started at the same time, so they may share a cause"
         }
-        Doubt::NetworkFaultNearby => "another fault began at about that time",
-        Doubt::HostsUnclear => "it is not clear yet for which hosts it fails",
-        Doubt::AllNodesLookAlike => "a fault on all nodes looks the same from here",
+        Doubt::NetworkFaultNearby => "another fault started at about the same time",
+        Doubt::HostsUnclear => "it isn't clear yet which nodes it fails from",
+        Doubt::AllNodesLookAlike => "a fault on all nodes would look the same from this node",
     };
     reason.to_owned()
 }
 
 /// Another possible culprit, or chance.
 pub(super) fn rival(culprit: Option<&Culprit>) -> String {
-    let Some(culprit) = culprit else { return "chance".to_owned() };
+    let Some(culprit) = culprit else { return "random noise".to_owned() };
     match culprit {
         Culprit::Groups { from, .. } if culprit.is_shared() => {
             match from.label.as_deref().and_then(|label| label.strip_suffix("=*")) {
                 Some("group") => "a fault between some groups of nodes".to_owned(),
                 Some(key) => format!("a fault between all {key}s"),
-                None => "a fault of all paths".to_owned(),
+                None => "a fault on all paths".to_owned(),
             }
         }
-        _ => format!("a fault of {culprit}"),
+        Culprit::Path { .. } | Culprit::Groups { .. } => format!("a fault on the path {culprit}"),
+        _ => format!("a fault on {culprit}"),
     }
 }

@@ -1,8 +1,11 @@
 //! An incident in about ten words.
 
-use crate::format::{capitalized, count, list};
+use canary_core::NodeName;
+
+use crate::format::{capitalized, count, inflect, list, list_up_to};
 use crate::types::incident::{
-    Culprit, Group, Impairment, IncidentState, Kind, Subkind, SummaryParts,
+    Culprit, FailingService, Group, Impairment, IncidentState, Kind, ServiceSymptom, Subkind,
+    SummaryParts,
 };
 
 /// Whether a headline describes the present or the past.
@@ -18,6 +21,11 @@ impl Tense {
     /// Picks the form of a verb.
     pub fn verb(self, present: &'static str, past: &'static str) -> &'static str {
         if self == Self::Present { present } else { past }
+    }
+
+    /// The form of "to be" for so many subjects.
+    pub fn is(self, subjects: usize) -> &'static str {
+        self.verb(inflect(subjects, "is", "are"), inflect(subjects, "was", "were"))
     }
 }
 
@@ -37,58 +45,88 @@ pub struct Headline<'a> {
 impl IncidentState {
     /// The incident in about ten words.
     pub fn headline(&self, tense: Tense) -> String {
+        self.headline_facts().text(tense).unwrap_or_default()
+    }
+
+    /// The headline as a clause inside another sentence.
+    pub fn clause(&self, tense: Tense) -> String {
+        self.headline_facts().clause(tense).unwrap_or_default()
+    }
+
+    /// The diagnosis as the reason for a symptom, such as `because a5 is unreachable`.
+    pub fn as_reason(&self, tense: Tense) -> String {
+        let parts = &self.text.parts;
+        let way = Names::new(&self.culprit, parts).way;
+        let network = parts.network.as_deref().map(on_network).unwrap_or_default();
+        if parts.loss.is_some() {
+            format!("from packet loss {way}{network}")
+        } else if parts.latency.is_some() {
+            format!("from high latency {way}{network}")
+        } else {
+            format!("because {}", self.clause(tense))
+        }
+    }
+
+    fn headline_facts(&self) -> Headline<'_> {
         let Self { kind, subkind, culprit, text, .. } = self;
-        let headline =
-            Headline { kind: Some(*kind), subkind: *subkind, culprit, parts: &text.parts };
-        headline.text(tense).unwrap_or_default()
+        Headline { kind: Some(*kind), subkind: *subkind, culprit, parts: &text.parts }
     }
 }
 
 impl Headline<'_> {
     /// The headline. `None` if neither the kind nor the subkind is known.
     pub fn text(&self, tense: Tense) -> Option<String> {
+        let clause = self.clause(tense)?;
+        let first_word = clause.split([' ', ',']).next().unwrap_or_default();
+        Some(if self.is_name(first_word) { clause } else { capitalized(clause) })
+    }
+
+    fn clause(&self, tense: Tense) -> Option<String> {
         let names = Names::new(self.culprit, self.parts);
         let mut text = match self.subkind {
             Some(subkind) => self.describe_subkind(subkind, &names, tense),
             None => self.describe_kind(self.kind?, &names, tense),
         };
-        let network = self.parts.network.as_deref().map(on_network).unwrap_or_default();
         if let Some(loss) = &self.parts.loss {
-            return Some(format!("About {loss} {} lost{network}", tense.verb("are", "were")));
+            text = format!("about {loss} {} lost", tense.verb("are being", "were"));
         }
-        text += &network;
-        // A sentence begins with a capital letter, unless it begins with a name.
-        if let Culprit::Groups { from, to, .. } = self.culprit
-            && !from.nodes.iter().chain(&to.nodes).any(|name| text.starts_with(&format!("{name} ")))
-        {
-            text = capitalized(text);
-        }
+        text.extend(self.parts.network.as_deref().map(on_network));
         if let Some(latency) = &self.parts.latency {
             text += &format!(": {latency}");
         }
         Some(text)
     }
 
+    /// Whether a word is the name of a node or a service, whose spelling mustn't change.
+    fn is_name(&self, word: &str) -> bool {
+        let is_service = |service: &FailingService| service.name.starts_with(word) && word != "the";
+        let is_node = |name: &NodeName| name.as_str() == word;
+        let is_culprit = match self.culprit {
+            Culprit::Target(target) => target.split([' ', ',']).any(|name| name == word),
+            Culprit::Path { source, target, .. } => is_node(source) || is_node(target),
+            Culprit::Groups { from, to, .. } => from.nodes.iter().chain(&to.nodes).any(is_node),
+            Culprit::Node(_) | Culprit::Nodes(_) => self.culprit.nodes().iter().any(is_node),
+        };
+        is_culprit || self.parts.service.as_ref().is_some_and(is_service)
+    }
+
     fn describe_kind(&self, kind: Kind, names: &Names, tense: Tense) -> String {
-        let Names { who, way, pair, both, from, to } = names;
-        let is = tense.verb("is", "was");
+        let Names { who, way, both, from, to, .. } = names;
+        let is = tense.is(names.count);
         let are = tense.verb("are", "were");
-        let does = tense.verb("does", "did");
-        let cannot = tense.verb("cannot", "could not");
+        let cannot = tense.verb("can't", "couldn't");
         let is_shared = self.culprit.is_shared();
         match kind {
-            Kind::BotDown => format!("{who}: the bot {is} down"),
-            Kind::NodeUnreachable if self.culprit.nodes().len() > 1 => {
-                format!("{who} {are} unreachable")
+            Kind::BotDown => {
+                format!("the {} on {who} {is} down", inflect(names.count, "bot", "bots"))
             }
             Kind::NodeUnreachable => format!("{who} {is} unreachable"),
             Kind::HostCutOff => format!("{who} {is} cut off from all other nodes"),
-            Kind::InboundBroken => format!("Other nodes {cannot} connect to {who}"),
+            Kind::InboundBroken => format!("other nodes {cannot} connect to {who}"),
             Kind::OutboundBroken => format!("{who} {cannot} connect to other nodes"),
-            Kind::Partition if is_shared => {
-                format!("Connections {way} {}", tense.verb("fail", "failed"))
-            }
+            Kind::Partition if is_shared => format!("connections {way} {are} failing"),
             Kind::Partition if self.parts.side_may_be_down => {
+                let is = tense.is(1);
                 format!("{both} {are} cut off from each other, or one side {is} down")
             }
             Kind::Partition => format!("{both} {are} cut off from each other"),
@@ -96,87 +134,116 @@ impl Headline<'_> {
                 format!("{both} {cannot} reach each other")
             }
             Kind::OneWay | Kind::PathFailing => format!("{from} {cannot} connect to {to}"),
-            Kind::NodeLossy => format!("{who} {} packets", tense.verb("loses", "lost")),
-            Kind::GroupLossy if is_shared => format!("Some packets {way} {are} lost"),
-            Kind::GroupLossy | Kind::PathLossy => format!("Packets {way} {are} lost"),
+            Kind::NodeLossy => format!("{who} {is} losing packets"),
+            Kind::GroupLossy | Kind::PathLossy => format!("packets {way} {are} being lost"),
             Kind::NodeSlow => format!("{who} {is} slow"),
-            Kind::GroupSlow | Kind::PathSlow => format!("{pair} {is} slow"),
-            Kind::ObserverUnreliable => format!("{who} {is} too busy to measure"),
-            Kind::CertificateExpiring => format!("The certificate of {who} must be renewed"),
-            Kind::NameConflict => format!("Two nodes {are} called {who}"),
-            Kind::TargetUnanswered => format!("{who} {does} not answer or does not admit this bot"),
-            Kind::VersionSkew => format!("{who}: another version than most"),
-            Kind::OriginalStuck => format!("{who} answers, but {is} stuck"),
+            Kind::GroupSlow | Kind::PathSlow => format!("connections {way} {are} slow"),
+            Kind::ObserverUnreliable => format!("{who} {is} short of CPU time"),
+            Kind::CertificateExpiring => {
+                format!("the certificate for {who} {} renewing", tense.verb("needs", "needed"))
+            }
+            Kind::NameConflict => format!("two nodes {are} both named {who}"),
+            Kind::TargetUnanswered => {
+                format!("the bot {cannot} join the mesh through {who}")
+            }
+            Kind::VersionSkew => format!("{who} {is} running a different version from the rest"),
+            Kind::OriginalStuck => format!("the Go bot on {who} {is} stuck"),
         }
     }
 
     fn describe_subkind(&self, subkind: Subkind, names: &Names, tense: Tense) -> String {
         let Names { who, way, from, to, .. } = names;
-        let is = tense.verb("is", "was");
+        let is = tense.is(names.count);
         let are = tense.verb("are", "were");
-        let has = tense.verb("has", "had");
-        let have = tense.verb("have", "had");
+        let keep = tense.verb("keep", "kept");
         let among = if from == to { format!("among {from}") } else { way.clone() };
         match subkind {
-            Subkind::NodeRefused => format!("{who} {is} refused"),
-            Subkind::NodeNotBack => format!("{who} did not come back from a restart"),
-            Subkind::LargePacketsLost => format!("Large packets {way} {are} lost"),
-            Subkind::ShortBreaks => format!("Connections {way} {have} short breaks"),
-            Subkind::ConnectionsCut => format!("Open connections {way} {are} cut"),
-            Subkind::MachinePaused => format!("{who} {is} paused again and again"),
+            Subkind::NodeRefused => format!("{who} {is} being refused entry to the mesh"),
+            Subkind::NodeNotBack => format!("{who} didn't come back after a restart"),
+            Subkind::LargePacketsLost => format!("large packets {way} {are} being dropped"),
+            Subkind::ShortBreaks => format!("connections {way} {keep} stalling briefly"),
+            Subkind::ConnectionsCut => format!("established connections {way} {keep} dropping"),
+            Subkind::MachinePaused => {
+                format!("the host {who} {} freezing", tense.verb("keeps", "kept"))
+            }
             Subkind::BeatsLost if matches!(self.culprit, Culprit::Node(_)) => {
-                format!("{who} {} packets", tense.verb("loses", "lost"))
+                format!("{who} {is} losing packets")
             }
-            Subkind::BeatsLost => format!("Packets {way} {are} lost"),
-            Subkind::TransfersSlow => format!("Transfers {way} {are} slow"),
-            Subkind::ClockWrong => format!("The clock of {who} {is} wrong"),
+            Subkind::BeatsLost => format!("packets {way} {are} being lost"),
+            Subkind::TransfersSlow => format!("bulk transfers {way} {are} slow"),
+            Subkind::ClockWrong => format!("the clock on {who} {} wrong", tense.is(1)),
             Subkind::NamesNotResolved if matches!(self.culprit, Culprit::Groups { .. }) => {
-                format!("Host names for connections {way} {are} not resolved")
+                format!("DNS lookups for connections {way} {are} failing")
             }
-            Subkind::NamesNotResolved => {
-                format!("{who} {} resolve host names", tense.verb("cannot", "could not"))
-            }
-            Subkind::NoNewConnections => format!("{who} {has} no new connections"),
-            Subkind::SomeConnectionsFail => {
-                format!("Some connections {way} {}", tense.verb("fail", "failed"))
-            }
+            Subkind::NamesNotResolved => format!("DNS lookups {are} failing on {who}"),
+            Subkind::NoNewConnections => format!("new connections to and from {who} {are} failing"),
+            Subkind::SomeConnectionsFail => format!("some connections {way} {are} failing"),
             Subkind::HostExhausted => {
-                format!("{who} {has} too few descriptors, ports or other resources")
+                format!("{who} {is} short of file descriptors, ports or other resources")
             }
-            Subkind::AddressConflict => format!("Two machines {have} the address of {who}"),
-            Subkind::CertificateExpired => format!("The certificate of {who} {has} expired"),
-            Subkind::NeverWorked => format!("Some connections {among} {have} never worked"),
-            Subkind::ManyPairsFail => {
-                format!("Many connections {among} {}", tense.verb("fail", "failed"))
+            Subkind::AddressConflict => format!("two hosts {are} using the address of {who}"),
+            Subkind::CertificateExpired => {
+                format!("the certificate for {who} {} expired", tense.verb("has", "had"))
             }
+            Subkind::NeverWorked => {
+                format!("some connections {among} {} never worked", tense.verb("have", "had"))
+            }
+            Subkind::ManyPairsFail => format!("many connections {among} {are} failing"),
             Subkind::ForbiddenConnection => {
-                format!("{from} {} connect to {to}, and must not", tense.verb("can", "could"))
+                let can = tense.verb("can", "could");
+                format!("{from} {can} connect to {to}, which should be blocked")
             }
             Subkind::LimitExceeded => {
-                format!(
-                    "Connections {among} {} the limit of their rule",
-                    tense.verb("exceed", "exceeded")
-                )
+                format!("connections {among} {are} over their latency or loss limit")
             }
-            Subkind::CheckFailed if self.parts.latency.is_some() => {
-                format!("{who} {} slow", if who.contains(", ") { are } else { is })
+            Subkind::CheckFailed => self.describe_checks(names, tense),
+        }
+    }
+
+    fn describe_checks(&self, names: &Names, tense: Tense) -> String {
+        let who = &names.who;
+        let is = tense.is(names.count);
+        let are = tense.verb("are", "were");
+        let is_of_nodes = !matches!(self.culprit, Culprit::Target(_));
+        match (self.parts.impairment, &self.parts.service) {
+            _ if self.parts.latency.is_some() => format!("{who} {is} slow"),
+            (Some(Impairment::Errors), _) => format!("some requests to {who} {are} failing"),
+            (Some(Impairment::DeadAddress), _) => {
+                format!("one of the addresses of {who} {} down", tense.is(1))
             }
-            Subkind::CheckFailed => match self.parts.impairment {
-                Some(Impairment::Errors) => {
-                    format!("Some requests to {who} {}", tense.verb("fail", "failed"))
-                }
-                Some(Impairment::DeadAddress) => {
-                    format!("An address of {who} {} not work", tense.verb("does", "did"))
-                }
-                _ => format!("A check {}: {who}", tense.verb("fails", "failed")),
-            },
+            (_, Some(service)) => {
+                describe_service(service, is_of_nodes.then_some(&names.from), tense)
+            }
+            // Released bots didn't store the symptom.
+            (_, None) if is_of_nodes => format!("service checks {are} failing on {who}"),
+            (_, None) => format!("{who} {is} failing"),
         }
     }
 }
 
-/// The words that name a further network.
+/// `nodes` names the nodes that see the failure, if the incident blames them.
+fn describe_service(service: &FailingService, nodes: Option<&String>, tense: Tense) -> String {
+    let FailingService { name, count, symptom } = service;
+    let is = tense.is(*count);
+    let from = nodes.map(|nodes| format!(" from {nodes}")).unwrap_or_default();
+    match symptom {
+        ServiceSymptom::Down => format!("{name} {is} down"),
+        ServiceSymptom::Failing => format!("{name} {is} failing{from}"),
+        ServiceSymptom::Intermittent => format!("{name} {is} failing intermittently{from}"),
+        ServiceSymptom::Unreachable if nodes.is_none() => {
+            format!("{name} {is} unreachable from some nodes")
+        }
+        ServiceSymptom::Unreachable => format!("{name} {is} unreachable{from}"),
+        ServiceSymptom::Open => format!("{name} {is} reachable{from}, but should be blocked"),
+        ServiceSymptom::Unmeasured => {
+            format!("no node {} check {name}", tense.verb("can", "could"))
+        }
+    }
+}
+
+/// The words that name an additional network.
 pub fn on_network(network: &str) -> String {
-    format!(" on the network {network}")
+    format!(" on the {network} network")
 }
 
 fn is_mutual(culprit: &Culprit) -> bool {
@@ -190,10 +257,10 @@ fn is_mutual(culprit: &Culprit) -> bool {
 struct Names {
     /// As the subject of a sentence.
     who: String,
+    /// How many nodes or services `who` names.
+    count: usize,
     /// Such as `from duck to owl`.
     way: String,
-    /// Such as `duck → owl`.
-    pair: String,
     /// Such as `duck and owl`.
     both: String,
     from: String,
@@ -204,9 +271,20 @@ impl Names {
     fn new(culprit: &Culprit, parts: &SummaryParts) -> Self {
         match culprit {
             Culprit::Node(node) => Self::single(node.to_string(), format!("to or from {node}")),
-            Culprit::Target(target) => Self::single(target.clone(), format!("to {target}")),
+            Culprit::Target(target) => {
+                let titles = Vec::from_iter(target.split(", "));
+                // A long list of checks already ends with "and 5 more".
+                let who = if target.ends_with(" more") {
+                    target.clone()
+                } else {
+                    list_up_to(titles.len(), &titles)
+                };
+                Self { count: titles.len(), ..Self::single(who.clone(), format!("to {who}")) }
+            }
             Culprit::Nodes(group) => {
-                Self::single(list(&group.nodes), format!("of {}", group_name(group)))
+                let name = group_name(group);
+                let names = Self::single(list(&group.nodes), format!("to or from {name}"));
+                Self { count: group.nodes.len(), from: name.clone(), to: name, ..names }
             }
             Culprit::Groups { from, .. } if culprit.is_shared() => {
                 let way = match &from.label {
@@ -225,7 +303,7 @@ impl Names {
     }
 
     fn single(who: String, way: String) -> Self {
-        Self { pair: who.clone(), both: who.clone(), from: who.clone(), to: who.clone(), who, way }
+        Self { count: 1, both: who.clone(), from: who.clone(), to: who.clone(), who, way }
     }
 
     fn two_ends(from: String, to: String, culprit: &Culprit, parts: &SummaryParts) -> Self {
@@ -233,8 +311,7 @@ impl Names {
         let is_mutual = is_mutual(culprit);
         let way =
             if is_mutual { format!("between {both}") } else { format!("from {from} to {to}") };
-        let arrow = if is_mutual { '↔' } else { '→' };
-        Self { who: way.clone(), way, pair: format!("{from} {arrow} {to}"), both, from, to }
+        Self { who: format!("the path {way}"), count: 1, way, both, from, to }
     }
 }
 

@@ -1,20 +1,28 @@
 //! The link or router that loses packets, or why none is named.
 
+use super::rates::SHARE_MAX;
 use super::sentence::{Clause, Draft};
-use crate::format::{capitalized, list, rounded_percent};
+use crate::format::{capitalized, list, rate};
 use crate::types::facts::links::{LossSearch, LossyPart, Part, Unplaced};
 
 pub(super) fn add(search: &LossSearch, draft: &mut Draft) {
     let sentence = match search {
-        LossSearch::Found(LossyPart { part, loss, passing, flows, .. }) => {
-            let found = format!("{} loses about {}", name(part), rounded_percent(percent(*loss)));
+        LossSearch::Found(LossyPart { part, loss, passing, flows, routes, .. }) => {
+            let lost: f64 = routes.iter().map(|route| f64::from(route.lost)).sum();
+            let found = format!(
+                "{} is losing about {} of packets",
+                name(part),
+                rate(loss.min(SHARE_MAX), lost)
+            );
             draft.replace_advice(Clause::Found(found.clone()));
             draft.evidence.push(format!(
-                "of {flows} connections with fixed ports, {passing} were traced through this part, and it explains the losses of all"
+                "{passing} of {flows} traced connections pass through it, which explains all of the loss"
             ));
             capitalized(found)
         }
-        LossSearch::Unplaced(why) => format!("No lossy link or router is named: {}", reason(why)),
+        LossSearch::Unplaced(why) => {
+            format!("The lossy link or router hasn't been identified: {}", reason(why))
+        }
     };
     draft.loss_search = Some(sentence + ".");
 }
@@ -28,45 +36,39 @@ fn name(part: &Part) -> String {
         Part::Stretch { routers, has_hosts } => {
             let routers: Vec<_> = routers.iter().map(ToString::to_string).collect();
             let hosts = if *has_hosts { ", or the link to its hosts," } else { "" };
-            format!("a link or router on the stretch {}{hosts}", routers.join(" - "))
+            format!("a link or router along {}{hosts}", routers.join(" - "))
         }
     }
 }
 
-/// Larger losses are rounded to 5%.
-fn percent(loss: f64) -> f64 {
-    let step = if loss < 0.2 { 1.0 } else { 5.0 };
-    (loss * 100.0 / step).round().max(1.0) * step
-}
-
 fn reason(why: &Unplaced) -> String {
     let text = match why {
-        Unplaced::Waiting => "the search of a newer incident comes first. Each takes four minutes",
+        Unplaced::Waiting => "a newer incident is being traced first, which takes four minutes",
         Unplaced::TooFewFlows => {
-            "too few connections are traced. That takes a minute, and earlier releases and bots with --routes off trace none"
+            "too few connections have been traced. Tracing takes a minute, and older bots and bots with --routes off don't take part"
         }
         Unplaced::ChangingRoutes => {
-            "the same ports take different routes, as behind a NAT or with balancing by packet"
+            "the same ports take different routes, which happens behind a NAT or with per-packet load balancing"
         }
         Unplaced::NoRouters => {
-            "the traces show no link between routers, as in a switched network or a tunnel"
+            "the traces show no links between routers, which is normal in a switched network or a tunnel"
         }
         Unplaced::NoWayBack => {
-            "only one side can connect, as behind a NAT or a firewall, so the way back is not known"
+            "only one side can connect, probably because of a NAT or firewall, so the return path is unknown"
         }
         Unplaced::SilentRouters => {
-            "the lossy connections pass routers that do not answer traces, or that a tunnel hides"
+            "the lossy connections pass through routers that don't respond to traceroute, or that a tunnel hides"
         }
         Unplaced::OwnNetwork => {
-            "all paths of the hosts lose packets, so it may be their own cable, port or switch"
+            "every path of these hosts loses packets, so check their own cables, ports and switch"
         }
         Unplaced::NoDifference => "so far, no route loses clearly more than the others",
         Unplaced::NoSinglePart => {
-            "no single one explains all losses. There may be several, or a LAG or tunnel hides it"
+            "no single one explains all of the loss. There may be several, or a LAG or tunnel may be hiding it"
         }
         Unplaced::Undecided(parts) => {
             let names: Vec<_> = parts.iter().map(name).collect();
-            return format!("so far, it may be {}", names.join(", or "));
+            return format!("so far, it could be {}", names.join(", or "));
         }
     };
     text.to_owned()

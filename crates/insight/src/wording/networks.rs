@@ -1,43 +1,39 @@
-//! The words for further networks.
+//! The sentences about additional networks.
 
 use canary_core::NodeName;
 
 use super::headline::{Headline, Tense, on_network as on};
 use super::sentence::Draft;
-use crate::format::{count, inflect, list};
+use crate::format::{capitalized, count, inflect, list};
 use crate::types::facts::networks::Extent;
 use crate::types::facts::verdict::NetworkPairs;
-use crate::types::incident::{Culprit, IncidentState, IncidentText, Kind};
+use crate::types::incident::{IncidentState, IncidentText, Kind};
 
-/// Names the network in an incident. The usual sentences about an outage say that a host may be
+/// Names the network in an incident. The normal sentences about an outage say that a host may be
 /// down, which only the main network can show.
 pub(crate) fn add_to_incident(network: &str, main_works: bool, incident: &mut IncidentState) {
     let IncidentState { kind, subkind, culprit, text, .. } = incident;
     if !matches!(kind, Kind::NodeUnreachable | Kind::Partition) || subkind.is_some() {
-        text.summary = format!("On the network {network}: {}", text.summary);
+        text.summary = format!("On the {network} network: {}", text.summary);
+        text.parts.lead = format!("On the {network} network: {}", text.parts.lead);
         return;
     }
     if main_works && text.parts.side_may_be_down {
-        text.evidence.push("but the nodes of both sides answer on the main network".to_owned());
+        text.evidence.push("the nodes on both sides respond on the main network".to_owned());
     } else if main_works {
-        text.evidence.push(format!("all this is about the network {network} alone"));
+        text.evidence.push(format!("only the {network} network is affected"));
     }
     text.parts.side_may_be_down = false;
     let headline = Headline { kind: Some(*kind), subkind: None, culprit, parts: &text.parts };
-    text.summary = headline.text(Tense::Present).unwrap_or_default() + &on(network);
-    text.advice.clear();
-    text.parts.detail.clear();
+    let lead = format!("{}{}.", headline.text(Tense::Present).unwrap_or_default(), on(network));
+    let mut advice = Vec::from_iter(text.parts.found.clone().map(capitalized));
     if main_works {
-        let whose = if matches!(culprit, Culprit::Node(_)) { "its" } else { "the" };
-        text.advice = format!("{whose} main network works");
+        advice.insert(0, "The main network is fine".to_owned());
     }
-    if let Some(found) = &text.parts.found {
-        text.advice += &format!("{}{found}", if main_works { "; " } else { "" });
-    }
-    if !text.advice.is_empty() {
-        text.summary += &format!("; {}", text.advice);
-    }
-    text.summary.push('.');
+    advice.push(format!("Check the links, the switch and the VLAN of the {network} network"));
+    text.advice = advice.join(". ");
+    text.summary = format!("{lead} {}.", text.advice);
+    text.parts.lead = lead;
 }
 
 impl IncidentState {
@@ -53,63 +49,64 @@ impl IncidentState {
 pub(super) fn green(NetworkPairs { network, coverage }: &NetworkPairs) -> String {
     let on = on(network);
     if coverage.pairs() == 0 {
-        format!("This host has no peer{on}.")
+        format!("This node has no peers{on}.")
     } else if coverage.not_required > 0 {
-        format!("All required pairs of {} nodes work{on}.", coverage.nodes)
+        format!("All required paths between {} nodes work{on}.", coverage.nodes)
     } else {
-        format!("All {} nodes reach each other{on}.", coverage.nodes)
+        format!("All {} nodes can reach each other{on}.", coverage.nodes)
     }
 }
 
 /// The same if some pairs fail without an incident, or are not measured.
 pub(super) fn unexplained(NetworkPairs { network, coverage }: &NetworkPairs) -> String {
     let on = on(network);
-    let pairs = count(coverage.pairs(), "pair");
+    let pairs = count(coverage.pairs(), "path");
     match (coverage.failed, coverage.not_measured()) {
-        (0, 0) => format!("Not all nodes or rules are measured{on} yet."),
+        (0, 0) => format!("Some nodes or reachability rules haven't been measured{on} yet."),
         (0, unknown) => {
-            format!("{unknown} of {pairs} {} not measured{on}.", inflect(unknown, "is", "are"))
+            format!("There's no data for {unknown} of {pairs}{on}.")
         }
         (failed, _) => {
-            let fail = inflect(failed, "fails", "fail");
-            format!("{failed} of {pairs} {fail}{on}; the cause is not known yet.")
+            let fail = inflect(failed, "is failing", "are failing");
+            format!("{failed} of {pairs} {fail}{on}, and the cause isn't known yet.")
         }
     }
 }
 
 pub(super) fn reported_by(node: &NodeName, network: &str) -> String {
-    format!("{node} reports an incident{}. This host does not see it; ask that bot.", on(network))
+    format!(
+        "{node} reports an incident{} that this node can't see. Ask {node} for details.",
+        on(network)
+    )
 }
 
 /// The text of the outage of these hosts, which are alone.
 pub(crate) fn shared_outage(network: &str, extent: &Extent, hosts: &[NodeName]) -> IncidentText {
     let problem = match extent {
-        Extent::All => format!("None of {} hosts reaches another", hosts.len()),
+        Extent::All => format!("None of the {} nodes can reach each other", hosts.len()),
         Extent::Hub(hub) => format!("{hub} is unreachable"),
         Extent::Unheard => {
-            format!("{} {} no other node", list(hosts), inflect(hosts.len(), "reaches", "reach"))
+            format!("{} can't reach any other node", list(hosts))
         }
     };
     let advice = match extent {
         Extent::All => {
-            "the main network works; look at the links, the switch and the VLAN between them"
+            "The main network is fine. Check the links, the switch and the VLAN between them"
         }
-        Extent::Hub(_) => {
-            "its main network works; look at its link, and at the switch and the VLAN"
-        }
-        Extent::Unheard => "the main network works; look at the links and routes from there",
+        Extent::Hub(_) => "The main network is fine. Check its link, the switch and the VLAN",
+        Extent::Unheard => "The main network is fine. Check the links and routes from there",
     };
     let bots = count(hosts.len(), "bot");
     let report = inflect(hosts.len(), "reports", "report");
     IncidentText {
-        summary: format!("{problem}{}; {advice}.", on(network)),
+        summary: format!("{problem}{}. {advice}.", on(network)),
         advice: advice.to_owned(),
-        evidence: vec![format!("{bots} {report} that no other node answers there")],
+        evidence: vec![format!("{bots} {report} that no other node responds there")],
         ..IncidentText::default()
     }
 }
 
 /// Says that a host which seems to be down is not.
 pub(super) fn add_host_is_up(network: &str, draft: &mut Draft) {
-    draft.correct(format!("the host is up, and answers{}", on(network)));
+    draft.correct(format!("The host is up, and still responds{}", on(network)));
 }

@@ -1,24 +1,27 @@
 //! The sentences about causes in the matrix that blame one node.
 
+use std::fmt::Display;
+
 use canary_core::{Failure, FailureDetail};
 
-use super::rates::{LOOK_AT_FILTER, packets_lost, slow, some_connections};
+use super::rates::{CHECK_FILTER, packets_lost, slow, some_connections};
 use super::sentence::Draft;
 use crate::format::{count, inflect, list, rounded_latency};
 use crate::types::facts::pairs::{BadPairs, FailureSummary, NodeFacts, Reach, Shortage};
 use crate::types::finding::Finding;
 use crate::types::incident::{Kind, Subkind, Way};
 
-const LOOK_FOR_REFUSER: &str =
-    "look at the firewall in front of it, and for another machine with the same address";
-const LACKS_RESOURCES: &str = "it lacks descriptors, ports or memory";
+const CHECK_REFUSER: &str = "Check its firewall, and look for another host with the same address";
+const LACKS_RESOURCES: &str = "It has run out of file descriptors, ports or memory";
+const OTHERS_UNKNOWN: &str = "The state of the other nodes is unknown";
 
 pub(super) fn describe(facts: &BadPairs, node: &NodeFacts, finding: &Finding) -> Draft {
     let summary = &facts.summary;
     let name = &node.name;
+    let who = with_address(node);
     match (finding.kind, finding.subkind) {
         (Kind::InboundBroken, Some(Subkind::NoNewConnections)) => Draft::new(
-            format!("{name} is alive, but no new connection to or from it has worked"),
+            format!("{who} is up, but no new connection to or from it has worked"),
             no_new_connections_advice(node, summary),
         ),
         (Kind::BotDown, _) => unreachable(node, bot_down_advice(node, summary)),
@@ -27,39 +30,47 @@ pub(super) fn describe(facts: &BadPairs, node: &NodeFacts, finding: &Finding) ->
         (Kind::InboundBroken, _) => inbound_broken(node, summary),
         (Kind::OutboundBroken, _) => outbound_broken(node, summary),
         (_, Some(Subkind::AddressConflict)) => Draft::new(
-            format!("two machines have answered at {}, the address of {name},", node.host),
-            "give one of them another address",
+            format!("Two hosts have been responding at {}, the address of {name},", node.host),
+            "Give one of them a different address",
         ),
         (_, Some(Subkind::SomeConnectionsFail)) => some_connections(
             facts,
-            &way(node, facts.harmed),
+            &way(&who, facts.harmed),
             match facts.harmed {
-                Some(_) => LOOK_AT_FILTER,
-                None => "its link flaps, or one of several parallel paths to it is broken",
+                Some(_) => CHECK_FILTER,
+                None => "Check for a flapping link, or a broken one among parallel paths to it",
             },
         ),
         (Kind::NodeLossy, _) => {
-            let way = way(node, facts.lost);
             let advice = match facts.harmed {
-                Some(_) => LOOK_AT_FILTER,
-                None => "look at its network interface and uplink",
+                Some(_) => CHECK_FILTER,
+                None => "Check its network interface and uplink",
             };
-            packets_lost(facts, &way, &way, advice)
+            packets_lost(facts, &way(&who, facts.lost), &way(name, facts.lost), advice)
         }
         (Kind::ObserverUnreliable, _) => Draft::new(
-            format!("{name} has had too little CPU time"),
-            "it answers late, and the network is not to blame; look for a starved or throttled host",
+            format!("{who} has been short of CPU time"),
+            "It responds late, but the network isn't the cause. Check the host's load and CPU limits",
         ),
-        _ => slow(facts, &format!("{name} has been slow for all others"), slow_advice(facts, node)),
+        _ => slow(facts, &format!("to {who} from all other nodes"), slow_advice(facts, node)),
+    }
+}
+
+/// Such as `duck (10.0.0.1)`.
+fn with_address(NodeFacts { name, host, .. }: &NodeFacts) -> String {
+    if host.is_empty() || name.as_str() == host {
+        name.to_string()
+    } else {
+        format!("{name} ({host})")
     }
 }
 
 /// Such as `to duck`. `None` stands for both directions.
-pub(super) fn way(node: &NodeFacts, direction: Option<Way>) -> String {
+pub(super) fn way(node: impl Display, direction: Option<Way>) -> String {
     match direction {
-        None => format!("to and from {}", node.name),
-        Some(Way::From) => format!("from {}", node.name),
-        Some(Way::To) => format!("to {}", node.name),
+        None => format!("to and from {node}"),
+        Some(Way::From) => format!("from {node}"),
+        Some(Way::To) => format!("to {node}"),
     }
 }
 
@@ -67,7 +78,7 @@ fn shortage(shortage: Shortage) -> &'static str {
     match shortage {
         Shortage::Resources => LACKS_RESOURCES,
         Shortage::Stopped => {
-            "it has stopped measuring: look at its limit of open files, memory and CPU"
+            "Its bot has stopped measuring. Check its limits for open files, memory and CPU"
         }
     }
 }
@@ -81,9 +92,9 @@ fn no_new_connections_advice(node: &NodeFacts, summary: &FailureSummary) -> &'st
     let is_refused =
         failures.any(|one| one.failure == Failure::Refused && 4 * one.count > summary.pairs);
     match summary.main_failure() {
-        _ if node.refused_while_running || is_refused => LOOK_FOR_REFUSER,
+        _ if node.refused_while_running || is_refused => CHECK_REFUSER,
         Some(Failure::Timeout | Failure::Unreachable) => {
-            "look at its firewall and its connection tracking table"
+            "Check its firewall and its conntrack table"
         }
         failure => inbound_advice(failure),
     }
@@ -91,106 +102,109 @@ fn no_new_connections_advice(node: &NodeFacts, summary: &FailureSummary) -> &'st
 
 fn unreachable(node: &NodeFacts, advice: &str) -> Draft {
     let Reach { failing, working } = node.inbound;
+    let who = with_address(node);
     if node.others == 0 {
         return Draft::new(
-            format!("{} has been silent", node.name),
-            "it only dials out, and its calls have stopped; the host or its bot is down, or cut off",
+            format!("{who} has been silent"),
+            "It only makes outbound connections, and those have stopped. The host or its bot may \
+             be down or cut off",
         );
     }
-    let for_which = match working {
+    let sources = match working {
         0 if node.others == 1 && node.peers.is_some() => {
-            "for the one node that dials it".to_owned()
+            "the only node that connects to it".to_owned()
         }
-        0 if node.peers.is_some() => format!("for the {} nodes that dial it", node.others),
-        0 if failing <= 1 => "from here".to_owned(),
-        0 if failing == node.others && failing == 2 => "for both others".to_owned(),
-        0 if failing == node.others => format!("for all {failing} others"),
-        0 => format!("for all {failing} others that tried"),
-        _ => format!("for {failing} of {} others", failing + working),
+        0 if node.peers.is_some() => format!("the {} nodes that connect to it", node.others),
+        0 if failing <= 1 => "this node".to_owned(),
+        0 if failing == node.others && failing == 2 => "both other nodes".to_owned(),
+        0 if failing == node.others => format!("all {failing} other nodes"),
+        0 if failing == 2 => "both nodes that tried".to_owned(),
+        0 => format!("all {failing} nodes that tried"),
+        _ => format!("{failing} of {} other nodes", failing + working),
     };
-    Draft::new(format!("{} has been unreachable {for_which}", node.name), advice)
+    Draft::new(format!("{who} has been unreachable from {sources}"), advice)
 }
 
 fn bot_down_advice(node: &NodeFacts, summary: &FailureSummary) -> &'static str {
     if node.refused_while_running {
-        "the bot is down, or a firewall or another machine with the same address answers"
+        "Either its bot is down, or a firewall or another host with the same address is responding"
     } else if summary.main_failure() == Some(Failure::Identity) {
-        "another node answers at its address: its bot is gone"
+        "Its bot is gone, and a different node now responds at its address"
     } else if summary.failure_detail == Some(FailureDetail::Gateway) {
-        "the proxy in front of it answers, the bot behind it is down"
+        "The proxy in front of it responds, but the bot behind it is down"
     } else if node.is_rejected {
-        "a firewall rejects the packets, so the bot may be up or down"
+        "A firewall is rejecting the packets, so the bot itself may still be running"
     } else {
-        "the bot is down, the host is up"
+        "The host is up, but its bot isn't running. Check the canary-bot service there"
     }
 }
 
 fn unreachable_advice(node: &NodeFacts, summary: &FailureSummary) -> &'static str {
     match (node.shortage, summary.failure_detail) {
         (Some(own), _) => shortage(own),
-        (None, Some(FailureDetail::Accepted)) => "the host accepts connections, its bot hangs",
-        (None, _) => "the host is down or cut off, or its bot hangs",
+        (None, Some(FailureDetail::Accepted)) => {
+            "The host accepts connections, but its bot is hung"
+        }
+        (None, _) => "The host may be down or cut off, or its bot may be hung",
     }
 }
 
 fn cut_off(node: &NodeFacts, summary: &FailureSummary) -> Draft {
     let name = &node.name;
+    let who = with_address(node);
+    let is_refused = summary.main_failure() == Some(Failure::Refused);
+    let firewall = format!("a firewall is refusing connections from {name}");
     if let Some(peers) = &node.peers {
         let label = peers.labels.first().map(|label| format!(" ({label})")).unwrap_or_default();
         let are = inflect(peers.nodes.len(), "that node is", "those nodes are");
-        let otherwise = match summary.main_failure() {
-            Some(Failure::Refused) => "a firewall refuses its connections",
-            _ => "its own network is",
-        };
+        let otherwise = if is_refused { firewall } else { format!("{name} has lost its network") };
         return Draft::new(
-            format!("{name} has been cut off from {}{label}", list(&peers.nodes)),
-            format!("{are} down, or {otherwise}; nothing is known of the others"),
+            format!("{who} has been cut off from {}{label}", list(&peers.nodes)),
+            format!("Either {are} down, or {otherwise}. {OTHERS_UNKNOWN}"),
         );
     }
-    if summary.main_failure() == Some(Failure::Refused) {
-        return Draft::new(
-            format!("{name} has reached no other node"),
-            "all others are down, or a firewall refuses its connections",
-        );
-    }
-    let advice = if node.refused_while_running {
-        format!("{LOOK_FOR_REFUSER}; nothing is known of the others")
+    let advice = if is_refused {
+        format!("Either all other bots are down, or {firewall}")
+    } else if node.refused_while_running {
+        format!("{CHECK_REFUSER}. {OTHERS_UNKNOWN}")
     } else {
-        "it reaches no other node; look at its network first, nothing is known of the others".into()
+        format!("Either {name} is cut off or the others are down. Check {name}'s network first")
     };
-    Draft::new(format!("{name} has been cut off"), advice)
+    Draft::new(format!("{who} hasn't reached any other node"), advice)
 }
 
 fn inbound_broken(node: &NodeFacts, summary: &FailureSummary) -> Draft {
-    let name = &node.name;
+    let who = with_address(node);
     let Reach { failing, working } = node.inbound;
     let all = failing + working;
     let head = match working {
-        0 => format!("no other node has been able to connect to {name}"),
-        _ => format!("{failing} of {all} others have not been able to connect to {name}"),
+        0 => format!("No other node has been able to connect to {who}"),
+        _ => format!("{failing} of {all} other nodes have been unable to connect to {who}"),
     };
     // A forwarder without a bot behind it closes each connection, which looks like a failed handshake.
     let known = if !node.is_alive && summary.main_failure() == Some(Failure::Tls) {
-        "its port answers, but the bot may be down behind a proxy or port forwarder"
+        "Its port is open, but the bot may be down behind a proxy or port forwarder"
     } else if !node.is_alive {
-        "it answers"
+        "The host responds"
     } else if node.has_tried && node.shortage.is_none() {
-        "it is alive and reaches others"
+        "The node is up, and its outbound connections work"
     } else {
-        "it is alive"
+        "The node is up"
     };
     let advice = node.shortage.map_or(inbound_advice(summary.main_failure()), shortage);
-    Draft::new(head, format!("{known}; {advice}"))
+    Draft::new(head, format!("{known}. {advice}"))
 }
 
 fn inbound_advice(failure: Option<Failure>) -> &'static str {
     match failure {
-        Some(Failure::Tls) => "look at its certificate, or with shared TLS at its mesh token",
-        Some(Failure::Auth) => "look at its mesh token and its certificate authorities",
-        Some(Failure::Dns) => "look at the name under which others dial it",
-        Some(Failure::Protocol | Failure::Identity) => "something else answers at its address",
-        Some(Failure::Refused) => LOOK_FOR_REFUSER,
-        _ => "look at the firewall in front of it, and at its join address",
+        Some(Failure::Tls) => "Check its certificate, or its mesh token if you use --tls shared",
+        Some(Failure::Auth) => "Check its mesh token and its CA certificates",
+        Some(Failure::Dns) => "Check the DNS name that other nodes use for it",
+        Some(Failure::Protocol | Failure::Identity) => {
+            "Something else is responding at its address"
+        }
+        Some(Failure::Refused) => CHECK_REFUSER,
+        _ => "Check its inbound firewall rules and its --join-address",
     }
 }
 
@@ -198,34 +212,32 @@ fn outbound_broken(node: &NodeFacts, summary: &FailureSummary) -> Draft {
     let failing = node.outbound_failing;
     let unreached = match node.outbound_working {
         Some(0) => "any other node".to_owned(),
-        Some(working) => format!("{failing} of {} others", failing + working),
-        None => count(failing, "other"),
+        Some(working) => format!("{failing} of {} other nodes", failing + working),
+        None => count(failing, "other node"),
     };
-    let known = if node.has_witness { "others reach it; " } else { "" };
+    let known = if node.has_witness { "Other nodes can still reach it. " } else { "" };
     let advice = match summary.main_failure() {
         Some(Failure::Tls) => {
-            "look at its certificate authorities and its clock, or with shared TLS at its mesh token"
+            "Check its CA certificates and its clock, or its mesh token if you use --tls shared"
         }
-        Some(Failure::Auth) => "look at its mesh token and its certificate",
-        Some(Failure::Dns) => "look at its resolver",
+        Some(Failure::Auth) => "Check its mesh token and its certificate",
+        Some(Failure::Dns) => "Check its DNS resolver",
         Some(Failure::Local) => LACKS_RESOURCES,
-        _ => "look at its firewall for outgoing connections and its routes",
+        _ => "Check its outbound firewall rules and its routes",
     };
     Draft::new(
-        format!("{} has not been able to connect to {unreached}", node.name),
+        format!("{} has been unable to connect to {unreached}", with_address(node)),
         format!("{known}{advice}"),
     )
 }
 
 fn slow_advice(facts: &BadPairs, node: &NodeFacts) -> String {
     let Some(delay) = facts.delay else {
-        return "look at its load, its network interface and its uplink".to_owned();
+        return "Check its load, its network interface and its uplink".to_owned();
     };
-    let way = way(node, Some(delay.way));
-    let back = if delay.way == Way::From { "to" } else { "from" };
+    let way = way(&node.name, Some(delay.way));
     let longer = rounded_latency(delay.longer_by);
     format!(
-        "packets {way} take {longer} longer, packets {back} it do not; \
-         look at its network interface and its uplink"
+        "Only packets {way} are delayed, by {longer}. Check its network interface and its uplink"
     )
 }

@@ -3,7 +3,7 @@
 use canary_core::{Failure, FailureDetail, PortShare, Wall};
 
 use super::doubt::rival;
-use super::rates::{LOOK_AT_FILTER, latency, packets_lost, slow, some_connections};
+use super::rates::{CHECK_FILTER, latency, packets_lost, slow, some_connections};
 use super::sentence::{Clause, Draft};
 use super::{node, quorum, route};
 use crate::format::{clock, count, grouped, inflect, list, rounded_latency};
@@ -15,7 +15,7 @@ use crate::types::facts::pairs::{
 use crate::types::finding::Finding;
 use crate::types::incident::{Kind, Pairs, Subkind, Way};
 
-const LOOK_AT_LINK: &str = "look at the link between them";
+const CHECK_LINK: &str = "Check the link between them";
 
 pub(super) fn describe(facts: &BadPairs, finding: &Finding) -> Draft {
     let some_fail = finding.subkind == Some(Subkind::SomeConnectionsFail);
@@ -28,7 +28,7 @@ pub(super) fn describe(facts: &BadPairs, finding: &Finding) -> Draft {
         (CulpritFacts::Groups(groups), _) => describe_groups(facts, groups, finding),
     };
     let detail = match (&facts.culprit, facts.summary.failure_detail) {
-        (CulpritFacts::Path(_), Some(FailureDetail::Accepted)) => "connected, and no answer",
+        (CulpritFacts::Path(_), Some(FailureDetail::Accepted)) => "connected, but no response",
         _ => facts.summary.main_failure().map(failure).unwrap_or_default(),
     };
     detail.clone_into(&mut draft.detail);
@@ -44,21 +44,22 @@ pub(super) fn describe(facts: &BadPairs, finding: &Finding) -> Draft {
 pub(super) fn add_remark(remark: &PairsRemark, draft: &mut Draft) {
     match remark {
         PairsRemark::JumpHost { jump, host } => {
-            draft.append(format!("log in by `ssh -J {jump} {host}`"));
+            draft.append(format!("You can still log in with `ssh -J {jump} {host}`"));
         }
         PairsRemark::Quorums { listed, more } => draft.insert(quorum::majorities(listed, *more)),
         PairsRemark::Route(faulty) => route::add(faulty, draft),
         PairsRemark::Counts { layer, bad, all, comes_and_goes } => {
             let flaw = match layer {
                 Layer::Slow => "were slow",
-                Layer::Large => "lost large packets after earlier ones had arrived",
+                Layer::Large => "lost large packets after smaller ones had arrived",
                 Layer::Failing | Layer::Lossy => "lost a packet or failed",
             };
-            let when = if *comes_and_goes { ", without the calm times in between" } else { "" };
+            let when =
+                if *comes_and_goes { ", not counting the quiet periods in between" } else { "" };
             draft.evidence.push(format!("{bad} of {all:.0} probes {flaw}{when}"));
         }
         PairsRemark::Rival(other) => {
-            draft.insert(format!("it may be {} instead", rival(other.as_ref())));
+            draft.insert(format!("It could also be {}", rival(other.as_ref())));
         }
     }
 }
@@ -66,15 +67,15 @@ pub(super) fn add_remark(remark: &PairsRemark, draft: &mut Draft) {
 /// A change of latency that is no incident.
 pub(crate) fn latency_notice(facts: &BadPairs, since: Wall, now: Wall) -> String {
     let way = way(&facts.culprit);
-    format!("The round trip {way} has been {} since {}.", latency(facts), clock(since, now))
+    format!("Round trips {way} have been taking {} since {}.", latency(facts), clock(since, now))
 }
 
 fn evidence(facts: &BadPairs, finding: &Finding) -> Vec<String> {
     let summary = &facts.summary;
     let Pairs { explained, contradicting, .. } = finding.pairs;
     let mut lines = vec![match explained + contradicting {
-        1 => "the pair is bad".to_owned(),
-        all => format!("{explained} of {all} pairs are bad"),
+        1 => "one path is affected".to_owned(),
+        all => format!("{explained} of {all} paths are affected"),
     }];
     if !summary.failures.is_empty() {
         lines.push(how_they_fail(&summary.failures));
@@ -83,42 +84,45 @@ fn evidence(facts: &BadPairs, finding: &Finding) -> Vec<String> {
     if let CulpritFacts::Node(node) = &facts.culprit
         && (is_broken || finding.kind.is_down())
     {
-        let row = if node.is_heard { "its results arrive" } else { "no results arrive from it" };
-        lines.push(format!("{row}; the mesh considers it {}", node.status.as_str()));
+        let row =
+            if node.is_heard { "its results still arrive" } else { "no results arrive from it" };
+        lines.push(format!("{row}, and the mesh lists it as {}", node.status.as_str()));
     }
     if summary.streak > 1 && !summary.failures.is_empty() {
-        lines.push(format!("up to {} attempts in a row failed", summary.streak));
+        lines.push(format!("up to {} probes in a row have failed", summary.streak));
     }
     lines
 }
 
 pub(super) fn how_they_fail(failures: &[FailureCount]) -> String {
-    let counts = failures.iter().map(|one| format!("{} {}", one.count, one.failure.as_str()));
-    format!("how they fail: {}", counts.collect::<Vec<_>>().join(", "))
+    let counts = failures
+        .iter()
+        .map(|one| format!("{} ({})", failure(one.failure), count(one.count, "path")));
+    format!("errors: {}", counts.collect::<Vec<_>>().join(", "))
 }
 
-fn failure(kind: Failure) -> &'static str {
+pub(super) fn failure(kind: Failure) -> &'static str {
     match kind {
-        Failure::Dns => "name not resolved",
+        Failure::Dns => "DNS lookup failed",
         Failure::Refused => "connection refused",
         Failure::Unreachable => "network unreachable",
         Failure::Timeout => "timeout",
         Failure::Tls => "TLS handshake failed",
         Failure::Reset => "connection reset",
-        Failure::Protocol => "not our protocol",
-        Failure::Auth => "not admitted",
-        Failure::Identity => "another node answers",
-        Failure::Local => "the source could not try",
-        Failure::Other => "failed",
+        Failure::Protocol => "unexpected protocol",
+        Failure::Auth => "authentication failed",
+        Failure::Identity => "a different node responded",
+        Failure::Local => "local error",
+        Failure::Other => "unknown error",
     }
 }
 
 /// Where to look if the failures are not those of a network.
 fn outside_network(facts: &BadPairs) -> Option<&'static str> {
     match facts.summary.main_failure()? {
-        Failure::Dns => Some("the name servers and the records of these hosts"),
-        Failure::Local => Some("the free ports, descriptors and memory of these hosts"),
-        Failure::Auth => Some("the mesh tokens and the certificate authorities"),
+        Failure::Dns => Some("the DNS servers and the records for these hosts"),
+        Failure::Local => Some("these hosts for exhausted ports, file descriptors or memory"),
+        Failure::Auth => Some("the mesh tokens and the CA certificates"),
         _ => None,
     }
 }
@@ -126,43 +130,48 @@ fn outside_network(facts: &BadPairs) -> Option<&'static str> {
 /// Small packets arrive, and large ones do not.
 fn large_lost(facts: &BadPairs) -> Draft {
     let packets = match facts.summary.packet_bytes_max {
-        Some(bytes_max) => format!("Packets above {} bytes", grouped(bytes_max.into())),
+        Some(bytes_max) => format!("Packets larger than {} bytes", grouped(bytes_max.into())),
         None => "Large packets".to_owned(),
     };
     let location = match facts.culprit {
-        _ if facts.summary.rates.bad_share > 0.0 => "each parallel link, as some connections work",
+        _ if facts.summary.rates.bad_share > 0.0 => {
+            "each parallel link, because some connections work"
+        }
         CulpritFacts::Node(_) => "its network interface and its uplink",
         CulpritFacts::Shared(_) => "what these paths share, such as a tunnel or an overlay",
         CulpritFacts::Path(_) | CulpritFacts::Groups(_) => "the links between them",
     };
-    let mut draft = Draft::new(
-        format!("{packets} {} have been lost", way(&facts.culprit)),
+    Draft::new(
+        format!("{packets} {} have been dropped", way(&facts.culprit)),
         format!(
-            "small ones arrive: an MTU black hole, in which TLS and databases hang. Look at the MTU of {location}"
+            "Small packets get through, so this is an MTU black hole, which makes TLS and database \
+             connections hang. Check the MTU of {location}"
         ),
-    );
-    draft.separator = ';';
-    draft
+    )
 }
 
 /// The connections from the same source ports fail every time.
 fn parallel_link(facts: &BadPairs, PortShare { tried, failed }: PortShare) -> Draft {
     let way = way(&facts.culprit);
     let have = inflect(failed.into(), "has", "have");
-    let ones = inflect(failed.into(), "one", "ones");
     Draft::new(
-        format!("{failed} of {tried} connections {way} {have} failed, always the same {ones},"),
-        "one of several parallel links is broken (ECMP or LAG)",
+        format!("{failed} of {tried} test connections {way} {have} been failing"),
+        "The same source ports fail every time, so one of several parallel links is broken (ECMP \
+         or LAG)",
     )
 }
 
 fn describe_shared(facts: &BadPairs, shared: &SharedFacts, finding: &Finding) -> Draft {
     let way = way(&facts.culprit);
-    let part = if shared.groups > 1 { "the core of the network" } else { "what all hosts share" };
-    let advice = format!("look at {}", outside_network(facts).unwrap_or(part));
+    let part = if shared.groups > 1 {
+        "the network core"
+    } else {
+        "what all hosts share, such as a switch or an overlay"
+    };
+    let advice = format!("Check {}", outside_network(facts).unwrap_or(part));
     match finding.kind {
-        Kind::Partition => Draft::new(format!("new connections {way} have failed"), advice),
-        Kind::GroupSlow => slow(facts, &format!("the network {way} has been slow"), advice),
+        Kind::Partition => Draft::new(format!("New connections {way} have been failing"), advice),
+        Kind::GroupSlow => slow(facts, &way, advice),
         _ if finding.subkind.is_some() => some_connections(facts, &way, advice),
         _ => packets_lost(facts, &way, &way, advice),
     }
@@ -171,25 +180,29 @@ fn describe_shared(facts: &BadPairs, shared: &SharedFacts, finding: &Finding) ->
 fn describe_path(facts: &BadPairs, path: &PathFacts, finding: &Finding) -> Draft {
     let PathFacts { source, target, both_ways, .. } = path;
     let ends = Ends::of_path(path);
-    let advice = if path.has_others { "their other paths work" } else { LOOK_AT_LINK };
+    let advice = if path.has_others {
+        "Their other paths are fine, so check the route between them"
+    } else {
+        CHECK_LINK
+    };
     match finding.kind {
         Kind::PathFailing if *both_ways => {
-            let others = if path.has_others { "both reach others; " } else { "" };
+            let others = if path.has_others { "Both can reach other nodes. " } else { "" };
             Draft::new(
-                format!("{source} and {target} have not been able to reach each other"),
-                format!("{others}look at the path between them"),
+                format!("{source} and {target} have been unable to reach each other"),
+                format!("{others}Check the firewalls and routes between them"),
             )
         }
         Kind::PathFailing => {
             let back = if path.back_works {
-                "the other direction works"
+                "The other direction works"
             } else {
-                "nothing is known of the other direction"
+                "The other direction hasn't been measured"
             };
-            let others = if path.has_others { ", and both reach others" } else { "" };
+            let others = if path.has_others { ", and both can reach other nodes" } else { "" };
             Draft::new(
-                format!("{source} has not been able to connect to {target}"),
-                format!("{back}{others}"),
+                format!("{source} has been unable to connect to {target}"),
+                format!("{back}{others}. Check the firewall between them"),
             )
         }
         Kind::PathLossy if finding.subkind == Some(Subkind::SomeConnectionsFail) => {
@@ -199,7 +212,7 @@ fn describe_path(facts: &BadPairs, path: &PathFacts, finding: &Finding) -> Draft
             let way = ends.way(facts.lost);
             packets_lost(facts, &way, &way, advice)
         }
-        _ => slow_between(facts, "the way", &ends, advice),
+        _ => slow_between(facts, &ends, advice),
     }
 }
 
@@ -209,82 +222,81 @@ fn describe_groups(facts: &BadPairs, groups: &GroupsFacts, finding: &Finding) ->
         Kind::Partition => partition(facts, groups, &finding.pairs),
         Kind::OneWay => {
             let location = outside_network(facts).unwrap_or("the firewall between them");
-            let back = if groups.has_way_back { "the other direction works; " } else { "" };
+            let back = if groups.has_way_back { "The other direction works. " } else { "" };
             Draft::new(
-                format!("no connection from {} to {} has worked", ends.from, ends.to),
-                format!("{back}look at {location}"),
+                format!("No connection from {} to {} has worked", ends.from, ends.to),
+                format!("{back}Check {location}"),
             )
         }
         Kind::GroupLossy if finding.subkind == Some(Subkind::SomeConnectionsFail) => {
             let advice = match facts.harmed {
-                Some(_) => LOOK_AT_FILTER,
-                None => "one of several parallel paths is broken, or a link flaps",
+                Some(_) => CHECK_FILTER,
+                None => "Check for a flapping link, or a broken one among parallel paths",
             };
             some_connections(facts, &ends.way(None), advice)
         }
         Kind::GroupLossy => {
-            let advice = if facts.harmed.is_some() { LOOK_AT_FILTER } else { LOOK_AT_LINK };
+            let advice = if facts.harmed.is_some() { CHECK_FILTER } else { CHECK_LINK };
             let short_way = Ends::of_groups(groups, short_side).way(facts.lost);
             packets_lost(facts, &ends.way(facts.lost), &short_way, advice)
         }
-        _ => slow_between(facts, "the network", &ends, LOOK_AT_LINK),
+        _ => slow_between(facts, &ends, CHECK_LINK),
     }
 }
 
-fn slow_between(facts: &BadPairs, subject: &str, ends: &Ends, advice: &str) -> Draft {
-    let between = format!("{subject} between {} has been slow", ends.both);
-    match facts.delay {
-        Some(delay) => {
-            let way = ends.way(Some(delay.way));
-            let longer = rounded_latency(delay.longer_by);
-            let direction =
-                format!("the path {way} takes {longer} longer, the return path does not");
-            let mut draft = slow(facts, &between, direction);
-            draft.append(advice);
-            draft
-        }
-        None if ends.both_ways => slow(facts, &between, advice),
-        // Only one side measures it. This does not show in which direction packets are slow.
-        None => slow(facts, &format!("connections {} have been slow", ends.way(None)), advice),
-    }
+fn slow_between(facts: &BadPairs, ends: &Ends, advice: &str) -> Draft {
+    let Some(delay) = facts.delay else {
+        // If only one side measures it, nothing shows in which direction packets are slow.
+        return slow(facts, &ends.way(None), advice);
+    };
+    let way = ends.way(Some(delay.way));
+    let longer = rounded_latency(delay.longer_by);
+    let direction = format!("Only packets {way} are delayed, by {longer}");
+    let mut draft = slow(facts, &format!("between {}", ends.both), direction);
+    draft.append(advice);
+    draft
 }
 
 fn partition(facts: &BadPairs, groups: &GroupsFacts, pairs: &Pairs) -> Draft {
     let both = Ends::of_groups(groups, side).both;
+    let head = format!("Connections between {both} have been failing");
     let is_complete = groups.bridges.is_empty() && pairs.contradicting == 0;
     if is_complete && let Some(silent_nodes) = groups.silent_nodes {
-        let head = format!("{both} have not reached each other");
         return Draft::new(head, silent_side(facts, silent_nodes));
     }
     let all = pairs.explained + pairs.contradicting;
-    let mut advice = match groups.bridges.len() {
-        0 if is_complete => "nothing passes between them".to_owned(),
-        0 => format!("{} of {all} pairs work", pairs.contradicting),
-        1 => format!("1 node still reaches both: {}", list(&groups.bridges)),
-        many => format!("{many} nodes still reach both: {}", list(&groups.bridges)),
+    let extent = match groups.bridges.len() {
+        0 if is_complete => "Nothing gets through in either direction".to_owned(),
+        0 => {
+            let work = inflect(pairs.contradicting, "works", "work");
+            format!("{} of {all} paths still {work}", pairs.contradicting)
+        }
+        1 => format!("{} can still reach both sides", list(&groups.bridges)),
+        many => format!("{many} nodes can still reach both sides: {}", list(&groups.bridges)),
     };
-    if let Some(location) = outside_network(facts) {
-        advice += &format!("; look at {location}");
-    }
-    // A node that is cut from whole groups, but reaches its neighbours, probably has a wrong route
-    // or netmask.
+    let mut suspects = Vec::from_iter(outside_network(facts).map(str::to_owned));
+    // A node that is cut off from whole groups, but reaches its neighbours, probably has a wrong
+    // route or netmask.
     if let ([alone], [_, _, ..]) | ([_, _, ..], [alone]) =
         (&groups.from.nodes[..], &groups.to.nodes[..])
     {
-        advice += &format!("; look at the routes and the netmask of {alone}");
+        suspects.push(format!("the routes and netmask on {alone}"));
     }
-    Draft::new(format!("{both} have been cut off from each other"), advice)
+    if suspects.is_empty() {
+        suspects.push("the links and firewalls between the two sides".to_owned());
+    }
+    Draft::new(head, format!("{extent}. Check {}", suspects.join(", and ")))
 }
 
-/// The advice about a cut if no results arrive from the nodes of one side.
+/// The advice about a partition if no results arrive from the nodes of one side.
 fn silent_side(facts: &BadPairs, silent_nodes: usize) -> Clause {
     let down = match silent_nodes {
-        1 => "the silent node is down".to_owned(),
-        many => format!("the {many} silent nodes are down"),
+        1 => "the node on the far side is down".to_owned(),
+        many => format!("the {many} nodes on the far side are down"),
     };
     let advice = match facts.summary.main_failure() {
-        Some(Failure::Refused) => format!("{down}, or a firewall refuses"),
-        _ => format!("the path between them is cut, or {down}"),
+        Some(Failure::Refused) => format!("Either {down}, or a firewall is refusing connections"),
+        _ => format!("Either the link between them is down, or {down}"),
     };
     if silent_nodes == 1 { Clause::Plain(advice) } else { Clause::SideMayBeDown(advice) }
 }
@@ -326,7 +338,7 @@ impl Ends {
 /// Where the bad pairs are, such as `from duck to owl`.
 fn way(culprit: &CulpritFacts) -> String {
     match culprit {
-        CulpritFacts::Node(node) => node::way(node, node.way),
+        CulpritFacts::Node(node) => node::way(&node.name, node.way),
         CulpritFacts::Path(path) => Ends::of_path(path).way(None),
         CulpritFacts::Groups(groups) => Ends::of_groups(groups, side).way(None),
         CulpritFacts::Shared(SharedFacts { label: None, .. }) => "on all paths".to_owned(),
@@ -336,7 +348,7 @@ fn way(culprit: &CulpritFacts) -> String {
                 key @ ("zone" | "rack" | "region" | "site") => {
                     format!("between all {groups} {key}s")
                 }
-                key => format!("between all {groups} groups of the label {key}"),
+                key => format!("between all {groups} groups of the {key} label"),
             }
         }
     }

@@ -8,15 +8,13 @@ use canary_core::pulse::{Counter, Hindrance, IdleLimit, Rise};
 
 use super::rates::transfer_speed;
 use super::sentence::Draft;
-use crate::format::{capitalized, clock, count, exact_clock, grouped, list, percent, seconds};
+use crate::format::{capitalized, clock, count, exact_clock, grouped, list, rate, seconds};
 use crate::types::facts::pulse::{
     Break, BreakKind, Direction, IdleRoute, LastingFault, Location, PulseRemark, PulseSymptom,
     Repetition,
 };
 
-const SERVICE_ADVICE: &str = "look at kube-proxy or the CNI plugin";
-/// A smaller share is given with tenths of a per cent.
-const WHOLE_PERCENT_MIN: f64 = 0.0195;
+const SERVICE_ADVICE: &str = "check kube-proxy or the CNI plugin";
 /// A longer idle time is given in minutes.
 const IN_SECONDS_MAX: Duration = Duration::from_secs(120);
 
@@ -30,7 +28,7 @@ fn way(location: &Location, direction: Direction) -> String {
         (Location::Sides([_, other]), _) => format!("between {name} and {}", list(other)),
         (_, Direction::From) => format!("from {name}"),
         (_, Direction::To) => format!("to {name}"),
-        (Location::Node(_), _) => format!("of {name}"),
+        (Location::Node(_), _) => format!("to and from {name}"),
         (Location::Group(..), _) => format!("between {name} and the other nodes"),
     }
 }
@@ -56,7 +54,7 @@ pub(crate) fn break_text(found: &Break) -> String {
         (_, 2) => "nd",
         (_, 3) => "rd",
     };
-    let since = since.map(|since| format!(", counted since {}", clock(since, since)));
+    let since = since.map(|since| format!(", counting from {}", clock(since, since)));
     format!("{text} This is the {count}{ending} time today{}.", since.unwrap_or_default())
 }
 
@@ -76,21 +74,21 @@ fn one_break(found: &Break) -> String {
             format!("All connections {way} stalled for {length} at {at}.{bot}")
         }
         BreakKind::Partial => {
-            format!("Some connections {way} stalled for {length} at {at}, and others did not.")
+            format!("Some connections {way} stalled for {length} at {at}, while others didn't.")
         }
         BreakKind::Cut => format!(
-            "At {at} the open connections {way} were cut: a firewall or the CNI plugin lost \
+            "Established connections {way} were dropped at {at}: a firewall or the CNI plugin lost \
              its state."
         ),
         BreakKind::ServiceCut => format!(
-            "At {at} open connections of {nodes} through a Service were cut, and direct ones were \
-             not: {SERVICE_ADVICE}."
+            "Established connections from {nodes} through a Service were dropped at {at}, but \
+             direct ones weren't: {SERVICE_ADVICE}."
         ),
         BreakKind::MachinePaused => format!(
-            "The machine {nodes} was paused for {length} at {at}: its bot did not run, and its \
-             kernel did not answer."
+            "The host {nodes} froze for {length} at {at}: its bot didn't run, and its kernel \
+             didn't respond."
         ),
-        BreakKind::ProcessPaused => format!("The bot of {nodes} was paused for {length} at {at}."),
+        BreakKind::ProcessPaused => format!("The bot on {nodes} was paused for {length} at {at}."),
     }
 }
 
@@ -100,24 +98,26 @@ pub(super) fn describe_repeats(latest: &Break) -> Draft {
     let nodes = list(latest.location.nodes());
     let mut draft = match latest.kind {
         BreakKind::Cut => Draft::new(
-            format!("the open connections {way} have been cut again and again"),
-            "new ones work; a firewall or the CNI plugin loses its state",
+            format!("Established connections {way} have been dropped repeatedly"),
+            "New connections work, so a firewall or the CNI plugin is losing its state",
         ),
         BreakKind::ServiceCut => Draft::new(
-            format!("open connections of {nodes} through a Service have been cut again and again"),
-            SERVICE_ADVICE,
+            format!(
+                "Established connections from {nodes} through a Service have been dropped repeatedly"
+            ),
+            capitalized(SERVICE_ADVICE.to_owned()),
         ),
         BreakKind::MachinePaused => Draft::new(
-            format!("the machine {nodes} has been paused again and again"),
-            "look for snapshots, migrations or an overloaded hypervisor",
+            format!("The host {nodes} has frozen repeatedly"),
+            "Check for VM snapshots, live migrations or an overloaded hypervisor",
         ),
         _ => Draft::new(
-            format!("all connections {way} have stalled again and again"),
-            "look for a link or a route that flaps",
+            format!("All connections {way} have stalled repeatedly"),
+            "Check for a flapping link or route",
         ),
     };
     if !matches!(latest.kind, BreakKind::Cut | BreakKind::ServiceCut) {
-        draft.detail = format!("last for {}", seconds(latest.length));
+        draft.detail = format!("most recently for {}", seconds(latest.length));
     }
     draft
 }
@@ -126,13 +126,13 @@ pub(super) fn describe_repeats(latest: &Break) -> Draft {
 pub(super) fn describe_lasting(fault: &LastingFault) -> Draft {
     let way = way_of(fault);
     let head = match fault.symptom {
-        PulseSymptom::Loss => format!("about {} have been lost", lost_packets(fault)),
-        PulseSymptom::BurstsFail => format!("bursts {way} have lost packets"),
+        PulseSymptom::Loss => format!("About {} have been lost", lost_packets(fault)),
+        PulseSymptom::BurstsFail => format!("Bursts of traffic {way} have been losing packets"),
         PulseSymptom::BurstsSlow => {
-            format!("bursts {way} have taken over ten times as long as others")
+            format!("Bursts of traffic {way} have been taking over ten times as long as elsewhere")
         }
     };
-    let mut draft = Draft::new(head, lasting_advice(fault.symptom));
+    let mut draft = Draft::new(head, capitalized(lasting_advice(fault.symptom).to_owned()));
     if fault.symptom == PulseSymptom::Loss {
         draft.loss = Some(lost_packets(fault));
         if let Some(harm) = transfer_speed(fault.share, fault.tolerance) {
@@ -140,7 +140,7 @@ pub(super) fn describe_lasting(fault: &LastingFault) -> Draft {
         }
     }
     draft.with_evidence(format!(
-        "the pulse measures this on {} {way}",
+        "measured by the pulse on {} {way}",
         count(fault.path_count, "path")
     ))
 }
@@ -149,28 +149,28 @@ pub(super) fn describe_lasting(fault: &LastingFault) -> Draft {
 pub(crate) fn lasting_fact(fault: &LastingFault) -> String {
     let way = way_of(fault);
     let head = match fault.symptom {
-        PulseSymptom::Loss => format!("about {} are lost", lost_packets(fault)),
-        PulseSymptom::BurstsFail => format!("bursts {way} lose packets"),
-        PulseSymptom::BurstsSlow => format!("bursts {way} take over ten times as long as others"),
+        PulseSymptom::Loss => format!("about {} are being lost", lost_packets(fault)),
+        PulseSymptom::BurstsFail => format!("bursts of traffic {way} are losing packets"),
+        PulseSymptom::BurstsSlow => {
+            format!("bursts of traffic {way} take over ten times as long as elsewhere")
+        }
     };
     capitalized(format!("{head}: {}.", lasting_advice(fault.symptom)))
 }
 
 fn lost_packets(fault: &LastingFault) -> String {
-    let decimals = usize::from(fault.share < WHOLE_PERCENT_MIN);
-    let way = way_of(fault);
-    format!("{} of the packets {way}", percent(fault.share * 100.0, decimals))
+    format!("{} of packets {}", rate(fault.share, fault.lost), way_of(fault))
 }
 
 fn lasting_advice(symptom: PulseSymptom) -> &'static str {
     match symptom {
-        PulseSymptom::Loss => "look at the links and queues there",
+        PulseSymptom::Loss => "check the links and queues on that path",
         PulseSymptom::BurstsFail => {
-            "single packets arrive, but transfers will crawl; look for a shaper, a small queue or \
-             wrong offload settings"
+            "single packets get through, but transfers will crawl. Check for a traffic shaper, a \
+             small queue or wrong offload settings"
         }
         PulseSymptom::BurstsSlow => {
-            "transfers will be slow; look at the speed of the link, and for a shaper"
+            "transfers will be slow. Check the link speed, and look for a traffic shaper"
         }
     }
 }
@@ -187,12 +187,12 @@ pub(super) fn add_remark(remark: &PulseRemark, draft: &mut Draft) {
         PulseRemark::Counter { node, rise, explains } => {
             draft.evidence.push(format!("{node}: {}", counter(rise)));
             if *explains {
-                draft.prepend(counter(rise));
+                draft.prepend(capitalized(counter(rise)));
             }
         }
-        PulseRemark::CountersHidden(node) => draft
-            .evidence
-            .push(format!("the counters of {node} are not visible to a pod without hostNetwork")),
+        PulseRemark::CountersHidden(node) => draft.evidence.push(format!(
+            "the kernel counters on {node} aren't visible to a pod without hostNetwork"
+        )),
     }
 }
 
@@ -217,15 +217,17 @@ fn counter(rise: &Rise) -> String {
             )
         }
         Counter::NeighboursFull => "its ARP or neighbour table is full (gc_thresh3)".to_owned(),
-        Counter::Backlog => format!("its kernel had no time for {packets} (softnet)"),
-        Counter::ReceiveQueue => format!("the receive queue of its interface dropped {packets}"),
-        Counter::SendQueue => format!("the send queue of its interface dropped {packets}"),
+        Counter::Backlog => format!("its kernel dropped {packets} under load (softnet)"),
+        Counter::ReceiveQueue => format!("its interface's receive queue dropped {packets}"),
+        Counter::SendQueue => format!("its interface's send queue dropped {packets}"),
         Counter::Damaged => format!("its interface received {}", counted(rise, "damaged frame")),
         Counter::LinkDown => format!("its link went down {}", counted(rise, "time")),
-        Counter::Allowance => format!("its cloud throttled {packets} (allowance_exceeded)"),
+        Counter::Allowance => {
+            format!("its cloud provider throttled {packets} (allowance_exceeded)")
+        }
         Counter::ListenQueue => format!("a full accept queue dropped {packets} (ListenOverflows)"),
         Counter::ReversePath => format!("its reverse path filter dropped {packets}"),
-        Counter::Checksum => format!("it received {packets} with a wrong checksum"),
+        Counter::Checksum => format!("it received {packets} with a bad checksum"),
     }
 }
 
@@ -250,13 +252,13 @@ pub fn idle_text(way: &str, limit: IdleLimit) -> String {
     let unit_seconds = if in_minutes { 60 } else { 1 };
     let survived = limit.survived.as_secs() / unit_seconds;
     match limit.dropped.map(|dropped| dropped.as_secs() / unit_seconds) {
-        None => format!("Idle connections {way} work for at least {survived} {unit}."),
+        None => format!("Idle connections {way} survive for at least {survived} {unit}."),
         Some(dropped) if survived == 0 => {
             format!("Idle connections {way} are dropped within {dropped} {unit}.")
         }
         Some(dropped) => format!(
             "Idle connections {way} are dropped after {survived} to {dropped} {unit}. Set \
-             keep-alives below {survived} {unit}."
+             the keepalive interval below {survived} {unit}."
         ),
     }
 }
@@ -264,10 +266,10 @@ pub fn idle_text(way: &str, limit: IdleLimit) -> String {
 /// Why a bot has no pulse.
 pub fn hindrance_text(hindrance: Hindrance) -> &'static str {
     match hindrance {
-        Hindrance::NoPeers => "it has just started, or reaches no other bot that has one",
+        Hindrance::NoPeers => "it has just started, or can't reach another bot that runs the pulse",
         Hindrance::Proxies => {
-            "it reaches the other bots through HTTP/2 proxies, which the pulse cannot pass"
+            "it reaches the other bots through HTTP/2 proxies, which the pulse can't pass through"
         }
-        Hindrance::Overload => "its host lacks CPU time",
+        Hindrance::Overload => "its host is short of CPU time",
     }
 }

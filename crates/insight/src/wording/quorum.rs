@@ -1,47 +1,50 @@
-//! Which side of a cut has the majority of a quorum.
+//! Which side of a partition has the majority of a quorum.
 
 use crate::format::{count, list};
 use crate::types::facts::quorum::{Majority, Quorum, QuorumSide};
 
 pub(super) fn majorities(listed: &[Quorum], more: usize) -> String {
-    let mut parts: Vec<_> = listed.iter().map(majority).collect();
+    let mut sentences: Vec<_> = listed.iter().map(majority).collect();
     if more > 0 {
-        parts.push(format!("{} not listed", count(more, "more quorum")));
+        sentences.push(format!("This leaves out {}", count(more, "more quorum")));
     }
-    parts.join("; ")
+    sentences.join(". ")
 }
 
 fn majority(quorum: &Quorum) -> String {
     let name = &quorum.name;
     let of_all = format!("of {}", count(quorum.size, "member"));
     match &quorum.majority {
-        Majority::NotSeparated => format!("the cut separates no members of {name}"),
+        Majority::NotSeparated => format!("All members of {name} are on the same side"),
         Majority::Held(side) => {
-            format!("{} has the majority of {name} ({} {of_all})", side_name(side), side.members)
+            let members = side.members;
+            format!("The {name} majority is on {} ({members} {of_all})", side_name(side))
         }
-        Majority::ReachedByBoth => format!("both sides still reach a majority of {name}"),
+        Majority::ReachedByBoth => format!("Both sides can still reach a majority of {name}"),
         Majority::Reached(side) => format!(
-            "{} still reaches a majority of {name} ({} {of_all})",
+            "A majority of {name} is still reachable from {} ({} {of_all})",
             side_name(side),
             side.members
         ),
         Majority::Possible(side) => format!(
-            "only {} can have the majority of {name} ({} {of_all}), and it is not known from here \
-             whether it does",
+            "Only {} can have the {name} majority ({} {of_all}), but this node can't confirm it",
             side_name(side),
             side.members
         ),
         Majority::Lost { members: [one, other] } => {
-            format!("no side has the majority of {name} ({one} and {other} {of_all})")
+            format!("Neither side has a majority of {name} ({one} and {other} {of_all})")
         }
         Majority::Unknown { members: [one, other], unknown } => format!(
-            "no side is known to have the majority of {name} ({one} and {other} {of_all}; \
-             unknown: {})",
+            "Neither side is known to have a majority of {name} ({one} and {other} {of_all}; no \
+             data from {})",
             list(unknown)
         ),
     }
 }
 
 fn side_name(side: &QuorumSide) -> String {
-    side.label.clone().unwrap_or_else(|| format!("the side of {}", list(&side.nodes)))
+    match &side.label {
+        Some(label) => format!("the {label} side"),
+        None => format!("the side with {}", list(&side.nodes)),
+    }
 }

@@ -15,41 +15,44 @@ use crate::types::incident::Culprit;
 pub(super) fn describe(problem: &Reported, culprit: &Culprit, now: Wall) -> Draft {
     match problem {
         Reported::LateResults => Draft::new(
-            format!("{culprit} has had no time to measure"),
-            "look for a starved or throttled host; its results are shown, but not used",
+            format!("{culprit} has been too busy to run its probes on time"),
+            "Check the host's load and CPU limits. Its results are still shown, but not used for diagnosis",
         )
         .with_evidence(format!(
-            "most results of {culprit} are several probe intervals old, although it is alive"
+            "{culprit} is up, but most of its results are several probe intervals old"
         )),
         Reported::WrongClock { ahead_millis } => wrong_clock(culprit, *ahead_millis),
         Reported::CertificateExpires(at) => certificate_expires(culprit, *at)
-            .with_evidence(format!("its validity ends at {}", dated(*at))),
+            .with_evidence(format!("it's valid until {}", dated(*at))),
         Reported::CertificateOutOfDate(at) => {
-            Draft::new(format!("the certificate of {culprit} has been out of date"), "renew it")
-                .with_evidence(format!("its validity ends at {}", dated(*at)))
+            Draft::new(format!("The certificate for {culprit} has been outside its validity period"), "Renew it")
+                .with_evidence(format!("it's valid until {}", dated(*at)))
         }
         Reported::CertificateRefused(at) => Draft::new(
-            format!("the certificate of {culprit} has expired, and others have refused it"),
-            "renew it; if the bot is a systemd service, restart it then",
+            format!("The certificate for {culprit} has expired, and other nodes have been rejecting it"),
+            "Renew it, then restart the bot if it runs as a systemd service",
         )
         .with_evidence(format!("it was valid until {}", dated(*at))),
         Reported::NameConflict { other } => Draft::new(
-            format!("two running nodes have been called {culprit}"),
-            "give one of them another name by --name",
+            format!("Two running nodes have been using the name {culprit}"),
+            "Rename one of them with --name",
         )
         .with_evidence(format!("the other one is at {other}")),
         Reported::StuckOldBot(reports) => stuck_old_bot(culprit, reports),
         Reported::JoinTarget { why } => Draft::new(
-            format!("the target {culprit} has not admitted this bot"),
-            why.as_deref().unwrap_or("it has not answered yet"),
+            format!("This bot has been unable to join through {culprit}"),
+            match why {
+                Some(why) => format!("The last attempt failed: {why}"),
+                None => "That address hasn't responded yet. Check that a bot is running there".into(),
+            },
         ),
         Reported::DnsListing { dns_name, left: Some(node) } => Draft::new(
-            format!("{node} left, and {dns_name} still lists {culprit}: no bot has answered there"),
-            "remove the address, or start the bot",
+            format!("{node} left the mesh, but {dns_name} still lists {culprit}, where no bot has responded"),
+            "Remove the address from DNS, or start the bot",
         ),
         Reported::DnsListing { dns_name, left: None } => Draft::new(
-            format!("{culprit} is listed by {dns_name}, and no bot has answered there"),
-            "start a bot there, or remove the address",
+            format!("{dns_name} lists {culprit}, but no bot has responded there"),
+            "Start a bot there, or remove the address from DNS",
         ),
         Reported::UnresolvedNames { reporting } => unresolved_names(culprit, *reporting),
         Reported::VersionSkew { usual, nodes_by_release } => {
@@ -57,7 +60,7 @@ pub(super) fn describe(problem: &Reported, culprit: &Culprit, now: Wall) -> Draf
         }
         Reported::Alone { why, problems } => {
             let mut draft =
-                Draft::new(format!("{culprit} has reached no other node"), why_alone(why));
+                Draft::new(format!("{culprit} hasn't reached any other node"), why_alone(why));
             draft.evidence.extend(problems.iter().map(join_problem));
             draft
         }
@@ -68,8 +71,8 @@ pub(super) fn describe(problem: &Reported, culprit: &Culprit, now: Wall) -> Draf
 
 /// The certificate of a node or a service expires soon.
 pub(super) fn certificate_expires(owner: &Culprit, at: Wall) -> Draft {
-    let head = format!("the certificate of {owner} expires at {}", dated(at));
-    let mut draft = Draft::new(head, "renew it");
+    let head = format!("The certificate for {owner} expires at {}", dated(at));
+    let mut draft = Draft::new(head, "Renew it");
     draft.has_since = false;
     draft
 }
@@ -78,31 +81,33 @@ fn not_back(culprit: &Culprit) -> Draft {
     let nodes = culprit.nodes();
     let has = inflect(nodes.len(), "has", "have");
     Draft::new(
-        format!("{} stopped for a restart or a reboot, and {has} been away", list(nodes)),
-        "see whether the host is up, and read `journalctl -u canary-bot` there",
+        format!("{} shut down for a restart or reboot, and {has} been offline", list(nodes)),
+        "Check that the host is up, then run `journalctl -u canary-bot` there",
     )
-    .with_evidence("this incident ends when the bot is back, or by `canary-bot forget`".to_owned())
+    .with_evidence(
+        "this incident stays open until the bot is back, or you run `canary-bot forget`".to_owned(),
+    )
 }
 
 fn wrong_clock(node: &Culprit, ahead_millis: i64) -> Draft {
     let offset = rounded_length(Duration::from_millis(ahead_millis.unsigned_abs()));
     let way = if ahead_millis > 0 { "ahead" } else { "behind" };
     Draft::new(
-        format!("the clock of {node} has been {offset} {way}"),
-        "set it by NTP; times in its log and its samples are wrong",
+        format!("The clock on {node} has been {offset} {way}"),
+        "Timestamps in its logs and samples are wrong. Check NTP on that host",
     )
-    .with_evidence(format!("it is {offset} {way} of the clock that most nodes agree on"))
+    .with_evidence(format!("it differs by {offset} from the time that most nodes agree on"))
 }
 
 fn stuck_old_bot(bot: &Culprit, reports: &[UnansweredJoins]) -> Draft {
     let mut draft = Draft::new(
-        format!("{bot} answers, but its own loops have been stuck"),
-        "it measures nothing and admits no node; restart it",
+        format!("The Go bot on {bot} still responds, but has been stuck"),
+        "It isn't measuring anything or letting nodes join. Restart it",
     );
     for UnansweredJoins { caller, calls } in reports {
-        let calls = count(*calls, "call");
+        let calls = count(*calls, "JoinMesh call");
         draft.evidence.push(format!(
-            "it answers Ping and Rtt to {caller}, and left {calls} of JoinMesh without an answer"
+            "it answers Ping and Rtt calls from {caller}, but left {calls} unanswered"
         ));
     }
     draft
@@ -111,16 +116,16 @@ fn stuck_old_bot(bot: &Culprit, reports: &[UnansweredJoins]) -> Draft {
 fn unresolved_names(culprit: &Culprit, reporting: usize) -> Draft {
     let nodes = culprit.nodes();
     let (location, advice) = match nodes.len() {
-        1 => (list(nodes), "look at its resolver"),
-        all if all == reporting => (format!("any of the {all} nodes"), "look at the name server"),
+        1 => (list(nodes), "Check its DNS resolver"),
+        all if all == reporting => (format!("all {all} nodes"), "Check the DNS server"),
         some => (
             format!("{some} of {reporting} nodes ({})", list(nodes)),
-            "look at their name server and the path to it",
+            "Check their DNS server and the path to it",
         ),
     };
     Draft::new(
-        format!("host names have not been resolved on {location}"),
-        format!("{advice}; the bots use the addresses that they resolved last"),
+        format!("DNS lookups have been failing on {location}"),
+        format!("{advice}. Meanwhile, the bots use the last addresses they resolved"),
     )
 }
 
@@ -128,31 +133,34 @@ fn version_skew(culprit: &Culprit, usual: &Release, counts: &BTreeMap<Release, u
     let all: usize = counts.values().sum();
     let others = culprit.nodes();
     let advice = format!(
-        "{} of {all} run {usual}, and {} {} another; finish the upgrade, or roll it back",
+        "{} of {all} nodes run {usual}, but {} {}. Finish the upgrade, or roll it back",
         all - others.len(),
         list(others),
-        inflect(others.len(), "runs", "run")
+        inflect(others.len(), "doesn't", "don't")
     );
-    let mut draft = Draft::new(format!("the mesh has run {} releases", counts.len()), advice);
+    let mut draft = Draft::new(
+        format!("The mesh has been running {} different versions", counts.len()),
+        advice,
+    );
     for (release, nodes) in counts {
-        draft.evidence.push(format!("{} of release {release}", count(*nodes, "node")));
+        draft.evidence.push(format!("{} on version {release}", count(*nodes, "node")));
     }
     draft
 }
 
 fn why_alone(why: &WhyAlone) -> String {
     let (targets, all_refuse) = match why {
-        WhyAlone::Problem(problem) => return join_problem(problem),
+        WhyAlone::Problem(problem) => return format!("Joining failed: {}", join_problem(problem)),
         WhyAlone::Silence { targets, all_refuse } => (*targets, *all_refuse),
     };
     let others = if all_refuse {
-        "the bots there are not running, or a firewall refuses the connections"
+        "Either no bot is running there, or a firewall is refusing connections"
     } else {
-        "the others are down or not started yet, or this host is cut off"
+        "Either the other bots are down or haven't started yet, or this host is cut off"
     };
     match targets {
-        1 => format!("its target does not answer: {others}"),
-        many => format!("none of its {many} targets answers: {others}"),
+        1 => format!("Its join target isn't responding. {others}"),
+        many => format!("None of its {many} join targets is responding. {others}"),
     }
 }
 
@@ -162,29 +170,34 @@ pub(super) fn join_problem(JoinProblem { target, why }: &JoinProblem) -> String 
     if why.contains(&target.to_string()) {
         return why.clone();
     }
-    format!("{target} does not admit it: {why}")
+    format!("{target} refused it: {why}")
 }
 
 fn refused_host(joiner: &RefusedJoiner, now: Wall) -> Draft {
     let address = joiner.address;
     let host = match &joiner.identity {
-        JoinerIdentity::Left(name, at) => format!("{name} left at {}; {address}", clock(*at, now)),
+        JoinerIdentity::Left(name, at) => {
+            format!("{name} left at {}, and a host at {address}", clock(*at, now))
+        }
         JoinerIdentity::Lost(name, at) => {
-            format!("{name} was lost at {}; {address}", clock(*at, now))
+            format!("{name} went down at {}, and a host at {address}", clock(*at, now))
         }
         JoinerIdentity::Named(name) => format!("{name}, last seen at {address},"),
-        JoinerIdentity::BehindProxy => format!("a client behind the proxy {address}"),
-        JoinerIdentity::Unknown => format!("a host at {address}"),
+        JoinerIdentity::BehindProxy => format!("A client behind the proxy {address}"),
+        JoinerIdentity::Unknown => format!("A host at {address}"),
     };
-    let mut draft = Draft::new(format!("{host} has been refused"), refusal_remedy(joiner.why));
+    let mut draft = Draft::new(
+        format!("{host} has been refused entry to the mesh"),
+        refusal_remedy(joiner.why),
+    );
     draft.prepend(Clause::Found(match &joiner.name_holder {
-        Some((name, target)) => format!("it's called {name}, and so is the node at {target}"),
+        Some((name, target)) => format!("the name {name} is already used by the node at {target}"),
         None => refusal_reason(joiner.why, now),
     }));
-    draft.evidence.push(format!("it asks to be admitted, and is refused by {}", list(&joiner.by)));
+    draft.evidence.push(format!("its join requests are refused by {}", list(&joiner.by)));
     if joiner.last_request.is_some() {
-        draft.append("it has stopped asking, and was never admitted");
-        draft.evidence.push("this incident ends when it is admitted, or after a day".to_owned());
+        draft.append("It has stopped trying, and never joined");
+        draft.evidence.push("this incident stays open until it joins, or for a day".to_owned());
     }
     draft
 }
@@ -195,36 +208,42 @@ fn refusal_reason(why: RefusedFor, now: Wall) -> String {
             return format!("its certificate expired at {}", clock(at, now));
         }
         RefusedFor::TokenMissing => "it has no mesh token",
-        RefusedFor::TokenWrong => "wrong mesh token",
-        RefusedFor::CertificateEarly => "its certificate is not valid yet",
+        RefusedFor::TokenWrong => "its mesh token is wrong",
+        RefusedFor::CertificateEarly => "its certificate isn't valid yet",
         RefusedFor::CertificateMissing => "it presents no certificate",
-        RefusedFor::AuthorityUnknown => "its certificate is from a CA that the others do not trust",
-        RefusedFor::CertificateInvalid => "its certificate is not accepted",
-        RefusedFor::Distrusts => "it does not trust the certificates of the others",
-        RefusedFor::Plain => "it does not speak TLS",
-        RefusedFor::Impostor => "its certificate names another host",
+        RefusedFor::AuthorityUnknown => {
+            "its certificate is from a CA that the other nodes don't trust"
+        }
+        RefusedFor::CertificateInvalid => "its certificate was rejected",
+        RefusedFor::Distrusts => "it doesn't trust the other nodes' certificates",
+        RefusedFor::Plain => "it isn't using TLS",
+        RefusedFor::Impostor => "its certificate is for a different host",
         RefusedFor::OtherMesh => "it belongs to another mesh",
-        RefusedFor::Unreachable => "the others cannot connect to it",
+        RefusedFor::Unreachable => "the other nodes can't connect to it",
         RefusedFor::NameTaken(_) => "another node has its name",
-        _ => "a node of a later release knows the reason",
+        _ => "a node with a newer version refused it",
     };
     reason.to_owned()
 }
 
 fn refusal_remedy(why: RefusedFor) -> &'static str {
     match why {
-        RefusedFor::TokenMissing | RefusedFor::TokenWrong => "give it that of the others",
-        RefusedFor::CertificateExpired(_) => "renew it",
-        RefusedFor::CertificateEarly => "compare the clocks",
-        RefusedFor::CertificateMissing => "give it one from the CA of the others",
-        RefusedFor::AuthorityUnknown => "compare --ca-cert-path",
-        RefusedFor::CertificateInvalid => "run `canary-bot doctor` there",
-        RefusedFor::Distrusts => "compare --ca-cert-path and the clocks",
-        RefusedFor::Plain => "give it --tls shared or a certificate, as the others have",
-        RefusedFor::Impostor => "compare its --name and --join-address with it",
-        RefusedFor::OtherMesh => "compare --mesh-name",
-        RefusedFor::Unreachable => "open its mesh port, or correct its --join-address",
-        RefusedFor::NameTaken(_) => "if one is a clone, rename it with --name",
-        _ => "its log has it",
+        RefusedFor::TokenMissing | RefusedFor::TokenWrong => {
+            "Give it the same mesh token as the other nodes"
+        }
+        RefusedFor::CertificateExpired(_) => "Renew it",
+        RefusedFor::CertificateEarly => "Check the clocks",
+        RefusedFor::CertificateMissing => {
+            "Give it a certificate from the same CA as the other nodes"
+        }
+        RefusedFor::AuthorityUnknown => "Compare --ca-cert-path on both sides",
+        RefusedFor::CertificateInvalid => "Run `canary-bot doctor` there",
+        RefusedFor::Distrusts => "Compare --ca-cert-path and the clocks on both sides",
+        RefusedFor::Plain => "Give it --tls shared or a certificate, like the other nodes",
+        RefusedFor::Impostor => "Compare the certificate with its --name and --join-address",
+        RefusedFor::OtherMesh => "Compare --mesh-name on both sides",
+        RefusedFor::Unreachable => "Open its mesh port, or correct its --join-address",
+        RefusedFor::NameTaken(_) => "If one is a clone, rename it with --name",
+        _ => "That node's log has the reason",
     }
 }

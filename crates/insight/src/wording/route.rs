@@ -15,22 +15,22 @@ pub(super) fn add(route: &FaultyRoute, draft: &mut Draft) {
         }
         FaultyRoute::Avoided { routers, traces, working } => {
             let routers = list(routers);
-            draft.prepend(Clause::Found(format!("the paths that work all avoid {routers}")));
+            draft.prepend(Clause::Found(format!("all working paths avoid {routers}")));
             draft.evidence.push(format!(
-                "{} went on to {routers} before; the {working} that work do not",
+                "{} previously went on to {routers}, and the {working} working ones don't",
                 paths(*traces)
             ));
         }
     }
 }
 
-/// Describes where the packets go, such as `end after 10.4.0.1`.
+/// Describes where the packets go, such as `stop after 10.4.0.1`.
 fn fate(end: &RouteEnd) -> String {
     match end {
         RouteEnd::Rejected(routers) => format!("are rejected by {}", list(routers)),
-        RouteEnd::Silent { router, is_next_silent: false, .. } => format!("end after {router}"),
+        RouteEnd::Silent { router, is_next_silent: false, .. } => format!("stop after {router}"),
         RouteEnd::Silent { router, is_next_silent: true, .. } => {
-            format!("end after {router} or after the next router, which does not answer")
+            format!("stop after {router} or after the next router, which doesn't respond")
         }
     }
 }
@@ -48,21 +48,24 @@ fn evidence(end: &RouteEnd, traces: Agreement) -> String {
 fn onward_text(onward: &Onward) -> String {
     match onward {
         Onward::Unknown => String::new(),
-        Onward::Working(routers) => format!("; paths that work go on to {}", list(routers)),
+        Onward::Working(routers) => format!(", while working paths go on to {}", list(routers)),
         Onward::Avoided { routers, working: 0 | 1 } => {
-            format!(", and went on to {} before", list(routers))
+            format!(", and previously went on to {}", list(routers))
         }
         Onward::Avoided { routers, working } => {
-            format!("; the {working} that work avoid {}, which came next before", list(routers))
+            format!(
+                ", and the {working} working ones avoid {}, which used to be the next hop",
+                list(routers)
+            )
         }
     }
 }
 
-/// Such as `the 14 failing paths that were traced`.
+/// Such as `all 14 traced failing paths`.
 fn paths(Agreement { agreeing, failing }: Agreement) -> String {
     if agreeing == failing {
-        format!("the {failing} failing paths that were traced")
+        format!("all {failing} traced failing paths")
     } else {
-        format!("{agreeing} of {failing} failing paths that were traced")
+        format!("{agreeing} of {failing} traced failing paths")
     }
 }

@@ -1,9 +1,11 @@
-//! The form of a summary: `HEAD since TIME (DETAIL): ADVICE; ADVICE.`
+//! The form of a summary: `HEAD since TIME (DETAIL). ADVICE. ADVICE.`
+//!
+//! The head and each piece of advice are whole sentences without their last full stop.
 
 use canary_core::Wall;
 
-use crate::format::clock;
-use crate::types::incident::{Impairment, IncidentText, SummaryParts};
+use crate::format::{capitalized, clock};
+use crate::types::incident::{FailingService, Impairment, IncidentText, SummaryParts};
 
 /// The text of an incident while remarks are added to it.
 #[derive(Debug)]
@@ -13,8 +15,6 @@ pub(super) struct Draft {
     pub(super) has_since: bool,
     /// Stands in brackets, unless it is empty.
     pub(super) detail: String,
-    /// The separator before the advice.
-    pub(super) separator: char,
     advice: Vec<Clause>,
     /// The position in the advice of clauses that are inserted.
     insert_at: usize,
@@ -23,6 +23,7 @@ pub(super) struct Draft {
     pub(super) loss: Option<String>,
     pub(super) latency: Option<String>,
     pub(super) impairment: Option<Impairment>,
+    pub(super) service: Option<FailingService>,
     pub(super) sides: Option<String>,
     pub(super) breaks: Vec<Wall>,
     pub(super) loss_search: Option<String>,
@@ -32,16 +33,19 @@ pub(super) struct Draft {
 #[derive(Debug)]
 pub(super) enum Clause {
     Plain(String),
-    /// It stays true after the repair, such as the router at which packets ended.
+    /// A finding that stays true after the repair, such as the router where packets stopped. Other
+    /// sentences quote it, so it starts in lower case.
     Found(String),
-    /// It says that one side of a cut may be down instead.
+    /// Says that one side of a partition may be down instead.
     SideMayBeDown(String),
 }
 
 impl Clause {
-    fn text(&self) -> &str {
-        let (Self::Plain(text) | Self::Found(text) | Self::SideMayBeDown(text)) = self;
-        text
+    fn text(&self) -> String {
+        match self {
+            Self::Plain(text) | Self::SideMayBeDown(text) => text.clone(),
+            Self::Found(text) => capitalized(text.clone()),
+        }
     }
 }
 
@@ -57,13 +61,13 @@ impl Draft {
             head,
             has_since: true,
             detail: String::new(),
-            separator: ':',
             advice: vec![advice.into()],
             insert_at: 1,
             evidence: Vec::new(),
             loss: None,
             latency: None,
             impairment: None,
+            service: None,
             sides: None,
             breaks: Vec::new(),
             loss_search: None,
@@ -111,15 +115,16 @@ impl Draft {
     }
 
     pub(super) fn finish(self, since: Wall, now: Wall) -> IncidentText {
-        let advice = self.advice.iter().map(Clause::text).collect::<Vec<_>>().join("; ");
-        let mut summary = self.head;
+        let advice = self.advice.iter().map(Clause::text).collect::<Vec<_>>().join(". ");
+        let mut lead = self.head;
         if self.has_since {
-            summary += &format!(" since {}", clock(since, now));
+            lead += &format!(" since {}", clock(since, now));
         }
         if !self.detail.is_empty() {
-            summary += &format!(" ({})", self.detail);
+            lead += &format!(" ({})", self.detail);
         }
-        summary += &format!("{} {advice}.", self.separator);
+        lead.push('.');
+        let summary = format!("{lead} {advice}.");
         let mut parts = SummaryParts {
             loss: self.loss,
             latency: self.latency,
@@ -127,7 +132,8 @@ impl Draft {
             sides: self.sides,
             breaks: self.breaks,
             loss_search: self.loss_search,
-            detail: self.detail,
+            service: self.service,
+            lead,
             ..SummaryParts::default()
         };
         for clause in self.advice {

@@ -1,4 +1,4 @@
-//! The sentences about services outside the mesh.
+//! The sentences about service checks.
 
 mod impaired;
 
@@ -6,13 +6,13 @@ use canary_core::{CheckKind, Failure, NodeName, ServiceCheck};
 
 use super::reported::certificate_expires;
 use super::sentence::{Clause, Draft};
-use crate::format::{count, inflect, list};
+use crate::format::{count, inflect, list, list_up_to, no_ping_reply};
 use crate::model::limits::CHECKS_LISTED;
 use crate::types::facts::service_check::{
     CheckFailure, CheckLocation, CheckProblem, CheckRemark, ClusterPart, FailingChecks,
     RecentResults, RequestError,
 };
-use crate::types::incident::Culprit;
+use crate::types::incident::{Culprit, FailingService, ServiceSymptom};
 
 pub(super) fn describe(problem: &CheckProblem, culprit: &Culprit) -> Draft {
     match problem {
@@ -21,11 +21,12 @@ pub(super) fn describe(problem: &CheckProblem, culprit: &Culprit) -> Draft {
         CheckProblem::Unmeasured { checks, reason } => {
             let has = inflect(checks.len(), "has", "have");
             let mut draft = Draft::new(
-                format!("no host has been able to measure {culprit}"),
-                "it is not known whether it works; look at the check",
+                format!("No node has been able to check {culprit}"),
+                "The service may be up or down. Review the check's settings",
             );
             draft.detail = reason.clone().unwrap_or_default();
-            draft.with_evidence(format!("{culprit} {has} no result on any host"))
+            draft.service = Some(FailingService::new(checks, ServiceSymptom::Unmeasured));
+            draft.with_evidence(format!("{culprit} {has} no result on any node"))
         }
         CheckProblem::CertificateExpires(at) => certificate_expires(culprit, *at),
     }
@@ -34,48 +35,59 @@ pub(super) fn describe(problem: &CheckProblem, culprit: &Culprit) -> Draft {
 pub(super) fn add_remark(remark: &CheckRemark, draft: &mut Draft) {
     match remark {
         CheckRemark::AlsoFails { check, hosts: Some(hosts) } => {
-            draft.evidence.push(format!("{check} fails for {}, too", count(*hosts, "host")));
+            draft.evidence.push(format!("{check} is also failing from {}", count(*hosts, "node")));
         }
         CheckRemark::AlsoFails { check, hosts: None } => {
-            draft.evidence.push(format!("{check} fails, too"));
+            draft.evidence.push(format!("{check} is also failing"));
         }
         CheckRemark::AlsoSuffers(check) => {
-            draft.evidence.push(format!("the path to {check} suffers, too"));
+            draft.evidence.push(format!("the path to {check} is also affected"));
         }
         CheckRemark::LookUpsFail => {
-            draft.evidence.push("look-ups of host names fail, too".to_owned());
+            draft.evidence.push("DNS lookups are also failing".to_owned());
         }
         CheckRemark::GatewaySilent { gateway, hosts } => {
-            let hosts = count(*hosts, "host");
-            let text = format!("the gateway {} of {hosts} does not answer", gateway.host());
+            let nodes = count(*hosts, "node");
+            let text = format!("the gateway {}, used by {nodes}, isn't responding", gateway.host());
             draft.insert(Clause::Found(text));
         }
         CheckRemark::Suspect(part) => draft.advise(cluster_advice(*part)),
     }
 }
 
+impl FailingService {
+    /// Names the services of some checks, which must not be empty.
+    pub fn new(checks: &[ServiceCheck], symptom: ServiceSymptom) -> Self {
+        let are_dns_servers = checks.iter().all(|check| check.kind() == CheckKind::NameServer);
+        let name = if are_dns_servers && checks.len() > 1 {
+            format!("the DNS servers {}", list(checks.iter().map(ServiceCheck::service)))
+        } else {
+            list(checks.iter().map(|check| check.name().map_or(unnamed(check), str::to_owned)))
+        };
+        Self { name, count: checks.len(), symptom }
+    }
+}
+
 fn failing(checks: &FailingChecks) -> Draft {
     let first = &checks.all[0];
-    let have = inflect(checks.all.len(), "has", "have");
-    let is_open = checks.all.len() == 1 && first.check.kind() == CheckKind::Closed;
-    let happened = if is_open { "been open" } else { "failed" };
-    let at_times = match checks.scope {
-        CheckLocation::Host | CheckLocation::Label(_) | CheckLocation::Way
-            if checks.at_times.is_some() =>
-        {
-            " at times"
+    let symptom = symptom(checks);
+    let (happening, error) = match symptom {
+        ServiceSymptom::Open => ("getting through", String::new()),
+        ServiceSymptom::Intermittent if checks.scope != CheckLocation::AtTimes => {
+            ("failing intermittently", detail(first))
         }
-        _ => "",
+        _ if checks.all.iter().all(is_plain_timeout) => ("timing out", String::new()),
+        _ => ("failing", detail(first)),
     };
-    let head =
-        format!("{} {have} {happened}{at_times} for {}", subject(&checks.all), hosts(checks));
+    let head = format!("{} have been {happening} from {}", subject(&checks.all), hosts(checks));
     let mut draft = Draft::new(head, advice(checks));
-    draft.detail = detail(first);
+    draft.detail = error;
+    let all = Vec::from_iter(checks.all.iter().map(|one| one.check.clone()));
+    draft.service = Some(FailingService::new(&all, symptom));
     for one in checks.all.iter().take(CHECKS_LISTED) {
         let CheckFailure { check, failing, measured, .. } = one;
-        draft
-            .evidence
-            .push(format!("{check} fails for {failing} of {measured} hosts: {}", detail(one)));
+        let nodes = format!("{failing} of {}", count(*measured, "node"));
+        draft.evidence.push(format!("{check} is failing from {nodes}: {}", detail(one)));
     }
     if checks.all.len() > CHECKS_LISTED {
         let more = count(checks.all.len() - CHECKS_LISTED, "more check");
@@ -83,26 +95,68 @@ fn failing(checks: &FailingChecks) -> Draft {
     }
     if let Some(RecentResults { failed, all }) = checks.at_times {
         let check = &first.check;
-        draft.evidence.push(format!("{failed} of {all:.0} recent results of {check} are failures"));
+        draft.evidence.push(format!("{failed} of the last {all:.0} attempts for {check} failed"));
     }
     draft
 }
 
-/// The services that fail.
+fn symptom(checks: &FailingChecks) -> ServiceSymptom {
+    let all = &checks.all;
+    let is_everywhere = match checks.scope {
+        CheckLocation::Service => true,
+        CheckLocation::Host => all[0].measured == 1,
+        CheckLocation::Label(_) | CheckLocation::Way | CheckLocation::AtTimes => false,
+    };
+    if all.iter().all(|one| one.check.kind() == CheckKind::Closed) {
+        ServiceSymptom::Open
+    } else if checks.at_times.is_some() || checks.scope == CheckLocation::AtTimes {
+        ServiceSymptom::Intermittent
+    } else if !all.iter().all(is_unresponsive) {
+        ServiceSymptom::Failing
+    } else if is_everywhere {
+        ServiceSymptom::Down
+    } else {
+        ServiceSymptom::Unreachable
+    }
+}
+
+/// Whether "timeout" is all there is to say about a failure.
+fn is_plain_timeout(one: &CheckFailure) -> bool {
+    let has_detail = one.error.is_accepted || one.reason.is_some() || one.new_address.is_some();
+    one.error.failure == Failure::Timeout && !has_detail && one.check.kind() != CheckKind::Ping
+}
+
+fn is_unresponsive(one: &CheckFailure) -> bool {
+    use Failure::{Refused, Reset, Timeout, Unreachable};
+    one.check.kind() != CheckKind::Dns
+        && matches!(one.error.failure, Timeout | Refused | Unreachable | Reset)
+}
+
+/// The attempts that fail, such as `Connections to db (10.0.0.5:5432)`. Always a plural.
 fn subject(all: &[CheckFailure]) -> String {
     let first = &all[0].check;
     if all.len() == 1 {
-        service(first)
+        match first.kind() {
+            CheckKind::Dns => format!("DNS lookups of {}", first.service()),
+            CheckKind::NameServer | CheckKind::DnsPod => format!("Queries to {}", service(first)),
+            CheckKind::Ping => format!("Pings to {}", service(first)),
+            CheckKind::Tcp | CheckKind::Closed | CheckKind::Service | CheckKind::NodePort => {
+                format!("Connections to {}", service(first))
+            }
+            CheckKind::Http | CheckKind::ApiServer | CheckKind::KubeProxy => {
+                format!("Requests to {}", service(first))
+            }
+            _ => {
+                format!("Probes to {}", service(first))
+            }
+        }
     } else if all.iter().all(|one| one.check.kind() == CheckKind::NameServer) {
-        let names: Vec<_> = all.iter().map(|one| one.check.service()).collect();
-        format!("the name servers {}", names.join(", "))
+        let servers = list_up_to(all.len(), all.iter().map(|one| one.check.service()));
+        format!("Queries to the DNS servers {servers}")
     } else if all.iter().all(|one| one.check.host() == first.host()) {
         format!("{} of {}", count(all.len(), "check"), first.host())
-    } else if are_devices(all) {
-        let titles = all.iter().map(|one| one.check.title());
-        format!("{} ({})", count(all.len(), "check"), list(titles))
     } else {
-        count(all.len(), "check")
+        format!("Checks of {}", list(all.iter().map(|one| service(&one.check))))
     }
 }
 
@@ -112,17 +166,23 @@ fn are_devices(all: &[CheckFailure]) -> bool {
         && all.iter().any(|one| one.check.host() != all[0].check.host())
 }
 
+/// A service with its address.
 fn service(check: &ServiceCheck) -> String {
-    let service = check.service();
-    if let Some(name) = check.name() {
-        return format!("{name} ({service})");
+    match check.name() {
+        Some(name) => format!("{name} ({})", check.service()),
+        None if check.kind() == CheckKind::Dns => check.service().to_owned(),
+        None => unnamed(check),
     }
+}
+
+/// What to call a service that the operator hasn't named.
+fn unnamed(check: &ServiceCheck) -> String {
+    let service = check.service();
     match (check.kind(), check.node()) {
-        (CheckKind::Ping, _) => format!("the ping to {service}"),
         (CheckKind::Gateway, _) => format!("the gateway {service}"),
-        (CheckKind::NameServer, _) => format!("the name server {service}"),
+        (CheckKind::NameServer, _) => format!("the DNS server {service}"),
         (CheckKind::ApiServer, _) => format!("the API server {service}"),
-        (CheckKind::Dns, _) => format!("the look-up of {service}"),
+        (CheckKind::Dns, _) => format!("the DNS lookup of {service}"),
         (CheckKind::Service, _) => format!("the Service {service}"),
         (CheckKind::NodePort, _) => format!("the NodePort {service}"),
         (CheckKind::KubeProxy, _) => "kube-proxy".to_owned(),
@@ -131,21 +191,22 @@ fn service(check: &ServiceCheck) -> String {
     }
 }
 
-/// The hosts for which they fail.
+/// The nodes from which they fail.
 fn hosts(checks: &FailingChecks) -> String {
     let hosts = &checks.hosts;
-    let number = count(hosts.len(), "host");
+    let number = count(hosts.len(), "node");
     let measured = checks.all[0].measured;
     match &checks.scope {
+        CheckLocation::Service if hosts.len() <= 2 => list(hosts),
         CheckLocation::Service => format!("all {number}"),
-        CheckLocation::AtTimes => "one host after the other".to_owned(),
+        CheckLocation::AtTimes => "one node after another".to_owned(),
         CheckLocation::Host if measured == 1 => {
-            format!("{}, the only host that measures it,", hosts[0])
+            format!("{}, the only node that checks it,", hosts[0])
         }
-        CheckLocation::Host => format!("{} only", hosts[0]),
-        CheckLocation::Label(label) => format!("{number} of {label} only"),
+        CheckLocation::Host => format!("{}, but no other node,", hosts[0]),
+        CheckLocation::Label(label) => format!("{label} ({number}), but nowhere else,"),
         CheckLocation::Way if checks.all.len() == 1 => {
-            format!("{} of {measured} hosts ({})", hosts.len(), list(hosts))
+            format!("{} of {measured} nodes ({})", hosts.len(), list(hosts))
         }
         CheckLocation::Way => format!("{number} ({})", list(hosts)),
     }
@@ -163,16 +224,15 @@ fn detail(one: &CheckFailure) -> String {
 
 fn error_text(check: &ServiceCheck, error: RequestError) -> String {
     if let Some(status) = error.status {
-        return format!("status {status}");
+        return format!("HTTP {status}");
     }
     let detail = match (check.kind(), error.failure) {
-        (_, Failure::Timeout) if error.is_accepted => "timeout after it accepted the connection",
-        (CheckKind::Closed, Failure::Other) => "it is open, and should be closed",
-        (CheckKind::NameServer, Failure::Dns) => "it answers that it failed",
-        (_, Failure::Dns) => "name not resolved",
-        (_, Failure::Refused) => "connection refused",
-        (_, Failure::Tls) => "TLS handshake failed",
-        (_, failure) => failure.as_str(),
+        (CheckKind::Ping, Failure::Timeout) => return no_ping_reply(),
+        (_, Failure::Timeout) if error.is_accepted => "connected, but no response",
+        (CheckKind::Closed, Failure::Other) => "the port is open, but should be closed",
+        (CheckKind::NameServer, Failure::Dns) => "the server reports a failure",
+        (_, Failure::Protocol) => "unexpected response",
+        (_, failure) => super::pairs::failure(failure),
     };
     detail.to_owned()
 }
@@ -181,17 +241,20 @@ fn advice(checks: &FailingChecks) -> String {
     let first = &checks.all[0];
     let advice = match checks.scope {
         _ if checks.is_of_site => return site_advice(&checks.hosts),
+        _ if symptom(checks) == ServiceSymptom::Open => service_advice(first),
         CheckLocation::Host if first.measured != 1 => {
-            return format!("look at {}", checks.hosts[0]);
+            return format!("Check the firewall, routes and DNS on {}", checks.hosts[0]);
         }
         CheckLocation::Service if are_devices(&checks.all) => {
-            "they failed together; look at the gateway or the switch in front of them"
+            "They failed together, so check the gateway or switch in front of them"
         }
         CheckLocation::Host | CheckLocation::Service => service_advice(first),
         CheckLocation::AtTimes => {
-            "it works in between; look at the service, and at a load balancer in front of it"
+            "It works in between. Check the service, and any load balancer in front of it"
         }
-        CheckLocation::Label(_) | CheckLocation::Way => "look at the path from there",
+        CheckLocation::Label(_) | CheckLocation::Way => {
+            "Check the firewalls and routes between those nodes and the service"
+        }
     };
     advice.to_owned()
 }
@@ -199,7 +262,8 @@ fn advice(checks: &FailingChecks) -> String {
 /// The advice if a private address fails for all hosts of their sites.
 fn site_advice(hosts: &[NodeName]) -> String {
     format!(
-        "other sites may have another device at this address; look at the one at the site of {}, and at the way to it",
+        "Other sites may have their own device at this address. Check the one at the site of {}, \
+         and the path to it",
         list(hosts)
     )
 }
@@ -207,42 +271,46 @@ fn site_advice(hosts: &[NodeName]) -> String {
 /// The advice if the service itself is the cause.
 fn service_advice(one: &CheckFailure) -> &'static str {
     match (one.check.kind(), one.error.failure) {
-        (CheckKind::Closed, _) => "look at the firewall in front of it",
-        (CheckKind::NameServer, Failure::Dns) => "look at the servers that it asks",
-        _ if one.check.is_of_one_host() && one.measured == 1 => "look at it on that host",
+        (CheckKind::Closed, _) => "The port should be closed. Check the firewall in front of it",
+        (CheckKind::NameServer, Failure::Dns) => "Check its upstream DNS servers",
+        _ if one.check.is_of_one_host() && one.measured == 1 => "Check the service on that host",
         _ if one.check.is_of_one_host() => {
-            "each host has its own; look at what they have in common"
+            "Each host runs its own instance, so check what they have in common"
         }
-        (CheckKind::Dns, Failure::Dns) => "the name servers work and do not know the name",
-        (_, Failure::Dns) => "look at its name",
-        (_, Failure::Tls) => "look at its certificate",
-        (CheckKind::Ping, Failure::Other) => "it is up; look at the links to it",
-        _ if one.reason.is_some() => "look at its settings for TLS",
-        (_, Failure::Protocol) => "it answers with an error",
-        _ if one.measured == 1 => "it is down, or the network of this host is",
-        _ => "it is down",
+        (CheckKind::Dns, Failure::Dns) => {
+            "The DNS servers are working, but can't resolve this name. Check its record"
+        }
+        (_, Failure::Dns) => "Check its DNS record",
+        (_, Failure::Tls) => "Check its certificate",
+        (CheckKind::Ping, Failure::Other) => "The device is up, so check the links to it",
+        _ if one.reason.is_some() => "Check its TLS settings",
+        (_, Failure::Protocol) => "The server is up, but returns errors. Check its logs",
+        _ if one.measured == 1 => "Either it's down, or that node has lost its network",
+        (CheckKind::Ping | CheckKind::Gateway, _) => "Check that the device is up",
+        _ => "Check that the service and its host are up",
     }
 }
 
 fn cluster_advice(part: ClusterPart) -> String {
-    const PODS: &str = "`kubectl -n kube-system get pods -o wide`";
+    const PODS: &str = "Run `kubectl -n kube-system get pods -o wide`";
     match part {
         ClusterPart::KubeProxy => {
-            format!("kube-proxy does not work, so Services lead to old pods or to none; {PODS}")
+            format!("kube-proxy isn't working, so Services point to old pods or to none. {PODS}")
         }
-        ClusterPart::DnsPod => format!("look at this pod of CoreDNS, and at its node; {PODS}"),
-        ClusterPart::Services => {
-            format!("pods reach each other, but not through a Service: look at kube-proxy; {PODS}")
+        ClusterPart::DnsPod => format!("Check this CoreDNS pod and its node. {PODS}"),
+        ClusterPart::Services => format!(
+            "Pods can reach each other directly, but not through a Service. Check kube-proxy. {PODS}"
+        ),
+        ClusterPart::NodePorts => {
+            "Other nodes can't reach this port. Check kube-proxy and the nodes' firewalls"
+                .to_owned()
         }
-        ClusterPart::NodePorts => "other nodes do not reach this port there: look at the \
-                                   firewalls of the nodes, and at kube-proxy"
-            .to_owned(),
         ClusterPart::ApiServer => {
-            "it is down, or has lost etcd; `kubectl get --raw '/readyz?verbose'`".to_owned()
+            "It's down, or has lost etcd. Run `kubectl get --raw '/readyz?verbose'`".to_owned()
         }
-        ClusterPart::Dns => format!("look at CoreDNS and its configuration; {PODS}"),
+        ClusterPart::Dns => format!("Check CoreDNS and its configuration. {PODS}"),
         ClusterPart::WayToServices => format!(
-            "look at kube-proxy and masquerading there, at the conntrack table and at the MTU; {PODS}"
+            "Check kube-proxy, masquerading, the conntrack table and the MTU on those nodes. {PODS}"
         ),
     }
 }

@@ -13,43 +13,47 @@ impl SetupProblem {
             ProblemKind::DeliveryFails => {
                 let how = self.failure.map(|failure| format!(" ({})", failure.describe()));
                 format!(
-                    "The delivery of alerts fails on {nodes}{}. Run `canary-bot alert test` there. \
-                     `canary-bot alert list` names the receiver.",
+                    "Notifications from {nodes} aren't being delivered{}. Run `canary-bot alert list` to \
+                     see the receiver, and `canary-bot alert test` there to retry it.",
                     how.unwrap_or_default()
                 )
             }
             ProblemKind::WouldNotStart => format!(
-                "The settings or certificates on {nodes} have changed, and the {bot} would not start with them. \
+                "The settings or certificates on {nodes} have changed, and the {bot} wouldn't start with them. \
                  Run `canary-bot config check` there."
             ),
             ProblemKind::NeedsRestart => format!(
-                "The settings on {nodes} have changed, and are not in force. \
+                "The settings on {nodes} have changed, but aren't in effect yet. \
                  Run `canary-bot config check` there, and restart the {bot}."
             ),
-            ProblemKind::NoReceiver => "No bot has a receiver of alerts. Give all bots \
+            ProblemKind::NoReceiver => "No alert receiver is configured. Give all bots \
                 --alert-url, unless Prometheus alerts on their metrics."
                 .to_owned(),
             ProblemKind::OneReceiver => format!(
-                "Only {nodes} has a receiver of alerts, so no alert is sent if that host fails. \
+                "Only {nodes} has an alert receiver, so you won't be notified if that host fails. \
                  Give all bots the same --alert-url."
             ),
             ProblemKind::OtherReceivers => format!(
-                "{nodes} {has} other receivers of alerts than the rest, or none. \
+                "{nodes} {has} different alert receivers from the other nodes, or none. \
                  Give all bots the same --alert-url."
             ),
             ProblemKind::OtherMeshTokens => format!(
-                "{nodes} {has} other mesh tokens than the rest. \
-                 Take each step of `canary-bot token` on all hosts."
+                "{nodes} {has} different mesh tokens from the other nodes. \
+                 Run each step of `canary-bot token` on all hosts."
             ),
             ProblemKind::OtherApiTokens => format!(
-                "{nodes} {has} other API tokens than the rest, and may accept a replaced one. \
-                 Take each step of `canary-bot token` on all hosts."
+                "{nodes} {has} different API tokens from the other nodes, and may still accept an old one. \
+                 Run each step of `canary-bot token` on all hosts."
             ),
             ProblemKind::OtherChecks => {
-                format!("{nodes} {has} other checks than the rest. Compare --check.")
+                format!(
+                    "{nodes} {has} different checks from the other nodes. Compare their --check settings."
+                )
             }
             ProblemKind::OtherRules => {
-                format!("{nodes} {has} other rules than the rest. Compare --reach and --never.")
+                format!(
+                    "{nodes} {has} different reachability rules from the other nodes. Compare their --reach and --never settings."
+                )
             }
         }
     }
@@ -59,11 +63,11 @@ impl DeliveryFailure {
     /// The failure in a few words.
     pub fn describe(self) -> String {
         match self {
-            Self::NoConnection => "no connection".to_owned(),
-            Self::Credentials => "the token file cannot be read".to_owned(),
-            Self::NoAnswer => "no answer".to_owned(),
-            Self::Refused(200..300) => "the answer reports an error".to_owned(),
-            Self::Refused(status) => format!("status {status}"),
+            Self::NoConnection => "connection failed".to_owned(),
+            Self::Credentials => "the token file can't be read".to_owned(),
+            Self::NoAnswer => "no response".to_owned(),
+            Self::Refused(200..300) => "the response reports an error".to_owned(),
+            Self::Refused(status) => format!("HTTP {status}"),
         }
     }
 }

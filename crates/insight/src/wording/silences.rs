@@ -6,7 +6,7 @@ use crate::format::minute;
 use crate::types::incident::IncidentText;
 
 /// Begins the last line of evidence of such an incident.
-pub(crate) const EVIDENCE_PLANNED: &str = "planned maintenance: ";
+pub(crate) const EVIDENCE_SILENCED: &str = "silenced: ";
 
 /// Describes a silence. Its end has no seconds, so that the text does not change.
 pub(crate) fn silence(reason: &str, author: &str, until: Wall, now: Wall) -> String {
@@ -17,10 +17,10 @@ pub(crate) fn silence(reason: &str, author: &str, until: Wall, now: Wall) -> Str
 pub(crate) fn add_to_incident(silence: &str, text: &mut IncidentText) {
     text.parts.summary_without_silence = Some(text.summary.clone());
     add_to_sentence(silence, &mut text.summary);
-    text.evidence.push(format!("{EVIDENCE_PLANNED}{silence}"));
+    text.evidence.push(format!("{EVIDENCE_SILENCED}{silence}"));
 }
 
 /// Adds it to a summary or a verdict.
 pub(crate) fn add_to_sentence(silence: &str, sentence: &mut String) {
-    *sentence += &format!(" Planned: {silence}.");
+    *sentence += &format!(" Silenced: {silence}.");
 }

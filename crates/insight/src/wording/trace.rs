@@ -25,7 +25,7 @@ pub fn route_text(
         parts.reverse();
     }
     match &parts[..] {
-        [] => format!("The route from {source} to {target} is not known."),
+        [] => format!("The route from {source} to {target} is unknown."),
         [only] => format!("{}.", only.text("Packets")),
         [first, second, ..] => format!("{}; {}.", first.text("Packets"), second.text("packets")),
     }
@@ -70,11 +70,11 @@ fn direction(
     match (trace.end, trace.last_router()) {
         // A router that stops one direction also stops the answers to the other one.
         (TraceEnd::Silent, _) if opposite.is_some_and(is_stopped) => {
-            Whole(format!("{source} gets no answers from {target}, probably for the same reason"))
+            Whole(format!("{source} gets no replies from {target}, probably for the same reason"))
         }
         (TraceEnd::Silent, _) => silence(source, target, trace, usual),
         (TraceEnd::Reached, _) => Packets(match trace.hops.len() {
-            0 => format!("from {source} reach {target} without a router between them"),
+            0 => format!("from {source} reach {target} directly, with no router in between"),
             routers => format!("from {source} reach {target} through {}", count(routers, "router")),
         }),
         (TraceEnd::Refused, Some(last))
@@ -84,7 +84,7 @@ fn direction(
         }
         (TraceEnd::Refused, _) => Whole(format!("{target} refuses connections from {source}")),
         (TraceEnd::Rejected(by), _) if by == trace.flow.target.ip() => {
-            Whole(format!("the firewall of {target} rejects packets from {source}"))
+            Whole(format!("the firewall on {target} rejects packets from {source}"))
         }
         (TraceEnd::Rejected(by), _) => {
             Whole(format!("{by} rejects packets from {source} to {target}"))
@@ -115,29 +115,31 @@ fn silence(
         let passes_all = usual.is_some_and(|usual| trace.answered_hops() >= usual.answered_hops());
         let detail = match trace.last_router() {
             Some(_) if passes_all => {
-                ": they pass all routers, so the answers seem to be lost".into()
+                ": they pass all routers, so the replies seem to be lost".into()
             }
-            Some(last) => format!(": no router beyond {last} answers them"),
+            Some(last) => format!(": no router beyond {last} responds to them"),
             None => String::new(),
         };
         return Packets(format!(
-            "{way} get no answer from some ports, while other ports work{detail}"
+            "{way} get no reply from some ports, while other ports work{detail}"
         ));
     }
     let Some(last) = trace.last_router() else {
         if usual.is_some_and(|usual| usual.hops.is_empty()) {
             return Whole(format!(
-                "{target} does not answer {source}, and there is no router between them"
+                "{target} doesn't respond to {source}, and there's no router between them"
             ));
         }
-        return Packets(format!("{way} get no answer from any router"));
+        return Packets(format!("{way} get no reply from any router"));
     };
     Packets(match usual.map_or(NextHop::Unknown, |usual| NextHop::after(last, usual)) {
         NextHop::Target => format!(
-            "from {source} get to {last}, the last router before {target}, and {target} does not answer"
+            "from {source} get to {last}, the last router before {target}, but {target} doesn't respond"
         ),
-        NextHop::Router(next) => format!("{way} end after {last}, and went on to {next} before"),
-        NextHop::Unknown => format!("{way} end after {last}"),
+        NextHop::Router(next) => {
+            format!("{way} stop after {last}, but previously went on to {next}")
+        }
+        NextHop::Unknown => format!("{way} stop after {last}"),
     })
 }
 
@@ -174,18 +176,18 @@ mod tests {
         #[rustfmt::skip]
         let table: [(_, _, _, &str); 13] = [
             (USUAL.0, TraceEnd::Reached, None, "Packets from duck reach owl through 3 routers."),
-            (&[], TraceEnd::Reached, None, "Packets from duck reach owl without a router between them."),
-            (&["10.4.0.1"], TraceEnd::Silent, None, "Packets from duck to owl end after 10.4.0.1."),
-            (&["10.4.0.1"], TraceEnd::Silent, Some(USUAL), "Packets from duck to owl end after 10.4.0.1."),
+            (&[], TraceEnd::Reached, None, "Packets from duck reach owl directly, with no router in between."),
+            (&["10.4.0.1"], TraceEnd::Silent, None, "Packets from duck to owl stop after 10.4.0.1."),
+            (&["10.4.0.1"], TraceEnd::Silent, Some(USUAL), "Packets from duck to owl stop after 10.4.0.1."),
             (&["10.4.0.1"], TraceEnd::Silent, Some((&["10.4.0.1", "10.4.0.2"][..], TraceEnd::Reached)),
-                "Packets from duck to owl end after 10.4.0.1, and went on to 10.4.0.2 before."),
+                "Packets from duck to owl stop after 10.4.0.1, but previously went on to 10.4.0.2."),
             (&["10.4.0.1", "", "10.4.0.3"], TraceEnd::Silent, Some(USUAL),
-                "Packets from duck get to 10.4.0.3, the last router before owl, and owl does not answer."),
-            (&[], TraceEnd::Silent, None, "Packets from duck to owl get no answer from any router."),
+                "Packets from duck get to 10.4.0.3, the last router before owl, but owl doesn't respond."),
+            (&[], TraceEnd::Silent, None, "Packets from duck to owl get no reply from any router."),
             (&[], TraceEnd::Silent, Some((&[][..], TraceEnd::Reached)),
-                "owl does not answer duck, and there is no router between them."),
+                "owl doesn't respond to duck, and there's no router between them."),
             (&[], TraceEnd::Rejected(router), None, "10.4.0.1 rejects packets from duck to owl."),
-            (&[], TraceEnd::Rejected(target), None, "the firewall of owl rejects packets from duck."),
+            (&[], TraceEnd::Rejected(target), None, "the firewall on owl rejects packets from duck."),
             (&["10.4.0.1"], TraceEnd::Refused, Some(USUAL),
                 "a firewall after 10.4.0.1 refuses connections from duck to owl."),
             (&["10.4.0.1"], TraceEnd::Refused, None, "owl refuses connections from duck."),
@@ -205,14 +207,14 @@ mod tests {
         );
         assert_eq!(
             text(Some(&ends), Some(&ends)),
-            "Packets from duck to owl end after 10.4.0.3; packets from owl to duck end after 10.4.0.3."
+            "Packets from duck to owl stop after 10.4.0.3; packets from owl to duck stop after 10.4.0.3."
         );
-        assert_eq!(text(None, Some(&ends)), "Packets from owl to duck end after 10.4.0.3.");
+        assert_eq!(text(None, Some(&ends)), "Packets from owl to duck stop after 10.4.0.3.");
         let rejected = route((&[], TraceEnd::Rejected(router)), None);
         assert_eq!(
             text(Some(&ends), Some(&rejected)),
-            "10.4.0.1 rejects packets from owl to duck; duck gets no answers from owl, probably for the same reason."
+            "10.4.0.1 rejects packets from owl to duck; duck gets no replies from owl, probably for the same reason."
         );
-        assert_eq!(text(None, None), "The route from duck to owl is not known.");
+        assert_eq!(text(None, None), "The route from duck to owl is unknown.");
     }
 }

@@ -7,7 +7,7 @@ use canary_core::{NodeName, Unmeasured, Wall};
 use super::cluster::{blind_spot, nodes_without_bot};
 use super::reported::join_problem;
 use super::{networks, silences};
-use crate::format::{clock, count, inflect, list, rounded_length};
+use crate::format::{clock, count, inflect, list, list_up_to, rounded_length};
 use crate::types::assessment::Assessment;
 use crate::types::facts::cluster::BlindSpot;
 use crate::types::facts::coverage::{Coverage, Sight};
@@ -34,7 +34,7 @@ impl Assessment {
     #[must_use]
     pub fn outdated(&self, age: Duration) -> Self {
         let verdict = format!(
-            "No fault is known, but the results are {} old: this bot was paused, had no CPU time, or is still analysing newer ones.",
+            "No incidents, but the results are {} old. This bot was paused, is short of CPU time, or is still analysing newer results.",
             rounded_length(age)
         );
         Self {
@@ -66,62 +66,63 @@ fn sentence(verdict: &Verdict, now: Wall) -> String {
             format!("{} {} left in the last hour.", green(*nodes, *rules), list(left))
         }
         Verdict::Split { nodes } => {
-            format!("Only {} can be seen from here.", count(*nodes, "node"))
+            format!("This bot can only see {}.", count(*nodes, "node"))
         }
         Verdict::RuleBroken { rule, pairs } => format!(
-            "{} {} open, although the never rule '{rule}' forbids that.",
-            count(*pairs, "pair"),
+            "{} {} open, although the --never rule '{rule}' forbids it.",
+            count(*pairs, "path"),
             inflect(*pairs, "is", "are")
         ),
         Verdict::NotTested { rule, pairs } => format!(
-            "No fault is known, but {} of the never rule '{rule}' {} not tested yet.",
-            count(*pairs, "pair"),
-            inflect(*pairs, "is", "are")
+            "No incidents, but {} covered by the --never rule '{rule}' {} been tested yet.",
+            count(*pairs, "path"),
+            inflect(*pairs, "hasn't", "haven't")
         ),
         Verdict::Incidents(open) => incidents(open, now),
-        Verdict::NoPeer { me, why } => format!("{me} waits for the first peer: {}.", no_peer(why)),
+        Verdict::NoPeer { me, why } => {
+            format!("{me} is waiting for its first peer: {}.", no_peer(why))
+        }
         Verdict::Unexplained { failing, pairs } => format!(
-            "{failing} of {} {} now; the cause is not known yet.",
-            count(*pairs, "pair"),
-            inflect(*failing, "fails", "fail")
+            "{failing} of {} {} failing, and the cause isn't known yet.",
+            count(*pairs, "path"),
+            inflect(*failing, "is", "are")
         ),
         Verdict::Dead(nodes) => format!(
-            "{} {} not answer; the cause is not known yet.",
+            "{} {} responding, and the cause isn't known yet.",
             list(nodes),
-            inflect(nodes.len(), "does", "do")
+            inflect(nodes.len(), "isn't", "aren't")
         ),
         Verdict::NotMeasured { missing, pairs, why, sources } => format!(
-            "No fault is known, but {missing} of {} {} not measured{}.",
-            count(*pairs, "pair"),
-            inflect(*missing, "is", "are"),
+            "No incidents, but there's no data for {missing} of {}{}.",
+            count(*pairs, "path"),
             why_not_measured(*why, sources)
         ),
         Verdict::NotMeasuredSinceFault { failed, pairs } => format!(
-            "No fault is known now, but {failed} of {} {} not been measured since the latest one.",
-            count(*pairs, "pair"),
-            inflect(*failed, "has", "have")
+            "No open incidents, but {failed} of {} {} been measured since the last fault.",
+            count(*pairs, "path"),
+            inflect(*failed, "hasn't", "haven't")
         ),
         Verdict::JustStarted { nodes, me } => format!(
-            "No fault is known among {nodes} nodes; {me} has just started and asks the others \
-             which nodes are missing."
+            "No incidents among {nodes} nodes so far. {me} has just started, and is still asking \
+             its peers which nodes are missing."
         ),
         Verdict::UnknownNodes { nodes, unknown } => format!(
-            "No fault is known among {nodes} nodes; {} that others name {} not known here yet.",
-            count(*unknown, "node"),
-            inflect(*unknown, "is", "are")
+            "No incidents among {nodes} nodes, but this bot has yet to learn about {} that its \
+             peers know.",
+            count(*unknown, "more node")
         ),
         Verdict::NotAdmitted { nodes, target } => format!(
-            "The {nodes} known nodes reach each other, but the target {target} has not admitted \
-             this bot yet."
+            "The {nodes} known nodes can reach each other, but this bot hasn't been able to join \
+             through {target} yet."
         ),
         Verdict::NodesWithoutBot(census) => nodes_without_bot(census),
-        Verdict::NoCensus => "No fault is known, but the bots have not compared themselves with \
-                              the nodes of the cluster yet."
+        Verdict::NoCensus => "No incidents, but the bots haven't checked yet whether every \
+                              cluster node has one."
             .to_owned(),
         Verdict::NetworkGreen(pairs) => networks::green(pairs),
         Verdict::NetworkUnexplained(pairs) => networks::unexplained(pairs),
         Verdict::OnlyMainWorks(pairs) => {
-            format!("The main network works. {}", networks::unexplained(pairs))
+            format!("The main network is fine. {}", networks::unexplained(pairs))
         }
         Verdict::NetworkIncident(incident) => incident.text.summary.clone(),
         Verdict::ReportedBy { node, network } => networks::reported_by(node, network),
@@ -130,19 +131,19 @@ fn sentence(verdict: &Verdict, now: Wall) -> String {
 
 fn green(nodes: usize, rules: Option<RulesHold>) -> String {
     let Some(RulesHold { required, closed, untestable }) = rules else {
-        return format!("All {nodes} nodes reach each other.");
+        return format!("All {nodes} nodes can reach each other.");
     };
     let mut text = match required {
-        1 => format!("The one required pair of {nodes} nodes works"),
-        _ => format!("All {required} required pairs of {nodes} nodes work"),
+        1 => format!("The one required path between {nodes} nodes works"),
+        _ => format!("All {required} required paths between {nodes} nodes work"),
     };
     if closed > 0 {
         let are = inflect(closed, "is", "are");
-        text += &format!(", and {} {are} closed", count(closed, "forbidden pair"));
+        text += &format!(", and {} {are} blocked", count(closed, "forbidden path"));
     }
     if untestable > 0 {
-        let pairs = count(untestable, "forbidden pair");
-        text += &format!("; {pairs} cannot be tested, because of NAT or a shared address");
+        let pairs = count(untestable, "forbidden path");
+        text += &format!(". {pairs} can't be tested because of NAT or a shared address");
     }
     text + "."
 }
@@ -156,7 +157,7 @@ fn incidents(open: &OpenIncidents, now: Wall) -> String {
         Worst::NodesDown { incidents, nodes, since, may_be_cut_off } => {
             let state = if *may_be_cut_off { "down or cut off" } else { "down" };
             let since = clock(*since, now);
-            format!("{incidents} nodes are {state}: {}, the first since {since}.", list(nodes))
+            format!("{incidents} nodes are {state}: {}. The first failed at {since}.", list(nodes))
         }
     };
     if open.more > 0 {
@@ -164,69 +165,67 @@ fn incidents(open: &OpenIncidents, now: Wall) -> String {
         text += &format!(" There {are} {}.", count(open.more, "more incident"));
     }
     if open.unexplained > 0 {
-        let pairs = count(open.unexplained, "other pair");
-        let fail = inflect(open.unexplained, "fails", "fail");
-        text += &format!(" {pairs} {fail}; the cause is not known yet.");
+        let pairs = count(open.unexplained, "other path");
+        let fail = inflect(open.unexplained, "is failing", "are failing");
+        text += &format!(" {pairs} {fail}, and the cause isn't known yet.");
     } else if open.not_measured > 0 {
-        let are = inflect(open.not_measured, "is", "are");
-        text += &format!(" {} {are} not measured.", count(open.not_measured, "other pair"));
+        text += &format!(" There's no data for {}.", count(open.not_measured, "other path"));
     }
     if let Some(Sight { visible, nodes, .. }) = open.partial_sight {
-        text += &format!(" From here {visible} of {nodes} nodes are visible.");
+        text += &format!(" This bot can see {visible} of {nodes} nodes.");
     }
     text
 }
 
 fn no_peer(why: &WhyNoPeer) -> String {
     match why {
-        WhyNoPeer::NoTargets => "it has no join target, or is still looking them up".to_owned(),
+        WhyNoPeer::NoTargets => "it has no join targets, or is still resolving them".to_owned(),
         WhyNoPeer::Problem(problem) => join_problem(problem),
-        WhyNoPeer::OnlyItself => "its targets lead to itself".to_owned(),
-        WhyNoPeer::NoAnswerYet => "its targets have not answered yet".to_owned(),
+        WhyNoPeer::OnlyItself => "its join targets all point to itself".to_owned(),
+        WhyNoPeer::NoAnswerYet => "its join targets haven't responded yet".to_owned(),
     }
 }
 
-/// The words after `… are not measured`.
+/// The words after `there's no data for 2 of 6 paths`.
 fn why_not_measured(why: Unmeasured, sources: &[NodeName]) -> String {
     let names = list(sources);
     match why {
         Unmeasured::Never => " yet".to_owned(),
-        Unmeasured::SourceBusy => format!(" in time by {names}"),
-        Unmeasured::Old => format!(": new results of {names} are missing"),
+        Unmeasured::SourceBusy => format!(": the probes on {names} are running late"),
+        Unmeasured::Old => format!(": the results from {names} are out of date"),
         Unmeasured::SourceSilent | Unmeasured::SourceDead => {
-            format!(": nothing arrives from {names}")
+            format!(": no results are arriving from {names}")
         }
     }
 }
 
 impl Coverage {
-    /// A summary in plain words, such as `18 of 20 pairs are measured; the others: 2 not yet`.
+    /// A summary in plain words, such as `18 of 20 paths measured; no data for 2 awaiting a first probe`.
     pub fn summary(&self) -> String {
         let pairs = self.pairs();
-        let noun = if self.not_required > 0 { "required pair" } else { "pair" };
+        let noun = if self.not_required > 0 { "required path" } else { "path" };
         if pairs == 0 {
-            return "no other node is known".to_owned();
-        }
-        if self.not_measured() == 0 && pairs == 1 {
-            return format!("the one {noun} is measured");
+            return "no other nodes yet".to_owned();
         }
         if self.not_measured() == 0 {
-            return format!("all {} are measured", count(pairs, noun));
+            let all = if pairs == 1 { "" } else { "all " };
+            return format!("{all}{} measured", count(pairs, noun));
         }
         let mut reasons = Vec::new();
         for why in Unmeasured::ALL {
             let words = match why {
                 Unmeasured::SourceDead => "from unreachable nodes",
-                Unmeasured::SourceSilent => "from nodes whose results do not arrive",
-                Unmeasured::SourceBusy => "not measured again in time",
-                Unmeasured::Never => "not yet",
-                Unmeasured::Old => "with outdated results",
+                Unmeasured::SourceSilent => "from nodes whose results aren't arriving",
+                Unmeasured::SourceBusy => "whose probes are running late",
+                Unmeasured::Never => "awaiting a first probe",
+                Unmeasured::Old => "whose results are out of date",
             };
             if self.unmeasured(why) > 0 {
                 reasons.push(format!("{} {words}", self.unmeasured(why)));
             }
         }
         let measured = pairs - self.not_measured();
-        format!("{measured} of {pairs} {noun}s are measured; the others: {}", reasons.join(", "))
+        let reasons = list_up_to(reasons.len(), &reasons);
+        format!("{measured} of {} measured; no data for {reasons}", count(pairs, noun))
     }
 }

@@ -8,6 +8,7 @@ use std::sync::Mutex;
 use std::time::Duration;
 
 use canary_core::check_path::{Measurement, Phase};
+use canary_core::limits::PING_TIMEOUT;
 use canary_core::{CheckReport, Failure, Target};
 use futures_util::future::join_all;
 use socket2::{Domain, Protocol, Socket, Type};
@@ -20,7 +21,6 @@ use crate::connect::by_turns;
 /// A measurement is one request. Like the first packet of a connection, it is repeated if it gets no
 /// answer.
 const REQUESTS: u8 = 3;
-const ANSWER_TIMEOUT: Duration = Duration::from_millis(1500);
 /// The same for the requests that only ask whether a device is there.
 const QUICK_REQUESTS: u8 = 2;
 const QUICK_TIMEOUT: Duration = Duration::from_millis(500);
@@ -83,13 +83,13 @@ impl Ping {
         let addresses = by_turns(addresses);
         let (&first, others) = addresses.split_first().ok_or(MeasureError::NotTried)?;
         let mut address = first;
-        let mut echo = exchange(first, self.size, REQUESTS, ANSWER_TIMEOUT, pacer).await;
+        let mut echo = exchange(first, self.size, REQUESTS, PING_TIMEOUT, pacer).await;
         if !matches!(echo, Ok(Some(_)))
             && let Some(other) = answering(others, pacer).await
         {
             address = other;
             measurement.given_up.push(first.ip());
-            echo = exchange(other, self.size, REQUESTS, ANSWER_TIMEOUT, pacer).await;
+            echo = exchange(other, self.size, REQUESTS, PING_TIMEOUT, pacer).await;
         }
         measurement.address = Some(address.ip());
         measurement.phases.failed = Some(Phase::Answer);
@@ -128,8 +128,7 @@ impl Ping {
 /// The first of these addresses that answers. They are asked at the same time.
 async fn answering(addresses: &[SocketAddr], pacer: &Pacer) -> Option<SocketAddr> {
     let asked = addresses.iter().take(OTHER_ADDRESSES_MAX);
-    let asked =
-        asked.map(|address| exchange(*address, None, QUICK_REQUESTS, ANSWER_TIMEOUT, pacer));
+    let asked = asked.map(|address| exchange(*address, None, QUICK_REQUESTS, PING_TIMEOUT, pacer));
     let position = join_all(asked).await.iter().position(|echo| matches!(echo, Ok(Some(_))))?;
     addresses.get(position).copied()
 }

@@ -100,7 +100,7 @@ impl Event {
             EventKind::Revived(name) => node(EventType::NodeRevived, name),
             EventKind::Left(name) => node(EventType::NodeLeft, name),
             EventKind::Missing(name) => Self {
-                text: Some("the mesh expects it, and it is dead".to_owned()),
+                text: Some("it is expected in the mesh, but is down".to_owned()),
                 ..node(EventType::NodeMissing, name)
             },
             EventKind::Removed(name, why) => {
@@ -108,22 +108,22 @@ impl Event {
             }
             EventKind::Forgotten(name) => node(EventType::NodeForgotten, name),
             EventKind::PathFailed(name, failure) => {
-                let text = Some("an attempt of this bot failed".to_owned());
+                let text = Some("a probe from this bot failed".to_owned());
                 Self { failure: Some(word(*failure)), text, ..node(EventType::PathFailed, name) }
             }
             EventKind::PathRecovered(name) => Self {
-                text: Some("an attempt of this bot succeeded".to_owned()),
+                text: Some("a probe from this bot succeeded".to_owned()),
                 ..node(EventType::PathRecovered, name)
             },
             EventKind::Stalled(lasted) => text(
                 EventType::BotStalled,
-                format!("the loop of this bot did not run for {}", format::seconds(*lasted)),
+                format!("this bot was paused for {}", format::seconds(*lasted)),
             ),
             EventKind::Isolated => base(EventType::BotIsolated),
             EventKind::Heard => base(EventType::BotHeard),
             EventKind::NameConflict(target) => text(
                 EventType::NameConflict,
-                format!("another living node has this name, at {target}"),
+                format!("another running node uses this name, at {target}"),
             ),
             EventKind::NameRegained => base(EventType::NameRegained),
             EventKind::NotLetIn(why) => text(EventType::JoinRefused, why.clone()),

@@ -3,10 +3,11 @@
 use canary_core::NodeName;
 use canary_insight::released::sentences;
 use canary_insight::{
-    Headline, Id, Impairment, IncidentState, SUBKINDS, Severity, Subkind, SummaryParts, Tense,
+    Headline, Id, Impairment, IncidentState, SUBKINDS, ServiceSymptom, Severity, Subkind,
+    SummaryParts, Tense,
 };
 
-use crate::json::{Culprit, Group, Incident, OrNewer, parse_time};
+use crate::json::{Culprit, FailingService, Group, Incident, OrNewer, parse_time};
 
 impl Incident {
     /// `None` if it has none, or one of a newer release.
@@ -28,6 +29,7 @@ impl Incident {
             impairment: Impairment::ALL
                 .into_iter()
                 .find(|one| parts.service_fault.as_deref() == Some(one.as_str())),
+            service: parts.service.and_then(FailingService::parse),
             found: parts.found,
             summary_without_silence: parts.summary_without_silence,
             network: self.network.clone(),
@@ -92,6 +94,14 @@ impl Culprit {
             }
             Self::Target { target } => Typed::Target(target.clone()),
         })
+    }
+}
+
+impl FailingService {
+    /// `None` if the symptom comes from a newer release.
+    fn parse(self) -> Option<canary_insight::FailingService> {
+        let symptom = ServiceSymptom::ALL.into_iter().find(|one| one.as_str() == self.symptom)?;
+        Some(canary_insight::FailingService { name: self.name, count: self.count, symptom })
     }
 }
 

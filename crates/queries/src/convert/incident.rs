@@ -4,8 +4,8 @@ use canary_core::{NodeName, Wall};
 use canary_insight::{Culprit as Blamed, Group as Nodes, Kind, Severity, Subkind, SummaryParts};
 
 use crate::json::{
-    AffectedServices, Culprit, ExplainedPairs, Gap, Group, Incident, IncidentParts, LossyPart,
-    OrNewer, RouteLoss, WaitingFinding, time,
+    AffectedServices, Culprit, ExplainedPairs, FailingService, Gap, Group, Incident, IncidentParts,
+    LossyPart, OrNewer, RouteLoss, WaitingFinding, time,
 };
 
 impl Incident {
@@ -100,6 +100,11 @@ impl IncidentParts {
             sides: parts.sides.clone(),
             side_may_be_down: parts.side_may_be_down,
             service_fault: parts.impairment.map(|impairment| impairment.as_str().to_owned()),
+            service: parts.service.as_ref().map(|service| FailingService {
+                name: service.name.clone(),
+                count: service.count,
+                symptom: service.symptom.as_str().to_owned(),
+            }),
             found: parts.found.clone(),
             summary_without_silence: parts.summary_without_silence.clone(),
             breaks: parts.breaks.iter().copied().map(time).collect(),

@@ -183,7 +183,7 @@ pub struct ChartSubject {
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(default)]
 pub struct IncidentParts {
-    /// The lost packets, such as `5% of the packets from zone a to zone b`.
+    /// The lost packets, such as `5% of packets from zone a to zone b`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub loss: Option<String>,
     /// The latency, such as `about 80 ms instead of 1.5 ms`.
@@ -199,6 +199,9 @@ pub struct IncidentParts {
     /// or `dead_address`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub service_fault: Option<String>,
+    /// The services whose checks fail, as the headline names them.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub service: Option<FailingService>,
     /// The part of `advice` that stays true after the repair: the router or gateway at which packets
     /// ended, or the reason for a refusal.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -209,6 +212,18 @@ pub struct IncidentParts {
     /// When the breaks of the pulse began that `evidence` describes.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub breaks: Vec<String>,
+}
+
+/// The services of an incident, and what's wrong with them.
+#[derive(Clone, Debug, Deserialize, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct FailingService {
+    /// Such as `db and web`, or `the gateway 10.0.0.1`.
+    pub name: String,
+    /// How many services the name stands for.
+    pub count: usize,
+    /// `down`, `failing`, `intermittent`, `unreachable`, `open` or `unmeasured`.
+    pub symptom: String,
 }
 
 /// The cause of the problem: nodes, paths or a join target.

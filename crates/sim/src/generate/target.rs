@@ -122,13 +122,14 @@ impl Event {
     fn words(self) -> Option<&'static str> {
         Some(match self {
             Self::None | Self::ShortLoss | Self::Move(0) => return None,
-            Self::Loss => "of the packets",
-            Self::Errors(..) => " failed ",
-            Self::DeadAddress => "the address 198.51.100.9 of",
+            Self::Loss => "of packets",
+            Self::Errors(..) => " of requests ",
+            Self::DeadAddress => "The address 198.51.100.9 of",
             Self::Move(_) => "new address 198.51.100.9",
-            Self::SlowLookUp => "the look-up of",
-            Self::SlowServer => "slow to answer",
-            Self::Outage(_) => "has failed for",
+            Self::SlowLookUp => "DNS lookups of",
+            Self::SlowServer => "Responses from",
+            Self::Outage(Failure::Timeout) => "have been timing out from",
+            Self::Outage(_) => "have been failing from",
         })
     }
 

@@ -134,6 +134,7 @@ impl LastingSearch<'_> {
         let began = self.snapshot.now.time.back(fit.quiet() + harm.activity.span);
         Some(LastingFault {
             share: loss.rate,
+            lost: fit.bad,
             since: Some(loss.since.min(began)),
             latest: Some(loss.latest),
             does_harm: !fit.is_over() && !harm.has_faded(tolerance),
@@ -328,6 +329,7 @@ impl LastingFault {
             labels: cause.labels.clone(),
             direction: cause.direction,
             share: cause.rate,
+            lost: 0.0,
             path_count: cause.edges.len(),
             since: None,
             latest: None,

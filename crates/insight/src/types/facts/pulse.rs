@@ -224,6 +224,8 @@ pub(crate) struct LastingFault {
     pub(crate) direction: Direction,
     /// The share of the beats that are lost, or of the connections whose bursts are bad.
     pub(crate) share: f64,
+    /// How many beats were lost. This limits the precision of `share`.
+    pub(crate) lost: f64,
     /// How many of its connections have a result.
     pub(crate) path_count: usize,
     /// When it began. Only a loss shows this.

@@ -3,13 +3,13 @@
 use canary_core::{CheckKind, Failure};
 
 use super::{error_text, service, site_advice};
-use crate::format::{count, inflect, list, rounded_latency, rounded_percent};
+use crate::format::{capitalized, count, list, no_ping_reply, rate, rounded_latency};
 use crate::model::limits::CHECKS_LISTED;
 use crate::types::facts::service_check::{
     CheckLocation, Delay, ImpairedCheck, ImpairedChecks, RecentResults,
 };
 use crate::types::incident::Impairment;
-use crate::wording::rates::loss_percent;
+use crate::wording::rates::{SHARE_MAX, packet_loss};
 use crate::wording::sentence::Draft;
 
 pub(super) fn describe(ImpairedChecks { impairment, all }: &ImpairedChecks) -> Draft {
@@ -22,44 +22,46 @@ pub(super) fn describe(ImpairedChecks { impairment, all }: &ImpairedChecks) -> D
     let hosts = hosts(first);
     let mut advice = advice(*impairment, first, all.len());
     if let Some(address) = first.signs.new_address {
-        advice = format!("{} has the new address {address}; {advice}", first.check.host());
+        advice = format!("{} has moved to the new address {address}. {advice}", first.check.host());
     }
     let bad: f64 = all.iter().map(|one| one.results.failed).sum();
     let share = bad / all.iter().map(|one| one.results.all).sum::<f64>();
     let mut draft = match first.delay {
         None if *impairment == Impairment::Errors => {
-            let percent = loss_percent(share, 1.0);
-            let head = format!(
-                "about {} of the requests of {hosts} to {subject} have failed",
-                rounded_percent(percent)
-            );
+            let share = rate(share.min(SHARE_MAX), bad);
+            let head =
+                format!("About {share} of requests from {hosts} to {subject} have been failing");
             let mut draft = Draft::new(head, advice);
             draft.detail.extend(first.signs.error.map(|error| error_text(&first.check, error)));
             draft
         }
         None if *impairment == Impairment::DeadAddress => Draft::new(
-            format!("{} of {subject} has not worked for {hosts}", dead_address(first)),
+            format!(
+                "{} of {subject} has been unreachable from {hosts}",
+                capitalized(dead_address(first))
+            ),
             advice,
         ),
         None => {
-            let share = format!("{} of the packets", rounded_percent(loss_percent(share, 2.0)));
-            let head = format!("about {share} between {hosts} and {subject} have been lost");
+            let share = format!("{} of packets", rate(packet_loss(share, 2.0), bad));
+            let head = format!("About {share} between {hosts} and {subject} have been lost");
             let mut draft = Draft::new(head, advice);
             draft.loss = Some(format!("{share} between {hosts} and {title}"));
-            draft.detail = if first.has_limit { "more than its limit" } else { "" }.to_owned();
+            let mut details = Vec::from_iter(first.has_limit.then(|| "above its limit".to_owned()));
+            if first.check.kind() == CheckKind::Ping {
+                details.push(no_ping_reply());
+            }
+            draft.detail = details.join("; ");
             draft
         }
         Some(delay) => {
             let latency = latency(delay, first.has_limit);
-            let has = inflect(all.len(), "has", "have");
             let head = if *impairment == Impairment::SlowPath && !first.has_limit {
-                format!(
-                    "the network between {hosts} and {subject} has been slow, {latency} for a round trip,"
-                )
+                format!("Round trips between {hosts} and {subject} have been taking {latency}")
             } else if *impairment == Impairment::SlowLookUp {
-                format!("the look-up of {subject} has been slow for {hosts}, {latency},")
+                format!("DNS lookups of {subject} from {hosts} have been taking {latency}")
             } else {
-                format!("{subject} {has} been slow to answer {hosts}, {latency},")
+                format!("Responses from {subject} to {hosts} have been taking {latency}")
             };
             let mut draft = Draft::new(head, advice);
             draft.latency = Some(latency);
@@ -69,7 +71,10 @@ pub(super) fn describe(ImpairedChecks { impairment, all }: &ImpairedChecks) -> D
     draft.impairment = Some(*impairment);
     draft.evidence.extend(all.iter().take(CHECKS_LISTED).map(|one| evidence(*impairment, one)));
     if all.len() > CHECKS_LISTED {
-        draft.evidence.push(format!("{} alike", count(all.len() - CHECKS_LISTED, "more check")));
+        draft.evidence.push(format!(
+            "{} with the same problem",
+            count(all.len() - CHECKS_LISTED, "more check")
+        ));
     }
     draft
 }
@@ -89,9 +94,9 @@ fn dead_address(one: &ImpairedCheck) -> String {
 fn hosts(one: &ImpairedCheck) -> String {
     match (&one.scope, &one.hosts[..]) {
         (_, [host]) => host.to_string(),
-        (CheckLocation::Service, _) => "all hosts".to_owned(),
+        (CheckLocation::Service, _) => "all nodes".to_owned(),
         (CheckLocation::Label(label), _) => label.replacen('=', " ", 1),
-        (_, hosts) => format!("{} ({})", count(hosts.len(), "host"), list(hosts)),
+        (_, hosts) => format!("{} ({})", count(hosts.len(), "node"), list(hosts)),
     }
 }
 
@@ -99,15 +104,15 @@ fn hosts(one: &ImpairedCheck) -> String {
 fn evidence(impairment: Impairment, one: &ImpairedCheck) -> String {
     let RecentResults { failed, all } = one.results;
     let flaw = match one.delay {
-        Some(delay) => format!("measurements took {}", latency(delay, one.has_limit)),
+        Some(delay) => format!("attempts took {}", latency(delay, one.has_limit)),
         None if impairment == Impairment::Errors => "requests failed".to_owned(),
         None if impairment == Impairment::DeadAddress => {
-            format!("measurements gave up {}", dead_address(one))
+            format!("attempts gave up on {}", dead_address(one))
         }
         None => "round trips lost a packet".to_owned(),
     };
-    let hosts = format!("{} of {} hosts", one.hosts.len(), one.measured);
-    format!("{} for {hosts}: {failed} of {all:.0} {flaw}", one.check)
+    let hosts = format!("{} of {} nodes", one.hosts.len(), one.measured);
+    format!("{} from {hosts}: {failed} of {all:.0} {flaw}", one.check)
 }
 
 /// If two causes cannot be told apart, it names both.
@@ -116,41 +121,43 @@ fn advice(impairment: Impairment, first: &ImpairedCheck, checks: usize) -> Strin
     let is_of_path = impairment != Impairment::SlowAnswer;
     let advice = match impairment {
         _ if first.is_of_site => return site_advice(&first.hosts),
-        Impairment::SlowLookUp => "look at the name servers",
+        Impairment::SlowLookUp => "Check the DNS servers",
         Impairment::DeadAddress => {
-            "another address works, but clients may wait or fail; look at that server and the path to it, or remove the address from the name"
+            "Another address works, but clients may hang or fail. Check that server and the path to it, or remove the address from DNS"
         }
         Impairment::Errors if first.signs.error.is_some_and(|of| of.failure == Failure::Dns) => {
-            "look at the name servers"
+            "Check the DNS servers"
         }
         Impairment::Errors if first.signs.error.is_some_and(|of| of.failure.is_answer()) => {
-            "look at the server, and at each backend behind it"
+            "Check the server, and each backend behind it"
         }
         Impairment::SlowAnswer if first.has_round_trip && first.signs.may_hide_loss => {
-            "small packets pass in time; look at the server; a link that drops its large packets looks the same"
+            "Small packets get through quickly, so check the server. A link that drops large packets would look the same"
         }
         Impairment::SlowAnswer if first.has_round_trip => {
-            "the network to it is fine; look at the server, and at the services behind it"
+            "The network is fine, so check the server and the services it depends on"
         }
         _ if is_of_path && first.scope != CheckLocation::Service => {
-            "other hosts do not suffer; look at the path from there"
+            "Other nodes aren't affected, so check the path from there"
         }
-        _ if is_of_path && checks > 1 => "look at the links that they share",
+        _ if is_of_path && checks > 1 => "Check the links that they share",
         Impairment::Loss => match kind {
-            CheckKind::Ping => "look at the links to it, and at its limit for pings",
+            CheckKind::Ping => "Check the links to it, and whether it rate-limits pings",
             CheckKind::Dns | CheckKind::NameServer => {
-                "look at the links to the name server, and at whether it drops questions; a slow one that answers only the repeat looks the same"
+                "Check the links to the DNS server, and whether it drops queries. A slow server that only answers the retry would look the same"
             }
             _ if first.has_round_trip => {
-                "look at the links to it; a full accept queue of the server, or of a proxy in front of it, looks the same"
+                "Check the links to it. A full accept queue on the server or its proxy would look the same"
             }
-            _ => "look at the links to the proxy; a full accept queue of the proxy looks the same",
+            _ => {
+                "Check the links to the proxy. A full accept queue on the proxy would look the same"
+            }
         },
         Impairment::SlowPath if kind == CheckKind::Ping => {
-            "look at the links to it; a busy device looks the same"
+            "Check the links to it. A busy device would look the same"
         }
-        Impairment::SlowPath if !first.has_limit => "look at the links to it",
-        _ => "look at the server, and at the network to it",
+        Impairment::SlowPath if !first.has_limit => "Check the links to it",
+        _ => "Check the server and the network path to it",
     };
     advice.to_owned()
 }
