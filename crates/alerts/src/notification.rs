@@ -159,10 +159,9 @@ impl Notification {
         }
     }
 
-    /// The text that follows the headline, without repeating it.
+    /// The text that follows the headline.
     pub fn details(&self, now: Wall) -> String {
-        // A partition's headline differs from its incident's.
-        wording::details(&self.incident, self.past_headline.is_none(), now)
+        wording::details(&self.incident, now)
     }
 
     /// Whether this opens its alert or raises it to critical.

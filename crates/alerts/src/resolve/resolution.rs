@@ -1,7 +1,8 @@
 //! Words an alert's resolution.
 //!
-//! The resolution repeats the opening headline. If that headline names something that isn't this
-//! alert's, or that's still down, the resolution lists what has recovered instead.
+//! If hosts or services are known to be back, the headline says so. Otherwise it repeats the opening
+//! headline in the past tense, unless that names something that isn't this alert's or that's still
+//! down. In that case, it lists what has recovered.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -12,11 +13,20 @@ use canary_insight::service_check::culprit_of;
 use canary_insight::{Course, Culprit, IncidentState, Kind, Severity, Subkind, blame};
 
 use crate::ledger::alert::{Alert, Summary};
-use crate::notification::wording::{add_still_down, describe_earlier_outage};
+use crate::notification::wording::{add_still_down, describe_earlier_outage, recovery_headline};
 use crate::notification::{MessageKind, Notification, undiagnosed};
 use crate::round::impact::Impact;
 use crate::round::{Round, is_current};
 use crate::types::component::{Component, ComponentId};
+
+/// Why an alert resolves.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Ending {
+    /// A bot has seen the fault end.
+    Recovery,
+    /// A host was removed, or no bot knows of the fault any more.
+    Unconfirmed,
+}
 
 /// The hosts and checks of an alert.
 struct OwnComponents<'a> {
@@ -33,6 +43,7 @@ pub(crate) fn compose(
     alert: &Alert,
     opening: &[Arc<IncidentState>],
     until: Wall,
+    ending: Ending,
     round: &Round<'_>,
 ) -> Notification {
     let mut end = Notification::of_alert(alert, opening.to_vec(), MessageKind::Ended);
@@ -60,7 +71,15 @@ pub(crate) fn compose(
     if end.incident.subkind == Some(Subkind::CheckFailed) && !checks.is_empty() {
         Arc::make_mut(&mut end.incident).checks = checks.into_iter().cloned().collect();
     }
-    end.close(until, &lasting_impairments(alert, round));
+    let rest = lasting_impairments(alert, round);
+    end.close(until, &rest);
+    let is_all_clear = ending == Ending::Recovery && !own.has_rest && rest.is_empty();
+    if is_all_clear
+        && was_down(&end.incident)
+        && let Some(headline) = recovery_headline(&own.recovered)
+    {
+        end.headline = headline;
+    }
     // A bot that was cut off listed all other nodes, even though they may have been healthy.
     if end.incident.kind != Kind::HostCutOff {
         end.note_recovered(&[own.recovered, own.stragglers].concat());
@@ -69,6 +88,15 @@ pub(crate) fn compose(
         add_still_down(Arc::make_mut(&mut end.incident));
     }
     end
+}
+
+/// Whether an incident blames hosts or services themselves, and not the paths to them.
+fn was_down(incident: &IncidentState) -> bool {
+    match incident.subkind {
+        None => matches!(incident.kind, Kind::NodeUnreachable | Kind::BotDown),
+        Some(Subkind::CheckFailed) => matches!(incident.culprit, Culprit::Target(_)),
+        Some(_) => false,
+    }
 }
 
 impl<'a> OwnComponents<'a> {

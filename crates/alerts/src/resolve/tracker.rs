@@ -8,6 +8,7 @@ use canary_insight::clock::ClockStep;
 use canary_insight::limits::{CLOSE_AFTER, RECOVERY_TIME, RESUMED_WITHIN};
 use canary_insight::{COUNTING_WINDOW, Course, IncidentState, Kind, Severity, blame};
 
+use super::resolution::Ending;
 use super::symptoms::{Match, Symptoms};
 use super::{alertmanager, recovery, resolution};
 use crate::down::isolation::Isolation;
@@ -290,7 +291,10 @@ impl Tracker {
         if is_unknown {
             until = until.max(round.wall(self.known_at));
         }
-        let mut end = resolution::compose(&entry.alert, &self.opening, until, round);
+        let removed = recovery::removed_hosts(&entry.alert, round);
+        let is_recovery = !is_unknown && removed.is_empty();
+        let ending = if is_recovery { Ending::Recovery } else { Ending::Unconfirmed };
+        let mut end = resolution::compose(&entry.alert, &self.opening, until, ending, round);
         if self.severity_max > entry.alert.severity && round.peers.are_all_upgraded(round.snapshot)
         {
             // A raise may have arrived even though its sender got no response.
@@ -299,7 +303,6 @@ impl Tracker {
         if is_unknown {
             add_unknown_end(Arc::make_mut(&mut end.incident));
         }
-        let removed = recovery::removed_hosts(&entry.alert, round);
         if !removed.is_empty() {
             end.is_removal = true;
             add_removed(Arc::make_mut(&mut end.incident), &removed);

@@ -39,7 +39,7 @@ pub(super) fn body(
         if let Some(before) = message.severity_before.filter(|_| !routed.is_new) {
             let severity = message.severity.as_str();
             let summary =
-                format!("Not over, but {severity} now: {}", message.incident.text.summary);
+                format!("Not resolved, but now {severity}: {}", message.incident.text.summary);
             alert["labels"]["severity"] = json!(before.as_str());
             alert["annotations"]["summary"] = json!(from.plain(&summary));
             alert["endsAt"] = time_there(now, ahead_millis);
@@ -78,7 +78,7 @@ fn alert(message: &Notification, routed: &RoutedAlert, from: &Reporter<'_>) -> V
         alert["generatorURL"] = json!(link);
     }
     if let Some((command, link)) = from.tunnel(message) {
-        alert["annotations"]["dashboard"] = json!(format!("Run {command}, and open {link}"));
+        alert["annotations"]["dashboard"] = json!(format!("Run {command}, then open {link}"));
     }
     alert
 }

@@ -13,8 +13,46 @@ const TITLE_BYTES_MAX: usize = 200;
 const SUMMARY_BYTES_MAX: usize = 1300;
 /// The longest summary that PagerDuty accepts.
 const PAGERDUTY_BYTES_MAX: usize = 1024;
-/// The flag of Discord that turns off previews of links.
-const SUPPRESS_EMBEDS: u32 = 4;
+
+/// How urgent a notification is. Each chat tool has its own way to show this.
+#[derive(Clone, Copy, Debug)]
+enum Urgency {
+    Critical,
+    Warning,
+    Resolved,
+}
+
+impl Urgency {
+    fn of(message: &Notification) -> Self {
+        match (message.kind, message.severity) {
+            (MessageKind::Ended, _) => Self::Resolved,
+            (_, Severity::Critical) => Self::Critical,
+            (_, Severity::Warning) => Self::Warning,
+        }
+    }
+
+    /// Red, yellow or green, for the tools that take a colour as a number.
+    fn rgb(self) -> u32 {
+        match self {
+            Self::Critical => 0x00e0_1e5a,
+            Self::Warning => 0x00ec_b22e,
+            Self::Resolved => 0x002e_b67d,
+        }
+    }
+
+    fn hex(self) -> String {
+        format!("#{:06x}", self.rgb())
+    }
+
+    /// The name of the colour in an Adaptive Card.
+    fn card_colour(self) -> &'static str {
+        match self {
+            Self::Critical => "attention",
+            Self::Warning => "warning",
+            Self::Resolved => "good",
+        }
+    }
+}
 
 /// A message for people: state and subject, then the details, then links.
 pub(super) struct Notice<'a> {
@@ -37,11 +75,11 @@ impl<'a> Notice<'a> {
         };
         let subject = &message.headline;
         let mut summary = cut(from.plain(&message.details(from.now())), SUMMARY_BYTES_MAX);
-        let mut links = Vec::from_iter(from.link(message).map(|link| ("Open the page", link)));
+        let mut links = Vec::from_iter(from.link(message).map(|link| ("Open dashboard", link)));
         if let Some((command, link)) = from.tunnel(message) {
             let hint = format!(" From outside the cluster, first run: {command}");
             summary = cut(summary, SUMMARY_BYTES_MAX.saturating_sub(hint.len())) + &hint;
-            links.push(("Open it through port-forward", link));
+            links.push(("Open through port-forward", link));
         }
         links.push(("Runbook", runbook_url(incident)));
         Self {
@@ -77,16 +115,28 @@ impl<'a> Notice<'a> {
         let plain = |text: &str| json!({ "type": "plain_text", "text": text, "emoji": false });
         json!({
             "text": self.text("", &links),
-            "blocks": [
-                { "type": "header", "text": plain(&cut(self.title.clone(), 150)) },
-                { "type": "section", "text": plain(&self.summary) },
-                { "type": "section", "text": { "type": "mrkdwn", "text": links } },
-            ],
+            "blocks": [{ "type": "header", "text": plain(&cut(self.title.clone(), 150)) }],
+            "attachments": [{
+                "color": Urgency::of(self.message).hex(),
+                "blocks": [
+                    { "type": "section", "text": plain(&self.summary) },
+                    { "type": "section", "text": { "type": "mrkdwn", "text": links } },
+                ],
+            }],
         })
     }
 
     pub(super) fn for_mattermost(&self) -> Value {
-        json!({ "text": self.text("**", &self.links(|text, url| format!("[{text}]({url})"))) })
+        let (title, summary) = self.without_markdown();
+        let links = self.links(|text, url| format!("[{text}]({url})"));
+        json!({
+            "text": format!("**{title}**"),
+            "attachments": [{
+                "color": Urgency::of(self.message).hex(),
+                "fallback": summary,
+                "text": format!("{summary}\n{links}"),
+            }],
+        })
     }
 
     /// Google Chat refuses fields that it does not know.
@@ -94,11 +144,17 @@ impl<'a> Notice<'a> {
         json!({ "text": self.text("*", &self.links(|text, url| format!("<{url}|{text}>"))) })
     }
 
+    /// Discord shows no previews of the links in an embed.
     pub(super) fn for_discord(&self) -> Value {
+        let (title, summary) = self.without_markdown();
+        let links = self.links(|text, url| format!("[{text}]({url})"));
         json!({
-            "content": self.text("**", &self.links(|text, url| format!("[{text}]({url})"))),
+            "content": format!("**{title}**"),
+            "embeds": [{
+                "color": Urgency::of(self.message).rgb(),
+                "description": format!("{summary}\n{links}"),
+            }],
             "allowed_mentions": { "parse": [] },
-            "flags": SUPPRESS_EMBEDS,
         })
     }
 
@@ -112,7 +168,13 @@ impl<'a> Notice<'a> {
             "type": "AdaptiveCard",
             "version": "1.2",
             "body": [
-                { "type": "TextBlock", "text": title, "weight": "bolder", "wrap": true },
+                {
+                    "type": "TextBlock",
+                    "text": title,
+                    "weight": "bolder",
+                    "color": Urgency::of(self.message).card_colour(),
+                    "wrap": true,
+                },
                 { "type": "TextBlock", "text": summary, "wrap": true },
             ],
             "actions": self.links.iter().map(open).collect::<Vec<_>>(),
@@ -146,10 +208,10 @@ impl<'a> Notice<'a> {
 
     /// The headers and the body. The body is plain text.
     pub(super) fn for_ntfy(&self) -> (Vec<(&'static str, String)>, String) {
-        let (priority, tag) = match (self.message.kind, self.message.severity) {
-            (MessageKind::Ended, _) => ("2", "white_check_mark"),
-            (_, Severity::Critical) => ("5", "rotating_light"),
-            (_, Severity::Warning) => ("3", "warning"),
+        let (priority, tag) = match Urgency::of(self.message) {
+            Urgency::Resolved => ("2", "white_check_mark"),
+            Urgency::Critical => ("5", "rotating_light"),
+            Urgency::Warning => ("3", "warning"),
         };
         let title = match self.title.is_ascii() && !self.title.contains("=?") {
             true => self.title.clone(),

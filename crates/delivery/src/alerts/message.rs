@@ -131,10 +131,10 @@ pub(super) fn cut(mut text: String, bytes_max: usize) -> String {
 /// A message about an incident that does not exist.
 pub(super) fn test(kind: MessageKind, node: &NodeName, now: Wall) -> Notification {
     let summary = match kind {
-        MessageKind::Ended => format!("The test alert of canary-bot on {node} has ended."),
-        _ => format!("This is a test alert of canary-bot on {node}. Nothing is wrong."),
+        MessageKind::Ended => format!("The test alert from canary-bot on {node} has ended."),
+        _ => format!("This is a test alert from canary-bot on {node}. Nothing is wrong."),
     };
-    let evidence = vec!["canary-bot alert test was run".to_owned()];
+    let evidence = vec!["someone ran canary-bot alert test".to_owned()];
     let incident = IncidentState {
         culprit: Culprit::Target("test".to_owned()),
         closed: (kind == MessageKind::Ended).then_some(now),

@@ -213,6 +213,11 @@ fn with_token(url: &str) -> AlertReceiver {
     AlertReceiver::new(url).unwrap().secured(Live::new(tokens), Live::default())
 }
 
+/// The colour that goes with the title of a test alert: yellow, or green once it's resolved.
+fn colour(title: &Value) -> &'static str {
+    if title.as_str().unwrap().contains("Resolved") { "#2eb67d" } else { "#ecb22e" }
+}
+
 /// The text that a tool shows, with its links. It panics if the request breaks a rule of the
 /// page that docs/reference/receivers.md names for the tool.
 fn shown(format: &str, got: &Got) -> String {
@@ -228,18 +233,32 @@ fn shown(format: &str, got: &Got) -> String {
     };
     match format {
         "slack" => {
-            let body = only(&["text", "blocks"]);
-            let blocks = body["blocks"].as_array().unwrap().iter().map(|block| {
+            let body = only(&["text", "blocks", "attachments"]);
+            let attachment = &body["attachments"][0];
+            assert_eq!(attachment["color"], colour(&body["text"]));
+            let blocks = [&body["blocks"], &attachment["blocks"]];
+            let blocks = blocks.into_iter().flat_map(|all| all.as_array().unwrap()).map(|block| {
                 text(&block["text"]["text"], if block["type"] == "header" { 150 } else { 3000 })
             });
             blocks.collect::<Vec<_>>().join("\n") + &text(&body["text"], 4000)
         }
-        "mattermost" => text(&only(&["text"])["text"], 16383),
+        "mattermost" => {
+            let body = only(&["text", "attachments"]);
+            let attachment = &body["attachments"][0];
+            assert_eq!(attachment["color"], colour(&body["text"]));
+            text(&attachment["fallback"], 16383);
+            text(&body["text"], 16383) + "\n" + &text(&attachment["text"], 16383)
+        }
         "google-chat" => text(&only(&["text"])["text"], 4096),
         "discord" => {
-            let body = only(&["content", "allowed_mentions", "flags"]);
+            let body = only(&["content", "allowed_mentions", "embeds"]);
             assert_eq!(body["allowed_mentions"], json!({ "parse": [] }));
-            text(&body["content"], 2000)
+            let embed = &body["embeds"][0];
+            assert_eq!(
+                format!("#{:06x}", embed["color"].as_u64().unwrap()),
+                colour(&body["content"])
+            );
+            text(&body["content"], 2000) + "\n" + &text(&embed["description"], 4096)
         }
         "teams" => {
             let body = only(&["type", "attachments"]);
