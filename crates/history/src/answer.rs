@@ -207,7 +207,9 @@ impl Case<'_> {
         if let Some(Incident { summary, .. }) = breaks.next().filter(|_| !is_longer) {
             let more = match breaks.count() {
                 0 => String::new(),
-                more => format!(" It is the longest of {} breaks in this period.", more + 1),
+                more => {
+                    format!(" That was the longest of {} interruptions in this period.", more + 1)
+                }
             };
             let incident =
                 causes.next().map(|of| format!(" There was an incident: {}", of.summary));
@@ -241,7 +243,7 @@ impl Case<'_> {
             return Some(format!("{unmeasured}.{}", cause.unwrap_or_default()));
         }
         if let Some(busy) = self.of_kinds(&[Busy]) {
-            return Some(format!("a host could not measure well: {}", busy.summary));
+            return Some(format!("a host was too busy to measure reliably. {}", busy.summary));
         }
         if let Some(fault) = self.fault.filter(|fault| fault.cause == Answer::Unknown) {
             return Some(format!("{}.", fault.words));
@@ -258,7 +260,9 @@ impl Case<'_> {
             LargeLost | Break | Paused | BotDown | Host | Busy | Other => false,
         };
         let words = &self.incidents.iter().find(is_open)?.summary;
-        Some(format!("the probes between {source} and {target} show no fault, but {words}"))
+        Some(format!(
+            "the probes between {source} and {target} show no fault, but there was an incident: {words}"
+        ))
     }
 
     /// The fault of the pair as a sentence, or the incident that names its cause.
@@ -275,20 +279,26 @@ impl Case<'_> {
             format!("new TCP connections to {}", port.as_deref().unwrap_or("the mesh port"));
         let by_probes = noticeable.map(|noticeable| noticeable.break_of.as_secs());
         let breaks = match (by_probes, unwatched(self.question)) {
-            (None, _) => "Short breaks".to_owned(),
-            (Some(seconds), None) => format!("Breaks under {seconds} s"),
+            (None, _) => "brief interruptions".to_owned(),
+            (Some(seconds), None) => format!("interruptions under {seconds} s"),
             (Some(seconds), Some(unwatched)) => {
-                tested += ", and held connections of both hosts";
+                tested += ", and both hosts' long-lived connections";
                 let and = if unwatched.is_empty() { "" } else { ", and " };
                 let times = spell(self.question, &unwatched);
-                format!("Breaks under 0.2 s ({seconds} s on this path alone{and}{times})")
+                format!(
+                    "interruptions under 0.2 s ({seconds} s if only this path was affected{and}{times})"
+                )
             }
         };
         let back = if self.back.samples.is_empty() { " the opposite direction," } else { "" };
-        let untested = format!("{breaks},{back} other ports and throughput were not tested.");
+        let untested = format!("They don't cover {breaks},{back} other ports or throughput.");
         match self.other_cause() {
-            Some(cause) => format!("Not the network: {cause} The test was {tested}. {untested}"),
-            None => format!("Not the network, as far as it was tested: {tested}. {untested}"),
+            Some(cause) => {
+                format!("Not the network: {cause} The probes tested {tested}. {untested}")
+            }
+            None => format!(
+                "Not the network, as far as the probes can tell. They tested {tested}. {untested}"
+            ),
         }
     }
 }
@@ -336,11 +346,11 @@ fn unmeasured(question: &Question<'_>, there: &History, gaps: &[Range<Wall>]) ->
     let stop = stops.and_then(|stops| stops.last().copied());
     let words = match stop {
         Some(stop) => format!(
-            "{source} did not measure {target} {}, because the bot of {target} was stopped at {}",
+            "{source} didn't probe {target} {}, because the bot on {target} was stopped at {}",
             spell(question, gaps),
             question.time(stop, true)
         ),
-        None => format!("no record of {source} {}", spell(question, gaps)),
+        None => format!("there's no data from {source} {}", spell(question, gaps)),
     };
     (stop.is_some(), words)
 }

@@ -246,7 +246,7 @@ impl Inquiry {
             finding.cause = Answer::Unknown;
             finding.gaps.clear();
             finding.sentence = format!(
-                "Unknown: the pair of {source} and {target} is not required in either direction, so it is not measured."
+                "Unknown: the reachability rules don't require the path between {source} and {target}, so it isn't measured."
             );
         } else if self.required == Required::OneWay {
             finding.sentence +=
@@ -258,9 +258,9 @@ impl Inquiry {
         let Range { start, end } = self.period;
         if self.is_shortened {
             let begin = when::clock(start, Minute::of(start).start() != start);
-            finding.sentence += &format!(" The record begins at {begin}.");
+            finding.sentence += &format!(" The data starts at {begin}.");
         } else if !finding.gaps.is_empty() && when::date(end) != when::date(now) {
-            finding.sentence += &format!(" The period begins on {}.", when::date(start));
+            finding.sentence += &format!(" The period starts on {}.", when::date(start));
         }
     }
 }

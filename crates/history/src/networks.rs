@@ -23,12 +23,15 @@ pub fn weigh_networks(
     let worst = worst.filter(|worst| weight(worst.cause) > weight(cause));
     let mut sentence = match worst {
         Some(NetworkAnswer { network, sentence, .. }) => {
-            format!("{sentence} That is the network {network}. The main network {}.", state(cause))
+            format!(
+                "{sentence} That was on the {network} network. The main network {}.",
+                state(cause)
+            )
         }
         None => sentence,
     };
     for other in further.iter().filter(|one| worst.is_none_or(|of| of.network != one.network)) {
-        sentence += &format!(" The network {} {}.", other.network, state(other.cause));
+        sentence += &format!(" The {} network {}.", other.network, state(other.cause));
     }
     (worst.map_or(cause, |worst| worst.cause), sentence)
 }
@@ -44,7 +47,7 @@ fn weight(cause: Answer) -> u8 {
 fn state(cause: Answer) -> &'static str {
     match cause {
         Answer::NotNetwork => "shows no fault",
-        Answer::Unknown => "cannot be judged",
-        Answer::Network => "had a fault, too",
+        Answer::Unknown => "is inconclusive",
+        Answer::Network => "also had a fault",
     }
 }

@@ -302,8 +302,8 @@ impl Quality {
             self.figures.ways[way].add(pair.counts);
             self.figures.worst = self.figures.worst.max(pair.worst.map(LatencyCode::decode));
             self.medians.add(&pair.medians);
+            self.zones.add_counts([source, &target], pair.counts);
             if let Some(zones) = self.zones.of([source, &target]) {
-                zones.counts.add(pair.counts);
                 zones.medians.add(&pair.medians);
             }
             let Counts { failures, losses, .. } = pair.counts;

@@ -25,7 +25,9 @@ pub struct ZoneFigures {
     pub(crate) measured: u64,
     /// The part of them in which it was down or had a short break.
     pub(crate) unavailable: Duration,
-    pub(crate) counts: Counts,
+    counts: Counts,
+    /// The packets lost from the first zone to the second, and those lost on the way back.
+    lost: [u64; 2],
     pub(crate) medians: Medians,
 }
 
@@ -52,6 +54,16 @@ impl Zones {
         Some(self.figures.entry(key).or_default())
     }
 
+    /// Adds the probes from one node to another.
+    pub(crate) fn add_counts(&mut self, [source, target]: [&NodeName; 2], counts: Counts) {
+        let is_reversed = self.positions.get(source) > self.positions.get(target);
+        let Some(figures) = self.of([source, target]) else { return };
+        let forward = usize::from(is_reversed);
+        figures.counts.add(counts);
+        figures.lost[forward] += counts.lost[0];
+        figures.lost[1 - forward] += counts.lost[1];
+    }
+
     /// All pairs of zones with a record, sorted by their names.
     pub fn all(&self) -> impl Iterator<Item = ([&str; 2], &ZoneFigures)> {
         self.figures.iter().map(|(key, figures)| (key.map(|at| self.names[at].as_str()), figures))
@@ -74,6 +86,12 @@ impl ZoneFigures {
         let Counts { attempts, failures, losses, lost: [there, back] } = self.counts;
         let answered = attempts.saturating_sub(failures) as f64;
         lost_share(there + back, 2.0 * answered).filter(|_| losses == 0 || there + back > 0)
+    }
+
+    /// The packets lost on one way, and their share. Way 0 leads from the first zone to the second.
+    pub fn lost(&self, way: usize) -> (u64, Option<f64>) {
+        let answered = self.counts.attempts.saturating_sub(self.counts.failures) as f64;
+        (self.lost[way], self.loss().and(lost_share(self.lost[way], answered)))
     }
 }
 

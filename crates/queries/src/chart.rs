@@ -63,7 +63,9 @@ impl Drawing {
             (Some(service), host, _) => self.add_service(service, host).await,
             (None, Some(source), Ok(target)) => self.add_pair([source, target]).await?,
             (None, ..) => {
-                let detail = format!("no check is called {target:?}; a pair needs a source, too");
+                let detail = format!(
+                    "there is no check named {target:?}; for a path, give a source as well"
+                );
                 return Err(QueryError::NotFound(detail));
             }
         }

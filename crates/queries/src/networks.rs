@@ -64,7 +64,7 @@ pub(crate) fn unrecorded(
     let ([source, target], me) = (pair, &snapshot.me.name);
     let other = bot_in(&network, &pair, snapshot).map_or("a bot there", NodeName::as_str);
     let sentence = format!(
-        "Unknown: {source} and {target} share a network of which {me} has no record; ask {other}."
+        "Unknown: {source} and {target} share a network that {me} has no data for. Ask {other} instead."
     );
     NetworkAnswer { network, cause: Answer::Unknown, sentence }
 }

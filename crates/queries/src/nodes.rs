@@ -10,8 +10,8 @@ use crate::error::QueryError;
 /// The error for a name that no node has.
 pub fn unknown(name: &str) -> QueryError {
     let groups = if name.contains('=') { ", and canary-bot report compares groups" } else { "" };
-    let lists = "canary-bot nodes or /api/v2/nodes lists all";
-    QueryError::NotFound(format!("no node is called {name:?}; {lists}{groups}"))
+    let lists = "canary-bot nodes or /api/v2/nodes lists them";
+    QueryError::NotFound(format!("there is no node named {name:?}; {lists}{groups}"))
 }
 
 /// A node that this bot knows now.
@@ -28,11 +28,11 @@ pub fn away<'a>(
     let is_here = |name| snapshot.member(name).is_some_and(|member| member.status.is_present());
     let away = names.into_iter().filter(|name| **name != snapshot.me.name && !is_here(name));
     let away: Vec<_> = away.map(NodeName::to_string).collect();
-    let [verb, whose] = if away.len() == 1 { ["does", "its"] } else { ["do", "their"] };
+    let [verb, whose] = if away.len() == 1 { ["isn't", "its"] } else { ["aren't", "their"] };
     (!away.is_empty()).then(|| {
         let names = format::list(&away);
         format!(
-            "{names} {verb} not answer now; {whose} figures are from copies, which may have gaps"
+            "{names} {verb} responding, so {whose} data comes from other nodes' copies and may have gaps"
         )
     })
 }

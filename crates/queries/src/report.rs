@@ -8,14 +8,17 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 
 use canary_core::{NodeName, Snapshot, Wall};
-use canary_history::{Figures, Quality, Record, Spans, Times, Trouble, Wanted, Zones, zone};
+use canary_history::{
+    Figures, Quality, Record, Spans, Times, Trouble, Wanted, ZoneFigures, Zones, zone,
+};
 use canary_insight::{Subkind, format};
 use futures_util::{StreamExt as _, stream};
 
 use crate::error::QueryError;
 use crate::incidents::{OPEN_BEFORE, events_of, incidents_of};
 use crate::json::{
-    NetworkReport, ReportDirection, ReportIncident, ReportPair, ReportProgress, ReportZones, time,
+    NetworkReport, ReportDirection, ReportIncident, ReportLoss, ReportPair, ReportProgress,
+    ReportZones, time,
 };
 use crate::nodes::{away, unknown};
 use crate::period::{BOTH_VIEWS_MAX, count, minutes};
@@ -30,8 +33,10 @@ use crate::stored::silences::{PastSilence, planned};
 const AT_ONCE: usize = 12;
 /// The name of a side that has no limit.
 const ALL: &str = "all nodes";
-const COUNTING: &str = "A pair is down in each second in which a probe in either direction got no answer, or was refused while the bot of its target ran. \
-    Availability is the share of the measured seconds of all pairs in which they were not down, less the short breaks that the pulse found between probes. Seconds that were not measured, or down during a silence that was set before the outage, count neither way.";
+const COUNTING: &str = "A path counts as down while probes in either direction get no response, or \
+    are refused although the target's bot is running. Availability is the share of measured time \
+    that paths were up, minus the brief interruptions that the pulse found between probes. Time \
+    without data and planned maintenance (a silence set before the outage) aren't counted.";
 
 /// Receives the progress of a report.
 pub type Progress<'a> = &'a (dyn Fn(ReportProgress) + Sync);
@@ -101,7 +106,7 @@ pub async fn check(
         match nodes.first() {
             None if *is_label => {
                 return Err(QueryError::NotFound(format!(
-                    "no node has the label {name:?}, now or in this period; canary-bot nodes or /api/v2/nodes lists all"
+                    "no node had the label {name:?} in this period; canary-bot nodes or /api/v2/nodes lists the labels"
                 )));
             }
             Some(node) if name == ALL || has_past(reading, node, layout).await => {}
@@ -113,13 +118,13 @@ pub async fn check(
     }
     if one.nodes.union(&other.nodes).count() < 2 {
         return Err(QueryError::Invalid(
-            "there is no pair: both sides have only the same node".to_owned(),
+            "both sides are the same node, so there is no path to report on".to_owned(),
         ));
     }
     if !quality.is_required_from(0) && !quality.is_required_from(1) {
         let (one, other) = (one.name, other.name);
         return Err(QueryError::Invalid(format!(
-            "no pair between {one} and {other} is required, so none is measured; canary-bot reach shows the rules"
+            "the reachability rules require no path between {one} and {other}, so nothing was measured; canary-bot reach shows the rules"
         )));
     }
     Ok(())
@@ -234,7 +239,7 @@ async fn of_pairs(
     };
     let mut notes = Vec::from_iter(report.explain_availability().map(str::to_owned));
     for name in other_networks {
-        notes.push(format!("The network {name} had incidents, and has a report of its own."));
+        notes.push(format!("The {name} network also had incidents, which are in its own report."));
     }
     notes.extend(sides.iter().filter_map(|side| namesakes(&side.name, &snapshot)));
     report.note = (!notes.is_empty()).then(|| notes.join(" "));
@@ -288,8 +293,26 @@ fn zone_rows(zones: &Zones) -> Vec<ReportZones> {
         availability_ratio: figures.availability(),
         median_seconds: figures.median().map(|median| median.as_secs_f64()),
         loss_ratio: figures.loss(),
+        losses: zone_losses(names, figures),
     });
     if zones.all().count() > 1 { rows.collect() } else { Vec::new() }
+}
+
+fn zone_losses([one, other]: [&str; 2], figures: &ZoneFigures) -> Vec<ReportLoss> {
+    let [there, back] = [0, 1].map(|way| figures.lost(way));
+    let ways = if one == other {
+        vec![([one, other], (there.0 + back.0, figures.loss()))]
+    } else {
+        vec![([one, other], there), ([other, one], back)]
+    };
+    let mut losses = Vec::new();
+    for ([source, target], (lost_packets, loss_ratio)) in ways {
+        if let Some(loss_ratio) = loss_ratio.filter(|_| lost_packets > 0) {
+            let [source, target] = [source, target].map(str::to_owned);
+            losses.push(ReportLoss { source, target, lost_packets, loss_ratio });
+        }
+    }
+    losses
 }
 
 fn pair([one, other]: &[NodeName; 2], trouble: &Trouble) -> ReportPair {

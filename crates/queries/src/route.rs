@@ -68,14 +68,14 @@ pub async fn to_service(
     }
     let problem = route.as_ref().err().map(|why| match why {
         NoTrace::UnknownTarget => {
-            "its bot does not have this check, or is of an earlier release".to_owned()
+            "its bot doesn't have this check, or runs an older version".to_owned()
         }
         why => why.to_string(),
     });
     let route = route.ok();
     NodeRoute {
         answer: route_text(source, &target, route.as_ref(), None)
-            + " A service shows no route back.",
+            + " The return route from a service can't be traced.",
         source: source.to_string(),
         target: target.to_string(),
         check: Some(check.to_string()),

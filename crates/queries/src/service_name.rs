@@ -40,7 +40,7 @@ impl Service {
         let paths: BTreeSet<_> = called.iter().map(|(check, _)| target_name(check)).collect();
         if paths.len() > 1 {
             return Err(QueryError::Invalid(format!(
-                "{} checks are called {name:?}; ask with one of these texts: {}",
+                "{} checks are named {name:?}; use one of these instead: {}",
                 called.len(),
                 choices(&called)
             )));
@@ -64,7 +64,7 @@ pub fn namesakes(name: &str, snapshot: &Snapshot) -> Option<String> {
     called.retain(|(check, _)| check.name() == Some(name));
     (!called.is_empty()).then(|| {
         format!(
-            "This is about the node {name}; for the check of that name, ask with {}.",
+            "This is about the node {name}. For the check with the same name, use {}.",
             choices(&called)
         )
     })

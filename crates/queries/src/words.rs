@@ -46,9 +46,9 @@ impl Fact {
     pub fn of_breaks(breaks: &[Break]) -> Vec<Self> {
         let (earlier, latest) = breaks.split_at(breaks.len().saturating_sub(BREAKS_MAX));
         let more = (!earlier.is_empty())
-            .then(|| format!("{} earlier ones; --json has all", earlier.len()));
+            .then(|| format!("{} earlier ones (--json lists them all)", earlier.len()));
         let texts = latest.iter().map(|of| format!("{}  {}", time(&of.at), of.summary));
-        more.into_iter().chain(texts).map(|text| Self::new("break", text)).collect()
+        more.into_iter().chain(texts).map(|text| Self::new("interrupted", text)).collect()
     }
 }
 

@@ -87,7 +87,7 @@ async fn file(
     if let Some(network) = &episode.incident.network {
         reading = reading.in_network(network).ok_or_else(|| {
             Problem::not_found(format!(
-                "this incident is on the network {network}; ask a host in it"
+                "this incident is on the {network} network; ask a bot on that network"
             ))
         })?;
         Found { episode, records, .. } =
@@ -183,7 +183,7 @@ async fn latest_about(
     episodes.retain(|episode| subject.is_involved_in(episode));
     episodes.into_iter().max_by_key(|episode| episode.since).ok_or_else(|| {
         Problem::not_found(format!(
-            "{} had no incident in 31 days; canary-bot incidents lists all incidents",
+            "{} had no incident in the last 31 days; canary-bot incidents lists all incidents",
             subject.name()
         ))
     })
@@ -201,28 +201,28 @@ fn document(
     snapshot: &Snapshot,
 ) -> String {
     let utc = |at: Wall| format!("{} UTC", when::date_time(at));
-    let end = until.map_or_else(|| "not yet".to_owned(), utc);
+    let end = until.map_or_else(|| "still open".to_owned(), utc);
     let lasted = format::lasted(*since, until.unwrap_or(snapshot.now.wall));
     let facts = [
-        ("Began", utc(*since)),
+        ("Started", utc(*since)),
         ("Ended", end),
-        ("Lasted", lasted),
+        ("Duration", lasted),
         ("Severity", incident.severity.clone()),
         ("Confidence", incident.confidence.clone()),
-        ("Id", incident.id.clone()),
+        ("ID", incident.id.clone()),
     ];
     let evidence: String =
         incident.evidence.iter().map(|line| format!("<li>{}", text(line))).collect();
     let mut html = format!(
-        "<p>{}</p>\n{}<h2>Evidence at the worst time</h2><ul>{evidence}</ul>\n",
+        "<p>{}</p>\n{}<h2>Evidence at its worst</h2><ul>{evidence}</ul>\n",
         text(&episode.sentence()),
         table(None, facts.map(|(name, value)| [name.to_owned(), value])),
     );
     html.extend(incident.lossy_part.as_ref().map(routers::losses));
     let clients = incident.services.as_ref().map(|of| of.nodes.clone()).unwrap_or_default();
     let sides = [
-        ("one end", &incident.pairs.sources),
-        ("other end", &incident.pairs.targets),
+        ("source", &incident.pairs.sources),
+        ("destination", &incident.pairs.targets),
         ("client", &clients),
     ];
     let hosts = sides.into_iter().flat_map(|(side, names)| {
@@ -238,7 +238,7 @@ fn document(
     });
     if sides.iter().any(|(_, names)| !names.is_empty()) {
         html +=
-            &format!("<h2>Hosts</h2>{}", table(Some(["Side", "Host", "Present address"]), hosts));
+            &format!("<h2>Hosts</h2>{}", table(Some(["Role", "Host", "Current address"]), hosts));
     }
     if let Some(history @ PairHistory { source, target, changes, .. }) = history {
         html += &format!("<h2>Measurements between {} and {}</h2>", text(source), text(target));
@@ -246,7 +246,7 @@ fn document(
         if history.check.is_none() {
             charts.push((format!("{target} → {source}"), &history.reverse_points));
         } else if !history.server_points.is_empty() {
-            charts.push((format!("The time until {target} answered"), &history.server_points));
+            charts.push((format!("Response time of {target}"), &history.server_points));
         }
         for (title, points) in charts {
             html +=
@@ -262,17 +262,18 @@ fn document(
             let state = change
                 .failure
                 .as_ref()
-                .map_or_else(|| "works".to_owned(), |how| format!("fails: {how}"));
+                .map_or_else(|| "up".to_owned(), |how| format!("down ({how})"));
             [utc(wall(&change.at)), format!("{} → {}", change.source, change.target), state]
         });
         if !changes.is_empty() {
             html += &table(Some(["Time", "Direction", "State"]), rows);
         }
     }
-    html += "<h2>Traces</h2>\n";
+    html += "<h2>Traceroutes</h2>\n";
     let mut found: Vec<_> = route.into_iter().flat_map(traces).collect();
     found.sort_by_key(|(_, trace)| wall(&trace.at));
-    let summary = route.map_or("No trace of this incident is recorded.", |route| &route.answer);
+    let summary =
+        route.map_or("No traceroute was recorded for this incident.", |route| &route.answer);
     html += &format!("<p>{}</p>\n", text(summary));
     for (source, trace) in found {
         let phase = match wall(&trace.at) {
@@ -286,7 +287,7 @@ fn document(
             let time = hop.rtt_seconds.map(|seconds| format!("{:.2} ms", seconds * 1e3));
             [
                 number.to_string(),
-                hop.address.as_deref().unwrap_or("no answer").to_owned(),
+                hop.address.as_deref().unwrap_or("no reply").to_owned(),
                 time.unwrap_or_default(),
             ]
         });
@@ -296,7 +297,7 @@ fn document(
         let is_of_pair =
             route.is_some_and(|route| [&route.source, &route.target].contains(&target));
         let instead =
-            if is_of_pair { "" } else { ", another host of the same zone, for comparison" };
+            if is_of_pair { "" } else { ", another host in the same zone, for comparison" };
         let about = format!(
             "{}, TCP from port {source_port} to {target_address}{instead}",
             utc(wall(&trace.at))
@@ -312,11 +313,14 @@ fn document(
     let by = text(&format!("{} at {}", snapshot.me.name, utc(snapshot.now.wall)));
     let probes = match history.and_then(|history| history.check.as_ref()) {
         Some(check) => {
-            format!("Each probe is one measurement of {}, and shows no direction", text(check))
+            format!(
+                "Each probe is one check of {}, which can't show the direction of a fault",
+                text(check)
+            )
         }
         None => "Each probe is a new TCP connection with one request".to_owned(),
     };
-    html += &format!("<p><small>{probes}. Written by canary-bot on {by}.</small></p>\n");
+    html += &format!("<p><small>{probes}. Generated by canary-bot on {by}.</small></p>\n");
     html::document(&incident.headline, &html)
 }
 

@@ -221,7 +221,7 @@ pub(super) async fn incident_route(
     let work = |reading| async move {
         let Found { episode, records, .. } = find(&reading, &*api.source, &id, which).await?;
         let route = route_of(&records, &episode, now)
-            .ok_or_else(|| Problem::not_found("this bot has no route of this incident"))?;
+            .ok_or_else(|| Problem::not_found("this bot recorded no route for this incident"))?;
         Ok(answer(&headers, &route))
     };
     questions.ask(DAYS_MIN, work).await

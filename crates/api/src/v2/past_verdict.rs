@@ -15,7 +15,7 @@ pub(super) fn verdict(past: &Past, snapshot: &Snapshot) -> Verdict {
     let unrecorded: Vec<_> = rows.map(|(_, (name, _))| name.to_string()).collect();
     let visible = past.nodes.len() - unrecorded.len();
     let unrecorded = Some(format::list(&unrecorded)).filter(|names| !names.is_empty());
-    let notes = unrecorded.map(|names| format!("none of {names}")).into_iter();
+    let notes = unrecorded.map(|names| format!("no data from {names}")).into_iter();
     let notes: String = notes.chain(past.away(snapshot)).map(|of| format!("; {of}")).collect();
     let (ok, failed, unknown) = past.counts();
     let (all, measured, known) = (ok + failed + unknown, ok + failed, past.nodes.len());
@@ -36,7 +36,7 @@ pub(super) fn verdict(past: &Past, snapshot: &Snapshot) -> Verdict {
             expected_pairs: all,
             measured_pairs: measured,
             not_measured: BTreeMap::from([("no_record".to_owned(), unknown)]),
-            summary: format!("{measured} of {all} pairs have a record{notes}"),
+            summary: format!("{measured} of {all} paths recorded{notes}"),
         }),
         incidents: IncidentCounts { critical, warning: past.open.len() - critical },
         left: Some(Vec::new()),
@@ -60,30 +60,34 @@ fn sentence(past: &Past) -> String {
         let summary = first.sentence();
         return match past.unexplained() {
             0 => summary,
-            many => format!("{summary} {many} other failed pairs have no incident."),
+            many => format!(
+                "{summary} {} failed without an incident.",
+                format::count(many, "other path")
+            ),
         };
     }
     let worked = match (past.count_excluded(), past.nodes.len()) {
-        (0, nodes) => format!("All {nodes} nodes reached each other"),
-        (_, nodes) if pairs == 1 => format!("The one required pair of {nodes} nodes worked"),
-        (_, nodes) => format!("All {pairs} required pairs of {nodes} nodes worked"),
+        (0, nodes) => format!("All {nodes} nodes could reach each other"),
+        (_, nodes) if pairs == 1 => format!("The one required path between {nodes} nodes worked"),
+        (_, nodes) => format!("All {pairs} required paths between {nodes} nodes worked"),
     };
     match (failed, unknown) {
-        _ if pairs == 0 || unknown == pairs => "There is no record of this time.".to_owned(),
+        _ if pairs == 0 || unknown == pairs => "There's no data for this time.".to_owned(),
         (0, 0) if past.has_incidents => {
             format!("{worked}.")
         }
         (0, 0) => {
-            format!("{worked}, but there is no record of incidents, such as lost packets.")
+            format!("{worked}, but incidents such as packet loss weren't recorded.")
         }
         (0, unknown) => {
-            let incidents = if past.has_incidents { "" } else { ", and none of incidents" };
+            let incidents =
+                if past.has_incidents { "" } else { ", and incidents weren't recorded" };
             format!(
-                "No fault is known, but there is no record of {unknown} of {pairs} pairs{incidents}."
+                "No known faults, but there's no data for {unknown} of {pairs} paths{incidents}."
             )
         }
         (failed, _) => {
-            format!("{failed} of {pairs} pairs failed; no incident is recorded here.")
+            format!("{failed} of {pairs} paths were failing, but this bot recorded no incident.")
         }
     }
 }

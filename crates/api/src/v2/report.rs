@@ -84,7 +84,7 @@ pub(crate) async fn report(
     let Query(Filter { source, target, month, from, to, printable }) = filter?;
     if printable && (source.is_some() || target.is_some()) {
         return Err(Problem::bad_request(
-            "a printable report is about all nodes; leave out source and target",
+            "a printable report covers all nodes; leave out source and target",
         ));
     }
     if month.is_some() && (from.is_some() || to.is_some()) {

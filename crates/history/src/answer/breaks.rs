@@ -131,7 +131,7 @@ fn spell(question: &Question<'_>, breaks: &[(Option<Wall>, &Break)]) -> Option<S
     let until = match last.ended {
         Some(at) => format!("to {}", question.time(at, true)),
         None if last.last >= *minutes(&question.period).end() => {
-            "and was not over at the end of this time".to_owned()
+            "until the end of this period".to_owned()
         }
         None => format!("to {}", question.time(last.last.plus(1).start(), false)),
     };
@@ -248,9 +248,9 @@ impl<'a> Witnesses<'a> {
         let next = known.ways.get(way + 1).and_then(|(begun, _)| *begun);
         let span = &period(begun.unwrap_or(whole.start), next.unwrap_or(whole.end));
         let network =
-            |why: &str| (Answer::Network, format!("{source} did not reach {target}{why}"));
+            |why: &str| (Answer::Network, format!("{source} couldn't reach {target}{why}"));
         let of_target = |cause, words: &str| (cause, format!("{target} {words},"));
-        let lacks = "could not measure, because it lacked descriptors, ports, memory or CPU time";
+        let lacks = "couldn't run probes, because it was short of file descriptors, ports, memory or CPU time";
         let is_of_path = self.paths.during(span).is_some();
         let is_of_node = self.nodes.during(span).is_some();
         let is_reached = reached.iter().any(|(node, at)| node == *target && span.contains(at));
@@ -260,16 +260,16 @@ impl<'a> Witnesses<'a> {
         let lacking = self.lacking.iter().zip([source, target]).find(|(when, _)| when.cover(span));
         let is_silent = !how.is_accepted
             && matches!(how.failure, Some(Failure::Timeout | Failure::Unreachable));
-        let hangs = "accepted connections, but its bot did not answer";
+        let hangs = "accepted connections, but its bot didn't respond";
         match (how.failure, lacking) {
             (Some(Failure::Local), _) => (Answer::NotNetwork, format!("{source} {lacks},")),
             (Some(Failure::Dns), _) => {
-                (Answer::Unknown, format!("{source} could not resolve the name of {target},"))
+                (Answer::Unknown, format!("{source} couldn't resolve the name of {target},"))
             }
-            (Some(Failure::Auth), _) => {
-                of_target(Answer::NotNetwork, "did not accept the credentials")
+            (Some(Failure::Auth), _) => of_target(Answer::NotNetwork, "rejected the credentials"),
+            (Some(Failure::Identity), _) => {
+                of_target(Answer::NotNetwork, "was replaced by a different node")
             }
-            (Some(Failure::Identity), _) => of_target(Answer::NotNetwork, "was another node"),
             _ if self.paused.cover(span) => {
                 (Answer::NotNetwork, format!("{source} or {target} was paused,"))
             }
@@ -279,44 +279,48 @@ impl<'a> Witnesses<'a> {
             (_, Some((_, node))) => (Answer::NotNetwork, format!("{node} {lacks},")),
             // A fault of a host does not explain that its kernel is silent.
             _ if self.hosts.cover(span) && !is_silent && how.failure != Some(Failure::Refused) => {
-                of_target(Answer::NotNetwork, "did not answer")
+                of_target(Answer::NotNetwork, "didn't respond")
             }
-            _ if self.busy.cover(span) => of_target(Answer::Unknown, "did not answer"),
+            _ if self.busy.cover(span) => of_target(Answer::Unknown, "didn't respond"),
             // The kernel accepts connections for a bot that hangs, and so does a filter that only
             // drops data.
             _ if how.is_accepted => match has_run {
                 Some(true) | None if is_reached => {
-                    network(" (connections opened, but no data came)")
+                    network(" (connections opened, but no data arrived)")
                 }
                 Some(true) => of_target(Answer::Unknown, hangs),
                 _ => of_target(Answer::NotNetwork, hangs),
             },
             // A bot that runs refuses no connection. A firewall does.
             (Some(Failure::Refused), _) => match has_run.unwrap_or(is_reached || is_of_node) {
-                true => network(" (refused, although its bot ran)"),
+                true => network(" (refused, although its bot was running)"),
                 false
                     if is_of_node && span.end.since(span.start) >= OTHERS_WITHIN
                         || has_run.is_none() && self.ended_without_start(span) =>
                 {
-                    of_target(Answer::Unknown, "refused connections, and its bot may have run")
+                    of_target(
+                        Answer::Unknown,
+                        "refused connections, although its bot may have been running",
+                    )
                 }
-                false => {
-                    of_target(Answer::NotNetwork, "refused the connection: its bot did not run")
-                }
+                false => of_target(
+                    Answer::NotNetwork,
+                    "refused connections because its bot wasn't running",
+                ),
             },
-            (Some(Failure::Tls), _) if is_reached && !is_of_node => {
-                of_target(Answer::Unknown, &format!("agreed on TLS with all nodes except {source}"))
-            }
-            (Some(Failure::Tls), _) => of_target(Answer::NotNetwork, "did not agree on TLS"),
-            // A proxy answers with an error if it does not reach the target, whatever the reason is.
-            (Some(Failure::Protocol), _) => of_target(
+            (Some(Failure::Tls), _) if is_reached && !is_of_node => of_target(
                 Answer::Unknown,
-                "did not answer, but another server or a proxy did (protocol)",
+                &format!("completed TLS handshakes with every node except {source}"),
             ),
+            (Some(Failure::Tls), _) => of_target(Answer::NotNetwork, "failed TLS handshakes"),
+            // A proxy answers with an error if it does not reach the target, whatever the reason is.
+            (Some(Failure::Protocol), _) => {
+                of_target(Answer::Unknown, "didn't respond, but another server or a proxy did")
+            }
             (Some(Failure::Timeout), _) if self.is_chance && !is_of_node && known.is_short() => (
                 Answer::Unknown,
                 format!(
-                    "the usual packet loss between {source} and {target} may explain a timeout"
+                    "the normal packet loss between {source} and {target} may explain a timeout"
                 ),
             ),
             _ => network(&word),
@@ -374,7 +378,7 @@ pub(super) fn fault(
         let Sample { failures, attempts, .. } = sample;
         let time = question.between(&(minute.start()..minute.plus(1).start()));
         let words =
-            format!("{source} did not reach {target} in {failures} of {attempts} probes {time}");
+            format!("{failures} of {attempts} probes from {source} to {target} failed {time}");
         Some(Fault::counted(words, Answer::Network))
     };
     let others = || with(Answer::Unknown).or_else(|| with(Answer::NotNetwork));

@@ -2,8 +2,8 @@
 //! that have measured it, fill its gaps.
 //!
 //! Another node fills a gap only while this one reached it, without an incident between them. A failure
-//! counts until the next regular measurement that works. Its repeat does not count, but takes time. If
-//! both take longer than the interval, errors weigh more in the availability.
+//! counts until the next regular measurement that works. Its repeat counts as a request, and takes time.
+//! If both take longer than the interval, errors weigh more in the availability.
 
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -151,14 +151,14 @@ impl CheckHistory {
         if let [first, rest @ ..] = &stand_ins[..] {
             let others = if rest.is_empty() { "" } else { " and others" };
             let time = if self.is_borrowed { "" } else { " for that time" };
-            let at_times = if self.is_borrowed { "" } else { " at times" };
+            let at_times = if self.is_borrowed { "" } else { " sometimes" };
             sentences.push(format!(
-                "{source} left the check to others{at_times}, so{time} this is the record of {first}{others} in its zone. A fault of {source} alone may be missed."
+                "{source}{at_times} left this check to other nodes, so{time} the data comes from {first}{others} in its zone. A fault that only affected {source} may be missing."
             ));
         }
         for other in BTreeSet::from_iter(former) {
             sentences.push(format!(
-                "This includes the time in which {} was {}.",
+                "This includes the time when {} pointed to {}.",
                 check.title(),
                 other.without_name()
             ));

@@ -133,12 +133,12 @@ pub(super) fn losses(question: &Question<'_>, history: &History) -> Option<Fault
     let time =
         if time == *period { String::new() } else { format!(" {}", question.between(&time)) };
     let words = format!(
-        "packets between {source} and {target} were lost: {bad} were retransmitted during {all} probes{time}"
+        "packets between {source} and {target} were lost, with {bad} retransmissions in {all} probes{time}"
     );
     Some(match weight {
         Weight::Fault => Fault::counted(words, Answer::Network),
         _ => {
-            let words = format!("{words}. That is more than usual, but too few for an incident");
+            let words = format!("{words}. That's more than normal, but not enough for an incident");
             Fault::counted(words, Answer::Unknown)
         }
     })
@@ -174,7 +174,7 @@ pub(super) fn slowness(question: &Question<'_>, history: &History) -> Option<Fau
     if !is_fault && !history.median(minutes).is_some_and(|median| exceeds(median.decode())) {
         return None;
     }
-    let words = format!("{source} → {target} was slower than usual for {} min", slower.len());
+    let words = format!("{source} → {target} was slower than normal for {} min", slower.len());
     // If the source knew that it was slow, the diagnosis has judged these probes, and it also knew
     // whether a host was busy.
     let is_unjudged = |sample: &&&Sample| {
@@ -185,7 +185,7 @@ pub(super) fn slowness(question: &Question<'_>, history: &History) -> Option<Fau
         true => Fault::counted(words, Answer::Network),
         false => {
             let words =
-                format!("{words}, but no incident names the cause. A busy host looks the same");
+                format!("{words}, but no incident explains it. A busy host would look the same");
             Fault::counted(words, Answer::Unknown)
         }
     })

@@ -54,21 +54,21 @@ impl CheckHistory {
         let quoted = incidents.first().map(|of| format!(" There was an incident: {}", of.summary));
         let quoted = quoted.unwrap_or_default();
         if let Some(Fault { words, .. }) = faults.iter().find(|of| of.cause == Answer::Network) {
-            let sentence =
-                format!("It was the network{words}.{quoted} A check shows no direction.");
+            let sentence = format!(
+                "It was the network{words}.{quoted} A check can't tell in which direction."
+            );
             return (Answer::Network, sentence);
         }
         let unknown = faults.iter().find(|fault| fault.cause == Answer::Unknown);
         let doubt = match unknown {
             Some(fault) => Some(fault.words.clone()),
-            None if !finding.gaps.is_empty() => Some(format!(
-                "{source} did not measure {target} {}",
-                spell(question, &finding.gaps)
-            )),
+            None if !finding.gaps.is_empty() => {
+                Some(format!("{source} didn't check {target} {}", spell(question, &finding.gaps)))
+            }
             None if faults.is_empty()
                 && incidents.iter().any(|of| self.may_have_missed(of, question)) =>
             {
-                Some(format!("the measurements of {source} show no fault"))
+                Some(format!("the checks from {source} show no fault"))
             }
             None => None,
         };
@@ -76,23 +76,23 @@ impl CheckHistory {
             return (Answer::Unknown, format!("Unknown: {doubt}.{quoted}"));
         }
         let cause = match faults.first() {
-            Some(fault) => format!(": {}.{quoted} The test was", fault.words),
-            None => ", as far as it was tested:".to_owned(),
+            Some(fault) => format!(": {}.{quoted} The check tested", fault.words),
+            None => ", as far as the check can tell. It tested".to_owned(),
         };
         let missed = finding.noticeable.map_or_else(String::new, |noticeable| {
             let seconds = noticeable.break_of.as_secs();
             if noticeable.loss_ratio >= 1.0 {
-                return format!("Breaks under {seconds} s, lost packets, ");
+                return format!("interruptions under {seconds} s, packet loss, ");
             }
             let loss = format::percent((noticeable.loss_ratio * 100.0).ceil(), 0);
-            format!("Breaks under {seconds} s, a loss under {loss}, ")
+            format!("interruptions under {seconds} s, packet loss under {loss}, ")
         });
         let tested = self.tested();
         let has_large =
             self.check.as_str().starts_with("https:") || self.check.as_str().contains("#size=");
         let large = if has_large { "" } else { ", large packets" };
         let sentence = format!(
-            "Not the network{cause} {tested}. {missed}other ports{large} and throughput were not tested. A check shows no direction."
+            "Not the network{cause} {tested}. It doesn't cover {missed}other ports{large} or throughput."
         );
         (Answer::NotNetwork, sentence)
     }
@@ -118,8 +118,8 @@ impl CheckHistory {
         let service = self.check.service();
         match self.check.kind() {
             CheckKind::Ping | CheckKind::Gateway => format!("pings to {service}"),
-            CheckKind::Dns => format!("look-ups of {service}"),
-            CheckKind::NameServer => format!("questions to {service}"),
+            CheckKind::Dns => format!("DNS lookups of {service}"),
+            CheckKind::NameServer => format!("queries to {service}"),
             CheckKind::Tcp => format!("new TCP connections to {service}"),
             _ => format!("requests to {service}"),
         }
@@ -142,25 +142,23 @@ impl CheckHistory {
         let mut length = format::length(finding.failing);
         // Each failure stands for a whole interval.
         if check_path::stretch(&self.check) > 1 {
-            length = format!(
-                "about {length}, in {} of {} measurements",
-                finding.failures, finding.attempts
-            );
+            length =
+                format!("about {length}, in {} of {} attempts", finding.failures, finding.attempts);
         }
         Some(match failure {
             Some(Failure::Dns) => {
-                let words = format!("the name of {target} was not resolved for {length}");
+                let words = format!("DNS lookups of {target} failed for {length}");
                 Fault::counted(words, Answer::Unknown)
             }
             Some(Failure::Timeout) if is_accepted == Some(true) => {
                 let words = format!(
-                    "{target} accepted the connections of {source}, but did not answer for {length}. Probably the server hung; a path that drops only large packets looks the same"
+                    "{target} accepted connections from {source}, but didn't respond for {length}. The server probably hung, although a path that drops large packets would look the same"
                 );
                 Fault::counted(words, Answer::Unknown)
             }
             Some(failure) if is_silence(failure) => {
                 let words =
-                    format!(" or the server: {source} got no answer from {target} for {length}");
+                    format!(" or the server: {source} got no response from {target} for {length}");
                 Fault::counted(words, Answer::Network)
             }
             Some(Failure::Other) | None => {
@@ -170,18 +168,18 @@ impl CheckHistory {
                 if has(incidents, IncidentKind::NodeFailing) =>
             {
                 let words = format!(
-                    "{target} refused {source} for {length}, but not all hosts, which may be a firewall"
+                    "{target} refused connections from {source} for {length} but accepted others, which suggests a firewall"
                 );
                 Fault::counted(words, Answer::Unknown)
             }
             Some(Failure::Refused | Failure::Reset) => {
                 let words = format!(
-                    "{target}, or a firewall in front of it, refused {source} for {length}"
+                    "{target}, or a firewall in front of it, refused connections from {source} for {length}"
                 );
                 Fault::counted(words, Answer::NotNetwork)
             }
             Some(_) => {
-                let words = format!("{target} answered with errors for {length}");
+                let words = format!("{target} returned errors for {length}");
                 Fault::counted(words, Answer::NotNetwork)
             }
         })
@@ -204,12 +202,12 @@ impl CheckHistory {
             return counted;
         }
         let rival = match self.check.kind() {
-            CheckKind::Ping => "a limit for pings",
-            CheckKind::Dns | CheckKind::NameServer => "a name server that drops questions",
+            CheckKind::Ping => "ping rate limiting",
+            CheckKind::Dns | CheckKind::NameServer => "a DNS server that drops queries",
             _ => "a full accept queue",
         };
         let mut words = format!(
-            ", or {rival}: packets between {source} and {target} were lost, {losses} during {attempts} measurements"
+            ", or {rival}: packets between {source} and {target} were lost ({losses} in {attempts} attempts)"
         );
         if !finding.failing.is_zero() {
             words += &format!(", and {target} failed for {}", format::length(finding.failing));
@@ -231,8 +229,7 @@ impl CheckHistory {
             return Some(counted);
         }
         let Question { source, target, .. } = question;
-        let words =
-            format!(": the round trips between {source} and {target} were longer than usual");
+        let words = format!(": round trips between {source} and {target} took longer than normal");
         Some(Fault::counted(words, Answer::Network))
     }
 
@@ -255,7 +252,7 @@ impl CheckHistory {
         let Question { source, target, .. } = question;
         let count = marked(question, &self.look_up)?;
         let words = format!(
-            "an address of {target} did not work for {source} in {count}, which may be its server or the network to it"
+            "one address of {target} was unreachable from {source} in {count}. The cause may be that server or the network"
         );
         Some(Fault::counted(words, Answer::Unknown))
     }
@@ -264,7 +261,7 @@ impl CheckHistory {
         counts::losses(question, &self.server)?;
         let count = marked(question, &self.server)?;
         let words = format!(
-            "large packets from {} came late in {count}, which may be the server or their loss",
+            "large packets from {} arrived late in {count}. The cause may be the server or packet loss",
             question.target
         );
         Some(Fault::counted(words, Answer::Unknown))
@@ -273,7 +270,7 @@ impl CheckHistory {
     fn slow_look_up(&self, question: &Question<'_>) -> Option<Fault> {
         let slowness = slowness(question, &self.look_up)?;
         let words = format!(
-            "the look-up of {} was slow {slowness}, which may be a name server or the network to it",
+            "DNS lookups of {} were slow {slowness}. The cause may be a DNS server or the network",
             question.target
         );
         Some(Fault::counted(words, Answer::Unknown))
@@ -281,12 +278,15 @@ impl CheckHistory {
 
     fn slow_server(&self, question: &Question<'_>) -> Option<Fault> {
         let span = minutes(&question.period);
-        let words =
-            format!("{} was slow to answer {}", question.target, slowness(question, &self.server)?);
+        let words = format!(
+            "{} was slow to respond {}",
+            question.target,
+            slowness(question, &self.server)?
+        );
         match self.network.median(&span) {
             Some(_) => Some(Fault::counted(words, Answer::NotNetwork)),
             None => {
-                let words = format!("{words}, which may be the server or the network to it");
+                let words = format!("{words}. The cause may be the server or the network");
                 Some(Fault::counted(words, Answer::Unknown))
             }
         }
@@ -306,7 +306,7 @@ fn marked(question: &Question<'_>, history: &History) -> Option<String> {
     let samples = history.samples.range(minutes(&question.period)).map(|(_, sample)| sample);
     let marked: u64 = samples.clone().map(|sample| u64::from(sample.losses)).sum();
     let all: u64 = samples.map(|sample| u64::from(sample.attempts)).sum();
-    (marked > 0).then(|| format!("{marked} of {all} measurements"))
+    (marked > 0).then(|| format!("{marked} of {all} attempts"))
 }
 
 /// The time and the number of the slow minutes of a period, in words. `None` if there are none.

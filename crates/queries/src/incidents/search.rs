@@ -106,7 +106,7 @@ async fn by_own_id(reading: &Reading, id: &str, which: Which) -> Result<Found, Q
     }
     let time = if matches!(which, Which::Near(_)) { "at" } else { "in the 31 days before" };
     Err(QueryError::NotFound(format!(
-        "this bot has no incident {id:?} {time} {} UTC; canary-bot report lists incidents with their ids",
+        "this bot has no incident {id:?} {time} {} UTC; canary-bot incidents lists the ids",
         when::date_time(which.time())
     )))
 }
@@ -194,7 +194,7 @@ impl Fault {
         let incident = Incident {
             id: id.to_owned(),
             summary: format!("{headline}."),
-            evidence: vec!["this bot has recorded only the alert, and no incident".to_owned()],
+            evidence: vec!["this bot recorded the alert, but not its incident".to_owned()],
             headline,
             severity,
             ..Incident::of(&state)

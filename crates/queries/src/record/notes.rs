@@ -88,6 +88,8 @@ fn differ(before: &Open, now: &Open) -> bool {
             != (&now.pairs.sources, &now.pairs.targets)
         || before.silence != now.silence
         || before.lossy_part != now.lossy_part
+        // The first estimate of a loss rests on few packets.
+        || before.text.parts.loss != now.text.parts.loss
         || (&before.checks, &before.check_hosts) != (&now.checks, &now.check_hosts)
         || (before.confidence, before.subkind, &before.culprit)
             != (now.confidence, now.subkind, &now.culprit)

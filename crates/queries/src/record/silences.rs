@@ -51,7 +51,7 @@ fn event(state: SilenceState, silence: Silence, now: Wall) -> Event {
         }
     };
     Event {
-        text: Some(format!("the silence of {} {what}: {reason}", silence.subject())),
+        text: Some(format!("the silence for {} {what}: {reason}", silence.subject())),
         silence: Some(Box::new(silence)),
         ..Event::new(now, kind)
     }

@@ -22,9 +22,11 @@ use crate::stored::episodes::{AffectedChecks, Episode};
 use crate::stored::layout::Layout;
 use crate::stored::silences::{PastSilence, planned};
 
-const COUNTING: &str = "A service is down for a node from a measurement that fails until the next regular one that works, for any reason. \
-    Availability is the share of the measured seconds in which it was not down, for the nodes that were chosen to measure it or had an outage of their own. \
-    Seconds that were down during a silence that was set before the outage count neither way.";
+const COUNTING: &str = "A service counts as down for a node from a failed check, whatever the \
+    reason, until the next scheduled check succeeds. If the retries show that fewer requests fail, \
+    each failure counts for less. Availability is the share of measured time that the service was \
+    up, for the nodes assigned to check it and any that saw an outage of their own. Planned \
+    maintenance (a silence set before the outage) isn't counted.";
 
 pub(crate) async fn make(
     reading: &Reading,
@@ -110,7 +112,7 @@ fn note(paths: &[CheckHistory], incidents: &[Episode], period: &Range<Wall>) -> 
     // That is the limit of one host. An incident has the measurements of all.
     if loss < 1.0 && incidents.iter().all(|of| of.impairment() != Some(Impairment::Loss)) {
         notes.push(format!(
-            "At this rate, a loss under {} cannot be told from chance.",
+            "This many probes can't reliably detect packet loss below {}.",
             format::percent(loss * 100.0, 1)
         ));
     }

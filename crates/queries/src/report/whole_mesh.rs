@@ -47,10 +47,10 @@ impl WholeMeshReport {
             if let Some(own) = reading.in_network(&name) {
                 networks.push((name, make(&own, &[None, None], period, progress).await));
             } else {
-                let other =
-                    bot_in(&name, &[], &snapshot).map_or("a host in it", |bot| bot.as_str());
+                let other = bot_in(&name, &[], &snapshot)
+                    .map_or("a host on that network", |bot| bot.as_str());
                 notes.push(format!(
-                    "The figures of the network {name} are missing; make this report on {other}."
+                    "This bot has no data for the {name} network. To include it, run this report on {other}."
                 ));
             }
         }

@@ -135,9 +135,10 @@ impl Episode {
         let is_same_day = when::date(until) == when::date(*since);
         let end = if is_same_day { when::clock(until, true) } else { when::date_time(until) };
         let found = incident.summary_parts().found;
-        let found = found.map(|found| format!(" (found then: {found})")).unwrap_or_default();
+        let found =
+            found.map(|found| format!(" Diagnosis at the time: {found}.")).unwrap_or_default();
         let (what, since) = (incident.headline.trim_end_matches('.'), when::date_time(*since));
-        format!("{what} from {since} to {end} UTC{found}.")
+        format!("{what} ({since} to {end} UTC).{found}")
     }
 
     /// The silence that its sentence names.

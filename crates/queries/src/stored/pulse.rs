@@ -353,7 +353,7 @@ impl PastPulse {
             *answer += &format!(" Also seen at that time: {}", remarks.join(" "));
         }
         if self.facts.iter().any(|(_, fact)| fact.is(FactKind::CountersHidden)) {
-            *answer += " The counters of a host are not visible to a pod without hostNetwork.";
+            *answer += " A host's kernel counters aren't visible to a pod without hostNetwork.";
         }
     }
 }

@@ -8,10 +8,14 @@ use canary_insight::format;
 use serde::Serialize;
 
 use super::{Fact, time};
-use crate::json::{NetworkReport, ReportDirection, ReportHost, ReportIncident, ReportZones};
+use crate::json::{
+    NetworkReport, ReportDirection, ReportHost, ReportIncident, ReportLoss, ReportZones,
+};
 
 /// The most incidents, hosts, zones and notices that are listed. The JSON has all.
 const LISTED_MAX: usize = 20;
+/// The conclusion leaves out lower packet loss, which healthy networks have too.
+const LOSS_MENTIONED_MIN: f64 = 0.005;
 
 /// All that the command and the page say about a report.
 #[derive(Debug, Serialize)]
@@ -51,7 +55,7 @@ impl NetworkReport {
         let unseen = if self.incident_gaps.is_empty() {
             ""
         } else {
-            "; this bot did not record the whole period"
+            " (this bot has no record of part of the period)"
         };
         let mut facts = vec![Fact::new("incidents", format!("{}{unseen}", incidents.len()))];
         let mut worst: Vec<_> = incidents.iter().take(LISTED_MAX).collect();
@@ -62,13 +66,14 @@ impl NetworkReport {
         }
         facts.extend(unlisted("incident", incidents.len()));
         let worst_pair = self.worst_pair.as_ref().filter(|_| self.pairs > 1);
-        facts.extend(worst_pair.map(|pair| Fact::new("worst pair", &pair.summary)));
+        facts.extend(worst_pair.map(|pair| Fact::new("worst path", &pair.summary)));
         facts
     }
 
     /// The availability, and what it leaves out.
     fn sentences(&self) -> Vec<String> {
         let mut sentences = vec![self.availability()];
+        sentences.extend(self.worst_loss());
         // An older bot sends no note.
         sentences.extend(self.note.as_deref().or(self.explain_availability()).map(str::to_owned));
         sentences
@@ -81,36 +86,64 @@ impl NetworkReport {
             true => format!("between {source}"),
             false => format!("between {source} and {target}"),
         };
-        let Some(share) = self.availability_ratio.map(|ratio| format::share(ratio, 3)) else {
-            return format!("Unknown: there is no record of the network {between} in this period.");
+        let Some(share) = self.availability_ratio.map(format::share_of_time) else {
+            return format!("Unknown: there's no data for the network {between} in this period.");
         };
         let mut text = match self.check {
             Some(_) => {
-                format!("{target} was available to {source} for {share} of the measured time.")
+                format!("{target} was reachable from {source} for {share} of the measured time.")
             }
             None => {
                 format!("The network {between} was available for {share} of the measured time.")
             }
         };
-        text += &format!(" {} of the period was measured.", format::share(self.measured_ratio, 1));
+        if self.measured_ratio < 1.0 {
+            let measured = format::share_of_time(self.measured_ratio);
+            text += &format!(" There's data for {measured} of the period.");
+        }
         // No probe fails towards a host that only dials out, and its own results stop with it.
         let is_one_way = self.directions.iter().any(|way| way.not_required);
         if is_one_way && !self.incidents.is_empty() && self.measured_ratio < 1.0 {
-            text += " The rest may be an outage of a host that only dials out: see the incidents.";
+            text += " The gap may be an outage of a node that only makes outbound connections, so \
+                     check the incidents.";
         }
         text
     }
 
+    /// The sentence about the direction with the highest packet loss, if that's worth a mention.
+    fn worst_loss(&self) -> Option<String> {
+        let mut all = Vec::new();
+        for way in &self.directions {
+            let location = match self.check {
+                Some(_) => format!("between {} and {}", way.source, way.target),
+                None if way.source == way.target => "across these paths".to_owned(),
+                None => format!("from {} to {}", way.source, way.target),
+            };
+            all.extend(self.loss(way).map(|ratio| (ratio, way.lost_packets, location)));
+        }
+        // A report between two zones would only repeat its own directions.
+        let zones = self.zones.iter().filter(|_| self.source == self.target);
+        for loss in zones.flat_map(|zones| &zones.losses) {
+            all.push((loss.loss_ratio, loss.lost_packets, loss.location()));
+        }
+        let (ratio, lost, location) = all.into_iter().max_by(|a, b| a.0.total_cmp(&b.0))?;
+        let share = format::rate(ratio, lost as f64);
+        (ratio >= LOSS_MENTIONED_MIN).then(|| {
+            format!("Over the measured time, about {share} of packets {location} were lost.")
+        })
+    }
+
     fn figures(&self) -> Vec<Fact> {
         let pairs = self.pairs;
-        let mut facts = vec![Fact::new("time", self.period())];
+        let mut facts = vec![Fact::new("period", self.period())];
         facts.push(match &self.check {
-            Some(check) => {
-                Fact::new("check", format!("{check}, measured by {pairs} of these nodes"))
-            }
-            None => Fact::new("pairs", format!("{pairs} (both directions count as one)")),
+            Some(check) => Fact::new(
+                "check",
+                format!("{check}, run by {}", format::count(pairs as usize, "node")),
+            ),
+            None => Fact::new("paths", format!("{pairs} (counting both directions as one)")),
         });
-        facts.extend(self.away.iter().map(|away| Fact::new("copies", away)));
+        facts.extend(self.away.iter().map(|away| Fact::new("note", away)));
         if self.availability_ratio.is_none() {
             return facts;
         }
@@ -137,30 +170,36 @@ impl NetworkReport {
         let down = format::downtime(self.down_seconds);
         let any = format::downtime(self.any_down_seconds as f64);
         let down = match self.check {
+            _ if self.any_down_seconds == 0 && self.down_seconds == 0.0 => "none".to_owned(),
             _ if self.pairs == 1 => down,
-            Some(_) => format!("{down} for each node, on average; at least one for {any}"),
-            None => format!("{down} for each pair, on average; at least one pair for {any}"),
+            Some(_) => format!("{down} per node on average; {any} with at least one node affected"),
+            None => format!("{down} per path on average; {any} with at least one path down"),
         };
-        facts.push(Fact::new("down", down));
+        facts.push(Fact::new("downtime", down));
         if self.break_seconds > 0.0 {
-            let each = if self.pairs == 1 { "" } else { " for each pair, on average" };
+            let each = if self.pairs == 1 { "" } else { " per path on average" };
             let stalled = format::latency(self.break_seconds);
-            facts.push(Fact::new("stalled", format!("{stalled} more in short breaks{each}")));
+            facts.push(Fact::new(
+                "stalled",
+                format!("another {stalled}{each} in brief interruptions"),
+            ));
         }
         if self.planned_down_seconds > 0.0 {
             let planned = format::downtime(self.planned_down_seconds);
-            facts
-                .push(Fact::new("planned", format!("{planned} down during silences, not counted")));
+            facts.push(Fact::new(
+                "planned",
+                format!("{planned} of planned maintenance, which isn't counted"),
+            ));
         }
         facts.extend(
             self.hosts.iter().take(LISTED_MAX).map(|host| Fact::new("host", host.to_string())),
         );
         facts.extend(unlisted("host", self.hosts.len()));
         if let Some(ratio) = self.path_availability_ratio {
-            let share = format::share(ratio, 3);
+            let share = format::share_of_time(ratio);
             facts.push(Fact::new(
-                "paths",
-                format!("{share} available, without the outages of these hosts"),
+                "network",
+                format!("{share} available if you leave out these hosts' outages"),
             ));
         }
     }
@@ -168,10 +207,10 @@ impl NetworkReport {
     fn add_latency(&self, facts: &mut Vec<Fact>) {
         if let Some((median, worst)) = self.median_seconds.zip(self.worst_seconds) {
             let [median, worst] = [median, worst].map(format::latency);
-            let part = if self.server.is_some() { " for a round trip" } else { "" };
+            let part = if self.server.is_some() { " (round trip)" } else { "" };
             facts.push(Fact::new("latency", format!("{median} median, {worst} worst{part}")));
         }
-        for (label, time) in [("look-up", &self.look_up), ("server", &self.server)] {
+        for (label, time) in [("DNS lookup", &self.look_up), ("server", &self.server)] {
             if let Some(time) = time {
                 let [median, worst] =
                     [time.median_seconds, time.worst_seconds].map(format::latency);
@@ -188,15 +227,24 @@ impl NetworkReport {
     fn packets(&self, way: &ReportDirection) -> String {
         let ReportDirection { source, target, attempts, failures, retransmissions, .. } = way;
         let lost = match self.loss(way) {
-            Some(ratio) => format!("{} lost ({})", way.lost_packets, format::share(ratio, 3)),
-            None => "loss not known".to_owned(),
+            Some(_) if way.lost_packets == 0 => "no packet loss".to_owned(),
+            Some(ratio) => format!("{} packet loss", format::rate(ratio, way.lost_packets as f64)),
+            None => "packet loss unknown".to_owned(),
         };
-        let probes = match way.not_required {
-            true => "only answers, because this direction is not required".to_owned(),
-            false => {
-                format!("{attempts} probes, {failures} failed, {retransmissions} retransmitted")
-            }
-        };
+        if way.not_required {
+            return format!(
+                "{source} → {target}: {lost} (replies only; this direction isn't probed)"
+            );
+        }
+        let noun = if self.check.is_some() { "request" } else { "probe" };
+        let mut probes = format::count(*attempts as usize, noun);
+        if *failures > 0 {
+            let share = format::rate(*failures as f64 / *attempts as f64, *failures as f64);
+            probes += &format!(", {failures} failed ({share})");
+        }
+        if *retransmissions > 0 {
+            probes += &format!(", {}", format::count(*retransmissions as usize, "retransmission"));
+        }
         format!("{source} → {target}: {lost}; {probes}")
     }
 
@@ -215,7 +263,7 @@ impl NetworkReport {
 /// Counts the rest of a list.
 fn unlisted(label: &'static str, all: usize) -> Option<Fact> {
     (all > LISTED_MAX)
-        .then(|| Fact::new(label, format!("{} more; --json has all", all - LISTED_MAX)))
+        .then(|| Fact::new(label, format!("{} more (--json lists them all)", all - LISTED_MAX)))
 }
 
 impl ReportIncident {
@@ -233,14 +281,48 @@ impl ReportZones {
             zones => zones.join(" ↔ "),
         }
     }
+
+    /// The packet loss in words, with its direction. `None` if there was none, or it's unknown.
+    pub fn packet_loss(&self) -> Option<String> {
+        let mut ways = Vec::new();
+        for ReportLoss { source, target, lost_packets, loss_ratio } in &self.losses {
+            let share = format::rate(*loss_ratio, *lost_packets as f64);
+            ways.push(if source == target {
+                share
+            } else {
+                format!("{share} {source} → {target}")
+            });
+        }
+        if ways.is_empty() {
+            // An older bot only sends the average of both directions.
+            return self
+                .loss_ratio
+                .filter(|ratio| *ratio > 0.0)
+                .map(|ratio| format::rate(ratio, 1.0));
+        }
+        Some(ways.join(" and "))
+    }
+}
+
+impl ReportLoss {
+    /// Such as `from zone a to zone b`.
+    fn location(&self) -> String {
+        let Self { source, target, .. } = self;
+        if source == target {
+            format!("within zone {source}")
+        } else {
+            format!("from zone {source} to zone {target}")
+        }
+    }
 }
 
 impl fmt::Display for ReportZones {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let figures = [
-            self.availability_ratio.map(|ratio| format!("{} available", format::share(ratio, 3))),
+            self.availability_ratio
+                .map(|ratio| format!("{} available", format::share_of_time(ratio))),
             self.median_seconds.map(|median| format!("{} median", format::latency(median))),
-            self.loss_ratio.map(|ratio| format!("{} lost", format::share(ratio, 3))),
+            self.packet_loss().map(|loss| format!("packet loss {loss}")),
         ];
         write!(f, "{}: {}", self.name(), Vec::from_iter(figures.into_iter().flatten()).join(", "))
     }
@@ -250,7 +332,11 @@ impl fmt::Display for ReportHost {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}: unreachable for {}", self.node, format::downtime(self.down_seconds))?;
         if self.planned_down_seconds > 0.0 {
-            write!(f, ", and for {} as planned", format::downtime(self.planned_down_seconds))?;
+            write!(
+                f,
+                ", plus {} of planned maintenance",
+                format::downtime(self.planned_down_seconds)
+            )?;
         }
         Ok(())
     }

@@ -27,7 +27,7 @@ pub(super) fn losses(part: &LossyPart) -> String {
         "p",
         &format!("The lossy {} has the addresses {}.", part.kind, part.addresses.join(", ")),
     );
-    html += "<table><thead><tr><th>Route<th>Passes it<th>Sent<th>Lost<th>Share<tbody>";
+    html += "<table><thead><tr><th>Route<th>Uses it<th>Sent<th>Lost<th>Loss<tbody>";
     for RouteLoss { source, target, hops, passes, sent, lost } in &part.routes {
         let mut stops = vec![text(source)];
         stops.extend(hops.iter().map(|hop| match hop {
@@ -39,14 +39,14 @@ pub(super) fn losses(part: &LossyPart) -> String {
         }));
         stops.push(text(target));
         let passes = if *passes { "<mark>yes</mark>" } else { "no" };
-        let share = format::share(f64::from(*lost) / f64::from(*sent), 1);
+        let share = format::rate(f64::from(*lost) / f64::from(*sent), f64::from(*lost));
         html += &format!(
             "\n<tr><td class=\"long\">{}<td>{passes}<td>{sent}<td>{lost}<td>{share}",
             stops.join(" → ")
         );
     }
-    html + "</table><p><small>Each packet is a TCP SYN with fixed ports, and counts as lost without an answer. \
-        Answers may take another route, so a route that avoids the marked part can lose some, too.</small></p>\n"
+    html + "</table><p><small>Each packet is a TCP SYN with fixed ports, and counts as lost if no reply arrives. \
+        Replies may take another route, so a route that avoids the marked part can still show loss.</small></p>\n"
 }
 
 /// The table of those routers that have a name in DNS. Empty if none has.
@@ -71,5 +71,5 @@ pub(super) async fn names(
     if rows.is_empty() {
         return String::new();
     }
-    element("h2", "Routers") + &table(Some(["Address", "Present name in DNS"]), rows)
+    element("h2", "Routers") + &table(Some(["Address", "Current DNS name"]), rows)
 }

@@ -96,6 +96,20 @@ pub struct ReportZones {
     pub median_seconds: Option<f64>,
     /// The share of lost packets, on average over both directions.
     pub loss_ratio: Option<f64>,
+    /// The packet loss in each direction that had any. Within a zone, there's only one direction.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub losses: Vec<ReportLoss>,
+}
+
+/// The packets that were lost from one zone to another.
+#[derive(Debug, Deserialize, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct ReportLoss {
+    pub source: String,
+    pub target: String,
+    pub lost_packets: u64,
+    /// Their share, from 0 to 1.
+    pub loss_ratio: f64,
 }
 
 /// One pair, with both of its directions. If more than 8,192 pairs had as much trouble on some day,
@@ -171,8 +185,9 @@ impl NetworkReport {
             return None;
         }
         Some(
-            "Only a measured outage lowers the availability. Packet loss, latency, checks, TLS and DNS errors \
-            and planned maintenance do not. A stopped or hung bot, or a silent host that only dials out, is not measured.",
+            "Availability only counts measured outages. It leaves out packet loss, latency, service \
+             checks, TLS and DNS errors, planned maintenance and times when a bot was stopped, hung \
+             or unheard.",
         )
     }
 
