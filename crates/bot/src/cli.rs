@@ -153,7 +153,7 @@ fn pairs(matches: &ArgMatches) -> Result<ExitCode, RunError> {
         ("target", target.as_deref()),
         ("state", chosen(matches, "state")),
     ];
-    put(&request(List::pairs(&server, &filters))?, form(matches))
+    put(&request(List::pairs(&server, &filters, form(matches)))?, form(matches))
 }
 
 fn checks(matches: &ArgMatches) -> Result<ExitCode, RunError> {

@@ -1,5 +1,6 @@
 //! Text for terminals that several commands share.
 
+pub(crate) mod degraded;
 pub(crate) mod matrix;
 pub(crate) mod packets;
 pub(crate) mod service_check;

@@ -17,6 +17,14 @@ pub(crate) fn or_unknown(text: Option<&str>) -> String {
     printable(text.unwrap_or("?"))
 }
 
+/// Counts by state without the zeros, such as `4 ok, 2 failed`.
+pub(crate) fn counts(states: &[(usize, &str)]) -> String {
+    let states = states.iter().filter(|(count, _)| *count > 0);
+    let texts =
+        Vec::from_iter(states.map(|(count, state)| format!("{count} {}", printable(state))));
+    if texts.is_empty() { "none".to_owned() } else { texts.join(", ") }
+}
+
 /// A text as one argument for a shell.
 pub(crate) fn shell_quoted(text: &str) -> String {
     format!("'{}'", text.replace('\'', r"'\''"))
@@ -46,7 +54,7 @@ pub(crate) fn escaped(json: &str) -> String {
 /// The sentence of an open incident. That of an incident that is over would have the wrong tense.
 pub(crate) fn summary(Incident { summary, headline, since, closed_at, .. }: &Incident) -> String {
     match closed_at.as_ref().filter(|_| !headline.is_empty()) {
-        Some(end) => format!("{} from {} to {} UTC.", printable(headline), time(since), time(end)),
+        Some(end) => format!("{} ({} to {} UTC).", printable(headline), time(since), time(end)),
         None => printable(summary),
     }
 }

@@ -10,7 +10,7 @@ use crate::cli::shared_args::{
 use crate::cli::{history, incidents, pulse, reach, setup, silences, tokens};
 use crate::command::demo::BOTS_MAX;
 use crate::command::{assets, demo};
-use crate::render::matrix::METRICS;
+use crate::render::matrix::{METRIC_ALIASES, METRICS};
 use crate::settings::{flags, time};
 
 const EXIT_CODES: &str = "Examples:\n  \
@@ -222,7 +222,10 @@ fn asking() -> [Command; 7] {
     let metric = || {
         let help = "Metric to show. Use failures (or loss) for failed probes, and packet-loss \
             (or packets) for packet loss";
-        one_of("metric", help, &METRICS).default_value("total")
+        let names = METRICS.into_iter().chain(METRIC_ALIASES.map(|(alias, _)| alias));
+        option("metric", "METRIC", help)
+            .value_parser(PossibleValuesParser::new(names))
+            .default_value("total")
     };
     [
         command("nodes", "List all known nodes, including dead ones").args(form_args()).arg(

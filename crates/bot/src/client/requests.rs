@@ -101,7 +101,7 @@ impl Client {
     pub(crate) async fn network_name(&self) -> Option<String> {
         let verdict: Verdict = self.get("/api/v2/verdict").await.ok()?;
         match verdict.network {
-            Some(name) => Some(format!("network {}", printable(&name))),
+            Some(name) => Some(format!("{} network", printable(&name))),
             None => (!verdict.networks.is_empty()).then(|| "main network".to_owned()),
         }
     }

@@ -69,38 +69,39 @@ impl PairPast {
         let mut lines = vec![
             past.answer.clone(),
             String::new(),
-            format!("pair        {source} → {target}"),
-            format!("time        {} to {} UTC", time(&past.from), time(&past.to)),
+            format!("path        {source} → {target}"),
+            format!("period      {} to {} UTC", time(&past.from), time(&past.to)),
         ];
-        let counted = |count: u64, what: &str| match count {
-            1 => format!("1 {what}"),
-            many => format!("{many} {what}s"),
-        };
         let failures = measured.failures;
         // The numbers are those of whole minutes.
         let has_failed =
             past.others.is_some() || measured.failing_seconds.is_some_and(|seconds| seconds > 0.0);
         let is_outside = failures > 0 && !has_failed && self.cause() != Answer::Network;
-        lines.push(format!(
-            "measured    {}, {failures} failed{}, {} retransmitted",
-            counted(measured.attempts, "probe"),
-            if is_outside { " just before or after this time" } else { "" },
-            counted(measured.retransmissions, "packet")
-        ));
+        let mut probes =
+            format!("measured    {}", format::count(measured.attempts as usize, "probe"));
+        if failures > 0 {
+            let when = if is_outside { " just outside this period" } else { "" };
+            probes += &format!(", {failures} failed{when}");
+        }
+        if measured.retransmissions > 0 {
+            let packets = format::count(measured.retransmissions as usize, "packet");
+            probes += &format!(", {packets} retransmitted");
+        }
+        lines.push(probes);
         let failing =
             measured.failing_seconds.map(|seconds| Duration::try_from_secs_f64(seconds.floor()));
         if let Some(Ok(failing)) = failing.filter(|failing| *failing != Ok(Duration::ZERO)) {
             let failing = format::length(failing);
-            lines.push(format!("failing     for {failing}; a failing pair may get fewer probes"));
+            lines.push(format!("downtime    {failing} (a failing path may be probed less often)"));
         }
-        let usual = past.usual_seconds.map_or_else(|| "not known".to_owned(), format::latency);
+        let usual = past.usual_seconds.map_or_else(|| "unknown".to_owned(), format::latency);
         if let Some((median, worst)) = measured.median_seconds.zip(measured.worst_seconds) {
             let (median, worst) = (format::latency(median), format::latency(worst));
-            lines.push(format!("latency     {median} median, {worst} worst; usual: {usual}"));
+            lines.push(format!("latency     {median} median, {worst} worst (baseline: {usual})"));
         }
         if let Some(NoticeableFault { break_seconds, loss_ratio }) = past.noticeable {
             lines.push(format!(
-                "noticeable  a break of {break_seconds:.0} s, or {} lost packets. Probes may miss smaller faults",
+                "detectable  interruptions of {break_seconds:.0} s or {} packet loss; smaller faults may be missed",
                 format::percent(loss_ratio * 100.0, 1)
             ));
         }
@@ -131,13 +132,16 @@ impl PairPast {
         for change in changes.iter().take(CHANGES_MAX) {
             let state = match &change.failure {
                 Some(failure) => format!("failed: {failure}"),
-                None => "works".to_owned(),
+                None => "recovered".to_owned(),
             };
             let (at, source, target) = (time(&change.at), &change.source, &change.target);
             lines.push(format!("change      {at}  {source} → {target} {state}"));
         }
         if changes.len() > CHANGES_MAX {
-            lines.push(format!("change      {} more; --json has all", changes.len() - CHANGES_MAX));
+            lines.push(format!(
+                "change      {} more (--json lists them all)",
+                changes.len() - CHANGES_MAX
+            ));
         }
         for incident in past.incidents.iter().take(CHANGES_MAX) {
             let what =
@@ -151,7 +155,7 @@ impl PairPast {
             );
         }
         if let Some(more @ 1..) = past.incidents.len().checked_sub(CHANGES_MAX) {
-            lines.push(format!("incident    {more} more; --json has all"));
+            lines.push(format!("incident    {more} more (--json lists them all)"));
         }
         lines.extend(Fact::of_breaks(&past.breaks).iter().map(Fact::to_string));
         for mark in &past.marks {
@@ -159,20 +163,20 @@ impl PairPast {
             lines.push(format!("mark        {}  {text}", time(&mark.at)));
         }
         for gap in &past.gaps {
-            lines.push(format!("no record   {} to {}", time(&gap.from), time(&gap.to)));
+            lines.push(format!("no data     {} to {}", time(&gap.from), time(&gap.to)));
         }
         for missing in &past.unanswered {
             lines.push(format!("missing     {}", missing.why));
         }
         for PairOnNetwork { name, measured, .. } in &past.networks {
             let Some(PastMeasured { attempts, failures, .. }) = measured else { continue };
-            let probes = counted(*attempts, "probe");
+            let probes = format::count(*attempts as usize, "probe");
             lines.push(format!(
-                "network     {name}: {probes}, {failures} failed. The lines above leave it out; add --network {name}"
+                "network     {name}: {probes}, {failures} failed. For details, add --network {name}"
             ));
         }
-        lines.extend(past.away.iter().map(|away| format!("copies      {away}")));
-        lines.push(format!("page        {}", self.page));
+        lines.extend(past.away.iter().map(|away| format!("note        {away}")));
+        lines.push(format!("dashboard   {}", self.page));
         lines.iter().map(|line| printable(line)).collect()
     }
 }

@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 use std::io::{self, Write};
 
 use canary_api::json::{
-    Check, CheckOnNode, Checks, Event, Events, Measured, Node, Nodes, Pair, Pairs,
+    Check, CheckOnNode, Checks, Event, Events, Incidents, Measured, Node, Nodes, Pair, Pairs,
 };
 use canary_core::check_path::packet_loss;
-use canary_core::limits::CHECK_LOSS_WINDOW;
-use canary_insight::format;
+use canary_core::limits::{CHECK_INTERVAL, CHECK_LOSS_WINDOW};
+use canary_insight::format::{self, no_ping_reply};
 use comfy_table::{CellAlignment, ColumnConstraint, ContentArrangement, Table, presets};
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
@@ -16,6 +16,7 @@ use unicode_width::UnicodeWidthStr;
 
 use crate::client::older::Older;
 use crate::client::{AskError, Client, Reply};
+use crate::render::degraded::Degraded;
 use crate::render::short_names::{self, Names, folded};
 use crate::text::{escaped, or_unknown, printable};
 use crate::url::query;
@@ -100,6 +101,7 @@ impl List {
     pub(crate) async fn pairs(
         server: &Client,
         filters: &[(&str, Option<&str>); 3],
+        form: Form,
     ) -> Result<Self, AskError> {
         let split = |page: Pairs| (page.pairs, page.next_page_token);
         let (mut pairs, mut entries) = all(server, "pairs", filters, split).await?;
@@ -117,17 +119,23 @@ impl List {
             }
         }
         let is_older = pairs.iter().any(|pair| pair.measured.lost_to_target.is_none());
-        let older = is_older.then(|| Older::without("delay and lost packets by direction"));
+        let older = is_older.then(|| Older::without("delay and packet loss by direction"));
+        let mut incidents = Vec::new();
+        if form == Form::Table {
+            incidents = server.get::<Incidents>("/api/v2/incidents?state=open").await?.incidents;
+        }
+        let degraded = Degraded::new(&incidents);
         let row = |Pair { source, target, measured }| {
             let time = |seconds: Option<f64>| or_dash(seconds.map(format::latency));
+            let is_degraded = measured.state == "ok" && degraded.includes(&source, &target);
             vec![
                 source,
                 target,
-                state(&measured),
+                if is_degraded { "degraded".to_owned() } else { state(&measured) },
                 time(measured.rtt_seconds),
                 time(measured.request_seconds),
                 time(measured.jitter_seconds),
-                or_dash(measured.loss_ratio.map(|loss| format::percent(loss * 100.0, 1))),
+                or_dash(measured.loss_ratio.map(|ratio| failed_probes(ratio, form))),
                 or_dash(measured.age_seconds.map(format::age)),
                 by_direction(&measured),
             ]
@@ -148,6 +156,9 @@ impl List {
                 let how = match result.status {
                     Some(status) => format!("status {status}"),
                     None if check.kind == "closed" => "open".to_owned(),
+                    None if form == Form::Table && is_ping_timeout(check, result) => {
+                        no_ping_reply()
+                    }
                     None => or_unknown(result.reason.as_deref().or(result.failure.as_deref())),
                 };
                 format!("{} ({how})", result.node)
@@ -156,6 +167,8 @@ impl List {
             let mut what = failed.map(failure).collect::<Vec<_>>().join(", ");
             if what.is_empty() {
                 what = flaws(check).join("; ");
+            } else if form == Form::Table && check.impairment.is_some() {
+                what = [flaws(check), vec![what]].concat().join("; ");
             }
             let mut state = check.state.replace('_', " ");
             let mut total = check.rtt_seconds;
@@ -359,23 +372,31 @@ pub(crate) async fn node_targets(server: &Client) -> Result<Vec<(String, String)
     Ok(nodes(server, None).await?.0.into_iter().map(|node| (node.name, node.target)).collect())
 }
 
+fn is_ping_timeout(check: &Check, result: &CheckOnNode) -> bool {
+    check.kind == "ping" && result.failure.as_deref() == Some("timeout")
+}
+
 /// The recent flaws of a check that fails for no host.
 fn flaws(check: &Check) -> Vec<String> {
     let mut flaws = Vec::new();
     let minutes = check.window_seconds.unwrap_or(CHECK_LOSS_WINDOW.as_secs()) / 60;
+    // A check with a longer window also has a longer interval, so the number of attempts is the same.
+    let attempts = CHECK_LOSS_WINDOW.div_duration_f64(CHECK_INTERVAL) * check.results.len() as f64;
     if let Some(loss) = check.loss_ratio.filter(|loss| *loss > 0.0) {
-        let lost = format::percent(packet_loss(loss) * 100.0, 1);
-        flaws.push(format!("{lost} of the packets lost in {minutes} min"));
+        let lost = format::rate(packet_loss(loss), loss * attempts);
+        let late =
+            if check.kind == "ping" { format!(" ({})", no_ping_reply()) } else { String::new() };
+        flaws.push(format!("{lost} packet loss in the last {minutes} min{late}"));
     }
     if let Some(errors) = check.error_ratio.filter(|errors| *errors > 0.0) {
-        let failed = format::percent(errors * 100.0, 0);
-        flaws.push(format!("{failed} of the requests failed in {minutes} min"));
+        let failed = format::rate(errors, errors * attempts);
+        flaws.push(format!("{failed} of requests failed in the last {minutes} min"));
     }
     let dead = check.results.iter().find_map(|result| result.dead_address.as_ref());
-    flaws.extend(dead.map(|address| format!("{address} does not work")));
+    flaws.extend(dead.map(|address| format!("{address} is unreachable")));
     let look_ups = check.results.iter().filter_map(|result| result.phase_seconds.get("look_up"));
     let slow = look_ups.copied().reduce(f64::min).filter(|seconds| *seconds >= LOOK_UP_SHOWN_FROM);
-    flaws.extend(slow.map(|seconds| format!("the look-up takes {}", format::latency(seconds))));
+    flaws.extend(slow.map(|seconds| format!("the DNS lookup takes {}", format::latency(seconds))));
     if flaws.is_empty() {
         flaws.extend(check.not_measured_reason.clone());
     }
@@ -443,6 +464,14 @@ pub(crate) fn or_dash(cell: Option<String>) -> String {
     cell.unwrap_or_else(|| "-".to_owned())
 }
 
+/// Scripts rely on the released form of this column, which has a space before the percent sign.
+fn failed_probes(ratio: f64, form: Form) -> String {
+    match form {
+        Form::Plain => format!("{:.1} %", ratio * 100.0),
+        Form::Table | Form::Json => format!("{}%", format::cell_share(ratio)),
+    }
+}
+
 /// The state of a pair, with the kind of failure if it fails.
 fn state(pair: &Measured) -> String {
     match pair.failure.as_ref().filter(|_| pair.state == "failed") {
@@ -466,13 +495,14 @@ fn state(pair: &Measured) -> String {
 
 /// In which direction a pair takes longer than usual, and in which it lost packets.
 fn by_direction(pair: &Measured) -> String {
-    let delays = [(pair.delay_to_target_seconds, "there"), (pair.delay_to_source_seconds, "back")];
+    let delays =
+        [(pair.delay_to_target_seconds, "forward"), (pair.delay_to_source_seconds, "return")];
     let delays = delays.into_iter().filter_map(|(seconds, way)| {
-        Some(format!("+{} {way}", format::latency(seconds.filter(|seconds| *seconds > 0.0)?)))
+        Some(format!("+{} ({way})", format::latency(seconds.filter(|seconds| *seconds > 0.0)?)))
     });
-    let lost = [(pair.lost_to_target, "there"), (pair.lost_to_source, "back")].into_iter();
+    let lost = [(pair.lost_to_target, "forward"), (pair.lost_to_source, "return")].into_iter();
     let lost =
-        lost.filter_map(|(count, way)| Some(format!("{} lost {way}", count.filter(|n| *n > 0)?)));
+        lost.filter_map(|(count, way)| Some(format!("{} lost ({way})", count.filter(|n| *n > 0)?)));
     delays.chain(lost).collect::<Vec<_>>().join(", ")
 }
 
@@ -514,7 +544,7 @@ mod tests {
             "delay_to_target_seconds": 0.01, "delay_to_source_seconds": 0.0,
             "lost_to_target": 0, "lost_to_source": 2, "state": "ok", "retransmissions": 2,
         });
-        let table = "SOURCE  BY DIRECTION\nowl     +10.0 ms there, 2 lost back\n";
+        let table = "SOURCE  BY DIRECTION\nowl     +10.0 ms (forward), 2 lost (return)\n";
         assert_eq!(written(pair.clone(), Form::Table), table);
         assert_eq!(written(pair, Form::Plain), "owl\n");
         let lossless = json!({ "lost_to_target": 0, "state": "ok", "retransmissions": 0 });

@@ -14,9 +14,10 @@ use serde_json::Value;
 use crate::client::older::Older;
 use crate::client::{AskError, Client, Reply};
 use crate::daemon::log;
+use crate::render::degraded::Degraded;
 use crate::render::short_names::folded;
 use crate::text::{
-    escaped, evidence_beside, has_break, printable, quotes_headline, summary_beside, time,
+    counts, escaped, evidence_beside, has_break, printable, quotes_headline, summary_beside, time,
 };
 use crate::url::query;
 
@@ -142,7 +143,9 @@ impl Status {
         }
         match all.count() {
             0 => Ok(()),
-            more => writeln!(out, "not tested {more} more: canary-bot checks, canary-bot reach"),
+            more => {
+                writeln!(out, "not tested {more} more (see canary-bot checks and canary-bot reach)")
+            }
         }
     }
 
@@ -162,11 +165,11 @@ impl Status {
             .filter(|of| places.insert((&of.kind, &of.location)))
             .filter(|of| !incidents.iter().any(|incident| has_break(incident, of)));
         for found in breaks.by_ref().take(BREAKS_MAX) {
-            writeln!(out, "break      {}", printable(&found.summary))?;
+            writeln!(out, "pulse      {}", printable(&found.summary))?;
         }
         match breaks.count() {
             0 => Ok(()),
-            more => writeln!(out, "break      {more} more: canary-bot pulse"),
+            more => writeln!(out, "pulse      {more} more (see canary-bot pulse)"),
         }
     }
 
@@ -184,7 +187,7 @@ impl Status {
         }
         match waiting.len().saturating_sub(WAITING_MAX) {
             0 => Ok(()),
-            more => writeln!(out, "waiting    {more} more; --json has all"),
+            more => writeln!(out, "waiting    {more} more (--json lists them all)"),
         }
     }
 
@@ -200,12 +203,13 @@ impl Status {
                 _ => unused += 1,
             }
         }
-        let mut counts = format!("{ok} ok, {broken} broken, {not_measured} not measured");
-        if unused > 0 {
-            counts += &format!(", {unused} without a pair to test");
-        }
-        counts += &self.of_network;
-        writeln!(out, "rules      {}", if reach.rules.is_empty() { "none" } else { &counts })?;
+        let states = counts(&[
+            (ok, "ok"),
+            (broken, "violated"),
+            (not_measured, "not measured"),
+            (unused, "with no path to test"),
+        ]);
+        writeln!(out, "rules      {states}{}", self.of_network)?;
         for problem in reach.problems.iter().filter(|problem| !verdict.contains(*problem)) {
             writeln!(out, "problem    {}", printable(problem))?;
         }
@@ -220,7 +224,8 @@ impl Status {
         let of_network = &self.of_network;
         writeln!(out, "nodes      {known} known, {visible} visible from {node}{of_network}")?;
         let PairCounts { ok, failed, unknown } = verdict.pairs;
-        writeln!(out, "pairs      {ok} ok, {failed} failed, {unknown} unknown{of_network}")?;
+        let paths = Degraded::new(incidents).count(ok, &[(failed, "failed"), (unknown, "unknown")]);
+        writeln!(out, "paths      {paths}{of_network}")?;
         if let Some(coverage) = &verdict.coverage {
             writeln!(out, "coverage   {}{of_network}", printable(&coverage.summary))?;
         }
@@ -239,7 +244,7 @@ impl Status {
             let mut all: Vec<_> = left.iter().take(LEFT_MAX).map(one).collect();
             if left.len() > LEFT_MAX {
                 let more = left.len() - LEFT_MAX;
-                all.push(format!("{more} more: canary-bot nodes --state left"));
+                all.push(format!("{more} more (see canary-bot nodes --state left)"));
             }
             writeln!(out, "left       {}", all.join(", "))?;
         }
@@ -253,13 +258,16 @@ impl Status {
             writeln!(out, "time       {} UTC", time(&verdict.as_of))?;
         } else if apart.is_some_and(|apart| apart > CLOCKS_APART) {
             let then = time(&verdict.as_of);
-            writeln!(out, "clock      {then} UTC at the bot; this host has another time")?;
+            writeln!(
+                out,
+                "clock      the bot's clock shows {then} UTC, which differs from this host's"
+            )?;
         }
         if let Some(problem) = &verdict.history_problem {
-            writeln!(out, "history    not stored on disk: {}", printable(problem))?;
+            writeln!(out, "history    not being saved to disk: {}", printable(problem))?;
         }
         for problem in verdict.setup_problems.iter().flatten() {
-            writeln!(out, "set-up     {}", printable(&problem.summary))?;
+            writeln!(out, "setup      {}", printable(&problem.summary))?;
         }
         for silence @ Silence { id, until, by, reason, .. } in &self.silences {
             let text = format!(
@@ -274,7 +282,7 @@ impl Status {
         self.write_waiting(out)?;
         if incidents.is_empty() {
             let has_gap = gaps.as_ref().is_some_and(|gaps| !gaps.is_empty());
-            return writeln!(out, "incidents  {}", if has_gap { "no record" } else { "none" });
+            return writeln!(out, "incidents  {}", if has_gap { "no data" } else { "none" });
         }
         writeln!(out, "incidents  {}", incidents.len())?;
         for incident @ Incident { severity, headline, confidence, id, .. } in incidents {

@@ -17,6 +17,15 @@ use crate::url::query;
 /// The metrics that a matrix can show.
 pub(crate) const METRICS: [&str; 5] = ["total", "request", "jitter", "loss", "packets"];
 
+/// Clearer names for two of them. The API only knows the second of each.
+pub(crate) const METRIC_ALIASES: [(&str, &str); 2] =
+    [("failures", "loss"), ("packet-loss", "packets")];
+
+/// The name of a metric in the API.
+fn api_name(metric: &str) -> &str {
+    METRIC_ALIASES.iter().find(|(alias, _)| *alias == metric).map_or(metric, |(_, name)| name)
+}
+
 /// The state of one pair.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum Cell {
@@ -78,7 +87,7 @@ impl Grid {
         metric: &str,
         at: Option<&str>,
     ) -> Result<Self, AskError> {
-        let path = query("/api/v2/matrix", &[("metric", Some(metric)), ("at", at)]);
+        let path = query("/api/v2/matrix", &[("metric", Some(api_name(metric))), ("at", at)]);
         let Matrix { head, rows } = server.get(&path).await?;
         let names: Vec<_> = head.nodes.iter().map(|node| printable(&node.name)).collect();
         let cell = |(state, value): (Cow<'_, str>, Option<f64>)| match &*state {
@@ -287,7 +296,7 @@ impl Grid {
         let more = (counts.len() > ZONE_PAIRS_MAX).then(|| "…".to_owned());
         let parts: Vec<_> = parts.take(ZONE_PAIRS_MAX).chain(more).collect();
         (!parts.is_empty())
-            .then(|| format!("failing pairs by zone: {}\n", printable(&parts.join(", "))))
+            .then(|| format!("failing paths by zone: {}\n", printable(&parts.join(", "))))
     }
 
     /// A cell in at most seven characters.
@@ -321,14 +330,25 @@ impl Grid {
         }
     }
 
+    /// The metric's name for people.
+    pub(crate) fn title(&self) -> &str {
+        match self.metric.as_str() {
+            "total" => "latency",
+            "request" => "request time",
+            "loss" => "failed probes",
+            "packets" => "packet loss",
+            other => other,
+        }
+    }
+
     /// Explains the cells.
     pub(crate) fn legend(&self) -> &'static str {
         match self.metric.as_str() {
-            "packets" => "share of lost packets; ? unknown, ~ stale, a word: how the pair fails",
-            "loss" => "share of failed probes; ? unknown, ~ stale, a word: how the pair fails",
-            "request" => "ms of a request alone; ? unknown, ~ stale, a word: how the pair fails",
-            "jitter" => "ms of jitter; ? unknown, ~ stale, a word: how the pair fails",
-            _ => "ms to connect and get an answer; ? unknown, ~ stale, a word: how the pair fails",
+            "packets" => "Packet loss, or the error. ? no data, ~ stale",
+            "loss" => "Failed probes, or the error. ? no data, ~ stale",
+            "request" => "Request time in ms, or the error. ? no data, ~ stale",
+            "jitter" => "Jitter in ms, or the error. ? no data, ~ stale",
+            _ => "Connect and response time in ms, or the error. ? no data, ~ stale",
         }
     }
 }
@@ -381,7 +401,9 @@ impl Grid {
                 worst.truncate(fitting);
                 let all = self.names.len();
                 let table = self.part(&worst).whole_table(room);
-                format!("{table}the {fitting} worst of {all} nodes; canary-bot top has all\n")
+                format!(
+                    "{table}Showing the {fitting} worst of {all} nodes. canary-bot top shows them all.\n"
+                )
             }
             None => self.whole_table(room),
         }
@@ -413,15 +435,15 @@ impl Grid {
         }
         let left_out = match rows.left_out() {
             [] => String::new(),
-            domains => format!("left out of names: {}\n", domains.join(", ")),
+            domains => format!("Names are shown without {}\n", domains.join(", ")),
         };
         let past = self.past.as_ref().map(|at| {
-            let values = if self.is_ratio() { "shares" } else { "medians" };
-            format!("states at {at}; numbers are {values} of that whole minute\n")
+            let values = if self.is_ratio() { "rates" } else { "medians" };
+            format!("States as of {at}. Numbers are {values} over that minute.\n")
         });
         let past = past.unwrap_or_default();
         let rules = if self.is_sparse() { RULES_LEGEND } else { "" };
-        let title = self.network.as_ref().map(|network| format!("pairs of the {network}\n"));
+        let title = self.network.as_ref().map(|network| format!("Paths on the {network}\n"));
         let title = title.unwrap_or_default();
         format!("{title}{}{}\n{rules}{past}{left_out}", blocks.join("\n"), self.legend())
     }
@@ -436,7 +458,7 @@ const BLOCKS_MAX: usize = 3;
 /// The most rows on a terminal if rules leave few columns.
 const ROWS_MAX: usize = 60;
 /// Explains the cells of a mesh with rules.
-const RULES_LEGEND: &str = ". not required, x forbidden; columns with only dots are left out\n";
+const RULES_LEGEND: &str = ". not required, x forbidden. Columns with only dots are hidden.\n";
 /// The longest name on a terminal. A longer one would leave little room for the cells.
 const NAME_MAX: usize = 24;
 
@@ -477,7 +499,10 @@ owl              ~
         let grid = Grid { metric: "total".to_owned(), names, rows, ..Grid::default() };
         let table = grid.table(Some(80));
         assert!(table.contains("node-017") && table.contains(" refused"), "{table}");
-        assert!(table.ends_with("the 6 worst of 200 nodes; canary-bot top has all\n"), "{table}");
+        assert!(
+            table.ends_with("Showing the 6 worst of 200 nodes. canary-bot top shows them all.\n"),
+            "{table}"
+        );
         assert_eq!(grid.table(None).lines().count(), 202);
     }
 
@@ -512,8 +537,8 @@ owl              ~
 from \\ to       …1-34    …2-34
 ip-10-0-1-34        ~        ~
 ip-10-0-2-34        ~        ~
-ms to connect and get an answer; ? unknown, ~ stale, a word: how the pair fails
-left out of names: .eu-central-1.compute.internal
+Connect and response time in ms, or the error. ? no data, ~ stale
+Names are shown without .eu-central-1.compute.internal
 ";
         assert_eq!(grid.table(Some(80)), table);
         assert!(

@@ -7,10 +7,12 @@ pub(crate) fn of_packets(sizes: Option<PacketSizes>) -> String {
     match sizes {
         None => "not reached".to_owned(),
         Some(PacketSizes { arrives, sent }) if arrives < sent => format!(
-            "packets above {arrives} bytes are lost, and this host sends up to {sent} bytes"
+            "packets larger than {arrives} bytes are dropped, but this host sends up to {sent} bytes"
         ),
         Some(PacketSizes { sent, .. }) => {
-            format!("packets of {sent} bytes arrive, the largest that this host sends there")
+            format!(
+                "packets of {sent} bytes arrive, which is the largest size this host sends there"
+            )
         }
     }
 }

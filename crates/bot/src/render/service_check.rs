@@ -19,13 +19,11 @@ const CORNER: &str = "from \\ check";
 
 /// How many services are in each state.
 pub(crate) fn counts(CheckCounts { ok, impaired, failed, not_measured }: &CheckCounts) -> String {
-    let mut well = *ok;
-    let mut others = String::new();
-    for (word, count) in impaired {
-        well = well.saturating_sub(*count);
-        others += &format!("{count} {}, ", printable(word));
-    }
-    format!("{well} ok, {others}{failed} failed, {not_measured} not measured")
+    let healthy = impaired.values().fold(*ok, |left, count| left.saturating_sub(*count));
+    let mut states = vec![(healthy, "ok")];
+    states.extend(impaired.iter().map(|(word, count)| (*count, word.as_str())));
+    states.extend([(*failed, "failed"), (*not_measured, "not measured")]);
+    crate::text::counts(&states)
 }
 
 /// The latest results of all checks.
@@ -108,11 +106,11 @@ impl Services {
         for (number, check) in (1..).zip(&self.checks[..columns]) {
             legend += &format!("[{number}] {check}\n");
         }
-        legend += "ms until the answer; . not measured by this node, a word: how the check fails\n";
+        legend += "Response time in ms, or the error. A dot means this node skips the check.\n";
         let (checks, nodes) = (self.checks.len(), self.rows.len());
         if (columns, rows) != (checks, nodes) {
             legend += &format!(
-                "{columns} of {checks} checks, {rows} of {nodes} nodes; canary-bot checks has all\n"
+                "{columns} of {checks} checks, {rows} of {nodes} nodes (canary-bot checks lists them all)\n"
             );
         }
         format!("{table}\n{}", folded(&legend, room))
@@ -156,7 +154,7 @@ duck               .    0.80    0.80
 [1] closed:db:23
 [2] http://pay/
 [3] dns:db
-ms until the answer; . not measured by this node, a word: how the check fails
+Response time in ms, or the error. A dot means this node skips the check.
 ";
         assert_eq!(services().table(None, None), table);
         assert_eq!(services().below_matrix(Some(80)), format!("\n{table}"));
@@ -167,7 +165,9 @@ ms until the answer; . not measured by this node, a word: how the check fails
     fn a_small_terminal_shows_the_failures_and_says_what_is_left_out() {
         let table = services().table(Some(80), Some(0));
         assert!(table.starts_with("from \\ check     [1]\nswan            open\n[1] "), "{table}");
-        assert!(table.ends_with("1 of 3 checks, 1 of 2 nodes; canary-bot checks has all\n"));
+        assert!(
+            table.ends_with("1 of 3 checks, 1 of 2 nodes (canary-bot checks lists them all)\n")
+        );
         assert!(services().table(Some(0), None).starts_with("from \\ check     [1]\n"));
     }
 }

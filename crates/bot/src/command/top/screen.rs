@@ -16,6 +16,7 @@ use ratatui::widgets::{Paragraph, Sparkline};
 
 use crate::client::AskError;
 use crate::client::older::Older;
+use crate::render::degraded::Degraded;
 use crate::render::matrix::{Cell, CellCounts, Grid, METRICS};
 use crate::render::service_check::{self, Services};
 use crate::render::short_names::{Names, at_left, at_right, folded};
@@ -78,23 +79,24 @@ impl Loaded {
         let partial = verdict.coverage.as_ref().filter(|_| measured < all).map(|coverage| {
             match coverage.measured_pairs == measured && coverage.expected_pairs == all {
                 true => printable(&coverage.summary),
-                false => format!("{measured} of {all} pairs are measured"),
+                false => format!("{measured} of {all} paths measured"),
             }
         });
-        let stale = if stale > 0 { format!(", {stale} stale") } else { String::new() };
+        let others = [(failed, "failed"), (unknown, "unknown"), (stale, "stale")];
+        let paths = Degraded::new(incidents).count(ok, &others);
         let has_cause = verdict.severity.is_some() || verdict.isolated || grid.past.is_some();
         let is_whole = verdict.nodes.visible == verdict.nodes.known;
         let is_outdated = !has_cause && is_whole && failed != verdict.pairs.failed;
         let sentence = match failed {
             _ if !is_outdated => printable(&verdict.verdict),
-            0 => "No pair fails now.".to_owned(),
-            1 => format!("1 of {all} pairs fails now; the cause is not known yet."),
-            _ => format!("{failed} of {all} pairs fail now; the cause is not known yet."),
+            0 => "No paths are failing now.".to_owned(),
+            1 => format!("1 of {all} paths is failing, and the cause isn't known yet."),
+            _ => format!("{failed} of {all} paths are failing, and the cause isn't known yet."),
         };
         let unmeasured = partial.or(Older::of_verdict(verdict).map(|older| older.to_string()));
         let names = || grid.names.iter().map(String::as_str);
         let incidents = incidents.iter().filter_map(|it| {
-            let level = if it.planned.is_some() { "planned" } else { &it.severity };
+            let level = if it.planned.is_some() { "silenced" } else { &it.severity };
             Some(format!("{}: {}", printable(level), summary_beside(it, verdict)?))
         });
         let zones = grid.failing_zones().filter(|_| grid.names.len() > IN_SIGHT);
@@ -105,7 +107,7 @@ impl Loaded {
         let past = grid.past.as_ref().and(when::parse(&verdict.as_of, Wall::default()).ok());
         let NodeCounts { known, visible } = verdict.nodes;
         let view = match past {
-            Some(at) => format!("as it was at {} UTC", when::date_time(at)),
+            Some(at) => format!("as of {} UTC", when::date_time(at)),
             None => format!("{} sees {visible} of {known} nodes", printable(&verdict.node)),
         };
         let network = grid.network.as_ref().map(|name| format!("{name}: ")).unwrap_or_default();
@@ -113,9 +115,7 @@ impl Loaded {
             verdict: sentence,
             severity: verdict.severity.clone(),
             is_green: verdict.green == Some(true) && !is_outdated && measured == all,
-            counts: format!(
-                "{network}{view}; pairs: {ok} ok, {failed} failed, {unknown} unknown{stale}{checks}"
-            ),
+            counts: format!("{network}{view}; paths: {paths}{checks}"),
             incidents: unmeasured.into_iter().chain(incidents).collect(),
             zones: zones.unwrap_or_default(),
             as_of: printable(&verdict.as_of),
@@ -363,7 +363,7 @@ impl Screen {
         for (shown, incident) in others.iter().enumerate() {
             if incidents.len() + incident.len() > INCIDENTS_MAX {
                 let more = others.len() - shown;
-                incidents.push(Line::raw(format!("and {more} more: canary-bot status")));
+                incidents.push(Line::raw(format!("and {more} more (see canary-bot status)")));
                 break;
             }
             incidents.extend(incident.iter().cloned());
@@ -421,7 +421,7 @@ impl Screen {
         let age = self.loaded_at.elapsed().unwrap_or_default().as_secs();
         if let Some(failure) = &self.failure {
             return (
-                format!("BROKEN, shown is what it knew {age} s ago: {failure}"),
+                format!("DISCONNECTED, showing data from {age} s ago: {failure}"),
                 self.style(Color::Red, Modifier::BOLD),
             );
         }
@@ -429,7 +429,7 @@ impl Screen {
         let filter = if self.failing_only { ", failing only" } else { "" };
         let state = if self.paused { "paused, " } else { "" };
         let age = if self.at.is_some() { String::new() } else { format!("; {state}{age} s ago") };
-        let shown = format!("{}{sort}{filter}{age}", self.loaded.grid.metric);
+        let shown = format!("{}{sort}{filter}{age}", self.loaded.grid.title());
         (format!("{shown}; {}", self.loaded.counts), Style::new())
     }
 
@@ -438,9 +438,9 @@ impl Screen {
         let order = self.order();
         if order.is_empty() {
             return Text::raw(if self.failing_only {
-                "no pair fails (f shows all)"
+                "No paths are failing. Press f to show all."
             } else {
-                "no node is known"
+                "No nodes yet."
             });
         }
         let longest = u16::try_from(self.loaded.row_names.width()).unwrap_or(NAME_MAX);
@@ -512,7 +512,7 @@ impl Screen {
             (grid.long(grid.cell(source, target)), grid.long(grid.cell(target, source)));
         frame.render_widget(
             Line::raw(format!(
-                "{} -> {}: {there}; back: {back}",
+                "{} -> {}: {there}; return: {back}",
                 self.loaded.row_names.in_text(&names.0),
                 self.loaded.row_names.in_text(&names.1)
             )),
