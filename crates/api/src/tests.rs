@@ -128,7 +128,7 @@ impl Source for Mesh {
         let is_silent = source.record.name.as_str() == "goose";
         Box::pin(async move {
             if is_silent {
-                Err("goose could not be asked: no answer within 2 s".to_owned())
+                Err("could not query goose: no response within 2 s".to_owned())
             } else {
                 Ok((detail, Duration::from_secs(1)))
             }

@@ -14,8 +14,11 @@ use canary_history::{
 /// 2026-12-22 02:40:00 UTC.
 const BEGIN: Minute = Minute(29_965_120);
 const MINUTES: i64 = 15;
-const ACQUITTED: &str = "Not the network, as far as it was tested: new TCP connections to port 8081. Breaks under 5 s, other ports and throughput were not tested.";
-const LIMITS: &str = "The test was new TCP connections to port 8081. Breaks under 5 s, other ports and throughput were not tested.";
+const ACQUITTED: &str = "Not the network, as far as the probes can tell. They tested new TCP \
+    connections to port 8081. They don't cover interruptions under 5 s, other ports or \
+    throughput.";
+const LIMITS: &str = "The probes tested new TCP connections to port 8081. They don't cover \
+    interruptions under 5 s, other ports or throughput.";
 
 fn code(micros: u64) -> LatencyCode {
     LatencyCode::encode(Duration::from_micros(micros))
@@ -139,29 +142,31 @@ fn the_first_sentence_says_whether_it_was_the_network() {
     let time = "from 02:44:11 to 02:46:02, for 1 min 51 s.";
 
     check(good(), good(), &[], ACQUITTED);
-    let sentence = "Unknown: no record of payments-7 between 02:44 and 02:51.";
+    let sentence = "Unknown: there's no data from payments-7 between 02:44 and 02:51.";
     check(without(4..11), without(4..11), &[], sentence);
     // The other direction was measured, and may work while this one fails.
     check(without(4..11), good(), &[], sentence);
     // The source measured the whole time.
-    let sentence = "Unknown: payments-7 did not measure db-1 between 02:45 and 02:51, because the bot of db-1 was stopped at 02:44:10.";
+    let sentence = "Unknown: payments-7 didn't probe db-1 between 02:45 and 02:51, because the \
+        bot on db-1 was stopped at 02:44:10.";
     check(History { stops: vec![at(250)], ..without(5..11) }, without(4..11), &[], sentence);
     // After the stop, the target was measured again.
-    let sentence = "Unknown: no record of payments-7 between 02:45 and 02:51.";
+    let sentence = "Unknown: there's no data from payments-7 between 02:45 and 02:51.";
     check(History { stops: vec![at(70)], ..without(5..11) }, good(), &[], sentence);
-    let sentence = "Unknown: no record of payments-7 between 02:40 and 02:55.";
+    let sentence = "Unknown: there's no data from payments-7 between 02:40 and 02:55.";
     check(History::default(), History::default(), &[], sentence);
 
     // The restart of a bot does not hide a fault of the network.
-    let sentence = format!("It was the network: db-1 did not reach payments-7 (timeout) {time}");
+    let sentence = format!("It was the network: db-1 couldn't reach payments-7 (timeout) {time}");
     let restart = History { starts: vec![at(606)], ..with_breaks(&[(600, 606, Failure::Refused)]) };
     check(restart, broken(Failure::Timeout), &[], &sentence);
     // A source without resources has measured nothing, but the other direction worked.
     let sentence = format!(
-        "Not the network: payments-7 could not measure, because it lacked descriptors, ports, memory or CPU time, {time} {LIMITS}"
+        "Not the network: payments-7 couldn't run probes, because it was short of file \
+         descriptors, ports, memory or CPU time, {time} {LIMITS}"
     );
     check(broken(Failure::Local), good(), &[], &sentence);
-    let sentence = format!("It was the network: payments-7 did not reach db-1 (timeout) {time}");
+    let sentence = format!("It was the network: payments-7 couldn't reach db-1 (timeout) {time}");
     check(broken(Failure::Timeout), good(), &[], &sentence);
     // If a switch fails, every bot considers its own host cut off.
     let cut_off = incident(IncidentKind::HostCutOff, "db-1 has been cut off.");
@@ -177,33 +182,36 @@ fn the_first_sentence_says_whether_it_was_the_network() {
     let sentence = format!("Not the network: The bot of db-1 does not run. {LIMITS}");
     check(broken(Failure::Refused), restarted(), &[down], &sentence);
     let sentence = format!(
-        "Not the network: db-1 refused the connection: its bot did not run, {time} {LIMITS}"
+        "Not the network: db-1 refused connections because its bot wasn't running, {time} {LIMITS}"
     );
     check(broken(Failure::Refused), restarted(), &[], &sentence);
 
-    let hangs = format!("db-1 accepted connections, but its bot did not answer, {time}");
+    let hangs = format!("db-1 accepted connections, but its bot didn't respond, {time}");
     check(hanging(), restarted(), &[], &format!("Not the network: {hangs} {LIMITS}"));
     // The bot ran, so a filter may have dropped the data.
     check(hanging(), good(), &[], &format!("Unknown: {hangs}"));
     // Nothing is known about the rest of the time.
     let later = History { samples: hanging().samples.split_off(&BEGIN.plus(4)), ..hanging() };
-    let sentence = format!("Unknown: no record of payments-7 between 02:40 and 02:44. {hangs}");
+    let sentence =
+        format!("Unknown: there's no data from payments-7 between 02:40 and 02:44. {hangs}");
     check(later, History::default(), &[], &sentence);
     // A proxy answers like this if it does not reach the target.
     let sentence = format!(
-        "Unknown: db-1 did not answer, but another server or a proxy did (protocol), {time}"
+        "Unknown: db-1 didn't respond, but another server or a proxy did, {time}"
     );
     check(broken(Failure::Protocol), good(), &[], &sentence);
 
     // An answer contradicts neither an incident nor its own figures.
-    let sentence = "Unknown: the probes between payments-7 and db-1 show no fault, but zone=a and zone=b do not reach each other.";
+    let sentence = "Unknown: the probes between payments-7 and db-1 show no fault, but there was \
+        an incident: zone=a and zone=b do not reach each other.";
     check(good(), good(), &[partition], sentence);
     check(slow(1), good(), &[], ACQUITTED);
     assert_eq!(judge_period(at(0)..at(60), &slow(1), &good(), &[]).cause, Answer::Unknown);
-    let sentence = "It was the network: payments-7 → db-1 was slower than usual for 4 min.";
+    let sentence = "It was the network: payments-7 → db-1 was slower than normal for 4 min.";
     check(slow(4), good(), &[], sentence);
     check(lossy(2), good(), &[], ACQUITTED);
-    let sentence = "It was the network: packets between payments-7 and db-1 were lost: 9 were retransmitted during 20 probes between 02:43 and 02:44.";
+    let sentence = "It was the network: packets between payments-7 and db-1 were lost, with 9 \
+        retransmissions in 20 probes between 02:43 and 02:44.";
     check(lossy(9), good(), &[], sentence);
 }
 
@@ -368,9 +376,11 @@ fn with_breaks(breaks: &[(u64, u64, Failure)]) -> History {
 #[test]
 fn a_failure_that_began_before_the_period_counts_with_its_kind() {
     let restart = [(600, 606, Failure::Refused)];
-    let silent = "It was the network: payments-7 did not reach db-1 (timeout) since before 02:40 to 02:40:20.";
+    let silent = "It was the network: payments-7 couldn't reach db-1 (timeout) since before 02:40 \
+        to 02:40:20.";
     let refused = &format!(
-        "Not the network: db-1 refused the connection: its bot did not run, since before 02:40 to 02:40:20. {LIMITS}"
+        "Not the network: db-1 refused connections because its bot wasn't running, since before \
+         02:40 to 02:40:20. {LIMITS}"
     );
     for (failure, failures, later, sentence) in [
         // A dead node is probed rarely, so no probe of the period failed.
@@ -393,7 +403,8 @@ fn the_time_between_two_breaks_is_no_part_of_them() {
     let there = with_breaks(&[(70, 76, Failure::Timeout), (800, 805, Failure::Timeout)]);
     assert_eq!(
         ask(&there, &good(), &[]).sentence,
-        "It was the network: payments-7 did not reach db-1 (timeout) 2 times from 02:41:10 to 02:53:25, for 11 s in total."
+        "It was the network: payments-7 couldn't reach db-1 (timeout) 2 times from 02:41:10 to \
+         02:53:25, for 11 s in total."
     );
 }
 
@@ -404,7 +415,7 @@ fn a_restart_does_not_explain_a_failure_at_another_time() {
     there.samples.insert(BEGIN.plus(2), Sample { failures: 1, ..healthy(300) });
     assert_eq!(
         ask(&there, &good(), &[]).sentence,
-        "It was the network: payments-7 did not reach db-1 in 1 of 20 probes between 02:42 and 02:43."
+        "It was the network: 1 of 20 probes from payments-7 to db-1 failed between 02:42 and 02:43."
     );
 }
 
@@ -412,7 +423,8 @@ fn a_restart_does_not_explain_a_failure_at_another_time() {
 fn a_firewall_that_refuses_connections_is_the_network() {
     assert_eq!(
         ask(&broken(Failure::Refused), &good(), &[]).sentence,
-        "It was the network: payments-7 did not reach db-1 (refused, although its bot ran) from 02:44:11 to 02:46:02, for 1 min 51 s."
+        "It was the network: payments-7 couldn't reach db-1 (refused, although its bot was \
+         running) from 02:44:11 to 02:46:02, for 1 min 51 s."
     );
     let short = with_breaks(&[(251, 258, Failure::Refused)]);
     assert_eq!(ask(&short, &good(), &[]).cause, Answer::Network);
@@ -549,7 +561,7 @@ fn a_longer_period_does_not_hide_lost_packets() {
 #[test]
 fn loss_and_slowness_of_the_opposite_direction_count() {
     for (sample, words) in [
-        (healthy(80_000), "db-1 → payments-7 was slower than usual for 3 min"),
+        (healthy(80_000), "db-1 → payments-7 was slower than normal for 3 min"),
         (Sample { losses: 5, ..healthy(300) }, "packets between db-1 and payments-7 were lost"),
     ] {
         let mut back = good();
@@ -622,7 +634,8 @@ fn seconds_without_a_result_are_unknown() {
     }
     let stopped = |time: &str| {
         format!(
-            "Unknown: payments-7 did not measure db-1 between {time}, because the bot of db-1 was stopped at 02:44:44."
+            "Unknown: payments-7 didn't probe db-1 between {time}, because the bot on db-1 was \
+             stopped at 02:44:44."
         )
     };
     for (from, to, sentence) in [
@@ -639,7 +652,7 @@ fn seconds_without_a_result_are_unknown() {
 fn the_times_of_a_period_of_several_days_have_dates() {
     assert_eq!(
         ask_about(&good(), 0, 86_400).sentence,
-        "Unknown: no record of payments-7 between 2026-12-22 02:55 and 2026-12-23 02:40."
+        "Unknown: there's no data from payments-7 between 2026-12-22 02:55 and 2026-12-23 02:40."
     );
 }
 
@@ -647,9 +660,9 @@ fn the_times_of_a_period_of_several_days_have_dates() {
 fn the_answer_does_not_depend_on_the_order_of_the_two_nodes() {
     let stopped = || History { stops: vec![at(299)], ..restarted() };
     for (there, back, cause, words) in [
-        (hanging(), restarted(), Answer::NotNetwork, "its bot did not answer"),
-        (broken(Failure::Refused), restarted(), Answer::NotNetwork, "its bot did not run"),
-        (good(), restarted(), Answer::Unknown, "no record of"),
+        (hanging(), restarted(), Answer::NotNetwork, "its bot didn't respond"),
+        (broken(Failure::Refused), restarted(), Answer::NotNetwork, "its bot wasn't running"),
+        (good(), restarted(), Answer::Unknown, "no data from"),
         (stopped(), restarted(), Answer::Unknown, "was stopped at"),
         (broken(Failure::Timeout), restarted(), Answer::Network, "timeout"),
     ] {

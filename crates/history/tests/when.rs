@@ -201,13 +201,13 @@ fn a_wrong_period_is_refused_with_the_cause() {
         ("08:30", "-1h", "swap the two"),
         ("08:40", "08:40", "is empty"),
         ("now", "", "is empty"),
-        ("22:00-02:00", "", "may be a range"),
-        ("09:00:30-10:00", "", "may be a range"),
-        ("2:15-3:15pm", "", "is no time"),
+        ("22:00-02:00", "", "could be a range"),
+        ("09:00:30-10:00", "", "could be a range"),
+        ("2:15-3:15pm", "", "is not a valid time"),
         ("21:00", "today", "in the future"),
-        ("02:00-03:00", "", "may be a range"),
+        ("02:00-03:00", "", "could be a range"),
         ("02:40-02:55", "03:00", "is a range"),
-        ("09:30", "", "add the offset"),
+        ("09:30", "", "add your time zone's offset"),
         ("-1M", "", "1min for minutes, or 1mo for months"),
         ("2026-12-20 14:00 CST", "", "America/Chicago or Asia/Shanghai"),
         ("11/12/2026", "", "2026-11-12 or 2026-12-11"),
@@ -242,9 +242,9 @@ fn a_plan_looks_forward_and_refuses_a_begin_with_two_meanings() {
         ("in 90 min", "2h", "2026-12-22 10:30:00"),
         ("-5m", "2h", "2026-12-22 08:55:00"),
         ("22:00", "2d", "write 2026-12-21 22:00:00 UTC or 2026-12-22 22:00:00 UTC"),
-        ("02:00-04:00", "2h", "may be a range"),
-        ("tomorrow 22:00-07:00", "9h", "may be a range"),
-        ("22:00..23:00", "1h", "may be a range"),
+        ("02:00-04:00", "2h", "could be a range"),
+        ("tomorrow 22:00-07:00", "9h", "could be a range"),
+        ("22:00..23:00", "1h", "could be a range"),
         ("Fri 2026-12-31 22:00", "2h", "is a Thursday"),
         ("2027-03-28 02:30 Europe/Berlin", "2h", "the clocks change"),
         ("22:00", "1M", "1min for minutes"),
@@ -277,5 +277,5 @@ fn a_month_has_several_spellings() {
         assert_eq!(month(text).unwrap(), ["2026-11-01 00:00:00", "2026-12-01 00:00:00"], "{text}");
     }
     assert_eq!(month("2026-11 CET").unwrap(), ["2026-10-31 23:00:00", "2026-11-30 23:00:00"]);
-    assert!(month("2026-11-05").unwrap_err().to_string().contains("is no month"));
+    assert!(month("2026-11-05").unwrap_err().to_string().contains("is not a valid month"));
 }

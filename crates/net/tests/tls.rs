@@ -243,7 +243,8 @@ fn a_certificate_is_only_used_for_its_own_purposes() {
             .map(|error| error.to_string());
         match refused_as {
             Some(purpose) => {
-                assert!(refused.as_ref().is_some_and(|why| why.contains(&format!("may not be used as a {purpose}"))), "{refused:?}");
+                let words = format!("can't be used as a {purpose}, but");
+                assert!(refused.as_ref().is_some_and(|why| why.contains(&words)), "{refused:?}");
             }
             None => assert_eq!(refused, None),
         }

@@ -114,13 +114,15 @@ async fn answers_about_the_past_have_the_reviewed_shape() {
         history["answer"].as_str().unwrap().to_owned()
     };
     let healthy = answer("/api/v2/history?source=duck&target=owl&from=-20m").await;
-    let acquitted = "Not the network, as far as it was tested: new TCP connections to port 8081. Breaks under 5 s, other ports and throughput were not tested.";
+    let acquitted = "Not the network, as far as the probes can tell. They tested new TCP \
+        connections to port 8081. They don't cover interruptions under 5 s, other ports or \
+        throughput.";
     assert_eq!(healthy, acquitted);
     // Without a begin, the request is not about the time before the first record.
     let new = answer("/api/v2/history?source=duck&target=owl").await;
-    assert_eq!(new, format!("{acquitted} The record begins at 21:34."));
+    assert_eq!(new, format!("{acquitted} The data starts at 21:34."));
     let early = answer("/api/v2/history?source=duck&target=owl&from=21:30&to=21:40").await;
-    assert!(early.starts_with("Unknown: no record of duck between 21:30 and"), "{early}");
+    assert!(early.starts_with("Unknown: there's no data from duck between 21:30 and"), "{early}");
 }
 
 #[tokio::test]
@@ -186,7 +188,7 @@ async fn without_a_record_of_incidents_no_earlier_time_is_green() {
         let verdict = api.get("/api/v2/verdict?at=21:40").await;
         assert_eq!(verdict["green"], gaps == 0, "{verdict:#}");
         let sentence = verdict["verdict"].as_str().unwrap();
-        assert_eq!(sentence.contains("no record of incidents"), gaps > 0, "{sentence}");
+        assert_eq!(sentence.contains("weren't recorded"), gaps > 0, "{sentence}");
     }
 }
 
@@ -246,7 +248,8 @@ async fn a_node_whose_bot_was_stopped_is_the_reason_for_a_gap() {
     let history = api.get("/api/v2/history?source=duck&target=owl&from=-30m").await;
     assert_eq!(
         history["answer"],
-        "Unknown: duck did not measure owl between 21:54 and 21:59, because the bot of owl was stopped at 21:53:00."
+        "Unknown: duck didn't probe owl between 21:54 and 21:59, because the bot on owl was \
+         stopped at 21:53:00."
     );
 }
 
@@ -279,50 +282,50 @@ async fn a_stored_incident_gets_a_headline_in_the_right_tense() {
         json!({ "type": "groups", "from": all, "to": all, "both_ways": true })
     };
     for (fields, headline) in [
-        (json!({}), "duck could not connect to goose"),
-        (json!({ "closed_at": null }), "duck cannot connect to goose"),
+        (json!({}), "duck couldn't connect to goose"),
+        (json!({ "closed_at": null }), "duck can't connect to goose"),
         (
             json!({ "subkind": "some_connections_fail" }),
-            "Some connections from duck to goose failed",
+            "Some connections from duck to goose were failing",
         ),
         (
-            json!({ "kind": "group_lossy", "summary": "about 10% of the packets from zone=a (4 nodes) to zone=b (2 nodes) have been lost since 22:03:30 UTC: look." }),
-            "About 10% of the packets from zone a to zone b were lost",
+            json!({ "kind": "group_lossy", "summary": "about 10 % of the packets from zone=a (4 nodes) to zone=b (2 nodes) have been lost since 22:03:30 UTC: look." }),
+            "About 10 % of the packets from zone a to zone b were lost",
         ),
         (
             json!({ "kind": "outbound_broken", "subkind": "host_exhausted", "culprit": node }),
-            "{is} had too few descriptors, ports or other resources",
+            "{is} was short of file descriptors, ports or other resources",
         ),
         (
             json!({ "kind": "names_not_resolved", "culprit": shared(None) }),
-            "Host names for connections on all paths were not resolved",
+            "DNS lookups for connections on all paths were failing",
         ),
-        (json!({ "subkind": "newer" }), "duck could not connect to goose"),
+        (json!({ "subkind": "newer" }), "duck couldn't connect to goose"),
         (json!({ "kind": "newer" }), "duck did not reach goose."),
-        (json!({ "kind": "bot_down", "culprit": node }), "{is}: the bot was down"),
+        (json!({ "kind": "bot_down", "culprit": node }), "The bot on {is} was down"),
         (
             json!({ "kind": "clock_wrong", "culprit": nodes }),
-            "The clock of a, b, c and 1 more was wrong",
+            "The clock on a, b, c and 1 more was wrong",
         ),
         (
             json!({ "culprit": groups(group(None, true)) }),
-            "The other 4 nodes and zone fra could not reach each other",
+            "The other 4 nodes and zone fra couldn't reach each other",
         ),
         (
             json!({ "kind": "group_slow", "culprit": groups(group(Some("zone=1"), false)) }),
-            "Zone 1 ↔ zone fra was slow",
+            "Connections between zone 1 and zone fra were slow",
         ),
         (
             json!({ "kind": "group_lossy", "culprit": shared(None) }),
-            "Some packets on all paths were lost",
+            "Packets on all paths were being lost",
         ),
         (
             json!({ "kind": "partition", "culprit": shared(Some("zone=*")) }),
-            "Connections between all zones failed",
+            "Connections between all zones were failing",
         ),
         (
             json!({ "kind": "group_slow", "culprit": shared(Some("zone=*")) }),
-            "The network between all zones was slow",
+            "Connections between all zones were slow",
         ),
     ] {
         let event = json!({ "sequence": 1, "kind": "incident_changed", "incident": stored_incident(fields) });
@@ -381,16 +384,16 @@ async fn a_wrong_request_about_the_past_is_refused_with_the_remedy() {
         ("matrix?at=2030-01-01", 400, "in the future"),
         ("matrix?at=-1h&metric=jitter", 400, "choose total or loss"),
         ("history?source=duck&target=duck", 400, "does not measure itself"),
-        ("history?source=duck&target=nobody&from=-1h", 404, "/api/v2/nodes lists all"),
-        ("history?source=duck&target=owl&from=-5m&to=-1h", 400, "begins at"),
+        ("history?source=duck&target=nobody&from=-1h", 404, "/api/v2/nodes lists them"),
+        ("history?source=duck&target=owl&from=-5m&to=-1h", 400, "starts at"),
         // It is 23:13 in Berlin.
         ("history?source=duck&target=owl&from=22:50&to=23:10", 400, "as in 22:50+01:00"),
         ("events?from=22:50", 400, "yesterday 22:50"),
         ("history?source=duck&target=owl&from=-90d", 400, "31 days"),
         ("history?source=duck&target=owl&from=22:05&to=22:00", 400, "swap the two"),
-        ("report?source=zone=north", 404, "no node has the label"),
+        ("report?source=zone=north", 404, "no node had the label"),
         ("report?source=duck&target=duck", 400, "same node"),
-        ("report?month=yesterday", 400, "is no month"),
+        ("report?month=yesterday", 400, "is not a valid month"),
         ("report?month=2023-11&to=now", 400, "either a month"),
         ("history?source=duck&target=owl&step=x", 400, "1m, 15m or 1h"),
     ] {
@@ -553,7 +556,8 @@ async fn a_node_that_measured_or_was_reached_was_not_dead() {
 #[tokio::test]
 async fn a_low_loss_without_an_incident_prevents_the_acquittal_of_its_paths() {
     let summary = "About 0.5% of the packets are lost: look at the links and queues there.";
-    let doubt = "Unknown: the probes between duck and owl show no fault, but about 0.5% of the packets are lost: look at the links and queues there.";
+    let doubt = "Unknown: the probes between duck and owl show no fault, but there was an \
+        incident: about 0.5% of the packets are lost: look at the links and queues there.";
     for (scope, nodes, from, is_affected) in [
         ("everywhere", &[][..], "-20m", true),
         ("node", &["owl"], "-20m", true),

@@ -59,7 +59,7 @@ async fn the_matrix_shows_the_rules_now_and_at_an_earlier_time() {
     let goose = packed.windows(4).position(|states| states == [0x41, 0x41, 0x40, 0x42]);
     assert!(goose.is_some());
     let verdict = api.get("/api/v2/verdict?at=22:02:10").await;
-    assert_eq!(verdict["verdict"], "All 2 required pairs of 3 nodes worked.");
+    assert_eq!(verdict["verdict"], "All 2 required paths between 3 nodes worked.");
     assert_eq!((&verdict["green"], &verdict["nodes"]["visible"]), (&json!(true), &json!(3)));
 }
 
@@ -82,7 +82,8 @@ async fn metrics_have_no_series_for_pairs_that_are_not_required() {
 #[tokio::test]
 async fn the_history_answers_from_the_required_direction() {
     let api = api();
-    let only = "the opposite direction, other ports and throughput were not tested. Only connections from duck to goose are required and measured.";
+    let only = "the opposite direction, other ports or throughput. Only connections from duck to \
+        goose are required and measured.";
     // The row of the goose has a gap in this period.
     for pair in ["source=duck&target=goose", "source=goose&target=duck"] {
         let history = api.get(&format!("/api/v2/history?{pair}&from=21:50&to=22:03")).await;
@@ -90,7 +91,8 @@ async fn the_history_answers_from_the_required_direction() {
         assert!(history["answer"].as_str().unwrap().ends_with(only), "{}", history["answer"]);
     }
     let neither = api.get("/api/v2/history?source=owl&target=goose").await;
-    assert!(neither["answer"].as_str().unwrap().contains("not required in either direction"));
+    let answer = neither["answer"].as_str().unwrap();
+    assert!(answer.contains("rules don't require the path between"), "{answer}");
     assert_eq!((&neither["cause"], &neither["gaps"]), (&json!("unknown"), &json!([])));
 }
 
@@ -123,7 +125,7 @@ async fn a_report_counts_only_required_pairs() {
     let pair = api.get("/api/v2/report?source=owl&target=duck&from=21:40&to=22:00").await;
     assert_eq!([&pair["availability_ratio"], &pair["measured_ratio"]], [1.0, 1.0]);
     assert_eq!(pair["directions"][0]["not_required"], true);
-    api.refuses("/api/v2/report?source=owl&target=goose", 400, "is required").await;
+    api.refuses("/api/v2/report?source=owl&target=goose", 400, "require no path").await;
 }
 
 #[tokio::test]

@@ -177,7 +177,7 @@ async fn a_slow_question_delays_no_health_check_and_too_many_are_refused() {
     tokio::select! {
         biased;
         _ = &mut slow => panic!("the records are held"),
-        () = api.refuses(month, 429, "ask again") => {}
+        () = api.refuses(month, 429, "try again") => {}
     }
     assert_eq!(text(&api, "/livez", "*/*").await, "ok\n");
     drop(release);
@@ -410,7 +410,7 @@ async fn every_question_about_the_past_needs_room_until_its_answer_is_sent() {
         "history?source=duck&target=owl",
         "report",
     ] {
-        api.refuses(&format!("/api/v2/{path}"), 429, "ask again").await;
+        api.refuses(&format!("/api/v2/{path}"), 429, "try again").await;
     }
     api.get("/api/v2/verdict").await;
     drop(unread);

@@ -34,7 +34,7 @@ async fn a_route_has_both_directions_and_the_reason_if_one_is_missing() {
     let api = Api::new();
     golden("route.json", &api.get("/api/v2/route?source=owl&target=duck").await);
     for (query, status, words) in [
-        ("source=owl&target=nobody", 404, "/api/v2/nodes lists all"),
+        ("source=owl&target=nobody", 404, "/api/v2/nodes lists them"),
         ("source=owl&target=owl", 400, "the same node"),
         ("source=owl", 400, "target"),
     ] {

@@ -187,7 +187,8 @@ async fn the_past_follows_a_name_through_two_addresses() {
     api.measure("owl", DB, -14..0, 0..0, WORKS);
     let report = api.about("report", "zone=west").await;
     assert_eq!([&report["down_seconds"], &report["measured_ratio"]], [120.0, 1.0], "{report}");
-    assert!(report["note"].as_str().unwrap().contains("db was tcp:10.0.0.7:5432"), "{report}");
+    let note = report["note"].as_str().unwrap();
+    assert!(note.contains("db pointed to tcp:10.0.0.7:5432"), "{report}");
 }
 
 #[tokio::test]
@@ -199,7 +200,7 @@ async fn an_ambiguous_name_gets_the_choices() {
     }
     assert_eq!(api.get("/api/v2/history?source=owl&target=tcp:10.0.0.9:5432").await["check"], DB);
     let past = api.get("/api/v2/history?source=owl&target=duck").await;
-    assert!(past["answer"].as_str().unwrap().ends_with("ask with ping:10.0.0.3#name=duck."));
+    assert!(past["answer"].as_str().unwrap().ends_with("use ping:10.0.0.3#name=duck."));
 }
 
 #[tokio::test]

@@ -296,12 +296,12 @@ async fn only_an_operator_removes_a_node() {
     #[rustfmt::skip]
     let table = [
         (&closed, TOKEN, "goose?by=ops", StatusCode::FORBIDDEN, "start it with --operator-token-file"),
-        (&open, TOKEN, "goose?by=ops", StatusCode::FORBIDDEN, "use one of --operator-token-file"),
+        (&open, TOKEN, "goose?by=ops", StatusCode::FORBIDDEN, "use one from --operator-token-file"),
         (&open, "a-token-of-nobody", "goose?by=ops", StatusCode::UNAUTHORIZED, ""),
         (&open, OPERATOR, "goose?by=ops", StatusCode::NO_CONTENT, ""),
-        (&open, OPERATOR, "goose?by=", StatusCode::BAD_REQUEST, "1 to 80 characters"),
-        (&open, OPERATOR, "goose?by=a%0Ab", StatusCode::BAD_REQUEST, "can be seen"),
-        (&open, OPERATOR, "duck", StatusCode::CONFLICT, "the node lives"),
+        (&open, OPERATOR, "goose?by=", StatusCode::BAD_REQUEST, "1 to 80 visible"),
+        (&open, OPERATOR, "goose?by=a%0Ab", StatusCode::BAD_REQUEST, "visible characters"),
+        (&open, OPERATOR, "duck", StatusCode::CONFLICT, "the node is still alive"),
         (&open, OPERATOR, "nobody", StatusCode::NOT_FOUND, "no node has this name"),
     ];
     for (api, token, node, status, why) in table {

@@ -85,7 +85,7 @@ async fn a_bot_is_alive_while_its_loop_runs() {
     for path in ["/livez", "/readyz"] {
         let response = api.send(Request::get(path)).await;
         assert_eq!(response.status(), StatusCode::SERVICE_UNAVAILABLE);
-        assert_eq!(bytes(response).await, b"the bot's loop has not run for 60 s\n");
+        assert_eq!(bytes(response).await, b"the bot's event loop has not run for 60 s\n");
     }
 }
 

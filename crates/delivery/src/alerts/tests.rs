@@ -90,7 +90,7 @@ fn an_alert_that_becomes_critical_replaces_the_warning() {
     let (never, now) = (Value::Null, json!("2023-11-14T22:13:20.000Z"));
     assert_eq!(alerts, [(&json!("critical"), &never), (&json!("warning"), &now)]);
     let summary = sent[1]["annotations"]["summary"].as_str().unwrap();
-    assert!(summary.starts_with("Not over, but critical now: "), "{summary}");
+    assert!(summary.starts_with("Not resolved, but now critical: "), "{summary}");
 }
 
 #[test]
@@ -102,7 +102,8 @@ fn a_webhook_gets_a_text_that_chat_tools_do_not_interpret() {
     assert_eq!(
         sent["text"],
         format!(
-            "Warning in prod: test alert. This is a test alert of canary-bot on ‹!channel›. Nothing is wrong. Runbook: {}",
+            "Warning in prod: test alert. This is a test alert from canary-bot on ‹!channel›. \
+             Nothing is wrong. Runbook: {}",
             crate::runbook::URL
         )
     );
@@ -141,13 +142,13 @@ fn the_url_or_its_option_selects_the_format() {
 fn options_that_cannot_work_are_refused_and_unknown_ones_are_warned_of() {
     let review = |url: &str| AlertReceiver::new(url).unwrap().review(false);
     for (url, why) in [
-        ("https://a/secret#format=irc", "choose one of alertmanager, json, slack"),
-        ("https://a/secret#page=canary", "write page=https://HOST/"),
-        ("https://a/secret#token-file=/no/secret", "cannot use the file of token-file"),
-        ("https://a/secret#token-file=/dev/zero", "no regular file"),
-        ("https://a/secret#severity=high", "write warning or critical"),
-        ("https://a/secret#wait=30", "write wait=30s"),
-        ("https://a/secret#wait=30h", "up to 1h"),
+        ("https://a/secret#format=irc", "use one of alertmanager, json, slack"),
+        ("https://a/secret#page=canary", "use page=https://HOST/"),
+        ("https://a/secret#token-file=/no/secret", "cannot use the token-file"),
+        ("https://a/secret#token-file=/dev/zero", "not a regular file"),
+        ("https://a/secret#severity=high", "use warning or critical"),
+        ("https://a/secret#wait=30", "for example, wait=30s"),
+        ("https://a/secret#wait=30h", "the maximum is 1h"),
         ("https://a/secret#format=pagerduty", "needs the integration key"),
     ] {
         let error = review(url).unwrap_err();

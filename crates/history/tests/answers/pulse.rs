@@ -6,12 +6,15 @@ use super::*;
 fn the_limits_shrink_only_for_the_time_in_which_both_hosts_had_a_pulse() {
     let (source, target) = (&name("payments-7"), &name("db-1"));
     for (of_target, limits) in [
-        (&[(0, 500), (400, 900)][..], "Breaks under 0.2 s (5 s on this path alone), other"),
+        (
+            &[(0, 500), (400, 900)][..],
+            "interruptions under 0.2 s (5 s if only this path was affected), other",
+        ),
         (
             &[(0, 60), (120, 900)],
-            "0.2 s (5 s on this path alone, and between 02:41 and 02:42), other",
+            "0.2 s (5 s if only this path was affected, and between 02:41 and 02:42), other",
         ),
-        (&[(0, 300)], "mesh port. Breaks under 5 s, other"),
+        (&[(0, 300)], "mesh port. They don't cover interruptions under 5 s, other"),
     ] {
         let spans = |all: &[(u64, u64)]| all.iter().map(|(from, to)| at(*from)..at(*to)).collect();
         let watched = [spans(&[(0, 900)]), spans(of_target)];
