@@ -73,7 +73,7 @@ export const look = (page) =>
   page.evaluate(() => void document.dispatchEvent(new Event("visibilitychange")));
 
 /** What a page says of a mesh without faults. */
-export const healthy = `All ${bots.length} nodes reach each other.`;
+export const healthy = `All ${bots.length} nodes can reach each other.`;
 
 export const text = (page, id) => page.locator(`#${id}`).textContent();
 

@@ -90,8 +90,10 @@ async function showsThePast(kind, host) {
 await step("the link about a dead host shows it", async () => {
   await powerOff(victim);
   alerts.host = await message("incident_opened", isOfVictim);
-  assert.match(alerts.host.text, /^Critical: .* is unreachable\. It began at [\d:]+ UTC/);
-  assert.equal(alerts.host.text.split("onerror").length, 2, "it names the host once");
+  const opening = /^Critical: .* is unreachable\. .* has been unreachable .* since [\d:]+ UTC/;
+  assert.match(alerts.host.text, opening);
+  const mentions = alerts.host.text.match(/onerror/g).length;
+  assert.equal(mentions, 2, "the headline and the body each name the host once");
   assert.match(alerts.host.runbook_url, /#canarynodeunreachable$/);
   await follow(alerts.host);
   await SHOWS.host();
@@ -143,7 +145,8 @@ await step("a phone stays signed in, and silences with a token that it does not 
 
 await step("after the repair, also the host that was dead shows it", async () => {
   await powerOn(victim);
-  assert.match((await endOf(alerts.host)).text, /was unreachable\. It lasted .*, from .* to /);
+  const resolution = /is reachable again\. The outage lasted .* \(.* to .* UTC\)/;
+  assert.match((await endOf(alerts.host)).text, resolution);
   alerts.host.endedAt = Date.now();
   await showsThePast("host", victim);
   await until(page, "incident-told", "got the end");
@@ -203,7 +206,7 @@ await step("the export marks the lossy link, and the report fits one page", asyn
   assert.ok(exported.includes(MARKUP) && exported.includes("core-1.example.net"));
   for (const address of link.addresses) assert.ok(html.includes(`<mark>${address}</mark>`));
   const report = await reviewFile("report", await on(home, "canary-bot report --html"));
-  for (const words of ["a ↔ b", "within b\tmain\t100.000%", `${MARKUP}\tmain`, "shop was slow"])
+  for (const words of ["a ↔ b", "within b\tmain\t100%", `${MARKUP}\tmain`, "shop was slow"])
     assert.ok(report.includes(words), `${words}: ${report}`);
   const printed = await page.pdf({ path: `${pictures}/report.pdf`, format: "A4" });
   assert.equal(printed.toString("latin1").match(/\/Type \/Page\b/g).length, 1);
@@ -221,9 +224,9 @@ await step("if the host fails again, each link shows its own fault", async () =>
     await until(page, "incident-head", "Critical ·");
   }
   const silenced = await on(home, `canary-bot silence ${id} --for 1h scrapped`);
-  assert.ok(silenced.startsWith(`no alerts about ${MARKUP} from`), silenced);
+  assert.ok(silenced.startsWith(`Silenced ${MARKUP} from`), silenced);
   await on(home, `canary-bot forget '${MARKUP}'`);
-  assert.match((await endOf(again)).text, /^Removed: .* removed from the mesh, and not repaired/);
+  assert.match((await endOf(again)).text, /^Removed: .* removed from the mesh while still down/);
 });
 
 assert.deepEqual(wrong, [], "nothing went wrong in the page");

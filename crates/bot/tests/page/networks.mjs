@@ -18,7 +18,7 @@ import {
 } from "./browser.mjs";
 
 const { fault, repair } = JSON.parse(process.argv[2]);
-const HEADLINE = "host-3 is unreachable on the network storage";
+const HEADLINE = "host-3 is unreachable on the storage network";
 
 async function opened(bot, query) {
   const page = await open();
@@ -81,7 +81,7 @@ await step("on a host without that network, the link shows the main one", async 
   await until(page, "incident-victims", "Only its hosts have charts");
   await page.click("#back a");
   await shows(page, "main network", "4 of 4 nodes");
-  await until(page, "verdict-text", "network storage");
+  await until(page, "verdict-text", "storage network");
   assert.ok(await page.isHidden("#broken"));
   await page.screenshot({ path: `${pictures}/network-absent.png` });
   await page.context().close();

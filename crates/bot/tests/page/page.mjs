@@ -51,7 +51,7 @@ await step("the right token shows the matrix, and stays in no address", async ()
 });
 
 await step("a healthy mesh is said to be healthy", async () => {
-  await until(page, "verdict-text", `All ${bots.length} nodes reach each other.`);
+  await until(page, "verdict-text", `All ${bots.length} nodes can reach each other.`);
   await page.waitForFunction(() =>
     document.getElementById("verdict").classList.contains("healthy"),
   );
@@ -128,7 +128,7 @@ await step("a pair shows phases, both directions, and a chart that grows", async
   await accessible(page, "a pair");
   // Both nodes trace the route.
   await page.click("#pair [data-key=trace]");
-  await until(page, "pair", "without a router between them");
+  await until(page, "pair", "with no router in between");
   await accessible(page, "a route");
   await page.screenshot({ path: `${pictures}/route.png` });
   // Another metric has its own chart.
@@ -192,7 +192,7 @@ await step("a host that stands still turns the verdict and its column red, and b
   );
   await until(page, "incidents", "Open incidents (1)");
   await page.click(".incident.critical");
-  await until(page, "incidents", "pairs are bad");
+  await until(page, "incidents", "paths are affected");
   assert.match(page.url(), /incident=/);
   await accessible(page, "an incident");
   // Opens the page through a proxy that buffers responses and drops the page's own header, on a
@@ -215,9 +215,9 @@ await step("a host that stands still turns the verdict and its column red, and b
   await grid.screenshot({ path: `${pictures}/dark.png` });
   await grid.context().close();
   process.kill(victim.pid, "SIGCONT");
-  await until(page, "verdict-text", `All ${bots.length} nodes reach each other.`);
+  await until(page, "verdict-text", `All ${bots.length} nodes can reach each other.`);
   await until(page, "happened-list", `${victim.name} was unreachable, `);
-  await until(late, "verdict-text", `All ${bots.length} nodes reach each other.`);
+  await until(late, "verdict-text", `All ${bots.length} nodes can reach each other.`);
   await late.context().close();
 });
 

@@ -56,7 +56,7 @@ await step("a report has the incident, which can be saved as a file", async () =
   await page.click("#report-form button");
   await until(page, "report", "zone=west → zone=east");
   await until(page, "report", failed);
-  const conclusionFirst = /^The network .* was available.*Incidents\d+.*Worst pair.* ↔ /;
+  const conclusionFirst = /^The network .* was available.*Incidents\d+.*Worst path.* ↔ /;
   assert.match(await text(page, "report"), conclusionFirst);
   await accessible(page, "a report");
   await page.screenshot({ path: `${pictures}/report.png`, fullPage: true });
@@ -93,7 +93,7 @@ await step("a time without a record is not shown as healthy", async () => {
   const page = await signedIn(home.url);
   await until(page, "age", "UTC");
   await page.goto(`${home.url}/?at=-20h`);
-  await until(page, "verdict-text", "There is no record of this time.");
+  await until(page, "verdict-text", "There's no data for this time.");
   assert.equal(await text(page, "verdict-mark"), "?");
   assert.equal(await text(page, "counts"), "");
   // The URL has the time itself, so that it means the same tomorrow.
