@@ -2,39 +2,46 @@
 # shellcheck disable=SC2317 # The functions are called by name.
 # The faults that `play` knows.
 
+# Phrases that several verdicts share.
+failing='have been (failing|timing out) from'
+only_n3='n3, but no other node,'
+pods_fail="pods (don't|can't)\\. Check the overlay"
+n4_unreachable='n4 (\([^)]*\) )?has been unreachable'
+full_table='n3 .*(firewall and its conntrack table|conntrack table is full)'
+
 # The verdict of n1 that each fault must lead to, as an extended regular expression.
 # shellcheck disable=SC2034
 declare -A expected=(
-    [overlay_pair]='n3 and n4 .* their pods do not: look at the overlay'
-    [overlay_node]='n3 answers, its pods do not: look at the overlay'
-    [overlay_dns]='n2 and n3 .* their pods do not: look at the overlay'
+    [overlay_pair]="n3 and n4 .* their $pods_fail"
+    [overlay_node]="n3 responds, but its $pods_fail"
+    [overlay_dns]="n2 and n3 .* their $pods_fail"
     [overlay_delete_pod]='n3 .*overlay'
     [mtu_node]='to and from n3 .*MTU'
     [mtu_all]='on all paths .*MTU'
-    [proxy_flushed]='n3 only .*kube-proxy'
-    [proxy_stale]='kube-proxy has failed for n3 only'
-    [nodeport]='NodePort [0-9]+ has failed for all'
-    [dns_down]='for all 4 hosts .*CoreDNS'
+    [proxy_flushed]="$only_n3 .*kube-proxy"
+    [proxy_stale]="kube-proxy $failing $only_n3"
+    [nodeport]="NodePort [0-9]+ $failing all"
+    [dns_down]='from all 4 nodes .*CoreDNS'
     [dns_half]='DNS pod .* on n2'
-    [dns_wrong]='kubernetes.default.* for all 4 hosts .*CoreDNS'
+    [dns_wrong]='kubernetes.default.* from all 4 nodes .*CoreDNS'
     [deny_bots]='NetworkPolicy'
-    [conntrack_full]='n3 .*conntrack table is full'
+    [conntrack_full]=$full_table
     [conntrack_tight]='n3 .*conntrack'
-    [conntrack_real]='n3 .*conntrack table is full'
-    [api_down]='API server .* for all 4 hosts'
-    [api_hangs]='API server .* for all 4 hosts'
-    [power_off]='n4 has been unreachable'
-    [cni_after_reboot]='n4 answers.*CNI plugin'
-    [cni_new_pod]='3 of 4 nodes have a bot; n4 has had none'
-    [pod_security]='n4 has had none .*Pod Security'
-    [proxy_new_pod]='kube-proxy has failed for n3 only'
-    [services_dropped]='n3 only .*kube-proxy'
-    [nodeport_node]='NodePort [0-9]+ has failed for n3 only'
-    [no_forwarding]='n2 answers, its pods do not'
-    [overlay_all]='their pods do not: look at the overlay'
-    [overlay_zones]='zone.* their pods do not: look at the overlay'
-    [routes_lost]='n3 answers, its pods do not'
-    [no_masquerade]='API server .* n3 only'
+    [conntrack_real]=$full_table
+    [api_down]='API server .* from all 4 nodes'
+    [api_hangs]='API server .* from all 4 nodes'
+    [power_off]=$n4_unreachable
+    [cni_after_reboot]='n4 responds.*CNI plugin'
+    [cni_new_pod]='No bot has been running on n4 since'
+    [pod_security]='No bot has been running on n4 .*Pod Security'
+    [proxy_new_pod]="kube-proxy $failing $only_n3"
+    [services_dropped]="$only_n3 .*kube-proxy"
+    [nodeport_node]="NodePort [0-9]+ $failing $only_n3"
+    [no_forwarding]="n2 responds, but its pods don't"
+    [overlay_all]="their $pods_fail"
+    [overlay_zones]="zone.* their $pods_fail"
+    [routes_lost]="n3 responds, but its pods don't"
+    [no_masquerade]="API server .* $only_n3"
 )
 # The seconds within which it must, if not 90.
 # shellcheck disable=SC2034
@@ -126,7 +133,7 @@ repair_power_off() { cluster on n4; }
 
 # n4 loses power. When it is back, it is Ready, but its CNI plugin fails, so that no pod starts there.
 cni() { sed -i "s|10.244.4.0/[0-9]*|10.244.4.0/$1|" "$KK_DIR/run/n4/cni/10-pods.conflist"; }
-fault_cni_after_reboot() { cluster off n4; says 60 n1 'n4 has been unreachable'; cni 32; cluster on n4; }
+fault_cni_after_reboot() { cluster off n4; says 60 n1 "$n4_unreachable"; cni 32; cluster on n4; }
 repair_cni_after_reboot() { cni 24; kubectl -n canary rollout status ds/canary-canary-bot --timeout 180s >/dev/null; }
 
 # The bot of n4 is replaced, as in an upgrade, while its CNI plugin fails. The pod stays Terminating: do not wait for it.
@@ -134,7 +141,7 @@ fault_cni_new_pod() { cni 32; sleep 2; kubectl -n canary delete pod --wait=false
 repair_cni_new_pod() { repair_cni_after_reboot; }
 
 # The overlay of n3 is broken, and somebody deletes the pod of its bot, as the runbook suggests.
-fault_overlay_delete_pod() { fault_overlay_node; says 60 n1 'n3 answers'; kubectl -n canary delete pod --field-selector spec.nodeName=n3; }
+fault_overlay_delete_pod() { fault_overlay_node; says 60 n1 'n3 responds'; kubectl -n canary delete pod --field-selector spec.nodeName=n3; }
 
 # Pod Security refuses the new pod of n4, here for its volume.
 fault_pod_security() {

@@ -55,7 +55,7 @@ life_roll_dns() {
     local pod
     for pod in $(kubectl -n kube-system get pods -l k8s-app=kube-dns -o name); do
         kubectl -n kube-system delete "$pod" >/dev/null && kubectl -n kube-system rollout status deployment/coredns >/dev/null &&
-            throughout 75 verdict_is n1 '^(All|No fault)' || return
+            throughout 75 verdict_is n1 '^(All|No (open )?incidents)' || return
     done
 }
 
@@ -117,7 +117,7 @@ life_slow_node() {
 life_crowd() {
     local status=0
     jq -nc 'range(2996) | {apiVersion: "v1", kind: "Node", metadata: {name: "fake-\(.)", labels: {fake: "yes", "kubernetes.io/os": "windows"}}}' |
-        kubectl create --validate=false -f - >/dev/null && throughout 100 verdict_is n1 '^(All|No fault)' && life_roll_dns &&
+        kubectl create --validate=false -f - >/dev/null && throughout 100 verdict_is n1 '^(All|No (open )?incidents)' && life_roll_dns &&
         upgrade --set-string podAnnotations.step=crowd || status=1
     # One request may time out before all are deleted.
     within 600 kubectl delete --raw '/api/v1/nodes?labelSelector=fake' >/dev/null 2>&1 || status=1
@@ -153,7 +153,7 @@ scene_planned_work_pages_nobody() {
     cluster off n4 && within 90 tried_to_page "$since" || status=1
     cluster on n4 && upgrade && return "$status"
 }
-page_attempt='receiver of alerts'
+page_attempt='cannot connect to the alert receiver\|alert receiver did not accept'
 tried_to_page() { [[ $(logged "$1" "$page_attempt") ]]; }
 
 # An account with rights in one namespace installs the chart with a random user id, under the Pod Security level `restricted`.
@@ -163,7 +163,7 @@ scene_restricted() {
         kubectl -n tenant create rolebinding tenant --clusterrole admin --user tenant >/dev/null &&
         helm install canary "$chart" "${tenant[@]}" --wait --set "$image,auth.token=only-for-this-test,rbac.namespaced=true" \
             --set "podSecurityContext.runAsUser=$id,podSecurityContext.runAsGroup=null,podSecurityContext.fsGroup=$id" >/dev/null &&
-        helm test canary "${tenant[@]}" >/dev/null && says_once status 'may not list the nodes' && says_once status 'pods of cluster DNS' &&
+        helm test canary "${tenant[@]}" >/dev/null && says_once status 'allowed to list' && says_once status 'Cluster DNS pods' &&
         says_once doctor 'nodes cannot be listed' && helm uninstall canary "${tenant[@]}" >/dev/null || status=1
     kubectl delete namespace tenant >/dev/null && return "$status"
 }

@@ -8,7 +8,7 @@ scene_helm_test() { helm test canary -n canary >/dev/null; }
 scene_rules() {
     local rules='reach={n1<->*}' status=0
     release --set "$rules,test.wait=2m,test.nodes=4" && rolled_out && scene_helm_test &&
-        says 60 n1 '^All 6 required pairs of 4 nodes' &&
+        says 60 n1 '^All 6 required paths between 4 nodes' &&
         release --set "$rules,test.wait=5s,test.nodes=5" && ! scene_helm_test 2>/dev/null || status=1
     upgrade && return "$status"
 }
@@ -47,7 +47,7 @@ scene_start_without_api() {
     local since status=0
     since=$(now)
     fault_api_down && on n3 kill "$(on n3 pgrep -o -f '^/canary-bot run')" &&
-        within 90 has_logged "$since" 'cannot read the labels' n3 || status=1
+        within 90 has_logged "$since" "cannot read the Kubernetes node's labels" n3 || status=1
     repair_api_down && within 90 has_zone && is_green && return "$status"
 }
 has_zone() { [[ $(bot n1 nodes | grep -w n3) == *zone=a* ]]; }
@@ -55,15 +55,15 @@ has_logged() { local node; for node in "${@:3}"; do [[ $(logged "$1" "$2" "$node
 
 scene_no_permission() { without_incident no_permission; }
 no_permission() {
-    kubectl delete clusterrolebinding canary-canary-canary-bot >/dev/null && says 90 n1 "$green.*may not list the nodes" &&
-        release && within 90 eval '! verdict_is n1 "may not list"'
+    kubectl delete clusterrolebinding canary-canary-canary-bot >/dev/null && says 90 n1 "$green.*aren't allowed to list" &&
+        release && within 90 eval '! verdict_is n1 "allowed to list"'
 }
 
 # A dead node fails `helm test`, and does not stop an upgrade. The new bots know that it is missing.
 scene_dead_node() {
     local status=0
     cluster off n4 && release --set-string podAnnotations.step=dead --set test.greenWithin=10 && within 240 are_upgraded 3 &&
-        says 120 n1 'n4 has (been unreachable|had none)' && ! scene_helm_test 2>/dev/null || status=1
+        says 120 n1 "$n4_unreachable|No bot has been running on n4" && ! scene_helm_test 2>/dev/null || status=1
     cluster on n4 && upgrade && return "$status"
 }
 are_upgraded() {
@@ -113,7 +113,7 @@ old_command() {
     helm upgrade -i "canary-$1" "$chart" -n canary-old --create-namespace --set "$image,auth.token=only-for-this-test" "${@:3}" \
         --set "mesh.MESH_NAME=canary-$1,mesh.MESH_TARGET=canary-$2-canary-bot-mesh:8081,mesh.MESH_JOIN_ADDRESS=canary-$1-canary-bot-mesh:8081" >/dev/null
 }
-are_two() { [[ $(kubectl -n canary-old exec deploy/canary-00-canary-bot -- /canary-bot status 2>&1) == *'nodes reach each other'* ]]; }
+are_two() { [[ $(kubectl -n canary-old exec deploy/canary-00-canary-bot -- /canary-bot status 2>&1) == *'nodes can reach each other'* ]]; }
 
 # Prints what the bots cost with 4 nodes and with 2,000. The further Nodes have no kubelet, and are as large as real ones.
 # Without the controllers they get no pods, which a small machine could not handle.
@@ -124,7 +124,8 @@ scene_many_nodes() {
         status: {conditions: [{type: "Ready", status: "True"}], images: [range(50) | {names: ["image-\(.)" + "x" * 180]}]}}' |
         kubectl create --validate=false -f - >/dev/null &&
         kubectl -n canary patch ds canary-canary-bot --subresource status -p '{"status": {"desiredNumberScheduled": 2000}}' >/dev/null &&
-        says 180 n1 '^4 of 2,?000 nodes have a bot' && costs || status=1
+        says 180 n1 '^No bot has been running on fake' && [[ $(bot n1 status) == *'4 of 2000 nodes have a bot'* ]] &&
+        costs || status=1
     kubectl delete --raw '/api/v1/nodes?labelSelector=fake' >/dev/null
     cluster start cp kube-controller-manager && is_green && return "$status"
 }
@@ -143,12 +144,12 @@ pulse_says() { bot "$1" pulse | grep -E "$2"; }
 # n3 drops the packets of the open connections that lead through the Service. New ones work.
 scene_service_cut() {
     local status=0
-    within 120 pulse_says n3 'holds connections .*through the Service' || return
+    within 120 pulse_says n3 'has open connections .*through the Service' || return
     rule n3 forward 'ct state new ct mark set 7'
     rule n3 forward 'ct original ip daddr 10.96.0.0/16 tcp dport 8081 ct mark != 7 drop'
-    within 60 pulse_says n1 'open connections of n3 through a Service were cut' || status=1
+    within 60 pulse_says n1 'Established connections from n3 through a Service were dropped' || status=1
     no_rules
-    within 120 pulse_says n1 'Idle connections through the Service work' && return "$status"
+    within 120 pulse_says n1 'Idle connections through the Service survive' && return "$status"
 }
 
 # The overlay fails everywhere. All bots open one and the same incident, also those that start meanwhile.
