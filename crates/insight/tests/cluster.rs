@@ -28,18 +28,20 @@ fn state(report: &Report) -> (bool, usize) {
 fn a_node_without_a_bot_is_never_green_and_an_incident_once_it_is_overdue() {
     let many = [4, 5, 6].map(|host| (host, Phase::Overdue));
     for (missing, problem, expected, words) in [
-        (&[][..], None, (true, 0), "All 4 nodes reach each other."),
-        (&[], Some(Problem::Forbidden), (true, 0), "may not list the nodes"),
+        (&[][..], None, (true, 0), "All 4 nodes can reach each other."),
+        (&[], Some(Problem::Forbidden), (true, 0), "aren't allowed to list the cluster's nodes"),
         (&[(4, Phase::Waiting)], None, (false, 0), "only 4 of 5 nodes have a bot"),
-        (&[(4, Phase::Overdue)], None, (false, 1), "has not started (ImagePullBackOff)"),
-        (&[(4, Phase::Overdue)], Some(Problem::Unavailable), (false, 1), "does not list the nodes"),
-        (&many, None, (false, 1), "4 of 7 nodes have a bot"),
+        (&[(4, Phase::Overdue)], None, (false, 1), "hasn't started (ImagePullBackOff)"),
+        (&[(4, Phase::Overdue)], Some(Problem::Unavailable), (false, 1), "isn't listing nodes"),
+        (&many, None, (false, 1), "running on host-0004, host-0005 and host-0006"),
     ] {
         let mut lab = Lab::new(4, 0);
         publish(&mut lab, 4 + missing.len(), missing, problem);
         let report = watch(&mut lab, &mut Insight::new(), 20);
         assert_eq!(state(&report), expected, "{}", report.verdict);
         assert!(report.verdict.contains(words), "{}", report.verdict);
+        let count = format!("4 of {} nodes have a bot", 4 + missing.len());
+        assert!(report.open.iter().all(|one| one.evidence.contains(&count)), "{:?}", report.open);
     }
 }
 
@@ -109,7 +111,7 @@ fn a_cluster_with_two_identities_counts_once_and_says_its_blind_spot_once() {
         }
         let report = watch(&mut lab, &mut Insight::new(), 20);
         assert_eq!(state(&report), (is_green, 0), "{}", report.verdict);
-        assert_eq!(report.verdict.matches("cluster DNS").count(), 1, "{}", report.verdict);
+        assert_eq!(report.verdict.matches("Cluster DNS").count(), 1, "{}", report.verdict);
     }
 }
 
@@ -140,10 +142,10 @@ fn a_goodbye_does_not_end_an_incident_about_the_node_but_a_removal_does() {
     (lab.status[4], lab.changed[4]) = (Status::Left, Some(lab.seconds));
     let report = watch(&mut lab, &mut insight, 120);
     assert!(report.open.len() == 1 && report.open[0].id == id, "{}", report.verdict);
-    assert!(report.verdict.contains("left the mesh before a repair"), "{}", report.verdict);
+    assert!(report.verdict.contains("left the mesh before any recovery"), "{}", report.verdict);
     lab.ends.push(End { instance: Instance(5), why: "removed by owl".into() });
     let verdict = watch(&mut lab, &mut insight, 20).verdict;
-    assert_eq!(verdict, "All 4 nodes reach each other. host-0004 left in the last hour.");
+    assert_eq!(verdict, "All 4 nodes can reach each other. host-0004 left in the last hour.");
 }
 
 #[test]

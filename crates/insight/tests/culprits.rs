@@ -29,14 +29,10 @@ fn contains(report: &Report, words: &[&str]) {
 #[test]
 fn a_host_that_still_sends_heartbeats_is_not_called_down() {
     let cases = [
-        (
-            Failure::Timeout,
-            Failure::Timeout,
-            "look at its firewall and its connection tracking table",
-        ),
-        (Failure::Tls, Failure::Tls, "look at its certificate"),
-        (Failure::Refused, Failure::Timeout, "another machine with the same address"),
-        (Failure::Timeout, Failure::Local, "it lacks descriptors, ports or memory"),
+        (Failure::Timeout, Failure::Timeout, "Check its firewall and its conntrack table"),
+        (Failure::Tls, Failure::Tls, "Check its certificate"),
+        (Failure::Refused, Failure::Timeout, "another host with the same address"),
+        (Failure::Timeout, Failure::Local, "It has run out of file descriptors, ports or memory"),
     ];
     // Host 0 is the observer, so the cases with host 0 test faults of the observer itself.
     for ((inbound, outbound, advice), host) in
@@ -48,8 +44,8 @@ fn a_host_that_still_sends_heartbeats_is_not_called_down() {
         let [incident] = &report.open[..] else { panic!("{:?}", report.open) };
         assert_eq!(incident.kind, Kind::InboundBroken, "{}", report.verdict);
         assert_eq!(incident.subkind, Some(Subkind::NoNewConnections));
-        let head =
-            format!("{} is alive, but no new connection to or from it has worked", name(host));
+        let who = format!("{} (host-{host})", name(host));
+        let head = format!("{who} is up, but no new connection to or from it has worked");
         contains(&report, &[&head, advice]);
     }
 }
@@ -95,7 +91,7 @@ fn an_expired_certificate_is_named_as_the_cause() {
     bar(&mut lab, 4, Failure::Tls, Failure::Tls);
     let report = watch(&mut lab, &mut insight, 15);
     assert_eq!(report.open.len(), 1, "{:?}", report.open);
-    contains(&report, &["the certificate of host-0004 has expired", "renew it"]);
+    contains(&report, &["The certificate for host-0004 has expired", "Renew it"]);
 }
 
 #[test]
@@ -106,7 +102,7 @@ fn only_nodes_that_tried_are_counted_as_unable_to_reach_a_node() {
     lab.failing.retain(|(source, ..)| *source < 9);
     let report = watch(&mut lab, &mut insight, 10);
     assert_eq!(report.sight.failed, 8);
-    contains(&report, &["host-0005 has been unreachable for all 8 others that tried"]);
+    contains(&report, &["host-0005 (host-5) has been unreachable from all 8 nodes that tried"]);
 }
 
 #[test]
@@ -114,7 +110,7 @@ fn a_node_that_reaches_some_others_is_not_said_to_reach_none() {
     let (mut lab, mut insight) = settled(12, 3);
     lab.failing.extend((0..8).map(|target| (9, target, Failure::Unreachable)));
     let report = watch(&mut lab, &mut insight, 30);
-    assert!(!report.verdict.contains("anybody"), "{}", report.verdict);
+    assert!(!report.verdict.contains("any other node"), "{}", report.verdict);
     contains(&report, &["host-0009"]);
 }
 
@@ -133,7 +129,7 @@ fn bots_that_died_independently_are_no_partition() {
         let kinds: Vec<_> = report.events.iter().map(|event| event.incident.kind).collect();
         assert_eq!(kinds.len(), 2, "{failures:?}: {:?}", report.events);
         assert!(!kinds.contains(&Kind::Partition), "{}", report.verdict);
-        contains(&report, &["2 nodes are down", "host-0004, host-0005"]);
+        contains(&report, &["2 nodes are down", "host-0004 and host-0005"]);
     }
 }
 
@@ -153,7 +149,9 @@ fn connections_that_fail_at_times_are_critical_and_shown_in_per_cent() {
         assert_eq!(incident.culprit.to_string(), culprit, "{}", report.verdict);
         assert_eq!(incident.subkind, Some(Subkind::SomeConnectionsFail));
         assert_eq!(incident.severity, Severity::Critical);
-        contains(&report, &["about 50% of the connections"]);
+        let (share, _) = report.verdict.split_once("% of connections").unwrap();
+        let percent: f64 = share.strip_prefix("About ").unwrap().parse().unwrap();
+        assert!((45.0..=55.0).contains(&percent), "{}", report.verdict);
         lab.half.clear();
         let report = watch(&mut lab, &mut insight, 60);
         assert!(report.open.is_empty(), "{}", report.verdict);
@@ -173,7 +171,7 @@ fn a_wrong_clock_is_reported_and_changes_no_other_times() {
         let found = |kind: Kind| report.open.iter().find(|incident| incident.kind == kind).unwrap();
         let clock = found(Kind::ObserverUnreliable);
         assert_eq!((clock.subkind, clock.severity), (Some(Subkind::ClockWrong), Severity::Warning));
-        let head = format!("the clock of {} has been 1 h ahead", name(host));
+        let head = format!("The clock on {} has been 1 h ahead", name(host));
         assert!(clock.summary.starts_with(&head), "{}", clock.summary);
         let since = found(Kind::BotDown).since.unix_millis();
         assert!(since.abs_diff(expected) < 3000, "{since} {expected}");
@@ -235,7 +233,7 @@ fn groups_are_named_by_all_their_labels() {
         &[
             "host-0008",
             "the 8 nodes of zone=0 and zone=1",
-            "look at the routes and the netmask of host-0008",
+            "Check the routes and netmask on host-0008",
         ],
     );
     assert!(report.open[0].confidence >= Confidence::Medium);
@@ -245,16 +243,16 @@ fn groups_are_named_by_all_their_labels() {
 #[test]
 fn names_that_are_not_resolved_are_reported_though_every_pair_works() {
     let cases = [
-        (vec![2], "on host-0002 since", "look at its resolver"),
-        (vec![2, 3], "on 2 of 6 nodes (host-0002, host-0003) since", "look at their name server"),
-        ((0..6).collect(), "on any of the 6 nodes since", "look at the name server"),
+        (vec![2], "on host-0002 since", "Check its DNS resolver"),
+        (vec![2, 3], "on 2 of 6 nodes (host-0002 and host-0003) since", "Check their DNS server"),
+        ((0..6).collect(), "on all 6 nodes since", "Check the DNS server"),
     ];
     for (hosts, place, advice) in cases {
         let (mut lab, mut insight) = settled(6, 0);
         lab.unresolved = hosts.into_iter().map(|host| (host, Duration::from_secs(20))).collect();
         let report = watch(&mut lab, &mut insight, 12);
         assert_eq!(report.open[0].subkind, Some(Subkind::NamesNotResolved), "{}", report.verdict);
-        contains(&report, &["host names have not been resolved", place, advice]);
+        contains(&report, &["DNS lookups have been failing", place, advice]);
         lab.unresolved.clear();
         assert!(watch(&mut lab, &mut insight, 40).open.is_empty());
     }
@@ -360,7 +358,7 @@ fn a_path_is_named_late_and_with_low_confidence_if_most_rows_are_missing() {
     assert_eq!(watch(&mut lab, &mut insight, 100).open.len(), 0);
     let report = watch(&mut lab, &mut insight, 30);
     let [incident] = &report.open[..] else { panic!("{:?}", report.open) };
-    let why = "low confidence: the results of many nodes are missing";
+    let why = "low confidence: results from many nodes are missing";
     let reasons = incident.evidence.iter().filter(|text| text.contains("confidence"));
     assert_eq!(reasons.collect::<Vec<_>>(), [why], "{incident:?}");
 }

@@ -152,34 +152,26 @@ fn lost_large_packets_explain_a_request_that_hangs_but_not_a_connection() {
 #[test]
 fn the_hosts_for_which_a_service_fails_show_where_the_fault_is() {
     const SERVER: &str = "name-server:10.0.0.2";
+    const HEAD: &str = "Queries to the DNS server 10.0.0.2 have been timing out from";
+    const CHECK_PATH: &str = "Check the firewalls and routes between those nodes and the service.";
     type Fails = fn(usize) -> bool;
     let table: [(Fails, &str, &str, &str); 4] = [
-        (
-            |_| true,
-            "the name server 10.0.0.2 has failed for all 6 hosts since",
-            "it is down.",
-            SERVER,
-        ),
-        (
-            |host| host >= 3,
-            "the name server 10.0.0.2 has failed for 3 hosts of zone=1 only since",
-            "look at the path from there.",
-            "zone=1",
-        ),
+        (|_| true, "all 6 nodes", "Check that the service and its host are up.", SERVER),
+        (|host| host >= 3, "zone=1 (3 nodes), but nowhere else,", CHECK_PATH, "zone=1"),
         (
             |host| host == 4,
-            "the name server 10.0.0.2 has failed for host-0004 only since",
-            "look at host-0004.",
+            "host-0004, but no other node,",
+            "Check the firewall, routes and DNS on host-0004.",
             "host-0004",
         ),
         (
             |host| host % 2 == 0,
-            "the name server 10.0.0.2 has failed for 3 of 6 hosts (host-0000, host-0002, host-0004) since",
-            "look at the path from there.",
+            "3 of 6 nodes (host-0000, host-0002 and host-0004)",
+            CHECK_PATH,
             SERVER,
         ),
     ];
-    for (fails, head, tail, culprit) in table {
+    for (fails, nodes, tail, culprit) in table {
         let mut outside = Outside::new(6, 2);
         let report = outside.watch(20, &[SERVER], |_, _| WORKS);
         assert!(report.is_green, "{}", report.verdict);
@@ -187,8 +179,8 @@ fn the_hosts_for_which_a_service_fails_show_where_the_fault_is() {
             outside.watch(12, &[SERVER], |host, _| if fails(host) { TIMEOUT } else { WORKS });
         let incident = only(&report);
         let verdict = &report.verdict;
-        assert!(verdict.starts_with(head) && verdict.ends_with(tail), "{verdict}");
-        assert!(verdict.contains("(timeout)"), "{verdict}");
+        let head = format!("{HEAD} {nodes} since");
+        assert!(verdict.starts_with(&head) && verdict.ends_with(tail), "{verdict}");
         assert_eq!(incident.culprit.to_string(), culprit);
         assert_eq!(
             (incident.kind, incident.subkind, incident.kind_name()),
@@ -222,7 +214,8 @@ fn what_follows_from_a_failure_opens_no_incident_of_its_own() {
         _ => no_name,
     };
     let report = outside.watch(30, &checks, state);
-    assert!(only(&report).summary.starts_with("the name server 10.0.0.2"), "{}", report.verdict);
+    let head = "Queries to the DNS server 10.0.0.2";
+    assert!(only(&report).summary.starts_with(head), "{}", report.verdict);
     let mut snapshot = outside.lab.second();
     let target: canary_core::Target = "seed.example:8081".parse().unwrap();
     snapshot.targets.push((target.clone(), false));
@@ -232,15 +225,17 @@ fn what_follows_from_a_failure_opens_no_incident_of_its_own() {
     assert_eq!(outside.insight.observe(&snapshot).open.len(), 1);
     // The name server has failed before the gateway, so its incident stays.
     let report = outside.watch(60, &checks, |_, _| TIMEOUT);
-    let mut summaries: Vec<_> = report.open.iter().map(|open| &open.summary[..15]).collect();
+    let mut summaries: Vec<_> =
+        report.open.iter().map(|open| open.summary.split(" 10.").next().unwrap()).collect();
     summaries.sort_unstable();
-    assert_eq!(summaries, ["the gateway 10.", "the name server"]);
+    assert_eq!(summaries, ["Probes to the gateway", "Queries to the DNS server"]);
 
     // If the gateway is the cause, everything behind it fails as well.
     let mut outside = Outside::new(4, 0);
     outside.watch(10, &checks, |_, _| WORKS);
     let report = outside.watch(40, &checks, |_, _| TIMEOUT);
-    assert!(only(&report).summary.starts_with("the gateway 10.0.0.1"), "{}", report.verdict);
+    let head = "Probes to the gateway 10.0.0.1";
+    assert!(only(&report).summary.starts_with(head), "{}", report.verdict);
 }
 
 #[test]
@@ -253,7 +248,7 @@ fn a_cut_names_the_dead_gateway_of_one_side() {
     let report = outside.watch(30, &checks, |host, _| if host < 3 { TIMEOUT } else { WORKS });
     let [incident] = &report.open[..] else { panic!("{:?}", report.open) };
     assert_eq!(incident.kind, Kind::Partition);
-    assert!(incident.summary.contains("the gateway 10.0.0.1"), "{}", incident.summary);
+    assert!(incident.summary.contains("The gateway 10.0.0.1"), "{}", incident.summary);
 }
 
 #[test]
@@ -284,7 +279,11 @@ fn a_service_that_is_measured_before_its_name_server_opens_no_incident() {
     let state = |_, text: &str| if text.starts_with("tcp") { no_name } else { TIMEOUT };
     for _ in 0..40 {
         for incident in &outside.watch(1, &checks, state).open {
-            assert!(incident.summary.starts_with("the name server"), "{}", incident.summary);
+            assert!(
+                incident.summary.starts_with("Queries to the DNS server"),
+                "{}",
+                incident.summary
+            );
         }
     }
     only(&outside.watch(1, &checks, state));
@@ -317,7 +316,7 @@ fn a_dead_name_server_hides_no_other_fault_while_the_next_one_works() {
         _ => CheckState::Failed(Failure::Dns),
     };
     let report = outside.watch(30, &checks, state);
-    assert!(only(&report).summary.starts_with("the name servers"), "{}", report.verdict);
+    assert!(only(&report).summary.starts_with("Queries to the DNS servers"), "{}", report.verdict);
 }
 
 #[test]
@@ -330,8 +329,10 @@ fn several_services_that_fail_for_one_host_are_one_incident() {
     };
     let report = outside.watch(12, &checks, fails);
     let incident = only(&report);
-    assert!(incident.summary.starts_with("2 checks have failed for host-0002 only since"));
-    assert_eq!(incident.evidence[1], "tcp:db.example:5432 fails for 1 of 5 hosts: timeout");
+    let head = "Checks of https://pay.example/ and db.example:5432 have been timing out from \
+                host-0002, but no other node, since";
+    assert!(incident.summary.starts_with(head), "{}", incident.summary);
+    assert_eq!(incident.evidence[1], "tcp:db.example:5432 is failing from 1 of 5 nodes: timeout");
 }
 
 #[test]
@@ -355,7 +356,7 @@ fn a_fault_is_stated_only_after_the_other_hosts_have_measured_the_service() {
     let first = |host, _: &str| if host == 1 { TIMEOUT } else { CheckState::Unmeasured };
     assert!(outside.watch(15, &check, first).open.is_empty());
     let report = outside.watch(10, &check, |_, _| TIMEOUT);
-    assert!(only(&report).summary.contains("for all 5 hosts"), "{}", report.verdict);
+    assert!(only(&report).summary.contains("from all 5 nodes"), "{}", report.verdict);
 }
 
 #[test]
@@ -396,7 +397,7 @@ fn checks_that_fail_together_at_one_address_are_one_incident() {
     outside.watch(10, &checks, |_, _| WORKS);
     let report =
         outside.watch(20, &checks, |_, text| if text.contains("db.") { TIMEOUT } else { WORKS });
-    assert!(only(&report).summary.contains("for all 5 hosts"), "{}", report.verdict);
+    assert!(only(&report).summary.contains("from all 5 nodes"), "{}", report.verdict);
 }
 
 #[test]
@@ -408,7 +409,7 @@ fn a_check_that_crosses_a_lossy_link_is_evidence_of_it() {
     outside.watch(20, &check, |_, _| WORKS);
     let report = outside.watch(20, &check, |host, _| if host == 3 { TIMEOUT } else { WORKS });
     let evidence = &only(&report).evidence;
-    let crossing = "tcp:db.example:5432 fails for 1 host, too".to_owned();
+    let crossing = "tcp:db.example:5432 is also failing from 1 node".to_owned();
     assert!(evidence.contains(&crossing), "{evidence:?}");
     // The host does not measure the service again until long after the repair.
     outside.lab.lossy.clear();
@@ -456,7 +457,7 @@ fn only_a_good_result_ends_an_incident_and_no_result_at_all_is_one() {
     assert_eq!(outside.watch(60, URL, |_, _| WORKS).open, []);
     assert_eq!(outside.watch(50, URL, |_, _| CheckState::Unmeasured).open, []);
     let report = outside.watch(40, URL, |_, _| CheckState::Unmeasured);
-    assert!(only(&report).summary.starts_with("no host has been able to measure http://pay/"));
+    assert!(only(&report).summary.starts_with("No node has been able to check http://pay/"));
     assert_eq!(outside.watch(90, URL, |_, _| WORKS).open, []);
 }
 
@@ -488,7 +489,8 @@ fn a_server_that_answers_with_errors_at_times_is_one_lasting_incident() {
             };
             let report = outside.watch(1, checks, state);
             for Incident { advice, .. } in report.open.iter().map(|open| &**open) {
-                assert!(!advice.contains("host-") && !advice.contains("way"), "{seed}: {advice}");
+                let blames_nodes = advice.contains("host-") || advice.contains("those nodes");
+                assert!(!blames_nodes, "{seed}: {advice}");
             }
             assert!(second < 120 || report.open.len() == 1, "{seed}, {second}: {}", report.verdict);
         }
@@ -563,7 +565,7 @@ fn a_service_that_fails_at_times_for_some_hosts_only_blames_these_hosts_once() {
                 outside.watch(10, &[CHECK], |host, _| if fails(host) { TIMEOUT } else { WORKS });
         }
         assert_eq!((only(&report).culprit.to_string(), report.events.len()), (culprit.into(), 1));
-        assert!(report.verdict.contains("has failed at times for"), "{}", report.verdict);
+        assert!(report.verdict.contains("failing intermittently from"), "{}", report.verdict);
         assert_eq!(outside.watch(240, &[CHECK], |_, _| WORKS).open, []);
     }
 }

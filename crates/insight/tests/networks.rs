@@ -145,7 +145,7 @@ fn a_host_that_answers_on_a_further_network_is_not_called_down() {
     let mut host = Host::new(true);
     host.main.lose(3, Failure::Timeout);
     let assessment = host.pass(30);
-    let advice = "the host is up, and answers on the network storage";
+    let advice = "The host is up, and still responds on the storage network";
     assert_eq!(assessment.open[0].text.advice, advice);
     assert!(assessment.verdict.contains(advice), "{}", assessment.verdict);
 }

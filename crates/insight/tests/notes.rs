@@ -23,7 +23,7 @@ fn large_packets_that_are_lost_are_one_incident_with_their_size() {
         (
             |lab| lose_large(lab, 1..2, 4..5),
             Kind::PathFailing,
-            "Packets above 1,400 bytes from host-0001 to host-0004 have been lost since",
+            "Packets larger than 1,400 bytes from host-0001 to host-0004 have been dropped since",
         ),
         (
             |lab| {
@@ -31,12 +31,13 @@ fn large_packets_that_are_lost_are_one_incident_with_their_size() {
                 lose_large(lab, 4..5, 1..2);
             },
             Kind::PathFailing,
-            "Packets above 1,400 bytes between host-0001 and host-0004 have been lost since",
+            "Packets larger than 1,400 bytes between host-0001 and host-0004 have been dropped \
+             since",
         ),
         (
             |lab| lose_large(lab, 0..8, 5..6),
             Kind::InboundBroken,
-            "Packets above 1,400 bytes to host-0005 have been lost since",
+            "Packets larger than 1,400 bytes to host-0005 have been dropped since",
         ),
         (
             |lab| {
@@ -44,7 +45,7 @@ fn large_packets_that_are_lost_are_one_incident_with_their_size() {
                 lose_large(lab, 5..6, 0..8);
             },
             Kind::InboundBroken,
-            "Packets above 1,400 bytes to and from host-0005 have been lost since",
+            "Packets larger than 1,400 bytes to and from host-0005 have been dropped since",
         ),
         (
             |lab| {
@@ -52,7 +53,7 @@ fn large_packets_that_are_lost_are_one_incident_with_their_size() {
                 lose_large(lab, 4..8, 0..4);
             },
             Kind::Partition,
-            "Packets above 1,400 bytes between zone=0 (4 nodes) and",
+            "Packets larger than 1,400 bytes between zone=0 (4 nodes) and",
         ),
     ];
     for (breaks, kind, sentence) in table {
@@ -65,11 +66,11 @@ fn large_packets_that_are_lost_are_one_incident_with_their_size() {
         let [incident] = &report.open[..] else { panic!("{sentence}: {:?}", report.open) };
         assert_eq!((incident.kind, incident.kind_name()), (kind, "large_packets_lost"));
         assert!(incident.summary.starts_with(sentence), "{}", incident.summary);
-        assert!(incident.summary.contains("; small ones arrive"), "{}", incident.summary);
+        assert!(incident.summary.contains(". Small packets get through"), "{}", incident.summary);
         assert!(report.events.iter().all(|event| event.change == Change::Opened));
         (lab.failing, lab.notes) = Default::default();
         let report = watch(&mut lab, &mut insight, 20);
-        assert_eq!(report.verdict, "All 8 nodes reach each other.");
+        assert_eq!(report.verdict, "All 8 nodes can reach each other.");
     }
 }
 
@@ -80,19 +81,19 @@ fn a_host_or_proxy_that_answers_for_a_hanging_bot_is_named() {
             Failure::Timeout,
             None,
             Kind::NodeUnreachable,
-            "the host is down or cut off, or its bot hangs",
+            "The host may be down or cut off, or its bot may be hung",
         ),
         (
             Failure::Timeout,
             Some(FailureDetail::Accepted),
             Kind::NodeUnreachable,
-            "the host accepts connections, its bot hangs",
+            "The host accepts connections, but its bot is hung",
         ),
         (
             Failure::Protocol,
             Some(FailureDetail::Gateway),
             Kind::BotDown,
-            "the proxy in front of it answers, the bot behind it is down",
+            "The proxy in front of it responds, but the bot behind it is down",
         ),
     ] {
         for nodes in [2, 6] {

@@ -17,13 +17,9 @@ fn a_pair_is_slow_compared_to_its_own_usual_latency() {
     lab.slow.extend((0..6).filter(|other| *other != 4).flat_map(|other| [(other, 4), (4, other)]));
     let report = watch(&mut lab, &mut insight, 15);
     assert_eq!(kinds(&report), [Kind::NodeSlow]);
-    assert!(
-        report
-            .verdict
-            .contains("slow for all others, about 11 ms instead of 1 ms for a round trip"),
-        "{}",
-        report.verdict
-    );
+    let head = "Round trips to host-0004 (host-4) from all other nodes have been taking \
+                about 11 ms instead of 1 ms";
+    assert!(report.verdict.contains(head), "{}", report.verdict);
 }
 
 #[test]
@@ -109,15 +105,15 @@ fn packets_that_are_lost_in_one_direction_are_named_with_it() {
     let zones = || (0..4).flat_map(|one| (4..8).map(move |other| (one, other)));
     let all_but = |host: usize| (0..8).filter(|other| *other != host).collect::<Vec<_>>();
     let table: [(Vec<_>, Vec<usize>, &str); 9] = [
-        (node(3).collect(), vec![3], "of the packets from host-0003 have"),
-        (node(3).collect(), all_but(3), "of the packets to host-0003 have"),
-        (node(3).collect(), vec![], "of the packets to and from host-0003 have"),
-        (vec![(1, 6)], vec![1], "of the packets from host-0001 to host-0006 have"),
-        (vec![(1, 6)], vec![6], "of the packets from host-0006 to host-0001 have"),
-        (vec![(1, 6)], vec![], "of the packets between host-0001 and host-0006 have"),
+        (node(3).collect(), vec![3], "of packets from host-0003 (host-3) have"),
+        (node(3).collect(), all_but(3), "of packets to host-0003 (host-3) have"),
+        (node(3).collect(), vec![], "of packets to and from host-0003 (host-3) have"),
+        (vec![(1, 6)], vec![1], "of packets from host-0001 to host-0006 have"),
+        (vec![(1, 6)], vec![6], "of packets from host-0006 to host-0001 have"),
+        (vec![(1, 6)], vec![], "of packets between host-0001 and host-0006 have"),
         (zones().collect(), (0..4).collect(), "from zone=0 (4 nodes) to"),
         (zones().collect(), (4..8).collect(), "to zone=0 (4 nodes) have"),
-        (zones().collect(), vec![], "of the packets between"),
+        (zones().collect(), vec![], "of packets between"),
     ];
     for (pairs, losing, sentence) in table {
         let (mut lab, mut insight) = (Lab::new(8, 2), Insight::new());
@@ -162,22 +158,30 @@ fn a_delay_is_named_with_its_direction_only_if_the_pairs_agree() {
         (
             node,
             |source, _| Some(there(source == 3)),
-            "packets from host-0003 take 10 ms longer, packets to it do not",
+            "Only packets from host-0003 are delayed, by 10 ms",
         ),
         (
             node,
             |_, target| Some(there(target == 3)),
-            "packets to host-0003 take 10 ms longer, packets from it do not",
+            "Only packets to host-0003 are delayed, by 10 ms",
         ),
         (
             path,
             |source, _| Some(there(source == 1)),
-            "the path from host-0001 to host-0006 takes 10 ms longer, the return path does not",
+            "Only packets from host-0001 to host-0006 are delayed, by 10 ms",
         ),
-        (path, |source, _| Some(there(source == 6)), "from host-0006 to host-0001 takes 10 ms"),
-        (path, |source, _| (source == 1).then_some((0, 10)), "from host-0006 to host-0001 takes"),
-        (zones, |source, _| Some(there(source < 4)), "the path from zone=0 (4 nodes) to"),
-        (zones, |source, _| Some(there(source >= 4)), "to zone=0 (4 nodes) takes 10 ms longer"),
+        (
+            path,
+            |source, _| Some(there(source == 6)),
+            "from host-0006 to host-0001 are delayed, by 10 ms",
+        ),
+        (
+            path,
+            |source, _| (source == 1).then_some((0, 10)),
+            "from host-0006 to host-0001 are delayed",
+        ),
+        (zones, |source, _| Some(there(source < 4)), "Only packets from zone=0 (4 nodes) to"),
+        (zones, |source, _| Some(there(source >= 4)), "to zone=0 (4 nodes) are delayed, by 10 ms"),
     ];
     for (pairs, known, sentence) in named {
         let summary = slow_summary(pairs, known);
@@ -192,7 +196,7 @@ fn a_delay_is_named_with_its_direction_only_if_the_pairs_agree() {
     ];
     for (pairs, known, case) in unnamed {
         let summary = slow_summary(pairs, known);
-        assert!(!summary.contains("longer"), "{case}: {summary}");
+        assert!(!summary.contains("delayed"), "{case}: {summary}");
     }
 }
 

@@ -44,15 +44,15 @@ impl Mesh {
 #[test]
 fn a_partition_names_the_side_that_has_the_majority() {
     for (members, expected) in [
-        (&[1, 2, 5][..], "zone=0 has the majority of etcd (2 of 3 members)"),
-        (&[1], "zone=0 has the majority of etcd (1 of 1 member)"),
-        (&[1, 2, 5, 6], "no side has the majority of etcd (2 and 2 of 4 members)"),
+        (&[1, 2, 5][..], "The etcd majority is on the zone=0 side (2 of 3 members)"),
+        (&[1], "The etcd majority is on the zone=0 side (1 of 1 member)"),
+        (&[1, 2, 5, 6], "Neither side has a majority of etcd (2 and 2 of 4 members)"),
         (
             &[1, 5, 6],
-            "only the side of host-0005, host-0006 can have the majority of etcd (2 of 3 members), \
-             and it is not known from here whether it does",
+            "Only the side with host-0005 and host-0006 can have the etcd majority \
+             (2 of 3 members), but this node can't confirm it",
         ),
-        (&[], "or the 4 silent nodes are down"),
+        (&[], "or the 4 nodes on the far side are down"),
     ] {
         let mut mesh = Mesh::with(members);
         mesh.lose_zone();
@@ -67,8 +67,8 @@ fn a_member_whose_bot_has_left_counts_against_a_majority() {
     mesh.lab.status[2] = Status::Left;
     mesh.lose_zone();
     let advice = mesh.advice(Kind::Partition);
-    let expected =
-        "no side is known to have the majority of etcd (1 and 1 of 3 members; unknown: host-0002)";
+    let expected = "Neither side is known to have a majority of etcd \
+                    (1 and 1 of 3 members; no data from host-0002)";
     assert!(advice.ends_with(expected), "{advice}");
 }
 
@@ -80,7 +80,7 @@ fn a_dead_member_counts_against_a_majority() {
     watch(&mut mesh.lab, &mut mesh.insight, 30);
     mesh.lose_zone();
     let advice = mesh.advice(Kind::Partition);
-    assert!(advice.contains("no side is known to have the majority of etcd"), "{advice}");
+    assert!(advice.contains("Neither side is known to have a majority of etcd"), "{advice}");
 }
 
 #[test]
@@ -89,16 +89,19 @@ fn members_that_do_not_reach_each_other_are_no_majority() {
     mesh.cut(&[1], &[2]);
     mesh.lose_zone();
     let advice = mesh.advice(Kind::Partition);
-    assert!(advice.contains("no side is known to have the majority of etcd"), "{advice}");
+    assert!(advice.contains("Neither side is known to have a majority of etcd"), "{advice}");
 }
 
 #[test]
 fn a_member_that_reaches_both_sides_counts_for_both() {
     for (members, expected) in [
-        (&[1, 3, 5][..], "both sides still reach a majority of etcd"),
-        (&[3, 5, 6], "the cut separates no members of etcd"),
-        (&[1, 3, 5, 6, 7], "zone=1 has the majority of etcd (3 of 5 members)"),
-        (&[1, 3, 5, 6], "zone=1 still reaches a majority of etcd (3 of 4 members)"),
+        (&[1, 3, 5][..], "Both sides can still reach a majority of etcd"),
+        (&[3, 5, 6], "All members of etcd are on the same side"),
+        (&[1, 3, 5, 6, 7], "The etcd majority is on the zone=1 side (3 of 5 members)"),
+        (
+            &[1, 3, 5, 6],
+            "A majority of etcd is still reachable from the zone=1 side (3 of 4 members)",
+        ),
     ] {
         let mut mesh = Mesh::with(members);
         mesh.cut(&[0, 1, 2], &[4, 5, 6, 7]);
@@ -114,14 +117,14 @@ fn a_host_may_be_a_member_of_several_quorums() {
     mesh.lab.add_label(6, "quorum", "ceph");
     mesh.lose_zone();
     let advice = mesh.advice(Kind::Partition);
-    let expected = "; no side has the majority of ceph (1 and 1 of 2 members); \
-                    zone=0 has the majority of etcd (2 of 3 members)";
+    let expected = ". Neither side has a majority of ceph (1 and 1 of 2 members). \
+                    The etcd majority is on the zone=0 side (2 of 3 members)";
     assert!(advice.ends_with(expected), "{advice}");
 }
 
 #[test]
 fn an_unreachable_host_concerns_only_its_own_quorums() {
-    let expected = "the side of host-0001, host-0002 has the majority of etcd (2 of 3 members)";
+    let expected = "The etcd majority is on the side with host-0001 and host-0002 (2 of 3 members)";
     for (lost, is_said) in [(5, true), (6, false)] {
         let mut mesh = Mesh::with(&[1, 2, 5]);
         watch(&mut mesh.lab, &mut mesh.insight, 5);
@@ -136,7 +139,8 @@ fn the_way_in_stays_at_the_end() {
     let mut mesh = Mesh::with(&[1, 2, 7]);
     mesh.cut(&[0, 1, 2, 5, 6], &[7]);
     let advice = mesh.advice(Kind::Partition);
-    let expected = "of etcd (2 of 3 members); log in by `ssh -J host-0003 host-0007`";
+    assert!(advice.contains("The etcd majority is on "), "{advice}");
+    let expected = "(2 of 3 members). You can still log in with `ssh -J host-0003 host-0007`";
     assert!(advice.ends_with(expected), "{advice}");
 }
 

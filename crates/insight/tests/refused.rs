@@ -30,7 +30,7 @@ fn a_host_that_left_and_is_refused_is_one_critical_incident_for_all_until_it_is_
     (lab.status[3], lab.changed[3]) = (Status::Left, Some(5));
     assert_eq!(
         watch(&mut lab, &mut insight, 5).verdict,
-        "All 4 nodes reach each other. host-0003 left in the last hour."
+        "All 4 nodes can reach each other. host-0003 left in the last hour."
     );
     // Two nodes refuse the host, and only one of them can map the address to a name.
     lab.refused[1] = vec![refused(&lab, "10.66.1.12", RefusedFor::TokenWrong, Some(3))];
@@ -44,10 +44,11 @@ fn a_host_that_left_and_is_refused_is_one_critical_incident_for_all_until_it_is_
     assert_eq!(incident.severity, Severity::Critical);
     assert_eq!(
         report.verdict,
-        "host-0003 left at 22:13:25 UTC; 10.66.1.12 has been refused since 22:13:30 UTC: \
-         wrong mesh token; give it that of the others."
+        "host-0003 left at 22:13:25 UTC, and a host at 10.66.1.12 has been refused entry to the \
+         mesh since 22:13:30 UTC. Its mesh token is wrong. Give it the same mesh token as the \
+         other nodes."
     );
-    assert!(incident.evidence[0].contains("host-0001, host-0002"), "{:?}", incident.evidence);
+    assert!(incident.evidence[0].contains("host-0001 and host-0002"), "{:?}", incident.evidence);
     let id = incident.id;
     // Another bot that never had this host as a member gives the incident the same id.
     let mut other = Insight::new();
@@ -67,7 +68,7 @@ fn a_refused_host_that_stops_asking_stays_an_incident_until_it_is_admitted() {
     lab.refused[1].clear();
     let report = watch(&mut lab, &mut insight, 600);
     assert_eq!(only(&report).id, id);
-    assert!(format!("{:?}", only(&report)).contains("stopped asking"), "{:?}", only(&report));
+    assert!(format!("{:?}", only(&report)).contains("stopped trying"), "{:?}", only(&report));
     lab.status[3] = Status::Alive;
     assert!(watch(&mut lab, &mut insight, 15).open.is_empty());
 }
@@ -78,17 +79,17 @@ fn the_reason_says_what_to_do_and_a_stranger_is_a_warning() {
     // A peer can send any time.
     let never = RefusedFor::CertificateExpired(Wall::from_unix_millis(u64::MAX));
     let table = [
-        (RefusedFor::TokenMissing, "it has no mesh token"),
-        (RefusedFor::TokenWrong, "wrong mesh token"),
-        (expired, "its certificate expired at 19:26:40 UTC; renew it"),
-        (never, "its certificate expired at 9999-12-31 23:59:59 UTC"),
-        (RefusedFor::CertificateEarly, "compare the clocks"),
-        (RefusedFor::AuthorityUnknown, "compare --ca-cert-path"),
-        (RefusedFor::Impostor, "names another host"),
-        (RefusedFor::OtherMesh, "compare --mesh-name"),
-        (RefusedFor::Unreachable, "open its mesh port"),
-        (canary_core::name_taken(&name(2)), "it's called host-0002, and so is the node at "),
-        (RefusedFor::Other, "a later release"),
+        (RefusedFor::TokenMissing, "It has no mesh token"),
+        (RefusedFor::TokenWrong, "Its mesh token is wrong"),
+        (expired, "Its certificate expired at 19:26:40 UTC. Renew it"),
+        (never, "Its certificate expired at 9999-12-31 23:59:59 UTC"),
+        (RefusedFor::CertificateEarly, "Check the clocks"),
+        (RefusedFor::AuthorityUnknown, "Compare --ca-cert-path"),
+        (RefusedFor::Impostor, "is for a different host"),
+        (RefusedFor::OtherMesh, "Compare --mesh-name"),
+        (RefusedFor::Unreachable, "Open its mesh port"),
+        (canary_core::name_taken(&name(2)), "The name host-0002 is already used by the node at "),
+        (RefusedFor::Other, "a newer version"),
     ];
     for (why, expected) in table {
         let (mut lab, mut insight) = (Lab::new(3, 0), Insight::new());
@@ -97,7 +98,8 @@ fn the_reason_says_what_to_do_and_a_stranger_is_a_warning() {
         let incident = only(&report);
         assert_eq!(incident.severity, Severity::Warning);
         let summary = &incident.summary;
-        assert!(summary.starts_with("a host at 2001:db8::/64 has been refused since"), "{summary}");
+        let head = "A host at 2001:db8::/64 has been refused entry to the mesh since";
+        assert!(summary.starts_with(head), "{summary}");
         assert!(summary.contains(expected), "{summary}");
     }
 }
@@ -108,7 +110,7 @@ fn a_refused_proxy_is_reported_as_a_client_behind_it() {
     let host = refused(&lab, "10.0.0.5", RefusedFor::TokenWrong, None);
     lab.refused[1] = vec![RefusedHost { is_proxy: true, ..host }];
     let report = watch(&mut lab, &mut insight, 2);
-    assert!(report.verdict.starts_with("a client behind the proxy 10.0.0.5 has been refused"));
+    assert!(report.verdict.starts_with("A client behind the proxy 10.0.0.5 has been refused"));
 }
 
 #[test]
@@ -126,7 +128,7 @@ fn a_dead_host_that_is_refused_is_not_blamed_twice() {
     }
     let report = watch(&mut lab, &mut insight, 1);
     assert_eq!(only(&report).pairs.targets, [name(3)]);
-    assert!(report.verdict.contains("was lost at"), "{}", report.verdict);
+    assert!(report.verdict.contains("went down at"), "{}", report.verdict);
 }
 
 #[test]
@@ -151,7 +153,7 @@ fn an_expired_certificate_explains_the_failed_connections_of_its_node() {
         ("inbound_broken", Some(Subkind::CertificateExpired))
     );
     assert!(
-        report.verdict.starts_with("the certificate of host-0003 has expired"),
+        report.verdict.starts_with("The certificate for host-0003 has expired"),
         "{}",
         report.verdict
     );
@@ -196,23 +198,24 @@ fn a_bot_without_peers_names_the_cause_after_half_a_minute() {
             &[("jay:8081", Some(Failure::Timeout), late), ("owl:8081", Some(Failure::Auth), token)],
             token,
         ),
-        (&[("owl:8081", Some(Failure::Refused), none)], "are not running"),
+        (&[("owl:8081", Some(Failure::Refused), none)], "no bot is running there"),
         (
             &[
                 ("jay:8081", Some(Failure::Refused), none),
                 ("owl:8081", Some(Failure::Timeout), late),
             ],
-            "none of its 2 targets answers: the others are down or not started yet, or this host is cut off",
+            "None of its 2 join targets is responding. Either the other bots are down or haven't \
+             started yet, or this host is cut off",
         ),
     ];
     for (failures, expected) in table {
         let report = Insight::new().observe(&alone(29, failures));
         assert!(report.open.is_empty(), "{}", report.verdict);
-        assert!(report.verdict.starts_with("host-0000 waits for the first peer"));
+        assert!(report.verdict.starts_with("host-0000 is waiting for its first peer"));
         let report = Insight::new().observe(&alone(31, failures));
         let incident = only(&report);
         assert_eq!((incident.kind, incident.severity), (Kind::HostCutOff, Severity::Critical));
-        let head = "host-0000 has reached no other node since 22:14:30 UTC: ";
+        let head = "host-0000 hasn't reached any other node since 22:14:30 UTC. ";
         assert!(report.verdict.starts_with(head), "{}", report.verdict);
         assert!(report.verdict.contains(expected), "{}", report.verdict);
     }
@@ -226,7 +229,7 @@ fn a_bot_without_targets_or_with_itself_as_the_only_one_waits() {
         let report = Insight::new().observe(&snapshot);
         assert!(report.open.is_empty());
         let verdict = report.verdict;
-        assert!(verdict.starts_with("host-0000 waits for the first peer"), "{verdict}");
+        assert!(verdict.starts_with("host-0000 is waiting for its first peer"), "{verdict}");
     }
 }
 

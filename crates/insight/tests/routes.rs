@@ -53,23 +53,26 @@ fn a_cut_names_a_router_only_if_several_traces_agree() {
     let before = |routers: &[u8]| trace(1, routers, TraceEnd::Reached);
     #[rustfmt::skip]
     let table: [(_, Vec<Vec<Trace>>, _); 12] = [
-        ("three agree", thrice(&[ends(&[1])]), Some("the 3 failing paths that were traced end after 10.4.0.1")),
+        ("three agree", thrice(&[ends(&[1])]),
+            Some("all 3 traced failing paths stop after 10.4.0.1")),
         ("two are too few", each(&[ends(&[1]), ends(&[1])]), None),
         ("they end on different routes", each(&[ends(&[1]), ends(&[1]), ends(&[2]), ends(&[2])]), None),
         ("the last router did not answer one", each(&[ends(&[1, 2]), ends(&[1, 2]), ends(&[1, 2]), ends(&[1])]),
-            Some("3 of 4 failing paths that were traced end after 10.4.0.2")),
+            Some("3 of 4 traced failing paths stop after 10.4.0.2")),
         ("the last router answered only one", each(&[ends(&[1]), ends(&[1]), ends(&[1]), ends(&[1, 2])]), None),
         ("routers of the same route answered others", [thrice(&[ends(&[0, 0, 3])]), vec![vec![before(&[1, 2, 3, 4]), ends(&[1]), ends(&[0, 2])]]].concat(),
-            Some("3 of 5 failing paths that were traced end after 10.4.0.3")),
+            Some("3 of 5 traced failing paths stop after 10.4.0.3")),
         ("a nearer router reports that there is no way", [thrice(&[ends(&[0, 0, 3])]), vec![[vec![before(&[1, 2, 3, 4])], vec![no_way(1); 4]].concat()]].concat(), None),
         ("the same ports arrived before", thrice(&[before(&[1, 2, 3]), ends(&[1])]),
-            Some("the 3 failing paths that were traced end after 10.4.0.1, and went on to 10.4.0.2 before")),
+            Some("all 3 traced failing paths stop after 10.4.0.1, \
+                  and previously went on to 10.4.0.2")),
         ("the later routers never answer", thrice(&[before(&[1, 0, 0]), ends(&[1])]), None),
         ("the next router never answers", thrice(&[before(&[1, 0, 3]), ends(&[1])]),
-            Some("the 3 failing paths that were traced end after 10.4.0.1 or after the next router, which does not answer")),
-        ("a firewall", thrice(&[rejected(2)]), Some("10.4.0.2 rejects the 3 failing paths that were traced")),
+            Some("all 3 traced failing paths stop after 10.4.0.1 \
+                  or after the next router, which doesn't respond")),
+        ("a firewall", thrice(&[rejected(2)]), Some("10.4.0.2 rejects all 3 traced failing paths")),
         ("a firewall with two addresses", each(&[rejected(2), rejected(2), rejected(6)]),
-            Some("10.4.0.2, 10.4.0.6 reject the 3 failing paths that were traced")),
+            Some("10.4.0.2 and 10.4.0.6 reject all 3 traced failing paths")),
     ];
     for (name, traces, expected) in table {
         let incident = incident(traces, |lab| {
@@ -87,10 +90,7 @@ fn a_cut_names_a_router_only_if_several_traces_agree() {
 fn traces_without_an_answer_do_not_place_a_firewall_that_refuses() {
     let table = [
         (vec![ends(&[1])], None),
-        (
-            vec![ends(&[1]), rejected(2)],
-            Some("10.4.0.2 rejects the 3 failing paths that were traced"),
-        ),
+        (vec![ends(&[1]), rejected(2)], Some("10.4.0.2 rejects all 3 traced failing paths")),
     ];
     for (traces, expected) in table {
         let incident = incident(vec![traces; 3], |lab| {
@@ -126,18 +126,13 @@ fn ports_that_fail_every_time_are_a_broken_link_although_no_probe_happens_to_fai
     let incident = broken_link(&[failing(3, &[1, 5, 3]), working(4, 5)]);
     let (head, tail) = incident.summary.split_once(" since ").unwrap();
     let (from, to) = ("zone=0 (4 nodes)", "zone=1 (4 nodes)");
-    assert_eq!(
-        head,
-        format!("2 of 16 connections from {from} to {to} have failed, always the same ones,")
-    );
-    assert!(
-        tail.ends_with(
-            "packets from zone=0 end after 10.4.0.1; one of several parallel links is broken (ECMP or LAG)."
-        ),
-        "{tail}"
-    );
-    let traced = "5 of 9 failing paths that were traced end after 10.4.0.1";
-    let expected = format!("{traced}; the 4 that work avoid 10.4.0.9, which came next before");
+    assert_eq!(head, format!("2 of 16 test connections from {from} to {to} have been failing"));
+    let advice = "Packets from zone=0 stop after 10.4.0.1. The same source ports fail every time, \
+                  so one of several parallel links is broken (ECMP or LAG).";
+    assert!(tail.ends_with(advice), "{tail}");
+    let traced = "5 of 9 traced failing paths stop after 10.4.0.1";
+    let expected =
+        format!("{traced}, and the 4 working ones avoid 10.4.0.9, which used to be the next hop");
     assert_eq!(place(&incident), Some(&*expected));
 }
 
@@ -150,7 +145,10 @@ fn a_link_is_named_only_if_many_traces_get_further_and_none_takes_it() {
     for (name, traces) in table {
         let incident = broken_link(&traces);
         let place = place(&incident).unwrap();
-        assert!(place.ends_with("10.4.0.1; paths that work go on to 10.4.0.5"), "{name}: {place}");
+        assert!(
+            place.ends_with("10.4.0.1, while working paths go on to 10.4.0.5"),
+            "{name}: {place}"
+        );
     }
 }
 

@@ -33,13 +33,8 @@ fn a_node_that_refuses_all_others_is_down_since_the_first_failure() {
     assert_eq!(incident.since.unix_millis(), 1_700_000_005_750);
     assert_eq!((incident.pairs.explained, incident.pairs.contradicting), (5, 0));
     assert_eq!(report.verdict, incident.summary);
-    assert!(
-        incident
-            .summary
-            .contains("host-0003 has been unreachable for all 5 others since 22:13:25 UTC"),
-        "{}",
-        incident.summary
-    );
+    let head = "host-0003 (host-3) has been unreachable from all 5 other nodes since 22:13:25 UTC";
+    assert!(incident.summary.contains(head), "{}", incident.summary);
 }
 
 #[test]
@@ -103,13 +98,8 @@ fn a_partition_names_the_labels_of_its_sides_and_the_nodes_that_reach_both() {
     let report = watch(&mut lab, &mut insight, 12);
     assert_eq!(kinds(&report), [Kind::Partition]);
     assert_eq!(report.open[0].culprit.to_string(), "zone=0 <-> zone=2");
-    assert!(
-        report
-            .verdict
-            .contains("4 nodes still reach both: host-0004, host-0005, host-0006 and 1 more"),
-        "{}",
-        report.verdict
-    );
+    let tail = "4 nodes can still reach both sides: host-0004, host-0005, host-0006 and 1 more";
+    assert!(report.verdict.contains(tail), "{}", report.verdict);
 }
 
 #[test]
@@ -135,12 +125,12 @@ fn failures_in_one_direction_are_an_inbound_or_an_outbound_incident() {
         ]
     );
     assert!(
-        report.open.iter().any(|incident| incident.summary.contains("look at its resolver")),
+        report.open.iter().any(|incident| incident.summary.contains("Check its DNS resolver")),
         "{:?}",
         report.open
     );
     assert!(
-        report.open.iter().any(|incident| incident.summary.contains("look at its certificate")),
+        report.open.iter().any(|incident| incident.summary.contains("Check its certificate")),
         "{:?}",
         report.open
     );
@@ -162,7 +152,7 @@ fn an_incident_without_evidence_is_closed_and_keeps_its_id_when_it_returns() {
         assert!(report.open.is_empty(), "{:?}", report.open);
         assert_eq!(report.closed.len(), 1);
         assert!(report.closed[0].closed.is_some());
-        assert!(!report.closed[0].advice.contains("seems"), "{}", report.closed[0].advice);
+        assert!(!report.closed[0].advice.contains("appears"), "{}", report.closed[0].advice);
     }
     assert_eq!(ids[0], ids[1]);
     let changes: Vec<_> = watch(&mut lab, &mut insight, 1)
@@ -262,7 +252,7 @@ fn failed_pairs_of_a_node_that_left_are_not_counted() {
     let report = watch(&mut lab, &mut insight, 5);
     assert_eq!(
         (report.sight.failed, report.verdict.as_str()),
-        (0, "All 5 nodes reach each other.")
+        (0, "All 5 nodes can reach each other.")
     );
 }
 
@@ -280,9 +270,11 @@ fn mixed_releases_are_reported_once_the_upgrade_has_stopped() {
     let report = watch(&mut lab, &mut insight, 700);
     assert_eq!(kinds(&report), [Kind::VersionSkew]);
     assert_eq!(report.open[0].culprit.to_string(), "host-0000,host-0004");
-    assert!(report.verdict.starts_with("the mesh has run 2 releases since "), "{}", report.verdict);
+    let head = "The mesh has been running 2 different versions since ";
+    let tail = ". 3 of 5 nodes run 1.3.0, but host-0000 and host-0004 don't. \
+                Finish the upgrade, or roll it back.";
     assert!(
-        report.verdict.ends_with(": 3 of 5 run 1.3.0, and host-0000, host-0004 run another; finish the upgrade, or roll it back."),
+        report.verdict.starts_with(head) && report.verdict.ends_with(tail),
         "{}",
         report.verdict
     );
@@ -301,11 +293,8 @@ fn the_only_other_bot_blames_the_dead_node_and_not_the_path() {
         lab.lose(1, failure);
         let report = watch(&mut lab, &mut insight, 6);
         assert_eq!(kinds(&report), [kind], "{}", report.verdict);
-        assert!(
-            report.verdict.starts_with("host-0001 has been unreachable from here since "),
-            "{}",
-            report.verdict
-        );
+        let head = "host-0001 (host-1) has been unreachable from this node since ";
+        assert!(report.verdict.starts_with(head), "{}", report.verdict);
     }
 }
 
@@ -316,7 +305,7 @@ fn the_last_living_bot_does_not_blame_itself_alone() {
     (1..5).for_each(|host| lab.lose(host, Failure::Refused));
     let report = watch(&mut lab, &mut insight, 20);
     assert_eq!(kinds(&report), [Kind::HostCutOff], "{}", report.verdict);
-    assert!(report.verdict.contains("all others are down, or"), "{}", report.verdict);
+    assert!(report.verdict.contains("all other bots are down, or"), "{}", report.verdict);
     assert_ne!(report.open[0].confidence, Confidence::High);
 }
 
@@ -326,7 +315,7 @@ fn nodes_that_are_silent_together_may_be_down_instead_of_cut_off() {
     watch(&mut lab, &mut insight, 5);
     (4..6).for_each(|host| lab.lose(host, Failure::Timeout));
     let report = watch(&mut lab, &mut insight, 30);
-    for said in ["the 2 silent nodes are down", "path between"] {
+    for said in ["the 2 nodes on the far side are down", "link between"] {
         assert!(report.verdict.contains(said), "{}", report.verdict);
     }
     assert_ne!(report.open[0].confidence, Confidence::High);
@@ -350,7 +339,7 @@ fn the_verdict_about_a_host_that_some_nodes_reach_ends_with_the_way_in() {
             lab.failing.extend([(host, 7, Failure::Timeout), (7, host, Failure::Timeout)]);
         }
         let report = watch(&mut lab, &mut insight, 20);
-        let command = way_in.map(|jump| format!("log in by `ssh -J {jump} host-0007`."));
+        let command = way_in.map(|jump| format!("log in with `ssh -J {jump} host-0007`."));
         match command {
             Some(command) => assert!(report.verdict.ends_with(&command), "{}", report.verdict),
             None => assert!(!report.verdict.contains("ssh"), "{}", report.verdict),
@@ -365,7 +354,11 @@ fn a_bot_that_answers_and_is_not_admitted_is_not_called_down() {
     lab.lose(4, Failure::Auth);
     let report = watch(&mut lab, &mut insight, 20);
     assert_eq!(kinds(&report), [Kind::InboundBroken], "{}", report.verdict);
-    assert!(report.verdict.contains("it answers; look at its mesh token"), "{}", report.verdict);
+    assert!(
+        report.verdict.contains("The host responds. Check its mesh token"),
+        "{}",
+        report.verdict
+    );
 }
 
 #[test]
@@ -516,7 +509,7 @@ fn a_node_that_reaches_both_sides_of_a_partition_belongs_to_neither() {
         assert_eq!(kinds(&report), [Kind::Partition], "{:?}", report.events);
         let zone = if viewer_is_inside { 0 } else { 3 };
         assert_eq!(report.open[0].culprit.to_string(), format!("zone={zone} <-> rest"));
-        let tail = format!("1 node still reaches both: host-{:04}", inside(bridge));
+        let tail = format!(". host-{:04} can still reach both sides", inside(bridge));
         assert!(report.verdict.contains(&tail), "{}", report.verdict);
     }
 }
@@ -575,7 +568,7 @@ fn a_partition_of_two_zones_names_both_even_if_there_is_a_small_third() {
     cut(&mut lab, 0..10, 10..20);
     let report = watch(&mut lab, &mut insight, 20);
     assert_eq!(report.open[0].culprit.to_string(), "zone=0 <-> zone=1");
-    let tail = "2 nodes still reach both: host-0020, host-0021";
+    let tail = "2 nodes can still reach both sides: host-0020 and host-0021";
     assert!(report.verdict.contains(tail), "{}", report.verdict);
 }
 
@@ -592,7 +585,7 @@ fn pairs_without_new_rows_are_unknown_and_open_no_incident() {
     for _ in 0..24 {
         let report = watch(&mut lab, &mut insight, 1);
         assert_eq!(kinds(&report), [], "{:?}", report.events);
-        assert_eq!(report.verdict.contains("not known yet"), report.sight.failed > 0);
+        assert_eq!(report.verdict.contains("isn't known yet"), report.sight.failed > 0);
         sight = report.sight;
     }
     let of_others = 39 * 39;

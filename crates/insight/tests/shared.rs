@@ -31,7 +31,7 @@ fn is_only(report: &Report, kind: Kind, words: &str) {
 fn a_loss_on_all_paths_is_one_incident_that_blames_no_host() {
     for mesh in [(5, 0), (14, 0), (30, 3)] {
         let report = after(mesh, |_, _| true, |lab, pair| lab.lossy.insert(pair));
-        is_only(&report, Kind::GroupLossy, "of the packets on all paths have been lost");
+        is_only(&report, Kind::GroupLossy, "of packets on all paths have been lost");
     }
 }
 
@@ -74,7 +74,7 @@ fn look_ups_that_fail_during_an_outage_between_all_zones_are_its_evidence() {
         },
     );
     let [incident] = &report.open[..] else { panic!("{:#?}", report.open) };
-    assert!(incident.evidence.iter().any(|line| line.starts_with("look-ups")), "{incident:#?}");
+    assert!(incident.evidence.iter().any(|line| line.starts_with("DNS lookups")), "{incident:#?}");
 }
 
 #[test]

@@ -77,11 +77,11 @@ fn mesh(nodes: usize, seed: u64, rng: &mut Rng) -> World {
 /// Whether a summary names the direction from the first side, which has one of these names. `None`
 /// if it names no direction.
 fn is_from_first(summary: &str, first: &[String]) -> Option<bool> {
-    let openings = ["the path from ", "packets from ", "packets to "];
+    let openings = ["packets from ", "packets to "];
     let (opening, rest) =
         openings.into_iter().find_map(|opening| Some((opening, summary.split_once(opening)?.1)))?;
     // Without a known direction, "from" shows which side measures.
-    let has_direction = summary.contains(" longer, ") || summary.contains(" have been lost");
+    let has_direction = summary.contains(" are delayed, ") || summary.contains(" have been lost");
     if !has_direction || rest.starts_with("and from ") {
         return None;
     }

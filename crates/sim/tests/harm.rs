@@ -294,7 +294,7 @@ fn a_slow_host_is_the_culprit_even_if_only_its_neighbours_suffer() {
         let mut mesh = Mesh::settled(far);
         mesh.pass_where(300, Some(Effect::Delay(millis(8))), |from, _| from == 1);
         mesh.assert_told(&[(Warning, 30..90)]);
-        mesh.assert_first_says(&["a1 has been slow"]);
+        mesh.assert_first_says(&["trips to a1 ", " from all other nodes have been taking "]);
     }
 }
 
@@ -371,7 +371,7 @@ fn an_outage_that_cut_off_the_receiver_is_a_warning_and_its_end_afterwards() {
     mesh.senders = 0..0;
     mesh.pass(100, CUT).pass(60, None).senders = 0..HOSTS;
     mesh.pass(200, None).assert_told(&[(Warning, 160..260), (Resolved, 160..300)]);
-    assert!(mesh.messages[0].2.contains("It is over"), "{:?}", mesh.messages);
+    assert!(mesh.messages[0].2.contains("It has already recovered"), "{:?}", mesh.messages);
 }
 
 #[test]

@@ -145,7 +145,7 @@ fn a_cut_is_named_by_the_side_that_is_lost() {
     for (hosts, has_zones, sides) in [
         ("a1 a2 a3 b1 b2", true, "Zone b and zone a"),
         ("a1 a2 a3 b1 b2 b3", true, "Zone b and zone a"),
-        ("a1 a2 a3 b1 b2 b3", false, "3 nodes (b1, b2, b3) and the other 3 nodes"),
+        ("a1 a2 a3 b1 b2 b3", false, "3 nodes (b1, b2 and b3) and the other 3 nodes"),
     ] {
         let mut company = Company::new(hosts, FLAT, 0, has_zones, 1);
         company.lose("b", 100).pass(30);
@@ -154,6 +154,7 @@ fn a_cut_is_named_by_the_side_that_is_lost() {
             Headline { kind: Some(*kind), subkind: *subkind, culprit, parts: &text.parts };
         let headline = headline.text(Tense::Present).unwrap();
         assert!(headline.starts_with(&format!("{sides} are cut off")), "{headline}");
-        assert!(text.summary.find('b') < text.summary.find(" and "), "{}", text.summary);
+        let named = text.summary.strip_prefix("Connections between ").unwrap();
+        assert!(named.find('b') < named.find(" and "), "{}", text.summary);
     }
 }

@@ -74,7 +74,7 @@ fn lone_bots_send_five_messages_to_a_chat_and_ten_more_after_five_minutes() {
     assert_eq!(first.len(), 5, "{:?}", headlines(&first));
     for message in &first {
         let sender = mesh.world.name(message.sender);
-        let start = format!("{sender} reaches none of the other 23 nodes (");
+        let start = format!("{sender} has lost contact with all 23 other nodes");
         assert!(message.alert.headline.starts_with(&start), "{}", message.alert.headline);
         assert_eq!(message.alert.incident.id, first[0].alert.incident.id);
     }

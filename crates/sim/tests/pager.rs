@@ -442,7 +442,7 @@ fn faults_that_come_and_go_beside_a_refused_page_are_named_and_do_not_reset_the_
     let pages = texts(&mesh.pass(120));
     let [page] = &pages[..] else { panic!("{pages:?}") };
     assert!(page.starts_with("a2 is unreachable."), "{page}");
-    assert!(page.contains("recovered since: database."), "{page}");
+    assert!(page.contains("since recovered: database."), "{page}");
 }
 
 #[test]

@@ -86,7 +86,7 @@ fn the_third_break_opens_one_incident_whatever_the_clocks_say() {
         let report = mesh.watch(30);
         assert_eq!(mesh.breaks().len(), count);
         let is_open =
-            report.verdict.starts_with("all connections of h5 have stalled again and again");
+            report.verdict.starts_with("All connections to and from h5 have stalled repeatedly");
         assert_eq!(is_open, count >= 3, "{}", report.verdict);
     }
     assert!(mesh.breaks()[3].contains("Its bot kept running. This is the 4th time today"));
@@ -98,7 +98,7 @@ fn without_a_record_a_low_loss_is_an_incident_on_a_host_and_a_fact_between_zones
     let mut mesh = Mesh::start(Link::default());
     mesh.lose(0.005, |_, to| to == 2);
     let verdict = mesh.watch(240).verdict;
-    assert!(verdict.contains("of the packets to h2 have been lost"), "{verdict}");
+    assert!(verdict.contains("of packets to h2 have been lost"), "{verdict}");
     mesh.world.impair(Vec::new());
     assert_eq!(changes(&mesh.watch(150)), [Change::Opened, Change::Closed]);
 
@@ -106,7 +106,7 @@ fn without_a_record_a_low_loss_is_an_incident_on_a_host_and_a_fact_between_zones
     assert_eq!(changes(&mesh.watch(300)).len(), 2);
     let facts = &mesh.insight.pulse().facts;
     assert!(
-        facts.iter().any(|fact| fact.text.contains("between zone=a and zone=b are lost")),
+        facts.iter().any(|fact| fact.text.contains("between zone=a and zone=b are being lost")),
         "{facts:?}"
     );
 }
@@ -132,7 +132,7 @@ fn loss_restarts_and_a_starved_host_cause_no_break() {
 #[test]
 fn a_low_loss_is_remembered_without_the_time_after_its_repair() {
     let mut mesh = Mesh::start(Link::default());
-    let percent = |text: &str| text.split(' ').nth(1).unwrap().parse::<f64>().unwrap();
+    let percent = |text: &str| text.split([' ', '%']).nth(1).unwrap().parse::<f64>().unwrap();
     mesh.lose(0.007, |_, to| to == 2);
     let during = percent(&mesh.watch(200).open[0].summary);
     mesh.world.impair(Vec::new());

@@ -160,7 +160,7 @@ fn every_bot_names_a_dead_spoke_within_20_seconds_whether_or_not_the_hubs_dial_i
         for name in ["hub1", "hub2", "spoke1"] {
             assert_eq!(mesh.open(name), ["node_unreachable spoke4"], "{stated}, {name}");
         }
-        mesh.assert_says("spoke4", "cut off from hub1, hub2 (role=hub)");
+        mesh.assert_says("spoke4", "cut off from hub1 and hub2 (role=hub)");
         mesh.run(100);
         mesh.world.silence(mesh.id("spoke4"), false);
         mesh.run(40);
@@ -192,7 +192,7 @@ fn each_spoke_says_that_it_is_cut_off_from_the_hubs_if_both_die() {
         for seconds in [20, 100] {
             mesh.run(seconds);
             assert_eq!(mesh.open("spoke3"), ["host_cut_off spoke3"]);
-            mesh.assert_says("spoke3", "cut off from hub1, hub2 (role=hub)");
+            mesh.assert_says("spoke3", "cut off from hub1 and hub2 (role=hub)");
         }
         mesh.restart("hub1");
         mesh.restart("hub2");
@@ -261,7 +261,7 @@ fn a_namesake_of_a_host_that_only_dials_out_does_not_dial_it() {
     mesh.run(60);
     assert_eq!(mesh.world.dropped_by_firewall(), 0);
     let verdict = &mesh.latest[namesake.0].as_ref().unwrap().verdict;
-    assert!(verdict.contains("the name spoke1 is held by a living node"), "{verdict}");
+    assert!(verdict.contains("the name spoke1 is already used by a running node"), "{verdict}");
 }
 
 #[test]
@@ -305,12 +305,12 @@ fn hosts_that_only_dial_out_may_have_the_same_address() {
     }
     mesh.run(60);
     mesh.assert_green();
-    mesh.assert_says("hub1", "2 forbidden pairs cannot be tested");
+    mesh.assert_says("hub1", "2 forbidden paths can't be tested");
 
     mesh.world.crash(mesh.id("spoke1"));
     mesh.run(60);
     assert_eq!(mesh.open("hub2"), ["node_unreachable spoke1"]);
-    mesh.assert_says("hub2", "spoke1 has been silent");
+    mesh.assert_says("hub2", "spoke1 (192.168.1.10) has been silent");
     mesh.restart("spoke1");
     mesh.run(40);
     mesh.assert_green();
@@ -362,10 +362,11 @@ fn both_sides_of_a_cut_between_tiers_have_the_same_incident() {
 fn a_forbidden_connection_is_critical_until_a_living_target_is_closed_again() {
     let stated = format!("{TIERS}, !tier=web->tier=db:5432");
     let mut mesh = Mesh::settled(SIX, &stated);
-    mesh.assert_says("db1", "4 forbidden pairs are closed");
+    mesh.assert_says("db1", "4 forbidden paths are blocked");
     mesh.world.set_firewall(Some(rules(&format!("{TIERS}, web1->db2"))));
     mesh.run(30);
-    mesh.assert_says("db1", "web1 can connect to db2, and must not (port 5432)");
+    mesh.assert_says("db1", "web1 has been able to connect to db2 since");
+    mesh.assert_says("db1", "(port 5432). That violates");
     assert_eq!(mesh.on("db1").open[0].severity, Severity::Critical);
 
     mesh.world.silence(mesh.id("db2"), true);
@@ -411,7 +412,7 @@ fn a_second_node_at_the_address_of_a_target_ends_no_breach() {
 #[test]
 fn a_never_rule_alone_leaves_all_other_pairs_required() {
     let mesh = Mesh::settled(SIX, "!tier=web->tier=db");
-    mesh.assert_says("web1", "All 26 required pairs of 6 nodes work, and 4 forbidden pairs");
+    mesh.assert_says("web1", "All 26 required paths between 6 nodes work, and 4 forbidden paths");
 }
 
 #[test]
@@ -419,7 +420,8 @@ fn pairs_that_never_worked_are_one_incident_that_hides_no_death() {
     let mut mesh = Mesh::new(HUBS, "", Some("role=hub<->*"));
     mesh.run(120);
     for name in HUBS.split(' ') {
-        mesh.assert_says(name, "12 of 30 pairs have never worked: among role=spoke");
+        mesh.assert_says(name, "12 of 30 paths have never worked");
+        mesh.assert_says(name, "This affects connections among role=spoke");
         assert_eq!((mesh.opened(name), mesh.on(name).open[0].severity), (1, Severity::Warning));
     }
     let died = mesh.world.wall();
@@ -443,7 +445,7 @@ fn one_cause_of_pairs_that_never_worked_is_named_and_says_so() {
     mesh.run(90);
     for name in SIX.split(' ') {
         assert_eq!(mesh.open(name), ["one_way tier=web -> tier=app"], "{name}");
-        mesh.assert_says(name, "have never worked");
+        mesh.assert_says(name, "haven't worked since their bots started");
         assert_eq!(mesh.opened(name), 1);
     }
 }
@@ -454,7 +456,7 @@ fn many_failing_pairs_without_a_cause_are_one_incident_that_hides_no_death() {
     mesh.run(60);
     mesh.world.set_firewall(Some(rules(TIERS)));
     mesh.run(17);
-    mesh.assert_says("db1", "16 of 30 pairs have failed");
+    mesh.assert_says("db1", "16 of 30 paths have been failing");
     mesh.run(200);
     mesh.assert_says("db1", "between tier=web and tier=db");
     mesh.world.crash(mesh.id("app2"));
@@ -495,7 +497,8 @@ fn only_a_lasting_excess_of_a_limit_is_a_warning() {
     let usual = Link::default();
     let slow = Link { delay: Duration::from_micros(1200), ..usual };
     let lossy = Link { loss: 0.008, ..usual };
-    for (limit, link, words) in [("rtt=2ms", slow, "round trip"), ("loss=0.1%", lossy, "packets")] {
+    for (limit, link, words) in [("rtt=2ms", slow, "Round trips"), ("loss=0.1%", lossy, "packets")]
+    {
         let mut mesh = Mesh::settled(HUBS, &format!("role=hub<->*#{limit}"));
         mesh.world.set_link(link);
         mesh.run(20);
@@ -526,11 +529,11 @@ fn mistakes_in_the_rules_are_reported() {
     mesh.run(2);
     mesh.restart("spoke2");
     mesh.run(40);
-    mesh.assert_says("hub1", "spoke2 has other rules than hub1");
+    mesh.assert_says("hub1", "spoke2 has different reachability rules from hub1");
 
     let mut mesh = Mesh::new(HUBS, "same:role", None);
     mesh.run(120);
-    mesh.assert_says("spoke1", "The rules split the mesh");
+    mesh.assert_says("spoke1", "The reachability rules split the mesh");
     assert_eq!((mesh.on("spoke1").is_green, mesh.opened("spoke1")), (false, 0));
 }
 

@@ -120,19 +120,24 @@ impl Mesh {
 fn an_impaired_path_is_one_warning_that_names_its_hosts_and_ends() {
     let ping = "ping:10.0.0.9#name=printer";
     let table: [(&str, Effect, Range<usize>, &[&str]); 7] = [
-        (DB, LOSS, ALL, &["10% of the packets between all hosts and db", "accept queue"]),
+        (DB, LOSS, ALL, &["of packets between all nodes and db", "accept queue"]),
         (DB, LOSS, 3..HOSTS, &["packets between zone b and db", "path from there"]),
         (DB, Effect::Drop(0.2), 4..5, &["packets between b4 and db"]),
-        (ping, LOSS, ALL, &["packets between all hosts and printer", "limit for pings"]),
-        (DB, DELAY, 3..HOSTS, &["the network between zone b and db", "about 81 ms instead of"]),
-        (SHOP, DELAY, ALL, &["the network between all hosts and shop"]),
+        (ping, LOSS, ALL, &["packets between all nodes and printer", "rate-limits pings"]),
+        (DB, DELAY, 3..HOSTS, &["Round trips between zone b and db", "about 81 ms instead of"]),
+        (SHOP, DELAY, ALL, &["Round trips between all nodes and shop"]),
         ("tcp:10.0.0.9:1#rtt=50ms", DELAY, ALL, &["instead of at most 50 ms"]),
     ];
     for (check, effect, hosts, parts) in table {
         let mut mesh = Mesh::new(&[check], Link::default());
-        mesh.impair_paths(effect, hosts);
+        mesh.impair_paths(effect, hosts.clone());
         mesh.pass(300);
         mesh.assert_one(parts);
+        if check == DB && hosts == ALL {
+            let summary = mesh.summaries.values().next().unwrap();
+            let percent: f64 = summary.split([' ', '%']).nth(1).unwrap().parse().unwrap();
+            assert!((7.0..=12.0).contains(&percent), "{summary}");
+        }
         mesh.world.impair(Vec::new());
         mesh.pass(240);
         assert_eq!((mesh.open, mesh.summaries.len()), (0, 1), "{parts:?}");
@@ -152,7 +157,8 @@ fn a_loss_that_makes_connections_fail_stays_one_incident_and_hides_no_outage() {
     assert!(mesh.was_critical);
     mesh.impair_paths(Effect::Drop(1.0), ALL);
     mesh.pass(60);
-    assert!(mesh.summaries.values().any(|one| one.contains("failed")), "{:?}", mesh.summaries);
+    let is_outage = |one: &String| one.contains("timing out from") || one.contains("failing from");
+    assert!(mesh.summaries.values().any(is_outage), "{:?}", mesh.summaries);
 }
 
 #[test]
@@ -163,7 +169,8 @@ fn a_service_that_is_blocked_for_one_host_is_still_judged_for_the_others() {
     mesh.impair_paths(DELAY, ALL);
     mesh.pass(240);
     let summaries: Vec<_> = mesh.summaries.values().collect();
-    assert!(mesh.open == 2 && summaries.iter().any(|one| one.contains("slow")), "{summaries:?}");
+    let is_slow = summaries.iter().any(|one| one.contains("have been taking"));
+    assert!(mesh.open == 2 && is_slow, "{summaries:?}");
 }
 
 #[test]
@@ -171,7 +178,7 @@ fn a_slow_path_explains_the_slow_answers_of_a_name_server() {
     let mut mesh = Mesh::new(&[DB, "dns:db.example.net"], Link::default());
     mesh.impair_paths(Effect::Delay(Duration::from_millis(400)), ALL);
     mesh.pass(400);
-    mesh.assert_one(&["the network between all hosts and db"]);
+    mesh.assert_one(&["Round trips between all nodes and db"]);
 }
 
 #[test]
@@ -206,7 +213,7 @@ fn a_lossy_host_hides_no_loss_of_a_service() {
     mesh.impair(LOSS, |from, to| from != to && (from == 4 || to == 4 || from.max(to) == HOSTS));
     mesh.pass(300);
     let summaries: Vec<_> = mesh.summaries.values().collect();
-    let is_found = summaries.iter().any(|one| one.contains("between all hosts and db"));
+    let is_found = summaries.iter().any(|one| one.contains("between all nodes and db"));
     assert!(is_found && summaries.len() == 2, "{summaries:#?}");
 }
 
@@ -217,7 +224,7 @@ fn a_slow_server_and_a_lossy_path_differ_in_incidents_and_in_the_history() {
     mesh.pass(60);
     mesh.slow_server(Some(3_000));
     let slow = mesh.pass(180);
-    mesh.assert_one(&["shop (http://10.0.0.9/) has been slow to answer", "network to it is fine"]);
+    mesh.assert_one(&["Responses from shop (http://10.0.0.9/) to", "The network is fine"]);
     mesh.slow_server(None);
     mesh.pass(120);
     mesh.impair_paths(LOSS, ALL);
@@ -227,8 +234,8 @@ fn a_slow_server_and_a_lossy_path_differ_in_incidents_and_in_the_history() {
     // The first bot has its own record, and copies of the others.
     for host in [0, 4] {
         for (period, cause, words) in [
-            (&healthy, Answer::NotNetwork, "as far as it was tested"),
-            (&slow, Answer::NotNetwork, "shop was slow to answer"),
+            (&healthy, Answer::NotNetwork, "as far as the check can tell"),
+            (&slow, Answer::NotNetwork, "shop was slow to respond"),
             (&lossy, Answer::Network, "were lost"),
         ] {
             let Finding { cause: found, sentence, .. } = mesh.past(host, period.clone());
@@ -324,10 +331,10 @@ fn a_repeat_does_not_change_the_availability() {
 fn the_history_clears_the_network_only_by_evidence() {
     type Change = fn(&mut Server);
     let table: [(Change, &str); 4] = [
-        (|server| server.addresses[0].1 = None, "an address of shop did not work"),
-        (|server| server.look_up = Duration::from_secs(3), "the look-up of shop was slow"),
-        (|server| server.hangs = true, "accepted the connections"),
-        (|server| server.large_loss = 0.4, "large packets from shop came late"),
+        (|server| server.addresses[0].1 = None, "one address of shop was unreachable"),
+        (|server| server.look_up = Duration::from_secs(3), "DNS lookups of shop were slow"),
+        (|server| server.hangs = true, "accepted connections"),
+        (|server| server.large_loss = 0.4, "large packets from shop arrived late"),
     ];
     for (change, words) in table {
         let mut mesh = Mesh::new(&[NAMED], Link::default());

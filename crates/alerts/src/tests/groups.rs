@@ -82,7 +82,7 @@ fn incidents_that_begin_together_are_one_alert_until_the_last_one_is_over() {
     assert_eq!(pager.pass(60, &[&first, &third]), []);
     assert_eq!(pager.pass(60, &[&third]), []);
     assert_eq!(pager.pass(60, &[]), [(1, Ended)]);
-    assert_eq!(pager.headlines[0], "bot-1, bot-2, bot-3 are unreachable");
+    assert_eq!(pager.headlines[0], "bot-1, bot-2 and bot-3 are unreachable");
 }
 
 #[test]

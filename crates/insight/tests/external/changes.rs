@@ -80,7 +80,8 @@ fn a_closed_incident_has_all_its_checks_although_they_recovered_one_by_one() {
     outside.watch(30, &checks, |_, _| TIMEOUT);
     outside.watch(10, &checks, |_, check| if check == DB[0] { TIMEOUT } else { WORKS });
     let closed = outside.watch(30, &checks, |_, _| WORKS).closed;
-    assert!(closed[0].summary.starts_with("2 checks of db.test have failed"), "{closed:?}");
+    let head = "2 checks of db.test have been timing out";
+    assert!(closed[0].summary.starts_with(head), "{closed:?}");
 }
 
 #[test]

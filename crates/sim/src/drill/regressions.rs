@@ -108,8 +108,9 @@ fn a_host_that_dies_during_a_cut_pages_in_time_and_resolves_only_after_its_repai
     ];
     let script = assert_no_violation(&stored(1_798_776_731, company, steps));
     let (before, after) = script.split_once("repair host a4").expect("the drill has this step");
-    let end = "a4 was unreachable";
-    assert!(!before.contains(end) && after.contains(end), "{script}");
+    let ends = ["a4 is reachable again", "a4 was unreachable"];
+    let has_end = |part: &str| ends.iter().any(|end| part.contains(end));
+    assert!(!has_end(before) && has_end(after), "{script}");
 }
 
 /// No bot reaches the receiver during a cut, and a host stays dead after it.

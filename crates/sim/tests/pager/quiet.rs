@@ -70,7 +70,7 @@ fn a_check_of_a_rebooting_host_pages_and_says_why() {
     mesh.reboot("a3");
     mesh.set_checks_failing(&app, Some(Failure::Timeout));
     let pages = texts(&mesh.pass(75));
-    assert!(matches!(&pages[..], [page] if page.contains("a3 is rebooting")), "{pages:?}");
+    assert!(matches!(&pages[..], [page] if page.contains("a3 announced a reboot")), "{pages:?}");
 }
 
 #[test]

@@ -198,7 +198,7 @@ fn dead_dns_servers_are_not_named_when_a_new_one_resolves_their_page() {
     }
     let ends = texts(&mesh.pass(120));
     let [end] = &ends[..] else { panic!("{ends:?}") };
-    assert!(end.starts_with("An earlier outage ended.") && !end.contains("10.0.0."), "{end}");
+    assert!(end.starts_with("An earlier outage has ended.") && !end.contains("10.0.0."), "{end}");
 }
 
 #[test]

@@ -42,7 +42,7 @@ fn further_failures_go_out_together_five_minutes_after_the_third_page() {
     let [batch] = &pages[..] else { panic!("{:?}", texts(&pages)) };
     assert!((299..=303).contains(&(batch.arrived - paged_at).as_secs()), "{:?}", batch.arrived);
     assert!(
-        text(batch).contains("b4, b5. Also failed, and recovered since: database."),
+        text(batch).contains("b4 and b5. Also failed, but since recovered: database."),
         "{}",
         text(batch)
     );

@@ -33,7 +33,7 @@ fn a_slow_check_behind_dead_dns_joins_its_alert_and_its_end() {
         assert_eq!(Vec::from_iter(&alerts[0].joined), ["db"], "seed {seed}");
         mesh.set_checks_failing(&dns_servers(), None);
         let ends = texts(&mesh.pass(120));
-        assert!(matches!(&ends[..], [end] if end.contains(" db")), "seed {seed}: {ends:?}");
+        assert!(matches!(&ends[..], [end] if end.contains("db")), "seed {seed}: {ends:?}");
     }
 }
 
@@ -50,7 +50,7 @@ fn a_database_that_dies_during_a_dns_outage_pages_once_dns_is_back() {
                 mesh.pass(120).into_iter().partition(|of| of.is_page);
             let (pages, ends) = (texts(&pages), texts(&ends));
             assert!(matches!(&pages[..], [page] if page.contains(" db")), "{db}: {pages:?}");
-            assert!(matches!(&ends[..], [end] if !end.contains(" db")), "{db}: {ends:?}");
+            assert!(matches!(&ends[..], [end] if !end.contains("db")), "{db}: {ends:?}");
         }
     }
 }
