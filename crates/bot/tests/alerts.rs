@@ -141,22 +141,24 @@ fn a_webhook_gets_one_message_when_an_incident_opens_and_one_when_it_ends() {
     // A busy machine may cause warnings.
     let texts = || {
         let mut texts = webhook.texts();
-        // The restarted bot may send the end. It knows only the headline of the incident.
+        // The restarted bot may send the end. If it can't confirm the recovery, it repeats the
+        // headline of the incident.
         texts.retain(|text| {
-            text.contains("bot-02: the bot is down. It began at")
-                || text.contains("bot-02: the bot was down")
+            text.contains("The bot on bot-02 is down. bot-02 ")
+                || text.contains("bot-02 is reachable again")
+                || text.contains("The bot on bot-02 was down")
         });
         texts
     };
     let is_shown =
         |start: &str, at: usize| texts().get(at).is_some_and(|text| text.starts_with(start));
-    let opened = wait(patience(MINUTE), || is_shown("Critical: bot-02", 0));
+    let opened = wait(patience(MINUTE), || is_shown("Critical: The bot on bot-02", 0));
     assert!(opened.is_some(), "{:?}\n{}", webhook.texts(), bots[0].logged());
     // The turn of the second bot passes.
     let repeated = wait(secs(20), || texts().len() > 1);
     assert!(repeated.is_none(), "{:?}", webhook.texts());
     let _back = dead.plan.start();
-    let ended = wait(patience(MINUTE), || is_shown("Resolved: bot-02", 1));
+    let ended = wait(patience(MINUTE), || is_shown("Resolved: ", 1));
     assert!(ended.is_some(), "{:?}\n{}", webhook.texts(), bots[0].logged());
     assert_eq!(texts().len(), 2, "{:?}", webhook.texts());
     assert!(bots.iter().all(|bot| !bot.logged().contains("a-secret")), "{}", bots[0].logged());
@@ -179,7 +181,7 @@ fn with_several_receivers_a_bot_that_never_saw_an_incident_ends_its_alert_by_the
         let got = webhook.got.lock().unwrap();
         let mut incidents = got.iter().map(|message| &message["incident"]);
         let opened =
-            incidents.find(|incident| incident["summary"].to_string().contains("has failed"));
+            incidents.find(|incident| incident["summary"].to_string().contains("been failing"));
         let id = opened.map(|incident| &incident["id"]);
         got.iter().filter(|message| Some(&message["incident"]["id"]) == id).count()
     };
@@ -221,8 +223,8 @@ fn a_test_alert_tells_what_the_receiver_answers() {
                 .filter_map(|text| Some(text.split_once(" Runbook: https://")?.0))
         ),
         [
-            "Warning: test alert. This is a test alert of canary-bot on owl. Nothing is wrong.",
-            "Resolved: test alert. The test alert of canary-bot on owl has ended."
+            "Warning: test alert. This is a test alert from canary-bot on owl. Nothing is wrong.",
+            "Resolved: test alert. The test alert from canary-bot on owl has ended."
         ]
     );
     let nothing = free_port_at(own_address());
@@ -291,8 +293,13 @@ fn a_receiver_that_answers_after_the_turn_of_the_next_bot_gets_one_message() {
     let webhook = Webhook::answering(free_port_at(own_address()), None, slow);
     let mut bots = alerting(3, &format!("http://{}/hook", webhook.address));
     bots.pop().unwrap().kill();
-    let count =
-        || webhook.texts().iter().filter(|text| text.starts_with("Critical: bot-02")).count();
+    let count = || {
+        webhook
+            .texts()
+            .iter()
+            .filter(|text| text.starts_with("Critical: The bot on bot-02"))
+            .count()
+    };
     eventually!(patience(MINUTE), || count() > 0, "{}", bots[0].logged());
     assert!(wait(secs(45), || count() > 1).is_none(), "{:?}", webhook.texts());
     let failed = |bot| counted(bot, "canary_alert_messages_total{result=\"failed\"}");
@@ -326,10 +333,11 @@ fn each_replica_and_each_receiver_gets_the_alert_while_dns_and_another_receiver_
     name_server.fall_silent();
     let all_got = || [&chat, &first, &second].iter().all(|receiver| !receiver.texts().is_empty());
     eventually!(patience(MINUTE), all_got, "{}", bot.logged());
-    let text = &chat.texts()[0];
-    assert!(text.starts_with(&format!("**Critical: A check fails: tcp:{dead}**\n")), "{text}");
-    assert!(text.contains(&format!("[Open the page](http://{}/?incident=", bot.api())), "{text}");
-    assert_eq!(chat.got.lock().unwrap()[0]["request"], "POST /a?b=1,2 HTTP/1.1");
+    let message = chat.got.lock().unwrap()[0].clone();
+    assert_eq!(message["text"], format!("**Critical: {dead} is down**"));
+    let body = message["attachments"][0]["text"].as_str().unwrap();
+    assert!(body.contains(&format!("[Open dashboard](http://{}/?incident=", bot.api())), "{body}");
+    assert_eq!(message["request"], "POST /a?b=1,2 HTTP/1.1");
 }
 
 /// Starts the bots of a lab. The first `zone_a` hosts are in zone a, the others in zone b.
@@ -378,14 +386,16 @@ fn both_sides_of_a_partition_report_it_with_one_id_and_say_where_the_majority_is
     });
     cut(&lab, &[4, 5], &[1, 2, 3]);
     let ends = [
-        "zone=a has the majority of etcd (2 of 3 members).",
-        "only zone=a can have the majority of etcd (2 of 3 members), and it is not known from here whether it does.",
+        "The etcd majority is on the zone=a side (2 of 3 members).",
+        "Only the zone=a side can have the etcd majority (2 of 3 members), but this node can't \
+         confirm it.",
     ];
     let id = |side: &[Bot]| {
         let is_of_side = |message: &&Value| {
+            let text = message["text"].as_str().unwrap();
             side.iter().any(|bot| message["node"] == bot.name())
                 && message["incident"]["kind"] == "partition"
-                && message["text"].as_str().unwrap().contains("majority of etcd")
+                && (text.contains("etcd majority") || text.contains("majority of etcd"))
         };
         let got = webhook.got.lock().unwrap();
         got.iter().find(is_of_side).map(|message| message["incident"]["id"].clone())
@@ -416,8 +426,12 @@ fn the_alert_about_a_host_that_one_node_still_reaches_ends_with_the_way_in() {
     let bots =
         in_zones(&lab, 6, |_| vec![format!("--alert-url=http://{}/hook#wait=0s", webhook.address)]);
     cut(&lab, &[6], &[1, 2, 4, 5]);
-    let has_way_in =
-        |text: &String| text.contains("log in by `ssh -J host-3 host-6`. Open the page");
+    // Only the note about an unconfirmed cause may come between the advice and the links.
+    let has_way_in = |text: &String| {
+        text.split_once("log in with `ssh -J host-3 host-6`. ").is_some_and(|(_, rest)| {
+            rest.starts_with("Open dashboard") || rest.starts_with("This affects ")
+        })
+    };
     let arrived = wait(patience(MINUTE * 2), || webhook.texts().iter().any(has_way_in));
     assert!(arrived.is_some(), "{:#?}\n{}", webhook.texts(), bots[0].verdict());
 }
@@ -533,12 +547,12 @@ fn a_silence_reaches_every_bot_marks_its_incident_and_survives_a_restart() {
         said(bot_command().arg("silence").args(words.split(' ')).args(server))
     };
     assert!(!silence(&bots[0], "list").1.contains("older version"));
-    assert!(bots[0].ask(&["silence", "bot-02", "--for=1h", "x"]).1.contains("reading alone"));
+    assert!(bots[0].ask(&["silence", "bot-02", "--for=1h", "x"]).1.contains("is read-only"));
     for (words, why) in [
-        ("zone=x --for 2h uplink", "no node, label or check"),
-        ("bot-01 bot-02 --for 2h", "give a reason"),
+        ("zone=x --for 2h uplink", "is not a node, label, check"),
+        ("bot-01 bot-02 --for 2h", "followed by a reason"),
         ("--all --for 8d uplink", "at most 7 days"),
-        ("--all --for 1h --from 2020-01-01 uplink", "over already"),
+        ("--all --for 1h --from 2020-01-01 uplink", "would already be over"),
         ("--all --for 1h --from +40d uplink", "within 31 days"),
         ("end 12345678", "no active or scheduled silence"),
     ] {
@@ -554,7 +568,7 @@ fn a_silence_reaches_every_bot_marks_its_incident_and_survives_a_restart() {
     };
     eventually!(patience(MINUTE), || bots[1].incidents().iter().any(is_planned));
     assert_eq!(counted(&bots[1], "canary_node_silenced{node=\"bot-02\"}"), 1.0);
-    assert!(bots[1].ask(&["events"]).1.contains("the silence of bot-02 by ann lasts until"));
+    assert!(bots[1].ask(&["events"]).1.contains("the silence for bot-02 by ann lasts until"));
     bots.iter_mut().take(2).for_each(Bot::kill);
     let alone = plans[1].start();
     let listed = || silence(&alone, "list --plain").1;

@@ -98,7 +98,7 @@ fn a_healthy_mesh_has_a_verdict_and_no_incidents_at_every_bot_and_status_says_so
     let _turn = beside_others();
     let bots = mesh(3);
     for bot in &bots {
-        let is_well = || bot.sentence() == "All 3 nodes reach each other.";
+        let is_well = || bot.sentence() == "All 3 nodes can reach each other.";
         eventually!(secs(5), is_well, "{}", bot.verdict());
         let verdict = bot.verdict();
         assert_eq!(
@@ -128,11 +128,11 @@ fn a_healthy_mesh_has_a_verdict_and_no_incidents_at_every_bot_and_status_says_so
     };
     let (code, said) = status(TOKEN);
     assert_eq!(code, Some(0), "{said}");
-    assert!(said.starts_with("All 3 nodes reach each other.\n"), "{said}");
+    assert!(said.starts_with("All 3 nodes can reach each other.\n"), "{said}");
     assert!(said.ends_with("incidents  none\n"), "{said}");
     let (code, said) = status("another-token");
     assert!(code == Some(1) && !said.contains("another-token"), "{said}");
-    assert_contains(&said, &["give another by --token-file"]);
+    assert_contains(&said, &["pass a different one with --token-file"]);
 }
 
 #[test]

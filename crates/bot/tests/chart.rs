@@ -551,9 +551,9 @@ mod exclusive {
         assert!(whole.is_some(), "{logs:#?}");
         assert_contains(
             &logs[0],
-            &["name=node-1", "tls=shared", "mesh_token=\"yes\"", "this is no pod"],
+            &["name=node-1", "tls=shared", "mesh_token=\"yes\"", "this isn't a Kubernetes pod"],
         );
-        assert!(!logs[0].contains("others on this host may"), "{}", logs[0]);
+        assert!(!logs[0].contains("other users on this host can"), "{}", logs[0]);
         // Kubernetes stops a container with SIGTERM and waits.
         for bot in &mut bots {
             bot.signal("TERM");

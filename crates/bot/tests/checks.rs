@@ -34,10 +34,11 @@ fn incidents(bot: &Bot) -> Vec<String> {
     bot.incidents().iter().map(|open| open["summary"].as_str().unwrap().to_owned()).collect()
 }
 
-/// Waits until each bot has exactly these open incidents.
+/// Waits until each bot has exactly these open incidents. A timeout counts as "failing".
 fn only(bots: &[Bot], heads: &[String]) {
     let is_so = |bot: &Bot| {
         let open = incidents(bot);
+        let open = Vec::from_iter(open.iter().map(|one| one.replace("timing out", "failing")));
         open.len() == heads.len()
             && heads.iter().all(|head| open.iter().any(|summary| summary.starts_with(head)))
     };
@@ -107,7 +108,7 @@ fn services_outside_the_mesh_are_measured_and_the_place_of_a_fault_is_named() {
     let all_work = || bots.iter().all(|bot| states(bot) == expected);
     eventually!(patience(MINUTE), all_work, "{:#?}", states(&bots[0]));
     let (works, text) = bots[0].ask(&["status"]);
-    assert!(works && text.contains("checks     9 ok, 0 failed, 0 not measured"), "{text}");
+    assert!(works && text.contains("checks     9 ok\n"), "{text}");
     let (works, text) = bots[0].ask(&["checks"]);
     assert!(works && text.contains("name-server:") && text.contains("3 of 3"), "{text}");
     for arguments in [&["matrix"][..], &["top", "--once"]] {
@@ -125,8 +126,8 @@ fn services_outside_the_mesh_are_measured_and_the_place_of_a_fault_is_named() {
     only(
         &bots,
         &[
-            format!("http://{}/health has failed for all 3 hosts", at(8000)),
-            format!("{} has been open for all 3 hosts", at(2323)),
+            format!("Requests to http://{}/health have been failing from all 3 nodes", at(8000)),
+            format!("Connections to {} have been getting through from all 3 nodes", at(2323)),
         ],
     );
     status.store(200, Ordering::Relaxed);
@@ -135,27 +136,28 @@ fn services_outside_the_mesh_are_measured_and_the_place_of_a_fault_is_named() {
 
     // Only one host does not reach the name server.
     let rule = "OUTPUT -p udp --dport 53 -j DROP";
-    let server = format!("the name server {}", outside.ip());
+    let server = format!("Queries to the DNS server {}", outside.ip());
     lab.iptables(3, &format!("-A {rule}"));
-    only(&bots, &[format!("{server} has failed for host-3 only")]);
+    only(&bots, &[format!("{server} have been failing from host-3, but no other node")]);
     lab.iptables(3, &format!("-D {rule}"));
     only(&bots, &[]);
     // One host loses its default route.
     let route = format!("default via {gateway}");
     assert!(ip(&format!("-n {} route del {route}", lab.hosts[1])));
-    only(&bots, &[format!("the gateway {gateway} has failed for host-2 only")]);
+    let probes = format!("Probes to the gateway {gateway}");
+    only(&bots, &[format!("{probes} have been failing from host-2, but no other node")]);
     assert!(ip(&format!("-n {} route add {route}", lab.hosts[1])));
     only(&bots, &[]);
     name_server.fall_silent();
-    only(&bots, &[format!("{server} has failed for all 3 hosts")]);
+    only(&bots, &[format!("{server} have been failing from all 3 nodes")]);
     // Applications do not find a service without its name, so it does not count as working.
     let fails = || states(&bots[0]).get(&given[4]).is_some_and(|state| state.starts_with("failed"));
     eventually!(patience(MINUTE * 2), fails, "{:#?}", states(&bots[0]));
-    only(&bots, &[format!("{server} has failed for all 3 hosts")]);
+    only(&bots, &[format!("{server} have been failing from all 3 nodes")]);
     lab.cut(4, true);
     // The name server has failed before the gateway, and still does.
-    let both = [server, format!("the gateway {gateway}")];
-    only(&bots, &both.map(|check| format!("{check} has failed for all 3 hosts")));
+    let both = [server, probes];
+    only(&bots, &both.map(|check| format!("{check} have been failing from all 3 nodes")));
 }
 
 #[test]
@@ -249,7 +251,8 @@ fn three_bots_of_a_zone_measure_a_service_and_all_do_when_it_fails_for_another_z
     for host in [5, 6] {
         lab.iptables(host, "-A OUTPUT -p tcp --dport 8000 -j REJECT");
     }
-    only(&bots, &[format!("{service} has failed for 2 hosts of zone=b only")]);
+    let sources = "zone=b (2 nodes), but nowhere else";
+    only(&bots, &[format!("Connections to {service} have been failing from {sources}")]);
     // The last bot was started without checks, and takes none from the mesh.
     let all: Vec<_> = bots[..6].iter().map(Bot::name).collect();
     let measured = wait(patience(MINUTE), || measuring(&bots[6], &check) == all);
@@ -259,9 +262,9 @@ fn three_bots_of_a_zone_measure_a_service_and_all_do_when_it_fails_for_another_z
     // The check takes the place of a node, also at a bot that does not have it.
     for (command, words) in [
         (&["history", "host-5", &check][..], "failed: refused"),
-        (&["report", "zone=b", &check], "was available to zone=b for"),
-        (&["route", "host-1", &check], "without a router between them"),
-        (&["export", &check], "is one measurement of"),
+        (&["report", "zone=b", &check], "was reachable from zone=b for"),
+        (&["route", "host-1", &check], "with no router in between"),
+        (&["export", &check], "is one check of"),
     ] {
         eventually!(
             patience(MINUTE),
@@ -294,8 +297,8 @@ fn a_certificate_that_expires_soon_and_one_that_has_expired_are_reported() {
     only(
         &bots,
         &[
-            format!("the certificate of {expiring} expires at"),
-            format!("{expired} has failed for all 2 hosts"),
+            format!("The certificate for {expiring} expires at"),
+            format!("Requests to {expired} have been failing from bot-00 and bot-01"),
         ],
     );
 }
@@ -316,9 +319,9 @@ fn devices_answer_ping_by_name_and_those_that_fail_together_are_one_incident() {
     }
     let start = |number| lab.start_with(number, &["--check".to_owned(), checks.join(",")]);
     let bots: Vec<_> = (1..=3).map(start).collect();
-    let is_forbidden = || bots[0].ask(&["checks"]).1.contains("the kernel forbids ping");
+    let is_forbidden = || bots[0].ask(&["checks"]).1.contains("the kernel doesn't allow ping");
     eventually!(patience(MINUTE), is_forbidden, "{}", bots[0].ask(&["checks"]).1);
-    only(&bots, &["no host has been able to measure camera-101".to_owned()]);
+    only(&bots, &["No node has been able to check camera-101".to_owned()]);
 
     for host in &lab.hosts[..3] {
         let script = "echo 0 0 > /proc/sys/net/ipv4/ping_group_range";
@@ -342,12 +345,18 @@ fn devices_answer_ping_by_name_and_those_that_fail_together_are_one_incident() {
     assert!(inside(&lab.hosts[3], &format!("iptables -D {rule}")));
 
     lab.cut(4, true);
-    only(&bots, &["41 checks (".to_owned()]);
+    // The summary names three of the 41 checks.
+    let has_all = |bot: &Bot| incidents(bot).iter().any(|one| one.contains(" and 38 more have "));
+    eventually!(patience(MINUTE * 3), || bots.iter().all(has_all), "{:#?}", incidents(&bots[0]));
+    only(&bots, &["Checks of ".to_owned()]);
     lab.cut(4, false);
     for host in 1..=3 {
         lab.narrow(host, 4, 1400, true);
     }
-    only(&bots, &[format!("switch ({}) has failed for all 3 hosts", lab.address(4))]);
+    only(
+        &bots,
+        &[format!("Pings to switch ({}) have been failing from all 3 nodes", lab.address(4))],
+    );
 }
 
 #[test]
@@ -407,7 +416,7 @@ fn a_slow_service_has_one_state_in_all_views_and_shows_its_phases() {
     for (command, words) in [
         (&["checks"][..], " slow "),
         (&["checks", "--plain"], "\tok\t"),
-        (&["status"], "0 ok, 1 slow, 0 failed"),
+        (&["status"], "checks     1 slow\n"),
     ] {
         let said = bot.ask(command).1;
         assert!(said.contains(words), "{said}");

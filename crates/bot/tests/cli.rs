@@ -37,7 +37,7 @@ fn every_mistake_is_reported_at_once_with_its_origin_and_exit_code_two() {
         "MESH_API_PORT",
         "probe-timeout in",
         "unknown key probe_interval",
-        "MESH_GOSSIP_FANOUT: 99 is out of range; choose from 1 to 16",
+        "MESH_GOSSIP_FANOUT: 99 is out of range; use a value from 1 to 16",
         "--label: \"zone\"",
     ];
     assert_exit(&output, 2, &expected);
@@ -135,7 +135,7 @@ fn a_bot_does_not_start_if_its_generated_token_cannot_be_read() {
     let mut command = bot_command();
     command.args(["--name", "owl", "--listen-address", "127.0.0.1", "--listen-port", "0"]);
     let output = command.stdout(Stdio::null()).stderr(Stdio::piped()).output().unwrap();
-    assert_exit(&output, 1, &["give one by --token-file"]);
+    assert_exit(&output, 1, &["pass a token with --token-file"]);
 }
 
 #[test]
@@ -404,12 +404,12 @@ fn a_demonstration_ends_with_a_whole_matrix_and_says_so() {
     let output = canary_bot(&["demo", "--bots", "3", "--for", "5s"], &[]);
     let shown = stdout(&output);
     assert_eq!(output.status.code(), Some(0), "{shown}{}", stderr(&output));
-    assert_contains(&shown, &["open this in a browser:", "/#token=", "curl -H"]);
-    assert_contains(&shown, &["each of the 3 running bots knows 6 of 6 pairs"]);
+    assert_contains(&shown, &["Open the dashboard in your browser:", "/#token=", "curl -H"]);
+    assert_contains(&shown, &["each of the 3 running bots has results for 6 of 6 paths"]);
     // Without a terminal, the output has no cursor movements.
     assert!(!shown.contains('\x1b'), "{shown}");
     // The lines in between differ between runs.
-    let (begin, rest) = shown.split_once("Ctrl-C ends it\n").unwrap();
+    let (begin, rest) = shown.split_once("Press Ctrl-C to stop.\n").unwrap();
     let is_timed = |line: &&str| {
         line.trim_start().split_once(" s  ").is_some_and(|(time, _)| time.parse::<f64>().is_ok())
     };
@@ -418,7 +418,7 @@ fn a_demonstration_ends_with_a_whole_matrix_and_says_so() {
     let token = begin.split("#token=").nth(1).and_then(|rest| rest.lines().next()).unwrap();
     let begin =
         begin.replace(token, "TOKEN").replace(env!("CARGO_BIN_EXE_canary-bot"), "canary-bot");
-    assert_golden("demo.txt", &without_figures(&format!("{begin}Ctrl-C ends it\n{end}")));
+    assert_golden("demo.txt", &without_figures(&format!("{begin}Press Ctrl-C to stop.\n{end}")));
 }
 
 #[test]
@@ -453,11 +453,11 @@ fn the_doctor_names_each_problem_with_its_remedy() {
     let found = stdout(&looked);
     assert_eq!(looked.status.code(), Some(3), "{found}{}", stderr(&looked));
     for expected in [
-        format!("problem  api port       cannot listen on 127.0.0.1:{port}"),
-        "-> another process has it (ss -ltnp)".to_owned(),
-        format!("problem  target         {closed}: refused"),
-        "-> nothing listens there, or a firewall refuses".to_owned(),
-        "note     ways back      not looked at, as asked".to_owned(),
+        format!("problem  API port       cannot listen on 127.0.0.1:{port}"),
+        "-> another process is using the port; find it with `ss -ltnp`".to_owned(),
+        format!("problem  join target    {closed}: refused"),
+        "-> nothing is listening there, or a firewall rejects the connection".to_owned(),
+        "note     inbound paths  skipped, as requested".to_owned(),
         "2 problems, 2 warnings".to_owned(),
     ] {
         assert!(found.contains(&expected), "{expected} is missing in:\n{found}");
@@ -478,7 +478,7 @@ fn embedded_files_are_written_once_and_replaced_only_by_force() {
         }
     }
     let again = canary_bot(&["assets", "rules", path], &[]);
-    assert_exit(&again, 1, &["--force replaces it"]);
+    assert_exit(&again, 1, &["use --force to overwrite it"]);
     assert!(canary_bot(&["assets", "rules", path, "--force"], &[]).status.success());
     assert_eq!(canary_bot(&["assets", "everything", path], &[]).status.code(), Some(2));
 }

@@ -199,7 +199,7 @@ fn the_doctor_changes_nothing_that_the_mesh_knows_of_its_host() {
     let hosts = [(&down.plan, Some("dead")), (&stopped.plan, Some("left")), (&newcomer, None)];
     for (plan, expected) in hosts {
         let said = doctor(plan, &bots[0].plan.target());
-        assert!(said.contains("ways back      1 of 1 work"), "{said}");
+        assert!(said.contains("inbound paths  1 of 1 working"), "{said}");
         for bot in &bots {
             assert_eq!(state(bot, &plan.name).as_deref(), expected, "{} {said}", plan.name);
         }
@@ -214,7 +214,7 @@ fn a_crash_is_reported_although_the_doctor_runs_at_once() {
     let mut down = bots.pop().unwrap();
     down.kill();
     let said = doctor(&down.plan, &bots[0].plan.target());
-    assert!(said.contains("ways back      1 of 1 work"), "{said}");
+    assert!(said.contains("inbound paths  1 of 1 working"), "{said}");
     let is_gone = || state(&bots[0], down.name()).is_some_and(|is| is == "dead" || is == "left");
     eventually!(patience(REPORTED_WITHIN), is_gone, "{said}");
     assert_eq!(state(&bots[0], down.name()).as_deref(), Some("dead"), "{said}");
@@ -238,14 +238,14 @@ fn an_operator_removes_a_dead_host_and_every_bot_reports_who_did_it() {
         (output.status.code(), String::from_utf8(said).unwrap())
     };
     let (code, said) = forget(&bots[0], bots[3].name(), &file);
-    assert!(code == Some(1) && said.contains("the node lives"), "{code:?} {said}");
+    assert!(code == Some(1) && said.contains("the node is still alive"), "{code:?} {said}");
     let mut down = bots.pop().unwrap();
     down.kill();
     let name = down.name().to_owned();
     let is_reported = || bots.iter().all(|bot| !blamed(bot, &name).is_empty());
     eventually!(patience(REPORTED_WITHIN), is_reported, "{}", bots[0].verdict());
     let (code, said) = forget(&bots[0], &name, &api);
-    assert!(code == Some(1) && said.contains("reading alone"), "{code:?} {said}");
+    assert!(code == Some(1) && said.contains("is read-only"), "{code:?} {said}");
     let (code, said) = forget(&bots[0], &name, &file);
     assert_eq!(code, Some(0), "{said}");
     eventually!(patience(REPORTED_WITHIN), || all_is_well(&bots, 3), "{}", bots[1].verdict());
@@ -269,7 +269,7 @@ fn a_name_that_decides_who_belongs_to_the_mesh_is_followed() {
     let flags = ["--target", "dns:peers.example:8081", "--remove-unlisted"].map(str::to_owned);
     let mut bots: Vec<_> = (1..=3).map(|number| lab.start_with(number, &flags)).collect();
     // No bot runs on the fourth host.
-    let words = format!("{}:8081 is listed by peers.example, and no bot", lab.address(4));
+    let words = format!("peers.example lists {}:8081, but no bot", lab.address(4));
     let says =
         |bot: &Bot| bot.verdict()["verdict"].as_str().is_some_and(|said| said.contains(&words));
     let followed = patience(secs(150));

@@ -373,7 +373,7 @@ fn details_of_a_pair_come_from_its_source_and_only_members_get_them() {
     let silent = wait(secs(10), || {
         pair(&bots)["detail_problem"]
             .as_str()
-            .is_some_and(|why| why.starts_with("bot-01 could not be asked: "))
+            .is_some_and(|why| why.starts_with("could not query bot-01: "))
     });
     assert!(silent.is_some() && pair(&bots)["detail"].is_null(), "{}", pair(&bots));
 }

@@ -41,14 +41,15 @@ fn the_bot_of_the_package_is_found_without_any_flag() {
     let expected = [
         &format!("as root: {node}"),
         &format!(
-            "as another user: canary-bot: http://{address}:8080 wants a token, and this user may not read /etc/canary-bot/api-token"
+            "as another user: canary-bot: http://{address}:8080 requires a token, but you don't \
+             have permission to read /etc/canary-bot/api-token"
         ),
         "a probe presents the mesh token",
         "a probe of a stranger: probing without a mesh token, because the bot on this host knows \
          no node at this address",
         "a probe by another user: probing without the local bot's certificates and mesh token: ",
         &format!("without a route: {node}"),
-        "without a bot: canary-bot: no bot answers on this host",
+        "without a bot: canary-bot: no bot is responding on this host",
     ];
     assert_contains(&text, &expected);
 }

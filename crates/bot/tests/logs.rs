@@ -97,7 +97,7 @@ fn the_log_says_how_open_a_bot_is_and_that_it_is_alone() {
         "mesh_token=\"no\"",
         &format!("address={}", plan.target()),
         "the mesh port is open",
-        "no target is given",
+        "no join target is set",
     ] {
         bot.wait_for_log(secs(5), words);
     }
@@ -116,7 +116,7 @@ fn the_log_of_the_refusing_side_has_the_reason() {
     plans[2].add(&["--mesh-token", "of-the-mesh", "--mesh-name", "test"]);
     let bots: Vec<_> = plans.iter().map(Plan::start).collect();
     bots[0].wait_for_log(secs(20), "refused a peer: its mesh token is missing or wrong");
-    bots[0].wait_for_log(secs(20), "a node of another mesh asks to join");
+    bots[0].wait_for_log(secs(20), "a node from a different mesh is trying to join");
     bots[2].wait_for_log(secs(30), "it belongs to the mesh");
     assert!(bots.iter().all(|bot| bot.lists_count(0)));
     let repeated = bots[0].logged().matches("its mesh token is missing").count();

@@ -221,13 +221,13 @@ fn a_mesh_token_keeps_old_bots_outside_and_the_log_reports_them() {
     let _turn = beside_others();
     let plans = plans_with(2, &["--mesh-token", "of-the-mesh"]);
     let bots = mesh_of(&plans);
-    assert!(!bots[0].logged().contains("old (Go) bot stays"), "{}", bots[0].logged());
+    assert!(!bots[0].logged().contains("refused an old (Go) bot"), "{}", bots[0].logged());
     let old_bot = OldBot::start_on("old", plans[0].address, &[plans[0].target()]);
     let refused = || bots[0].refusals("mesh_token") > 0.0;
     eventually!(secs(20), refused);
     assert_contains(
         &bots[0].logged(),
-        &["an old (Go) bot stays outside: it cannot present a mesh token"],
+        &["refused an old (Go) bot: it cannot present a mesh token"],
     );
     assert!(old_bot.nodes().is_empty() && bots.iter().all(|bot| bot.nodes().unwrap().len() == 1));
     old_bot.assert_well();

@@ -83,7 +83,7 @@ fn a_lost_address_is_a_fault_of_its_network_even_after_a_restart() {
     let mut bots: Vec<_> = (1..=4).map(start).collect();
     wait_for_green(&bots[..3], "storage", 3);
     let (works, text) = bots[3].ask(&["matrix", "--network", "storage"]);
-    assert!(!works && text.contains("has no address in the network storage"), "{text}");
+    assert!(!works && text.contains("has no address on the network storage"), "{text}");
     let probe = |network: &str| {
         let mut command = Command::new("ip");
         command.args(["netns", "exec", &lab.hosts[0], env!("CARGO_BIN_EXE_canary-bot")]);
@@ -97,7 +97,7 @@ fn a_lost_address_is_a_fault_of_its_network_even_after_a_restart() {
     assert!(!works && text.contains("backup"), "{text}");
 
     set_address(&lab, 3, "del", "198.19.5.");
-    let summary = "host-3 is unreachable on the network storage; its main network works";
+    let summary = "host-3 is unreachable on the storage network. The main network is fine";
     wait_for_incident(&bots[..3], summary);
     assert_eq!(bots[0].verdict()["pairs"]["failed"], 0, "the main network is as before");
     let infos = bots[0].series("canary_incident_info");
@@ -115,13 +115,16 @@ fn a_lost_address_is_a_fault_of_its_network_even_after_a_restart() {
     let question = ["history", "host-1", "host-3", "--from", "-5s"];
     let (is_acquitted, text) = bots[0].ask(&question);
     assert!(!is_acquitted && text.starts_with("It was the network"), "{text}");
-    assert!(text.contains("That is the network storage"), "{text}");
+    assert!(text.contains("That was on the storage network"), "{text}");
     let (_, text) = bots[0].ask(&[&question[..], &["--network", "main"]].concat());
     assert!(!text.contains("storage"), "{text}");
     let past =
         get_json(bots[3].api(), "/api/v2/history?source=host-1&target=host-3&from=-5s").unwrap();
     assert_ne!(past["cause"], "not_network");
-    assert!(past["networks"][0]["answer"].as_str().unwrap().ends_with("ask host-1."), "{past}");
+    assert!(
+        past["networks"][0]["answer"].as_str().unwrap().ends_with("Ask host-1 instead."),
+        "{past}"
+    );
 
     bots[2].signal("TERM");
     assert!(bots[2].ended(LIMIT).is_some());
@@ -151,13 +154,13 @@ fn counts_name_their_network_and_the_page_shows_the_one_with_the_fault() {
     let bots: Vec<_> = (1..=4).map(|number| start(&lab, number, &["--network", STORAGE])).collect();
     wait_for_green(&bots[..3], "storage", 3);
     let cases: [(&[&str], &str); 7] = [
-        (&["status"], "unknown (main network)"),
-        (&["status", "--at", "now"], "unknown (main network)"),
-        (&["status", "--network", "storage"], "6 ok, 0 failed, 0 unknown (network storage)"),
-        (&["matrix"], "pairs of the main network"),
-        (&["matrix", "--network", "storage", "--at", "now"], "pairs of the network storage"),
+        (&["status"], "(main network)\ncoverage"),
+        (&["status", "--at", "now"], "(main network)\ncoverage"),
+        (&["status", "--network", "storage"], "paths      6 ok (storage network)"),
+        (&["matrix"], "Paths on the main network"),
+        (&["matrix", "--network", "storage", "--at", "now"], "Paths on the storage network"),
         (&["top", "--once"], "main network: host-1 sees 4 of 4"),
-        (&["top", "--once", "--network", "storage"], "network storage: host-1 sees 3 of 3"),
+        (&["top", "--once", "--network", "storage"], "storage network: host-1 sees 3 of 3"),
     ];
     for (command, words) in cases {
         assert_contains(&bots[0].ask(command).1, &[words]);
@@ -201,8 +204,8 @@ fn a_network_that_has_never_worked_fails_the_acceptance_test_and_is_one_incident
     }
     let bots: Vec<_> = (1..=3).map(|number| start(&lab, number, &["--network", STORAGE])).collect();
     let (has_passed, text) = bots[0].ask(&["status", "--wait", "8s", "--nodes", "3"]);
-    assert!(!has_passed && text.contains("network storage"), "{text}");
-    wait_for_incident(&bots, "None of 3 hosts reaches another on the network storage");
+    assert!(!has_passed && text.contains("storage network"), "{text}");
+    wait_for_incident(&bots, "None of the 3 nodes can reach each other on the storage network");
     let ids: BTreeSet<_> = bots.iter().map(|bot| bot.incidents()[0]["id"].to_string()).collect();
     assert_eq!(ids.len(), 1);
     lab.hosts.iter().for_each(|host| assert!(inside(host, "iptables -F INPUT")));
@@ -222,14 +225,15 @@ fn with_rules_each_part_of_a_network_that_dies_is_one_incident_that_outlasts_a_r
     eventually!(patience(LIMIT), || all_green(&bots), "{}", bots[1].verdict());
 
     set_address(&lab, 2, "del", "198.19.5.");
-    let of_hub = "host-2 is unreachable on the network storage; its main network works";
+    let of_hub = "host-2 is unreachable on the storage network. The main network is fine";
     wait_for_incident(&bots, of_hub);
 
     set_address(&lab, 5, "del", "198.19.5.");
     bots[2].signal("TERM");
     assert!(bots[2].ended(LIMIT).is_some());
     bots[2] = start(3);
-    wait_for_incidents(&bots, &[of_hub, "None of 2 hosts reaches another on the network storage"]);
+    let of_pair = "None of the 2 nodes can reach each other on the storage network";
+    wait_for_incidents(&bots, &[of_hub, of_pair]);
     let ids: Vec<_> =
         bots.iter().flat_map(Bot::incidents).map(|one| one["id"].to_string()).collect();
     assert_eq!(BTreeSet::from_iter(&ids).len(), 2, "{ids:?}");
@@ -252,7 +256,7 @@ fn callers_that_have_never_reached_their_hub_on_a_network_report_that_themselves
     let flags = ["--network", STORAGE, "--reach", "*->host-1"];
     let bots: Vec<_> = (1..=4).map(|number| start(&lab, number, &flags)).collect();
     eventually!(patience(LIMIT * 2), || !bots[0].incidents().is_empty(), "{}", bots[0].verdict());
-    wait_for_incident(&bots, "host-3, host-4 reach no other node on the network storage");
+    wait_for_incident(&bots, "host-3 and host-4 can't reach any other node on the storage network");
     assert_eq!(bots[2].incidents()[0]["id"], bots[3].incidents()[0]["id"]);
 }
 
@@ -275,7 +279,7 @@ fn a_host_that_dies_on_all_networks_is_one_incident_and_one_alert() {
     wait_for_green(&bots, "ipv6", 3);
 
     lab.cut(3, true);
-    wait_for_incident(&bots[..2], "host-3 has been unreachable");
+    wait_for_incident(&bots[..2], &format!("host-3 ({}) has been unreachable", lab.address(3)));
     // A fault of only the further network takes longer, so the first one would show by then.
     assert!(inside(&lab.hosts[1], "ip -6 route add prohibit fd00:5::1/128"));
     let of_ipv6 = |open: &Value| open["network"] == "ipv6";
@@ -289,7 +293,7 @@ fn a_host_that_dies_on_all_networks_is_one_incident_and_one_alert() {
     let about_host = |text: &&String| text.contains("host-3");
     eventually!(
         patience(LIMIT),
-        || webhook.texts().iter().any(|text| text.contains("network ipv6")),
+        || webhook.texts().iter().any(|text| text.contains("ipv6 network")),
         "no alert"
     );
     assert_eq!(webhook.texts().iter().filter(about_host).count(), 1, "{:?}", webhook.texts());
@@ -308,7 +312,7 @@ fn a_second_address_in_one_subnet_is_an_address_of_the_host() {
     for (number, is_own) in [(7, true), (8, false)] {
         let address = lab.address(number).to_string();
         let (_, text) = said(lab.command(1).args(["doctor", "--listen-address", &address]));
-        assert_eq!(!text.contains("is no address of this host"), is_own, "{text}");
+        assert_eq!(!text.contains("is not one of this host's addresses"), is_own, "{text}");
     }
 }
 
@@ -353,7 +357,7 @@ fn a_forbidden_pair_is_tested_from_its_network_even_if_no_required_pair_is_there
     assert!(inside(&lab.hosts[2], &format!("iptables -A INPUT -s {} -j DROP", lab.address(2))));
     let flags = ["--network", STORAGE, "--reach=host-1<->*", "--never=host-2->host-3"];
     let mut bots: Vec<_> = (1..=3).map(|number| start(&lab, number, &flags)).collect();
-    let summary = "On the network storage: host-2 can connect to host-3";
+    let summary = "On the storage network: host-2 has been able to connect to host-3";
     wait_for_incident(&bots, summary);
     assert_eq!(bots[1].incidents()[0]["network"], "storage");
     let (has_passed, text) = bots[2].ask(&["status", "--nodes", "3"]);
@@ -376,9 +380,9 @@ fn a_network_or_check_that_measures_nothing_fails_the_acceptance_test() {
     let flags = ["--network", STORAGE, &front, &ping];
     let bots: Vec<_> = (1..=2).map(|number| start(&lab, number, &flags)).collect();
     let reasons = [
-        "The network storage is not tested: no host has a usable address in 198.19.5.0/24",
-        "The network front is not tested: its prefix has only addresses of the main network",
-        "the kernel forbids ping",
+        "The storage network isn't being tested: no host has a usable address in 198.19.5.0/24",
+        "The front network isn't being tested: its prefix only contains main-network addresses",
+        "the kernel doesn't allow ping",
     ];
     let test = || bots[0].ask(&["status", "--nodes", "2"]);
     let has_reasons =

@@ -11,7 +11,7 @@ use crate::support::{
     throughout, wait,
 };
 
-const STUCK: &str = "answers, but its own loops are stuck";
+const STUCK: &str = "responds, but is stuck";
 
 /// Announces a node to a bot in the protocol of old (Go) bots.
 fn announce(bot: &Plan, old_bot: &OldBot) {
@@ -51,12 +51,13 @@ fn a_bot_reports_that_its_only_target_is_stuck() {
     let plan = Plan { seeds: vec![old_bot.target.to_string()], ..plans_at(address, 1).remove(0) };
     let bot = plan.start();
     let said = wait(secs(20), || {
-        bot.logged().contains("no target can admit this bot now") && bot.logged().contains(STUCK)
+        bot.logged().contains("no join target can admit this bot right now")
+            && bot.logged().contains(STUCK)
     });
     assert!(said.is_some(), "{}", bot.logged());
-    assert!(!bot.logged().contains("check its targets"), "{}", bot.logged());
+    assert!(!bot.logged().contains("check the join targets"), "{}", bot.logged());
     let verdict = || bot.sentence();
-    eventually!(secs(20), || verdict().contains("own loops have been stuck"), "{}", verdict());
+    eventually!(secs(20), || verdict().contains("but has been stuck"), "{}", verdict());
     assert_eq!(old_bot.state().held, 1);
 }
 
@@ -86,7 +87,7 @@ mod exclusive {
         assert!(arrived.is_some(), "{:?}", bots.iter().map(stuck_at).collect::<Vec<_>>());
         let (_, sentence) = &stuck_at(&bots[7])[0];
         assert!(
-            sentence.contains("own loops have been stuck") && sentence.contains("restart it"),
+            sentence.contains("but has been stuck") && sentence.contains("Restart it"),
             "{sentence}"
         );
         let node = get_json(bots[8].api(), "/api/v2/nodes/old-1").unwrap();

@@ -155,7 +155,7 @@ fn with_shared_tls_the_dashboard_takes_a_server_certificate_for_any_name() {
     // A command on the host must still get through when a renewal has gone wrong.
     directory.write("fullchain.pem", "half a file");
     let status = || said(bot_command().arg("status").envs(variables.clone())).1;
-    eventually!(patience(LIMIT), || status().contains("would not start"), "{}", status());
+    eventually!(patience(LIMIT), || status().contains("wouldn't start"), "{}", status());
 }
 
 #[test]

@@ -82,7 +82,7 @@ fn one_broken_path_is_logged_by_kind_with_how_many_others_reach_the_node() {
         counted(&bots[0], "canary_probes_total{target=\"host-4\",result=\"unreachable\"}") > 0.0
     );
     assert!(ip(&format!("-n {} route del blackhole {}", lab.hosts[0], lab.address(4))));
-    eventually!(secs(20), || is_logged("this bot reaches a node again"), "{}", bots[0].logged());
+    eventually!(secs(20), || is_logged("this bot can reach a node again"), "{}", bots[0].logged());
     assert!(
         bots.iter().all(|bot| !calls_dead(&bot.logged())),
         "the node was reached by others all the time"
@@ -217,7 +217,7 @@ fn where_ipv6_is_off_a_pair_to_an_ipv6_address_fails_and_is_seen() {
     eventually!(secs(90), failed, "{}", bots[0].logged());
     let lost = || bots[1].has_sample("host-1", "host-2", false);
     eventually!(secs(30), lost, "the failed pair is in no sample of another bot");
-    assert_contains(&bots[0].logged(), &["which others reach and this bot does not"]);
+    assert_contains(&bots[0].logged(), &["other nodes can reach it, but this bot can't"]);
 }
 
 #[test]
@@ -291,21 +291,21 @@ const BREAKAGES: &[Breakage] = &[
     },
     Breakage {
         kind: "node_unreachable",
-        says: "the host is down or cut off, or its bot hangs.",
+        says: "The host may be down or cut off, or its bot may be hung.",
         host: 3,
         act: |lab, _, host| lab.cut(host, true),
         repair: |lab, _, host| lab.cut(host, false),
     },
     Breakage {
         kind: "node_unreachable",
-        says: "the host accepts connections, its bot hangs.",
+        says: "The host accepts connections, but its bot is hung.",
         host: 5,
         act: |_, bot, _| bot.signal("STOP"),
         repair: |_, bot, _| bot.signal("CONT"),
     },
     Breakage {
         kind: "bot_down",
-        says: "the bot is down, the host is up.",
+        says: "The host is up, but its bot isn't running. Check the canary-bot service there.",
         host: 4,
         act: |_, bot, _| bot.kill(),
         repair: |lab, bot, host| *bot = lab.start(host),
@@ -430,7 +430,7 @@ impl Narrow {
         let size = if self.bytes_max == 600 { "600" } else { "1,400" };
         let way =
             if self.both_ways { "between host-1 and host-2" } else { "from host-1 to host-2" };
-        let sentence = format!("Packets above {size} bytes {way} have been lost since");
+        let sentence = format!("Packets larger than {size} bytes {way} have been dropped since");
         let is_named = || {
             bots.iter().all(|bot| {
                 let verdict = verdict(bot);
@@ -443,7 +443,7 @@ impl Narrow {
         assert!(named.is_some(), "{self:?}: {}\n{}", verdict(&bots[0]), bots[0].logged());
         assert!(bots.iter().all(|bot| !calls_dead(&bot.logged())), "{self:?}");
         self.put(&lab, false);
-        let is_over = || bots.iter().all(|bot| verdict(bot) == "All 3 nodes reach each other.");
+        let is_over = || bots.iter().all(|bot| verdict(bot) == "All 3 nodes can reach each other.");
         let over = wait(patience(secs(30)), is_over);
         eprintln!("{self:?}: over after {over:.0?}");
         assert!(over.is_some(), "{self:?}: {}", verdict(&bots[0]));
@@ -467,8 +467,9 @@ fn a_mesh_forms_and_shares_its_results_although_all_paths_lose_large_packets() {
     let bots: Vec<_> =
         (1..).zip(flags).map(|(number, flags)| lab.start_with(number, &flags)).collect();
     let sentences = || bots.iter().map(Bot::sentence).collect::<Vec<_>>();
-    let is_named =
-        |said: &String| said.starts_with("Packets above 600 bytes") && said.contains("all paths");
+    let is_named = |said: &String| {
+        said.starts_with("Packets larger than 600 bytes") && said.contains("all paths")
+    };
     eventually!(secs(120), || sentences().iter().all(is_named), "{:#?}", sentences());
 }
 

@@ -92,7 +92,7 @@ impl Company {
 fn the_survivor_of_three_hosts_pages_about_them_and_later_about_the_database() {
     let _turn = beside_others();
     let mut company = Company::start(3);
-    company.expect_page("reaches none of the other 2 nodes", |company| {
+    company.expect_page("has lost contact with bot-01 and bot-02", |company| {
         company.bots[1..].iter_mut().for_each(Bot::kill);
     });
     company.expect_page("database", |company| company.database.kill());
@@ -137,7 +137,9 @@ fn a_device_pages_if_it_fails_for_the_only_host_that_may_ping() {
 fn every_bot_says_who_was_notified_and_exports_the_alert_of_a_cut() {
     let _turn = beside_others();
     let mut company = Company::start(3);
-    company.expect_page("reaches none", |company| company.bots[1..].iter_mut().for_each(Bot::kill));
+    company.expect_page("has lost contact", |company| {
+        company.bots[1..].iter_mut().for_each(Bot::kill)
+    });
     let id = company.pager.got.lock().unwrap()[0]["incident"]["id"].as_str().unwrap().to_owned();
     // It was off while the message was sent.
     company.bots[1] = company.bots[1].plan.start();
@@ -156,7 +158,7 @@ fn every_bot_says_who_was_notified_and_exports_the_alert_of_a_cut() {
     let (_, findings) = said(
         bot_command().env("MESH_TOKEN", TOKEN).arg("doctor").args(company.bots[0].plan.flags()),
     );
-    assert_contains(&findings, &["no bot with a receiver has a data directory"]);
+    assert_contains(&findings, &["no node with a receiver has a data directory"]);
 }
 
 #[test]
@@ -235,10 +237,10 @@ fn the_record_is_written_once_the_disk_works_again_and_its_damage_is_logged() {
     bot = bot.plan.start();
     let has_ended = || pager.texts().iter().any(|text| text.starts_with("Resolved"));
     eventually!(patience(PAGED_WITHIN * 2), has_ended, "{}", bot.logged());
-    assert!(!bot.logged().contains("data directory is damaged"), "{}", bot.logged());
+    assert!(!bot.logged().contains("data directory is corrupt"), "{}", bot.logged());
 
     bot.kill();
     let text = std::fs::read_to_string(ledger().unwrap()).unwrap();
     std::fs::write(ledger().unwrap(), &text[..32]).unwrap();
-    bot.plan.start().wait_for_log(patience(PAGED_WITHIN), "data directory is damaged");
+    bot.plan.start().wait_for_log(patience(PAGED_WITHIN), "data directory is corrupt");
 }

@@ -103,7 +103,9 @@ fn a_rolling_restart_without_files_keeps_the_history() {
         bots[next].signal("TERM");
         bots[next].ended(patience(secs(10))).unwrap();
         bots[next] = plans[next].start();
-        eventually!(patience(secs(20)), || bots[next].logged().contains("fetched missing records"));
+        eventually!(patience(secs(20)), || bots[next]
+            .logged()
+            .contains("fetched missing history records"));
     }
     let found = states(&history(&bots[0], &plans[0].name, &plans[1].name));
     assert_eq!(time_of(&found[0].0), SystemTime::UNIX_EPOCH + secs(u64::from(minute.0) * 60));
@@ -309,7 +311,7 @@ fn a_directory_that_cannot_be_used_is_reported_at_the_start() {
     settle(&bots);
     let is_reported = || {
         bots[0].verdict()["history_problem"].is_string()
-            && bots[0].logged().contains("cannot store the history on disk")
+            && bots[0].logged().contains("cannot write history to disk")
     };
     eventually!(patience(secs(10)), is_reported);
     // The first records are written after a minute.

@@ -43,7 +43,7 @@ fn rule(router: &str, rule: &str) {
 }
 
 fn after(addresses: impl IntoIterator<Item = impl ToString>) -> Vec<String> {
-    addresses.into_iter().map(|address| format!("end after {}", address.to_string())).collect()
+    addresses.into_iter().map(|address| format!("stop after {}", address.to_string())).collect()
 }
 
 /// The words for one of the parallel links.
@@ -53,7 +53,7 @@ fn between(link: u8) -> String {
 
 /// The words for lost packets in one direction.
 fn sends(from: &str, to: &str) -> Vec<String> {
-    vec![format!("of the packets from zone={from} (2 nodes) to zone={to} ")]
+    vec![format!("of packets from zone={from} (2 nodes) to zone={to} ")]
 }
 
 const FAULTS: &[Fault] = &[
@@ -82,7 +82,7 @@ const FAULTS: &[Fault] = &[
             rule(zones.routers()[1], &format!("FORWARD -s {source} {drop}"));
             Expected {
                 says: vec![sends(from, to)],
-                never: [sends(to, from), vec!["always the same".to_owned()]].concat(),
+                never: [sends(to, from), vec!["same source ports".to_owned()]].concat(),
             }
         },
     },
@@ -96,7 +96,7 @@ const FAULTS: &[Fault] = &[
             rule(zones.routers()[1], &format!("FORWARD -s {source} -p tcp --syn {drop}"));
             Expected {
                 says: vec![vec!["new connections takes over a second".to_owned()]],
-                never: vec!["always the same".to_owned()],
+                never: vec!["same source ports".to_owned()],
             }
         },
     },

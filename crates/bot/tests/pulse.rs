@@ -69,7 +69,7 @@ fn breaks_pauses_and_cut_connections_are_distinguished_and_recorded() {
     });
     assert_contains(
         stalled["summary"].as_str().unwrap(),
-        &["All connections of host-3 stalled for"],
+        &["All connections to and from host-3 stalled for"],
     );
     let past = |target| {
         let path = format!(
@@ -116,7 +116,7 @@ fn a_bot_without_a_pulse_is_left_alone_and_a_stranger_is_refused() {
     let mut plans = plans_with(3, &FLAGS);
     plans[2].add(&["--pulse", "off"]);
     let bots = mesh_of(&plans);
-    let held = format!("{} holds connections to {}.", bots[0].name(), bots[1].name());
+    let held = format!("{} has open connections to {}.", bots[0].name(), bots[1].name());
     eventually!(LIMIT, || pulse(&bots[0])["summary"] == held, "{:#}", pulse(&bots[0]));
     assert_contains(&pulse(&bots[2]).to_string(), &["has no pulse", "--pulse on"]);
 

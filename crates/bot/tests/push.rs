@@ -294,17 +294,17 @@ fn settings_that_cannot_work_are_refused_and_repeat_no_secret() {
     let directory = Directory::new();
     let token = directory.write("token", "a-secret\n");
     for (args, words) in [
-        (&["--remote-write-url", "http://a:99999/write"][..], "write http://HOST:PORT"),
+        (&["--remote-write-url", "http://a:99999/write"][..], "use http://HOST:PORT"),
         (
             &["--remote-write-url", "http://owl:a-secret@a/write"],
             "pass the credentials with --remote-write-token-file",
         ),
         (
             &["--otlp-url", "collector:4318/?key=a-secret"],
-            "write http://HOST:PORT or https://HOST:PORT",
+            "use http://HOST:PORT or https://HOST:PORT",
         ),
         (&["--otlp-token-file", &token], "this has no effect without --otlp-url"),
-        (&["--alert-url", "a:9093/?key=a-secret"], "write http://HOST:PORT"),
+        (&["--alert-url", "a:9093/?key=a-secret"], "use http://HOST:PORT"),
         (
             &["--alert-url", "http://owl:a-secret@a/hook"],
             "pass the credentials with --alert-token-file",
@@ -314,7 +314,7 @@ fn settings_that_cannot_work_are_refused_and_repeat_no_secret() {
             &["--otlp-url", "http://a", "--push-ca-cert-path", &token],
             "no receiver or service check uses https",
         ),
-        (&["--otlp-url", "https://a", "--push-ca-cert-path", &token], "has no certificate"),
+        (&["--otlp-url", "https://a", "--push-ca-cert-path", &token], "contains no certificate"),
     ] {
         let mut command = bot_command();
         let output =

@@ -105,12 +105,12 @@ fn a_malformed_rule_is_refused_with_its_place_and_an_example() {
     let directory = Directory::new();
     let list = directory.write("list.toml", "\nreach = [\n'a=b->c',\n'a=b',\n]");
     let lines = directory.write("lines.toml", "never = \"\"\"\na->b\na->b:0\n\"\"\"");
-    let cut = "was cut at '>'";
+    let cut = "was cut off at '>'";
     for (arguments, variable, expected) in [
         (&["--reach", "role=spoke-"][..], "", &["--reach: ", cut, "quotes"][..]),
         (&["--reach", "role=spoke", "-"], "", &["--reach: ", cut]),
         (&["--never=tier=web", "-"], "", &["--never: ", cut]),
-        (&[], "a->b c->d", &["MESH_NEVER: ", "separate rules by commas"]),
+        (&[], "a->b c->d", &["MESH_NEVER: ", "separate rules with commas"]),
         (&["--config", &list], "", &["list.toml, line 4: \"a=b\""]),
         (&["--config", &lines], "", &["lines.toml, line 3: \"a->b:0\""]),
     ] {
@@ -131,13 +131,13 @@ fn the_acceptance_test_waits_for_the_mesh_and_reach_explains_its_rules() {
     let mut waiting = asking(hub, "status --wait 2m --nodes 3", TOKEN, &directory);
     let waiting = waiting.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
     let mut bots: Vec<_> = plans.iter().map(Plan::start).collect();
-    let passed = ["rules      1 ok, 0 broken, 0 not measured", "The acceptance test passed."];
+    let passed = ["rules      1 ok\n", "The acceptance test passed."];
     assert_prints(&waiting.wait_with_output().unwrap(), 0, &passed);
     bots[0].wait_for_log(secs(10), TO_HUB);
 
     let wrong = asking(hub, "status --wait 1h", "a-wrong-token", &directory).output().unwrap();
-    assert_exit(&wrong, 1, &["does not accept the token"]);
-    assert_prints(&ask(hub, "status --nodes 4"), 6, &["missing    nodes: only 3 of 4 are there"]);
+    assert_exit(&wrong, 1, &["rejected the token"]);
+    assert_prints(&ask(hub, "status --nodes 4"), 6, &["missing    nodes: only 3 of 4 present"]);
     assert_eq!(parsed(&ask(hub, "status --nodes 4 --json"))["acceptance"]["passed"], false);
 
     assert_prints(&ask(hub, "reach"), 0, &[&format!("reach  {TO_HUB}  2"), "problems   none"]);
@@ -148,7 +148,7 @@ fn the_acceptance_test_waits_for_the_mesh_and_reach_explains_its_rules() {
     ];
     assert_prints(&ask(hub, "reach bot-01 bot-00"), 0, &both);
     assert_eq!(parsed(&ask(hub, "reach bot-01 bot-00 --json"))["back"]["need"], "not_required");
-    assert_exit(&ask(hub, "reach bot-01 owl"), 1, &["no node is called owl"]);
+    assert_exit(&ask(hub, "reach bot-01 owl"), 1, &["no node is named owl"]);
     assert_exit(&ask(hub, "reach bot-01"), 2, &["TARGET"]);
 
     bots[0].kill();
@@ -172,7 +172,7 @@ fn a_forbidden_connection_and_a_rule_without_nodes_fail_the_acceptance_test() {
     assert!(wait(secs(60), is_broken).is_some());
     assert_prints(&ask(&plans[0], "status --wait 1s"), 6, &[&broken, "missing    rules: "]);
     let status = stdout(&ask(&plans[0], "status"));
-    assert_contains(&status, &["rules      0 ok, 1 broken, 0 not measured, 2 without a pair"]);
+    assert_contains(&status, &["rules      1 violated, 2 with no path to test"]);
     for rule in ["'tier=web->*'", "'*->tier=db'"] {
         assert_eq!(status.matches(rule).count(), 1, "{status}");
     }
@@ -187,20 +187,32 @@ fn doctor_tests_only_what_the_rules_require_and_joins_no_mesh() {
     assert_prints(&ask(&plans[0], "status --wait 1m --nodes 1"), 0, &[]);
     let closed = plans[2].more.last().unwrap().replace("--join-address=", "");
     plans[1].seeds.push(closed.clone());
-    let none_back = "ways back      the rules require none";
-    assert_prints(&doctor(&plans[1]), 0, &[none_back, "a fault only if the rules require"]);
+    let none_back = "inbound paths  none required by the reachability rules";
+    assert_prints(
+        &doctor(&plans[1]),
+        0,
+        &[none_back, "only a problem if the reachability rules require"],
+    );
     let mut without_rules = plans[1].clone();
     without_rules.more.retain(|flag| flag != "--reach" && flag != TO_HUB);
-    assert_prints(&doctor(&without_rules), 3, &["give this host the same --reach"]);
+    assert_prints(&doctor(&without_rules), 3, &["use the same --reach"]);
     assert!(hub.lists_count(0), "{:?}", hub.nodes());
     let namesake = Plan { name: plans[0].name.clone(), ..plans[1].clone() };
-    assert_prints(&doctor(&namesake), 3, &["is the name of a living node"]);
+    assert_prints(&doctor(&namesake), 3, &["is taken by a running node"]);
 
     let _spokes = [plans[1].start(), plans[2].start()];
     assert_prints(&ask(&plans[1], "status --wait 2m --nodes 3"), 0, &[]);
-    let not_called = format!("{closed} is not called");
-    assert_prints(&doctor(&plans[1]), 0, &[&not_called, "ways from here 1 of 1 work", none_back]);
-    assert_prints(&doctor(&plans[0]), 0, &["ways from here the rules require none"]);
+    let not_called = format!("{closed} is skipped");
+    assert_prints(
+        &doctor(&plans[1]),
+        0,
+        &[&not_called, "outbound paths 1 of 1 working", none_back],
+    );
+    assert_prints(
+        &doctor(&plans[0]),
+        0,
+        &["outbound paths none required by the reachability rules"],
+    );
 }
 
 #[test]
@@ -220,19 +232,15 @@ fn the_suggestion_has_rules_for_the_pairs_that_work_and_says_what_it_lacks() {
     };
     let spokes = ["self ok ok", "ok self timeout", "ok timeout self"];
     let output = suggest(spokes, "reach suggest");
-    assert_exit(
-        &output,
-        0,
-        &["dead or not visible: c.", "4 of 6 pairs work", "looks like a design"],
-    );
+    assert_exit(&output, 0, &["dead or not visible: c.", "4 of 6 paths work", "blocked by design"]);
     assert!(stdout(&output).starts_with("--reach '") && stdout(&output).contains("<->"));
     assert_eq!(
         parsed(&suggest(spokes, "reach --json suggest"))["reach"].as_array().unwrap().len(),
         1
     );
     let output = suggest(["self ok ok", "ok self ok", "ok ok self"], "reach suggest");
-    assert_exit(&output, 0, &["no rule is needed"]);
+    assert_exit(&output, 0, &["you don't need any rules"]);
     assert_eq!(stdout(&output), "");
     let output = suggest(["self ok ok", "ok self unknown", "ok ok self"], "reach suggest");
-    assert_exit(&output, 5, &["Not measured yet: 1 of 6 pairs"]);
+    assert_exit(&output, 5, &["No results yet for 1 of 6 paths"]);
 }

@@ -56,22 +56,27 @@ fn a_host_that_restarts_with_an_old_mesh_token_is_reported_by_every_bot_and_by_i
     gone.signal("TERM");
     assert!(gone.ended(REPORTED_WITHIN).is_some());
     let refused = lab.start_with(4, &token("old-token"));
-    says(&refused, true, &["host-4 waits for the first peer"]);
+    says(&refused, true, &["host-4 is waiting for its first peer"]);
     let address = lab.address(4).to_string();
     for bot in &bots {
-        let expected = ["host-4 left at", &address, "has been refused since", "wrong mesh token"];
+        let expected = [
+            "host-4 left at",
+            &address,
+            "has been refused entry to the mesh since",
+            "mesh token is wrong",
+        ];
         says(bot, false, &expected);
     }
     let ids = ids(&bots, "node_refused");
     assert!(ids.iter().all(|id| *id == ids[0]), "{ids:?}");
-    says(&refused, false, &["host-4 has reached no other node since", "mesh token"]);
+    says(&refused, false, &["host-4 hasn't reached any other node since", "mesh token"]);
     let (directory, server) = (Directory::new(), refused.api().to_string());
     let status = ["status", "--server", &server, "--token-file", &directory.write("token", TOKEN)];
     assert_exit(&bot_command().args(status).output().unwrap(), 3, &[]);
     drop(refused);
     bots.push(lab.start_with(4, &token("new-token")));
     for bot in &bots {
-        says(bot, true, &["All 4 nodes reach each other."]);
+        says(bot, true, &["All 4 nodes can reach each other."]);
     }
 }
 
@@ -83,10 +88,10 @@ fn a_host_with_another_token_for_shared_tls_is_reported_with_that_reason() {
         words(&["--tls", "shared", "--join-interval", "1s", "--mesh-token", &token.repeat(8)])
     };
     let (member, refused) = (lab.start_with(1, &flags("ours")), lab.start_with(2, &flags("mine")));
-    refused.wait_for_log(REPORTED_WITHIN, "it has another mesh token");
+    refused.wait_for_log(REPORTED_WITHIN, "it has a different mesh token");
     let is_reported = || {
         let text = format!("{:?}", member.incidents());
-        ["node_refused", "wrong mesh token", &lab.address(2).to_string()]
+        ["node_refused", "mesh token is wrong", &lab.address(2).to_string()]
             .iter()
             .all(|part| text.contains(part))
     };
@@ -129,7 +134,7 @@ fn a_certificate_that_expires_is_named_first_by_every_bot() {
     let bots: Vec<_> = (1..=3).map(start).collect();
     settle(&bots);
     for bot in &bots {
-        says(bot, false, &["the certificate of host-3 has expired"]);
+        says(bot, false, &["The certificate for host-3 has expired"]);
     }
     // The report must stay when the node is silent.
     let silent = || bots[..2].iter().all(|bot| bot.incidents().len() == 1);
@@ -138,7 +143,7 @@ fn a_certificate_that_expires_is_named_first_by_every_bot() {
     let own = authority.issue(&name, &[&name, &address], GOOD);
     secured(&lab, &directory, 3, &authority.pem(), &own);
     for bot in &bots {
-        says(bot, true, &["All 3 nodes reach each other."]);
+        says(bot, true, &["All 3 nodes can reach each other."]);
     }
 }
 
@@ -159,9 +164,13 @@ fn a_host_that_restarts_with_a_certificate_of_another_authority_is_reported() {
     assert!(gone.ended(REPORTED_WITHIN).is_some());
     let refused = start(3, &Authority::new("another authority"));
     for bot in &bots {
-        says(bot, false, &["host-3 left at", "has been refused since", "--ca-cert-path"]);
+        says(
+            bot,
+            false,
+            &["host-3 left at", "has been refused entry to the mesh since", "--ca-cert-path"],
+        );
     }
-    says(&refused, false, &["host-3 has reached no other node since", "--ca-cert-path"]);
+    says(&refused, false, &["host-3 hasn't reached any other node since", "--ca-cert-path"]);
 }
 
 #[test]
@@ -203,7 +212,7 @@ fn an_unknown_client_opens_at_most_one_incident_that_is_not_critical() {
         assert_eq!(bot.verdict()["healthy"], true);
     }
     let is_marked = |bot: &Bot| match &bot.incidents()[..] {
-        [incident] => incident.to_string().contains("it has stopped asking"),
+        [incident] => incident.to_string().contains("It has stopped trying"),
         _ => false,
     };
     eventually!(REPORTED_WITHIN, || bots.iter().all(is_marked), "{:#?}", bots[0].incidents());

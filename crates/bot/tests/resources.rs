@@ -225,9 +225,13 @@ fn a_bot_without_descriptors_tells_the_others_why_it_does_not_answer() {
     crate::support::keep_measuring(&bots, 6.0, HELD_FOR);
     let none = Rlimit { current: Some(3), maximum: Some(3) };
     prlimit(Pid::from_raw(bots[3].pid()), Resource::Nofile, none).unwrap();
-    let is_named = || bots[0].sentence().contains("it lacks descriptors");
+    let is_named = || bots[0].sentence().contains("It has run out of file descriptors");
     eventually!(HELD_FOR, is_named, "{}", bots[0].sentence());
-    assert!(!bots[3].logged().contains("no longer has the address"), "{}", bots[3].logged());
+    assert!(
+        !bots[3].logged().contains("no longer has the bot's configured address"),
+        "{}",
+        bots[3].logged()
+    );
 }
 
 mod exclusive {

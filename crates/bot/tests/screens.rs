@@ -71,7 +71,7 @@ fn of_this_release(path: &str) -> String {
         .replace("\"severity\": null", "\"severity\": \"critical\"")
         .replace("\"critical\": 0", "\"critical\": 1")
         .replace("\"failed\": 1,\n    \"ok\": 2", "\"failed\": 2,\n    \"ok\": 1")
-        .replace("1 of 12 pairs fails now; the cause is not known yet.", SENTENCE);
+        .replace("1 of 12 paths is failing, and the cause isn't known yet.", SENTENCE);
     // Simulates a proxy that serves the API under a subpath.
     let path = path.strip_prefix("/net/canary").unwrap_or(path);
     match path.split('?').next().unwrap() {
@@ -152,10 +152,10 @@ fn a_report_begins_with_its_conclusion() {
             report["measured_ratio"] = json!(0.0004);
         })
     }));
-    assert!(older.starts_with("The network ") && !older.contains("worst pair"), "{older}");
-    let why =
-        "100.000% of the measured time. 0.04% of the period was measured.\nOnly a measured outage";
-    assert!(older.contains(why), "{older}");
+    assert!(older.starts_with("The network ") && !older.contains("worst path"), "{older}");
+    let share = "100% of the measured time. There's data for 0.040% of the period.\n";
+    let why = "\nAvailability only counts measured outages";
+    assert!(older.contains(share) && older.contains(why), "{older}");
 }
 
 #[test]
@@ -247,25 +247,20 @@ fn of_first_release(method: &str, path: &str) -> (u16, String) {
 #[test]
 fn a_command_says_what_an_older_bot_lacks() {
     let url = serve_with(of_first_release);
-    let counts = "does not report unmeasured pairs, checks or nodes that left";
+    let counts = "does not report unmeasured paths, service checks or nodes that have left";
     for (command, code, shown, lacks) in [
         ("status", 3, SENTENCE, Some(counts)),
         ("top --once", 0, SENTENCE, Some(counts)),
         ("matrix", 0, "refused", Some(counts)),
-        (
-            "pairs",
-            0,
-            "failed: refused",
-            Some("does not report delay and lost packets by direction"),
-        ),
+        ("pairs", 0, "failed: refused", Some("does not report delay and packet loss by direction")),
         ("nodes", 0, "this bot", None),
         ("events", 0, "node_joined", None),
         ("status --json", 3, "open_incidents", None),
-        ("status --at 21:00", 1, "", Some("does not know --at")),
-        ("top --once --at 21:00", 1, "", Some("does not know --at")),
-        ("top --json --at 21:00", 1, "", Some("does not know --at")),
-        ("matrix --at 21:00", 1, "", Some("does not know --at")),
-        ("events --from 21:00", 1, "", Some("does not know --from")),
+        ("status --at 21:00", 1, "", Some("does not support --at")),
+        ("top --once --at 21:00", 1, "", Some("does not support --at")),
+        ("top --json --at 21:00", 1, "", Some("does not support --at")),
+        ("matrix --at 21:00", 1, "", Some("does not support --at")),
+        ("events --from 21:00", 1, "", Some("does not support --from")),
         ("history duck goose", 1, "", Some("does not serve /api/v2/history")),
         ("route duck goose", 1, "", Some("does not serve /api/v2/route")),
         ("checks", 1, "", Some("does not serve /api/v2/checks")),
@@ -276,8 +271,8 @@ fn a_command_says_what_an_older_bot_lacks() {
         let (text, all) = (stdout(&output), stdout(&output) + &stderr(&output));
         assert_eq!(output.status.code(), Some(code), "{command}: {all}");
         assert!(text.contains(shown) && text.is_empty() == shown.is_empty(), "{command}: {all}");
-        let said = all.split_once("this bot runs an older release that ").map(|(_, rest)| rest);
-        let said = said.and_then(|rest| rest.split_once("; ask another bot by --server"));
+        let said = all.split_once("this bot runs an older version that ").map(|(_, rest)| rest);
+        let said = said.and_then(|rest| rest.split_once("; query a newer bot with --server"));
         assert_eq!(said.map(|(lacks, _)| lacks), lacks, "{command}: {all}");
     }
 }
@@ -286,7 +281,7 @@ fn a_command_says_what_an_older_bot_lacks() {
 fn a_missing_field_is_named_and_not_shown_as_zero() {
     let url = serve_with(|_, path| (200, of_this_release(path).replace("\"failed\":", "\"bad\":")));
     let output = bot_command().args(["status", "--server", &url]).output().unwrap();
-    assert_exit(&output, 1, &["missing field `failed`", "ask another bot by --server"]);
+    assert_exit(&output, 1, &["missing field `failed`", "query another one with --server"]);
     assert_eq!(stdout(&output), "");
 }
 

@@ -139,7 +139,7 @@ fn a_mistake_in_a_chain_names_the_certificate_that_has_it() {
     let run = |text: &str| stderr(&dry_run_with(&ca, &directory.write("owl.pem", text), &key));
     assert!(run(&certificate).contains("the configuration is valid"));
     let wrong_order = run(&format!("{}{certificate}", authority.pem()));
-    assert!(wrong_order.contains("it must be the bot's own"), "{wrong_order}");
+    assert!(wrong_order.contains("put the bot's own certificate first"), "{wrong_order}");
     let (nameless, _) = authority.issue("owl", &[], GOOD);
     let words = run(&nameless);
     assert!(words.contains("subjectAltName"), "{words}");
@@ -147,7 +147,7 @@ fn a_mistake_in_a_chain_names_the_certificate_that_has_it() {
     assert!(Command::new("mkfifo").arg(&pipe).status().unwrap().success());
     let output =
         dry_run(&["--name", "owl", "--token", "a-token-for-tests", "--ca-cert-path", &pipe], &[]);
-    assert_exit(&output, 2, &["no regular file"]);
+    assert_exit(&output, 2, &["not a regular file"]);
     // A key that other users can read works, but causes a warning.
     std::fs::set_permissions(&key, std::fs::Permissions::from_mode(0o666)).unwrap();
     let words = run(&certificate);

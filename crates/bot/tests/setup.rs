@@ -40,7 +40,7 @@ fn every_bot_names_the_hosts_whose_settings_differ_and_stays_healthy() {
     wait_for(&bots[0], &["one_receiver"]);
     let (is_healthy, status) = bots[0].ask(&["status"]);
     assert!(is_healthy, "{status}");
-    assert_contains(&status, &["set-up     Only bot-02 has a receiver of alerts"]);
+    assert_contains(&status, &["setup      Only bot-02 has an alert receiver"]);
 
     bots[1].signal("TERM");
     assert!(bots[1].ended(LIMIT).is_some());
@@ -49,7 +49,10 @@ fn every_bot_names_the_hosts_whose_settings_differ_and_stays_healthy() {
     bots[1] = plans[1].start();
     wait_for(&bots[2], &["other_receivers", "other_checks"]);
     let (_, status) = bots[2].ask(&["status"]);
-    assert_contains(&status, &["bot-00 has other receivers", "bot-01 has other checks"]);
+    assert_contains(
+        &status,
+        &["bot-00 has different alert receivers", "bot-01 has different checks"],
+    );
     assert_eq!(bots[2].metric("canary_setup_problem_nodes", "other_checks"), 1.0);
 }
 
@@ -164,7 +167,10 @@ fn a_delivery_that_fails_is_known_to_every_bot_until_one_works() {
     wait_for(&bots[1], &[]);
     assert_exit(&on_host(&plans[0], &["alert", "test"]), 1, &["Connection refused"]);
     wait_for(&bots[1], &["delivery_fails"]);
-    assert_contains(&bots[1].ask(&["status"]).1, &["fails on bot-00 (no connection)"]);
+    assert_contains(
+        &bots[1].ask(&["status"]).1,
+        &["from bot-00 aren't being delivered (connection failed)"],
+    );
 
     let is_stored = || {
         let mut files = std::fs::read_dir(directory.path("data")).unwrap().flatten();
@@ -231,7 +237,10 @@ fn a_host_with_other_tokens_is_named_and_a_step_does_not_cut_it_off() {
     let bots = mesh_of(&plans);
     wait_for(&bots[0], &["no_receiver", "other_mesh_tokens", "other_api_tokens"]);
     let (_, status) = bots[0].ask(&["status"]);
-    assert_contains(&status, &["bot-02 has other mesh tokens", "bot-02 has other API tokens"]);
+    assert_contains(
+        &status,
+        &["bot-02 has different mesh tokens", "bot-02 has different API tokens"],
+    );
 
     let mut step = bot_command();
     step.args(["token", "use", "mesh"]).env("MESH_MESH_TOKEN_FILE", &files[0]);

@@ -36,12 +36,13 @@ fn hosts_that_only_dial_out_are_never_dialled_and_their_death_is_named() {
         [&["--label=role=hub"], &["--label=role=hub"], &[], behind_nat, behind_nat];
     let mut bots: Vec<_> =
         (1..).zip(own).map(|(number, own)| start(&lab, number, &[&common, own].concat())).collect();
-    all_say(&bots, "All 8 required pairs of 5 nodes work", 60);
+    all_say(&bots, "All 8 required paths between 5 nodes work", 60);
 
     lab.cut(5, true);
-    all_say(&bots[..4], "host-5 has been silent", 25);
+    all_say(&bots[..4], "has been silent", 25);
+    all_say(&bots[..4], "host-5 ", 5);
     lab.cut(5, false);
-    all_say(&bots, "All 8 required pairs of 5 nodes work", 90);
+    all_say(&bots, "All 8 required paths between 5 nodes work", 90);
 
     bots[..2].iter_mut().for_each(Bot::kill);
     all_say(&bots[2..], "cut off from", 60);
@@ -59,11 +60,11 @@ fn a_flushed_firewall_is_critical_until_it_is_back() {
     lab.iptables(3, &wall);
     let flags = [MESH_TOKEN, "--never=host-1->host-3"];
     let bots: Vec<_> = (1..=3).map(|number| start(&lab, number, &flags)).collect();
-    let closed = "All 5 required pairs of 3 nodes work, and 1 forbidden pair is closed";
+    let closed = "All 5 required paths between 3 nodes work, and 1 forbidden path is blocked";
     all_say(&bots, closed, 60);
 
     lab.iptables(3, "-F INPUT");
-    all_say(&bots, "host-1 can connect to host-3, and must not", 30);
+    all_say(&bots, "host-1 has been able to connect to host-3", 30);
     assert!(bots.iter().all(|bot| bot.incidents()[0]["severity"] == "critical"));
     lab.iptables(3, &wall);
     all_say(&bots, closed, 60);
@@ -82,7 +83,7 @@ fn a_firewall_that_only_answers_handshakes_is_no_breach() {
     lab.iptables(3, &wall);
     let flags = [MESH_TOKEN, "--never=host-1->host-3"];
     let bots: Vec<_> = (1..=3).map(|number| start(&lab, number, &flags)).collect();
-    all_say(&bots, "and 1 forbidden pair is closed", 60);
+    all_say(&bots, "and 1 forbidden path is blocked", 60);
 }
 
 #[test]
@@ -103,5 +104,5 @@ fn a_private_address_behind_another_nat_is_not_tested() {
     let own: [&[&str]; 3] = [&[], &[], &["--join-address=192.168.1.23:8081"]];
     let bots: Vec<_> =
         (1..).zip(own).map(|(number, own)| start(&lab, number, &[&common, own].concat())).collect();
-    all_say(&bots, "1 forbidden pair cannot be tested", 60);
+    all_say(&bots, "1 forbidden path can't be tested", 60);
 }

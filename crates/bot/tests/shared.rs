@@ -37,7 +37,7 @@ fn bots_in_neighbouring_steps_of_the_switch_measure_each_other() {
 fn plain_text_needs_its_setting_and_a_token_and_is_no_fallback() {
     let _turn = beside_others();
     for (target, client, reason) in [
-        ((3, OLD), (1, OLD), "does it want TLS?"),
+        ((3, OLD), (1, OLD), "does it require TLS?"),
         ((0, OLD), (2, OLD), "TLS handshake failed"),
         ((2, OLD), (0, NEW), "the mesh token is missing or wrong"),
     ] {
@@ -178,5 +178,5 @@ fn settings_that_cannot_work_are_refused_and_doctor_reports_plain_text() {
         assert_exit(&run(&["config", "check"], flags), 2, &[words]);
     }
     let said = stdout(&run(&["doctor", "--mesh-token", OLD], SWITCH[2]));
-    assert_contains(&said, &["made from the mesh token", "still accepts plain text"]);
+    assert_contains(&said, &["derived from the mesh token", "still accepts plain text"]);
 }

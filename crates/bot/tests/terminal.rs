@@ -106,7 +106,7 @@ fn a_command_finds_the_bot_of_its_host_by_the_settings_of_the_bot() {
         }
         bot.kill();
         let (done, text) = ask("nodes");
-        let expected = ["no bot answers on this host", "--server", "127.0.0.1"];
+        let expected = ["no bot is responding on this host", "--server", "127.0.0.1"];
         assert!(!done && expected.iter().all(|part| text.contains(part)), "{given:?}: {text}");
     }
 }
@@ -129,7 +129,7 @@ fn a_bot_on_loopback_is_found_and_gets_no_token_that_is_not_its_own() {
     let elsewhere = ("MESH_API_ADDRESS".to_owned(), own_address().to_string());
     let settings = [&settings[..], &[own, elsewhere]].concat();
     let (done, text) = said(with_settings(&settings).arg("status"));
-    assert!(!done && text.contains("wants a token; give it by --token-file"), "{text}");
+    assert!(!done && text.contains("requires a token; pass one with --token-file"), "{text}");
 }
 
 /// Runs the commands from the manual with free ports, and compares their output with the manual.
@@ -191,13 +191,11 @@ fn every_command_shows_the_mesh() {
     assert_eq!(lines(&["pairs", "--state", "failed", "--json"]), ["[]"]);
     let matrix = lines(&["matrix", "--metric", "loss"]);
     assert!(
-        matrix.len() == 5
-            && matrix[2].ends_with("0.0%")
-            && matrix[4].starts_with("share of failed probes"),
+        matrix.len() == 5 && matrix[2].ends_with("0.0%") && matrix[4].starts_with("Failed probes"),
         "{matrix:?}"
     );
     let verdict = || lines(&["top", "--once"])[0].clone();
-    eventually!(secs(10), || verdict() == "All 3 nodes reach each other.", "{}", verdict());
+    eventually!(secs(10), || verdict() == "All 3 nodes can reach each other.", "{}", verdict());
     // The API reads the events of the mesh once a second.
     let events = || lines(&["events", "--plain"]);
     let has_joined = || events().iter().any(|line| line.ends_with("node_joined\tbot-02"));
@@ -207,7 +205,7 @@ fn every_command_shows_the_mesh() {
     let (code, text) = ask(&bots[0], &token, &["check"]);
     assert!(code == Some(3) && text.contains("cannot connect"), "{text}");
     let (code, text) = ask(&bots[0], &token, &["nodes"]);
-    assert!(code == Some(1) && text.contains("does a bot run there"), "{text}");
+    assert!(code == Some(1) && text.contains("check that a bot is running there"), "{text}");
 }
 
 #[test]
@@ -218,21 +216,23 @@ fn the_doctor_asks_a_running_bot_and_joins_where_none_runs() {
     let (code, text) = doctor(plan, &[]);
     assert_eq!(code, Some(0), "{text}");
     let expected = [
-        ": bot-01 runs here already",
-        "answers as bot-00 in ",
-        "ways from here 1 of 1 work",
-        "ways back      1 of 1 work",
+        ": bot-01 is already running here",
+        "responded as bot-00 in ",
+        "outbound paths 1 of 1 working",
+        "inbound paths  1 of 1 working",
         "0 problems",
     ];
     assert_contains(&text, &expected);
     let newcomer = Plan { name: "newcomer".to_owned(), ..plan.on_free_ports() };
     let (code, text) = doctor(&newcomer, &[]);
-    assert!(code == Some(0) && text.contains("ways back      1 of 1 work"), "{text}");
+    assert!(code == Some(0) && text.contains("inbound paths  1 of 1 working"), "{text}");
     let (code, text) = doctor(&Plan { mesh_port: plan.mesh_port, ..newcomer }, &[]);
-    assert!(code == Some(3) && text.contains("another bot, bot-01, has it"), "{text}");
+    assert!(code == Some(3) && text.contains("is in use by a different bot, bot-01"), "{text}");
     let (code, text) = doctor(&plan.on_free_ports(), &[]);
-    let taken =
-        format!("problem  name           bot-01 is the name of a living node at {}", plan.target());
+    let taken = format!(
+        "problem  name           the name bot-01 is taken by a running node at {}",
+        plan.target()
+    );
     assert!(code == Some(3) && text.contains(&taken), "{text}");
 }
 
@@ -248,7 +248,10 @@ fn the_doctor_reports_a_bot_that_is_not_admitted() {
     eventually!(secs(10), || bots.iter().all(|bot| bot.nodes().is_some()));
     let (code, text) = doctor(&plans[1], &["--mesh-name", "other"]);
     assert_ne!(code, Some(0), "{text}");
-    assert_contains(&text, &["problem  join           the bot that runs here is alone"]);
+    assert_contains(
+        &text,
+        &["problem  join           the local bot has join targets, but hasn't joined"],
+    );
 }
 
 /// The user of `doctor` may not have the mesh token of the service. `doctor` must still recognize
@@ -258,9 +261,9 @@ fn the_doctor_knows_a_running_bot_whose_mesh_token_it_was_not_given() {
     let _turn = beside_others();
     let bots = mesh_of(&plans_with(2, &["--mesh-token", "a-mesh-token"]));
     let (_, text) = doctor(&bots[1].plan, &[]);
-    assert_contains(&text, &["bot-01 runs here already, with another mesh token"]);
-    assert_contains(&text, &["ways back      1 of 1 work"]);
-    assert!(!text.contains("another process has it"), "{text}");
+    assert_contains(&text, &["bot-01 is already running here, but with a different mesh token"]);
+    assert_contains(&text, &["inbound paths  1 of 1 working"]);
+    assert!(!text.contains("another process is using"), "{text}");
 }
 
 #[test]
@@ -271,7 +274,7 @@ fn the_doctor_knows_the_bot_of_this_host_also_while_it_hangs() {
     let (code, text) = doctor(&bots[1].plan, &[]);
     bots[1].signal("CONT");
     assert_ne!(code, Some(0), "{text}");
-    assert_contains(&text, &["accepts connections and does not answer: it hangs"]);
+    assert_contains(&text, &["accepts connections but doesn't respond; it is hung"]);
     assert!(!text.contains("another process"), "{text}");
 }
 
@@ -287,7 +290,7 @@ fn a_mesh_port_is_not_taken_for_the_api() {
     for (plan, command) in plans.iter().flat_map(|plan| [(plan, "check"), (plan, "status")]) {
         let asked = [command, "--server", &plan.target(), "--token-file", &token];
         let (is_well, text) = said(bot_command().args(asked));
-        let expected = "is the mesh port of a bot; give its API port, which is usually 8080";
+        let expected = "is a bot's mesh port; use its API port, which is usually 8080";
         assert!(!is_well && text.contains(expected), "{command}: {text}");
     }
 }
@@ -326,8 +329,8 @@ fn commands_reach_a_bot_behind_a_proxy_with_a_password() {
         }
     });
     for (login, expected) in [
-        ("", "refuses the request: it wants a user and a password"),
-        ("me:wrong@", "it does not accept the user and the password"),
+        ("", "rejected the request: it requires a username and password"),
+        ("me:wrong@", "it does not accept the username and password"),
         ("me:a%40b@", "visible from bot-00"),
     ] {
         let mut command = bot_command();
@@ -482,7 +485,7 @@ fn top_is_live_and_follows_its_keys() {
         token
     );
     let terminal = Terminal::start(&command);
-    terminal.shows("All 3 nodes reach each other.");
+    terminal.shows("All 3 nodes can reach each other.");
     terminal.press(&["Right", "Right", "Down"]);
     terminal.shows("bot-01 -> bot-01: itself");
     terminal.press(&["Up"]);
@@ -491,12 +494,12 @@ fn top_is_live_and_follows_its_keys() {
     terminal.shows("bot-01: 0.0%;");
     terminal.press(&["m", "m"]);
     bots[1].kill();
-    terminal.shows("bot-01 has been unreachable");
+    terminal.shows(&format!("bot-01 ({}) has been unreachable", bots[1].plan.address));
     terminal.shows("bot-00 -> bot-01: failed (refused)");
     terminal.press(&["f", "s"]);
     terminal.shows("worst first, failing only");
     bots[0].kill();
-    terminal.shows("BROKEN, shown is what it knew");
+    terminal.shows("DISCONNECTED, showing data from");
     terminal.press(&["q"]);
     terminal.shows("it has ended");
 }

@@ -415,7 +415,7 @@ fn each_mistake_in_the_certificates_stops_the_start_and_is_named() {
         "mismatch",
         &ca,
         &other_key,
-        &["mismatch-key.pem is not that of", "mismatch.pem", "CN=owl"],
+        &["mismatch-key.pem does not match", "mismatch.pem", "CN=owl"],
     );
     let [expired, early] = [(-9, -1), (1, 9)].map(|days| issue(Kind { days, ..GOOD }));
     check("expired", &ca, &expired, &["expired.pem", "CN=owl", "expired on"]);
@@ -428,11 +428,11 @@ fn each_mistake_in_the_certificates_stops_the_start_and_is_named() {
     check("client", &ca, &client, &["client.pem", "as a server", "serverAuth"]);
     let swan = authority.issue("owl", &["swan.example.net"], GOOD);
     check("name", &ca, &swan, &["name.pem", "owl.example.net", "swan.example.net"]);
-    check("empty", "", &good, &["empty-ca.pem has no certificate"]);
+    check("empty", "", &good, &["empty-ca.pem contains no certificate"]);
     let garbage = "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n";
     check("garbage", garbage, &good, &["garbage-ca.pem"]);
     let keyless = (good.0.clone(), good.0.clone());
-    check("keyless", &ca, &keyless, &["keyless-key.pem has no private key"]);
+    check("keyless", &ca, &keyless, &["keyless-key.pem contains no private key"]);
     for (given, expected) in [
         (vec!["--ca-cert-path", "/nowhere/ca.pem"], "/nowhere/ca.pem"),
         (vec!["--ca-cert-path", ""], "--ca-cert-path: the path is empty"),
@@ -524,7 +524,7 @@ fn a_plain_http_request_to_an_api_with_tls_gets_a_hint() {
         let learns = || {
             let output = run(&[command, "--server", &url]);
             let said = [output.stdout, output.stderr].concat();
-            !output.status.success() && String::from_utf8_lossy(&said).contains("write https://")
+            !output.status.success() && String::from_utf8_lossy(&said).contains("use https://")
         };
         eventually!(secs(20), learns, "{command}");
     }

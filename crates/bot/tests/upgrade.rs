@@ -38,9 +38,14 @@ const REPEATED_WITHIN: Duration = secs(100);
 const EVENTS: [&str; 5] =
     ["node_joined", "node_left", "node_restarted", "join_refused", "bot_stalled"];
 /// Warnings that do not come from the upgrade: a mesh without a token, secrets in files that the
-/// test wrote, a host that is short of time.
-const WARNINGS: [&str; 3] =
-    ["the mesh port is open", "others on this host may read it", "this bot's own loop did not run"];
+/// test wrote, a host that is short of time. Released bots word the last two differently.
+const WARNINGS: [&str; 5] = [
+    "the mesh port is open",
+    "other users on this host can read it",
+    "others on this host may read it",
+    "this bot's event loop stalled",
+    "this bot's own loop did not run",
+];
 /// Refusals of `canary_mesh_refused_total` that show that two programs do not understand each
 /// other. `unreadable` is not included, because it counts parts of messages that only later
 /// releases have.

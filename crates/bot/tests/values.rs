@@ -99,7 +99,7 @@ fn a_value_that_cannot_be_meant_is_named_with_its_remedy_in_every_source() {
         ("ui", "perhaps", 2, "choose on or off"),
         ("token-file", "/nonexistent/token\r", 2, "/nonexistent/token cannot be read"),
         ("ca-cert-path", "/nonexistent/ca.pem\r", 2, "cannot read /nonexistent/ca.pem: "),
-        ("ca-cert-path", "-----BEGIN CERTIFICATE-----", 2, "a text that is no path"),
+        ("ca-cert-path", "-----BEGIN CERTIFICATE-----", 2, "a value that is not a path"),
         ("token", "first-token and-more", 2, "character 12 of a token is white space"),
         ("token", "first-token-of-mine-1 ; geheimnis-of-mine-2", 2, "list multiple tokens as "),
         ("token-file", "/run/credentials/none.service/token", 2, "enable nesting"),
@@ -186,7 +186,11 @@ fn mistakes_of_the_file_are_named_with_line_and_remedy() {
         (bytes("name: owl\n"), 2, &["line 1; use = instead of :", "as in name = \""]),
         (bytes("name\u{a0}= \"owl\"\n"), 2, &["line 1; replace the non-breaking space"]),
         (bytes("name = “owl”\n"), 2, &["line 1; replace the curly quotes"]),
-        (b"# first\nname = \"Z\xfcrich\"\n".to_vec(), 2, &["line 2 has", "save the file as UTF-8"]),
+        (
+            b"# first\nname = \"Z\xfcrich\"\n".to_vec(),
+            2,
+            &["line 2 is not valid", "save the file as UTF-8"],
+        ),
         (bytes("listen-port = 08081\n"), 2, &["line 1; remove the leading zeros"]),
         (bytes("[label]\nrack = 0123\n"), 2, &["line 2; remove the leading zeros"]),
         (bytes("token-file = \"C:\\tokens\\api\"\n"), 2, &["line 1; put strings with backslashes"]),
@@ -308,7 +312,7 @@ fn a_token_in_quotes_opens_the_api_with_them_and_without() {
     let mut client = bot_command();
     let output = client.args(["status", "--server", &server, "--token-file", &other]).output();
     let said = stderr(&output.unwrap());
-    assert!(said.contains("line 2: character 1 of the token is a quote; give"), "{said}");
+    assert!(said.contains("line 2: character 1 of the token is a quote; pass"), "{said}");
 }
 
 #[test]

@@ -64,11 +64,11 @@ fn the_calls_stop_if_the_pager_refuses_a_page_for_five_minutes() {
     for _ in 0..4 {
         await_call(&watchdog);
     }
-    let has_stopped = || bots.iter().all(|bot| listed(bot).contains("is not called"));
+    let has_stopped = || bots.iter().all(|bot| listed(bot).contains("is not being called"));
     assert!(wait_at_rest(patience(secs(180)), 3, has_stopped).is_some(), "{}", listed(&bots[0]));
     assert_no_call(&watchdog);
     let [pager, chat] = [format!("{}: 0 open", pager.address), format!("{}: 1 open", chat.address)];
-    assert_contains(&listed(&bots[1]), &[&pager, &chat, "(status 403)"]);
+    assert_contains(&listed(&bots[1]), &[&pager, &chat, "(HTTP 403)"]);
 }
 
 #[test]

@@ -30,10 +30,10 @@ ssh canary-2 'echo another-key-of-the-pager >/etc/canary-bot/key'
 ssh canary-2 "$join" <invitation | grep -x 'Started the service.'
 [ "$(ssh canary-2 cat /run/pid)" != "$pid" ]
 ssh canary-2 'grep -r another-key /run/credentials'
-fails canary-2 'cannot use the file of token-file' "canary-bot join canary-1.example.net --alert-url '$url-2'" </dev/null
+fails canary-2 'cannot use the token-file' "canary-bot join canary-1.example.net --alert-url '$url-2'" </dev/null
 ssh canary-2 'cd /etc/canary-bot && canary-bot token new key-2 && sed -i s,/key,/key-2, environment'
-fails canary-2 'the service may not read' 'canary-bot doctor'
-fails canary-2 'the service may not read' 'canary-bot alert test'
+fails canary-2 'the service cannot read' 'canary-bot doctor'
+fails canary-2 'the service cannot read' 'canary-bot alert test'
 ssh canary-2 'sed -i s,/key-2,/key, /etc/canary-bot/environment'
 ssh canary-2 touch /run/does-not-start
 fails canary-2 'All changes were undone' "canary-bot join canary-1.example.net --alert-url ''" </dev/null
@@ -47,7 +47,7 @@ fails canary-3 'tcp:HOST:PORT' 'canary-bot config add --check nonsense'
 ssh canary-3 canary-bot config remove --check api | grep '^Removed the check tcp:canary-2'
 ssh canary-3 canary-bot config remove --check api 2>&1 | grep 'no such --check'
 ssh canary-3 "canary-bot config add --alert-url http://canary-1.example.net:9/other --never 'canary-3 -> canary-1:22'"
-fails canary-3 '2 entries fit' 'canary-bot config remove --alert-url http://canary-1.example.net:9'
+fails canary-3 '2 entries match' 'canary-bot config remove --alert-url http://canary-1.example.net:9'
 ssh canary-3 "canary-bot config remove --never 'canary-3->canary-1:22'" | grep '^Removed the rule --never'
 # The services of a pager differ only in their keys.
 ssh canary-3 "canary-bot token new /etc/canary-bot/key-b && canary-bot config add --alert-url '$url-b'" >said
@@ -63,8 +63,8 @@ ssh canary-3 "$join" </dev/null
 ssh canary-1 'systemctl stop && rm -r /etc/canary-bot /etc/systemd/system/*'
 ssh canary-1 dpkg
 canary-bot init --new-invitation >other
-fails canary-1 'the invitation a current one' 'canary-bot join canary-{1,2,3}.example.net' <other
-fails canary-2 'of another mesh' "$join" <other
+fails canary-1 'the invitation is the current one' 'canary-bot join canary-{1,2,3}.example.net' <other
+fails canary-2 'for a different mesh' "$join" <other
 if grep history said; then exit 1; fi
 install canary-1
 ssh canary-1 "$join" <invitation

@@ -79,7 +79,7 @@ all_report() {
         done
     done
 }
-check_mesh() { all_report '^All 3 nodes reach each other\.$'; }
+check_mesh() { all_report '^All 3 nodes can reach each other\.$'; }
 # Checks that the hosts have the secrets of this directory, and that no bot ever had invalid ones.
 check_end() {
     local host

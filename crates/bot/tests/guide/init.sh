@@ -8,9 +8,9 @@ ssh canary-1 "$init" >said
 if grep canary1_ said; then exit 1; fi
 ssh canary-1 canary-bot init --print-invitation >invitation
 
-fails canary-2 'no invitation is given' "$join" </dev/null
-fails canary-2 'an argument is an invitation' "canary-bot join canary-1 $(cat invitation)"
-fails canary-2 'an argument is an invitation' "canary-bot init $(cat invitation)"
+fails canary-2 'no invitation was provided' "$join" </dev/null
+fails canary-2 'the invitation as an argument' "canary-bot join canary-1 $(cat invitation)"
+fails canary-2 'the invitation as an argument' "canary-bot init $(cat invitation)"
 if grep canary1_ said; then exit 1; fi
 # Variables of the service must not turn TLS off unnoticed.
 ssh canary-2 'echo MESH_TLS=none >/run/variables'
@@ -18,9 +18,9 @@ fails canary-2 'with shared TLS' "$join" <invitation
 ssh canary-2 rm /run/variables
 # On a slow machine, this refusal and the next ones would last long enough for an incident.
 ssh canary-1 systemctl restart canary-bot
-fails canary-2 'must be the mesh port' 'canary-bot join canary-1.example.net:8080' <invitation
+fails canary-2 "this is a bot's mesh port" 'canary-bot join canary-1.example.net:8080' <invitation
 # A bot does not dial a failed address for a while, so this one must not be that of canary-3.
-fails canary-2 'does not reach this host' "canary-bot join $NETWORK.1 --join-address $NETWORK.3:8089" <invitation
+fails canary-2 'cannot reach this host' "canary-bot join $NETWORK.1 --join-address $NETWORK.3:8089" <invitation
 fails canary-2 'also named canary-1' "canary-bot join $NETWORK.1 --name canary-1" <invitation
 ssh canary-2 touch /run/does-not-start
 fails canary-2 'All changes were undone' "$join" <invitation
@@ -31,11 +31,11 @@ own_token=$(ssh canary-2 cat /etc/canary-bot/api-token)
 ssh canary-2 "$join" < <(cat invitation && exec sleep 30 >&1 2>&-) >said
 kill $!
 cat said
-grep -x 'All 2 nodes reach each other.' said
+grep -x 'All 2 nodes can reach each other.' said
 CANARY_INVITATION=$(cat invitation) ssh canary-3 "$join" </dev/null
 check_mesh
 
-if ssh canary-1 grep "'asks to join'" /run/log | grep -F "$NETWORK.2"; then exit 1; fi
+if ssh canary-1 grep "'is trying to join'" /run/log | grep -F "$NETWORK.2"; then exit 1; fi
 
 fails canary-2 'also named canary-1' "canary-bot join $NETWORK.1 --name canary-1" </dev/null
 # A repetition changes nothing, and does not restart the bot.
@@ -50,7 +50,7 @@ ssh canary-2 cmp /etc/canary-bot/config.toml "$CONFIG"
 ssh canary-1 canary-bot nodes | grep 'canary-3.*zone=b'
 ssh canary-1 canary-bot probe -c 1 canary-3.example.net:8081
 # The operator token is accepted, so the bot looks at the node.
-fails canary-2 'the node lives' 'canary-bot forget canary-3'
+fails canary-2 'the node is still alive' 'canary-bot forget canary-3'
 ssh canary-1 canary-bot silence zone=b --for 2h uplink
 ssh canary-2 canary-bot silence canary-3 --for 2h disk
 

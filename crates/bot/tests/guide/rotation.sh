@@ -13,9 +13,9 @@ done
 [ "$(ssh canary-3 cat /run/pid)" = "$pid" ]
 
 canary-bot token new next
-fails canary-3 'has no token' 'canary-bot token add mesh' </dev/null
-fails canary-3 'not one token' 'canary-bot token add mesh' <invitation
-fails canary-3 'fewer than 32' 'canary-bot token add mesh' <<<short
+fails canary-3 'no token on standard input' 'canary-bot token add mesh' </dev/null
+fails canary-3 'exactly one token' 'canary-bot token add mesh' <invitation
+fails canary-3 'shorter than 32' 'canary-bot token add mesh' <<<short
 fails canary-3 'token add` on all hosts first' 'canary-bot token use mesh' <next
 ssh canary-3 canary-bot token add mesh <next
 fails canary-3 'token use` on all hosts first' 'canary-bot token prune mesh' <next

@@ -87,7 +87,7 @@ mod tests {
         {
             let report = Assessment {
                 now,
-                verdict: "All 2 nodes reach each other.".to_owned(),
+                verdict: "All 2 nodes can reach each other.".to_owned(),
                 is_green: true,
                 quoted: None,
                 silence: None,
@@ -106,7 +106,7 @@ mod tests {
             let observation = Observation { main, further: BTreeMap::new() };
             let report = Latest { observation, pause: secs(pause) }.at(None, now.time + secs(age));
             assert_eq!(report.is_green, is_green, "{age} s after a pause of {pause} s");
-            assert_eq!(report.verdict.contains("this bot was paused"), !is_green);
+            assert_eq!(report.verdict.contains("This bot was paused"), !is_green);
         }
     }
 }

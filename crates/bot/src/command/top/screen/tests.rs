@@ -27,7 +27,7 @@ fn loaded_with(failing: bool, grid: Grid) -> Loaded {
     let sentence = if failing {
         "goose has been unreachable for all 2 others since 10:42:03 UTC (connection refused): the bot is down, the host is up."
     } else {
-        "All 3 nodes reach each other."
+        "All 3 nodes can reach each other."
     };
     let verdict = json!({ "verdict": sentence, "severity": failing.then_some("critical"), "node": "owl",
         "healthy": !failing, "green": !failing, "as_of": as_of, "isolated": false,
@@ -61,7 +61,8 @@ fn the_verdict_of_a_bot_that_does_not_report_unmeasured_pairs_is_not_green() {
 
 #[test]
 fn the_sentence_and_the_counts_follow_a_matrix_that_is_newer_than_the_verdict() {
-    let green = json!({ "verdict": "All 3 nodes reach each other.", "healthy": true, "green": true, "as_of": "",
+    let green = json!({ "verdict": "All 3 nodes can reach each other.",
+        "healthy": true, "green": true, "as_of": "",
         "node": "owl", "isolated": false, "nodes": { "known": 3, "visible": 3 },
         "pairs": { "ok": 6, "failed": 0, "unknown": 0 }, "incidents": { "critical": 0, "warning": 0 },
         "coverage": { "expected_nodes": 3, "expected_pairs": 6, "measured_pairs": 6, "not_measured": {}, "summary": "" } });
@@ -71,9 +72,9 @@ fn the_sentence_and_the_counts_follow_a_matrix_that_is_newer_than_the_verdict() 
     let screen = Screen::new(Loaded::new(&green, &[], grid, Services::default()), true);
     assert_drawn(
         &screen,
-        "2 of 6 pairs fail now; the cause is not known yet.\n5 of 6 pairs are measured",
+        "2 of 6 paths are failing, and the cause isn't known yet.\n5 of 6 paths measured",
     );
-    assert_drawn(&screen, "3 ok, 2 failed, 0 unknown, 1 stale");
+    assert_drawn(&screen, "3 ok, 2 failed, 1 stale");
     assert_eq!(screen.verdict_style().fg, Some(Color::Yellow));
 }
 
@@ -98,8 +99,8 @@ fn press(screen: &mut Screen, keys: &[KeyCode]) -> KeyAction {
 #[test]
 fn it_fits_a_small_terminal() {
     let screen = Screen::new(loaded(false), false);
-    let expected = "All 3 nodes reach each other.\n\
-        total; 0 s ago; owl sees 3 of 3 nodes; pairs: 6 ok, 0 failed, 0 unknown\n\
+    let expected = "All 3 nodes can reach each other.\n\
+        latency; 0 s ago; owl sees 3 of 3 nodes; paths: 6 ok\n\
         from \\ to    duck   goose     owl\n\
         duck            -    0.30    0.60\n\
         goose        0.30       -    0.90\n\
@@ -120,7 +121,7 @@ fn a_cut_between_large_zones_is_in_sight() {
         zones: (0..90).map(|node| Some(["a", "b", "c"][node / 30].to_owned())).collect(),
         ..Grid::default()
     };
-    assert_eq!(grid.failing_zones().unwrap(), "failing pairs by zone: a→b 900, c→b 900\n");
+    assert_eq!(grid.failing_zones().unwrap(), "failing paths by zone: a→b 900, c→b 900\n");
     let loaded = Loaded { grid, ..loaded(false) };
     assert!(text(&loaded, Some(80)).contains("timeout"), "{}", text(&loaded, Some(80)));
     assert_drawn(&Screen::new(loaded, false), "timeout");
@@ -130,7 +131,7 @@ fn a_cut_between_large_zones_is_in_sight() {
 fn an_earlier_time_is_named_and_only_keys_change_it() {
     let earlier = loaded_with(false, Grid { past: Some(String::new()), ..Grid::default() });
     let mut screen = Screen::new(earlier, false);
-    let status = "total; as it was at 2023-11-14 22:13:20 UTC; pairs: 6 ok";
+    let status = "latency; as of 2023-11-14 22:13:20 UTC; paths: 6 ok";
     assert_drawn(&screen, status);
     assert!(screen.is_paused());
     assert_eq!(press(&mut screen, &['[', '.', 'm'].map(KeyCode::Char)), KeyAction::Load);
@@ -139,8 +140,8 @@ fn an_earlier_time_is_named_and_only_keys_change_it() {
 
 #[test]
 fn the_counts_name_their_network() {
-    let grid = Grid { network: Some("network storage".to_owned()), ..Grid::default() };
-    assert_drawn(&Screen::new(loaded_with(false, grid), false), "network storage: owl sees 3 of 3");
+    let grid = Grid { network: Some("storage network".to_owned()), ..Grid::default() };
+    assert_drawn(&Screen::new(loaded_with(false, grid), false), "storage network: owl sees 3 of 3");
 }
 
 #[test]
@@ -154,11 +155,11 @@ fn keys_select_sort_and_filter() {
     assert_drawn(&screen, "goose -> goose: itself");
     press(&mut screen, &[KeyCode::Up]);
     screen.load(loaded(true));
-    assert_drawn(&screen, "duck -> goose: failed (refused); back: 0.30 ms\nx");
+    assert_drawn(&screen, "duck -> goose: failed (refused); return: 0.30 ms\nx");
     press(&mut screen, &[KeyCode::Char('s'), KeyCode::Char('f')]);
     assert!(drawn(&screen).contains("worst first, failing only"));
     screen.load(loaded(false));
-    assert!(drawn(&screen).contains("no pair fails (f shows all)"));
+    assert!(drawn(&screen).contains("No paths are failing. Press f to show all."));
     assert_eq!(press(&mut screen, &[KeyCode::Char('m')]), KeyAction::Load);
     assert_eq!(screen.metric(), "request");
     assert_eq!(press(&mut screen, &[KeyCode::Esc, KeyCode::Esc]), KeyAction::Quit);
@@ -184,7 +185,8 @@ fn a_bot_that_does_not_answer_is_shown_as_such() {
         url: "http://owl:8080".to_owned(),
         timeout: std::time::Duration::from_secs(10),
     });
-    assert_drawn(&screen, "BROKEN, shown is what it knew 0 s ago: http://owl:8080 did not answer");
+    let status = "DISCONNECTED, showing data from 0 s ago: http://owl:8080 did not respond";
+    assert_drawn(&screen, status);
     screen.load(loaded(false));
-    assert!(!drawn(&screen).contains("BROKEN"));
+    assert!(!drawn(&screen).contains("DISCONNECTED"));
 }
