@@ -8,7 +8,7 @@ scene_helm_test() { helm test canary -n canary >/dev/null; }
 scene_rules() {
     local rules='reach={n1<->*}' status=0
     release --set "$rules,test.wait=2m,test.nodes=4" && rolled_out && scene_helm_test &&
-        says 60 n1 '^All 6 required paths between 4 nodes' &&
+        says 60 n1 '^All 6 required paths among 4 nodes' &&
         release --set "$rules,test.wait=5s,test.nodes=5" && ! scene_helm_test 2>/dev/null || status=1
     upgrade && return "$status"
 }

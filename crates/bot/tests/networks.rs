@@ -83,7 +83,7 @@ fn a_lost_address_is_a_fault_of_its_network_even_after_a_restart() {
     let mut bots: Vec<_> = (1..=4).map(start).collect();
     wait_for_green(&bots[..3], "storage", 3);
     let (works, text) = bots[3].ask(&["matrix", "--network", "storage"]);
-    assert!(!works && text.contains("has no address on the network storage"), "{text}");
+    assert!(!works && text.contains("has no address on the storage network"), "{text}");
     let probe = |network: &str| {
         let mut command = Command::new("ip");
         command.args(["netns", "exec", &lab.hosts[0], env!("CARGO_BIN_EXE_canary-bot")]);
@@ -97,7 +97,7 @@ fn a_lost_address_is_a_fault_of_its_network_even_after_a_restart() {
     assert!(!works && text.contains("backup"), "{text}");
 
     set_address(&lab, 3, "del", "198.19.5.");
-    let summary = "host-3 is unreachable on the storage network. The main network is fine";
+    let summary = "host-3 is unreachable on the storage network (since ";
     wait_for_incident(&bots[..3], summary);
     assert_eq!(bots[0].verdict()["pairs"]["failed"], 0, "the main network is as before");
     let infos = bots[0].series("canary_incident_info");
@@ -225,7 +225,7 @@ fn with_rules_each_part_of_a_network_that_dies_is_one_incident_that_outlasts_a_r
     eventually!(patience(LIMIT), || all_green(&bots), "{}", bots[1].verdict());
 
     set_address(&lab, 2, "del", "198.19.5.");
-    let of_hub = "host-2 is unreachable on the storage network. The main network is fine";
+    let of_hub = "host-2 is unreachable on the storage network (since ";
     wait_for_incident(&bots, of_hub);
 
     set_address(&lab, 5, "del", "198.19.5.");

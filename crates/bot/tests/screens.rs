@@ -153,7 +153,7 @@ fn a_report_begins_with_its_conclusion() {
         })
     }));
     assert!(older.starts_with("The network ") && !older.contains("worst path"), "{older}");
-    let share = "100% of the measured time. There's data for 0.040% of the period.\n";
+    let share = "100% of the measured time. There's data for 0.04% of the period.\n";
     let why = "\nAvailability only counts measured outages";
     assert!(older.contains(share) && older.contains(why), "{older}");
 }

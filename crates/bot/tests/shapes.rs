@@ -36,13 +36,13 @@ fn hosts_that_only_dial_out_are_never_dialled_and_their_death_is_named() {
         [&["--label=role=hub"], &["--label=role=hub"], &[], behind_nat, behind_nat];
     let mut bots: Vec<_> =
         (1..).zip(own).map(|(number, own)| start(&lab, number, &[&common, own].concat())).collect();
-    all_say(&bots, "All 8 required paths between 5 nodes work", 60);
+    all_say(&bots, "All 8 required paths among 5 nodes work", 60);
 
     lab.cut(5, true);
     all_say(&bots[..4], "has been silent", 25);
     all_say(&bots[..4], "host-5 ", 5);
     lab.cut(5, false);
-    all_say(&bots, "All 8 required paths between 5 nodes work", 90);
+    all_say(&bots, "All 8 required paths among 5 nodes work", 90);
 
     bots[..2].iter_mut().for_each(Bot::kill);
     all_say(&bots[2..], "cut off from", 60);
@@ -60,7 +60,7 @@ fn a_flushed_firewall_is_critical_until_it_is_back() {
     lab.iptables(3, &wall);
     let flags = [MESH_TOKEN, "--never=host-1->host-3"];
     let bots: Vec<_> = (1..=3).map(|number| start(&lab, number, &flags)).collect();
-    let closed = "All 5 required paths between 3 nodes work, and 1 forbidden path is blocked";
+    let closed = "All 5 required paths among 3 nodes work, and 1 forbidden path is blocked";
     all_say(&bots, closed, 60);
 
     lab.iptables(3, "-F INPUT");

@@ -196,9 +196,8 @@ fn the_first_sentence_says_whether_it_was_the_network() {
         format!("Unknown: there's no data from payments-7 between 02:40 and 02:44. {hangs}");
     check(later, History::default(), &[], &sentence);
     // A proxy answers like this if it does not reach the target.
-    let sentence = format!(
-        "Unknown: db-1 didn't respond, but another server or a proxy did, {time}"
-    );
+    let sentence =
+        format!("Unknown: db-1 didn't respond, but another server or a proxy did, {time}");
     check(broken(Failure::Protocol), good(), &[], &sentence);
 
     // An answer contradicts neither an incident nor its own figures.

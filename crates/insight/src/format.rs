@@ -184,7 +184,11 @@ pub fn rate(ratio: f64, events: f64) -> String {
     let decimals = (-step.log10().round()).clamp(0.0, DECIMALS_MAX as f64) as usize;
     let step = if step == 5.0 { step } else { 0.1_f64.powi(decimals as i32) };
     let rounded = (ratio * 100.0 / step).round() * step;
-    percent(rounded.clamp(step, 100.0 - step), decimals)
+    let digits = format!("{:.decimals$}", rounded.clamp(step, 100.0 - step));
+    if decimals == 0 {
+        return rounded_percent(digits);
+    }
+    rounded_percent(digits.trim_end_matches('0').trim_end_matches('.'))
 }
 
 /// A share of time, such as availability. The closer it is to 0% or 100%, the more decimals it has.

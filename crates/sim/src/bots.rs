@@ -59,12 +59,12 @@ impl Bots {
     }
 
     /// Lets each bot that starts from now on record its history.
-    pub(crate) fn record_history(&mut self) {
+    pub fn record_history(&mut self) {
         self.stores = Some(Default::default());
     }
 
     /// Ends the histories of the running bots, and returns them for questions.
-    pub(crate) fn close_histories(&mut self) -> Vec<Arc<dyn HistorySource>> {
+    pub fn close_histories(&mut self) -> Vec<Arc<dyn HistorySource>> {
         self.running.values_mut().filter_map(Bot::close_history).collect()
     }
 

@@ -412,7 +412,7 @@ fn a_second_node_at_the_address_of_a_target_ends_no_breach() {
 #[test]
 fn a_never_rule_alone_leaves_all_other_pairs_required() {
     let mesh = Mesh::settled(SIX, "!tier=web->tier=db");
-    mesh.assert_says("web1", "All 26 required paths between 6 nodes work, and 4 forbidden paths");
+    mesh.assert_says("web1", "All 26 required paths among 6 nodes work, and 4 forbidden paths");
 }
 
 #[test]

@@ -22,3 +22,4 @@ mod restarts;
 mod scenarios;
 mod sequences;
 mod service_check;
+mod views;

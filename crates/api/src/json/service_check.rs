@@ -104,7 +104,7 @@ pub struct CheckOnNode {
     /// An address that has lately failed while another one worked.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub dead_address: Option<String>,
-    /// The share of the measurements of the last two minutes that failed, without repeats.
+    /// The share of the measurements of the last two minutes that failed, including retries.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub error_ratio: Option<f64>,
     /// The share of the round trips of the last two minutes that lost a packet. Absent if the kind

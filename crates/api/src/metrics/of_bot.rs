@@ -120,8 +120,8 @@ fn check_paths(results: &[CheckResult], snapshot: &Snapshot, out: &mut Expositio
             times.extend(path.phases.time(phase).map(|time| (labels, time.as_secs_f64())));
         }
     }
-    let help = "Fraction of a check's measurements that failed in the last two minutes, not \
-        counting retries.";
+    let help = "Fraction of a check's measurements that failed in the last two minutes, \
+        including retries.";
     gauges(out, "canary_check_error", help, Some("ratio"), errors);
     let help = "Duration of each phase of a check's latest measurement: look_up, connection, tls \
         and answer.";

@@ -52,7 +52,7 @@ impl Routers {
                 let other = bot_in(&name, &[], &snapshot).map(|other| format!(", such as {other}"));
                 let other = other.unwrap_or_default();
                 format!(
-                    "this host has no address on the network {name}; query a different bot{other}"
+                    "this host has no address on the {name} network; query a different bot{other}"
                 )
             }
             None => {

@@ -59,7 +59,7 @@ async fn the_matrix_shows_the_rules_now_and_at_an_earlier_time() {
     let goose = packed.windows(4).position(|states| states == [0x41, 0x41, 0x40, 0x42]);
     assert!(goose.is_some());
     let verdict = api.get("/api/v2/verdict?at=22:02:10").await;
-    assert_eq!(verdict["verdict"], "All 2 required paths between 3 nodes worked.");
+    assert_eq!(verdict["verdict"], "All 2 required paths among 3 nodes worked.");
     assert_eq!((&verdict["green"], &verdict["nodes"]["visible"]), (&json!(true), &json!(3)));
 }
 

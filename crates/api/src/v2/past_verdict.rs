@@ -68,8 +68,8 @@ fn sentence(past: &Past) -> String {
     }
     let worked = match (past.count_excluded(), past.nodes.len()) {
         (0, nodes) => format!("All {nodes} nodes could reach each other"),
-        (_, nodes) if pairs == 1 => format!("The one required path between {nodes} nodes worked"),
-        (_, nodes) => format!("All {pairs} required paths between {nodes} nodes worked"),
+        (_, nodes) if pairs == 1 => format!("The one required path among {nodes} nodes worked"),
+        (_, nodes) => format!("All {pairs} required paths among {nodes} nodes worked"),
     };
     match (failed, unknown) {
         _ if pairs == 0 || unknown == pairs => "There's no data for this time.".to_owned(),

@@ -10,6 +10,7 @@ use crate::wording::networks as wording;
 /// Makes an assessment that of the further network with this name.
 pub(crate) fn name_incidents(assessment: &mut Assessment, network: &str, main: MainNetwork<'_>) {
     assessment.network = Some(network.to_owned());
+    let now = assessment.now.wall;
     let Assessment { open, closed, events, waiting, .. } = assessment;
     let of_events = events.iter_mut().map(|event| &mut event.incident);
     for incident in open.iter_mut().chain(closed).chain(of_events) {
@@ -20,7 +21,7 @@ pub(crate) fn name_incidents(assessment: &mut Assessment, network: &str, main: M
         if matches!(incident.kind, Kind::BotDown | Kind::HostCutOff) && incident.subkind.is_none() {
             incident.kind = Kind::NodeUnreachable;
         }
-        wording::add_to_incident(network, main_works, incident);
+        wording::add_to_incident(network, main_works, now, incident);
     }
     for finding in waiting {
         finding.id = finding.id.translate(network);

@@ -1,18 +1,23 @@
 //! The sentences about additional networks.
 
-use canary_core::NodeName;
+use canary_core::{NodeName, Wall};
 
 use super::headline::{Headline, Tense, on_network as on};
 use super::sentence::Draft;
-use crate::format::{capitalized, count, inflect, list};
+use crate::format::{capitalized, clock, count, inflect, list};
 use crate::types::facts::networks::Extent;
 use crate::types::facts::verdict::NetworkPairs;
 use crate::types::incident::{IncidentState, IncidentText, Kind};
 
 /// Names the network in an incident. The normal sentences about an outage say that a host may be
 /// down, which only the main network can show.
-pub(crate) fn add_to_incident(network: &str, main_works: bool, incident: &mut IncidentState) {
-    let IncidentState { kind, subkind, culprit, text, .. } = incident;
+pub(crate) fn add_to_incident(
+    network: &str,
+    main_works: bool,
+    now: Wall,
+    incident: &mut IncidentState,
+) {
+    let IncidentState { kind, subkind, culprit, since, text, .. } = incident;
     if !matches!(kind, Kind::NodeUnreachable | Kind::Partition) || subkind.is_some() {
         text.summary = format!("On the {network} network: {}", text.summary);
         text.parts.lead = format!("On the {network} network: {}", text.parts.lead);
@@ -25,7 +30,7 @@ pub(crate) fn add_to_incident(network: &str, main_works: bool, incident: &mut In
     }
     text.parts.side_may_be_down = false;
     let headline = Headline { kind: Some(*kind), subkind: None, culprit, parts: &text.parts };
-    let lead = format!("{}{}.", headline.text(Tense::Present).unwrap_or_default(), on(network));
+    let lead = lead(&headline.text(Tense::Present).unwrap_or_default(), network, *since, now);
     let mut advice = Vec::from_iter(text.parts.found.clone().map(capitalized));
     if main_works {
         advice.insert(0, "The main network is fine".to_owned());
@@ -34,6 +39,11 @@ pub(crate) fn add_to_incident(network: &str, main_works: bool, incident: &mut In
     text.advice = advice.join(". ");
     text.summary = format!("{lead} {}.", text.advice);
     text.parts.lead = lead;
+}
+
+/// The first sentence about an outage on an additional network.
+fn lead(problem: &str, network: &str, since: Wall, now: Wall) -> String {
+    format!("{problem}{} (since {}).", on(network), clock(since, now))
 }
 
 impl IncidentState {
@@ -51,7 +61,7 @@ pub(super) fn green(NetworkPairs { network, coverage }: &NetworkPairs) -> String
     if coverage.pairs() == 0 {
         format!("This node has no peers{on}.")
     } else if coverage.not_required > 0 {
-        format!("All required paths between {} nodes work{on}.", coverage.nodes)
+        format!("All required paths among {} nodes work{on}.", coverage.nodes)
     } else {
         format!("All {} nodes can reach each other{on}.", coverage.nodes)
     }
@@ -81,7 +91,12 @@ pub(super) fn reported_by(node: &NodeName, network: &str) -> String {
 }
 
 /// The text of the outage of these hosts, which are alone.
-pub(crate) fn shared_outage(network: &str, extent: &Extent, hosts: &[NodeName]) -> IncidentText {
+pub(crate) fn shared_outage(
+    network: &str,
+    extent: &Extent,
+    hosts: &[NodeName],
+    [since, now]: [Wall; 2],
+) -> IncidentText {
     let problem = match extent {
         Extent::All => format!("None of the {} nodes can reach each other", hosts.len()),
         Extent::Hub(hub) => format!("{hub} is unreachable"),
@@ -99,7 +114,7 @@ pub(crate) fn shared_outage(network: &str, extent: &Extent, hosts: &[NodeName]) 
     let bots = count(hosts.len(), "bot");
     let report = inflect(hosts.len(), "reports", "report");
     IncidentText {
-        summary: format!("{problem}{}. {advice}.", on(network)),
+        summary: format!("{} {advice}.", lead(&problem, network, since, now)),
         advice: advice.to_owned(),
         evidence: vec![format!("{bots} {report} that no other node responds there")],
         ..IncidentText::default()

@@ -30,7 +30,7 @@ pub(super) fn describe(facts: &BadPairs, node: &NodeFacts, finding: &Finding) ->
         (Kind::InboundBroken, _) => inbound_broken(node, summary),
         (Kind::OutboundBroken, _) => outbound_broken(node, summary),
         (_, Some(Subkind::AddressConflict)) => Draft::new(
-            format!("Two hosts have been responding at {}, the address of {name},", node.host),
+            format!("Two hosts have been responding at the address of {who}"),
             "Give one of them a different address",
         ),
         (_, Some(Subkind::SomeConnectionsFail)) => some_connections(
@@ -58,10 +58,9 @@ pub(super) fn describe(facts: &BadPairs, node: &NodeFacts, finding: &Finding) ->
 
 /// Such as `duck (10.0.0.1)`.
 fn with_address(NodeFacts { name, host, .. }: &NodeFacts) -> String {
-    if host.is_empty() || name.as_str() == host {
-        name.to_string()
-    } else {
-        format!("{name} ({host})")
+    match host {
+        Some(host) if host != name.as_str() => format!("{name} ({host})"),
+        _ => name.to_string(),
     }
 }
 

@@ -63,7 +63,9 @@ fn onward_text(onward: &Onward) -> String {
 
 /// Such as `all 14 traced failing paths`.
 fn paths(Agreement { agreeing, failing }: Agreement) -> String {
-    if agreeing == failing {
+    if agreeing == failing && failing == 2 {
+        "both traced failing paths".to_owned()
+    } else if agreeing == failing {
         format!("all {failing} traced failing paths")
     } else {
         format!("{agreeing} of {failing} traced failing paths")

@@ -154,7 +154,8 @@ fn subject(all: &[CheckFailure]) -> String {
         let servers = list_up_to(all.len(), all.iter().map(|one| one.check.service()));
         format!("Queries to the DNS servers {servers}")
     } else if all.iter().all(|one| one.check.host() == first.host()) {
-        format!("{} of {}", count(all.len(), "check"), first.host())
+        let titles = list(all.iter().map(|one| one.check.title()));
+        format!("{} of {} ({titles})", count(all.len(), "check"), first.host())
     } else {
         format!("Checks of {}", list(all.iter().map(|one| service(&one.check))))
     }

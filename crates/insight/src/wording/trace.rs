@@ -2,7 +2,7 @@
 
 use canary_core::{NodeName, Route, Trace, TraceEnd};
 
-use crate::format::count;
+use crate::format::{capitalized, count};
 use crate::types::facts::route::NextHop;
 
 /// The result of the traces in both directions in one sentence. `None` stands for a direction
@@ -26,8 +26,8 @@ pub fn route_text(
     }
     match &parts[..] {
         [] => format!("The route from {source} to {target} is unknown."),
-        [only] => format!("{}.", only.text("Packets")),
-        [first, second, ..] => format!("{}; {}.", first.text("Packets"), second.text("packets")),
+        [only] => format!("{}.", only.opening()),
+        [first, second, ..] => format!("{}; {}.", first.opening(), second.text()),
     }
 }
 
@@ -43,16 +43,23 @@ fn is_stopped(route: &Route) -> bool {
 enum TraceClause {
     /// They follow the word "packets".
     Packets(String),
-    /// They may begin with a name, which gets no capital letter.
+    /// They begin with a name, which gets no capital letter.
     Whole(String),
+    /// They begin with an article.
+    Plain(String),
 }
 
 impl TraceClause {
-    fn text(&self, packets: &str) -> String {
+    fn text(&self) -> String {
         match self {
-            Self::Packets(rest) => format!("{packets} {rest}"),
-            Self::Whole(text) => text.clone(),
+            Self::Packets(rest) => format!("packets {rest}"),
+            Self::Whole(text) | Self::Plain(text) => text.clone(),
         }
+    }
+
+    /// The same at the start of a sentence.
+    fn opening(&self) -> String {
+        if matches!(self, Self::Whole(_)) { self.text() } else { capitalized(self.text()) }
     }
 }
 
@@ -62,7 +69,7 @@ fn direction(
     route: &Route,
     opposite: Option<&Route>,
 ) -> TraceClause {
-    use TraceClause::{Packets, Whole};
+    use TraceClause::{Packets, Plain, Whole};
     let trace = &route.now.trace;
     // The route to another node of the zone may part from this one at any router.
     let before = route.before.as_ref().filter(|before| before.target == route.now.target);
@@ -80,11 +87,11 @@ fn direction(
         (TraceEnd::Refused, Some(last))
             if usual.is_some_and(|usual| trace.hops.len() < usual.hops.len()) =>
         {
-            Whole(format!("a firewall after {last} refuses connections from {source} to {target}"))
+            Plain(format!("a firewall after {last} refuses connections from {source} to {target}"))
         }
         (TraceEnd::Refused, _) => Whole(format!("{target} refuses connections from {source}")),
         (TraceEnd::Rejected(by), _) if by == trace.flow.target.ip() => {
-            Whole(format!("the firewall on {target} rejects packets from {source}"))
+            Plain(format!("the firewall on {target} rejects packets from {source}"))
         }
         (TraceEnd::Rejected(by), _) => {
             Whole(format!("{by} rejects packets from {source} to {target}"))
@@ -187,9 +194,9 @@ mod tests {
             (&[], TraceEnd::Silent, Some((&[][..], TraceEnd::Reached)),
                 "owl doesn't respond to duck, and there's no router between them."),
             (&[], TraceEnd::Rejected(router), None, "10.4.0.1 rejects packets from duck to owl."),
-            (&[], TraceEnd::Rejected(target), None, "the firewall on owl rejects packets from duck."),
+            (&[], TraceEnd::Rejected(target), None, "The firewall on owl rejects packets from duck."),
             (&["10.4.0.1"], TraceEnd::Refused, Some(USUAL),
-                "a firewall after 10.4.0.1 refuses connections from duck to owl."),
+                "A firewall after 10.4.0.1 refuses connections from duck to owl."),
             (&["10.4.0.1"], TraceEnd::Refused, None, "owl refuses connections from duck."),
             (&["10.4.0.1"], TraceEnd::Unreachable(router), None,
                 "10.4.0.1 has no route to owl for packets from duck."),

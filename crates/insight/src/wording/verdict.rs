@@ -134,8 +134,8 @@ fn green(nodes: usize, rules: Option<RulesHold>) -> String {
         return format!("All {nodes} nodes can reach each other.");
     };
     let mut text = match required {
-        1 => format!("The one required path between {nodes} nodes works"),
-        _ => format!("All {required} required paths between {nodes} nodes work"),
+        1 => format!("The one required path among {nodes} nodes works"),
+        _ => format!("All {required} required paths among {nodes} nodes work"),
     };
     if closed > 0 {
         let are = inflect(closed, "is", "are");

@@ -25,6 +25,9 @@ pub struct Server {
     pub detour: Option<(f64, Duration)>,
     /// A share of the requests fails in this way.
     pub errors: Option<(f64, Failure)>,
+    /// Of so many connections from a host, it refuses one, like a round-robin load balancer with a
+    /// dead backend.
+    pub refuses_one_in: Option<usize>,
     /// It accepts connections, and does not answer.
     pub hangs: bool,
     /// This share of its answers waits for a large packet that was lost.

@@ -130,6 +130,9 @@ impl World {
         if let Some(server) = self.services.servers.get(check) {
             let times = self.services.connections.entry((id, check.clone())).or_default();
             times.push(self.now);
+            if server.refuses_one_in.is_some_and(|turns| times.len().is_multiple_of(turns)) {
+                return Err(Failure::Refused);
+            }
             let recent = times.iter().rev().take_while(|at| self.now.since(**at) < LIMIT_WINDOW);
             round_trip += server.connect(recent.count(), measurement, &mut rng)?;
         }

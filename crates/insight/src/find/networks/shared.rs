@@ -86,7 +86,12 @@ pub(super) fn finding(
         confidence: Confidence::High,
         culprit: culprit(&extent, &hosts),
         opened: network.assessment.now.wall,
-        text: wording::networks::shared_outage(network.name, &extent, &hosts),
+        text: wording::networks::shared_outage(
+            network.name,
+            &extent,
+            &hosts,
+            [own.since, network.assessment.now.wall],
+        ),
         pairs: Pairs { sources: hosts.clone(), targets: hosts, ..own.pairs.clone() },
         ..own.clone()
     };
