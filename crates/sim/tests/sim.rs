@@ -4,6 +4,7 @@
 
 mod alerts;
 mod calm;
+mod catalogue;
 mod direction;
 mod drills;
 mod fabrics;

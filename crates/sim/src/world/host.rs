@@ -66,6 +66,8 @@ pub(super) struct Host {
     pub(super) barred: Option<Failure>,
     /// The link for packets to and from the host, if it differs from the default.
     pub(super) way: Option<Link>,
+    /// How much longer the pulse's bursts to and from the host take.
+    pub(super) burst_excess: Duration,
     /// The island that the host is on.
     pub(super) island: u32,
     /// Set if the process only runs for short periods.
@@ -123,6 +125,7 @@ impl Host {
             outbound: None,
             barred: None,
             way: None,
+            burst_excess: Duration::ZERO,
             island: 0,
             starved: None,
             cpu: Cpu::default(),

@@ -80,6 +80,12 @@ impl World {
         }
     }
 
+    /// Bursts to and from a host take this much longer, as on a link with little bandwidth. Single
+    /// packets are as fast as before.
+    pub fn slow_bursts(&mut self, id: HostId, excess: Duration) {
+        self.hosts[id.0].burst_excess = excess;
+    }
+
     /// Lets the hosts beat whose turn it is.
     pub(super) fn beat(&mut self) {
         let Some(mut pulses) = self.pulses.take() else { return };
@@ -200,7 +206,8 @@ impl World {
             }
             Purpose::Burst if self.size_limit(from, to).is_none() => {
                 let has_lost = (0..Bursts::PACKETS).any(|_| !self.delivers(from, &socket, rng)[0]);
-                Some(Outcome::Burst { has_lost, excess: Duration::ZERO })
+                let excess = self.hosts[from.0].burst_excess.max(self.hosts[to.0].burst_excess);
+                Some(Outcome::Burst { has_lost, excess })
             }
             Purpose::Burst | Purpose::Silence(_) => None,
         }
