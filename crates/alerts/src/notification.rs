@@ -161,7 +161,7 @@ impl Notification {
 
     /// The text that follows the headline.
     pub fn details(&self, now: Wall) -> String {
-        wording::details(&self.incident, now)
+        wording::details(&self.incident, &self.headline, now)
     }
 
     /// Whether this opens its alert or raises it to critical.
@@ -234,9 +234,7 @@ impl Notification {
 
     /// Lists the hosts and checks that work again, unless the headline already names them all.
     pub(crate) fn note_recovered(&mut self, components: &[&Component]) {
-        let down = components.iter().filter(|component| !matches!(component, Component::Paths(_)));
-        let names = down.map(ToString::to_string).collect();
-        wording::add_recovered(Arc::make_mut(&mut self.incident), &self.headline, &names);
+        wording::add_recovered(Arc::make_mut(&mut self.incident), &self.headline, components);
     }
 
     /// Says that the fault ended `at` this time, apart from a small `rest`.

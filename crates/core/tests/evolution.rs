@@ -272,7 +272,7 @@ fn an_unknown_answer_to_a_join_is_reported_and_the_join_repeated() {
     });
     assert!(asked > 1, "asked {asked} times");
     let problems = core.snapshot(at(10_000)).join_problems;
-    assert!(problems[0].1.contains("number 9"), "{problems:?}");
+    assert!(problems[0].1.contains("code 9"), "{problems:?}");
 }
 
 #[test]

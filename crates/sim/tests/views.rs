@@ -27,6 +27,7 @@ fn database() -> ServiceCheck {
 impl Mesh {
     fn start(seed: u64) -> Self {
         let mut world = World::new(seed, Config::default(), Link::default());
+        world.start_pulses(seed);
         let mut bots = Bots::with_chat();
         bots.record_history();
         for name in NODES {

@@ -4,7 +4,9 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use canary_core::{CheckKind, NodeName, ServiceCheck, Wall};
-use canary_insight::format::{clock, count, inflect, lasted_in_words, list, list_up_to};
+use canary_insight::format::{
+    capitalized, clock, count, inflect, lasted_in_words, list, list_up_to,
+};
 use canary_insight::harm::Activity;
 use canary_insight::limits::{CHECKS_LISTED, NAMES_LISTED};
 use canary_insight::{
@@ -109,18 +111,18 @@ impl Fault<'_> {
 }
 
 /// The text below an incident's headline: its times, other facts, and what to do.
-pub(crate) fn details(incident: &IncidentState, now: Wall) -> String {
+pub(crate) fn details(incident: &IncidentState, headline: &str, now: Wall) -> String {
     let IncidentText { summary, parts, .. } = &incident.text;
     let Some(closed) = incident.closed.filter(|closed| *closed > incident.since) else {
         return summary.clone();
     };
-    let subject = if incident.course == Course::Outage { "The outage" } else { "It" };
+    let subject = if is_outage(incident) { "The outage" } else { "It" };
     let lasted = lasted_in_words(incident.since, closed);
     let since = clock(incident.since, now);
     let since = since.trim_end_matches(" UTC");
     let mut sentences =
         vec![format!("{subject} lasted {lasted} ({since} to {}).", clock(closed, now))];
-    if !incident.checks.is_empty() && !names_its_check(incident) {
+    if !incident.checks.iter().all(|check| names_check(headline, check)) {
         let checks = list(incident.checks.iter().map(ServiceCheck::title));
         sentences.push(format!(
             "Affected {}: {checks}.",
@@ -139,12 +141,18 @@ fn is_brief(incident: &IncidentState) -> bool {
     !has_number && !parts.side_may_be_down && !is_in_doubt(incident)
 }
 
-/// Whether the incident is about a single user-configured check, and blames that check's service.
-fn names_its_check(incident: &IncidentState) -> bool {
-    let ([check], Culprit::Target(_)) = (&incident.checks[..], &incident.culprit) else {
-        return false;
-    };
-    matches!(check.kind(), CheckKind::Http | CheckKind::Tcp | CheckKind::Ping | CheckKind::Dns)
+/// A port that's open by mistake follows the course of an outage, but isn't one.
+fn is_outage(incident: &IncidentState) -> bool {
+    let is_open_port = incident.checks.iter().any(|check| check.kind() == CheckKind::Closed);
+    incident.course == Course::Outage && !is_open_port
+}
+
+fn has_word(headline: &str, name: &str) -> bool {
+    headline.split(' ').any(|word| word.trim_matches([',', ':', '(', ')']) == name)
+}
+
+fn names_check(headline: &str, check: &ServiceCheck) -> bool {
+    has_word(headline, check.title()) || has_word(headline, check.service())
 }
 
 /// Says that an alert resolves because these hosts no longer belong to the mesh.
@@ -186,21 +194,30 @@ pub(crate) fn recovery_headline(components: &[&Component]) -> Option<String> {
     let mut checks = BTreeSet::new();
     for component in components {
         match component {
-            Component::Host { name, network: None } => hosts.insert(name.to_string()),
-            Component::Check { check, .. } if check.kind() != CheckKind::Closed => {
-                checks.insert(check.title().to_owned())
-            }
+            Component::Host { name, network: None } => hosts.insert(name.as_str()),
+            Component::Check { check, .. } if is_of_service(check) => checks.insert(check.clone()),
             _ => return None,
         };
     }
-    let state = match (hosts.is_empty(), checks.is_empty()) {
-        (true, true) => return None,
-        (true, false) => "back up",
-        (false, true) => "reachable again",
-        (false, false) => "back",
-    };
     let are = inflect(hosts.len() + checks.len(), "is", "are");
-    Some(format!("{} {are} {state}", list(hosts.iter().chain(&checks))))
+    match (hosts.is_empty(), checks.is_empty()) {
+        (true, true) => None,
+        (false, true) => Some(format!("{} {are} reachable again", list(hosts))),
+        (true, false) => {
+            let name = FailingService::new(&Vec::from_iter(checks), ServiceSymptom::Down).name;
+            let name = if name.starts_with("the ") { capitalized(name) } else { name };
+            Some(format!("{name} {are} back up"))
+        }
+        (false, false) => {
+            let names = hosts.into_iter().chain(checks.iter().map(ServiceCheck::title));
+            Some(format!("{} {are} back", list(names)))
+        }
+    }
+}
+
+/// Whether a check is about something that can be up or down.
+fn is_of_service(check: &ServiceCheck) -> bool {
+    !matches!(check.kind(), CheckKind::Closed | CheckKind::Dns)
 }
 
 /// Describes dead hosts that no incident explains.
@@ -230,12 +247,15 @@ pub(crate) fn add_no_cause(incident: &mut IncidentState) {
 /// The headline from a bot that has lost most nodes. The bot can't tell whether its own `side` is
 /// cut off or the others are dead.
 pub(crate) fn partition_headline(side: &[NodeName], lost: &[NodeName], tense: Tense) -> String {
-    let has = tense.verb(inflect(side.len(), "has ", "have "), "");
+    let lost_contact = tense.verb(
+        inflect(side.len(), "has lost", "have lost"),
+        inflect(side.len(), "was out of", "were out of"),
+    );
     let others = match lost {
         [_] | [_, _] => list(lost),
         _ => format!("all {} other nodes", lost.len()),
     };
-    format!("{} {has}lost contact with {others}", list(side))
+    format!("{} {lost_contact} contact with {others}", list(side))
 }
 
 /// Lists every host and check that an operator will have to look at, as far as they fit.
@@ -260,14 +280,16 @@ pub(crate) fn add_missed(incident: &mut IncidentState, names: &BTreeSet<String>)
 }
 
 /// Lists the hosts and checks of a fault that is over, unless its `headline` names them all.
-pub(crate) fn add_recovered(
-    incident: &mut IncidentState,
-    headline: &str,
-    names: &BTreeSet<String>,
-) {
-    let words = Vec::from_iter(headline.split(' ').map(|word| word.trim_end_matches([',', ':'])));
-    if names.iter().any(|name| !words.contains(&name.as_str())) {
-        incident.text.add_note(format!("This alert covered {}.", full_list(names)));
+pub(crate) fn add_recovered(incident: &mut IncidentState, headline: &str, all: &[&Component]) {
+    let is_named = |component: &&Component| match component {
+        Component::Host { name, .. } => has_word(headline, name.as_str()),
+        Component::Check { check, .. } => names_check(headline, check),
+        Component::Paths(_) => true,
+    };
+    if !all.iter().all(is_named) {
+        let down = all.iter().filter(|component| !matches!(component, Component::Paths(_)));
+        let names = down.map(ToString::to_string).collect();
+        incident.text.add_note(format!("This alert covered {}.", full_list(&names)));
     }
 }
 
@@ -323,7 +345,8 @@ pub(crate) fn add_unknown_end(incident: &mut IncidentState) {
 /// Says that an incident is one of several short outages.
 pub(crate) fn add_flapping(incident: &mut IncidentState, flapping: Activity) {
     incident.text.add_note(format!(
-        "It's flapping: {} outages in {}, with {} of downtime in total.",
+        "{} flapping: {} outages in {}, with {} of downtime in total.",
+        if incident.is_open() { "It's" } else { "It was" },
         flapping.episodes,
         count(flapping.span.as_secs().div_ceil(60) as usize, "minute"),
         count(flapping.active.as_secs() as usize, "second")

@@ -74,15 +74,24 @@ pub(crate) fn compose(
     let rest = lasting_impairments(alert, round);
     end.close(until, &rest);
     let is_all_clear = ending == Ending::Recovery && !own.has_rest && rest.is_empty();
+    // A bot doesn't track its own host, so it would leave that one out.
+    let me = Component::Host {
+        name: round.snapshot.me.name.clone(),
+        network: alert.scope.network.clone(),
+    };
+    let mut recovered = own.recovered;
+    if is_all_clear && alert.cover.lists(me.id()) && !recovered.contains(&&me) {
+        recovered.push(&me);
+    }
     if is_all_clear
         && was_down(&end.incident)
-        && let Some(headline) = recovery_headline(&own.recovered)
+        && let Some(headline) = recovery_headline(&recovered)
     {
         end.headline = headline;
     }
     // A bot that was cut off listed all other nodes, even though they may have been healthy.
     if end.incident.kind != Kind::HostCutOff {
-        end.note_recovered(&[own.recovered, own.stragglers].concat());
+        end.note_recovered(&[recovered, own.stragglers].concat());
     }
     if own.has_rest {
         add_still_down(Arc::make_mut(&mut end.incident));

@@ -528,7 +528,7 @@ mod tests {
         let entries = vec![json!({ "name": "o\u{202e}wl" })];
         let rows = vec![vec!["owl".to_owned(), "5%".to_owned()]];
         let list = List { columns: &["NAME", "JITTER"], rows, entries, ..List::default() };
-        assert_eq!(written(&list, Form::Table, None), "NAME  JITTER\nowl      5%\n");
+        assert_eq!(written(&list, Form::Table, None), "NAME  JITTER\nowl       5%\n");
         assert_eq!(written(&list, Form::Plain, None), "owl\t5%\n");
         assert!(written(&list, Form::Json, None).contains("o\\u202ewl"));
     }

@@ -56,7 +56,9 @@ pub(super) fn rival(culprit: Option<&Culprit>) -> String {
                 None => "a fault on all paths".to_owned(),
             }
         }
-        Culprit::Path { .. } | Culprit::Groups { .. } => format!("a fault on the path {culprit}"),
+        Culprit::Path { .. } | Culprit::Groups { .. } => {
+            format!("a fault on the paths {}", super::headline::way(culprit))
+        }
         _ => format!("a fault on {culprit}"),
     }
 }

@@ -3,6 +3,7 @@
 use canary_core::NodeName;
 
 use crate::format::{capitalized, count, inflect, list, list_up_to};
+use crate::model::limits::NAMES_LISTED;
 use crate::types::incident::{
     Culprit, FailingService, Group, Impairment, IncidentState, Kind, ServiceSymptom, Subkind,
     SummaryParts,
@@ -62,6 +63,8 @@ impl IncidentState {
             format!("from packet loss {way}{network}")
         } else if parts.latency.is_some() {
             format!("from high latency {way}{network}")
+        } else if self.subkind == Some(Subkind::SomeConnectionsFail) {
+            format!("on the paths {way}{network}")
         } else {
             format!("because {}", self.clause(tense))
         }
@@ -125,11 +128,7 @@ impl Headline<'_> {
             Kind::InboundBroken => format!("other nodes {cannot} connect to {who}"),
             Kind::OutboundBroken => format!("{who} {cannot} connect to other nodes"),
             Kind::Partition if is_shared => format!("connections {way} {are} failing"),
-            Kind::Partition if self.parts.side_may_be_down => {
-                let is = tense.is(1);
-                format!("{both} {are} cut off from each other, or one side {is} down")
-            }
-            Kind::Partition => format!("{both} {are} cut off from each other"),
+            Kind::Partition => self.describe_partition(both, tense),
             Kind::PathFailing if is_mutual(self.culprit) => {
                 format!("{both} {cannot} reach each other")
             }
@@ -151,6 +150,21 @@ impl Headline<'_> {
         }
     }
 
+    fn describe_partition(&self, both: &str, tense: Tense) -> String {
+        let text = match unlabelled_minority(self.culprit) {
+            Some([few, rest]) => {
+                let are = tense.is(few.nodes.len());
+                format!("{} {are} cut off from {}", list(&few.nodes), group_name(rest))
+            }
+            None => format!("{both} {} cut off from each other", tense.verb("are", "were")),
+        };
+        if self.parts.side_may_be_down {
+            format!("{text}, or one side {} down", tense.is(1))
+        } else {
+            text
+        }
+    }
+
     fn describe_subkind(&self, subkind: Subkind, names: &Names, tense: Tense) -> String {
         let Names { who, way, from, to, .. } = names;
         let is = tense.is(names.count);
@@ -159,7 +173,10 @@ impl Headline<'_> {
         let among = if from == to { format!("among {from}") } else { way.clone() };
         match subkind {
             Subkind::NodeRefused => format!("{who} {is} being refused entry to the mesh"),
-            Subkind::NodeNotBack => format!("{who} didn't come back after a restart"),
+            Subkind::NodeNotBack => format!(
+                "{who} {} after a restart",
+                tense.verb("didn't come back", "stayed offline")
+            ),
             Subkind::LargePacketsLost => format!("large packets {way} {are} being dropped"),
             Subkind::ShortBreaks => format!("connections {way} {keep} stalling briefly"),
             Subkind::ConnectionsCut => format!("established connections {way} {keep} dropping"),
@@ -246,6 +263,20 @@ pub fn on_network(network: &str) -> String {
     format!(" on the {network} network")
 }
 
+/// The sides of a partition between a few nodes that share no label and all others.
+fn unlabelled_minority(culprit: &Culprit) -> Option<[&Group; 2]> {
+    let Culprit::Groups { from, to, .. } = culprit else { return None };
+    [[from, to], [to, from]].into_iter().find(|[few, rest]| {
+        let has_no_labels = few.label.is_none() && rest.label.is_none();
+        has_no_labels && rest.is_rest && few.nodes.len() <= NAMES_LISTED.min(rest.nodes.len())
+    })
+}
+
+/// The paths of a culprit, such as `from duck to owl`.
+pub(super) fn way(culprit: &Culprit) -> String {
+    Names::new(culprit, &SummaryParts::default()).way
+}
+
 fn is_mutual(culprit: &Culprit) -> bool {
     matches!(
         culprit,
@@ -270,7 +301,7 @@ struct Names {
 impl Names {
     fn new(culprit: &Culprit, parts: &SummaryParts) -> Self {
         match culprit {
-            Culprit::Node(node) => Self::single(node.to_string(), format!("to or from {node}")),
+            Culprit::Node(node) => Self::single(node.to_string(), format!("to and from {node}")),
             Culprit::Target(target) => {
                 let titles = Vec::from_iter(target.split(", "));
                 // A long list of checks already ends with "and 5 more".
@@ -283,7 +314,7 @@ impl Names {
             }
             Culprit::Nodes(group) => {
                 let name = group_name(group);
-                let names = Self::single(list(&group.nodes), format!("to or from {name}"));
+                let names = Self::single(list(&group.nodes), format!("to and from {name}"));
                 Self { count: group.nodes.len(), from: name.clone(), to: name, ..names }
             }
             Culprit::Groups { from, .. } if culprit.is_shared() => {

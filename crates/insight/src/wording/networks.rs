@@ -18,9 +18,10 @@ pub(crate) fn add_to_incident(
     incident: &mut IncidentState,
 ) {
     let IncidentState { kind, subkind, culprit, since, text, .. } = incident;
+    // It doesn't name the network, and hosts outside the network get the incident without it.
+    text.parts.lead.clear();
     if !matches!(kind, Kind::NodeUnreachable | Kind::Partition) || subkind.is_some() {
         text.summary = format!("On the {network} network: {}", text.summary);
-        text.parts.lead = format!("On the {network} network: {}", text.parts.lead);
         return;
     }
     if main_works && text.parts.side_may_be_down {
@@ -38,7 +39,6 @@ pub(crate) fn add_to_incident(
     advice.push(format!("Check the links, the switch and the VLAN of the {network} network"));
     text.advice = advice.join(". ");
     text.summary = format!("{lead} {}.", text.advice);
-    text.parts.lead = lead;
 }
 
 /// The first sentence about an outage on an additional network.

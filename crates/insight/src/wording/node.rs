@@ -12,7 +12,8 @@ use crate::types::finding::Finding;
 use crate::types::incident::{Kind, Subkind, Way};
 
 const CHECK_REFUSER: &str = "Check its firewall, and look for another host with the same address";
-const LACKS_RESOURCES: &str = "It has run out of file descriptors, ports or memory";
+const LACKS_RESOURCES: &str =
+    "It has run out of file descriptors, ports or memory. Check those limits on the host";
 const OTHERS_UNKNOWN: &str = "The state of the other nodes is unknown";
 
 pub(super) fn describe(facts: &BadPairs, node: &NodeFacts, finding: &Finding) -> Draft {

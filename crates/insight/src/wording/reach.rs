@@ -69,7 +69,7 @@ fn describe_excess(Excess { rule, exceeded, listed, all }: &Excess) -> Draft {
     Draft::new(
         head,
         format!(
-            "That exceeds the limit in the reachability rule {}. Check the links on that path",
+            "That exceeds the limit in the reachability rule {}. Check the links involved",
             quoted(rule)
         ),
     )

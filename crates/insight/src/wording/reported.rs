@@ -42,7 +42,7 @@ pub(super) fn describe(problem: &Reported, culprit: &Culprit, now: Wall) -> Draf
         Reported::JoinTarget { why } => Draft::new(
             format!("This bot has been unable to join through {culprit}"),
             match why {
-                Some(why) => format!("The last attempt failed: {why}"),
+                Some(why) => format!("Check that address in --target. The last attempt failed: {why}"),
                 None => "That address hasn't responded yet. Check that a bot is running there".into(),
             },
         ),

@@ -76,6 +76,7 @@ fn failing(checks: &FailingChecks) -> Draft {
         ServiceSymptom::Intermittent if checks.scope != CheckLocation::AtTimes => {
             ("failing intermittently", detail(first))
         }
+        ServiceSymptom::Intermittent => ("failing", detail(first)),
         _ if checks.all.iter().all(is_plain_timeout) => ("timing out", String::new()),
         _ => ("failing", detail(first)),
     };
@@ -243,11 +244,17 @@ fn advice(checks: &FailingChecks) -> String {
     let advice = match checks.scope {
         _ if checks.is_of_site => return site_advice(&checks.hosts),
         _ if symptom(checks) == ServiceSymptom::Open => service_advice(first),
+        CheckLocation::Host if first.measured != 1 && first.check.kind() == CheckKind::Gateway => {
+            return format!("Check the link and the routes on {}", checks.hosts[0]);
+        }
         CheckLocation::Host if first.measured != 1 => {
             return format!("Check the firewall, routes and DNS on {}", checks.hosts[0]);
         }
         CheckLocation::Service if are_devices(&checks.all) => {
             "They failed together, so check the gateway or switch in front of them"
+        }
+        CheckLocation::Service if checks.all.len() > 1 && is_plain_timeout(first) => {
+            "Check that these services and their hosts are up"
         }
         CheckLocation::Host | CheckLocation::Service => service_advice(first),
         CheckLocation::AtTimes => {
@@ -288,6 +295,9 @@ fn service_advice(one: &CheckFailure) -> &'static str {
         (_, Failure::Protocol) => "The server is up, but returns errors. Check its logs",
         _ if one.measured == 1 => "Either it's down, or that node has lost its network",
         (CheckKind::Ping | CheckKind::Gateway, _) => "Check that the device is up",
+        (_, Failure::Refused) => {
+            "Check that the service is running, and that no firewall rejects it"
+        }
         _ => "Check that the service and its host are up",
     }
 }

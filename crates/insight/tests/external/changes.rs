@@ -80,7 +80,7 @@ fn a_closed_incident_has_all_its_checks_although_they_recovered_one_by_one() {
     outside.watch(30, &checks, |_, _| TIMEOUT);
     outside.watch(10, &checks, |_, check| if check == DB[0] { TIMEOUT } else { WORKS });
     let closed = outside.watch(30, &checks, |_, _| WORKS).closed;
-    let head = "2 checks of db.test have been timing out";
+    let head = "2 checks of db.test (http://db.test/ and tcp:db.test:1) have been timing out";
     assert!(closed[0].summary.starts_with(head), "{closed:?}");
 }
 

@@ -123,7 +123,7 @@ impl Event {
         Some(match self {
             Self::None | Self::ShortLoss | Self::Move(0) => return None,
             Self::Loss => "of packets",
-            Self::Errors(..) => " of requests ",
+            Self::Errors(..) => " failing ",
             Self::DeadAddress => "The address 198.51.100.9 of",
             Self::Move(_) => "new address 198.51.100.9",
             Self::SlowLookUp => "DNS lookups of",
