@@ -3,13 +3,14 @@
 use std::ops::{Range, RangeInclusive};
 use std::pin::pin;
 use std::task::{Context, Poll, Waker};
+use std::time::Duration;
 
 use canary_core::{Config, Failure, Labels, ServiceCheck, Wall, check_path};
 use canary_queries::json::NetworkReport;
 use canary_queries::reading::Reading;
 use canary_queries::words::ReportWords;
 use canary_sim::bots::Bots;
-use canary_sim::{Effect, HostId, Impairment, Link, Server, World};
+use canary_sim::{Clock, HostId, Link, OneWay, Server, World};
 
 const NODES: [&str; 6] = ["a1", "a2", "a3", "b1", "b2", "b3"];
 const FAULT_SECONDS: u64 = 600;
@@ -33,6 +34,8 @@ impl Mesh {
         for name in NODES {
             let labels = Labels::new([("zone".to_owned(), name[..1].to_owned())]).unwrap();
             let host = world.add_stopped(name, labels);
+            // Simulated probes only show the direction of a loss between hosts with a clock.
+            world.set_clock(host, Clock { ahead_micros: 0, drift_ppm: 0 });
             world.set_checks(host, vec![database()]);
             bots.start(&mut world, host, &[HostId(0)]);
         }
@@ -52,8 +55,8 @@ impl Mesh {
 
     /// The summary of the only open incident.
     fn incident(&self) -> String {
-        let open = &self.bots.assessment(HostId(0)).unwrap().open;
-        let [incident] = &open[..] else { panic!("{open:#?}") };
+        let assessment = self.bots.assessment(HostId(0)).unwrap();
+        let [incident] = &assessment.open[..] else { panic!("{}", assessment.verdict) };
         incident.text.summary.clone()
     }
 
@@ -102,12 +105,12 @@ fn assert_percent(text: &str, words: &str, expected: &RangeInclusive<f64>) {
 
 #[test]
 fn a_steady_one_way_loss_is_the_same_in_the_incident_and_the_reports() {
-    for (loss, expected) in [(0.03, 2.0..=4.0), (0.08, 6.0..=10.0), (0.15, 12.0..=18.0)] {
+    for (loss, expected) in [(0.05, 4.0..=6.0), (0.08, 6.0..=10.0), (0.15, 12.0..=18.0)] {
         let mut mesh = Mesh::start(1);
-        // The index after the nodes stands for the services.
-        let is_lossy = |from: usize, to: usize| from < 3 && (3..6).contains(&to);
-        let packets = (0..7).map(|from| (0..7).map(|to| is_lossy(from, to)).collect()).collect();
-        mesh.world.impair(vec![Impairment { packets, effect: Effect::Drop(loss), share: 1.0 }]);
+        for (from, to) in (0..3).flat_map(|from| (3..6).map(move |to| (from, to))) {
+            let fault = OneWay { delay: Duration::ZERO, loss };
+            mesh.world.set_one_way(HostId(from), HostId(to), Some(fault));
+        }
         let period = mesh.pass(FAULT_SECONDS);
 
         assert_percent(&mesh.incident(), "of packets from zone=a", &expected);
@@ -139,7 +142,7 @@ fn an_error_rate_is_the_same_in_the_incident_the_live_state_and_the_report() {
 fn a_report_covers_only_the_time_in_which_the_mesh_ran() {
     let mut mesh = Mesh::start(1);
     let end = mesh.pass(23 * 60).end;
-    let day = end.back(std::time::Duration::from_secs(24 * 3600))..end;
+    let day = end.back(Duration::from_secs(24 * 3600))..end;
     // 25 minutes are 1.7% of a day.
     for report in mesh.reports([[None; 2], [Some("a1"), Some("b1")], [Some("db"), None]], &day) {
         assert_percent(&report, "of the period", &(1.6..=1.8));
