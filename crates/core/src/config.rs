@@ -234,7 +234,7 @@ macro_rules! settings {
 settings! {
     /// How often each pair is measured while the budget allows it. Shorter finds faults sooner and
     /// costs probes.
-    probe_interval: Time, "probe-interval" = "3s" in "100ms"..="24h", "How often to probe each path. The rate limit can lengthen this interval. A calm mesh of more than 50 nodes also probes less often, unless you set this or the rate limit";
+    probe_interval: Time, "probe-interval" = "3s" in "100ms"..="24h", "How often to probe each path. The rate limit can lengthen this interval. A healthy mesh of more than 50 nodes also probes less often, unless you set this or the rate limit";
     /// No probe outlives this, and no reported latency is above it.
     probe_timeout: Time, "probe-timeout" = "3s" in "100ms"..="60s", "How long to wait for a response before a probe counts as failed";
     /// Probes per second of this bot, at most. It bounds the cost in a large mesh by stretching the
@@ -255,7 +255,7 @@ settings! {
     join_interval: Time, "join-interval" = "3s" in "100ms"..="600s", "Maximum time between attempts to join the mesh through a join target. The bot waits longer if the target is busy, or if the mesh has more than 60 nodes";
     /// How long a dead node is expected to come back. Friday's outage must not be forgotten on
     /// Saturday.
-    retain_nodes: Time, "retain-nodes" = "168h" in "60s"..="8784h", "How long a dead node stays an open incident, and how long the bot keeps trying to reach it. Use `canary-bot forget` to remove the node sooner";
+    retain_nodes: Time, "retain-nodes" = "168h" in "60s"..="8784h", "How long a dead node's incident stays open, and how long the bot keeps trying to reach it. Use `canary-bot forget` to remove the node sooner";
     /// How long a row is kept without news of it.
     retain_samples: Time, "retain-samples" = "24h" in "60s"..="8784h", "How long to keep a node's samples after its last update. Samples from dead nodes are not listed";
 }

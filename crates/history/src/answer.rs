@@ -16,6 +16,7 @@ use std::ops::Range;
 use std::time::Duration;
 
 use canary_core::{LatencyCode, Wall, is_slow};
+use canary_insight::format::capitalized;
 
 pub(crate) use self::breaks::PAUSE_MARGIN;
 pub use self::check_record::CheckHistory;
@@ -239,7 +240,7 @@ impl Case<'_> {
         use IncidentKind::*;
         let Question { source, target, .. } = self.question;
         if let Some(unmeasured) = &self.unmeasured {
-            let cause = self.other_cause().map(|cause| format!(" {cause}"));
+            let cause = self.other_cause().map(|cause| format!(" {}", as_sentence(cause)));
             return Some(format!("{unmeasured}.{}", cause.unwrap_or_default()));
         }
         if let Some(busy) = self.of_kinds(&[Busy]) {
@@ -301,6 +302,12 @@ impl Case<'_> {
             ),
         }
     }
+}
+
+/// Gives words a capital letter, unless they start with the name of a node.
+fn as_sentence(words: String) -> String {
+    let is_plain = ["the ", "packets "].iter().any(|start| words.starts_with(start));
+    if is_plain { capitalized(words) } else { words }
 }
 
 /// The parts of the period in which a node of the pair had no pulse, to whole seconds. `None` if

@@ -165,6 +165,11 @@ pub fn share(ratio: f64, mut decimals: usize) -> String {
 /// A measured rate, such as packet loss, as precise as its sample supports. `events` is how many
 /// packets were lost, or how many requests failed. Only an exact 0 or 1 shows as 0% or 100%.
 pub fn rate(ratio: f64, events: f64) -> String {
+    rounded_rate(ratio, events, f64::round)
+}
+
+/// `round` turns a number of steps into a whole one.
+fn rounded_rate(ratio: f64, events: f64, round: fn(f64) -> f64) -> String {
     if ratio <= 0.0 || ratio >= 1.0 {
         return percent(ratio.clamp(0.0, 1.0) * 100.0, 0);
     }
@@ -183,7 +188,7 @@ pub fn rate(ratio: f64, events: f64) -> String {
     };
     let decimals = (-step.log10().round()).clamp(0.0, DECIMALS_MAX as f64) as usize;
     let step = if step == 5.0 { step } else { 0.1_f64.powi(decimals as i32) };
-    let rounded = (ratio * 100.0 / step).round() * step;
+    let rounded = round(ratio * 100.0 / step) * step;
     let digits = format!("{:.decimals$}", rounded.clamp(step, 100.0 - step));
     if decimals == 0 {
         return rounded_percent(digits);
@@ -191,9 +196,16 @@ pub fn rate(ratio: f64, events: f64) -> String {
     rounded_percent(digits.trim_end_matches('0').trim_end_matches('.'))
 }
 
+/// A rate that stands beside the counts it comes from, so that readers can check the arithmetic.
+pub fn exact_rate(events: u64, all: u64) -> String {
+    rate(events as f64 / all.max(1) as f64, f64::INFINITY)
+}
+
 /// A share of time, such as availability. The closer it is to 0% or 100%, the more decimals it has.
+/// It's rounded down, so that a missed availability target never looks met.
 pub fn share_of_time(ratio: f64) -> String {
-    rate(ratio, f64::INFINITY)
+    // 0.999 is a hair less than that in binary.
+    rounded_rate(ratio, f64::INFINITY, |steps| (steps + 1e-6).floor())
 }
 
 /// A share in a cell of the matrix, without the percent sign. Only none at all shows as 0.
@@ -284,6 +296,12 @@ mod tests {
         ] {
             assert_eq!(rate(ratio, events), text, "{ratio} from {events} events");
         }
+    }
+
+    #[test]
+    fn availability_is_never_rounded_up_to_a_target() {
+        let shown = [0.999, 0.998_96, 0.999_896, 0.895, 0.044_44].map(share_of_time);
+        assert_eq!(shown, ["99.9%", "99.89%", "99.989%", "89%", "4.4%"]);
     }
 
     #[test]

@@ -345,7 +345,7 @@ pub(crate) fn add_unknown_end(incident: &mut IncidentState) {
 /// Says that an incident is one of several short outages.
 pub(crate) fn add_flapping(incident: &mut IncidentState, flapping: Activity) {
     incident.text.add_note(format!(
-        "{} flapping: {} outages in {}, with {} of downtime in total.",
+        "{} flapping: {} outages in {}, with {} of measured downtime.",
         if incident.is_open() { "It's" } else { "It was" },
         flapping.episodes,
         count(flapping.span.as_secs().div_ceil(60) as usize, "minute"),

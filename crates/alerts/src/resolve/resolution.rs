@@ -7,7 +7,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use canary_core::{CheckKind, NodeName, ServiceCheck, Wall};
+use canary_core::{CheckKind, NodeName, ServiceCheck, Wall, check_path};
 use canary_insight::limits::RECOVERY_TIME;
 use canary_insight::service_check::culprit_of;
 use canary_insight::{Course, Culprit, IncidentState, Kind, Severity, Subkind, blame};
@@ -85,6 +85,7 @@ pub(crate) fn compose(
     }
     if is_all_clear
         && was_down(&end.incident)
+        && !recovered.iter().any(|component| has_relapsed(component, until, round))
         && let Some(headline) = recovery_headline(&recovered)
     {
         end.headline = headline;
@@ -106,6 +107,18 @@ fn was_down(incident: &IncidentState) -> bool {
         Some(Subkind::CheckFailed) => matches!(incident.culprit, Culprit::Target(_)),
         Some(_) => false,
     }
+}
+
+/// Whether a check has worked and failed again since its outage. Its errors may be too recent to
+/// have an incident, but it isn't simply back up.
+fn has_relapsed(component: &Component, until: Wall, round: &Round<'_>) -> bool {
+    let Component::Check { check, .. } = component else { return false };
+    let snapshot = round.snapshot;
+    let rows = snapshot.present().map(|member| &member.row).chain([&snapshot.own_row]).flatten();
+    let paths = rows.filter_map(|row| check_path::of_check(row, check, snapshot.now.time));
+    paths.flat_map(|path| path.attempts).any(|attempt| {
+        attempt.failure.is_some() && attempt.failed_before == 0 && round.wall(attempt.at) > until
+    })
 }
 
 impl<'a> OwnComponents<'a> {

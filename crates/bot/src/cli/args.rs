@@ -13,6 +13,11 @@ use crate::command::{assets, demo};
 use crate::render::matrix::{METRIC_ALIASES, METRICS};
 use crate::settings::{flags, time};
 
+const PAIRS_COLUMNS: &str = "TOTAL is the time to connect and get a response, and REQUEST is the \
+    response time alone. FAILURES is the share of the last 64 probes that failed, and AGE is the \
+    time since the latest probe. A degraded path works, but has an open incident for packet loss \
+    or latency.";
+
 const EXIT_CODES: &str = "Examples:\n  \
     canary-bot demo\n  \
     canary-bot --name eagle --target bird-owl:8081 --target bird-hawk:8081\n  \
@@ -235,6 +240,7 @@ fn asking() -> [Command; 7] {
             "pairs",
             "List the path between every pair of nodes. Each direction is listed separately",
         )
+        .after_help(PAIRS_COLUMNS)
         .args(form_args())
         .arg(option("source", "NODE", "Only show paths from this node"))
         .arg(option("target", "NODE", "Only show paths to this node"))

@@ -18,7 +18,7 @@ use crate::client::older::Older;
 use crate::client::{AskError, Client, Reply};
 use crate::render::degraded::Degraded;
 use crate::render::short_names::{self, Names, folded};
-use crate::text::{escaped, or_unknown, printable};
+use crate::text::{escaped, or_unknown, printable, summary};
 use crate::url::query;
 
 /// How to write a list.
@@ -167,7 +167,7 @@ impl List {
             let mut what = failed.map(failure).collect::<Vec<_>>().join(", ");
             if what.is_empty() {
                 what = flaws(check).join("; ");
-            } else if form == Form::Table && check.impairment.is_some() {
+            } else if form == Form::Table && check.error_ratio.is_some_and(|ratio| ratio < 1.0) {
                 what = [flaws(check), vec![what]].concat().join("; ");
             }
             let mut state = check.state.replace('_', " ");
@@ -204,7 +204,7 @@ impl List {
         let (events, entries): (Vec<Event>, _) = both.into_iter().unzip();
         let mentioned = events.iter().filter_map(|event| event.node.clone()).collect();
         let row = |Event { at, kind, node, failure, incident, text, .. }| {
-            let what = [node, failure, incident.map(|incident| incident.summary), text];
+            let what = [node, failure, incident.map(|incident| summary(&incident)), text];
             vec![at, kind, what.into_iter().flatten().collect::<Vec<_>>().join(": ")]
         };
         let list = Self::of(&["AT", "KIND", "WHAT"], events.into_iter().map(row), entries);

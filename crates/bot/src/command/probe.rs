@@ -156,7 +156,7 @@ fn as_json(target: &Target, sequence: u64, measured: &Result<Once, Unmeasured>) 
 
 fn summary(target: &Target, Tally { sent, totals, failure }: &Tally) -> String {
     let failed = sent - totals.len() as u64;
-    let share = format::rate(failed as f64 / (*sent).max(1) as f64, failed as f64);
+    let share = format::exact_rate(failed, *sent);
     let attempts = format::count(*sent as usize, "attempt");
     let mut line = format!("{target}: {attempts}, {failed} failed ({share})");
     if let (Some(least), Some(most)) = (totals.iter().min(), totals.iter().max()) {

@@ -1,7 +1,7 @@
 //! The paths that work, but are lossy or slow according to an open incident.
 
 use canary_api::json::{ExplainedPairs, Incident};
-use canary_insight::Kind;
+use canary_insight::{Kind, Subkind};
 
 /// The kinds of incident whose paths still pass their probes.
 const KINDS: [Kind; 6] = [
@@ -21,7 +21,9 @@ impl<'a> Degraded<'a> {
     pub(crate) fn new(open: &'a [Incident]) -> Self {
         let mut paths = Vec::new();
         for incident in open {
-            if incident.known_kind().is_some_and(|kind| KINDS.contains(&kind)) {
+            // The sources and targets of such an incident also enclose healthy paths.
+            let is_scattered = incident.known_subkind() == Some(Subkind::LimitExceeded);
+            if !is_scattered && incident.known_kind().is_some_and(|kind| KINDS.contains(&kind)) {
                 paths.push(&incident.pairs);
             }
         }

@@ -5,9 +5,9 @@
 //! fails in step with the requests: each repeat uses up a good turn, so the regular attempts get
 //! the bad ones. Their failures then count for only a part of the interval.
 
-use canary_core::check_path::PathAttempt;
+use canary_core::check_path::{OUTAGE_FAILURES, PathAttempt};
 
-/// Counting starts again after so many successes in a row.
+/// Counting starts again after so many successes in a row, and after an outage.
 const SUCCESSES_MAX: u32 = 10;
 /// With fewer repeats, a difference between them and the regular attempts may be chance.
 const REPEATS_MIN: f64 = 3.0;
@@ -40,7 +40,10 @@ impl RequestErrors {
     pub(super) fn add(&mut self, attempt: &PathAttempt) {
         let has_failed = attempt.failure.is_some();
         self.successes_in_a_row = if has_failed { 0 } else { self.successes_in_a_row + 1 };
-        if self.successes_in_a_row >= SUCCESSES_MAX || self.regular.failures == 0.0 && !has_failed {
+        let is_healthy = self.successes_in_a_row >= SUCCESSES_MAX;
+        let is_outage = attempt.failed_before >= OUTAGE_FAILURES;
+        let is_before_errors = self.regular.failures == 0.0 && !has_failed;
+        if is_healthy || is_outage || is_before_errors {
             *self = Self::default();
             return;
         }

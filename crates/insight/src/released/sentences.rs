@@ -98,8 +98,11 @@ pub fn fact_subject(summary: &str) -> String {
 }
 
 /// Whether an answer quotes a stored incident about the same fault as a stored fact or break of the
-/// pulse. Both then end with the same words.
+/// pulse. Both then end with the same words, or both estimate packet loss.
 pub fn answer_repeats(answer: &str, summary: &str) -> bool {
+    if [answer, summary].iter().all(|text| text.contains("% of packets ")) {
+        return true;
+    }
     summary
         .rsplit(": ")
         .next()

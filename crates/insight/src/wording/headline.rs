@@ -143,7 +143,7 @@ impl Headline<'_> {
             }
             Kind::NameConflict => format!("two nodes {are} both named {who}"),
             Kind::TargetUnanswered => {
-                format!("the bot {cannot} join the mesh through {who}")
+                format!("a bot {cannot} join the mesh through {who}")
             }
             Kind::VersionSkew => format!("{who} {is} running a different version from the rest"),
             Kind::OriginalStuck => format!("the Go bot on {who} {is} stuck"),
@@ -208,7 +208,8 @@ impl Headline<'_> {
             Subkind::ManyPairsFail => format!("many connections {among} {are} failing"),
             Subkind::ForbiddenConnection => {
                 let can = tense.verb("can", "could");
-                format!("{from} {can} connect to {to}, which should be blocked")
+                let should = tense.verb("should be", "should have been");
+                format!("{from} {can} connect to {to}, which {should} blocked")
             }
             Subkind::LimitExceeded => {
                 format!("connections {among} {are} over their latency or loss limit")
@@ -251,7 +252,10 @@ fn describe_service(service: &FailingService, nodes: Option<&String>, tense: Ten
             format!("{name} {is} unreachable from some nodes")
         }
         ServiceSymptom::Unreachable => format!("{name} {is} unreachable{from}"),
-        ServiceSymptom::Open => format!("{name} {is} reachable{from}, but should be blocked"),
+        ServiceSymptom::Open => {
+            let should = tense.verb("should be", "should have been");
+            format!("{name} {is} reachable{from}, but {should} blocked")
+        }
         ServiceSymptom::Unmeasured => {
             format!("no node {} check {name}", tense.verb("can", "could"))
         }

@@ -84,8 +84,11 @@ fn evidence(facts: &BadPairs, finding: &Finding) -> Vec<String> {
     if let CulpritFacts::Node(node) = &facts.culprit
         && (is_broken || finding.kind.is_down())
     {
-        let row =
-            if node.is_heard { "its results still arrive" } else { "no results arrive from it" };
+        let row = if node.is_heard {
+            "the node's results still arrive"
+        } else {
+            "no results arrive from the node"
+        };
         lines.push(format!("{row}, and the mesh lists it as {}", node.status.as_str()));
     }
     if summary.streak > 1 && !summary.failures.is_empty() {

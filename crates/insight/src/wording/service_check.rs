@@ -68,8 +68,15 @@ impl FailingService {
     }
 }
 
+/// The check whose error and advice stand for all. A service that's down matters more than a port
+/// that's open.
+fn main_failure(checks: &FailingChecks) -> &CheckFailure {
+    let mut all = checks.all.iter();
+    all.find(|one| one.check.kind() != CheckKind::Closed).unwrap_or(&checks.all[0])
+}
+
 fn failing(checks: &FailingChecks) -> Draft {
-    let first = &checks.all[0];
+    let first = main_failure(checks);
     let symptom = symptom(checks);
     let (happening, error) = match symptom {
         ServiceSymptom::Open => ("getting through", String::new()),
@@ -95,8 +102,10 @@ fn failing(checks: &FailingChecks) -> Draft {
         draft.evidence.push(format!("`canary-bot checks` lists {more}"));
     }
     if let Some(RecentResults { failed, all }) = checks.at_times {
-        let check = &first.check;
-        draft.evidence.push(format!("{failed} of the last {all:.0} attempts for {check} failed"));
+        let check = &checks.all[0].check;
+        draft
+            .evidence
+            .push(format!("{failed} of {all:.0} recent results for {check} are failures"));
     }
     draft
 }
@@ -240,7 +249,7 @@ fn error_text(check: &ServiceCheck, error: RequestError) -> String {
 }
 
 fn advice(checks: &FailingChecks) -> String {
-    let first = &checks.all[0];
+    let first = main_failure(checks);
     let advice = match checks.scope {
         _ if checks.is_of_site => return site_advice(&checks.hosts),
         _ if symptom(checks) == ServiceSymptom::Open => service_advice(first),
@@ -283,7 +292,7 @@ fn service_advice(one: &CheckFailure) -> &'static str {
         (CheckKind::NameServer, Failure::Dns) => "Check its upstream DNS servers",
         _ if one.check.is_of_one_host() && one.measured == 1 => "Check the service on that host",
         _ if one.check.is_of_one_host() => {
-            "Each host runs its own instance, so check what they have in common"
+            "This is a local address, so check the service on each host, and what they share"
         }
         (CheckKind::Dns, Failure::Dns) => {
             "The DNS servers are working, but can't resolve this name. Check its record"

@@ -112,8 +112,8 @@ fn note(paths: &[CheckHistory], incidents: &[Episode], period: &Range<Wall>) -> 
     // That is the limit of one host. An incident has the measurements of all.
     if loss < 1.0 && incidents.iter().all(|of| of.impairment() != Some(Impairment::Loss)) {
         notes.push(format!(
-            "This many probes can't reliably detect packet loss below {}.",
-            format::percent(loss * 100.0, 1)
+            "There were too few probes to reliably detect packet loss below {}.",
+            format::rate(loss, 1.0)
         ));
     }
     (!notes.is_empty()).then(|| notes.join(" "))

@@ -90,6 +90,10 @@ impl NetworkReport {
             return format!("Unknown: there's no data for the network {between} in this period.");
         };
         let mut text = match self.check {
+            // A web server that returns errors is reachable, but not available.
+            Some(ref check) if check.starts_with("http") => {
+                format!("{target} was available to {source} for {share} of the measured time.")
+            }
             Some(_) => {
                 format!("{target} was reachable from {source} for {share} of the measured time.")
             }
@@ -239,7 +243,7 @@ impl NetworkReport {
         let noun = if self.check.is_some() { "request" } else { "probe" };
         let mut probes = format::count(*attempts as usize, noun);
         if *failures > 0 {
-            let share = format::rate(*failures as f64 / *attempts as f64, *failures as f64);
+            let share = format::exact_rate(*failures, *attempts);
             probes += &format!(", {failures} failed ({share})");
         }
         if *retransmissions > 0 {

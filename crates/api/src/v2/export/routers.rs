@@ -39,7 +39,7 @@ pub(super) fn losses(part: &LossyPart) -> String {
         }));
         stops.push(text(target));
         let passes = if *passes { "<mark>yes</mark>" } else { "no" };
-        let share = format::rate(f64::from(*lost) / f64::from(*sent), f64::from(*lost));
+        let share = format::exact_rate((*lost).into(), (*sent).into());
         html += &format!(
             "\n<tr><td class=\"long\">{}<td>{passes}<td>{sent}<td>{lost}<td>{share}",
             stops.join(" → ")

@@ -186,8 +186,8 @@ impl NetworkReport {
         }
         Some(
             "Availability only counts measured outages. It leaves out packet loss, latency, service \
-             checks, TLS and DNS errors, planned maintenance and times when a bot was stopped, hung \
-             or unheard.",
+             checks, TLS and DNS errors, planned maintenance and times when a bot was stopped or \
+             hung, or sent no results.",
         )
     }
 
