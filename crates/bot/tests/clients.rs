@@ -172,7 +172,7 @@ fn curl_reads_the_documentation_and_calls_connect_only_by_post() {
     let api = bots[0].api();
     let ask = |path: &str, more: &[&str]| {
         let mut curl = Command::new("curl");
-        curl.args(["-sS", "--max-time", "5", "-w", " %{http_code}%{content_type}"]);
+        curl.args(["-sS", "--max-time", "5", "-w", " %{http_code} %{content_type}"]);
         said(curl.args(more).arg(format!("http://{api}{path}"))).1
     };
     assert!(ask("/", &["-H", "Accept: text/html"]).ends_with("200 text/html; charset=utf-8"));

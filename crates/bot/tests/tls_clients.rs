@@ -131,7 +131,7 @@ fn curl_needs_the_token_and_the_authority_and_no_certificate_for_the_api() {
     let ask = |url: String, more: &[&str]| {
         let mut curl = Command::new("curl");
         curl.args(["-sS", "--max-time", "5", "-o", "/dev/null"]);
-        said(curl.args(["-w", "%{http_code}%{http_version}", &url]).args(more))
+        said(curl.args(["-w", "%{http_code} %{http_version}", &url]).args(more))
     };
     let (ca, api, mesh) = (secured.file("ca.pem"), secured.api(), secured.mesh());
     let token = format!("Authorization: Bearer {TOKEN}");

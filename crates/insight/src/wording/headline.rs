@@ -272,7 +272,10 @@ fn unlabelled_minority(culprit: &Culprit) -> Option<[&Group; 2]> {
     let Culprit::Groups { from, to, .. } = culprit else { return None };
     [[from, to], [to, from]].into_iter().find(|[few, rest]| {
         let has_no_labels = few.label.is_none() && rest.label.is_none();
-        has_no_labels && rest.is_rest && few.nodes.len() <= NAMES_LISTED.min(rest.nodes.len())
+        has_no_labels
+            && rest.is_rest
+            && few.nodes.len() <= NAMES_LISTED
+            && few.nodes.len() < rest.nodes.len()
     })
 }
 

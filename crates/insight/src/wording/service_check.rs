@@ -117,9 +117,12 @@ fn symptom(checks: &FailingChecks) -> ServiceSymptom {
         CheckLocation::Host => all[0].measured == 1,
         CheckLocation::Label(_) | CheckLocation::Way | CheckLocation::AtTimes => false,
     };
+    // If it fails from all nodes right now, that matters more than its earlier successes.
+    let is_intermittent = checks.scope == CheckLocation::AtTimes
+        || checks.at_times.is_some() && checks.scope != CheckLocation::Service;
     if all.iter().all(|one| one.check.kind() == CheckKind::Closed) {
         ServiceSymptom::Open
-    } else if checks.at_times.is_some() || checks.scope == CheckLocation::AtTimes {
+    } else if is_intermittent {
         ServiceSymptom::Intermittent
     } else if !all.iter().all(is_unresponsive) {
         ServiceSymptom::Failing
