@@ -1,4 +1,4 @@
-//! Generates `golden/notifications.md`, which shows copy editors one example of every notification.
+//! Generates `golden/notifications.txt`, which shows copy editors one example of every notification.
 //!
 //! Each scenario breaks a mesh of whole bots, repairs it, and keeps what a chat receiver was sent.
 
@@ -153,7 +153,7 @@ fn the_notifications_read_as_in_the_catalogue() {
         text += &format!("\n## {}\n", chapter.title);
         text.extend(examples.iter().map(Example::markdown));
     }
-    let file = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/golden/notifications.md");
+    let file = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/golden/notifications.txt");
     if std::env::var_os("UPDATE_GOLDEN").is_some() {
         std::fs::write(file, &text).unwrap();
     }

@@ -151,6 +151,14 @@ fn has_word(headline: &str, name: &str) -> bool {
     headline.split(' ').any(|word| word.trim_matches([',', ':', '(', ')']) == name)
 }
 
+fn names_component(headline: &str, component: &Component) -> bool {
+    match component {
+        Component::Host { name, .. } => has_word(headline, name.as_str()),
+        Component::Check { check, .. } => names_check(headline, check),
+        Component::Paths(_) => true,
+    }
+}
+
 fn names_check(headline: &str, check: &ServiceCheck) -> bool {
     has_word(headline, check.title()) || has_word(headline, check.service())
 }
@@ -281,12 +289,7 @@ pub(crate) fn add_missed(incident: &mut IncidentState, names: &BTreeSet<String>)
 
 /// Lists the hosts and checks of a fault that is over, unless its `headline` names them all.
 pub(crate) fn add_recovered(incident: &mut IncidentState, headline: &str, all: &[&Component]) {
-    let is_named = |component: &&Component| match component {
-        Component::Host { name, .. } => has_word(headline, name.as_str()),
-        Component::Check { check, .. } => names_check(headline, check),
-        Component::Paths(_) => true,
-    };
-    if !all.iter().all(is_named) {
+    if !all.iter().all(|component| names_component(headline, component)) {
         let down = all.iter().filter(|component| !matches!(component, Component::Paths(_)));
         let names = down.map(ToString::to_string).collect();
         incident.text.add_note(format!("This alert covered {}.", full_list(&names)));

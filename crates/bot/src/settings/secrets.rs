@@ -119,7 +119,7 @@ impl Watched {
             match began {
                 Ok(_) => self.reading = Some((reading, Instant::now())),
                 Err(error) => {
-                    self.fail(format!("cannot start a thread to read files: {error}"), reloads)
+                    self.fail(format!("cannot start a thread to read files: {error}"), reloads);
                 }
             }
         }

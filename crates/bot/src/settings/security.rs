@@ -271,21 +271,21 @@ impl Parser<'_> {
         match (pinned, authority, pair) {
             (_, true, false) if is_shared => {
                 say("with --tls shared, certificates only apply to the API port, which needs a \
-                    certificate and its key; add them or remove the CA")
+                    certificate and its key; add them or remove the CA");
             }
             _ if is_shared => {}
             (None, _, false) | (None | Some(Mode::Mutual), true, true) => {}
             (Some(Mode::None), false, false) | (Some(Mode::Edge), _, false) => {}
             (None, false, true) => {
                 say("a certificate is set without a CA, so peers can't be verified; add \
-                    --ca-cert-path (a self-signed certificate can be its own CA)")
+                    --ca-cert-path (a self-signed certificate can be its own CA)");
             }
             (Some(Mode::None), ..) => {
-                say("--tls none conflicts with the certificate settings; remove one or the other")
+                say("--tls none conflicts with the certificate settings; remove one or the other");
             }
             (Some(Mode::Edge), _, true) => {
                 say("with --tls edge, the bot listens in plain text and presents no certificate; \
-                    remove the certificate or use --tls mutual")
+                    remove the certificate or use --tls mutual");
             }
             (Some(Mode::Mutual), ..) => {
                 let needed = [

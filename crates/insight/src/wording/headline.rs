@@ -1,7 +1,5 @@
 //! An incident in about ten words.
 
-use canary_core::NodeName;
-
 use crate::format::{capitalized, count, inflect, list, list_up_to};
 use crate::model::limits::NAMES_LISTED;
 use crate::types::incident::{
@@ -102,15 +100,20 @@ impl Headline<'_> {
 
     /// Whether a word is the name of a node or a service, whose spelling mustn't change.
     fn is_name(&self, word: &str) -> bool {
-        let is_service = |service: &FailingService| service.name.starts_with(word) && word != "the";
-        let is_node = |name: &NodeName| name.as_str() == word;
         let is_culprit = match self.culprit {
             Culprit::Target(target) => target.split([' ', ',']).any(|name| name == word),
-            Culprit::Path { source, target, .. } => is_node(source) || is_node(target),
-            Culprit::Groups { from, to, .. } => from.nodes.iter().chain(&to.nodes).any(is_node),
-            Culprit::Node(_) | Culprit::Nodes(_) => self.culprit.nodes().iter().any(is_node),
+            Culprit::Path { source, target, .. } => {
+                [source, target].iter().any(|node| node.as_str() == word)
+            }
+            Culprit::Groups { from, to, .. } => {
+                from.nodes.iter().chain(&to.nodes).any(|node| node.as_str() == word)
+            }
+            Culprit::Node(_) | Culprit::Nodes(_) => {
+                self.culprit.nodes().iter().any(|node| node.as_str() == word)
+            }
         };
-        is_culprit || self.parts.service.as_ref().is_some_and(is_service)
+        let service = self.parts.service.as_ref().filter(|_| word != "the");
+        is_culprit || service.is_some_and(|service| service.name.starts_with(word))
     }
 
     fn describe_kind(&self, kind: Kind, names: &Names, tense: Tense) -> String {
