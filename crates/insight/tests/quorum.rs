@@ -52,7 +52,7 @@ fn a_partition_names_the_side_that_has_the_majority() {
             "Only the side with host-0005 and host-0006 can have the etcd majority \
              (2 of 3 members), but this node can't confirm it",
         ),
-        (&[], "or the 4 nodes on the far side are down"),
+        (&[], "stopped reporting are down. Start by checking whether those hosts are up"),
     ] {
         let mut mesh = Mesh::with(members);
         mesh.lose_zone();

@@ -315,7 +315,7 @@ fn nodes_that_are_silent_together_may_be_down_instead_of_cut_off() {
     watch(&mut lab, &mut insight, 5);
     (4..6).for_each(|host| lab.lose(host, Failure::Timeout));
     let report = watch(&mut lab, &mut insight, 30);
-    for said in ["the 2 nodes on the far side are down", "link between"] {
+    for said in ["the 2 nodes that stopped reporting are down", "link between"] {
         assert!(report.verdict.contains(said), "{}", report.verdict);
     }
     assert_ne!(report.open[0].confidence, Confidence::High);

@@ -121,7 +121,7 @@ fn an_impaired_path_is_one_warning_that_names_its_hosts_and_ends() {
     let ping = "ping:10.0.0.9#name=printer";
     let table: [(&str, Effect, Range<usize>, &[&str]); 7] = [
         (DB, LOSS, ALL, &["of packets between all nodes and db", "accept queue"]),
-        (DB, LOSS, 3..HOSTS, &["packets between zone b and db", "path from there"]),
+        (DB, LOSS, 3..HOSTS, &["packets between zone b and db", "network between the two"]),
         (DB, Effect::Drop(0.2), 4..5, &["packets between b4 and db"]),
         (ping, LOSS, ALL, &["packets between all nodes and printer", "rate-limits pings"]),
         (DB, DELAY, 3..HOSTS, &["Round trips between zone b and db", "about 81 ms instead of"]),

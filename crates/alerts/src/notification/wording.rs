@@ -292,7 +292,7 @@ pub(crate) fn add_recovered(incident: &mut IncidentState, headline: &str, all: &
     if !all.iter().all(|component| names_component(headline, component)) {
         let down = all.iter().filter(|component| !matches!(component, Component::Paths(_)));
         let names = down.map(ToString::to_string).collect();
-        incident.text.add_note(format!("This alert covered {}.", full_list(&names)));
+        incident.text.add_note(format!("Working again: {}.", full_list(&names)));
     }
 }
 

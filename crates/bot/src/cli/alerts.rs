@@ -20,8 +20,8 @@ const SHOWN_MAX: usize = 20;
 pub(super) fn list_command() -> Command {
     Command::new("list")
         .about(
-            "List each receiver's open alerts and recent notifications, and why any faults \
-             weren't sent",
+            "List each receiver's open alerts and recent notifications, and explain any \
+             that were held back",
         )
         .args(form_args())
         .args(server_args())

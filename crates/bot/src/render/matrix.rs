@@ -344,11 +344,11 @@ impl Grid {
     /// Explains the cells.
     pub(crate) fn legend(&self) -> &'static str {
         match self.metric.as_str() {
-            "packets" => "Packet loss. A word is an error, ? is no data, ~ is stale.",
-            "loss" => "Failed probes. A word is an error, ? is no data, ~ is stale.",
-            "request" => "Request time in ms. A word is an error, ? is no data, ~ is stale.",
-            "jitter" => "Jitter in ms. A word is an error, ? is no data, ~ is stale.",
-            _ => "Latency in ms. A word is an error, ? is no data, ~ is stale.",
+            "packets" => "Packet loss. Words are errors, ? means no data, ~ means stale.",
+            "loss" => "Failed probes. Words are errors, ? means no data, ~ means stale.",
+            "request" => "Request time in ms. Words are errors, ? means no data, ~ means stale.",
+            "jitter" => "Jitter in ms. Words are errors, ? means no data, ~ means stale.",
+            _ => "Latency in ms. Words are errors, ? means no data, ~ means stale.",
         }
     }
 }
@@ -537,7 +537,7 @@ owl              ~
 from \\ to       …1-34    …2-34
 ip-10-0-1-34        ~        ~
 ip-10-0-2-34        ~        ~
-Latency in ms. A word is an error, ? is no data, ~ is stale.
+Latency in ms. Words are errors, ? means no data, ~ means stale.
 Names are shown without .eu-central-1.compute.internal
 ";
         assert_eq!(grid.table(Some(80)), table);

@@ -106,7 +106,7 @@ impl Services {
         for (number, check) in (1..).zip(&self.checks[..columns]) {
             legend += &format!("[{number}] {check}\n");
         }
-        legend += "Service response time in ms. A word is an error, and a dot is no data.\n";
+        legend += "Service response time in ms. Words are errors, and a dot means no data.\n";
         let (checks, nodes) = (self.checks.len(), self.rows.len());
         if (columns, rows) != (checks, nodes) {
             legend += &format!(
@@ -154,7 +154,7 @@ duck               .    0.80    0.80
 [1] closed:db:23
 [2] http://pay/
 [3] dns:db
-Service response time in ms. A word is an error, and a dot is no data.
+Service response time in ms. Words are errors, and a dot means no data.
 ";
         assert_eq!(services().table(None, None), table);
         assert_eq!(services().below_matrix(Some(80)), format!("\n{table}"));

@@ -1,5 +1,6 @@
 //! Why the confidence is not high.
 
+use crate::format::list;
 use crate::types::facts::Doubt;
 use crate::types::incident::Culprit;
 
@@ -55,6 +56,12 @@ pub(super) fn rival(culprit: Option<&Culprit>) -> String {
                 Some(key) => format!("a fault between all {key}s"),
                 None => "a fault on all paths".to_owned(),
             }
+        }
+        // "Between a and b and the other 5 nodes" wouldn't say where one side ends.
+        Culprit::Groups { from, to, both_ways: true }
+            if from.label.is_none() && from.nodes.len() == 2 && to.is_rest =>
+        {
+            format!("a fault on the paths to and from {}", list(&from.nodes))
         }
         Culprit::Path { .. } | Culprit::Groups { .. } => {
             format!("a fault on the paths {}", super::headline::way(culprit))

@@ -178,7 +178,7 @@ impl Headline<'_> {
             Subkind::NodeRefused => format!("{who} {is} being refused entry to the mesh"),
             Subkind::NodeNotBack => format!(
                 "{who} {} after a restart",
-                tense.verb("didn't come back", "stayed offline")
+                tense.verb("didn't come back", "was slow to come back")
             ),
             Subkind::LargePacketsLost => format!("large packets {way} {are} being dropped"),
             Subkind::ShortBreaks => format!("connections {way} {keep} stalling briefly"),

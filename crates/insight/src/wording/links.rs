@@ -21,7 +21,7 @@ pub(super) fn add(search: &LossSearch, draft: &mut Draft) {
             capitalized(found)
         }
         LossSearch::Unplaced(why) => {
-            format!("The lossy link or router hasn't been identified: {}", reason(why))
+            format!("The loss couldn't be traced to a link or router: {}", reason(why))
         }
     };
     draft.loss_search = Some(sentence + ".");

@@ -293,14 +293,15 @@ fn partition(facts: &BadPairs, groups: &GroupsFacts, pairs: &Pairs) -> Draft {
 
 /// The advice about a partition if no results arrive from the nodes of one side.
 fn silent_side(facts: &BadPairs, silent_nodes: usize) -> Clause {
-    let down = match silent_nodes {
-        1 => "the node on the far side is down".to_owned(),
-        many => format!("the {many} nodes on the far side are down"),
+    let (down, hosts) = match silent_nodes {
+        1 => ("the node that stopped reporting is down".to_owned(), "that host is"),
+        many => (format!("the {many} nodes that stopped reporting are down"), "those hosts are"),
     };
-    let advice = match facts.summary.main_failure() {
+    let either = match facts.summary.main_failure() {
         Some(Failure::Refused) => format!("Either {down}, or a firewall is refusing connections"),
         _ => format!("Either the link between them is down, or {down}"),
     };
+    let advice = format!("{either}. Start by checking whether {hosts} up");
     if silent_nodes == 1 { Clause::Plain(advice) } else { Clause::SideMayBeDown(advice) }
 }
 

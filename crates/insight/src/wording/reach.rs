@@ -86,7 +86,7 @@ pub(super) fn describe_pattern(pattern: &Pattern) -> Draft {
     let state = if pattern.never_worked { "never worked" } else { "been failing" };
     let mut draft = Draft::new(
         format!("{failing} of {all} paths {have} {state}"),
-        format!("This affects connections {}", parts.join("; ")),
+        format!("This affects connections {}", parts.join(", ")),
     );
     draft.has_since = !pattern.never_worked;
     draft.append(match pattern.never_worked {

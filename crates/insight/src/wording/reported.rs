@@ -35,12 +35,12 @@ pub(super) fn describe(problem: &Reported, culprit: &Culprit, now: Wall) -> Draf
         .with_evidence(format!("it was valid until {}", dated(*at))),
         Reported::NameConflict { other } => Draft::new(
             format!("Two running nodes have been using the name {culprit}"),
-            "Rename one of them with --name",
+            format!("One of them is at {other}. Rename either with --name"),
         )
         .with_evidence(format!("the other one is at {other}")),
         Reported::StuckOldBot(reports) => stuck_old_bot(culprit, reports),
-        Reported::JoinTarget { why } => Draft::new(
-            format!("This bot has been unable to join through {culprit}"),
+        Reported::JoinTarget { bot, why } => Draft::new(
+            format!("The bot on {bot} has been unable to join through {culprit}"),
             match why {
                 Some(why) => format!("Check that address in --target. The last attempt failed: {why}"),
                 None => "That address hasn't responded yet. Check that a bot is running there".into(),

@@ -213,7 +213,7 @@ fn hosts(checks: &FailingChecks) -> String {
     match &checks.scope {
         CheckLocation::Service if hosts.len() <= 2 => list(hosts),
         CheckLocation::Service => format!("all {number}"),
-        CheckLocation::AtTimes => "one node after another".to_owned(),
+        CheckLocation::AtTimes => "different nodes at different times".to_owned(),
         CheckLocation::Host if measured == 1 => {
             format!("{}, the only node that checks it,", hosts[0])
         }
@@ -270,7 +270,7 @@ fn advice(checks: &FailingChecks) -> String {
         }
         CheckLocation::Host | CheckLocation::Service => service_advice(first),
         CheckLocation::AtTimes => {
-            "It works in between. Check the service, and any load balancer in front of it"
+            "The service responds between failures. Check its logs, and any load balancer in front of it"
         }
         CheckLocation::Label(_) | CheckLocation::Way => {
             "Check the firewalls and routes between those nodes and the service"

@@ -23,7 +23,8 @@ pub(super) fn findings(stuck: &BTreeSet<&Target>, snapshot: &Snapshot) -> Vec<Fi
             continue;
         }
         let known = JoinProblem::all(snapshot).find(|problem| problem.target == *target);
-        let problem = Reported::JoinTarget { why: known.map(|problem| problem.why) };
+        let why = known.map(|problem| problem.why);
+        let problem = Reported::JoinTarget { bot: snapshot.me.name.clone(), why };
         let culprit = Culprit::Target(target.to_string());
         let finding = Finding::reported(Kind::TargetUnanswered, culprit, problem);
         findings.push(Finding { lasts_min: SETUP_LASTS_MIN, ..finding });

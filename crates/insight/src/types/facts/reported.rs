@@ -23,7 +23,7 @@ pub(crate) enum Reported {
     /// An old bot answers, but leaves calls to join without an answer.
     StuckOldBot(Vec<UnansweredJoins>),
     /// A join target has not admitted this bot, for this reason.
-    JoinTarget { why: Option<String> },
+    JoinTarget { bot: NodeName, why: Option<String> },
     /// No bot answers at an address that this DNS name lists. A node that `left` had the address.
     DnsListing { dns_name: String, left: Option<NodeName> },
     /// The nodes cannot resolve names. So many nodes report whether they can.

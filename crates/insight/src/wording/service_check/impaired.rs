@@ -138,7 +138,7 @@ fn advice(impairment: Impairment, first: &ImpairedCheck, checks: usize) -> Strin
             "The network is fine, so check the server and the services it depends on"
         }
         _ if is_of_path && first.scope != CheckLocation::Service => {
-            "Other nodes aren't affected, so check the path from there"
+            "Other nodes aren't affected, so check the network between the two"
         }
         _ if is_of_path && checks > 1 => "Check the links that they share",
         Impairment::Loss => match kind {
