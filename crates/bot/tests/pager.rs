@@ -138,7 +138,7 @@ fn every_bot_says_who_was_notified_and_exports_the_alert_of_a_cut() {
     let _turn = beside_others();
     let mut company = Company::start(3);
     company.expect_page("has lost contact", |company| {
-        company.bots[1..].iter_mut().for_each(Bot::kill)
+        company.bots[1..].iter_mut().for_each(Bot::kill);
     });
     let id = company.pager.got.lock().unwrap()[0]["incident"]["id"].as_str().unwrap().to_owned();
     // It was off while the message was sent.

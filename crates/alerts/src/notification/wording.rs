@@ -144,7 +144,10 @@ fn is_brief(incident: &IncidentState) -> bool {
 /// A port that's open by mistake follows the course of an outage, but isn't one.
 fn is_outage(incident: &IncidentState) -> bool {
     let is_open_port = incident.checks.iter().any(|check| check.kind() == CheckKind::Closed);
-    incident.course == Course::Outage && !is_open_port
+    // A sender that didn't see the incident, such as the host that was down, only knows its kind.
+    let was_down = incident.subkind.is_none()
+        && matches!(incident.kind, Kind::NodeUnreachable | Kind::BotDown);
+    (incident.course == Course::Outage || was_down) && !is_open_port
 }
 
 fn has_word(headline: &str, name: &str) -> bool {
