@@ -99,8 +99,8 @@ impl Reader {
         member: &MemberView,
         request: Recall,
     ) -> Result<Vec<u8>, RecallError> {
-        let me = self.snapshot.borrow().me.instance;
-        self.recaller.recall(me, member, request).await
+        let snapshot = self.snapshot();
+        self.recaller.recall(snapshot.me.instance, snapshot.now.time, member, request).await
     }
 
     /// Sends a mark to another bot.

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use canary_core::{Instance, MemberView, NodeName, Record};
+use canary_core::{Instance, MemberView, NodeName, Record, Time};
 use tokio::runtime::Handle;
 use tokio::sync::Semaphore;
 
@@ -16,6 +16,10 @@ use crate::transport::Links;
 const UNDER_WAY_MAX: usize = 32;
 /// Time limit for an answer. It is short because a person waits for it.
 const TIMEOUT: Duration = Duration::from_millis(1500);
+/// The limit for a member that this bot's probes haven't reached for [`CUT_OFF_AFTER`]. A query
+/// about a partition asks such members several times, and would otherwise time out itself.
+const CUT_OFF_TIMEOUT: Duration = Duration::from_millis(250);
+const CUT_OFF_AFTER: Duration = Duration::from_secs(10);
 
 /// Why another bot did not answer.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -46,10 +50,14 @@ impl Recaller {
     pub(crate) async fn recall(
         &self,
         from: Instance,
+        now: Time,
         member: &MemberView,
         request: Recall,
     ) -> Result<Vec<u8>, RecallError> {
-        self.ask(&member.record, async move |links, record| {
+        let failing_since = member.pair.failing_since();
+        let is_cut_off = failing_since.is_some_and(|since| now.since(since) >= CUT_OFF_AFTER);
+        let timeout = if is_cut_off { CUT_OFF_TIMEOUT } else { TIMEOUT };
+        self.ask(&member.record, timeout, async move |links, record| {
             links.recall(&record, from, &request).await
         })
         .await
@@ -62,13 +70,16 @@ impl Recaller {
         member: &MemberView,
         mark: Mark,
     ) -> Result<(), RecallError> {
-        self.ask(&member.record, async move |links, record| links.mark(&record, from, &mark).await)
-            .await
+        self.ask(&member.record, TIMEOUT, async move |links, record| {
+            links.mark(&record, from, &mark).await
+        })
+        .await
     }
 
     async fn ask<T: Send + 'static, F>(
         &self,
         record: &Arc<Record>,
+        timeout: Duration,
         call: impl FnOnce(Arc<Links>, Arc<Record>) -> F + Send + 'static,
     ) -> Result<T, RecallError>
     where
@@ -83,14 +94,14 @@ impl Recaller {
         let (links, record) = (Arc::clone(&self.links), Arc::clone(record));
         let asking = self.runtime.spawn(async move {
             let _permit = permit;
-            tokio::time::timeout(TIMEOUT, call(links, record)).await
+            tokio::time::timeout(timeout, call(links, record)).await
         });
         match asking.await {
             Ok(Ok(Ok(answer))) => Ok(answer),
             Ok(Ok(Err(Unanswered::Unimplemented))) => Err(RecallError::None(name.clone())),
             Ok(Ok(Err(Unanswered::Failed(why)))) => Err(unanswered(&why)),
             Ok(Err(_)) => {
-                Err(unanswered(&format!("no response within {} ms", TIMEOUT.as_millis())))
+                Err(unanswered(&format!("no response within {} ms", timeout.as_millis())))
             }
             Err(_) => Err(unanswered("this bot is shutting down")),
         }
