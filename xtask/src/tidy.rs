@@ -196,8 +196,7 @@ fn scripts(root: &Path) -> Vec<String> {
     let of = |extension: &&str| files_below(root, &folders, extension);
     let files = ["js", "mjs", "css", "html"].iter().flat_map(of);
     let mut problems = Vec::new();
-    // uPlot is a library.
-    for path in files.filter(|path| path.file_stem().is_none_or(|name| name != "uplot")) {
+    for path in files.filter(|path| !path.parent().is_some_and(|of| of.ends_with("vendor"))) {
         let shown = path.strip_prefix(root).unwrap_or(&path).display().to_string();
         let text = fs::read_to_string(&path).unwrap_or_default();
         let lines = text.lines().count();

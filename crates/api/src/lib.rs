@@ -2,6 +2,7 @@
 //! state of the mesh itself.
 
 mod config;
+mod dashboard;
 mod etag;
 #[doc(hidden)]
 pub mod fuzz;

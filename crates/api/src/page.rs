@@ -1,62 +1,27 @@
-//! The page for browsers, its files, and the documentation of the API.
+//! The entry page for browsers and other clients, and the documentation of the API.
 //!
 //! All of this is embedded in the program. It needs no token, because it has no data of the mesh.
 //! The page requests the data from API v2 with the token of the user.
 
 use std::fmt::Write as _;
-use std::sync::{Arc, LazyLock};
+use std::sync::Arc;
 
-use axum::extract::{Path, State};
+use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use axum::{Extension, Router};
-use http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header};
+use http::{HeaderMap, HeaderName, HeaderValue, header};
 use serde_json::Value;
 
-use crate::etag::tagged;
 use crate::html::escape;
 use crate::state::Api;
-use crate::v2;
+use crate::{dashboard, v2};
 
 /// The content security policy: scripts, styles and data come only from this bot. Inline styles,
 /// embedded objects and frames are forbidden. The hash allows the one inline script of `index.html`.
 const POLICY: &str = "default-src 'none'; script-src 'self' 'sha256-0NAKjqqMPXYoB/xCVlQHG40q53Et9Mzq41DsImDnRBE='; \
                       style-src 'self'; img-src 'self'; connect-src 'self'; base-uri 'none'; \
                       form-action 'none'; frame-ancestors 'none'";
-
-/// Embeds files of the page by their names.
-macro_rules! parts {
-    ($($name:literal)*) => {
-        &[$(($name, include_str!(concat!("../assets/ui/", $name)))),*]
-    };
-}
-
-/// The files of the page.
-const PARTS: &[(&str, &str)] = parts![
-    "address.js" "app.css" "app.js" "bar.js" "board.js" "bot.js" "chart.js" "check.js" "checks.js"
-    "colours.js" "dom.js" "earlier.js" "errors.js" "failures.js" "follow.js" "grid.js" "happened.js"
-    "headline.js" "icon.svg" "incidents.js" "layout.js" "matrix.js" "missing.js" "names.js" "networks.js"
-    "node.js" "others.js" "paint.js" "pair.js" "panel.js" "places.js" "recent.js" "record.js"
-    "picture.js" "report.js" "route.js" "selection.js" "signin.js" "strip.js" "table.js" "timeline.js"
-    "charts.js" "evidence.js" "incident.js" "markdown.js" "plot.js" "poll.js" "silences.js" "trend.js"
-    "pulse.js" "uplot.css" "uplot.js" "rules.js" "setup.js" "verdict.js" "words.js" "wrapped.js"
-];
-
-/// A part of the path of each file, which changes with the files. So browsers can keep them, and
-/// request none of them when the page is opened again.
-static EDITION: LazyLock<String> = LazyLock::new(|| {
-    let bytes = PARTS.iter().flat_map(|(_, text)| text.bytes());
-    format!("{:016x}", canary_core::stable_hash(bytes))
-});
-
-/// Returns the content type of a file of the page.
-fn content_type(name: &str) -> HeaderValue {
-    HeaderValue::from_static(match name.rsplit('.').next() {
-        Some("css") => "text/css; charset=utf-8",
-        Some("svg") => "image/svg+xml",
-        _ => "text/javascript; charset=utf-8",
-    })
-}
 
 /// An entry in the list of paths outside API v2.
 #[derive(Debug)]
@@ -80,7 +45,7 @@ pub(crate) fn router(has_page: bool) -> Router<Arc<Api>> {
     if !has_page {
         return router;
     }
-    router.route("/ui/{part}", get(part)).route("/ui/{edition}/{part}", get(kept_part))
+    router.route("/ui/{*path}", get(dashboard::file))
 }
 
 /// The page for browsers, and a short text for other clients.
@@ -90,8 +55,7 @@ pub(crate) async fn index(
     headers: HeaderMap,
 ) -> Response {
     if api.has_page && is_wanted(&headers) {
-        let html = include_str!("../assets/ui/index.html");
-        return page(html.replace("=\"ui/", &format!("=\"ui/{}/", *EDITION)));
+        return page(dashboard::index());
     }
     words(&list).into_response()
 }
@@ -134,23 +98,6 @@ fn page(html: String) -> Response {
         (header::CACHE_CONTROL, HeaderValue::from_static("no-cache")),
     ];
     (headers, html).into_response()
-}
-
-async fn part(Path(name): Path<String>, headers: HeaderMap) -> Response {
-    let Some((_, text)) = PARTS.iter().find(|(part, _)| *part == name) else {
-        return (StatusCode::NOT_FOUND, "the dashboard has no such file\n").into_response();
-    };
-    tagged(&headers, content_type(&name), *text)
-}
-
-async fn kept_part(Path((edition, name)): Path<(String, String)>, headers: HeaderMap) -> Response {
-    let mut response = part(Path(name), headers).await;
-    // During an upgrade, a load balancer may send the request to a bot with other files.
-    if edition == *EDITION && response.status() == StatusCode::OK {
-        let kept = HeaderValue::from_static("public, max-age=31536000, immutable");
-        response.headers_mut().insert(header::CACHE_CONTROL, kept);
-    }
-    response
 }
 
 async fn docs_style() -> Response {

@@ -49,7 +49,7 @@ use crate::etag::{JSON, tagged};
 use crate::json::Problem;
 use crate::state::Api;
 use live::Live;
-use questions::Questions;
+use questions::Budgets;
 pub(crate) use response::{BODY_BYTES_MAX, refuse};
 
 /// The OpenAPI document of API v2.
@@ -60,7 +60,7 @@ pub const OPENAPI: &str = include_str!("../../../docs/openapi.json");
 struct HandlerState {
     api: Arc<Api>,
     live: Arc<Live>,
-    questions: Questions,
+    budgets: Budgets,
     lists: pairs::Lists,
 }
 
@@ -76,9 +76,9 @@ impl FromRef<HandlerState> for Arc<Live> {
     }
 }
 
-impl FromRef<HandlerState> for Questions {
+impl FromRef<HandlerState> for Budgets {
     fn from_ref(state: &HandlerState) -> Self {
-        state.questions.clone()
+        state.budgets.clone()
     }
 }
 
@@ -89,11 +89,12 @@ impl FromRef<HandlerState> for pairs::Lists {
 }
 
 /// Every endpoint.
-fn endpoints() -> [(&'static str, MethodRouter<HandlerState>); 27] {
+fn endpoints() -> [(&'static str, MethodRouter<HandlerState>); 28] {
     [
         ("/api/v2/verdict", get(incidents::verdict)),
         ("/api/v2/incidents", get(incidents::incidents)),
         ("/api/v2/incidents/{id}", get(incident::incident)),
+        ("/api/v2/incidents/{id}/chart", get(chart::incident_chart)),
         ("/api/v2/incidents/{id}/export", get(export::export)),
         ("/api/v2/incidents/{id}/route", get(incident::incident_route)),
         ("/api/v2/mesh", get(mesh::mesh)),
@@ -126,9 +127,8 @@ pub(crate) fn router(api: Arc<Api>, live: Arc<Live>) -> Router<Arc<Api>> {
     let router = endpoints()
         .into_iter()
         .fold(Router::new(), |router, (path, handler)| router.route(path, handler));
-    let questions = Questions::new(Arc::clone(&api.source) as _);
-    let router =
-        router.with_state(HandlerState { api, live, questions, lists: pairs::Lists::new() });
+    let budgets = Budgets::new(Arc::clone(&api.source) as _);
+    let router = router.with_state(HandlerState { api, live, budgets, lists: pairs::Lists::new() });
     router.layer(axum::middleware::from_fn(response::negotiate))
 }
 

@@ -33,7 +33,7 @@ async function look(colorScheme) {
   });
   const shows = (id, text) => page.locator(id, { hasText: text }).waitFor({ timeout: 60_000 });
   await page.goto(url);
-  await shows("#legend", shape === "tiers" ? "not required" : "as usual");
+  await shows("#legend", shape === "tiers" ? "Not required" : "Normal");
   await shows("#rules", shape === "tiers" ? "tier=cache" : "role=hub");
   await page.screenshot({ path: `${picture}-${colorScheme}.png` });
   const { working, failed } = await page.evaluate(survey);

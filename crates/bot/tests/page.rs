@@ -1,4 +1,4 @@
-//! Tests the page in a real browser with real bots.
+//! Tests the dashboard in a real browser with real bots.
 
 use std::net::SocketAddr;
 use std::process::Command;
@@ -7,9 +7,10 @@ use crate::support::kernel;
 use crate::support::pki::Directory;
 use crate::support::tools::{Running, node_with, program, said};
 use crate::support::zones::{Zones, on_link};
-use crate::support::{Bot, TOKEN, alone, free_ports, mesh_of, plans};
+use crate::support::{Bot, TOKEN, alone, free_ports, mesh_of, plans_with};
 
 const SCRIPT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/page/page.mjs");
+const OPERATOR_TOKEN: &str = "a-token-of-an-operator";
 
 /// Starts nginx with three kinds of proxies in front of the API: a single sign-on that requires a
 /// cookie, a proxy with a password, and one that buffers responses, drops the bot's own headers and
@@ -60,7 +61,9 @@ mod exclusive {
         else {
             return;
         };
-        let mut plans = plans(5);
+        let directory = Directory::new();
+        let operators = directory.write("operators", OPERATOR_TOKEN);
+        let mut plans = plans_with(5, &["--operator-token-file", &operators]);
         plans[1].name = "victim".to_owned();
         plans[3].name = "<img src=x onerror=alert(1)>".to_owned();
         for (index, plan) in plans.iter_mut().enumerate() {
@@ -69,7 +72,6 @@ mod exclusive {
             plan.add(&["--label", if index == 0 { "constructor=x" } else { "__proto__=y" }]);
         }
         let bots = mesh_of(&plans);
-        let directory = Directory::new();
         let (_nginx, proxies) = proxies(&mut nginx, bots[0].api(), &directory);
         let pictures = std::env::temp_dir().join(format!("canary-page-{}", std::process::id()));
         std::fs::create_dir_all(&pictures).unwrap();
@@ -78,6 +80,7 @@ mod exclusive {
             "bots": bots.iter().map(bot).collect::<Vec<_>>(),
             "proxies": proxies,
             "token": TOKEN,
+            "operator": OPERATOR_TOKEN,
             "chrome": chrome.get_program().to_str().unwrap(),
             "pictures": pictures,
         });

@@ -5,7 +5,7 @@ use std::process::Command;
 use std::time::{Duration, Instant, SystemTime};
 
 use crate::support::kernel;
-use crate::support::lab::Lab;
+use crate::support::lab::{Lab, inside};
 use crate::support::pki::Directory;
 use crate::support::{
     Bot, Plan, beside_others, eventually, get_json, mesh, mesh_of, patience, plans, secs, settle,
@@ -171,6 +171,29 @@ fn after_a_partition_both_sides_of_every_second_are_in_the_record() {
     assert!(events.to_string().contains("path_failed"), "{events:#}");
     let is_marked = || bots.iter().all(|bot| has_mark(bot, "deploy 120"));
     eventually!(patience(secs(40)), is_marked);
+}
+
+#[test]
+#[ignore = "full tier: waits for a minute or more"]
+fn a_partition_can_be_exported_while_it_lasts() {
+    let _turn = beside_others();
+    if kernel::lacks(&[kernel::FIREWALL]) {
+        return;
+    }
+    let Some(lab) = Lab::build(5) else { return };
+    let bots = lab.mesh();
+    // host-3 still reaches both sides, so every node stays alive and is asked for its records.
+    for host in &lab.hosts[..2] {
+        for other in [4, 5] {
+            assert!(inside(host, &format!("iptables -A INPUT -s {} -j DROP", lab.address(other))));
+        }
+    }
+    let open = || get_json(bots[0].api(), "/api/v2/incidents").unwrap()["incidents"][0].clone();
+    eventually!(patience(secs(60)), || open()["pairs"]["explained"] == 8, "{}", open());
+    let id = open()["id"].as_str().unwrap().to_owned();
+    // The command gives up after 10 s.
+    let export = || bots[0].ask(&["export", &id]).1;
+    eventually!(patience(secs(30)), || export().contains("<h3>Failed probes</h3>"), "{}", export());
 }
 
 #[test]

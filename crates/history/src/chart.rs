@@ -56,11 +56,11 @@ impl Steps {
         Self { minutes, length: count.div_ceil(POINTS_MAX) }
     }
 
-    /// One direction of a pair. It also carries the answers to the probes of the way `back`.
-    pub fn of_direction(&self, there: &History, back: &History) -> Vec<Step> {
-        let mut backs = self.divide([back]);
+    /// One direction of some pairs. It also carries the answers to the probes of the way `back`.
+    pub fn of_direction(&self, there: &[History], back: &[History]) -> Vec<Step> {
+        let mut backs = self.divide(back);
         let mut steps = Vec::new();
-        for (at, own) in self.divide([there]) {
+        for (at, own) in self.divide(there) {
             let back = backs.remove(&at).unwrap_or_default();
             let has_direction = own.iter().chain(&back).any(|sample| sample.lost != [0; 2]);
             let lost = match has_direction {

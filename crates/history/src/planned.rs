@@ -39,7 +39,7 @@ pub struct Outage {
 }
 
 /// The silences of a period, and the outages of the pairs that they cover.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct Planned {
     silences: BTreeMap<NodeName, Vec<Maintenance>>,
     outages: Vec<Outage>,

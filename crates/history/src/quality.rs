@@ -24,6 +24,7 @@ use crate::sample::lost_share;
 use crate::seconds::{Seconds, minutes};
 use crate::spans::{Spans, Times, later, overlap};
 use crate::summary::{Counts, SUMMARY_MINUTES, States, Summary};
+use crate::totals::Totals;
 use crate::worst_pair::{Trouble, WorstPairs};
 use crate::zones::{Medians, Zones};
 
@@ -320,16 +321,15 @@ impl Quality {
         backs.iter().for_each(|(other, back)| self.count([source, other], back, &[]));
     }
 
-    /// Adds all days of the paths to a service, which is the second side under its `target_name`.
-    pub fn add_paths(&mut self, paths: &[CheckHistory]) {
-        for minutes in self.days() {
-            for path in paths {
-                let source =
-                    Source { name: path.source.clone(), target: None, minutes: minutes.clone() };
-                self.add(&source, Summary::of_service(&minutes, path));
-            }
-            self.end_day();
+    /// Adds one of the [`days`](Self::days) of the paths to a service, and ends it. The service is
+    /// the second side, under its `target_name`.
+    pub fn add_day_of_paths(&mut self, minutes: &RangeInclusive<Minute>, paths: &[CheckHistory]) {
+        for path in paths {
+            let source =
+                Source { name: path.source.clone(), target: None, minutes: minutes.clone() };
+            self.add(&source, Summary::of_service(minutes, path));
         }
+        self.end_day();
     }
 
     /// Ends a day, after the summaries of all sources.
@@ -337,6 +337,7 @@ impl Quality {
         for (target, sources) in std::mem::take(&mut self.waiting) {
             sources.iter().for_each(|(source, runs)| self.count([source, &target], runs, &[]));
         }
+        self.zones.end_day();
         self.figures.any_down += take_count(&mut self.any_down);
         self.figures.any_measured += take_count(&mut self.any_measured);
         self.day = self.day.plus(SUMMARY_MINUTES.into());
@@ -410,8 +411,20 @@ impl Quality {
         self.worst_pairs.add(pair, Trouble { down, broken, ..Trouble::default() });
         if let Some(zones) = self.zones.of(pair) {
             let path_down = down.as_secs() - (self.figures.host_down - before.host_down);
-            zones.measured += self.figures.up - before.up + path_down;
+            zones.add_measured(self.figures.up - before.up + path_down);
             zones.unavailable += Duration::from_secs(path_down) + broken;
+        }
+    }
+
+    /// The sums over the days that have ended.
+    pub fn totals(&self) -> Totals {
+        let Figures { up, down, broken, ways, .. } = self.figures;
+        Totals {
+            measured_seconds: up + down,
+            covered_seconds: self.figures.any_measured,
+            unavailable: Duration::from_secs(down) + broken,
+            answered: ways.iter().map(|way| way.attempts.saturating_sub(way.failures)).sum(),
+            lost: [0, 1].map(|way| self.figures.lost(way).0),
         }
     }
 

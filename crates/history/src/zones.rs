@@ -7,6 +7,7 @@ use canary_core::{LatencyCode, NodeName};
 
 use crate::sample::lost_share;
 use crate::summary::Counts;
+use crate::totals::Totals;
 
 /// Sums up pairs by the zones of their nodes.
 #[derive(Debug, Default)]
@@ -22,7 +23,10 @@ pub struct Zones {
 #[derive(Debug, Default)]
 pub struct ZoneFigures {
     /// The seconds in which a pair was up or down, summed over all pairs, without the outages of hosts.
-    pub(crate) measured: u64,
+    measured: u64,
+    /// The seconds of the best-measured pair of each day that has ended, and of the current day.
+    covered: u64,
+    covered_today: u64,
     /// The part of them in which it was down or had a short break.
     pub(crate) unavailable: Duration,
     counts: Counts,
@@ -64,6 +68,12 @@ impl Zones {
         figures.lost[1 - forward] += counts.lost[1];
     }
 
+    pub(crate) fn end_day(&mut self) {
+        for figures in self.figures.values_mut() {
+            figures.covered += std::mem::take(&mut figures.covered_today);
+        }
+    }
+
     /// All pairs of zones with a record, sorted by their names.
     pub fn all(&self) -> impl Iterator<Item = ([&str; 2], &ZoneFigures)> {
         self.figures.iter().map(|(key, figures)| (key.map(|at| self.names[at].as_str()), figures))
@@ -71,6 +81,23 @@ impl Zones {
 }
 
 impl ZoneFigures {
+    /// Adds the seconds in which one pair was measured on the current day.
+    pub(crate) fn add_measured(&mut self, seconds: u64) {
+        self.measured += seconds;
+        self.covered_today = self.covered_today.max(seconds);
+    }
+
+    /// The sums so far.
+    pub fn totals(&self) -> Totals {
+        Totals {
+            measured_seconds: self.measured,
+            covered_seconds: self.covered,
+            unavailable: self.unavailable,
+            answered: self.counts.attempts.saturating_sub(self.counts.failures),
+            lost: self.lost,
+        }
+    }
+
     /// `None` if nothing was measured.
     pub fn availability(&self) -> Option<f64> {
         (self.measured > 0).then(|| 1.0 - self.unavailable.as_secs_f64() / self.measured as f64)

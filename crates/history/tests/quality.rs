@@ -259,7 +259,10 @@ fn service_after_gap(changes: &[(u64, Option<Failure>, bool)]) -> (u64, u64) {
         }));
     }
     let mut quality = quality([&["a"], &[target.as_str()]], 0..60_000);
-    quality.add_paths(&[CheckHistory::of(&records, &name("a"), &check)]);
+    let paths = [CheckHistory::of(&records, &name("a"), &check)];
+    for day in quality.days() {
+        quality.add_day_of_paths(&day, &paths);
+    }
     let Figures { down, up, .. } = quality.figures();
     (down, up)
 }

@@ -10,6 +10,9 @@ const DAYS_MAX: u32 = 60;
 /// Questions that read more than they were admitted for share so many more.
 const SPARE_DAYS_MAX: u32 = 48;
 
+/// Dashboards have a budget of their own. It has room for a month of one path, and two small queries.
+const DASHBOARD_DAYS_MAX: u32 = 40;
+
 /// The memory for all questions, in days of one pair.
 #[derive(Clone, Debug)]
 pub struct MemoryBudget {
@@ -27,6 +30,13 @@ impl Default for MemoryBudget {
 }
 
 impl MemoryBudget {
+    /// A separate budget for dashboards, so that open tabs can't use up this one. The spare days are shared.
+    #[must_use]
+    pub fn for_dashboards(&self) -> Self {
+        let admitted = Arc::new(Semaphore::new(DASHBOARD_DAYS_MAX as usize));
+        Self { admitted, spare: Arc::clone(&self.spare) }
+    }
+
     /// Admits a question. `None` if too many are under way.
     pub fn admit(&self, days: u32) -> Option<Permit> {
         let admitted = Arc::clone(&self.admitted).try_acquire_many_owned(days).ok()?;

@@ -1,6 +1,10 @@
 //! Latency and loss of a pair or a service over time.
 
+pub mod incident;
+
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Display;
+use std::slice;
 
 use canary_core::{NodeName, Wall};
 use canary_history::{CheckHistory, History, Step, Steps, Times, Wanted, zone};
@@ -69,6 +73,10 @@ impl Drawing {
                 return Err(QueryError::NotFound(detail));
             }
         }
+        Ok(self.finish(service.as_ref()))
+    }
+
+    fn finish(mut self, service: Option<&Service>) -> Chart {
         self.lines.retain(|line| !line.points.is_empty());
         let mut silences = Vec::new();
         for PastSilence { whole, reason, .. } in &self.silences {
@@ -78,7 +86,7 @@ impl Drawing {
                 reason: reason.clone(),
             }));
         }
-        Ok(Chart {
+        Chart {
             check: service.map(|service| service.check.to_string()),
             from: time(self.layout.period.start),
             to: time(self.layout.period.end),
@@ -87,13 +95,12 @@ impl Drawing {
             zones_left_out: self.zones_left_out,
             incidents: self.episodes.into_iter().map(|of| brief(of, &self.silences)).collect(),
             silences,
-        })
+        }
     }
 
     async fn add_pair(&mut self, [source, target]: [NodeName; 2]) -> Result<(), QueryError> {
         let (there, back) =
             tokio::join!(self.direction(&source, &target), self.direction(&target, &source));
-        let mut ends = Vec::new();
         for (from, to, own, other) in
             [(&source, &target, &there, &back), (&target, &source, &back, &there)]
         {
@@ -101,17 +108,26 @@ impl Drawing {
             if node.is_none() && there.samples.is_empty() && back.samples.is_empty() {
                 return Err(unknown(from.as_str()));
             }
-            ends.extend(node);
-            self.lines.push(ChartLine {
-                label: format!("{from} → {to}"),
-                points: points(self.steps.of_direction(own, other)),
-                server_points: Vec::new(),
-                look_up_points: Vec::new(),
-            });
+            self.add_direction([from, to], slice::from_ref(own), slice::from_ref(other));
         }
+        let ends = [&source, &target].map(|name| self.layout.node(name, self.layout.period.end));
         self.episodes.retain(|episode| episode.concerns(source.as_str(), target.as_str()));
-        self.silences.retain(|silence| ends.iter().any(|node| silence.covers_node(node)));
+        self.silences.retain(|silence| ends.iter().flatten().any(|node| silence.covers_node(node)));
         Ok(())
+    }
+
+    fn add_direction(
+        &mut self,
+        [from, to]: [impl Display; 2],
+        there: &[History],
+        back: &[History],
+    ) {
+        self.lines.push(ChartLine {
+            label: format!("{from} → {to}"),
+            points: points(self.steps.of_direction(there, back)),
+            server_points: Vec::new(),
+            look_up_points: Vec::new(),
+        });
     }
 
     async fn direction(&self, source: &NodeName, target: &NodeName) -> History {
@@ -149,7 +165,7 @@ impl Drawing {
                 self.layout.node(name, self.layout.period.end).and_then(|of| zone(&of.labels));
             zones.entry(zone).or_default().insert(name.clone(), stay.clone());
         }
-        let rest = if zones.len() == 1 { "all hosts" } else { "no zone" };
+        let rest = if zones.len() == 1 { "all nodes" } else { "no zone" };
         let mut labelled = Vec::new();
         for (zone, nodes) in zones {
             labelled

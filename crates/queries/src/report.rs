@@ -1,5 +1,6 @@
 //! How good the network was: between two nodes, between two groups, or in the whole mesh.
 
+mod bars;
 mod hosts;
 mod service_check;
 pub mod whole_mesh;
@@ -14,6 +15,7 @@ use canary_history::{
 use canary_insight::{Subkind, format};
 use futures_util::{StreamExt as _, stream};
 
+use self::bars::Bars;
 use crate::error::QueryError;
 use crate::incidents::{OPEN_BEFORE, events_of, incidents_of};
 use crate::json::{
@@ -201,6 +203,7 @@ async fn of_pairs(
     let days = quality.days();
     let all = days.iter().map(|day| quality.sources(day).len()).sum();
     let mut done = 0;
+    let mut bars = Bars::default();
     for day in days {
         let whole_day = day.start().start()..day.end().plus(1).start();
         quality.set_breaks(pulse.stalls(&nodes, &whole_day, layout));
@@ -213,6 +216,7 @@ async fn of_pairs(
             progress(ReportProgress { done, all });
         }
         quality.end_day();
+        bars.add_day(&quality, &day, &layout.period);
     }
     let figures = quality.figures();
     if figures.up > 0 && figures.down == 0 && figures.ways.iter().all(|way| way.failures == 0) {
@@ -231,7 +235,8 @@ async fn of_pairs(
             .collect(),
         path_availability_ratio: lost.path_availability(&figures),
         hosts: lost.rows(),
-        zones: zone_rows(quality.zones()),
+        zones: zone_rows(quality.zones(), &mut bars),
+        bars: bars.take_overall(),
         incident_gaps,
         away: away(&snapshot, &nodes),
         worst_pair: quality.worst_pair().map(|(nodes, trouble)| pair(nodes, trouble)),
@@ -287,13 +292,14 @@ fn zones_of(nodes: &BTreeSet<NodeName>, layout: &Layout) -> Zones {
 }
 
 /// A single row would repeat the whole report.
-fn zone_rows(zones: &Zones) -> Vec<ReportZones> {
+fn zone_rows(zones: &Zones, bars: &mut Bars) -> Vec<ReportZones> {
     let rows = zones.all().map(|(names, figures)| ReportZones {
         zones: names.map(str::to_owned).into(),
         availability_ratio: figures.availability(),
         median_seconds: figures.median().map(|median| median.as_secs_f64()),
         loss_ratio: figures.loss(),
         losses: zone_losses(names, figures),
+        bars: bars.take_zones(names),
     });
     if zones.all().count() > 1 { rows.collect() } else { Vec::new() }
 }

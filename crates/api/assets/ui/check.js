@@ -9,7 +9,7 @@
   function note(event) {
     var target = event.target || {};
     if (target.src || target.href) missing = target.src || target.href;
-    else if (!trouble) trouble = "This page has an error: " + event.message + ". Reload the page.";
+    else if (!trouble) trouble = "The dashboard hit an error: " + event.message + ". Reload it.";
   }
   function show(words) {
     var notice = document.getElementById("broken");
@@ -25,8 +25,8 @@
     if (document.documentElement.getAttribute("data-runs")) return;
     var hasModules = "noModule" in HTMLScriptElement.prototype;
     var hasMethods = Object.hasOwn && Array.prototype.at && Element.prototype.replaceChildren;
-    var old = "This browser is too old for this page. ";
-    var newer = "Use Chrome or Edge 109, Firefox 115, Safari 16.4, or a later one.";
+    var old = "This browser is too old for the dashboard. ";
+    var newer = "Use Chrome or Edge 109, Firefox 115, Safari 16.4 or later.";
     if (!hasModules || !hasMethods || !(missing || trouble)) {
       show(old + newer);
     } else if (missing && reloads < RELOADS_MAX) {
@@ -36,7 +36,7 @@
         location.reload();
       }, 500);
     } else {
-      show(missing ? "A part of this page did not load: " + missing + ". Reload it." : trouble);
+      show(missing ? "Part of the dashboard didn't load: " + missing + ". Reload it." : trouble);
     }
   });
 })();

@@ -401,6 +401,7 @@ async fn every_question_about_the_past_needs_room_until_its_answer_is_sent() {
     }
     for path in [
         "incidents/00000000000000aa/route",
+        "incidents/00000000000000aa/chart",
         "incidents/00000000000000aa/export",
         "incidents?at=22:04",
         "incidents?from=22:00",
@@ -415,6 +416,42 @@ async fn every_question_about_the_past_needs_room_until_its_answer_is_sent() {
     api.get("/api/v2/verdict").await;
     drop(unread);
     api.get("/api/v2/report").await;
+}
+
+#[tokio::test]
+async fn dashboards_cant_use_up_the_room_for_other_queries() {
+    let api = api();
+    let from_dashboard = || request("/api/v2/events?from=22:00").header("canary-priority", "low");
+    let mut unread = Vec::new();
+    for _ in 0..40 {
+        unread.push(api.send(from_dashboard()).await);
+    }
+    assert_eq!(unread[0].status(), StatusCode::OK);
+    assert_eq!(unread[39].status(), StatusCode::TOO_MANY_REQUESTS);
+    api.get("/api/v2/report").await;
+    api.get("/api/v2/history?source=duck&target=owl&from=-30d").await;
+}
+
+#[tokio::test]
+async fn a_report_has_a_bar_for_each_day_and_a_day_without_data_has_no_availability() {
+    let report = api().get("/api/v2/report?from=2023-11-12").await;
+    let bars = report["bars"].as_array().unwrap();
+    let availability = Vec::from_iter(bars.iter().map(|bar| bar["availability_ratio"].as_f64()));
+    assert_eq!(availability, [None, None, report["availability_ratio"].as_f64()]);
+    assert_eq!(bars[2]["from"], "2023-11-14T00:00:00.000Z");
+
+    let relative = api().get("/api/v2/report?from=-2d").await;
+    assert_eq!(relative["bars"].as_array().unwrap().len(), 2, "{:#}", relative["bars"]);
+}
+
+#[tokio::test]
+async fn a_zone_with_few_measurements_has_its_own_coverage() {
+    let api = api_after(&[mesh_of(2_400, &THEN)]);
+    without_goose(&api, ago(2_400)..ago(1_100));
+    let report = api.get("/api/v2/report?from=21:40&to=22:00").await;
+    let zones = report["zones"].as_array().unwrap();
+    let coverage = Vec::from_iter(zones.iter().map(|of| of["bars"][0]["measured_ratio"].as_f64()));
+    assert_eq!(coverage, [Some(1.0), Some(0.25)], "{zones:#?}");
 }
 
 /// Removes the measurements from and to the goose in a period.

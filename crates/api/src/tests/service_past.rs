@@ -256,3 +256,64 @@ async fn the_chart_of_a_pair_puts_lost_answers_on_the_way_back() {
     let month = api.get("/api/v2/chart?source=owl&target=duck&from=-31d").await;
     assert_eq!(month["step_seconds"], 112 * 60);
 }
+
+const INCIDENT: &str = "/api/v2/incidents/00000000000000aa";
+
+fn path_incident(kind: &str, minutes: Range<i64>) -> Value {
+    stored_incident(json!({
+        "kind": kind,
+        "culprit": { "type": "path", "source": "owl", "target": "duck", "both_ways": true },
+        "since": time(minutes.start), "opened_at": time(minutes.start), "closed_at": time(minutes.end),
+        "pairs": { "sources": ["owl"], "targets": ["duck"], "both_ways": true, "explained": 2, "contradicting": 0 },
+    }))
+}
+
+#[tokio::test]
+async fn the_chart_and_the_export_of_a_loss_start_with_the_lossy_direction() {
+    for (lost, direction) in [([8, 0], "owl → duck"), ([0, 8], "duck → owl")] {
+        let api = api_with(&[]);
+        api.measure("owl", "duck", -40..0, -25..-20, Sample { losses: 8, lost, ..WORKS });
+        api.measure("duck", "owl", -40..0, 0..0, WORKS);
+        api.note(-20, "incident_closed", "incident", &path_incident("path_lossy", -25..-20));
+
+        let chart = api.get(&format!("{INCIDENT}/chart")).await;
+        assert_eq!(chart["metrics"], json!(["loss", "latency"]));
+        assert_eq!(chart["lines"][0]["label"], direction);
+        let html = text_of(api.send(request(&format!("{INCIDENT}/export"))).await).await;
+        for part in [direction, "<h3>Packet loss</h3>", ">0%</span>", "Time (UTC)"] {
+            assert!(html.contains(part), "{part}: {html}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn an_export_names_no_source_until_the_measurements_show_the_loss() {
+    let api = api_with(&[]);
+    api.note(-20, "incident_closed", "incident", &path_incident("path_lossy", -25..-20));
+    let html = text_of(api.send(request(&format!("{INCIDENT}/export"))).await).await;
+    assert!(html.contains("Affected host") && !html.contains("Source"), "{html}");
+}
+
+#[tokio::test]
+async fn an_incident_is_charted_in_the_metric_that_shows_its_fault() {
+    for (incident, metric) in [
+        (path_incident("path_failing", -25..-20), "failures"),
+        (path_incident("path_slow", -25..-20), "latency"),
+        (incident(-25..-20, "owl", None), "failures"),
+    ] {
+        let api = api_with(&[DB]);
+        api.note(-20, "incident_closed", "incident", &incident);
+        let chart = api.get(&format!("{INCIDENT}/chart")).await;
+        assert_eq!(chart["metrics"][0], metric, "{incident}");
+    }
+}
+
+#[tokio::test]
+async fn a_service_has_hourly_bars_and_an_hour_without_data_has_no_availability() {
+    let api = api_with(&[DB]);
+    api.measure("owl", DB, -73..0, -43..-28, FAILS);
+    let report = api.get("/api/v2/report?target=db&from=20:00&to=22:10").await;
+    let bars = report["bars"].as_array().unwrap();
+    let availability = Vec::from_iter(bars.iter().map(|bar| bar["availability_ratio"].as_f64()));
+    assert_eq!(availability, [None, Some(0.75), Some(1.0)], "{report:#}");
+}

@@ -16,8 +16,8 @@ async fn the_page_is_for_browsers_and_can_be_left_out() {
     // page names every module, so that a browser requests all of them at once.
     let mut size = 0;
     let parts: Vec<_> = page.split('"').filter(|part| part.starts_with("ui/")).collect();
-    let folder = parts[0].rsplit_once('/').unwrap().0;
-    for part in parts.iter().copied().chain([&*format!("{folder}/uplot.js")]) {
+    let folder = parts[0].strip_suffix("/icon.svg").unwrap();
+    for part in parts.iter().copied().chain([&*format!("{folder}/vendor/uplot.js")]) {
         let compressed = Request::get(format!("/{part}")).header(header::ACCEPT_ENCODING, "gzip");
         let compressed = api.send(compressed).await;
         assert_eq!(compressed.status(), StatusCode::OK, "{part}");
@@ -26,10 +26,14 @@ async fn the_page_is_for_browsers_and_can_be_left_out() {
         assert!(cached.ends_with("immutable"), "{part}: {cached}");
         size += bytes(compressed).await.len();
         let text = text_of(api.send(Request::get(format!("/{part}"))).await).await;
-        for import in text.split(" from \"./").skip(1) {
-            let module = import.split('"').next().unwrap();
-            let path = format!("{folder}/{module}");
-            assert!(parts.contains(&&*path), "index.html does not name {module}");
+        let own_folder = part.rsplit_once('/').unwrap().0;
+        for import in text.lines().filter(|line| line.starts_with("import ")) {
+            let module = import.split('"').nth(1).unwrap();
+            let path = match module.strip_prefix("../") {
+                Some(module) => format!("{folder}/{module}"),
+                None => format!("{own_folder}/{}", module.trim_start_matches("./")),
+            };
+            assert!(parts.contains(&&*path), "{part} imports {module}, which isn't served");
         }
     }
     assert!(size < 150_000, "{size}");
@@ -54,7 +58,7 @@ fn the_page_knows_every_kind_of_failure() {
          export const FAILURES = [\n{names}];\n"
     );
     assert!((0..).zip(Failure::ALL).all(|(code, failure)| failure.code() == code));
-    golden_text("../../assets/ui/failures.js", text);
+    golden_text("../../assets/ui/data/failures.js", text);
 }
 
 #[tokio::test]

@@ -1,19 +1,22 @@
-//! Latency and loss of a pair or a service over time.
+//! Latency and loss of a pair, a service or an incident over time.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use axum::extract::rejection::QueryRejection;
-use axum::extract::{Query, State};
+use axum::extract::rejection::{PathRejection, QueryRejection};
+use axum::extract::{Path, Query, State};
 use axum::response::Response;
-use canary_queries::chart::draw;
+use canary_queries::chart::{draw, incident};
 use canary_queries::nodes::unknown;
-use canary_queries::reading::days;
+use canary_queries::reading::{DAYS_MIN, days};
+use canary_queries::service_name::Service;
 use http::HeaderMap;
 use serde::Deserialize;
 #[cfg(test)]
 use utoipa::IntoParams;
 
 use super::history::USUAL_PERIOD;
+use super::incident::search::find_in_own_network;
 use super::period::period_of;
 use super::questions::Questions;
 use super::response::answer;
@@ -52,7 +55,7 @@ pub(crate) struct Filter {
 ))]
 pub(crate) async fn chart(
     State(api): State<Arc<Api>>,
-    State(questions): State<Questions>,
+    questions: Questions,
     headers: HeaderMap,
     filter: Result<Query<Filter>, QueryRejection>,
 ) -> Result<Response, Problem> {
@@ -64,4 +67,51 @@ pub(crate) async fn chart(
         Ok(answer(&headers, &draw(reading, source, &target, period).await?))
     };
     questions.ask(days(period), work).await
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[cfg_attr(test, derive(IntoParams))]
+#[cfg_attr(test, into_params(parameter_in = Query))]
+#[serde(deny_unknown_fields)]
+pub(crate) struct IncidentFilter {
+    /// If the incident has recurred, selects the one that was open within two minutes of this time.
+    /// Default: the latest.
+    #[cfg_attr(test, param(example = "now"))]
+    time: Option<String>,
+    /// If the incident is about several services, the one to chart. Default: the first.
+    target: Option<String>,
+}
+
+/// The measurements behind an incident, with some time before and after it.
+///
+/// For paths, there's a line for each direction, which combines up to nine of them.
+#[cfg_attr(test, utoipa::path(
+    get,
+    path = "/api/v2/incidents/{id}/chart",
+    params(("id" = String, Path, description = "The id of the incident or of its alert."), IncidentFilter),
+    responses(
+        (status = 200, body = crate::schemas::json::IncidentChart),
+        (status = 404, body = Problem, content_type = "application/problem+json", description = "No bot that was asked has a record of this incident."),
+        crate::v2::views::Refusals
+    )
+))]
+pub(crate) async fn incident_chart(
+    State(api): State<Arc<Api>>,
+    questions: Questions,
+    headers: HeaderMap,
+    id: Result<Path<String>, PathRejection>,
+    filter: Result<Query<IncidentFilter>, QueryRejection>,
+) -> Result<Response, Problem> {
+    let (Path(id), Query(IncidentFilter { time, target })) = (id?, filter?);
+    let snapshot = api.source.snapshot();
+    let which = super::incident::Filter::near(time).which(snapshot.now.wall)?;
+    let service = match target {
+        Some(name) => Service::called(&name, &BTreeSet::new(), &snapshot)?,
+        None => None,
+    };
+    let work = |reading| async move {
+        let (reading, found) = find_in_own_network(reading, &*api.source, &id, which).await?;
+        Ok(answer(&headers, &incident::draw(reading, &found.episode, service.as_ref()).await))
+    };
+    questions.ask(DAYS_MIN, work).await
 }

@@ -66,7 +66,7 @@ const AFTER_MAX: u64 = (1 << 53) - 1;
 #[cfg_attr(test, utoipa::path(get, path = "/api/v2/events", params(Filter), responses((status = 200, body = crate::schemas::json::Events), super::views::Refusals)))]
 pub(super) async fn events(
     State(api): State<Arc<Api>>,
-    State(questions): State<Questions>,
+    questions: Questions,
     State(live): State<Arc<Live>>,
     headers: HeaderMap,
     filter: Result<Query<Filter>, QueryRejection>,

@@ -72,7 +72,7 @@ pub(super) struct Filter {
 ))]
 pub(super) async fn history(
     State(api): State<Arc<Api>>,
-    State(questions): State<Questions>,
+    questions: Questions,
     one_network: Option<Extension<OneNetwork>>,
     headers: HeaderMap,
     filter: Result<Query<Filter>, QueryRejection>,

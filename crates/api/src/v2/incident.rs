@@ -54,6 +54,10 @@ pub(super) struct Filter {
 }
 
 impl Filter {
+    pub(super) fn near(time: Option<String>) -> Self {
+        Self { at: None, time }
+    }
+
     pub(super) fn which(&self, now: Wall) -> Result<Which, Problem> {
         match (&self.time, &self.at) {
             // The clock of the sender may be ahead.
@@ -82,7 +86,7 @@ impl Filter {
 ))]
 pub(super) async fn incident(
     State(api): State<Arc<Api>>,
-    State(questions): State<Questions>,
+    questions: Questions,
     headers: HeaderMap,
     id: Result<Path<String>, PathRejection>,
     filter: Result<Query<Filter>, QueryRejection>,
@@ -202,7 +206,7 @@ fn subjects(episode: &Episode, snapshot: &Snapshot) -> Vec<ChartSubject> {
 ))]
 pub(super) async fn incident_route(
     State(api): State<Arc<Api>>,
-    State(questions): State<Questions>,
+    questions: Questions,
     headers: HeaderMap,
     id: Result<Path<String>, PathRejection>,
     filter: Result<Query<Filter>, QueryRejection>,

@@ -82,7 +82,7 @@ const USUAL_PERIOD: Duration = Duration::from_secs(24 * 3600);
 ))]
 pub(super) async fn verdict(
     State(api): State<Arc<Api>>,
-    State(questions): State<Questions>,
+    questions: Questions,
     headers: HeaderMap,
     moment: Result<Query<Moment>, QueryRejection>,
 ) -> Result<Response, Problem> {
@@ -114,7 +114,7 @@ pub(super) async fn verdict(
 ))]
 pub(super) async fn incidents(
     State(api): State<Arc<Api>>,
-    State(questions): State<Questions>,
+    questions: Questions,
     headers: HeaderMap,
     filter: Result<Query<Filter>, QueryRejection>,
 ) -> Result<Response, Problem> {

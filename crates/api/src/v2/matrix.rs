@@ -262,7 +262,7 @@ impl Shown {
 ))]
 pub(super) async fn matrix(
     State(api): State<Arc<Api>>,
-    State(questions): State<Questions>,
+    questions: Questions,
     State(live): State<Arc<Live>>,
     headers: HeaderMap,
     filter: Result<Query<Filter>, QueryRejection>,

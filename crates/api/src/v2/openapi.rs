@@ -40,6 +40,7 @@ use super::{
         pulse::test_idle,
         history::history,
         chart::chart,
+        chart::incident_chart,
         report::report,
         events::events,
         events::mark,

@@ -1,12 +1,15 @@
 //! Runs queries about the past away from the thread that serves health checks, and refuses them if too
 //! many are under way.
 
+use std::convert::Infallible;
 use std::sync::Arc;
 
+use axum::extract::{FromRef, FromRequestParts};
 use axum::response::{IntoResponse, Response};
 use canary_queries::HistorySource;
 use canary_queries::budget::MemoryBudget;
 use canary_queries::reading::Reading;
+use http::request::Parts;
 use http::{StatusCode, header};
 use tokio::runtime::Handle;
 use tokio_util::sync::CancellationToken;
@@ -14,18 +17,44 @@ use tokio_util::sync::CancellationToken;
 use crate::json::Problem;
 use crate::permit::hold_until_sent;
 
-/// The only way from a handler to the history.
+/// The dashboard sends this header with the value `low`.
+const PRIORITY: &str = "canary-priority";
+
+/// The history, with a budget for each priority.
 #[derive(Clone)]
+pub(crate) struct Budgets {
+    source: Arc<dyn HistorySource>,
+    normal: MemoryBudget,
+    low: MemoryBudget,
+}
+
+impl Budgets {
+    pub(crate) fn new(source: Arc<dyn HistorySource>) -> Self {
+        let normal = MemoryBudget::default();
+        Self { source, low: normal.for_dashboards(), normal }
+    }
+}
+
+/// The only way from a handler to the history.
 pub(crate) struct Questions {
     source: Arc<dyn HistorySource>,
     budget: MemoryBudget,
 }
 
-impl Questions {
-    pub(crate) fn new(source: Arc<dyn HistorySource>) -> Self {
-        Self { source, budget: MemoryBudget::default() }
-    }
+impl<S: Sync> FromRequestParts<S> for Questions
+where
+    Budgets: FromRef<S>,
+{
+    type Rejection = Infallible;
 
+    async fn from_request_parts(request: &mut Parts, state: &S) -> Result<Self, Infallible> {
+        let Budgets { source, normal, low } = Budgets::from_ref(state);
+        let is_low = request.headers.get(PRIORITY).is_some_and(|value| value == "low");
+        Ok(Self { source, budget: if is_low { low } else { normal } })
+    }
+}
+
+impl Questions {
     /// Answers a question that counts for so many days, or refuses it.
     pub(crate) async fn ask<F>(
         &self,

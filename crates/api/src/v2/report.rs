@@ -77,7 +77,7 @@ pub(crate) struct Filter {
 ))]
 pub(crate) async fn report(
     State(api): State<Arc<Api>>,
-    State(questions): State<Questions>,
+    questions: Questions,
     headers: HeaderMap,
     filter: Result<Query<Filter>, QueryRejection>,
 ) -> Result<Response, Problem> {

@@ -8,7 +8,7 @@ import { createRequire } from "node:module";
 const require = createRequire(process.env.CANARY_TEST_TOOLS + "/");
 const { chromium } = require("playwright-core");
 const axe = readFileSync(require.resolve("axe-core/axe.min.js"), "utf8");
-export const { bots, proxies, token, chrome, pictures } = JSON.parse(process.argv[2]);
+export const { bots, proxies, token, operator, chrome, pictures } = JSON.parse(process.argv[2]);
 export const [home, victim] = bots;
 
 export const browser = await chromium.launch({
@@ -95,6 +95,14 @@ export async function until(page, id, words) {
 export async function renewed(page) {
   for (let answers = 0; answers < 2; answers++)
     await page.waitForResponse((response) => response.url().includes("/pairs/"));
+}
+
+/** Opens a view from the navigation bar. */
+export const go = (page, tab) => page.click(`#tab-${tab}`);
+
+export async function signOut(page) {
+  await page.click("#others summary");
+  await page.click("#signout");
 }
 
 export async function accessible(page, what) {

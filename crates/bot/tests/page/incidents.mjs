@@ -2,13 +2,12 @@
 
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
-import { accessible, asked, browser, open, openIn, pictures } from "./browser.mjs";
-import { step, text, until, wrong } from "./browser.mjs";
+import { asked, browser, go, open, openIn, pictures } from "./browser.mjs";
+import { signOut, step, text, until, wrong } from "./browser.mjs";
 import { hosts, isWhole, link, MARKUP, message, on, powerOff, powerOn } from "./fleet.mjs";
 import { setLoss, setUp, shop } from "./fleet.mjs";
+import { PHONE, review } from "./review.mjs";
 
-const PHONE = { width: 390, height: 844 };
-const DESK = { width: 1280, height: 900 };
 const [home, , , victim] = hosts;
 const token = await setUp();
 const page = await open();
@@ -25,63 +24,39 @@ async function follow(alert, host) {
   await page.locator("#incident-charts canvas").first().waitFor();
 }
 
-/** The elements that reach beyond the window, or hide a part of their text. */
-function cutOff() {
-  const all = [...document.querySelectorAll("body *")];
-  const visible = all.filter((part) => part.offsetWidth && !part.closest(".hidden, .skip, .grid"));
-  const cut = visible.filter((part) => {
-    const hidesText = part.innerText && part.clientWidth && part.scrollWidth > part.clientWidth + 1;
-    return hidesText || part.getBoundingClientRect().right > innerWidth + 1;
-  });
-  return cut.map((part) => part.outerHTML.slice(0, 120));
-}
-
-/** Tests a view in dark, on a phone and in light, and keeps its pictures. */
-async function review(view, tab = page) {
-  const looks = { dark: [DESK, "dark"], phone: [PHONE, "light"], light: [DESK, "light"] };
-  for (const [look, [size, colorScheme]] of Object.entries(looks)) {
-    await tab.setViewportSize(size);
-    await tab.emulateMedia({ colorScheme });
-    await accessible(tab, `${view}, ${look}`);
-    await tab.screenshot({ path: `${pictures}/${view}-${look}.png`, fullPage: true });
-    assert.deepEqual(await tab.evaluate(cutOff), [], `${view}, ${look}`);
-  }
-  assert.equal(await tab.locator("img").count(), 0, "names stay text");
-}
-
 /** Opens a file that is handed on, and returns its text. */
 async function reviewFile(view, html) {
   writeFileSync(`${pictures}/${view}.html`, html);
   await page.goto(`file://${pictures}/${view}.html`);
-  await review(view);
+  await review(page, view);
   return page.innerText("body");
 }
 
 const SHOWS = {
   async host() {
     await until(page, "incident-head", MARKUP);
-    await until(page, "incident-told", "got a critical alert");
+    await until(page, "incident-told", "Critical alert sent to");
     await until(page, "incident-runbook", "Other nodes cannot connect to this node");
-    await until(page, "incident-charts", "failed measurements");
+    await until(page, "incident-charts", "Failed probes");
     await page.locator("#grid").waitFor();
   },
   async service() {
     assert.match(await text(page, "incident-head"), /shop (is|was) slow/);
-    await until(page, "incident-told", "got a warning");
+    await until(page, "incident-told", "Warning sent to");
     await until(page, "incident-charts", "zone azone b");
-    await page.locator("[aria-label^='Time of the server'] canvas").waitFor();
+    await page.locator("[aria-label^='Server response time'] canvas").waitFor();
     assert.equal(await page.locator("#grid").isVisible(), false);
   },
   async link() {
-    await page.locator("#incident-route .losses mark").first().waitFor({ timeout: 300_000 });
-    await until(page, "incident-route", link.addresses.join(" – "));
-    await until(page, "incident-told", "got a");
+    await page.locator("#incident-evidence .losses mark").first().waitFor({ timeout: 300_000 });
+    await until(page, "incident-where", link.addresses.join(" – "));
+    await until(page, "incident-told", " sent to");
   },
 };
 
 async function showsThePast(kind, host) {
   await follow(alerts[kind], host);
-  await until(page, "incident-head", "Over, was");
+  await until(page, "incident-head", "Resolved (");
   await SHOWS[kind]();
   const shown = await page.locator("#incident-head time").last().getAttribute("datetime");
   assert.ok(Date.parse(shown) <= alerts[kind].endedAt, `${kind} ended at ${shown}`);
@@ -97,10 +72,10 @@ await step("the link about a dead host shows it", async () => {
   assert.match(alerts.host.runbook_url, /#canarynodeunreachable$/);
   await follow(alerts.host);
   await SHOWS.host();
-  await review("host");
+  await review(page, "host");
 });
 
-await step("a phone stays signed in, and silences with a token that it does not keep", async () => {
+await step("a phone stays signed in, and silences with a token for one tab", async () => {
   const first = await open({ viewport: PHONE });
   await first.goto(alerts.host.page_url);
   await first.fill("#token", token);
@@ -111,32 +86,34 @@ await step("a phone stays signed in, and silences with a token that it does not 
   await phone.goto(alerts.host.page_url);
   await phone.click("[data-key=silence]");
   assert.equal(await text(phone, "silence-host"), alerts.host.node);
-  await until(phone, "silence-command", `silence ${alerts.host.incident.id} --for 2h`);
+  await until(phone, "silence-command", `silence '${alerts.host.incident.id}' --for 2h`);
+  await until(phone, "silence-scope", `This mutes all alerts about ${MARKUP}`);
+  await phone.fill("#silence-by", "on-call");
   await phone.fill("#silence-reason", "<b>new disk</b>");
   await phone.fill("#silence-token", token);
   await phone.click("#silence-send");
-  await until(phone, "silence-note", "It needs the operator token of");
-  await review("silence", phone);
+  await until(phone, "silence-note", "didn't accept this as an operator token");
+  await review(phone, "silence");
   await phone.setViewportSize(PHONE);
   const sender = hosts.find(({ name }) => name === alerts.host.node);
   const operator = await on(sender, "cat /etc/canary-bot/operator-token");
   await phone.fill("#silence-token", operator);
   await phone.click("#silence-send");
   await until(phone, "silences", "<b>new disk</b>");
-  await until(phone, "incident-head", "Critical, silenced");
-  const stored = await phone.evaluate(() => JSON.stringify([localStorage, sessionStorage]));
+  await until(phone, "incident-head", "Silenced: <b>new disk</b>");
+  const stored = await phone.evaluate(() => JSON.stringify(localStorage));
   assert.ok(!stored.includes(operator));
   assert.ok(asked.every((url) => !url.includes(operator) && !url.includes(token)));
-  await phone.click("#back a");
+  await go(phone, "overview");
   await phone.locator("#verdict.critical").waitFor();
-  await review("overview", phone);
+  await review(phone, "overview");
 
-  await phone.click("#signout");
+  await signOut(phone);
   await phone.fill("#token", operator);
   await phone.check("#stay");
   await phone.click("#login button");
   await until(phone, "silences", "new disk");
-  assert.equal(await phone.evaluate(() => localStorage.length), 0);
+  assert.deepEqual(await phone.evaluate(() => Object.keys(localStorage)), ["canary-name"]);
   await phone.context().close();
   const status = await on(sender, "canary-bot status; true");
   const [, id] = /^silenced +<img.*new disk.* \((\w{8})\)$/m.exec(status);
@@ -149,8 +126,8 @@ await step("after the repair, also the host that was dead shows it", async () =>
   assert.match((await endOf(alerts.host)).text, resolution);
   alerts.host.endedAt = Date.now();
   await showsThePast("host", victim);
-  await until(page, "incident-told", "got the end");
-  await review("host-over");
+  await until(page, "incident-told", "Resolution sent to");
+  await review(page, "host-over");
 });
 
 await step("the links about a slow service and a lossy link show them", async () => {
@@ -159,14 +136,14 @@ await step("the links about a slow service and a lossy link show them", async ()
   await setLoss(true);
   await follow(alerts.service);
   await SHOWS.service();
-  await review("service");
+  await review(page, "service");
   shop.delay = 20;
   alerts.link = await message("incident_opened", ({ kind }) => kind === "group_lossy");
   for (const host of hosts) {
     await follow(alerts.link, host);
     await SHOWS.link();
   }
-  await review("link");
+  await review(page, "link");
 });
 
 await step("after the repair they show the past", async () => {
@@ -176,7 +153,7 @@ await step("after the repair they show the past", async () => {
     alerts[kind].endedAt = Date.now();
     await showsThePast(kind);
   }
-  await review("link-over");
+  await review(page, "link-over");
 });
 
 await step("all links outlast a restart of all bots, on each bot", async () => {
@@ -188,14 +165,15 @@ await step("all links outlast a restart of all bots, on each bot", async () => {
 
 await step("a service has charts of all zones, up to a month", async () => {
   await page.goto(`${home.url}/#token=${token}`);
+  await go(page, "services");
   await page.click("#checks a:has-text('shop')");
   await until(page, "trend-charts", "zone azone b");
-  await page.click("#trend-more a:has-text('web-1')");
+  await page.click("#service a:has-text('web-1')");
   await until(page, "trend-charts", "zone bweb-1");
-  await until(page, "trend-more", "shop was slow");
-  await review("charts");
-  await page.click("#trend-ranges a:has-text('31 days')");
-  await until(page, "trend-charts", "median of each 2 h");
+  await until(page, "trend-incidents", "shop was slow");
+  await review(page, "charts");
+  await page.click("#trend-ranges >> text=31 days");
+  await until(page, "trend-charts", "Each step is 2 h");
 });
 
 await step("the export marks the lossy link, and the report fits one page", async () => {
@@ -206,7 +184,7 @@ await step("the export marks the lossy link, and the report fits one page", asyn
   assert.ok(exported.includes(MARKUP) && exported.includes("core-1.example.net"));
   for (const address of link.addresses) assert.ok(html.includes(`<mark>${address}</mark>`));
   const report = await reviewFile("report", await on(home, "canary-bot report --html"));
-  for (const words of ["a ↔ b", "within b\tmain\t100%", `${MARKUP}\tmain`, "shop was slow"])
+  for (const words of ["a ↔ b", "Within b\t\n\t100%", `${MARKUP}\tmain`, "shop was slow"])
     assert.ok(report.includes(words), `${words}: ${report}`);
   const printed = await page.pdf({ path: `${pictures}/report.pdf`, format: "A4" });
   assert.equal(printed.toString("latin1").match(/\/Type \/Page\b/g).length, 1);
@@ -221,7 +199,7 @@ await step("if the host fails again, each link shows its own fault", async () =>
   // Release 0.3 writes links without a time.
   for (const alert of [again, { page_url: again.page_url.split("&")[0] }]) {
     await follow(alert);
-    await until(page, "incident-head", "Critical ·");
+    await until(page, "incident-head", "Started at");
   }
   const silenced = await on(home, `canary-bot silence ${id} --for 1h scrapped`);
   assert.ok(silenced.startsWith(`Silenced ${MARKUP} from`), silenced);

@@ -7,6 +7,7 @@ import {
   accessible,
   bots,
   browser,
+  go,
   home,
   open,
   pictures,
@@ -28,7 +29,7 @@ async function opened(bot, query) {
 
 async function shows(page, network, counts = "") {
   await until(page, "matrix-title", `on the ${network}`);
-  await until(page, "counts", `On the ${network}: `);
+  await until(page, "where", network);
   await until(page, "counts", counts);
 }
 
@@ -36,9 +37,9 @@ const unattended = await opened(home, "");
 let link;
 
 await step("an open page changes to the network with the fault", async () => {
-  await shows(unattended, "main network", "4 of 4 nodes");
+  await shows(unattended, "main network", "Nodes4 of 4");
   execSync(fault);
-  await shows(unattended, "network storage", "failed");
+  await shows(unattended, "storage network", "failing");
   await until(unattended, "verdict-text", HEADLINE);
   const id = await unattended.getAttribute("#incidents .incident", "data-key");
   link = `?incident=${id}&network=storage`;
@@ -49,23 +50,23 @@ await step("an open page changes to the network with the fault", async () => {
 await step("the link of an alert shows its pairs, and the user can leave it", async () => {
   const page = await opened(home, link);
   await until(page, "incident-head", HEADLINE);
-  await until(page, "incident-charts", "failed measurements");
+  await until(page, "incident-charts", "Failed probes");
   await page.locator("#grid").waitFor();
-  await until(page, "legend", "failed");
-  await page.click("#back a");
-  await shows(page, "network storage", "failed");
+  await until(page, "legend", "Failing (");
+  await go(page, "overview");
+  await shows(page, "storage network", "failing");
   await page.click("#networks a");
-  await shows(page, "main network", "4 of 4 nodes");
+  await shows(page, "main network", "Nodes4 of 4");
   assert.ok((await text(page, "verdict-text")).includes(HEADLINE));
   await page.screenshot({ path: `${pictures}/network-chosen.png` });
   await page.click("#verdict-more a");
-  await shows(page, "network storage");
+  await shows(page, "storage network");
   await page.context().close();
 });
 
 await step("a selected node belongs to the network in which it was selected", async () => {
   const page = await opened(home, "");
-  await shows(page, "network storage");
+  await shows(page, "storage network");
   await page.focus("#grid");
   await page.keyboard.press("ArrowRight");
   await page.keyboard.press("n");
@@ -75,12 +76,22 @@ await step("a selected node belongs to the network in which it was selected", as
   await page.context().close();
 });
 
+await step("the other views stay on the main network until you choose", async () => {
+  const page = await opened(home, "");
+  await shows(page, "storage network");
+  await go(page, "nodes");
+  await until(page, "view", "of 4 nodes up.");
+  await page.click("#network-choice >> text=storage");
+  await until(page, "view", "2 of 3 nodes up.");
+  await page.context().close();
+});
+
 await step("on a host without that network, the link shows the main one", async () => {
   const page = await opened(bots.at(-1), link);
   await until(page, "incident-head", HEADLINE);
-  await until(page, "incident-victims", "Only its hosts have charts");
-  await page.click("#back a");
-  await shows(page, "main network", "4 of 4 nodes");
+  await until(page, "incident-where", "Only nodes on that network have its charts");
+  await go(page, "overview");
+  await shows(page, "main network", "Nodes4 of 4");
   await until(page, "verdict-text", "storage network");
   assert.ok(await page.isHidden("#broken"));
   await page.screenshot({ path: `${pictures}/network-absent.png` });
@@ -89,7 +100,7 @@ await step("on a host without that network, the link shows the main one", async 
 
 await step("after the repair, the open page returns to the main network", async () => {
   execSync(repair);
-  await shows(unattended, "main network", "4 of 4 nodes");
+  await shows(unattended, "main network", "Nodes4 of 4");
 });
 
 assert.deepEqual(wrong, []);

@@ -1,7 +1,8 @@
 // Tests the page while it gets no new data.
 
 import assert from "node:assert/strict";
-import { healthy, home, look, pictures, signedIn, step, text, token, until } from "./browser.mjs";
+import { healthy, home, look, pictures, signedIn, signOut } from "./browser.mjs";
+import { step, text, token, until } from "./browser.mjs";
 
 const MESH = "**/api/v2/mesh";
 const unreachable = (route) => route.abort("connectionrefused");
@@ -15,18 +16,16 @@ await step(
     assert.equal(await mark(page), "✔");
     await page.route(MESH, unreachable);
     await look(page);
-    await until(page, "broken", "This bot cannot be reached.");
+    await until(page, "broken", "This bot is unreachable.");
     assert.equal(await mark(page), "?");
-    assert.equal(await page.locator("#verdict.healthy").count(), 0);
+    assert.equal(await page.locator("#verdict.ok").count(), 0);
     await page.screenshot({ path: `${pictures}/outage.png` });
     // A user who signs in now has no earlier data on the page.
-    await page.click("#signout");
+    await signOut(page);
     await page.fill("#token", token);
     await page.press("#token", "Enter");
-    await until(page, "broken", "This bot cannot be reached.");
-    await page.locator("#view").waitFor();
-    assert.equal(await page.locator("#verdict").isVisible(), false);
-    assert.equal(await mark(page), "");
+    await until(page, "broken", "This bot is unreachable.");
+    assert.equal(await page.locator("#verdict").count(), 0);
     await page.unroute(MESH);
     await until(page, "verdict-mark", "✔");
     assert.equal(await page.locator("#broken").isVisible(), false);
@@ -55,7 +54,7 @@ await step("a verdict that stands still stops to say that all is well", async ()
 
 await step("bad news does not wait for the matrix", async () => {
   const page = await signedIn(home.url);
-  await until(page, "age", "UTC");
+  await until(page, "age", "Updated");
   const held = [];
   await page.route("**/api/v2/matrix?*", (route) => void held.push(route));
   await page.route(MESH, async (route) => {
@@ -72,12 +71,12 @@ await step("bad news does not wait for the matrix", async () => {
 
 await step("a paused page with an error asks again when it is shown", async () => {
   const page = await signedIn(home.url);
-  await until(page, "age", "UTC");
+  await until(page, "age", "Updated");
   await page.click("#live");
-  await until(page, "live", "Paused");
+  await until(page, "live", "Resume");
   await page.route(MESH, unreachable);
   await page.check("#metrics >> text=Failed probes");
-  await until(page, "broken", "This bot cannot be reached.");
+  await until(page, "broken", "This bot is unreachable.");
   const show = (isHidden) =>
     page.evaluate((isHidden) => {
       Object.defineProperty(document, "hidden", { value: isHidden, configurable: true });

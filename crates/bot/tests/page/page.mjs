@@ -14,6 +14,7 @@ import {
   pictures,
   proxies,
   renewed,
+  signOut,
   step,
   text,
   token,
@@ -29,7 +30,7 @@ await step("a wrong token is refused in words", async () => {
   await accessible(page, "the sign-in");
   await page.fill("#token", "not-the-token");
   await page.press("#token", "Enter");
-  await until(page, "login-error", "does not know this token");
+  await until(page, "login-error", "didn't accept this token");
   assert.equal(await page.locator("#view").isVisible(), false);
 });
 
@@ -37,7 +38,7 @@ await step("the right token shows the matrix, and stays in no address", async ()
   await page.fill("#token", token);
   await page.press("#token", "Enter");
   await page.locator("#view").waitFor();
-  await until(page, "matrix-title", `with usual, ${bots.length} nodes`);
+  await until(page, "matrix-title", `Status of paths between ${bots.length} nodes`);
   assert.equal(page.url(), `${home.url}/`);
   assert.deepEqual(
     asked.filter((url) => url.includes(token)),
@@ -52,9 +53,7 @@ await step("the right token shows the matrix, and stays in no address", async ()
 
 await step("a healthy mesh is said to be healthy", async () => {
   await until(page, "verdict-text", `All ${bots.length} nodes can reach each other.`);
-  await page.waitForFunction(() =>
-    document.getElementById("verdict").classList.contains("healthy"),
-  );
+  await page.locator("#verdict.ok").waitFor();
   await accessible(page, "a healthy mesh");
   await page.screenshot({ path: `${pictures}/healthy.png` });
 });
@@ -62,7 +61,7 @@ await step("a healthy mesh is said to be healthy", async () => {
 await step("names that look like markup are text", async () => {
   const strange = bots.find((bot) => bot.name.includes("<")).name;
   await page.goto(`${home.url}/?node=${encodeURIComponent(strange)}`);
-  await until(page, "node", "Reached by");
+  await until(page, "node", "Inbound");
   assert.equal(await page.locator("#node h2").textContent(), strange);
   assert.equal(await page.locator("main img").count(), 0);
 });
@@ -76,7 +75,7 @@ await step("keys of labels and parameters that objects have anyway are only text
     "view=constructor",
   ]) {
     await page.goto(`${home.url}/?${query}`);
-    await until(page, "matrix-title", `with usual, ${bots.length} nodes`);
+    await until(page, "matrix-title", `Status of paths between ${bots.length} nodes`);
     assert.equal(await page.locator("#broken").isVisible(), false, query);
   }
 });
@@ -86,9 +85,9 @@ await step("a link signs in an open page as well, and a token may have any sign"
   await linked.goto(home.url);
   await linked.fill("#token", "no…token");
   await linked.press("#token", "Enter");
-  await until(linked, "login-error", "no such characters");
+  await until(linked, "login-error", "That isn't a token");
   await linked.evaluate(() => (location.hash = "#token=wrong+token"));
-  await until(linked, "login-error", "does not know this token");
+  await until(linked, "login-error", "didn't accept this token");
   await linked.evaluate((token) => (location.hash = `#token=${token}`), token);
   await linked.locator("#view").waitFor();
   assert.equal(linked.url(), `${home.url}/`);
@@ -106,16 +105,16 @@ await step("a link signs in and forgets the token", async () => {
 
 await step("the keyboard alone reaches a pair and a node", async () => {
   await page.goto(home.url);
-  await until(page, "age", "UTC");
+  await until(page, "age", "Updated");
   await page.focus("#grid");
   await page.keyboard.press("ArrowRight");
   await page.keyboard.press("ArrowRight");
-  assert.match(await text(page, "cell"), / → .*: .*; back: /);
+  assert.match(await text(page, "cell"), / → .*: .*\. Reverse: /);
   await page.keyboard.press("Enter");
   await until(page, "pair", "Jitter");
   assert.match(page.url(), /source=.*&target=/);
   await page.keyboard.press("n");
-  await until(page, "node", "Reached by");
+  await until(page, "node", "Inbound");
   await page.keyboard.press("Escape");
   await page.locator("#node").waitFor({ state: "hidden" });
   assert.equal(page.url(), `${home.url}/`);
@@ -147,18 +146,18 @@ await step("a pair shows phases, both directions, and a chart that grows", async
   // this bot.
   await page.click("#pair [data-key=swap]");
   await until(page, "pair", `${victim.name}, just now`);
-  await until(page, "pair", "Phases of the latest attempt");
+  await until(page, "pair", "Timing of the last probe");
 });
 
 await step("the metrics and the table show the same mesh", async () => {
   await page.goto(home.url);
   await page.locator("#view").waitFor();
-  for (const metric of ["Request", "Jitter", "Lost packets", "Failed probes"]) {
+  for (const metric of ["Request time", "Jitter", "Packet loss", "Failed probes"]) {
     await page.check(`#metrics >> text=${metric}`);
-    await until(page, "matrix-title", `${metric}, ${bots.length} nodes`);
+    await until(page, "matrix-title", `${metric} of paths between ${bots.length} nodes`);
   }
   await page.check("#views >> text=Table");
-  await until(page, "table", `${bots.length * (bots.length - 1)} pairs`);
+  await until(page, "table", `${bots.length * (bots.length - 1)} paths`);
   await accessible(page, "the table");
   const [saved] = await Promise.all([
     page.waitForEvent("download"),
@@ -191,7 +190,7 @@ await step("a host that stands still turns the verdict and its column red, and b
     document.getElementById("verdict").classList.contains("critical"),
   );
   await until(page, "incidents", "Open incidents (1)");
-  await page.click(".incident.critical");
+  await page.click(".incident >> text=Highlight paths");
   await until(page, "incidents", "paths are affected");
   assert.match(page.url(), /incident=/);
   await accessible(page, "an incident");
@@ -205,32 +204,32 @@ await step("a host that stands still turns the verdict and its column red, and b
   await late.goto(`${proxies.buffering}#token=${token}`);
   await until(late, "verdict-text", `${victim.name} is unreachable`);
   await until(late, "incidents", "Open incidents (1)");
-  assert.match(await text(late, "verdict-more"), /^Since \d\d:\d\d:\d\d UTC \(\d+ s\)\. /);
-  await until(late, "missing", `${victim.name} does not answer`);
+  assert.match(await text(late, "verdict-more"), /^Started at \d\d:\d\d:\d\d UTC, \d+ s ago\. /);
+  await until(late, "missing", `${victim.name} is unreachable`);
   await page.screenshot({ path: `${pictures}/broken.png` });
   const grid = await open({ colorScheme: "dark" });
   await grid.goto(`${home.url}/#token=${token}`);
-  await until(grid, "legend", "failed: timeout");
+  await until(grid, "legend", "Failing (timeout)");
   await accessible(grid, "the dark page");
   await grid.screenshot({ path: `${pictures}/dark.png` });
   await grid.context().close();
   process.kill(victim.pid, "SIGCONT");
   await until(page, "verdict-text", `All ${bots.length} nodes can reach each other.`);
-  await until(page, "happened-list", `${victim.name} was unreachable, `);
+  await until(page, "happened-list", `${victim.name} was unreachable (`);
   await until(late, "verdict-text", `All ${bots.length} nodes can reach each other.`);
   await late.context().close();
 });
 
 await step("a page that is paused or hidden asks nothing", async () => {
   await page.goto(home.url);
-  await until(page, "age", "UTC");
+  await until(page, "age", "Updated");
   await page.click("#live");
-  await until(page, "live", "Paused");
+  await until(page, "live", "Resume");
   await page.check("#metrics >> text=Failed probes");
   await until(page, "matrix-title", "Failed probes");
   const hidden = await openIn(page.context());
   await hidden.goto(`${home.url}/#token=${token}`);
-  await until(hidden, "age", "UTC");
+  await until(hidden, "age", "Updated");
   const show = (isHidden) =>
     hidden.evaluate((isHidden) => {
       Object.defineProperty(document, "hidden", { value: isHidden, configurable: true });
@@ -295,9 +294,9 @@ await step("a bot that stops under the page is not shown as alive", async () => 
   await until(page, "verdict-text", "reach each other");
   // The matrix arrives after the verdict. The test needs it, because only existing data can become
   // old.
-  await until(page, "age", "UTC");
+  await until(page, "age", "Updated");
   process.kill(home.pid, "SIGSTOP");
-  await until(page, "broken", "There was no answer for 8 s.");
+  await until(page, "broken", "The bot hasn't responded for 8 s.");
   assert.equal(await page.locator("#broken").isVisible(), true);
   await page.waitForFunction(() => document.getElementById("age").classList.contains("old"));
   process.kill(home.pid, "SIGCONT");
@@ -305,7 +304,7 @@ await step("a bot that stops under the page is not shown as alive", async () => 
 });
 
 await step("signing out forgets the token", async () => {
-  await page.click("#signout");
+  await signOut(page);
   await page.locator("#login").waitFor();
   await page.goto(home.url);
   await page.locator("#login").waitFor();
@@ -314,7 +313,9 @@ await step("signing out forgets the token", async () => {
 
 await import("./outages.mjs");
 await import("./views.mjs");
+await import("./tabs.mjs");
 await import("./checks.mjs");
+await import("./silences.mjs");
 await import("./places.mjs");
 await import("./past.mjs");
 await import("./pulse.mjs");

@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import {
   accessible,
   bots,
+  go,
   healthy,
   home,
   look,
@@ -16,7 +17,7 @@ import {
 } from "./browser.mjs";
 
 const failed = `${victim.name} was unreachable`;
-const isPresent = (page) => page.waitForFunction(() => document.getElementById("earlier").hidden);
+const isPresent = (page) => page.locator("#earlier").waitFor({ state: "hidden" });
 
 await step("an incident that is over leads to the mesh as it was, and its URL, too", async () => {
   const page = await signedIn(home.url);
@@ -24,7 +25,7 @@ await step("an incident that is over leads to the mesh as it was, and its URL, t
   await page.click(`#happened-list >> text=${failed}`);
   await until(page, "earlier-text", "The mesh as it was at");
   await until(page, "verdict-text", failed);
-  await until(page, "legend", "failed: timeout");
+  await until(page, "legend", "Failing (timeout)");
   assert.match(page.url(), /[?&]at=\d{4}-/);
   await accessible(page, "an earlier time");
   await page.screenshot({ path: `${pictures}/past.png` });
@@ -33,11 +34,11 @@ await step("an incident that is over leads to the mesh as it was, and its URL, t
   url.searchParams.set("source", home.name);
   url.searchParams.set("target", victim.name);
   const sent = await signedIn(home.url);
-  await until(sent, "age", "UTC");
+  await until(sent, "age", "Updated");
   await sent.goto(String(url));
   await until(sent, "verdict-text", failed);
   await until(sent, "pair", "Was it the network?");
-  await until(sent, "pair", `${home.name} → ${victim.name} failed: timeout`);
+  await until(sent, "pair", `${home.name} → ${victim.name} failed (timeout)`);
   await sent.locator("#pair .uplot canvas").waitFor();
   await accessible(sent, "a pair at an earlier time");
   await sent.context().close();
@@ -51,12 +52,14 @@ await step("an incident that is over leads to the mesh as it was, and its URL, t
 await step("a report has the incident, which can be saved as a file", async () => {
   const page = await signedIn(home.url);
   await until(page, "happened-list", failed);
+  await go(page, "reports");
   await page.fill("#report-source", "zone=east");
   await page.fill("#report-target", "zone=west");
   await page.click("#report-form button");
+  await page.waitForURL(/between=zone%3Deast&and=zone%3Dwest/);
   await until(page, "report", "zone=west → zone=east");
   await until(page, "report", failed);
-  const conclusionFirst = /^The network .* was available.*Incidents\d+.*Worst path.* ↔ /;
+  const conclusionFirst = /^The network .* was available.*Incidents.*Worst path.* ↔ /;
   assert.match(await text(page, "report"), conclusionFirst);
   await accessible(page, "a report");
   await page.screenshot({ path: `${pictures}/report.png`, fullPage: true });
@@ -65,7 +68,7 @@ await step("a report has the incident, which can be saved as a file", async () =
   assert.match((await printing).suggestedFilename(), /^report-.*\.html$/);
   await page.locator("#report a", { hasText: failed }).first().click();
   const saving = page.waitForEvent("download");
-  await page.click("#incident-head >> text=Save as a file");
+  await page.click("#export");
   await (await saving).saveAs(`${pictures}/incident.html`);
   await page.goto(`file://${pictures}/incident.html`);
   assert.equal(await page.title(), failed);
@@ -91,11 +94,11 @@ await step("the keyboard alone reaches an earlier time, and the present again", 
 
 await step("a time without a record is not shown as healthy", async () => {
   const page = await signedIn(home.url);
-  await until(page, "age", "UTC");
+  await until(page, "age", "Updated");
   await page.goto(`${home.url}/?at=-20h`);
   await until(page, "verdict-text", "There's no data for this time.");
   assert.equal(await text(page, "verdict-mark"), "?");
-  assert.equal(await text(page, "counts"), "");
+  assert.equal(await page.locator("#counts").count(), 0);
   // The URL has the time itself, so that it means the same tomorrow.
   await page.waitForURL(/[?&]at=\d{4}-/);
   await page.goto(`${home.url}/?at=2999-01-01`);
@@ -130,13 +133,14 @@ await step("the line of the last hour has gaps, incidents and marks", async () =
   await page.locator("#strip-chart .diamond").first().waitFor();
   await until(page, "strip-chart", "deploy 118");
   assert.equal(await page.locator("#strip-chart .recorded").count(), 2);
+  await page.locator("#strip-chart").scrollIntoViewIfNeeded();
   const { x, y, width } = await page.locator("#strip-chart").boundingBox();
   const under = async (minutes, words) => {
     await page.mouse.move(x + (width * (60 - minutes)) / 60, y + 30);
     await until(page, "strip-text", words);
   };
-  await under(39, "a could not connect to b, 2 min");
-  await under(12, "this bot has no record");
+  await under(39, "a could not connect to b (2 min)");
+  await under(12, "no data on this node");
   await under(30, "no incident");
   await page.context().close();
 });
@@ -154,7 +158,7 @@ await step("the page works with a bot that has no history", async () => {
     await page.route("**/api/v2/history?*", refuse(404));
   });
   await until(page, "verdict-text", healthy);
-  await page.waitForFunction(() => document.getElementById("strip").hidden);
+  await page.locator("#strip").waitFor({ state: "hidden" });
   await look(page);
   await until(page, "happened-list", "joined");
   await page.goto(`${home.url}/?source=${home.name}&target=${victim.name}`);

@@ -13,13 +13,14 @@ await step("the picture marks only the routers that the traces prove", async () 
   const page = await signedIn(home.url);
   await until(page, "verdict-text", healthy);
   const marked = (now, alike, isLossy) => {
-    const there = { now: trace(now, "silent", 1), before: trace("abz", "reached", 2) };
-    const route = { source: "duck", target: "owl", there, back: {}, alike };
+    const traces = [trace(now, "silent", 1), ...alike];
+    const before = [trace("abz", "reached", 2)];
     const draw = async (given) => {
-      const { picture } = await import("/ui/picture.js");
-      return Array.from(picture(...given).querySelectorAll("g.broken"), (box) => box.textContent);
+      const { graph } = await import("/ui/shared/route-graph.js");
+      const broken = graph(...given).stops.filter(({ tone }) => tone === "broken");
+      return broken.map(({ label }) => label);
     };
-    return page.evaluate(draw, [route, null, isLossy]);
+    return page.evaluate(draw, [["duck", "owl"], traces, before, isLossy]);
   };
   assert.deepEqual(await marked("a", [], false), ["b"]);
   assert.deepEqual(await marked("a", [], true), ["?"], "b may be the link that works");

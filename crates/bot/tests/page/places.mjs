@@ -25,8 +25,8 @@ await step("behind single sign-on the page works, and says when the sign-in is o
   await until(page, "verdict-text", healthy);
   await page.context().clearCookies();
   await look(page);
-  await until(page, "broken", "Reload the page to sign in there again.");
-  assert.match(await text(page, "broken"), /^A proxy in front of this bot redirects/);
+  await until(page, "broken", "Reload to sign in again.");
+  assert.match(await text(page, "broken"), /^A proxy in front of this bot is redirecting/);
   await accessible(page, "a sign-in that is over");
   await page.screenshot({ path: `${pictures}/signed-off.png` });
   await page.reload();
@@ -42,11 +42,11 @@ await step(
     await page.goto(proxies.password);
     await page.fill("#token", "not-the-token");
     await page.press("#token", "Enter");
-    await until(page, "login-error", "does not know this token");
+    await until(page, "login-error", "didn't accept this token");
     await page.fill("#token", token);
     await page.press("#token", "Enter");
     await until(page, "verdict-text", healthy);
-    await until(page, "age", "UTC");
+    await until(page, "age", "Updated");
     assert.equal(await page.locator("#broken").isVisible(), false);
     await page.context().close();
   },
@@ -54,7 +54,7 @@ await step(
 
 await step("every kind of error has its own words", async () => {
   const page = await signedIn(home.url);
-  await until(page, "age", "UTC");
+  await until(page, "age", "Updated");
   const html = (status) => (route) =>
     route.fulfill({ status, contentType: "text/html", body: "<h1>a page of a proxy</h1>" });
   const problem = (status, detail) => (route) =>
@@ -67,29 +67,29 @@ await step("every kind of error has its own words", async () => {
   const table = [
     [
       html(200),
-      /^A proxy .* answered with a page of its own, .* Reload the page to sign in there again\./,
+      /^A proxy .* sent its own web page, .* Reload to sign in again\./,
     ],
     [
       html(401),
-      /^A proxy .* refuses the requests of this page \(status 401\)\. Reload the page to sign in/,
+      /^A proxy .* is refusing requests \(HTTP 401\)\. Reload to sign in/,
     ],
     [
       html(403),
-      /^A proxy .* refuses the requests of this page \(status 403\)\. Reload the page to sign in/,
+      /^A proxy .* is refusing requests \(HTTP 403\)\. Reload to sign in/,
     ],
-    [html(404), /^There is no API of a bot at this address \(status 404\)\./],
-    [html(429), /^A proxy .* limits the number of requests/],
-    [html(502), /^A proxy .* gets no answer from it \(status 502\)\. The bot has stopped/],
-    [html(504), /^A proxy .* gets no answer from it \(status 504\)\./],
-    [problem(500, "the disk is full"), /^This bot refused a request: the disk is full\./],
-    [(route) => route.abort("connectionrefused"), /^This bot cannot be reached\./],
-    [json("{}"), /^A proxy in front of this bot answered with JSON of its own\./],
+    [html(404), /^There's no Canary Bot API at this address \(HTTP 404\)\./],
+    [html(429), /^A proxy .* is rate-limiting requests/],
+    [html(502), /^A proxy .* isn't getting a response from it \(HTTP 502\)\. Either the bot/],
+    [html(504), /^A proxy .* isn't getting a response from it \(HTTP 504\)\./],
+    [problem(500, "the disk is full"), /^The request failed: the disk is full\./],
+    [(route) => route.abort("connectionrefused"), /^This bot is unreachable\./],
+    [json("{}"), /^A proxy in front of this bot sent its own JSON/],
     [
       json('{"error":"upstream"}'),
-      /^A proxy .* answered with JSON of its own\. .* The page keeps trying\./,
+      /^A proxy .* sent its own JSON instead of the bot's\. .* Retrying\./,
     ],
-    [json("null"), /^A proxy .* answered with JSON of its own\./],
-    [json("no upstream"), /^A proxy .* answered with JSON of its own\./],
+    [json("null"), /^A proxy .* sent its own JSON/],
+    [json("no upstream"), /^A proxy .* sent its own JSON/],
     [
       (route) =>
         route.fulfill({
@@ -97,7 +97,7 @@ await step("every kind of error has its own words", async () => {
           contentType: "application/problem+json",
           body: "no upstream",
         }),
-      /^A proxy .* gets no answer from it \(status 503\)\./,
+      /^A proxy .* isn't getting a response from it \(HTTP 503\)\./,
     ],
   ];
   for (const [answer, words] of table) {
@@ -107,14 +107,14 @@ await step("every kind of error has its own words", async () => {
       (words) => new RegExp(words).test(document.getElementById("broken").textContent),
       words.source,
     );
-    assert.match(await text(page, "broken"), /Below is the state of \d\d:\d\d:\d\d UTC/);
+    assert.match(await text(page, "broken"), /The data below is from \d\d:\d\d:\d\d UTC/);
     await page.unroute("**/api/v2/mesh");
   }
   await look(page);
   await page.waitForFunction(() => document.getElementById("broken").hidden);
   // The token was revoked.
   await page.route("**/api/v2/mesh", problem(403, ""));
-  await until(page, "login-error", "Signed out. The bot does not know this token.");
+  await until(page, "login-error", "You've been signed out. The bot didn't accept this token.");
   await page.context().close();
 });
 
@@ -197,11 +197,11 @@ await step("a browser of three years ago shows the page", async () => {
 
 await step("a browser that is too old, or a part that is missing, is one sentence", async () => {
   const old = await signedIn(home.url, (page) => page.addInitScript(() => delete Object.hasOwn));
-  await until(old, "broken", "This browser is too old for this page.");
+  await until(old, "broken", "This browser is too old for the dashboard.");
   assert.deepEqual(wrong.splice(0), ["Object.hasOwn is not a function"]);
   assert.equal(await old.locator("#broken").isVisible(), true);
   const cut = await signedIn(home.url, (page) => page.route("**/app.js", (route) => route.abort()));
-  await until(cut, "broken", "A part of this page did not load:");
+  await until(cut, "broken", "Part of the dashboard didn't load:");
   await Promise.all([old, cut].map((page) => page.context().close()));
 });
 
@@ -212,7 +212,7 @@ await step("a request that fails once is no problem", async () => {
   };
   const page = await signedIn(home.url, (page) => once(page, "**/grid.js"));
   await until(page, "verdict-text", healthy);
-  await until(page, "age", "UTC");
+  await until(page, "age", "Updated");
   await page.evaluate(() => {
     const notice = document.getElementById("broken");
     const see = () => (window.wasBroken ||= !notice.hidden);
@@ -232,15 +232,14 @@ await step("ten windows of one browser all work", async () => {
   const pages = [first];
   while (pages.length < 10) pages.push(await openIn(first.context()));
   await Promise.all(pages.slice(1).map((page) => page.goto(`${home.url}/#token=${token}`)));
-  await Promise.all(pages.map((page) => until(page, "age", "UTC")));
+  await Promise.all(pages.map((page) => until(page, "age", "Updated")));
   // All pages continue to update.
-  const ages = await Promise.all(pages.map((page) => text(page, "age")));
-  const moment = (words) => words.match(/(\S+) UTC/)[1];
+  const ages = await Promise.all(pages.map((page) => page.getAttribute("#age", "datetime")));
   await Promise.all(
     pages.map((page, index) =>
       page.waitForFunction(
-        (old) => !document.getElementById("age").textContent.includes(old),
-        moment(ages[index]),
+        (old) => document.getElementById("age").dateTime !== old,
+        ages[index],
         { polling: 200 },
       ),
     ),
@@ -294,7 +293,7 @@ await step("long names show where they differ, and whole under the pointer", asy
       names.filter((name) => name.length > 16 && drawn.includes(name)),
       [],
     );
-    await until(page, "legend", "Names without “");
+    await until(page, "legend", "Names omit “");
     // The height of the canvas fits its rows, and the last row has the last name.
     const { x, y, height } = await page.locator("#canvas").boundingBox();
     await page.mouse.move(x + 5, y + height - 10);
@@ -317,7 +316,7 @@ await step("a small screen breaks long names in the table, and no words", async 
   const page = await withNodes(() => names);
   await page.setViewportSize({ width: 360, height: 740 });
   await page.check("#views >> text=Table");
-  await until(page, "table", "6 pairs");
+  await until(page, "table", "6 paths");
   const broken = await page.evaluate(() => {
     const lines = (part) => {
       const range = document.createRange();

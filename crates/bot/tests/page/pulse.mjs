@@ -24,7 +24,8 @@ await step("breaks and facts are shown, and pauses of bots displace nothing", as
     const json = { is_beating: false, summary: "owl has no pulse.", facts };
     await opened.route("**/api/v2/pulse", (route) => route.fulfill({ json }));
   });
-  await until(page, "happened-list", "duck stood still. The latest of 2 such breaks.");
+  const folded = "duck stood still. This is the latest of 2 such interruptions.";
+  await until(page, "happened-list", folded);
   await until(page, "happened-list", "deploy 118");
   assert.equal(await page.locator("#happened-list li", { hasText: "A pause." }).count(), 1);
   assert.equal(await page.locator("#strip-chart .break").count(), 2);

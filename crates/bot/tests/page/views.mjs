@@ -40,7 +40,7 @@ await step(
     const latency = (row, column) => (Math.max(row, column) === 3 ? 0.08 : 0.001);
     let slower = [];
     const page = await withNodes(() => ({ names: ["a", "b", "c", "far"], latency, slower }));
-    await until(page, "legend", "as usual");
+    await until(page, "legend", "Normal");
     assert.deepEqual(await tones(page), {
       calm: 12,
       slower: 0,
@@ -53,7 +53,7 @@ await step(
     await page.waitForFunction(() => window.drawn.has("80.0"));
     await page.focus("#grid");
     for (const key of ["ArrowRight", "End"]) await page.keyboard.press(key);
-    await until(page, "cell", "a → far: 80.0 ms instead of 1.00 ms; back: far → a: 80.0 ms");
+    await until(page, "cell", "a → far: 80.0 ms instead of 1.00 ms. Reverse: 80.0 ms");
     const seen = await tones(page);
     assert.deepEqual([seen.calm, seen.slowest], [11, 1], JSON.stringify(seen));
     await page.context().close();
@@ -66,13 +66,13 @@ await step("colours, counts and the headline agree with the numbers in the cells
   const spikes = [[0, 1], [1, 0]];
   const failed = [[2, 3], [3, 2], [0, 3]];
   const page = await withNodes(() => ({ names: ["a", "b", "c", "d"], latency, spikes, failed }));
-  await until(page, "counts", "4 of 4 nodes visible. 3 pairs failed. All 12 pairs measured.");
-  await until(page, "verdict-text", "3 of 12 pairs fail now");
-  await until(page, "legend", "as usual");
+  await until(page, "counts", "Nodes4 of 4 reachablePaths9 of 12 healthy3 failing");
+  await until(page, "verdict-text", "3 of 12 paths are failing");
+  await until(page, "legend", "Normal");
   const seen = await tones(page);
   assert.deepEqual([seen.calm, seen.slower, seen.failed], [7, 2, 3], JSON.stringify(seen));
   const group = await page.evaluate(async () => {
-    const { Bot } = await import("/ui/bot.js");
+    const { Bot } = await import("/ui/data/bot.js");
     const matrix = await new Bot().matrix("total", new AbortController().signal);
     return matrix.group([0], [1, 2]);
   });
@@ -92,7 +92,7 @@ await step("the panel of a pair names the direction of delay and of lost packets
   await until(page, "verdict-text", healthy);
   await page.goto(`${home.url}/?source=${home.name}&target=${victim.name}`);
   const way = `from ${victim.name} to ${home.name}`;
-  await until(page, "pair", `${way} takes 10.0 ms longer than usual, the way back does not.`);
+  await until(page, "pair", `${way} are delayed by 10.0 ms. The other direction is normal.`);
   const lost = page.locator("#pair tr", { hasText: "Lost packets" }).locator("td");
   assert.deepEqual(await lost.allTextContents(), ["0", "3"]);
   await page.unrouteAll({ behavior: "ignoreErrors" });
@@ -101,7 +101,7 @@ await step("the panel of a pair names the direction of delay and of lost packets
 
 await step("all pairs of a dead node look alike", async () => {
   const page = await withNodes(() => ({ names: ["a", "b", "c", "gone"], dead: ["gone"] }));
-  await until(page, "missing", "gone does not answer");
+  await until(page, "missing", "gone is unreachable");
   const seen = await tones(page);
   assert.deepEqual([seen.calm, seen.failed, seen.unmeasured], [6, 3, 3], JSON.stringify(seen));
   await page.context().close();
@@ -112,7 +112,7 @@ await step("the verdict can be pasted into a chat, also without HTTPS", async ()
     page.addInitScript(() => Object.defineProperty(window, "isSecureContext", { value: false })),
   );
   await until(page, "verdict-text", healthy);
-  await until(page, "counts", "measured");
+  await until(page, "counts", "healthy");
   await page.click("#copy");
   await until(page, "copied", "Copied");
   await page.focus("#mark-text");
@@ -155,7 +155,7 @@ await step("other bots are one click away, also while this one is down", async (
   await link.waitFor({ state: "hidden" });
   await page.route("**/api/v2/mesh", (route) => route.abort("connectionrefused"));
   await look(page);
-  await until(page, "verdict-text", "Unknown since");
+  await until(page, "verdict-text", "No new data since");
   await until(page, "verdict-more", `Last known state: ${healthy}`);
   await page.locator("#verdict-more a").waitFor();
   await page.screenshot({ path: `${pictures}/down.png` });

@@ -23,6 +23,40 @@ pub struct Chart {
     pub silences: Vec<ChartSilence>,
 }
 
+/// The measurements behind an incident.
+#[derive(Debug, Deserialize, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct IncidentChart {
+    /// For paths, the first line is the direction that's most affected.
+    #[serde(flatten)]
+    pub chart: Chart,
+    /// The metrics that are worth showing. The first one shows the fault.
+    pub metrics: Vec<ChartMetric>,
+    /// How many of the incident's paths each line combines. 0 for a service.
+    pub paths: usize,
+    /// Whether the first line leads from the incident's `pairs.targets` to its `pairs.sources`.
+    pub is_reversed: bool,
+    /// Whether this is a packet loss whose direction the measurements don't show yet.
+    pub is_direction_unknown: bool,
+}
+
+/// A quantity in a chart. Later releases may add more.
+#[derive(Clone, Copy, Debug, Deserialize, PartialEq, Eq, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[serde(rename_all = "snake_case")]
+pub enum ChartMetric {
+    /// `failure_ratio` in `points`.
+    Failures,
+    /// `packet_loss_ratio` in `points`.
+    Loss,
+    /// The latencies in `points`.
+    Latency,
+    /// The latencies in `server_points`.
+    Server,
+    /// The latencies in `look_up_points`.
+    LookUp,
+}
+
 /// One direction, zone or host.
 #[derive(Debug, Deserialize, Serialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]

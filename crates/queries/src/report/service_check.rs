@@ -2,17 +2,19 @@
 
 use std::collections::BTreeSet;
 use std::ops::Range;
+use std::time::Duration;
 
-use canary_core::Wall;
 use canary_core::check_path::target_name;
+use canary_core::{ServiceCheck, Wall};
 use canary_history::{
-    CheckHistory, Counts, History, Needs, Quality, Spans, Times, minutes, round_trip_loss,
+    CheckHistory, Counts, History, Needs, Planned, Quality, Spans, Times, minutes, round_trip_loss,
 };
 use canary_insight::{Impairment, format};
 
+use super::bars::Bars;
 use super::{ALL, Side};
 use crate::incidents::incidents_of;
-use crate::json::{NetworkReport, ReportDirection, ReportTime};
+use crate::json::{NetworkReport, ReportBar, ReportDirection, ReportTime};
 use crate::nodes::away;
 use crate::period::around;
 use crate::reading::Reading;
@@ -22,6 +24,8 @@ use crate::stored::episodes::{AffectedChecks, Episode};
 use crate::stored::layout::Layout;
 use crate::stored::silences::{PastSilence, planned};
 
+/// A period of up to this length gets a bar for each hour.
+const HOURLY_BARS_MAX: Duration = Duration::from_secs(48 * 3600);
 const COUNTING: &str = "A service counts as down for a node from a failed check, whatever the \
     reason, until the next scheduled check succeeds. If the retries show that fewer requests fail, \
     each failure counts for less. Availability is the share of measured time that the service was \
@@ -57,17 +61,14 @@ pub(crate) async fn make(
             && hosts.as_ref().is_none_or(|hosts| nodes.clone().any(|node| hosts.contains(node)))
     });
     let whole = Spans::from_iter([period.clone()]);
-    let sources = paths.iter().map(|path| (path.source.clone(), whole.clone())).collect();
-    let sides = [sources, Times::from([(target_name(check), whole.clone())])];
-    let mut quality = Quality::new(sides, period.clone(), Needs::default()).with_planned(planned(
-        silences,
-        &hosts.nodes,
-        &paths,
-        &incidents,
-        layout,
-        &snapshot,
-    ));
-    quality.add_paths(&paths);
+    let planned = planned(silences, &hosts.nodes, &paths, &incidents, layout, &snapshot);
+    let (quality, mut bars) = sum_up(check, &paths, period, planned.clone());
+    if period.end.since(period.start) <= HOURLY_BARS_MAX {
+        bars.clear();
+        for hour in hours(period) {
+            bars.extend(sum_up(check, &paths, &hour, planned.clone()).1);
+        }
+    }
     let figures = quality.figures();
     let Counts { attempts, failures, losses, lost: [unanswered, _] } = figures.ways[0];
     let lost_packets = losses + unanswered;
@@ -93,6 +94,7 @@ pub(crate) async fn make(
         }],
         away: away(&snapshot, paths.iter().map(CheckHistory::measurer)),
         note: note(&paths, &incidents, period),
+        bars,
         ..NetworkReport::of(&figures, incidents, silences, &layout.period)
     };
     // Without round trips, the time until the answer is the latency.
@@ -101,6 +103,41 @@ pub(crate) async fn make(
         report.worst_seconds = Some(server.worst_seconds);
     }
     report
+}
+
+/// The results of a period, and a bar for each of its days.
+fn sum_up(
+    check: &ServiceCheck,
+    paths: &[CheckHistory],
+    period: &Range<Wall>,
+    planned: Planned,
+) -> (Quality, Vec<ReportBar>) {
+    let whole = Spans::from_iter([period.clone()]);
+    let sources = paths.iter().map(|path| (path.source.clone(), whole.clone())).collect();
+    let sides = [sources, Times::from([(target_name(check), whole)])];
+    let mut quality = Quality::new(sides, period.clone(), Needs::default()).with_planned(planned);
+    let mut days = Bars::default();
+    for day in quality.days() {
+        quality.add_day_of_paths(&day, paths);
+        days.add_day(&quality, &day, period);
+    }
+    let mut bars = days.take_overall();
+    // A check counts its lost packets by round trips, which these sums don't know.
+    for bar in &mut bars {
+        (bar.lost_packets, bar.loss_ratio) = (0, None);
+    }
+    (quality, bars)
+}
+
+/// Divides a period at each full hour.
+fn hours(period: &Range<Wall>) -> impl Iterator<Item = Range<Wall>> {
+    const HOUR_MILLIS: u64 = 3_600_000;
+    let all =
+        period.start.unix_millis() / HOUR_MILLIS..period.end.unix_millis().div_ceil(HOUR_MILLIS);
+    all.map(|hour| {
+        let [start, end] = [hour, hour + 1].map(|at| Wall::from_unix_millis(at * HOUR_MILLIS));
+        start.max(period.start)..end.min(period.end)
+    })
 }
 
 /// Says whose measurements the figures have, and their limit.

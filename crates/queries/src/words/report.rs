@@ -1,5 +1,7 @@
 //! A report in words.
 
+pub mod overview;
+
 use std::cmp::Ordering;
 use std::fmt;
 
@@ -7,6 +9,7 @@ use canary_core::check_path::packet_loss;
 use canary_insight::format;
 use serde::Serialize;
 
+use self::overview::{Row, Tile};
 use super::{Fact, time};
 use crate::json::{
     NetworkReport, ReportDirection, ReportHost, ReportIncident, ReportLoss, ReportZones,
@@ -14,6 +17,8 @@ use crate::json::{
 
 /// The most incidents, hosts, zones and notices that are listed. The JSON has all.
 const LISTED_MAX: usize = 20;
+/// The most pairs of zones that the dashboard gets.
+const ZONE_ROWS_MAX: usize = 300;
 /// The conclusion leaves out lower packet loss, which healthy networks have too.
 const LOSS_MENTIONED_MIN: f64 = 0.005;
 
@@ -25,12 +30,22 @@ pub struct ReportWords {
     /// The incidents and the worst pair, which an average would hide.
     trouble: Vec<Fact>,
     figures: Vec<Fact>,
+    tiles: Vec<Tile>,
+    overall: Row,
+    zones: Vec<Row>,
 }
 
 impl ReportWords {
     /// Describes a report.
     pub fn new(report: &NetworkReport) -> Self {
-        Self { sentences: report.sentences(), trouble: report.trouble(), figures: report.figures() }
+        Self {
+            sentences: report.sentences(),
+            trouble: report.trouble(),
+            figures: report.figures(),
+            tiles: report.tiles(),
+            overall: report.row(),
+            zones: report.worst_zones(ZONE_ROWS_MAX).into_iter().map(ReportZones::row).collect(),
+        }
     }
 
     /// The lines for a terminal.
@@ -71,7 +86,7 @@ impl NetworkReport {
     }
 
     /// The availability, and what it leaves out.
-    fn sentences(&self) -> Vec<String> {
+    pub fn sentences(&self) -> Vec<String> {
         let mut sentences = vec![self.availability()];
         sentences.extend(self.worst_loss());
         // An older bot sends no note.
@@ -116,6 +131,15 @@ impl NetworkReport {
 
     /// The sentence about the direction with the highest packet loss, if that's worth a mention.
     fn worst_loss(&self) -> Option<String> {
+        let (ratio, lost, location) = self.highest_loss()?;
+        let share = format::rate(ratio, lost as f64);
+        (ratio >= LOSS_MENTIONED_MIN).then(|| {
+            format!("Over the measured time, about {share} of packets {location} were lost.")
+        })
+    }
+
+    /// The highest share of lost packets in any direction, their number, and where they were lost.
+    fn highest_loss(&self) -> Option<(f64, u64, String)> {
         let mut all = Vec::new();
         for way in &self.directions {
             let location = match self.check {
@@ -130,11 +154,7 @@ impl NetworkReport {
         for loss in zones.flat_map(|zones| &zones.losses) {
             all.push((loss.loss_ratio, loss.lost_packets, loss.location()));
         }
-        let (ratio, lost, location) = all.into_iter().max_by(|a, b| a.0.total_cmp(&b.0))?;
-        let share = format::rate(ratio, lost as f64);
-        (ratio >= LOSS_MENTIONED_MIN).then(|| {
-            format!("Over the measured time, about {share} of packets {location} were lost.")
-        })
+        all.into_iter().max_by(|a, b| a.0.total_cmp(&b.0))
     }
 
     fn figures(&self) -> Vec<Fact> {

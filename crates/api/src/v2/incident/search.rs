@@ -29,3 +29,23 @@ fn in_ledger(bot: &dyn Source, id: &str, which: Which) -> Option<Fault> {
         sender: alert.sender.as_ref().map(ToString::to_string),
     })
 }
+
+/// Finds an incident in the history of its own network, which is the only one that has its paths.
+/// Returns the reading of that network too.
+pub(crate) async fn find_in_own_network(
+    reading: Reading,
+    bot: &dyn Source,
+    id: &str,
+    which: Which,
+) -> Result<(Reading, Found), Problem> {
+    let found = find(&reading, bot, id, which).await?;
+    let Some(network) = &found.episode.incident.network else { return Ok((reading, found)) };
+    let own = reading.in_network(network).ok_or_else(|| {
+        Problem::not_found(format!(
+            "this incident is on the {network} network; ask a bot on that network"
+        ))
+    })?;
+    let near = Which::Near(found.episode.since);
+    let Found { episode, records, .. } = find(&own, bot, &found.episode.incident.id, near).await?;
+    Ok((own, Found { episode, records, ..found }))
+}

@@ -74,6 +74,26 @@ pub struct NetworkReport {
     /// The paths between each two zones, and within each. Absent unless there are several.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub zones: Vec<ReportZones>,
+    /// The results for each 24 hours from the start of the period. For a service and a period of up to
+    /// two days, they're for each hour.
+    #[serde(default)]
+    pub bars: Vec<ReportBar>,
+}
+
+/// The results for one day or hour.
+#[derive(Clone, Debug, Default, Deserialize, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct ReportBar {
+    pub from: String,
+    pub to: String,
+    /// Null if nothing was measured.
+    pub availability_ratio: Option<f64>,
+    /// The share of its time in which any path of the report was measured.
+    pub measured_ratio: f64,
+    /// The packets lost in the worse direction. 0 for a service.
+    pub lost_packets: u64,
+    /// Their share. Null for a service, and if no probe was answered.
+    pub loss_ratio: Option<f64>,
 }
 
 /// The outages of one host, by its incidents.
@@ -99,6 +119,9 @@ pub struct ReportZones {
     /// The packet loss in each direction that had any. Within a zone, there's only one direction.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub losses: Vec<ReportLoss>,
+    /// The results for each day. Empty if the report has more than 300 pairs of zones.
+    #[serde(default)]
+    pub bars: Vec<ReportBar>,
 }
 
 /// The packets that were lost from one zone to another.

@@ -1,0 +1,101 @@
+// The list of silences, and the banner that other views show while one is active.
+
+import { Badge, Card, Empty, Link, Time } from "../shared/basics.js";
+import { list } from "../shared/format.js";
+import { html, usePage, useState } from "../shared/html.js";
+import { EndSilence, NewSilence } from "./silence-form.js";
+
+/** @import { Silence } from "../types.js" */
+
+const NAMES_MAX = 8;
+
+/**
+ * The entries of a silence that still let critical alerts through.
+ * @param {Silence} silence
+ */
+const warningsOnly = ({ covers, severity_limits: limits = {} }) =>
+  covers.filter((entry) => limits[entry] === "warning");
+
+/**
+ * Such as `All alerts about db-1`.
+ * @param {Silence} silence
+ */
+function scopeOf(silence) {
+  if (silence.covers.includes("*")) return "All alerts in the mesh";
+  const warnings = warningsOnly(silence);
+  const full = silence.covers.filter((entry) => !warnings.includes(entry));
+  const all = `All alerts about ${list(full, NAMES_MAX)}`;
+  if (!warnings.length) return all;
+  const about = `about ${list(warnings, NAMES_MAX)}`;
+  return full.length ? `${all}, and warnings ${about}` : `Warnings ${about}`;
+}
+
+export function SilenceBanner() {
+  const { address, follower } = usePage();
+  const active = follower.known.silences.filter(({ state }) => state === "active");
+  if (!active.length) return null;
+  const lines = active.map(
+    (silence) => html`<p>
+      <b><bdi>${scopeOf(silence)}</bdi> are silenced</b>${" "}
+      until <${Time} at=${silence.until} />${": "}
+      <bdi>${silence.reason}</bdi> <span class="dim">(<bdi>${silence.by}</bdi>)</span>
+    </p>`,
+  );
+  return html`<div id="silences" class="banner">
+    <div>${lines}<${OlderBotsWarning} /></div>
+    <${Link} to=${address.ofTab("alerts")}>Manage silences<//>
+  </div>`;
+}
+
+function OlderBotsWarning() {
+  const { silences, severityIgnoredBy: bots } = usePage().follower.known;
+  if (!bots.length || !silences.some((silence) => warningsOnly(silence).length)) return null;
+  return html`<p class="warning">
+    Bots older than 0.5.0 also silence critical alerts, so an outage may not page: ${list(bots)}.
+  </p>`;
+}
+
+export function Silences() {
+  const { address, follower } = usePage();
+  const { silences } = follower.known;
+  // The Silence buttons of nodes and services link here with their name.
+  const [isCreating, setCreating] = useState(address.between !== "");
+  const button = html`<button id="new-silence" type="button" onClick=${() => setCreating(true)}>
+    New silence
+  </button>`;
+  function close() {
+    setCreating(false);
+    address.show({ between: "" }, { replace: true });
+  }
+  return html`${isCreating && html`<${NewSilence} initial=${address.between} onClose=${close} />`}
+    <${Card} id="silence-list" title="Silences" tools=${!isCreating && button}>
+      ${silences.length
+        ? html`<ul class="entries divided">
+            ${silences.map((silence) => html`<${Entry} key=${silence.id} silence=${silence} />`)}
+          </ul>`
+        : html`<${Empty}>Nothing is silenced.<//>`}
+      <${OlderBotsWarning} />
+    <//>`;
+}
+
+/** @param {{ silence: Silence }} props */
+function Entry({ silence }) {
+  const [isEnding, setEnding] = useState(false);
+  const { id, state, from, until, reason, by } = silence;
+  const isActive = state === "active";
+  return html`<li>
+    <div class="head">
+      <b><bdi>${scopeOf(silence)}</bdi></b>
+      <${Badge} tone=${isActive ? "silenced" : "unknown"}>${isActive ? "Active" : "Scheduled"}<//>
+    </div>
+    <p><bdi>${reason}</bdi></p>
+    <p class="small">
+      From <${Time} at=${from} /> to <${Time} at=${until} />, set by <bdi>${by}</bdi>. ID: ${id}
+    </p>
+    ${isEnding
+      ? html`<${EndSilence} silence=${silence} onClose=${() => setEnding(false)} />`
+      : html`<p><button type="button" data-key="end" onClick=${() => setEnding(true)}>
+          End silence…
+        </button></p>`}
+  </li>`;
+}

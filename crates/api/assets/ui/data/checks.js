@@ -1,0 +1,91 @@
+// Names and states of service checks.
+
+import { list, percent } from "../shared/format.js";
+
+/** @import { Check, CheckResult, Known, Tone } from "../types.js" */
+
+const KINDS_WITH_HISTORY = ["ping", "tcp", "http", "dns", "name_server", "api_server", "gateway"];
+/** Healthy services lose this share of packets or requests too. */
+const NOTICEABLE = 0.005;
+
+/** @type {Record<string, string>} */
+const BUILT_IN = { gateway: "Gateway", name_server: "DNS server", api_server: "Kubernetes API" };
+/** @type {Record<string, string>} */
+const IMPAIRMENTS = { slow: "Slow", lossy: "Packet loss" };
+
+/** @param {Check} check */
+export const hasHistory = ({ kind }) => KINDS_WITH_HISTORY.includes(kind);
+
+/** @param {CheckResult} [result] */
+export const isFailed = (result) => result?.state === "failed";
+
+/** @param {Check} check */
+export function nameOf({ check, name, kind }) {
+  if (name) return name;
+  return BUILT_IN[kind] ? `${BUILT_IN[kind]} ${check.slice(check.indexOf(":") + 1)}` : check;
+}
+
+/**
+ * How the API finds a check: by its name, unless a node or another check has the same one.
+ * @param {Check} check
+ * @param {Known} known
+ */
+export function targetOf({ check, name }, { checks, matrix }) {
+  if (!name || matrix?.places.has(name)) return check;
+  return checks?.filter((other) => other.name === name).length === 1 ? name : check;
+}
+
+/**
+ * The check that `target` refers to, if it's one.
+ * @param {?string} target
+ * @param {Known} known
+ */
+export function findCheck(target, { checks, matrix }) {
+  if (target === null || matrix?.places.has(target)) return undefined;
+  return checks?.find(({ check, name }) => [check, name, `${check}#name=${name}`].includes(target));
+}
+
+/**
+ * @param {Check} check
+ * @param {CheckResult} result
+ */
+export function failureOf({ kind }, { status, failure, reason }) {
+  if (reason) return reason;
+  if (status) return `HTTP ${status}`;
+  return kind === "closed" ? "port is open" : failure;
+}
+
+/**
+ * @param {Check} check
+ * @returns {{ tone: Tone, label: string, detail: string }}
+ */
+export function statusOf(check) {
+  const { state, kind, results, impairment } = check;
+  if (state === "failed") {
+    const failed = results.filter(isFailed);
+    const how = [...new Set(failed.map((result) => failureOf(check, result)))].join(", ");
+    const isEverywhere = failed.length === results.length;
+    const names = failed.map((result) => result.node);
+    const where = isEverywhere && failed.length > 1 ? "all nodes" : list(names);
+    const label = kind === "closed" ? "Open" : isEverywhere ? "Down" : "Failing";
+    return { tone: isEverywhere ? "critical" : "warning", label, detail: `${how} from ${where}` };
+  }
+  if (state !== "ok") {
+    return { tone: "unknown", label: "No data", detail: check.not_measured_reason ?? "" };
+  }
+  const detail = recentProblems(check).join(", ");
+  if (impairment) return { tone: "warning", label: IMPAIRMENTS[impairment] ?? "Degraded", detail };
+  return { tone: "ok", label: kind === "closed" ? "Closed" : "Up", detail };
+}
+
+/** @param {Check} check */
+function recentProblems(check) {
+  const { results, packet_loss_ratio: loss = 0, error_ratio: errors = 0 } = check;
+  const period = `in the last ${(check.window_seconds ?? 0) / 60} min`;
+  const dead = results.find((result) => result.dead_address)?.dead_address;
+  const problems = [];
+  if (loss >= NOTICEABLE) problems.push(`${percent(loss)} packet loss ${period}`);
+  if (errors >= NOTICEABLE) problems.push(`${percent(errors)} errors ${period}`);
+  if (dead) problems.push(`${dead} isn't responding`);
+  return problems;
+}

@@ -1,0 +1,39 @@
+// The charts and incidents of one path or service, from an hour to a month.
+
+import { useQuery } from "../data/query.js";
+import { IncidentTable } from "../incidents/list.js";
+import { Card, Link, Loading, ViewHeader } from "../shared/basics.js";
+import { Charts, chosenRange, RangeChoice } from "../shared/charts.js";
+import { html, usePage } from "../shared/html.js";
+
+/** @import { Chart } from "../types.js" */
+
+export function PathView() {
+  const { address } = usePage();
+  const [source, target] = [address.source ?? "", address.target ?? ""];
+  const title = html`<${Link} to=${address.ofNode(source)}><bdi>${source}</bdi><//>${" ↔ "}
+    <${Link} to=${address.ofNode(target)}><bdi>${target}</bdi><//>`;
+  return html`<${ViewHeader} title=${title}><${RangeChoice} /><//>
+    <${Trend} source=${source} target=${target} />`;
+}
+
+/** @param {{ source: ?string, target: string }} props A service may have no source. */
+export function Trend({ source, target }) {
+  const { period, every } = chosenRange(usePage());
+  const query = new URLSearchParams({ ...(source && { source }), target, ...period });
+  /** @type {{ data: ?Chart, problem: string }} */
+  const chart = useQuery(`chart?${query}`, { key: "lines", every });
+  // The bot only has room for one query about a whole month at a time.
+  const historyPath = source && chart.data ? `history?${query}` : null;
+  const history = useQuery(historyPath, { key: "answer", every });
+  const incidents = chart.data?.incidents ?? [];
+  return html`${source && html`<${Card} id="trend-answer" title="Was it the network?">
+      ${history.data
+        ? html`<p>${history.data.answer}</p>`
+        : html`<${Loading} problem=${history.problem || chart.problem} />`}
+    <//>`}
+    <div id="trend-charts" class="card charts"><${Charts} query=${chart} /></div>
+    ${incidents.length > 0 && html`<${Card} id="trend-incidents" title="Incidents in this period">
+      <${IncidentTable} incidents=${incidents} />
+    <//>`}`;
+}

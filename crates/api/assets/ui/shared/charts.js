@@ -1,0 +1,132 @@
+// The charts of a path, a service or an incident, with their legend.
+
+import { Choice, Empty, Loading } from "./basics.js";
+import { count, lasted } from "./format.js";
+import { html, usePage } from "./html.js";
+import { Plot, seconds } from "./plot.js";
+
+/**
+ * @import { Chart, Page } from "../types.js"
+ * @import { Mark, Metric } from "./plot.js"
+ */
+
+const TIME = /** @type {const} */ ({ field: "median_seconds", unit: "seconds" });
+const RATIO = /** @type {const} */ ({ part: "points", unit: "ratio", topMin: 0.02 });
+
+/** @type {Record<string, Metric>} */
+const METRICS = {
+  failures: { ...RATIO, title: "Failed probes", field: "failure_ratio" },
+  server: { ...TIME, title: "Server response time", part: "server_points", topMin: 0.005 },
+  latency: { ...TIME, title: "Network latency", part: "points", topMin: 0.0005 },
+  loss: { ...RATIO, title: "Packet loss", field: "packet_loss_ratio" },
+  look_up: { ...TIME, title: "DNS lookup time", part: "look_up_points", topMin: 0.02 },
+};
+
+/** @type {Record<string, string>} */
+const MARKS = { warning: "Warning", critical: "Critical incident", silence: "Silenced" };
+
+/**
+ * @param {object} props
+ * @param {{ data: ?Chart, problem: string }} props.query
+ * @param {string[]} [props.metrics] By default, all those that have data.
+ * @param {string} [props.note]
+ */
+export function Charts({ query: { data: chart, problem }, metrics = Object.keys(METRICS), note }) {
+  if (!chart) return html`<${Loading} problem=${problem} />`;
+  if (!chart.lines.length) {
+    return html`<${Empty}>No data for this period. Measurements are recorded once a minute.<//>`;
+  }
+  const marks = marksOf(chart);
+  const shown = metrics.flatMap((key) => metricOf(key, chart) ?? []);
+  const kinds = [...new Set(marks.map(({ kind }) => kind))];
+  return html`<div class="legend">
+      ${chart.lines.map(({ label }, index) => html`<${Key} type="line-${index}" label=${label} />`)}
+      ${kinds.map((kind) => html`<${Key} type=${kind} label=${MARKS[kind]} />`)}
+    </div>
+    ${shown.map(
+      (metric) => html`<${Plot} key=${metric.title} metric=${metric} chart=${chart}
+        marks=${marks} />`,
+    )}
+    <p class="small">${problem || [note, footnote(chart)].filter(Boolean).join(" ")}</p>`;
+}
+
+/** @param {{ type: string, label: unknown }} props */
+export const Key = ({ type, label }) =>
+  html`<span><i class="key ${type}"></i><bdi>${label}</bdi></span>`;
+
+/**
+ * `null` if the chart has no values for the metric.
+ * @param {string} key
+ * @param {Chart} chart
+ */
+function metricOf(key, chart) {
+  const metric = METRICS[key];
+  const points = metric ? chart.lines.flatMap((line) => line[metric.part]) : [];
+  if (points.every((point) => point[metric.field] === null)) return null;
+  return key === "failures" && chart.check ? { ...metric, title: "Error rate" } : metric;
+}
+
+/**
+ * The most severe incidents come last, so that they're painted on top.
+ * @param {Chart} chart
+ * @returns {Mark[]}
+ */
+function marksOf({ incidents, silences, to }) {
+  const ofIncidents = incidents.map((incident) => ({
+    from: seconds(incident.since),
+    to: seconds(incident.closed_at ?? to),
+    kind: incident.severity,
+    text: incident.headline,
+  }));
+  const ofSilences = silences.map((silence) => ({
+    from: seconds(silence.from),
+    to: seconds(silence.to),
+    kind: "silence",
+    text: `Silenced: ${silence.reason}`,
+  }));
+  return [...ofIncidents.reverse(), ...ofSilences];
+}
+
+/** @param {Chart} chart */
+function footnote({ step_seconds: step, zones_left_out: more }) {
+  const each = step === 60 ? "one minute" : lasted(step);
+  const rest = more ? ` Not shown: ${count(more, "more zone")}.` : "";
+  const latency = "Latency is the median, and grey shading reaches up to the worst result.";
+  return `Each step is ${each}, in UTC. A gap means no data. ${latency}${rest}`;
+}
+
+/**
+ * The periods of a path's or a service's charts, and how often each is refreshed.
+ * @type {Record<string, { label: string, every: number }>}
+ */
+const RANGES = {
+  "1h": { label: "1 hour", every: 20_000 },
+  "6h": { label: "6 hours", every: 60_000 },
+  "1d": { label: "24 hours", every: 120_000 },
+  "7d": { label: "7 days", every: 600_000 },
+  "31d": { label: "31 days", every: 600_000 },
+};
+/** An earlier time is shown with this much before and after it. */
+const AROUND = 1_800_000;
+
+/**
+ * The period that the URL selects.
+ * @param {Page} page
+ * @returns {{ range: string, every: number, period: Record<string, string> }}
+ */
+export function chosenRange({ address, follower }) {
+  const range = address.chart && Object.hasOwn(RANGES, address.chart) ? address.chart : "1h";
+  const { every } = RANGES[range];
+  const at = Date.parse(address.at ?? "");
+  if (!(at + AROUND < follower.now)) return { range, every, period: { from: `-${range}` } };
+  const [from, to] = [at - AROUND, at + AROUND].map((time) => new Date(time).toISOString());
+  return { range, every, period: { from, to } };
+}
+
+export function RangeChoice() {
+  const page = usePage();
+  /** @param {string} chart */
+  const choose = (chart) => page.address.show({ chart, at: null });
+  return html`<${Choice} id="trend-ranges" label="Period" options=${RANGES}
+    chosen=${chosenRange(page).range} onChoose=${choose} />`;
+}
