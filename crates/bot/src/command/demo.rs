@@ -1,6 +1,7 @@
 //! Runs a whole mesh in one process on loopback. New users usually run this first.
 
 mod fault;
+mod services;
 
 use std::fmt;
 use std::io::{self, IsTerminal as _, Write};
@@ -8,6 +9,7 @@ use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
 use canary_core::{NodeName, Target};
+use canary_node::CheckSetting;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
@@ -46,6 +48,15 @@ pub(crate) struct Demo {
     pub(crate) fault: Option<Fault>,
 }
 
+/// What all bots of a demonstration have in common.
+#[derive(Clone)]
+struct Settings {
+    /// It's an operator token, so that visitors can try silences.
+    token: Token,
+    checks: Vec<CheckSetting>,
+    fault: Option<Fault>,
+}
+
 /// One bot of a demonstration.
 struct Shown {
     bot: Bot,
@@ -61,6 +72,8 @@ pub(crate) async fn run(demo: Demo) -> Result<bool, RunError> {
     let mut interrupt = signal(SignalKind::interrupt()).map_err(DaemonError::Signal)?;
     crate::daemon::toggle_debug_by_signal()?;
     let token = Token::generate().map_err(|error| DaemonError::Token(error.to_string()))?;
+    let checks = services::start().await.map_err(listen_error)?;
+    let settings = Settings { token, checks, fault: demo.fault };
     let begun = Instant::now();
     let (way, ways) = watch::channel(Way::Open);
     let mut bots: Vec<Shown> = Vec::new();
@@ -69,17 +82,19 @@ pub(crate) async fn run(demo: Demo) -> Result<bool, RunError> {
         let is_victim = index == VICTIM;
         let earlier: Vec<_> = bots.iter().take(3).map(|shown| shown.bot.address()).collect();
         match demo.fault.filter(|_| is_victim) {
-            Some(Fault::Pause) => hanging = Some(Hanging::start(name, earlier, token.clone())?),
+            Some(Fault::Pause) => hanging = Some(Hanging::start(name, earlier, settings.clone())?),
             fault => {
                 let ways = fault
                     .filter(|fault| matches!(fault, Fault::Cut | Fault::Slow))
                     .map(|_| ways.clone());
-                bots.push(start(name, &earlier, &token, demo.fault, ways).await?);
+                bots.push(start(name, &earlier, &settings, ways).await?);
             }
         }
     }
     let mut screen = Screen::new(io::stdout());
-    screen.introduce(&bots, hanging.is_some(), demo.fault, &token).map_err(RunError::Stdout)?;
+    screen
+        .introduce(&bots, hanging.is_some(), demo.fault, &settings.token)
+        .map_err(RunError::Stdout)?;
     let deadline = demo.duration.map(|duration| begun + duration);
     let mut breaks_at = demo.fault.map(|fault| (begun + fault.after(), fault));
     let mut tick = tokio::time::interval(REDRAW);
@@ -126,8 +141,7 @@ pub(crate) async fn run(demo: Demo) -> Result<bool, RunError> {
 async fn start(
     name: &str,
     earlier: &[SocketAddr],
-    token: &Token,
-    fault: Option<Fault>,
+    Settings { token, checks, fault }: &Settings,
     ways: Option<watch::Receiver<Way>>,
 ) -> Result<Shown, RunError> {
     let target = |address: SocketAddr| {
@@ -140,30 +154,30 @@ async fn start(
     let zone = if is_north { "north" } else { "south" };
     let labels = Labels::new([("zone".to_owned(), zone.to_owned())])
         .expect("the labels of a demonstration are valid");
-    let mut builder = Bot::builder(name).labels(labels);
+    let mut builder =
+        Bot::builder(name).labels(labels).check_settings(checks.clone(), Live::default());
     if fault.is_some() {
         builder = builder.config(fault::config());
     }
     for seed in earlier {
         builder = builder.seed(Seed::Fixed(target(*seed)));
     }
-    let api_error = |source| DaemonError::Api { address: ([127, 0, 0, 1], 0).into(), source };
     let bot = match ways {
         None => builder.start().await?,
         Some(ways) => {
             // Other bots connect through a relay, which can block or delay the data.
-            let relay = tokio::net::TcpListener::bind("127.0.0.1:0").await.map_err(api_error)?;
+            let relay = tokio::net::TcpListener::bind("127.0.0.1:0").await.map_err(listen_error)?;
             let bot =
-                builder.target(target(relay.local_addr().map_err(api_error)?)).start().await?;
+                builder.target(target(relay.local_addr().map_err(listen_error)?)).start().await?;
             tokio::spawn(fault::relay(relay, bot.address(), ways));
             bot
         }
     };
     let guard = Guard { tokens: Live::new(Tokens::new([token.clone()])), ..Guard::default() };
-    let api = tokio::net::TcpListener::bind("127.0.0.1:0").await.map_err(api_error)?;
-    let url = format!("http://{}", api.local_addr().map_err(api_error)?);
+    let api = tokio::net::TcpListener::bind("127.0.0.1:0").await.map_err(listen_error)?;
+    let url = format!("http://{}", api.local_addr().map_err(listen_error)?);
     let stop = CancellationToken::new();
-    let content = Content::default();
+    let content = Content { operators: guard.tokens.clone(), ..Content::default() };
     let (explained, _) = explain(bot.reader(), Vec::new(), &content, stop.clone())?;
     tokio::spawn(api_source::serve(
         bot.reader(),
@@ -176,6 +190,10 @@ async fn start(
     Ok(Shown { bot, url, explained, stop })
 }
 
+fn listen_error(source: io::Error) -> DaemonError {
+    DaemonError::Api { address: ([127, 0, 0, 1], 0).into(), source }
+}
+
 /// A bot on its own thread, which can be blocked.
 struct Hanging {
     hang: std::sync::mpsc::Sender<()>,
@@ -183,7 +201,11 @@ struct Hanging {
 }
 
 impl Hanging {
-    fn start(name: &'static str, earlier: Vec<SocketAddr>, token: Token) -> Result<Self, RunError> {
+    fn start(
+        name: &'static str,
+        earlier: Vec<SocketAddr>,
+        settings: Settings,
+    ) -> Result<Self, RunError> {
         let (hang, asked) = std::sync::mpsc::channel::<()>();
         let body = move || {
             let Ok(runtime) = tokio::runtime::Builder::new_current_thread().enable_all().build()
@@ -191,8 +213,7 @@ impl Hanging {
                 return;
             };
             runtime.block_on(async {
-                let Ok(_shown) = start(name, &earlier, &token, Some(Fault::Pause), None).await
-                else {
+                let Ok(_shown) = start(name, &earlier, &settings, None).await else {
                     return;
                 };
                 let mut tick = tokio::time::interval(REDRAW);
@@ -258,7 +279,8 @@ impl<W: Write> Screen<W> {
         let url = bots.first().map(|shown| shown.url.as_str()).unwrap_or_default();
         writeln!(
             self.out,
-            "\nOpen the dashboard in your browser:\n  {url}/#token={}",
+            "\nOpen the dashboard in your browser:\n  {url}/#token={}\n\
+             The demo's token is an operator token, so you can try silences too.",
             token.reveal()
         )?;
         writeln!(self.out, "\nOr try the API and the terminal view:\n  TOKEN={}", token.reveal())?;
