@@ -7,7 +7,7 @@ mod support;
 
 use std::path::PathBuf;
 use std::process::Command;
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use canary_core::reach::{Need, Rule, RuleKind, Rules};
@@ -23,6 +23,9 @@ const SCRIPT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/paint.mjs");
 /// The number of hosts, and the maximum time in milliseconds until the verdict and the matrix are
 /// visible.
 const BOUNDS: [(usize, u64); 2] = [(40, 1000), (1000, 2000)];
+
+/// The tests take turns, because a second browser would count towards the first one's time.
+static BROWSER: Mutex<()> = Mutex::new(());
 
 /// The folder of the browser driver, and the browser. If one of them is missing, the test is
 /// skipped. In CI, it fails.
@@ -43,6 +46,7 @@ fn browser() -> Option<(PathBuf, PathBuf)> {
 
 #[test]
 fn the_page_shows_the_verdict_and_the_matrix_soon() {
+    let _turn = BROWSER.lock().unwrap_or_else(PoisonError::into_inner);
     let Some((tools, chromium)) = browser() else { return };
     // A slow or busy machine gets proportionally more time.
     let slowness = pace::slowness();
@@ -129,6 +133,7 @@ fn serve_with_rules(mut lab: Lab, reach: &[&str], never: &[&str], dead: usize) -
 
 #[test]
 fn the_required_pairs_fill_the_picture_and_a_dead_node_stands_out() {
+    let _turn = BROWSER.lock().unwrap_or_else(PoisonError::into_inner);
     let Some((tools, chromium)) = browser() else { return };
     let hubs = || {
         let mut lab = Lab::new(1002, 1002);
