@@ -24,9 +24,9 @@ use crate::state::Api;
 /// By then another bot should have taken over the calls of the watchdog.
 const CALL_LATE: Duration = Duration::from_secs(180);
 
-/// The open alerts, the latest messages, and why other faults got none.
+/// Open alerts, recent notifications, and why any were held back.
 ///
-/// Every bot knows the messages of all. The reasons are the decisions of the answering bot.
+/// The list includes every bot's notifications, but only this bot's reasons for holding one back.
 #[cfg_attr(test, utoipa::path(get, path = "/api/v2/alerts", responses((status = 200, body = Alerts), super::views::Refusals)))]
 pub(super) async fn alerts(
     State(api): State<Arc<Api>>,

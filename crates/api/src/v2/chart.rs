@@ -28,11 +28,11 @@ use crate::state::Api;
 #[cfg_attr(test, into_params(parameter_in = Query))]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Filter {
-    /// A node, or a check by its name or its text.
+    /// A node, or a service check by name or definition.
     target: String,
-    /// The other node of a pair. For a check, a host that gets a line of its own.
+    /// The other node of the pair. For a service check, a node to chart on a line of its own.
     source: Option<String>,
-    /// The begin of the period, as for `/api/v2/history`. Default: an hour before the end.
+    /// The start of the period, as for `/api/v2/history`. Default: an hour before the end.
     #[cfg_attr(test, param(example = "-2h"))]
     from: Option<String>,
     /// The end of the period. Default: now.
@@ -40,9 +40,10 @@ pub(crate) struct Filter {
     to: Option<String>,
 }
 
-/// Latency with its spread, and loss, of a pair or a service over time.
+/// Latency, its spread and loss over time, for a pair or a service check.
 ///
-/// A pair has a line for each direction, and a service for each zone. A line has at most 400 points.
+/// A pair has one line per direction, and a service check has one per zone. Each line has at most
+/// 400 points.
 #[cfg_attr(test, utoipa::path(
     get,
     path = "/api/v2/chart",
@@ -84,7 +85,7 @@ pub(crate) struct IncidentFilter {
 
 /// The measurements behind an incident, with some time before and after it.
 ///
-/// For paths, there's a line for each direction, which combines up to nine of them.
+/// For paths, there's one line per direction, which combines up to nine paths.
 #[cfg_attr(test, utoipa::path(
     get,
     path = "/api/v2/incidents/{id}/chart",

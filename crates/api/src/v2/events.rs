@@ -39,7 +39,7 @@ pub(super) struct Filter {
     /// Only events of these topics, separated by commas: `incident`, `node`, `pair`, `mark`,
     /// `alert`. Default: all.
     topics: Option<String>,
-    /// How many entries, from 1 to 10000. Default: 1000.
+    /// The maximum number of entries, from 1 to 10000. Default: 1000.
     #[serde(default)]
     #[cfg_attr(test, param(value_type = Option<u32>, minimum = 1, maximum = 10000))]
     limit: Limit,
@@ -58,11 +58,11 @@ const USUAL_PERIOD: Duration = Duration::from_secs(24 * 3600);
 /// The largest integer that JavaScript represents exactly.
 const AFTER_MAX: u64 = (1 << 53) - 1;
 
-/// Events of nodes, paths, incidents and alerts, and marks, oldest first.
+/// Node, path, incident and alert events, along with marks, oldest first.
 ///
-/// The bot keeps the latest 1024 events. Sequence numbers grow by one, and by more when the bot
-/// restarts. A gap therefore shows that events are missing. Events of paths are only about paths
-/// from the answering bot. Problems of other pairs appear in incidents.
+/// The bot keeps the latest 1024 events. Sequence numbers increase by one, or by more after a
+/// restart, so a gap means that events are missing. Path events only cover paths from this bot;
+/// problems on other paths appear as incidents.
 #[cfg_attr(test, utoipa::path(get, path = "/api/v2/events", params(Filter), responses((status = 200, body = crate::schemas::json::Events), super::views::Refusals)))]
 pub(super) async fn events(
     State(api): State<Arc<Api>>,
@@ -132,9 +132,9 @@ async fn recorded(
     Recorded { events: events.into_iter().map(|(_, event)| event).collect(), next_after }
 }
 
-/// Sets a mark: an event with a text, such as the start of a deployment.
+/// Record a change, such as a deployment, as a mark.
 ///
-/// The answering bot sends the mark to all other bots. It accepts at most 30 marks per minute.
+/// The bot passes the mark on to all other bots. It accepts at most 30 marks per minute.
 #[cfg_attr(test, utoipa::path(
     post,
     path = "/api/v2/marks",

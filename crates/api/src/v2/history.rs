@@ -34,32 +34,32 @@ const POINTS_MAX: u32 = 10_000;
 #[cfg_attr(test, into_params(parameter_in = Query))]
 #[serde(deny_unknown_fields)]
 pub(super) struct Filter {
-    /// The node that measures.
+    /// The node that sends the probes.
     source: String,
-    /// The node that is measured, or a check by its name or its text.
+    /// The node that is probed, or a service check by name or definition.
     target: String,
-    /// The begin of the period, such as `02:40`, `yesterday 02:40`, `-2h` or RFC 3339. Times
-    /// without an offset are UTC. Default: an hour before the end, or the first record of the pair
-    /// if that is in the first half of this hour. It may be a range, such as `02:40-02:55`.
+    /// The start of the period, such as `02:40`, `yesterday 02:40`, `-2h` or RFC 3339, or a whole
+    /// range, such as `02:40-02:55`. Times without an offset are UTC. Default: an hour before the
+    /// end, or the pair's first record if that falls in the first half of that hour.
     #[cfg_attr(test, param(example = "-2h"))]
     from: Option<String>,
     /// The end of the period. Default: now.
     #[cfg_attr(test, param(example = "now"))]
     to: Option<String>,
-    /// The time from one point to the next, in whole minutes, such as `5m`. Default: short enough
-    /// for about 720 points.
+    /// The time between points, in whole minutes, such as `5m`. Default: a step that gives about
+    /// 720 points.
     #[cfg_attr(test, param(example = "1m"))]
     step: Option<String>,
 }
 
-/// The past of one pair, and whether the network was the cause of a problem.
+/// The history of one pair, and whether the network caused a problem.
 ///
-/// The bot combines its own records with those of the source, and with copies of other bots if the
-/// source does not answer. `answer` begins with "Not the network", "It was the network" or
-/// "Unknown". If the rules require only the opposite direction, the response is about that one, and
-/// has `source` and `target` swapped. If `target` is a check that the source has left to others for the whole
-/// period, the response has a node of its zone as `source`. Without `network`, `cause` and `answer`
-/// include all networks that both nodes share.
+/// The bot combines its own records with the source's, or with other bots' copies if the source
+/// doesn't respond. `answer` starts with "Not the network", "It was the network" or "Unknown". If
+/// the reachability rules only require the opposite direction, the response covers that direction,
+/// with `source` and `target` swapped. If `target` is a service check that the source left to other
+/// nodes for the whole period, `source` in the response is another node in its zone. Without
+/// `network`, `cause` and `answer` cover every network that both nodes are on.
 #[cfg_attr(test, utoipa::path(
     get,
     path = "/api/v2/history",

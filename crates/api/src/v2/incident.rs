@@ -43,12 +43,12 @@ const MESSAGE_MARGIN: Duration = Duration::from_secs(20);
 #[cfg_attr(test, into_params(parameter_in = Query))]
 #[serde(deny_unknown_fields)]
 pub(super) struct Filter {
-    /// An incident that comes back has the same id. This selects the latest one that had begun at a
-    /// time. Default: now.
+    /// A recurring incident keeps its id. This selects the latest occurrence that had started by
+    /// this time. Default: now.
     #[cfg_attr(test, param(example = "now"))]
     at: Option<String>,
-    /// Selects the one that was open within two minutes of this time instead. The link of an alert
-    /// has such a time.
+    /// Selects the occurrence that was open within two minutes of this time instead. Links in
+    /// notifications use this.
     #[cfg_attr(test, param(example = "now"))]
     time: Option<String>,
 }
@@ -71,9 +71,9 @@ impl Filter {
     }
 }
 
-/// One incident with its route, its messages and its runbook.
+/// One incident, with its route, notifications and runbook.
 ///
-/// If this bot has no record of it, it asks others.
+/// If this bot has no record of the incident, it asks other bots.
 #[cfg_attr(test, utoipa::path(
     get,
     path = "/api/v2/incidents/{id}",
@@ -191,9 +191,9 @@ fn subjects(episode: &Episode, snapshot: &Snapshot) -> Vec<ChartSubject> {
     subjects
 }
 
-/// The route of one pair of an incident.
+/// The route of one of the paths that an incident affects.
 ///
-/// It is traced now if the incident is open. With `at`, it is the one that was recorded.
+/// If the incident is open, the bots run a fresh trace. With `at`, you get the recorded route.
 #[cfg_attr(test, utoipa::path(
     get,
     path = "/api/v2/incidents/{id}/route",

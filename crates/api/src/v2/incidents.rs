@@ -41,15 +41,15 @@ enum Wanted {
 #[cfg_attr(test, into_params(parameter_in = Query))]
 #[serde(deny_unknown_fields)]
 pub(super) struct Filter {
-    /// Which incidents. Default: all.
+    /// Only incidents in this state. Default: all.
     #[serde(default)]
     #[cfg_attr(test, param(inline, required = false))]
     state: Wanted,
     /// Only incidents that were open at this time, such as `10:42`, `yesterday 10:42`, `-2h` or RFC
-    /// 3339. Times without an offset are UTC. It excludes `from` and `to`.
+    /// 3339. Times without an offset are UTC. Can't be combined with `from` or `to`.
     #[cfg_attr(test, param(example = "-2h"))]
     at: Option<String>,
-    /// Only incidents that were open during a part of the period that begins here.
+    /// Only incidents that were open at some point in the period that starts at this time.
     #[cfg_attr(test, param(example = "-2h"))]
     from: Option<String>,
     /// The end of that period. Default: now.
@@ -73,7 +73,7 @@ const USUAL_PERIOD: Duration = Duration::from_secs(24 * 3600);
 
 /// The state of the mesh in one sentence, with the counts behind it.
 ///
-/// The answer about an earlier time comes from the history of this bot and of others.
+/// For an earlier time, the verdict comes from the history of this bot and others.
 #[cfg_attr(test, utoipa::path(
     get,
     path = "/api/v2/verdict",
@@ -99,13 +99,13 @@ pub(super) async fn verdict(
     Ok(answer(&headers, &verdict))
 }
 
-/// Every incident with its culprit.
+/// Open and closed incidents, each with its culprit.
 ///
-/// Open incidents come first, the most severe one at the top. Closed incidents follow, newest
-/// first. The bot keeps at most 64 open and 128 closed incidents. With `at`, `from` or `to`, the
-/// incidents come from its history, and `state` is their latest one. With `at`, each is as it
-/// was at that time, and otherwise at its worst. Without a time, `waiting` says why possible
-/// problems are no incidents yet.
+/// Open incidents come first, ordered by severity, followed by closed ones, newest first. The bot
+/// keeps at most 64 open and 128 closed incidents. With `at`, `from` or `to`, they come from its
+/// history instead, and `state` is their latest state. `at` shows each incident as it was at that
+/// time; otherwise it's shown at its worst. If you don't give a time, `waiting` explains why a
+/// possible problem isn't an incident yet.
 #[cfg_attr(test, utoipa::path(
     get,
     path = "/api/v2/incidents",

@@ -128,7 +128,7 @@ fn packed_value(latency: Duration) -> u16 {
 #[cfg_attr(test, into_params(parameter_in = Query))]
 #[serde(deny_unknown_fields)]
 pub(super) struct Filter {
-    /// The metric of the values. Default: total.
+    /// The metric to return. Default: total.
     #[serde(default)]
     #[cfg_attr(test, param(inline, required = false))]
     metric: Metric,
@@ -232,7 +232,7 @@ impl Shown {
     }
 }
 
-/// The matrix of all nodes in one response.
+/// The whole node-to-node matrix in one response.
 ///
 /// With `Accept: application/octet-stream`, the response has a compact binary form, for large
 /// meshes. Numbers are little-endian:

@@ -49,7 +49,7 @@ impl Mesh {
     }
 }
 
-/// The mesh and the answering bot: counts, intervals, join targets, the verdict.
+/// An overview of the mesh: counts, intervals, join targets and the verdict.
 #[cfg_attr(test, utoipa::path(get, path = "/api/v2/mesh", responses((status = 200, body = Mesh), super::views::Refusals)))]
 pub(super) async fn mesh(State(api): State<Arc<Api>>, headers: HeaderMap) -> Response {
     let snapshot = api.source.snapshot();

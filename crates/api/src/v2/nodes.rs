@@ -55,7 +55,7 @@ pub(super) struct Filter {
     /// Only nodes in this state. Default: all.
     #[cfg_attr(test, param(inline))]
     state: Option<Wanted>,
-    /// How many entries, from 1 to 10000. Default: 1000.
+    /// The maximum number of entries, from 1 to 10000. Default: 1000.
     #[serde(default)]
     #[cfg_attr(test, param(value_type = Option<u32>, minimum = 1, maximum = 10000))]
     limit: Limit,
@@ -185,7 +185,7 @@ pub(super) async fn nodes(
     Ok(answer(&headers, &Nodes { nodes: page, next_page_token }))
 }
 
-/// One node, with the counts of its pairs in both directions.
+/// One node, with counts of its inbound and outbound pairs.
 #[cfg_attr(test, utoipa::path(
     get,
     path = "/api/v2/nodes/{name}",

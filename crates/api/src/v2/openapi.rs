@@ -17,8 +17,9 @@ use super::{
     info(
         title = "canary-bot",
         version = "2",
-        description = "The state of the mesh, as one bot knows it. Every bot can answer for the whole mesh. Times are RFC 3339 in UTC. `null` means that \
-                       there is no value. A list with more than `limit` entries has a `next_page_token`."
+        description = "The state of the mesh, as one bot sees it. You can query any bot about the \
+                       whole mesh. Times are RFC 3339 in UTC, and `null` means that there is no \
+                       value. A list with more than `limit` entries has a `next_page_token`."
     ),
     paths(
         incidents::verdict,

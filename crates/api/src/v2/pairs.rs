@@ -79,7 +79,7 @@ pub(super) struct Filter {
     /// Only pairs in this state. Default: all.
     #[cfg_attr(test, param(inline))]
     state: Option<Wanted>,
-    /// How many entries, from 1 to 10000. Default: 1000.
+    /// The maximum number of entries, from 1 to 10000. Default: 1000.
     #[serde(default)]
     #[cfg_attr(test, param(value_type = Option<u32>, minimum = 1, maximum = 10000))]
     limit: Limit,
@@ -182,7 +182,7 @@ fn list(matrix: &PairMatrix, filter: &Filter, after: Option<&[String; 2]>) -> Pa
 #[cfg_attr(test, utoipa::path(
     get,
     path = "/api/v2/pairs/{source}/{target}",
-    params(("source" = String, Path, description = "The node that measures."), ("target" = String, Path, description = "The node that is measured.")),
+    params(("source" = String, Path, description = "The node that sends the probes."), ("target" = String, Path, description = "The node that is probed.")),
     responses((status = 200, body = PairDetail), (status = 404, body = Problem, content_type = "application/problem+json", description = "There is no such pair."), super::views::Refusals)
 ))]
 pub(super) async fn pair(

@@ -14,10 +14,10 @@ use super::response::answer;
 use crate::json::{Break, Pulse, PulseFact};
 use crate::state::Api;
 
-/// Short breaks, low loss, idle timeouts, and counters of hosts that rose.
+/// Brief interruptions, low packet loss, idle timeouts and rising host counters.
 ///
-/// Each bot holds connections to about three peers. A result is known when all bots have published
-/// their rows, which takes up to `--publish-interval`.
+/// Each bot keeps connections open to about three peers. A result appears once all bots have
+/// published theirs, which takes up to `--publish-interval`.
 #[cfg_attr(test, utoipa::path(get, path = "/api/v2/pulse", responses((status = 200, body = crate::schemas::json::Pulse), super::views::Refusals)))]
 pub(super) async fn pulse(State(api): State<Arc<Api>>, headers: HeaderMap) -> Response {
     let (snapshot, view) = (api.source.snapshot(), api.source.pulse());
@@ -42,9 +42,9 @@ pub(super) async fn pulse(State(api): State<Arc<Api>>, headers: HeaderMap) -> Re
     answer(&headers, &pulse)
 }
 
-/// Lets the answering bot look for the idle timeout of its path again.
+/// Rerun this bot's idle timeout test.
 ///
-/// The test begins within a minute, and takes up to 130 minutes. `/api/v2/pulse` shows its results
+/// The test starts within a minute and takes up to 130 minutes. `/api/v2/pulse` shows the results
 /// as they arrive.
 #[cfg_attr(test, utoipa::path(
     post,

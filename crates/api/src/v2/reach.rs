@@ -22,13 +22,13 @@ use crate::state::Api;
 #[cfg_attr(test, into_params(parameter_in = Query))]
 #[serde(deny_unknown_fields)]
 pub(super) struct Filter {
-    /// The node that connects. With `target`, the answer says which rule decides this pair.
+    /// The node that connects. With `target`, the response says which rule applies to this pair.
     source: Option<String>,
-    /// The node that accepts.
+    /// The node that accepts the connection.
     target: Option<String>,
 }
 
-/// The rules of this bot, how far they hold, and which of them decides a pair.
+/// The reachability rules, whether they hold, and which one applies to a pair.
 #[cfg_attr(test, utoipa::path(
     get,
     path = "/api/v2/reach",

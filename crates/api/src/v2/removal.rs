@@ -23,15 +23,15 @@ const BY_CHARS_MAX: usize = 80;
 #[cfg_attr(test, into_params(parameter_in = Query))]
 #[serde(deny_unknown_fields)]
 pub(super) struct Author {
-    /// Who makes the change, in 1 to 80 characters. Default: the address of the client.
+    /// Who is making the change, in 1 to 80 characters. Default: the client's address.
     #[cfg_attr(test, param(min_length = 1, max_length = 80))]
     pub(super) by: Option<String>,
 }
 
-/// Removes a dead node from the mesh, which ends its incident.
+/// Remove a dead node from the mesh, which resolves its incident.
 ///
-/// The request needs a token from `--operator-token-file`. Every bot records an event that names
-/// who removed the node. If the bot of the removed node starts again, the node is back in the mesh.
+/// The request needs a token from `--operator-token-file`. Every bot records an event that says who
+/// removed the node. If the node's bot starts again, the node rejoins the mesh.
 #[cfg_attr(test, utoipa::path(
     delete,
     path = "/api/v2/nodes/{name}",

@@ -42,29 +42,30 @@ const REPEATED_AFTER: Duration = Duration::from_secs(2);
 pub(crate) struct Filter {
     /// One side: a node, or the nodes that had a label in the period, such as `zone=a`. Default: all nodes.
     source: Option<String>,
-    /// The other side, or a check by its name or its text. Default: all nodes.
+    /// The other side, or a service check by name or definition. Default: all nodes.
     target: Option<String>,
     /// A month, such as `2026-11` or `2026-11 Europe/Berlin`, in place of `from` and `to`.
     #[cfg_attr(test, param(example = "now/M"))]
     month: Option<String>,
-    /// The begin of the period, as for `/api/v2/history`. Default: a day before the end.
+    /// The start of the period, as for `/api/v2/history`. Default: a day before the end.
     #[cfg_attr(test, param(example = "-2h"))]
     from: Option<String>,
     /// The end of the period. Default: now.
     #[cfg_attr(test, param(example = "now"))]
     to: Option<String>,
-    /// Makes one HTML page about all networks and services instead. It has no `source` or `target`.
+    /// Return one HTML page that covers all networks and services instead. Can't be combined with
+    /// `source` or `target`.
     #[serde(default)]
     #[cfg_attr(test, param(required = false))]
     printable: bool,
 }
 
-/// How good the network was: availability, latency, lost packets and incidents.
+/// Network quality: availability, latency, packet loss and incidents.
 ///
-/// With `Accept: text/csv` the answer is CSV. A report about large groups takes time. With
-/// `Accept: text/event-stream`, events `progress` with `done` and `all` come first, and then
-/// `report` with the JSON, `csv` with the CSV as a string, and `words` with its text. A printable
-/// report ends with `html` instead.
+/// Send `Accept: text/csv` to get CSV. A report on large groups takes a while, so you can follow
+/// its progress with `Accept: text/event-stream`. You then get `progress` events with `done` and
+/// `all`, followed by `report` (the JSON), `csv` (the CSV as a string) and `words` (the text). A
+/// printable report ends with `html` instead.
 #[cfg_attr(test, utoipa::path(
     get,
     path = "/api/v2/report",

@@ -25,7 +25,7 @@ use crate::state::Api;
 pub(super) struct Filter {
     /// One node.
     source: String,
-    /// The other node, or a check by its name or its text.
+    /// The other node, or a service check by name or definition.
     target: String,
 }
 

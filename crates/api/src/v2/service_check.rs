@@ -122,10 +122,10 @@ impl Check {
     }
 }
 
-/// The checks of services outside the mesh.
+/// Service checks and their results.
 ///
-/// The list is empty if no node has a check. A service that `--check host` found is left out until it
-/// works for the first time.
+/// The list is empty if no node has a check. A service discovered by `--check host` only appears
+/// once it has worked.
 #[cfg_attr(test, utoipa::path(
     get,
     path = "/api/v2/checks",

@@ -16,9 +16,9 @@ use crate::json::{AlertTest, Setup, TokenGroup};
 use crate::state::Api;
 use crate::token::is_operator;
 
-/// Compares the settings of the answering bot with its files.
+/// Whether this bot's files have changed since it loaded its settings.
 ///
-/// The bot reads the files again, with its own user and variables. It applies nothing.
+/// The bot rereads the files as its own user and with its own environment, but doesn't apply them.
 #[cfg_attr(test, utoipa::path(get, path = "/api/v2/setup", responses((status = 200, body = Setup), super::views::Refusals)))]
 pub(super) async fn setup(
     State(api): State<Arc<Api>>,
@@ -44,11 +44,10 @@ pub(super) async fn setup(
     })
 }
 
-/// Lets the answering bot send a test alert and its end to each of its receivers.
+/// Send a test alert and its resolution to each of this bot's receivers.
 ///
-/// It also calls its watchdog once.
-/// A request from another host needs a token from `--operator-token-file`. The answer takes up to
-/// 100 seconds.
+/// The bot also pings its watchdog once. A request from another host needs a token from
+/// `--operator-token-file`. The response can take up to 100 seconds.
 #[cfg_attr(test, utoipa::path(
     post,
     path = "/api/v2/alerts/test",

@@ -30,7 +30,7 @@ use crate::token::is_operator;
 /// Long enough to publish a row, and shorter than the timeout of a command.
 const PASSING_ON_MAX: Duration = Duration::from_secs(4);
 
-/// The silences that are active or scheduled.
+/// Active and scheduled silences.
 #[cfg_attr(test, utoipa::path(get, path = "/api/v2/silences", responses((status = 200, body = crate::schemas::json::Silences), super::views::Refusals)))]
 pub(super) async fn silences(State(api): State<Arc<Api>>, headers: HeaderMap) -> Response {
     let (snapshot, now) = (api.source.snapshot(), api.source.report().now);
@@ -53,10 +53,10 @@ fn lasting(api: &Api) -> impl Iterator<Item = silences::Silence> {
     api.source.silences().into_iter().filter(|silence| silence.ended.is_none())
 }
 
-/// Announces planned maintenance, which causes no alerts.
+/// Create a silence, for example for planned maintenance.
 ///
-/// The request needs a token from `--operator-token-file`. The silence reaches all bots. A mesh has
-/// at most 20 silences that are active or scheduled.
+/// The request needs a token from `--operator-token-file`. The silence applies on every bot. A mesh
+/// can have at most 20 active or scheduled silences.
 #[cfg_attr(test, utoipa::path(
     post,
     path = "/api/v2/silences",
@@ -204,7 +204,7 @@ fn begin(text: &str, length: Duration, now: Wall) -> Result<Wall, String> {
     }
 }
 
-/// Ends a silence. Incidents that are still open cause alerts then.
+/// End a silence, so that incidents that are still open can alert.
 ///
 /// The request needs a token from `--operator-token-file`.
 #[cfg_attr(test, utoipa::path(

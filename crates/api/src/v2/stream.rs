@@ -69,10 +69,11 @@ impl Watcher {
 
 /// A live stream of changes (server-sent events).
 ///
-/// The first message is the verdict. With `Last-Event-ID`, the stream then repeats the later events
-/// that the bot still has. The events are `verdict`, `incident`, `node`, `pair` (a pair changed its
-/// state), `mark` and `alert`. The stream sends `tick` every 5 s. It sends `reload` once at the start, and
-/// whenever changes may be missing. After a `reload`, read the other resources again.
+/// The first message is the verdict. If you send `Last-Event-ID`, the stream then replays the later
+/// events that the bot still has. The events are `verdict`, `incident`, `node`, `pair` (a pair
+/// changed state), `mark` and `alert`, plus a `tick` every 5 seconds. The stream sends `reload` at
+/// the start and whenever you may have missed a change; fetch the other resources again when you
+/// get it.
 #[cfg_attr(test, utoipa::path(
     get,
     path = "/api/v2/stream",

@@ -47,16 +47,16 @@ pub struct Silence {
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct NewSilence {
-    /// Names of nodes, labels as `key=value`, checks, or `*` for the whole mesh. The id of an open incident
-    /// or alert stands for its nodes or checks, at its severity and below.
+    /// What to silence: node names, labels as `key=value`, checks, or `*` for the whole mesh. The id
+    /// of an open incident or alert covers its nodes or checks, at its severity and below.
     pub covers: Vec<String>,
-    /// Why, such as "new uplink".
+    /// The reason for the silence, such as "new uplink".
     pub reason: String,
     /// How long it lasts, such as `2h`. At most 7 days.
     pub duration: String,
-    /// When it begins, such as `22:00`, `tomorrow 06:00`, `+2h` or RFC 3339. Times without an offset
+    /// When it starts, such as `22:00`, `tomorrow 06:00`, `+2h` or RFC 3339. Times without an offset
     /// are UTC. At most 31 days ahead. Default: now.
     pub from: Option<String>,
-    /// Who sets it, in 1 to 80 characters. Default: the address of the client.
+    /// Who is creating it, in 1 to 80 characters. Default: the client's address.
     pub by: Option<String>,
 }
