@@ -12,6 +12,8 @@ pub(crate) mod manual;
 mod probe;
 mod pulse;
 mod reach;
+#[cfg(test)]
+mod reference;
 mod secret_input;
 mod self_test;
 mod setup;

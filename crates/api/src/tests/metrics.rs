@@ -199,14 +199,7 @@ async fn the_reference_of_metrics_is_what_is_served() {
     api.pushes[0].last_success.store(1, Ordering::Relaxed);
     assert!(!api.mesh.report().open.is_empty());
     api.get("/api/v2/verdict").await;
-    let mut text = String::from(
-        "# Metrics\n\n[Prometheus](../guides/prometheus.md) shows how to scrape these series, and has example queries. This page is generated.\n\n\
-         - A family with a *level* needs at least that `--metrics-level`.\n\
-         - `canary_mesh_node_info` and `canary_node_info` also have the labels of the node, with `label_` before a name that is taken.\n\
-         - The series of a check with a name also have the label `name`.\n\
-         - An incident of a [further network](../guides/networks.md) also has the label `further_network`.\n\
-         - The [pulse](../guides/pulse.md) finds short breaks. An *incarnation* is one run of a bot, and a *culprit* is the place of a fault.\n",
-    );
+    let mut text = REFERENCE_INTRODUCTION.to_owned();
     let at_level = async |level| {
         let metrics = crate::Metrics { level, ..crate::Metrics::default() };
         Api::showing(Content { metrics, ..Content::default() }).text("/metrics").await
@@ -225,13 +218,13 @@ async fn the_reference_of_metrics_is_what_is_served() {
     for (path, about) in [
         (
             "/metrics",
-            "of this bot: its own pairs, the mesh as it sees it, and itself. Scrape every bot.",
+            "The bot's own paths, its view of the mesh, and its own health. Scrape this on every bot.",
         ),
-        ("/metrics/mesh", "the last values of all pairs. Scrape one bot."),
+        ("/metrics/mesh", "The latest values for all paths in the mesh. Scrape this on one bot."),
     ] {
         let served = api.text(path).await;
         text.push_str(&format!(
-            "\n## `{path}`: {about}\n\n| family | type | labels | level | what |\n|---|---|---|---|---|\n"
+            "\n## `{path}`\n\n{about}\n\n| Metric | Type | Labels | Level | Description |\n|---|---|---|---|---|\n"
         ));
         for line in served.lines() {
             let Some((family, help)) =
@@ -265,6 +258,25 @@ async fn the_reference_of_metrics_is_what_is_served() {
     }
     golden_text("../../../../docs/reference/metrics.md", text);
 }
+
+const REFERENCE_INTRODUCTION: &str = "\
+# Metrics
+
+Every bot serves these metrics on its API port. The [Prometheus guide](../guides/prometheus.md)
+shows how to scrape them, and has example queries. This page is generated from the code.
+
+A metric with an entry under Level is only served if `--metrics-level` is at least that level. Some
+series have more labels than the tables show:
+
+- `canary_mesh_node_info` and `canary_node_info` carry the node's own labels. If a label's name is
+  already taken, it gets the prefix `label_`.
+- The series of a named service check have a `name` label.
+- An incident on an [additional network](../guides/networks.md) has a `further_network` label.
+
+In the descriptions, an *incarnation* is one run of a bot, and a *culprit* is where a fault lies.
+The [pulse](../guides/pulse.md) is the set of long-lived connections that detects brief
+interruptions.
+";
 
 /// The labels of the families that have no series in the mesh of the reference.
 fn labels_without_series(family: &str) -> &'static [&'static str] {

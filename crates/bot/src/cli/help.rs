@@ -11,7 +11,7 @@ canary-bot --version        print the version
 /// The description of a command is cut at a comma only after so many characters.
 const SHORT_MIN: usize = 25;
 
-const GROUPS: [(&str, &str); 5] = [
+pub(super) const GROUPS: [(&str, &str); 5] = [
     ("Get started", "init join demo run"),
     ("Current state", "status incidents top matrix nodes pairs reach checks events pulse"),
     ("Troubleshoot", "route history report export probe doctor"),

@@ -122,18 +122,27 @@ mod tests {
         }
     }
 
+    const REFERENCE_INTRODUCTION: &str = "\
+# Settings
+
+You can set each of these as a flag, an environment variable or a key in the TOML file:
+`--pulse off`, `MESH_PULSE=off` and `pulse = \"off\"` all do the same thing. Flags override
+environment variables, which override the file.
+
+The [configuration guide](../guides/configure.md) has examples, and
+[How Canary Bot works](../start/concepts.md) explains terms such as gossip. This page is generated
+from the code.
+";
+
     /// The page that lists all settings.
     fn reference() -> String {
-        let mut text = "# Settings\n\n\
-            Each setting is a flag, a variable and a key of the TOML file: `--pulse off`, `MESH_PULSE=off` or `pulse = \"off\"`.\n\
-            [Configure](../guides/configure.md) has more examples, and [How it works](../internals/how-it-works.md) explains gossip and a calm mesh. This page is generated.\n"
-            .to_owned();
+        let mut text = REFERENCE_INTRODUCTION.to_owned();
         let mut last = "";
         for (heading, flag) in with_headings() {
             if heading != last {
                 let _ = write!(
                     text,
-                    "\n## {heading}\n\n| setting | default | meaning |\n|---|---|---|\n"
+                    "\n## {heading}\n\n| Setting | Default | Description |\n|---|---|---|\n"
                 );
                 last = heading;
             }
