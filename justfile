@@ -23,6 +23,10 @@ lint:
     cargo clippy --workspace --test '*' -- -D warnings
     cargo xtask tidy
 
+# Build the manual as a website, and check its links.
+docs:
+    cargo xtask docs
+
 # What CI runs. Add `full` for the full tier.
 ci *ARGS:
     .ci/run {{ARGS}}

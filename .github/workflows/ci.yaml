@@ -46,6 +46,10 @@ jobs:
         uses: actions/setup-node@v4
         with:
           node-version: 22
+      - if: matrix.job != 'simulator'
+        uses: taiki-e/install-action@v2
+        with:
+          tool: mdbook@0.5.2
       - if: env.NEEDS_ROOT != 'true'
         run: .ci/run ${TIER:+"$TIER"} "$JOB"
       - if: env.NEEDS_ROOT == 'true'

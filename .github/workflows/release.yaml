@@ -1,5 +1,5 @@
-# A tag v1.2.3 makes programs, packages, an image and the chart of that version. deploy/release does the work, so that it can
-# be rehearsed on any machine.
+# A tag such as v1.2.3 publishes that version's binaries, packages, image, chart and manual.
+# deploy/release does most of the work, so that you can rehearse a release on any machine.
 name: release
 on:
   push:
@@ -71,3 +71,29 @@ jobs:
       - run: deploy/release publish amd64 arm64
       - run: gh release create "$GITHUB_REF_NAME" --verify-tag --generate-notes target/release-files/*
         env: { GH_TOKEN: "${{ secrets.GITHUB_TOKEN }}" }
+  # In the repository's settings, Pages must use GitHub Actions as its source, and the github-pages
+  # environment must allow deployments from v* tags.
+  manual:
+    needs: publish
+    permissions:
+      contents: read
+      pages: write
+      id-token: write
+    environment:
+      name: github-pages
+      url: ${{ steps.deploy.outputs.page_url }}
+    runs-on: ubuntu-24.04
+    timeout-minutes: 15
+    steps:
+      - uses: actions/checkout@v5
+      - uses: actions/setup-node@v4
+        with: { node-version: 22 }
+      - uses: taiki-e/install-action@v2
+        with: { tool: mdbook@0.5.2 }
+      # The lint job has already checked this commit's links.
+      - run: mdbook build
+        env: { MDBOOK_PREPROCESSOR__REPOSITORY__REVISION: "${{ github.ref_name }}" }
+      - uses: actions/upload-pages-artifact@v4
+        with: { path: target/docs }
+      - id: deploy
+        uses: actions/deploy-pages@v4

@@ -93,6 +93,7 @@ impl Ci {
     fn quick_lints(&self) {
         self.steps.run("cargo fmt", &mut self.cargo(&["fmt", "--all", "--check"]));
         self.steps.call("cargo xtask tidy", || crate::tidy::run(&self.root));
+        self.steps.call("cargo xtask docs", || crate::docs::run(&self.root));
         self.steps.run(".ci/lint-scripts", &mut Command::new(self.root.join(".ci/lint-scripts")));
 
         // Advisories can change overnight, so the nightly workflow checks those.

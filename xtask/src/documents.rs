@@ -14,13 +14,20 @@ const FOLDERS: &[&str] =
 /// iptables, rpm and Prometheus.
 const FOREIGN_FLAGS: &str = "--bench --bins --example --include-ignored --lib --locked --nocapture --profile --release \
                              --show --test --workspace --from-literal --reuse-values --set --wait --now --web \
-                             --api-versions --field-selector --dport --length --patch-file --nosignature";
+                             --api-versions --field-selector --dport --length --patch-file --nosignature --path";
+
+/// Pages that are generated from the code.
+const GENERATED: [&str; 4] = [
+    "docs/reference/api.md",
+    "docs/reference/commands.md",
+    "docs/reference/metrics.md",
+    "docs/reference/settings.md",
+];
 
 pub(crate) fn problems(root: &Path) -> Vec<String> {
     let mut problems = documents_name_what_exists(root);
     problems.extend(documents_lead_somewhere(root));
     problems.extend(flags_and_metrics_exist(root));
-    problems.extend(paths_are_listed(root));
     problems.extend(prose_is_wrapped(root));
     problems.extend(documents_are_no_diary(root));
     problems
@@ -55,7 +62,7 @@ fn prose_is_wrapped(root: &Path) -> Vec<String> {
     let mut problems = Vec::new();
     for document in documents(root) {
         let shown = document.strip_prefix(root).unwrap_or(&document).display().to_string();
-        if ["docs/reference/metrics.md", "docs/reference/settings.md"].contains(&shown.as_str()) {
+        if GENERATED.contains(&shown.as_str()) {
             continue;
         }
         let mut is_code = false;
@@ -105,24 +112,6 @@ fn documents_are_no_diary(root: &Path) -> Vec<String> {
     problems
 }
 
-/// Checks that `docs/reference/api.md` lists every path that a bot serves.
-fn paths_are_listed(root: &Path) -> Vec<String> {
-    let read = |path: &str| fs::read_to_string(root.join(path)).unwrap_or_default();
-    let (served, document) =
-        (read("crates/api/tests/golden/words.txt"), read("docs/reference/api.md"));
-    let paths = served.lines().filter_map(|line| {
-        let mut words = line.split_whitespace();
-        let method = words.next()?;
-        words.next().filter(|_| method == "GET" || method == "POST")
-    });
-    let paths: Vec<_> = paths.collect();
-    if paths.is_empty() {
-        return vec!["crates/api/tests/golden/words.txt lists no paths".to_owned()];
-    }
-    let missing = paths.iter().filter(|path| !document.contains(&format!("`{path}`")));
-    missing.map(|path| format!("docs/reference/api.md does not list {path}")).collect()
-}
-
 /// Checks that every flag in a document is in a help text or belongs to a third-party program, and
 /// that all metric families in documents, rules and dashboards exist.
 fn flags_and_metrics_exist(root: &Path) -> Vec<String> {
@@ -135,7 +124,10 @@ fn flags_and_metrics_exist(root: &Path) -> Vec<String> {
         .chain(&files_below(root, &["crates/sim/tests/golden"], "txt"))
         .map(read)
         .collect();
+    // Unlike the help texts that the tests keep, this page covers every subcommand.
+    let commands = read(&root.join("docs/reference/commands.md"));
     let mut flags = words_with(&help, "--", of_flag);
+    flags.extend(words_with(&commands, "--", of_flag));
     flags.extend(FOREIGN_FLAGS.split(' '));
     let reference = read(&root.join("docs/reference/metrics.md"));
     let families = words_with(&reference, "canary_", of_metric);

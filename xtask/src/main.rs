@@ -1,13 +1,15 @@
-//! The commands of the project: `cargo xtask tidy`, `chart`, `messages`, `library`, `ci`,
-//! `figures`, `upgrade`, `cluster`, `soak` and `bench`.
+//! The commands of the project: `cargo xtask tidy`, `docs`, `api`, `chart`, `messages`, `library`,
+//! `ci`, `figures`, `upgrade`, `cluster`, `soak` and `bench`.
 
 #![expect(clippy::print_stdout, clippy::print_stderr, reason = "a command for people")]
 
+mod api;
 mod cargo;
 mod chart;
 mod ci;
 mod circles;
 mod cluster;
+mod docs;
 mod documents;
 mod figures;
 mod files;
@@ -29,6 +31,8 @@ const USAGE: &str = "\
 usage: cargo xtask TASK
 
   tidy                    check crate dependencies and the project's own rules, and print the size
+  docs                    build the manual as a website in target/docs, and check its links
+  api                     write the list of endpoints in the API reference
   chart                   write the table of values in the chart's README
   messages                write the code of the messages in proto/
   library                 write the list of all that canary_bot exports, and print its changes
@@ -50,6 +54,8 @@ fn main() -> ExitCode {
     let task = std::env::args().nth(1);
     let done = match task.as_deref() {
         Some("tidy") => tidy::run(&root()),
+        Some("docs") => docs::run(&root()),
+        Some("api") => api::write(&root()),
         Some("chart") => chart::write(&root()),
         Some("messages") => cargo(&root(), &["run", "-p", "xtask-messages"]),
         Some("library") if std::env::args().nth(2).as_deref() == Some("--check") => {

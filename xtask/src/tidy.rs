@@ -146,6 +146,7 @@ pub(crate) fn run(root: &Path) -> bool {
     problems.extend(crate::tiers::problems(root));
     problems.extend(scripts(root));
     problems.extend(crate::documents::problems(root));
+    problems.extend(crate::api::problems(root));
     problems.extend(crate::chart::problems(root));
     for problem in &problems {
         eprintln!("tidy: {problem}");
