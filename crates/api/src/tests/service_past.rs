@@ -287,6 +287,21 @@ async fn the_chart_and_the_export_of_a_loss_start_with_the_lossy_direction() {
 }
 
 #[tokio::test]
+async fn the_time_labels_of_an_export_stay_inside_the_plot_wherever_the_period_ends() {
+    for end in -25..-20 {
+        let api = api_with(&[]);
+        api.measure("owl", "duck", -60..0, -30..end, Sample { losses: 8, ..WORKS });
+        api.note(end, "incident_closed", "incident", &path_incident("path_lossy", -30..end));
+
+        let html = text_of(api.send(request(&format!("{INCIDENT}/export"))).await).await;
+        let labels = html.split("<span class=\"x\" style=\"left:").skip(1);
+        let positions = labels.map(|rest| rest.split('%').next().unwrap().parse().unwrap());
+        let rightmost: f64 = positions.reduce(f64::max).unwrap();
+        assert!(rightmost <= 92.0, "a label is at {rightmost}%");
+    }
+}
+
+#[tokio::test]
 async fn an_export_names_no_source_until_the_measurements_show_the_loss() {
     let api = api_with(&[]);
     api.note(-20, "incident_closed", "incident", &path_incident("path_lossy", -25..-20));

@@ -19,6 +19,8 @@ const INTERVALS: u32 = 4;
 /// The possible distances between two labels of the time axis, in minutes.
 const TIME_STEPS: [u64; 12] = [1, 2, 5, 10, 15, 30, 60, 180, 360, 1_440, 2_880, 10_080];
 const TIME_LABELS_MAX: u64 = 6;
+/// A label that's further right than this would stick out of the plot on a phone.
+const TIME_LABEL_X_MAX: f64 = 92.0;
 
 /// The charts of all metrics that have data.
 pub(super) fn section(incident: &IncidentChart, episode: &Episode) -> String {
@@ -158,6 +160,9 @@ impl<'a> Plot<'a> {
         let mut html = String::new();
         for millis in (from.div_ceil(step)..=to / step).map(|index| index * step) {
             let at = Wall::from_unix_millis(millis);
+            if self.x(at) > TIME_LABEL_X_MAX {
+                break;
+            }
             let label = match millis % 86_400_000 {
                 0 => when::date(at).split_off("2000-".len()),
                 _ => when::clock(at, false),
