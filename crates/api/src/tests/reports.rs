@@ -255,6 +255,28 @@ async fn an_export_by_the_name_of_a_node_has_its_latest_incident() {
     api.refuses("/api/v2/incidents/goose/export?at=21:50", 404, "goose had no incident").await;
 }
 
+#[tokio::test]
+async fn an_export_by_name_prefers_an_outage_to_a_warning_that_started_during_it() {
+    let api = api();
+    let duck = json!({ "type": "node", "node": "duck" });
+    let outage = json!({ "id": "00000000000000aa", "severity": "critical", "culprit": duck,
+        "since": "2023-11-14T22:03:00.000Z", "closed_at": "2023-11-14T22:04:00.000Z" });
+    for (start, expected) in [("22:03:01", "00000000000000aa"), ("22:04:30", "00000000000000bb")] {
+        let warning = json!({ "id": "00000000000000bb", "severity": "warning", "culprit": duck,
+            "since": format!("2023-11-14T{start}.000Z"), "closed_at": "2023-11-14T22:05:00.000Z" });
+        without_events(&api).extend([outage.clone(), warning].map(|fields| {
+            let incident = stored_incident(fields);
+            stored(
+                ago(480),
+                json!({ "sequence": 1, "kind": "incident_closed", "incident": incident }),
+            )
+        }));
+
+        let html = text(&api, "/api/v2/incidents/duck/export", "text/html").await;
+        assert!(html.contains(expected), "a warning from {start}: {html}");
+    }
+}
+
 /// The mesh so many seconds ago, with these nodes and their zones. The first one answers.
 fn mesh_of(seconds: u64, nodes: &[(&str, &str)]) -> Snapshot {
     let mut mesh = snapshot(0, REFUSED);

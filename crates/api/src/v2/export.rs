@@ -170,7 +170,8 @@ impl Subject<'_> {
     }
 }
 
-/// The latest incident of a node or check that had started by `at`.
+/// The latest incident of a node or check that had started by `at`. A warning that started during a
+/// critical incident is usually a side effect, so the critical one is preferred.
 async fn latest_about(
     reading: &Reading,
     subject: &Subject<'_>,
@@ -178,7 +179,13 @@ async fn latest_about(
 ) -> Result<Episode, Problem> {
     let (mut episodes, _) = incidents_of(reading, (at.back(LATEST_WITHIN), at), &[]).await;
     episodes.retain(|episode| subject.is_involved_in(episode));
-    episodes.into_iter().max_by_key(|episode| episode.since).ok_or_else(|| {
+    if let Some(latest_start) = episodes.iter().map(|episode| episode.since).max() {
+        episodes.retain(|episode| {
+            episode.since == latest_start || episode.until.is_none_or(|until| until > latest_start)
+        });
+    }
+    let latest = episodes.into_iter().max_by_key(|one| (one.incident.is_critical(), one.since));
+    latest.ok_or_else(|| {
         Problem::not_found(format!(
             "{} had no incident in the last 31 days; canary-bot incidents lists all incidents",
             subject.name()
