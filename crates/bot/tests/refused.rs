@@ -62,7 +62,7 @@ fn a_host_that_restarts_with_an_old_mesh_token_is_reported_by_every_bot_and_by_i
         let expected = [
             "host-4 left at",
             &address,
-            "has been refused entry to the mesh since",
+            "has been unable to join the mesh since",
             "mesh token is wrong",
         ];
         says(bot, false, &expected);
@@ -167,7 +167,7 @@ fn a_host_that_restarts_with_a_certificate_of_another_authority_is_reported() {
         says(
             bot,
             false,
-            &["host-3 left at", "has been refused entry to the mesh since", "--ca-cert-path"],
+            &["host-3 left at", "has been unable to join the mesh since", "--ca-cert-path"],
         );
     }
     says(&refused, false, &["host-3 hasn't reached any other node since", "--ca-cert-path"]);

@@ -44,7 +44,7 @@ fn a_host_that_left_and_is_refused_is_one_critical_incident_for_all_until_it_is_
     assert_eq!(incident.severity, Severity::Critical);
     assert_eq!(
         report.verdict,
-        "host-0003 left at 22:13:25 UTC, and a host at 10.66.1.12 has been refused entry to the \
+        "host-0003 left at 22:13:25 UTC, and a host at 10.66.1.12 has been unable to join the \
          mesh since 22:13:30 UTC. Its mesh token is wrong. Give it the same mesh token as the \
          other nodes."
     );
@@ -98,7 +98,7 @@ fn the_reason_says_what_to_do_and_a_stranger_is_a_warning() {
         let incident = only(&report);
         assert_eq!(incident.severity, Severity::Warning);
         let summary = &incident.summary;
-        let head = "A host at 2001:db8::/64 has been refused entry to the mesh since";
+        let head = "A host at 2001:db8::/64 has been unable to join the mesh since";
         assert!(summary.starts_with(head), "{summary}");
         assert!(summary.contains(expected), "{summary}");
     }

@@ -350,9 +350,12 @@ pub(crate) fn add_unknown_end(incident: &mut IncidentState) {
 
 /// Says that an incident is one of several short outages.
 pub(crate) fn add_flapping(incident: &mut IncidentState, flapping: Activity) {
+    let lead = match incident.is_open() {
+        true => "It's flapping",
+        false => "It was flapping rather than down the whole time",
+    };
     incident.text.add_note(format!(
-        "{} flapping: {} outages in {}, with {} of measured downtime.",
-        if incident.is_open() { "It's" } else { "It was" },
+        "{lead}: {} outages in {}, with {} of measured downtime.",
         flapping.episodes,
         count(flapping.span.as_secs().div_ceil(60) as usize, "minute"),
         count(flapping.active.as_secs() as usize, "second")

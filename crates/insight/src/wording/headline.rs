@@ -140,7 +140,7 @@ impl Headline<'_> {
             Kind::GroupLossy | Kind::PathLossy => format!("packets {way} {are} being lost"),
             Kind::NodeSlow => format!("{who} {is} slow"),
             Kind::GroupSlow | Kind::PathSlow => format!("connections {way} {are} slow"),
-            Kind::ObserverUnreliable => format!("{who} {is} short of CPU time"),
+            Kind::ObserverUnreliable => format!("{who} {is} starved of CPU"),
             Kind::CertificateExpiring => {
                 format!("the certificate for {who} {} renewing", tense.verb("needs", "needed"))
             }
@@ -175,7 +175,9 @@ impl Headline<'_> {
         let keep = tense.verb("keep", "kept");
         let among = if from == to { format!("among {from}") } else { way.clone() };
         match subkind {
-            Subkind::NodeRefused => format!("{who} {is} being refused entry to the mesh"),
+            Subkind::NodeRefused => {
+                format!("{who} {} join the mesh", tense.verb("can't", "couldn't"))
+            }
             Subkind::NodeNotBack => format!(
                 "{who} {} after a restart",
                 tense.verb("didn't come back", "was slow to come back")
@@ -215,7 +217,11 @@ impl Headline<'_> {
                 format!("{from} {can} connect to {to}, which {should} blocked")
             }
             Subkind::LimitExceeded => {
-                format!("connections {among} {are} over their latency or loss limit")
+                let metric = match self.kind {
+                    Some(Kind::GroupLossy) => "packet loss",
+                    _ => "latency",
+                };
+                format!("connections {among} {are} over their {metric} limit")
             }
             Subkind::CheckFailed => self.describe_checks(names, tense),
         }
@@ -227,7 +233,10 @@ impl Headline<'_> {
         let are = tense.verb("are", "were");
         let is_of_nodes = !matches!(self.culprit, Culprit::Target(_));
         match (self.parts.impairment, &self.parts.service) {
-            _ if self.parts.latency.is_some() => format!("{who} {is} slow"),
+            _ if self.parts.latency.is_some() => match &self.parts.sides {
+                Some(sides) => format!("connections between {sides} {are} slow"),
+                None => format!("{who} {is} slow"),
+            },
             (Some(Impairment::Errors), _) => format!("some requests to {who} {are} failing"),
             (Some(Impairment::DeadAddress), _) => {
                 format!("one of the addresses of {who} {} down", tense.is(1))

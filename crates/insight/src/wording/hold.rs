@@ -31,7 +31,7 @@ impl Hold {
             Self::MayBeOver => "the latest measurements don't show it",
             Self::MayBeRepaired => "it may be left over from a fault that has been fixed",
             Self::HostsBusy => {
-                "several hosts are short of CPU time, so the network may not be the cause"
+                "several hosts are starved of CPU, so the network may not be the cause"
             }
             Self::ServiceMayBeNew => "cluster DNS may not know the new Service yet",
             Self::NodeNotChecked => "it isn't known yet whether the node itself responds",

@@ -50,7 +50,7 @@ pub(super) fn describe(facts: &BadPairs, node: &NodeFacts, finding: &Finding) ->
             packets_lost(facts, &way(&who, facts.lost), &way(name, facts.lost), advice)
         }
         (Kind::ObserverUnreliable, _) => Draft::new(
-            format!("{who} has been short of CPU time"),
+            format!("{who} has been starved of CPU"),
             "It responds late, but the network isn't the cause. Check the host's load and CPU limits",
         ),
         _ => slow(facts, &format!("to {who} from all other nodes"), slow_advice(facts, node)),

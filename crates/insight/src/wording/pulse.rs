@@ -270,6 +270,6 @@ pub fn hindrance_text(hindrance: Hindrance) -> &'static str {
         Hindrance::Proxies => {
             "it reaches the other bots through HTTP/2 proxies, which the pulse can't pass through"
         }
-        Hindrance::Overload => "its host is short of CPU time",
+        Hindrance::Overload => "its host is starved of CPU",
     }
 }

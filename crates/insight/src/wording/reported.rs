@@ -186,10 +186,8 @@ fn refused_host(joiner: &RefusedJoiner, now: Wall) -> Draft {
         JoinerIdentity::BehindProxy => format!("A client behind the proxy {address}"),
         JoinerIdentity::Unknown => format!("A host at {address}"),
     };
-    let mut draft = Draft::new(
-        format!("{host} has been refused entry to the mesh"),
-        refusal_remedy(joiner.why),
-    );
+    let mut draft =
+        Draft::new(format!("{host} has been unable to join the mesh"), refusal_remedy(joiner.why));
     draft.prepend(Clause::Found(match &joiner.name_holder {
         Some((name, target)) => format!("the name {name} is already used by the node at {target}"),
         None => refusal_reason(joiner.why, now),

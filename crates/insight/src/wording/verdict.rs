@@ -34,7 +34,7 @@ impl Assessment {
     #[must_use]
     pub fn outdated(&self, age: Duration) -> Self {
         let verdict = format!(
-            "No incidents, but the results are {} old. This bot was paused, is short of CPU time, or is still analysing newer results.",
+            "No incidents, but the results are {} old. This bot was paused, is starved of CPU, or is still analysing newer results.",
             rounded_length(age)
         );
         Self {

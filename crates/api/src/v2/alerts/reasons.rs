@@ -77,7 +77,7 @@ fn of_exception(exception: Exception) -> &'static str {
         Exception::NodeMayBeRemoved => "Kubernetes may be adding or removing the node",
         Exception::PodMayBeReplaced => "Kubernetes may be replacing the pod",
         Exception::Hidden => "it is only reachable through a host that is down",
-        Exception::Unreliable => "this bot was paused, or is short of CPU time",
+        Exception::Unreliable => "this bot was paused, or is starved of CPU",
         Exception::SilencedSide => "this bot can only reach silenced nodes",
         Exception::OtherSide => "the other side of the partition reports it",
         Exception::Consequence => "it is a consequence of another critical fault",

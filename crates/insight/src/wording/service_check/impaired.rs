@@ -65,6 +65,10 @@ pub(super) fn describe(ImpairedChecks { impairment, all }: &ImpairedChecks) -> D
             };
             let mut draft = Draft::new(head, advice);
             draft.latency = Some(latency);
+            // The service responds normally to the other nodes, so the headline names the path.
+            if *impairment == Impairment::SlowPath && first.scope != CheckLocation::Service {
+                draft.sides = Some(format!("{hosts} and {title}"));
+            }
             draft
         }
     };
