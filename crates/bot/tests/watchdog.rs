@@ -41,7 +41,7 @@ fn one_bot_calls_the_watchdog_and_every_bot_shows_who_did_without_logging_the_se
     assert_eq!(watchdog.got.lock().unwrap()[0]["request"], "GET /ping/a-secret?status=up HTTP/1.1");
 
     let all_name = |caller: &Bot| {
-        let words = format!("{} called", caller.name());
+        let words = format!("{} pinged", caller.name());
         bots.iter().all(|bot| listed(bot).contains(&words))
     };
     eventually!(patience(secs(30)), || bots.iter().any(all_name), "{}", listed(&bots[0]));
@@ -64,7 +64,7 @@ fn the_calls_stop_if_the_pager_refuses_a_page_for_five_minutes() {
     for _ in 0..4 {
         await_call(&watchdog);
     }
-    let has_stopped = || bots.iter().all(|bot| listed(bot).contains("is not being called"));
+    let has_stopped = || bots.iter().all(|bot| listed(bot).contains("isn't being pinged"));
     assert!(wait_at_rest(patience(secs(180)), 3, has_stopped).is_some(), "{}", listed(&bots[0]));
     assert_no_call(&watchdog);
     let [pager, chat] = [format!("{}: 0 open", pager.address), format!("{}: 1 open", chat.address)];

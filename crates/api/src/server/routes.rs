@@ -50,11 +50,7 @@ fn open() -> Vec<Endpoint> {
             "Liveness: whether this bot's event loop and diagnosis are running",
             get(alive),
         ),
-        endpoint(
-            "/readyz",
-            "Readiness: whether this bot can respond; never depends on other nodes",
-            get(ready),
-        ),
+        endpoint("/readyz", "Readiness: whether this bot has started and can respond", get(ready)),
     ]
 }
 

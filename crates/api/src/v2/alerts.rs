@@ -139,17 +139,17 @@ fn calls(Watchdog { url, .. }: &Watchdog, calls: WatchdogState, now: Now) -> Wat
         (Some(node), _) => (
             "stopped",
             format!(
-                "{url} is not being called, because a page from {node} has been due for five \
+                "{url} isn't being pinged, because a page from {node} has been due for five \
                  minutes and no bot has delivered it"
             ),
         ),
-        (None, None) => ("starting", format!("no bot has called {url} yet")),
+        (None, None) => ("starting", format!("no bot has pinged {url} yet")),
         (None, Some(call)) => {
             let text =
-                format!("{} called {url} {} s ago", call.caller, now.time.since(call.at).as_secs());
+                format!("{} pinged {url} {} s ago", call.caller, now.time.since(call.at).as_secs());
             match call.failure {
                 Some(failure) => {
-                    ("failing", format!("{text}, but the call failed ({})", failure.describe()))
+                    ("failing", format!("{text}, but the ping failed ({})", failure.describe()))
                 }
                 None if now.time.since(call.at) > CALL_LATE => ("failing", text),
                 None => ("ok", text),

@@ -241,8 +241,8 @@ impl Shown {
 ///   its rows;
 /// * then a row for each node: its age in milliseconds (32 bits; 0xffffffff if there is no row), a
 ///   byte of state for each node, and 16 bits of value for each node;
-/// * then an entry for each pair that is slower than usual: the indices of the source and of the
-///   target in `nodes` (32 bits each), and the usual duration of a probe (16 bits, as a value).
+/// * then an entry for each path that is above its baseline: the indices of the source and of the
+///   target in `nodes` (32 bits each), and the baseline probe duration (16 bits, as a value).
 ///   That is 0 for a pair of `spikes`.
 ///
 /// A state is 0 (unknown), 1 (ok), 2 + the number of the failure (0 dns, 1 refused, 2 unreachable,

@@ -4,6 +4,7 @@ use std::io::Write as _;
 use std::process::ExitCode;
 
 use canary_api::json::Pulse;
+use canary_insight::format::count;
 use canary_queries::words::Fact;
 use clap::{ArgMatches, Command};
 use http::{Method, StatusCode};
@@ -33,8 +34,8 @@ pub(super) fn run(matches: &ArgMatches) -> Result<ExitCode, RunError> {
     let Reply { shape, json }: Reply<Pulse> = request(server.reply("/api/v2/pulse"))?;
     let mut lines = vec![shape.summary, String::new()];
     lines.push(format!(
-        "watching    {} nodes for interruptions of 0.2 s or longer",
-        shape.watched_nodes
+        "watching    {} for interruptions of 0.2 s or longer",
+        count(shape.watched_nodes, "node")
     ));
     lines.extend(shape.counters_problem.map(|problem| format!("counters    {problem}")));
     lines.extend(shape.idle_tests.iter().map(|result| format!("idle test   {result}")));

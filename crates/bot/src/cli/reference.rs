@@ -167,7 +167,7 @@ fn notes(after_help: &str) -> String {
 fn prose(help: &str) -> String {
     let mut words = Vec::new();
     for word in help.split(' ') {
-        let bare = word.trim_start_matches('(').trim_end_matches(['.', ',', ':', ';', ')']);
+        let bare = word.trim_start_matches('(').trim_end_matches(['.', ',', ':', ';', ')', '"']);
         let is_code = bare.starts_with("--")
             || bare.contains(':')
             || bare.contains(['*', '<', '>', '=', '_', '[']);

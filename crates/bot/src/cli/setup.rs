@@ -125,9 +125,12 @@ pub(super) fn edit_commands() -> [Command; 2] {
     ];
     commands.map(|(name, about, example)| {
         let flags = settings().filter(|flag| keys.contains(&flag.key));
+        let args = flags.map(|flag| {
+            flag.arg().help(if name == "remove" { removal_help(flag.key) } else { flag.help })
+        });
         Command::new(name)
             .about(about)
-            .args(flags.map(|flag| flag.arg().help(flag.help)))
+            .args(args)
             .group(
                 ArgGroup::new("entry")
                     .args(keys.map(|key| key.flag().name))
@@ -144,6 +147,14 @@ pub(super) fn edit_commands() -> [Command; 2] {
                  configuration error."
             ))
     })
+}
+
+fn removal_help(key: Key) -> &'static str {
+    match key {
+        Key::Check => "Service check to remove, by its name or definition",
+        Key::AlertUrl => "Receiver to remove, by its name or URL",
+        _ => "Reachability rule to remove",
+    }
 }
 
 pub(super) fn edit(edit: Edit, matches: &ArgMatches) -> Result<ExitCode, RunError> {

@@ -18,7 +18,8 @@ const ROTATION: &str = "To rotate the mesh token, run add, use and prune in that
     add, switch all clients to the new token, then run prune. Each step reads the new token from \
     standard input, restarts the service, and is safe to repeat. With shared TLS, a step is \
     refused if a host that this one connects to has missed the previous step.\n\n\
-    Example: sudo canary-bot token add mesh < new-token\n\n\
+    Example:\n  \
+    sudo canary-bot token add mesh < new-token\n\n\
     Exit codes: 0 the step succeeded, 1 it failed, 2 usage or configuration error.";
 
 pub(super) fn command() -> Command {

@@ -243,7 +243,7 @@ settings! {
          address in it are skipped. Use the same networks on every node",
     );
     Reach = many(
-        "reach", ValueKind::Rule, "all pairs",
+        "reach", ValueKind::Rule, "all paths",
         "Paths that must work, such as 'role=spoke->role=hub', 'role=hub<->*' or 'same:zone'. \
          Each side is a label, a node or *. Bots don't connect over other paths. Add limits \
          after a #, as in #rtt=5ms&loss=0.1%. Use the same rules on every node",
@@ -280,7 +280,7 @@ settings! {
     );
     PushInterval = one("push-interval", ValueKind::Duration, "15s", "How often to send metrics");
     PushCaCertPath = many(
-        "push-ca-cert-path", ValueKind::Path, "the system's authorities",
+        "push-ca-cert-path", ValueKind::Path, "the system CAs",
         "PEM file with the CAs to trust when sending metrics or alerts over HTTPS, and for HTTPS \
          service checks",
     );
@@ -323,7 +323,7 @@ settings! {
          optional while the mesh still has old (Go) bots",
     );
     CaCertPath = many(
-        "ca-cert-path", ValueKind::Path, "none; with --tls edge the system's authorities",
+        "ca-cert-path", ValueKind::Path, "none; with --tls edge the system CAs",
         "PEM file with the CAs to trust",
     );
     CaCert = one(
