@@ -27,11 +27,14 @@ fn rotation(heading: &str) -> String {
 }
 
 #[test]
-fn hosts_are_set_up_by_two_commands_each_as_the_readme_says() {
+fn hosts_are_set_up_by_two_commands_each_as_the_installation_guide_and_the_readme_say() {
     let _turn = beside_others();
-    let commands = blocks("../README.md", "## Install").concat();
-    let [package, init, join] = ["dpkg", " init", " join"]
-        .map(|word| commands.lines().find(|line| line.contains(word)).unwrap().to_owned());
+    let readme = blocks("../README.md", "## Install").concat();
+    let commands = readme.lines().map(|line| line.split('#').next().unwrap().trim());
+    let [package, init, join] = Vec::from_iter(commands)[..] else { panic!("{readme}") };
+    let guide = blocks("start/install-hosts.md", "## Set up the hosts");
+    assert_eq!(guide[..2], [format!("{package}\n{init}\n"), format!("{package}\n{join}\n")]);
+
     let commands = format!("package='{package}' init='{init}' join='{join}'");
     run("init", &[&commands, include_str!("guide/init.sh")], "all hosts are set up");
 }

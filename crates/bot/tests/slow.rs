@@ -25,6 +25,7 @@ mod places;
 mod proxies;
 mod pulse;
 mod push;
+mod quickstart;
 mod refused;
 mod resources;
 mod routes;
