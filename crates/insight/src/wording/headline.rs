@@ -219,7 +219,8 @@ impl Headline<'_> {
             Subkind::LimitExceeded => {
                 let metric = match self.kind {
                     Some(Kind::GroupLossy) => "packet loss",
-                    _ => "latency",
+                    Some(Kind::GroupSlow) => "latency",
+                    _ => "latency or loss",
                 };
                 format!("connections {among} {are} over their {metric} limit")
             }
