@@ -43,7 +43,7 @@
 //! Everything that a peer can make grow has a bound in [`limits`]. [`Refusals`] counts what was
 //! refused.
 //!
-//! `docs/internals/how-it-works.md` explains the terms.
+//! `docs/start/concepts.md` explains the terms.
 
 mod config;
 mod context;

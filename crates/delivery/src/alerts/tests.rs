@@ -220,7 +220,7 @@ fn colour(title: &Value) -> &'static str {
 }
 
 /// The text that a tool shows, with its links. It panics if the request breaks a rule of the
-/// page that docs/reference/receivers.md names for the tool.
+/// page that this crate's README names for the tool.
 fn shown(format: &str, got: &Got) -> String {
     let text = |value: &Value, chars_max: usize| {
         let text = value.as_str().unwrap().to_owned();
