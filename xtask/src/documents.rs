@@ -27,6 +27,7 @@ const GENERATED: [&str; 4] = [
 pub(crate) fn problems(root: &Path) -> Vec<String> {
     let mut problems = documents_name_what_exists(root);
     problems.extend(documents_lead_somewhere(root));
+    problems.extend(released_links_work(root));
     problems.extend(flags_and_metrics_exist(root));
     problems.extend(prose_is_wrapped(root));
     problems.extend(documents_are_no_diary(root));
@@ -231,22 +232,7 @@ fn documents_lead_somewhere(root: &Path) -> Vec<String> {
                 .filter_map(|rest| rest.split(')').next())
                 .filter(|link| !link.contains("://"))
             {
-                let (path, anchor) = link
-                    .split_once('#')
-                    .map_or((link, None), |(path, anchor)| (path, Some(anchor)));
-                let file = if path.is_empty() {
-                    document.clone()
-                } else {
-                    document.parent().unwrap_or(root).join(path)
-                };
-                let headings = || fs::read_to_string(&file).unwrap_or_default();
-                if !file.exists()
-                    || anchor.is_some_and(|anchor| {
-                        !headings()
-                            .lines()
-                            .any(|line| line.starts_with('#') && anchor_of(line) == anchor)
-                    })
-                {
+                if !link_works(&document, link) {
                     problems.push(format!("{shown}:{}: {link} leads nowhere", number + 1));
                 }
             }
@@ -271,6 +257,26 @@ fn documents_lead_somewhere(root: &Path) -> Vec<String> {
         }
     }
     problems
+}
+
+/// Checks that the links in released programs still work.
+fn released_links_work(root: &Path) -> Vec<String> {
+    let runbooks = root.join("docs/runbooks.md");
+    let links = include_str!("released-links.txt").lines().filter(|line| !line.starts_with("# "));
+    let broken = links.filter(|link| !link_works(&runbooks, link));
+    broken.map(|link| format!("a released program links to docs/{link}; keep it working")).collect()
+}
+
+/// Whether a relative link in `document` leads to a file, and to a heading or `<a id>` in that file.
+fn link_works(document: &Path, link: &str) -> bool {
+    let (path, anchor) = link.split_once('#').unwrap_or((link, ""));
+    let file = if path.is_empty() { document.to_owned() } else { document.with_file_name(path) };
+    if anchor.is_empty() {
+        return file.exists();
+    }
+    let text = fs::read_to_string(file).unwrap_or_default();
+    text.contains(&format!("<a id=\"{anchor}\">"))
+        || text.lines().any(|line| line.starts_with('#') && anchor_of(line) == anchor)
 }
 
 /// Returns what is missing if three words of a shell command refer to something that does not
