@@ -64,13 +64,12 @@ enum Origin {
 /// The scores of drills. A fault, a victim or a mistake counts once for each receiver.
 pub fn scores() -> Vec<Score> {
     let mut scores = vec![
-        Score::new("named", Form::Share, "hosts and checks that are down, and named in time")
-            .at_least(100.0),
-        Score::new("named-after", Form::Seconds, "time until a page names one, if any does"),
-        Score::new("right", Form::Share, "faults without any of the mistakes below").at_least(95.0),
-        Score::new("alerts", Form::Mean, "alerts for each fault"),
+        Score::new("named", Form::Share, "dead hosts and services paged in time").at_least(100.0),
+        Score::new("named-after", Form::Seconds, "time to the page"),
+        Score::new("right", Form::Share, "faults with none of the mistakes below").at_least(95.0),
+        Score::new("alerts", Form::Mean, "alerts per fault"),
         Score::new("pages", Form::Count, "pages"),
-        Score::new("too-many", Form::Count, "pages too many, which name nothing new"),
+        Score::new("too-many", Form::Count, "redundant pages"),
     ];
     scores.extend(violation::scores());
     scores

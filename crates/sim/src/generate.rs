@@ -26,7 +26,7 @@ use crate::trial::{Detail, Form, Outcome, Score, Trial};
 pub fn scores() -> Vec<Score> {
     let mut scores = incidents::scores();
     scores.extend(messages::scores());
-    scores.push(Score::new("healthy", Form::Hours, "time in meshes without a fault"));
+    scores.push(Score::new("healthy", Form::Hours, "time simulated in healthy meshes"));
     scores
 }
 

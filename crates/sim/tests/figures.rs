@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 const FIXED: &str = "crates/sim/figures/fixed.txt";
-const FIGURES: &str = "docs/reference/figures.md";
+const FIGURES: &str = "BENCHMARKS.md";
 /// The fastest suite.
 const PLAY: &str = "--figures --suite crash-and-cut";
 const CHECK: &str = "--figures --suite crash-and-cut --check";
@@ -25,7 +25,9 @@ fn checkout(name: &str) -> PathBuf {
     for folder in ["crates/sim/figures", "docs/reference"] {
         fs::create_dir_all(root.join(folder)).unwrap();
     }
-    fs::write(root.join("README.md"), "").unwrap();
+    for other in ["README.md", "docs/reference/figures.md"] {
+        fs::write(root.join(other), "").unwrap();
+    }
     let page = "Above\n\n<!-- figures: crash-and-cut -->outdated<!-- end -->\n\nBelow\n";
     fs::write(root.join(FIGURES), page).unwrap();
     assert_eq!(run(&root, CHECK).0, 1, "there are no results yet");
@@ -54,7 +56,7 @@ fn a_case_with_another_outcome_fails_the_check_until_its_result_is_written() {
     assert!(code == 1 && printed.contains("played 1 of 10 cases"), "{printed}");
 
     let (_, printed) = run(&root, PLAY);
-    let score = printed.lines().find(|line| line.contains("name in time")).unwrap();
+    let score = printed.lines().find(|line| line.contains("correctly in time")).unwrap();
     assert!(score.contains("90.0%, 9 of 10") && score.contains("100.0%, 10 of 10"), "{printed}");
     assert!(printed.contains(replay), "{printed}");
     assert_eq!(fs::read_to_string(root.join(FIXED)).unwrap(), written);
@@ -69,7 +71,7 @@ fn the_manual_shows_the_results_and_an_edited_figure_fails_the_check() {
 
     replace_first(&root.join(FIGURES), "| 100.0%, 10 of 10 |", "| 100.0%, 99 of 99 |");
     let (code, printed) = run(&root, CHECK);
-    assert!(code == 1 && printed.contains("figures.md does not show the results"), "{printed}");
+    assert!(code == 1 && printed.contains("BENCHMARKS.md does not show the results"), "{printed}");
 
     replace_first(&root.join(FIXED), "right=1", "<<<<<<<");
     let (code, printed) = run(&root, PLAY);

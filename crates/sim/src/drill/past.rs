@@ -48,30 +48,18 @@ pub struct Questions(Drill);
 /// The scores of the answers.
 pub fn scores() -> Vec<Score> {
     vec![
-        Score::new("answers", Form::Count, "answers"),
-        Score::new(
-            "referred",
-            Form::Count,
-            "of these, from a second bot, because the first is outside a network",
-        ),
-        Score::new("outage", Form::Share, "outages that are acquitted").at_most(0.0),
-        Score::new("twice", Form::Share, "the same for faults of twice the noticeable size")
+        Score::new("queries", Form::Count, "queries"),
+        Score::new("referred", Form::Count, "queries referred to a bot on the right network"),
+        Score::new("outage", Form::Share, "outages reported as \"Not the network\"").at_most(0.0),
+        Score::new("twice", Form::Share, "the same, for faults over twice the detection limit")
             .at_most(0.0),
-        Score::new("once", Form::Share, "the same from that size up to twice of it").at_most(5.0),
-        Score::new("blamed", Form::Share, "healthy paths that are blamed").at_most(0.1),
-        Score::new("unknown", Form::Share, "healthy paths whose answer is \"Unknown\"")
+        Score::new("once", Form::Share, "the same, for faults up to twice the detection limit")
             .at_most(5.0),
-        Score::new(
-            "restarted",
-            Form::Share,
-            "the same, counted apart, if one of their bots restarted",
-        ),
-        Score::new(
-            "downtime",
-            Form::Share,
-            "reports of outages that are wrong by over two intervals",
-        )
-        .at_most(0.0),
+        Score::new("blamed", Form::Share, "healthy paths blamed").at_most(0.1),
+        Score::new("unknown", Form::Share, "healthy paths reported as \"Unknown\"").at_most(5.0),
+        Score::new("restarted", Form::Share, "the same, after one of their bots restarted"),
+        Score::new("downtime", Form::Share, "downtimes off by more than two probe intervals")
+            .at_most(0.0),
     ]
 }
 
@@ -163,7 +151,7 @@ impl Question {
             let inside = Arc::clone(&played.bots[host]);
             answer = history(inside, names.clone(), &period).unwrap_or_default();
         }
-        outcome.tally.count("answers", 1);
+        outcome.tally.count("queries", 1);
         for (key, is_wrong) in self.judge(&answer, &played.record) {
             outcome.tally.add(key, is_wrong);
             outcome.misses.extend(is_wrong.then(|| format!("{key}: {title}: {}", answer.answer)));

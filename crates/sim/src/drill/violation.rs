@@ -63,33 +63,30 @@ impl Kind {
 /// A score for each kind of violation.
 pub(super) fn scores() -> Vec<Score> {
     let invariants = [
-        (Kind::Unnamed, "hosts and checks that are down, and that no page names"),
-        (Kind::NamedLate, "those that a page names too late"),
-        (Kind::NoEnd, "alerts without an end"),
-        (Kind::ExtraEnd, "ends without an open alert"),
-        (Kind::OtherLabels, "ends with other labels than their opening"),
-        (Kind::ResolvedWhileDown, "ends that name a host or check that is down"),
-        (Kind::Untold, "lasting harm without an open alert"),
-        (Kind::EarlyEnd, "ends that come too early"),
-        (Kind::NotListed, "accepted messages that a bot does not list"),
-        (Kind::ListedUnsent, "listed messages that were not sent"),
+        (Kind::Unnamed, "dead hosts and services never paged"),
+        (Kind::NamedLate, "dead hosts and services paged too late"),
+        (Kind::NoEnd, "alerts never resolved"),
+        (Kind::ExtraEnd, "resolutions without an open alert"),
+        (Kind::OtherLabels, "resolutions whose labels differ from the alert's"),
+        (Kind::ResolvedWhileDown, "resolutions for something that's still down"),
+        (Kind::Untold, "lasting impact without an open alert"),
+        (Kind::EarlyEnd, "premature resolutions"),
+        (Kind::NotListed, "delivered notifications that a bot doesn't list"),
+        (Kind::ListedUnsent, "listed notifications that were never sent"),
     ];
     let others = [
-        (Kind::Duplicate, "second alerts about the same harm"),
-        (
-            Kind::IdLeftOpen,
-            "pages that are ignored, because bots without a data directory left their id open",
-        ),
+        (Kind::Duplicate, "duplicate alerts"),
+        (Kind::IdLeftOpen, "pages ignored because bots without a data directory left the id open"),
         (Kind::Stuck, "alerts that stay open long after the repair"),
-        (Kind::PageWithoutFault, "pages about nothing that was broken"),
+        (Kind::PageWithoutFault, "pages without a fault"),
         (Kind::PageInSilence, "pages about a silenced fault"),
         (Kind::WrongHosts, "first pages that name healthy hosts, or too few"),
-        (Kind::FurtherId, "cuts with over two alerts, or over one if they flap"),
-        (Kind::PagedAgain, "further pages after the end of the first one"),
-        (Kind::PageAfterRepair, "further pages after the repair"),
-        (Kind::CriticalWhenOver, "critical messages about a fault that was over"),
-        (Kind::Repeated, "open alerts that one side sends again"),
-        (Kind::EndWithoutSubject, "ends that name no host and no check"),
+        (Kind::FurtherId, "partitions with over two alerts (over one if flapping)"),
+        (Kind::PagedAgain, "extra pages after the first was resolved"),
+        (Kind::PageAfterRepair, "extra pages after the repair"),
+        (Kind::CriticalWhenOver, "critical alerts for a fault that was already over"),
+        (Kind::Repeated, "open alerts resent by one side of a partition"),
+        (Kind::EndWithoutSubject, "resolutions that name no host or check"),
     ];
     let mut scores = Vec::new();
     scores.extend(invariants.map(|(kind, text)| count(kind, text).at_most(0.0)));

@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use super::results::{CaseResult, Results, total};
 use super::suites::Suite;
 
-const DOCUMENTS: [&str; 2] = ["docs/reference/figures.md", "README.md"];
+const DOCUMENTS: [&str; 3] = ["BENCHMARKS.md", "docs/reference/figures.md", "README.md"];
 const BEGIN: &str = "<!-- figures: ";
 const END: &str = "<!-- end -->";
 
@@ -56,7 +56,12 @@ fn share(suite: &Suite, key: &str, fresh: &Results) -> Result<String, String> {
     let score = suite.scores().into_iter().find(|score| score.key == key);
     let score = score.ok_or_else(|| format!("the suite {} has no score {key}", suite.name))?;
     let total = total(fresh.of(suite.name));
-    Ok(if score.applies_to(&total) { format!("{:.0}%", score.value(&total)) } else { "-".into() })
+    if !score.applies_to(&total) {
+        return Ok("-".to_owned());
+    }
+    // The decimal keeps a few misses in a thousand from being rounded to 100%.
+    let percent = format!("{:.1}", score.value(&total));
+    Ok(format!("{}%", percent.strip_suffix(".0").unwrap_or(&percent)))
 }
 
 fn table(suite: &Suite, fixed: &Results, fresh: &Results) -> String {
@@ -64,11 +69,11 @@ fn table(suite: &Suite, fixed: &Results, fresh: &Results) -> String {
     let mut totals = Vec::new();
     for (seeds, cases) in [("fixed", fixed.of(suite.name)), ("fresh", fresh.of(suite.name))] {
         if !cases.is_empty() {
-            titles.push(if suite.is_drawn { title(seeds, cases) } else { "result".to_owned() });
+            titles.push(if suite.is_drawn { title(seeds, cases) } else { "Result".to_owned() });
             totals.push(total(cases));
         }
     }
-    let mut table = format!("\n\n| score | {} | goal |\n", titles.join(" | "));
+    let mut table = format!("\n\n| Score | {} | Goal |\n", titles.join(" | "));
     table += &format!("|{}\n", "---|".repeat(titles.len() + 2));
     for score in suite.scores() {
         if totals.iter().any(|total| score.applies_to(total)) {

@@ -29,8 +29,9 @@ struct Planted {
 /// The scores of short faults.
 pub fn scores() -> Vec<Score> {
     vec![
-        Score::new("found", Form::Share, "breaks, pauses and cuts that are found").at_least(90.0),
-        Score::new("wrong", Form::Count, "breaks that are wrong or false").at_most(0.0),
+        Score::new("found", Form::Share, "interruptions, freezes and dropped connections found")
+            .at_least(90.0),
+        Score::new("wrong", Form::Count, "wrong or false findings").at_most(0.0),
     ]
 }
 

@@ -38,12 +38,13 @@ pub struct Search {
 /// The scores of fabrics.
 pub fn scores() -> Vec<Score> {
     vec![
-        Score::new("right", Form::Share, "parts that flows can tell apart, named in three minutes")
+        Score::new("right", Form::Share, "identifiable links and routers found in three minutes")
             .at_least(90.0),
-        Score::new("narrowed", Form::Share, "other parts, named or within a named stretch"),
-        Score::new("wrong", Form::Share, "searches that name a healthy part").at_most(1.0),
-        Score::new("loss", Form::Share, "named parts whose loss is right within a third"),
-        Score::new("after", Form::Seconds, "time until a part is named"),
+        Score::new("narrowed", Form::Share, "other links and routers found or narrowed down"),
+        Score::new("wrong", Form::Share, "searches that blame a healthy link or router")
+            .at_most(1.0),
+        Score::new("loss", Form::Share, "loss estimates within a third of the true rate"),
+        Score::new("after", Form::Seconds, "time to find the link or router"),
     ]
 }
 

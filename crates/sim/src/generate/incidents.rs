@@ -20,23 +20,21 @@ const AFTER_REPAIR: Duration = Duration::from_secs(30);
 
 pub(super) fn scores() -> Vec<Score> {
     vec![
-        Score::new("right", Share, "faults whose culprit is named").at_least(95.0),
+        Score::new("right", Share, "faults with the right culprit").at_least(95.0),
         // One that a better one replaced does not count, and one that comes back is the same.
         Score::new("single", Share, "faults with exactly one incident").at_least(95.0),
-        Score::new("same-id", Share, "faults that have the same id on two bots"),
-        Score::new("faint", Share, "faults that are too faint to count").at_most(15.0),
-        Score::new("named-after", Seconds, "time to name a fault that stops all connections"),
-        Score::new("sure", Share, "right incidents with high confidence").at_least(70.0),
-        Score::new("misleading", Share, "incidents with high confidence that are wrong")
-            .at_most(1.0),
-        Score::new("replaced", Share, "incidents that a better one replaces"),
-        Score::new("reopened", Share, "incidents that close and come back"),
+        Score::new("same-id", Share, "faults with the same incident id on two bots"),
+        Score::new("faint", Share, "faults too faint to score").at_most(15.0),
+        Score::new("named-after", Seconds, "time to diagnose an outage"),
+        Score::new("sure", Share, "correct incidents that have high confidence").at_least(70.0),
+        Score::new("misleading", Share, "high-confidence incidents that are wrong").at_most(1.0),
+        Score::new("replaced", Share, "incidents replaced by a better diagnosis"),
+        Score::new("reopened", Share, "incidents that reopen"),
         Score::new("after-repair", Count, "incidents that open after the repair").at_most(0.0),
-        Score::new("left-open", Count, "incidents that stay open").at_most(0.0),
-        Score::new("false-incident", Count, "incidents in meshes without a fault").at_most(0.0),
-        Score::new("acquitted", Share, "clear faults that the history calls \"not the network\"")
-            .at_most(0.0),
-        Score::new("blamed", Share, "healthy pairs that the history blames").at_most(0.0),
+        Score::new("left-open", Count, "incidents that never resolve").at_most(0.0),
+        Score::new("false-incident", Count, "incidents in healthy meshes").at_most(0.0),
+        Score::new("acquitted", Share, "clear faults reported as \"Not the network\"").at_most(0.0),
+        Score::new("blamed", Share, "healthy paths blamed by the history").at_most(0.0),
     ]
 }
 

@@ -43,19 +43,19 @@ enum Miss {
 /// A fault counts once for each side that can see it.
 pub(super) fn scores() -> Vec<Score> {
     vec![
-        Score::new("first-right", Share, "harmful faults whose first message is right")
+        Score::new("first-right", Share, "serious faults with a correct first notification")
             .at_least(90.0),
-        Score::new("first-strict", Share, "the same, if every replaced incident is wrong"),
-        Score::new("no-message", Share, "harmful faults without any message").at_most(0.0),
-        Score::new("harm-faint", Share, "harmful faults that are too faint to count"),
-        Score::new("first-after", Seconds, "time until a right first message"),
-        Score::new("end-after", Seconds, "time from the last repair to the last end"),
-        Score::new("messages", Mean, "messages for each harmful fault").at_most(1.1),
-        Score::new("critical-wrong", Share, "critical messages that are wrong").at_most(2.0),
-        Score::new("critical-strict", Share, "the same, if every replaced incident is wrong"),
-        Score::new("harmless", Share, "harmless faults with a message"),
-        Score::new("other-message", Count, "further messages beside faults"),
-        Score::new("false-message", Count, "messages in meshes without a fault").at_most(0.0),
+        Score::new("first-strict", Share, "the same, counting replaced incidents as wrong"),
+        Score::new("no-message", Share, "serious faults with no notification").at_most(0.0),
+        Score::new("harm-faint", Share, "serious faults too faint to score"),
+        Score::new("first-after", Seconds, "time to a correct first notification"),
+        Score::new("end-after", Seconds, "time from repair to resolution"),
+        Score::new("messages", Mean, "notifications per serious fault").at_most(1.1),
+        Score::new("critical-wrong", Share, "critical alerts that are wrong").at_most(2.0),
+        Score::new("critical-strict", Share, "the same, counting replaced incidents as wrong"),
+        Score::new("harmless", Share, "harmless faults with a notification"),
+        Score::new("other-message", Count, "other notifications during faults"),
+        Score::new("false-message", Count, "notifications in healthy meshes").at_most(0.0),
     ]
 }
 

@@ -82,11 +82,11 @@ pub struct Target {
 /// The scores of such cases.
 pub fn scores() -> Vec<Score> {
     vec![
-        Score::new("right", Form::Share, "faults with exactly one right alert and its end")
+        Score::new("right", Form::Share, "faults with one correct alert and its resolution")
             .at_least(95.0),
-        Score::new("false", Form::Count, "alerts about services that work").at_most(0.0),
-        Score::new("seconds", Form::Seconds, "time until the alert, at the usual interval"),
-        Score::new("errors", Form::Seconds, "the same for a service that fails some requests"),
+        Score::new("false", Form::Count, "alerts about healthy services").at_most(0.0),
+        Score::new("seconds", Form::Seconds, "time to the alert, at the default interval"),
+        Score::new("errors", Form::Seconds, "the same, if only some requests fail"),
     ]
 }
 

@@ -63,14 +63,15 @@ impl Hubs {
     pub fn scores(&self) -> Vec<Score> {
         let rate = Form::Thousandths("kB/s");
         let scores = [
-            Score::new("spoke-sends", rate, "a spoke sends at most").at_most(10.0),
-            Score::new("hub-sends", rate, "a hub sends"),
-            Score::new("hub-cpu", Form::Thousandths("% of a core"), "a hub takes").at_most(10.0),
-            Score::new("hub-names", Form::Seconds, "a hub names a dead spoke after").at_most(20.0),
-            Score::new("spoke-names", Form::Seconds, "another spoke names it after"),
-            Score::new("hub-complete", Form::Seconds, "a new hub has all pairs after"),
-            Score::new("spoke-complete", Form::Seconds, "a new spoke has all pairs after"),
-            Score::new("missed", Form::Count, "deaths not named, or wrong incidents").at_most(0.0),
+            Score::new("spoke-sends", rate, "traffic from the busiest spoke").at_most(10.0),
+            Score::new("hub-sends", rate, "traffic from a hub"),
+            Score::new("hub-cpu", Form::Thousandths("% of a core"), "CPU of a hub").at_most(10.0),
+            Score::new("hub-names", Form::Seconds, "time for a hub to report a dead spoke")
+                .at_most(20.0),
+            Score::new("spoke-names", Form::Seconds, "time for another spoke to report it"),
+            Score::new("hub-complete", Form::Seconds, "time for a new hub to learn every path"),
+            Score::new("spoke-complete", Form::Seconds, "time for a new spoke to learn every path"),
+            Score::new("missed", Form::Count, "missed deaths and wrong incidents").at_most(0.0),
         ];
         scores.map(|score| score.of_variant(&self.key(), self.design())).into()
     }

@@ -115,16 +115,16 @@ impl Zones {
     /// Its scores.
     pub fn scores(&self) -> Vec<Score> {
         let rate = Form::Thousandths("kB/s");
-        let mut between = Score::new("between", rate, "a bot sends to other zones");
+        let mut between = Score::new("between", rate, "traffic to other zones");
         if self.is_calm {
             between = between.at_most(if self.hosts <= 300 { 25.0 } else { 35.0 });
         }
-        let mut scores = vec![between, Score::new("within", rate, "a bot sends within its zone")];
+        let mut scores = vec![between, Score::new("within", rate, "traffic within the zone")];
         for Fault { name, text, .. } in FAULTS {
-            scores.push(Score::new(name, Form::Seconds, &format!("time to name {text}")));
+            scores.push(Score::new(name, Form::Seconds, &format!("time to diagnose {text}")));
         }
         scores
-            .push(Score::new("missed", Form::Count, "faults without the right name").at_most(0.0));
+            .push(Score::new("missed", Form::Count, "faults missed or misdiagnosed").at_most(0.0));
         let text = if self.is_calm { "calm" } else { "full rate" };
         scores.into_iter().map(|score| score.of_variant(&self.key(), text)).collect()
     }

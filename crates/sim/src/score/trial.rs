@@ -19,14 +19,14 @@ pub struct NamedFault {
 /// The scores of all these faults together, and the time to name each of them.
 pub fn scores(faults: &[&Fault]) -> Vec<Score> {
     let mut scores = vec![
-        Score::new("right", Form::Share, "faults that all bots name in time, and nothing else")
+        Score::new("right", Form::Share, "faults that every bot diagnoses correctly in time")
             .at_least(100.0),
         Score::new("misled", Form::Count, "wrong culprits with high confidence").at_most(0.0),
         Score::new("two-ids", Form::Count, "faults with two ids"),
-        Score::new("closed-after", Form::Seconds, "time from the repair until an incident closes"),
+        Score::new("closed-after", Form::Seconds, "time from repair until the incident resolves"),
     ];
     for fault in faults {
-        let text = format!("time to name the fault \"{}\"", fault.name);
+        let text = format!("time to diagnose \"{}\"", fault.name);
         scores.push(Score::new(&time_key(fault), Form::Seconds, &text));
     }
     scores

@@ -96,7 +96,7 @@ impl Score {
             Form::Share => format!("{value:.1}%, {} of {}", tally.sum(&self.key), numbers.len()),
             Form::Mean => format!("{value:.2}"),
             Form::Seconds if numbers.len() == 1 => format!("{value} s"),
-            Form::Seconds => format!("{} s, nine of ten in {value} s", quantile(numbers, 5)),
+            Form::Seconds => format!("{} s, p90 {value} s", quantile(numbers, 5)),
             Form::Hours => format!("{value:.1} h"),
             Form::Thousandths(unit) => format!("{value:.1} {unit}"),
         }
