@@ -110,7 +110,7 @@ fn a_refused_proxy_is_reported_as_a_client_behind_it() {
     let host = refused(&lab, "10.0.0.5", RefusedFor::TokenWrong, None);
     lab.refused[1] = vec![RefusedHost { is_proxy: true, ..host }];
     let report = watch(&mut lab, &mut insight, 2);
-    assert!(report.verdict.starts_with("A client behind the proxy 10.0.0.5 has been refused"));
+    assert!(report.verdict.starts_with("A client behind the proxy 10.0.0.5 has been unable"));
 }
 
 #[test]
