@@ -4,13 +4,19 @@ set -e
 # move HOST NUMBER: the host gets another address, as from DHCP.
 move() {
     local link
-    link=$(ssh "$1" ip -o link | grep -om 1 'cb[0-9]*i[0-9]')
+    link=$(ssh "$1" ip -o link | grep -o 'cb[0-9]*i[0-9]')
     ssh "$1" "ip -4 address flush $link && ip address add $NETWORK.$2/24 dev $link"
 }
 # finds HOST WORDS: waits until the bot of the host lists a node with these words.
 finds() {
     local begun=$SECONDS
-    until ssh "$1" canary-bot nodes | grep -E "$2"; do ((SECONDS - begun < 60)) && sleep 0.5 || exit 1; done
+    until ssh "$1" canary-bot nodes | grep -E "$2"; do
+        if ((SECONDS - begun >= 60)); then
+            on_all 'hostname; canary-bot nodes; tail -n 30 /run/log'
+            exit 1
+        fi
+        sleep 0.5
+    done
 }
 for host in canary-{1,2,3}; do ssh "$host" dpkg; done
 # The first host stores nothing.
