@@ -312,55 +312,6 @@ const BREAKAGES: &[Breakage] = &[
     },
 ];
 
-#[test]
-fn five_faults_are_named_with_their_culprit_by_a_bot_that_is_not_it() {
-    let _turn = beside_others();
-    if kernel::lacks(&[kernel::FIREWALL]) {
-        return;
-    }
-    let Some(lab) = Lab::build(5) else { return };
-    let mut bots = lab.mesh();
-    let open = Bot::incidents;
-    for Breakage { kind, says, host, act, repair } in BREAKAGES {
-        let mut victim = bots.remove(usize::from(*host) - 1);
-        act(&lab, &mut victim, *host);
-        let is_right = |incident: &serde_json::Value| {
-            incident["culprit"]["node"] == victim.name()
-                && incident["kind"] == *kind
-                && incident["severity"] == "critical"
-        };
-        let named =
-            wait(secs(25), || bots.iter().all(|bot| open(bot).first().is_some_and(is_right)));
-        assert!(named.is_some(), "{kind}: {:?}", Vec::from_iter(bots.iter().map(open)));
-        let incident = open(&bots[0]).remove(0);
-        assert!(incident["summary"].as_str().unwrap().ends_with(says), "{incident}");
-        assert!(
-            bots.iter().all(|bot| open(bot).len() == 1),
-            "one fault is one incident: {:?}",
-            open(&bots[1])
-        );
-        assert!(
-            bots.iter().all(|bot| open(bot)[0]["id"] == incident["id"]),
-            "all of one side give it one id"
-        );
-        let (code, said) = status(&lab, &bots[0]);
-        assert_eq!(code, Some(3), "{said}");
-        assert!(said.starts_with(incident["summary"].as_str().unwrap()), "{said}");
-        assert!(
-            bots[0].logged().lines().any(|line| line.contains("incident: ") && line.contains(kind)),
-            "{}",
-            bots[0].logged()
-        );
-        let series = format!("canary_incidents{{kind=\"{kind}\",severity=\"critical\"}}");
-        assert_eq!(counted(&bots[0], &series), 1.0);
-        repair(&lab, &mut victim, *host);
-        bots.insert(usize::from(*host) - 1, victim);
-        let closed = wait(secs(60), || bots.iter().all(|bot| open(bot).is_empty()));
-        assert!(closed.is_some(), "{kind}: {:?}", Vec::from_iter(bots.iter().map(open)));
-    }
-    assert_eq!(status(&lab, &bots[0]).0, Some(0));
-}
-
 /// Runs `canary-bot status` on the host of a bot.
 fn status(lab: &Lab, bot: &Bot) -> (Option<i32>, String) {
     let directory = Directory::new();
@@ -488,6 +439,60 @@ fn large_packets_that_are_lost_are_named_with_their_size_and_way() {
 
 mod exclusive {
     use super::*;
+
+    /// A bot discards a probe during which it stalled for 100 ms, and then probes less often. Beside
+    /// other tests, that can happen to every probe that waits for its timeout.
+    #[test]
+    fn five_faults_are_named_with_their_culprit_by_a_bot_that_is_not_it() {
+        let _turn = alone();
+        if kernel::lacks(&[kernel::FIREWALL]) {
+            return;
+        }
+        let Some(lab) = Lab::build(5) else { return };
+        let mut bots = lab.mesh();
+        let open = Bot::incidents;
+        for Breakage { kind, says, host, act, repair } in BREAKAGES {
+            let mut victim = bots.remove(usize::from(*host) - 1);
+            act(&lab, &mut victim, *host);
+            let is_right = |incident: &serde_json::Value| {
+                incident["culprit"]["node"] == victim.name()
+                    && incident["kind"] == *kind
+                    && incident["severity"] == "critical"
+            };
+            let named =
+                wait(secs(25), || bots.iter().all(|bot| open(bot).first().is_some_and(is_right)));
+            assert!(named.is_some(), "{kind}: {:?}", Vec::from_iter(bots.iter().map(open)));
+            let incident = open(&bots[0]).remove(0);
+            assert!(incident["summary"].as_str().unwrap().ends_with(says), "{incident}");
+            assert!(
+                bots.iter().all(|bot| open(bot).len() == 1),
+                "one fault is one incident: {:?}",
+                open(&bots[1])
+            );
+            assert!(
+                bots.iter().all(|bot| open(bot)[0]["id"] == incident["id"]),
+                "all of one side give it one id"
+            );
+            let (code, said) = status(&lab, &bots[0]);
+            assert_eq!(code, Some(3), "{said}");
+            assert!(said.starts_with(incident["summary"].as_str().unwrap()), "{said}");
+            assert!(
+                bots[0]
+                    .logged()
+                    .lines()
+                    .any(|line| line.contains("incident: ") && line.contains(kind)),
+                "{}",
+                bots[0].logged()
+            );
+            let series = format!("canary_incidents{{kind=\"{kind}\",severity=\"critical\"}}");
+            assert_eq!(counted(&bots[0], &series), 1.0);
+            repair(&lab, &mut victim, *host);
+            bots.insert(usize::from(*host) - 1, victim);
+            let closed = wait(secs(60), || bots.iter().all(|bot| open(bot).is_empty()));
+            assert!(closed.is_some(), "{kind}: {:?}", Vec::from_iter(bots.iter().map(open)));
+        }
+        assert_eq!(status(&lab, &bots[0]).0, Some(0));
+    }
 
     #[test]
     #[ignore = "full tier: loads the whole machine"]
