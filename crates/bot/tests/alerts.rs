@@ -323,12 +323,13 @@ fn each_replica_and_each_receiver_gets_the_alert_while_dns_and_another_receiver_
     let second = Webhook::listen(SocketAddr::new(far, first.address.port()), None);
     let dead = free_port_at(near);
     let urls = format!(
-        "--alert-url=http://{dead}/hook http://am.example:{}#wait=0s,http://chat.example:{}/a?b=1,2#format=mattermost&wait=0s",
+        "--alert-url=http://{dead}/hook http://am.example:{}#wait=30s,http://chat.example:{}/a?b=1,2#format=mattermost&wait=30s",
         first.address.port(),
         chat.address.port()
     );
-    let bot = lab.start_with(1, &[urls, format!("--check=tcp:{dead}")]);
-    // This takes some seconds, and the first alert ten.
+    let more = vec![urls, format!("--check=tcp:{dead}")];
+    let bot = Plan { more, ..Plan::at("host-1", lab.address(1)) }.start_by(lab.command(1));
+    // The incident opens before the receivers' `wait` ends, so DNS is down when the alert is due.
     eventually!(patience(MINUTE), || !bot.incidents().is_empty());
     name_server.fall_silent();
     let all_got = || [&chat, &first, &second].iter().all(|receiver| !receiver.texts().is_empty());
