@@ -21,7 +21,7 @@ use canary_insight::limits::{
 };
 use canary_insight::service_check::Successes;
 use canary_insight::silences::Silence;
-use canary_insight::{Assessment, Kind, Severity, blame};
+use canary_insight::{Assessment, Kind, Severity};
 
 use self::origin::{Causes, Onset, Origin};
 use crate::types::component::{Component, ComponentId};
@@ -183,7 +183,7 @@ impl Inputs<'_> {
         self.assessment.open.iter().any(|incident| {
             // Subkinds, such as a wrong clock, don't stop a bot from measuring.
             let is_busy = incident.kind == Kind::ObserverUnreliable && incident.subkind.is_none();
-            is_busy && blame::nodes(&incident.culprit).contains(host)
+            is_busy && incident.culprit.nodes().contains(host)
         })
     }
 }

@@ -9,9 +9,7 @@ use std::sync::Arc;
 
 use canary_core::{NodeName, Snapshot, Wall};
 use canary_insight::cluster::pod_network_id;
-use canary_insight::{
-    Course, Culprit, Effect, HEADLINE_CHARS_MAX, IncidentState, Severity, Tense, blame,
-};
+use canary_insight::{Course, Culprit, Effect, HEADLINE_CHARS_MAX, IncidentState, Severity, Tense};
 
 use self::wording::Fault;
 use crate::ledger::alert::{Alert, Summary};
@@ -283,14 +281,14 @@ fn common_culprit(members: &[Arc<IncidentState>]) -> Option<Culprit> {
                     &to.nodes
                 });
             }
-            culprit => nodes.extend(blame::nodes(culprit)),
+            culprit => nodes.extend(culprit.nodes()),
         }
         has_more_pairs |= !Arc::ptr_eq(member, first)
             && !member.pairs.sources.is_empty()
             && !Scope::of(member).is_within(&Scope::of(first));
     }
     if has_more_pairs && !nodes.is_empty() {
-        return Some(blame::on_nodes(nodes.into_iter().cloned().collect()));
+        return Some(Culprit::from_nodes(nodes.into_iter().cloned().collect()));
     }
     let are_all_targets = members.iter().all(|member| matches!(member.culprit, Culprit::Target(_)));
     (are_all_targets && targets.len() > 1)

@@ -1,8 +1,6 @@
 //! Manages one bot's alerts for all its receivers, and the row entries and files that they share.
 
-use canary_core::limits::{ENTRY_BYTES_MAX, SENT_ALERTS_MAX};
-use canary_core::{InnerTopic, Now, SentAlerts, Snapshot, Time};
-use canary_insight::clock::advanced;
+use canary_core::{Now, SentAlerts, Snapshot, Time};
 use canary_insight::setup::DeliveryFailure;
 use canary_insight::{Assessment, DeliveryEntry, IncidentState, Latest, Output};
 
@@ -13,14 +11,10 @@ use crate::delivery::sender::{Answer, Request};
 use crate::down::{Down, Inputs};
 use crate::holds::reason::Decision;
 use crate::ledger::alert::Alert;
-use crate::ledger::cover::Cover;
-use crate::ledger::peers::{FaultState, LISTS_COMPONENTS, PackedAlerts};
-use crate::ledger::{revision, sent_alerts};
+use crate::ledger::peers::FaultState;
+use crate::ledger::sent_alerts;
+use crate::published::Published;
 use crate::types::slot::{RECEIVERS_MAX, Slot};
-
-/// A long component list must leave this many bytes of the row entry for each remaining open alert.
-const ROOM_PER_ALERT: usize = 200;
-const _: () = assert!(ROOM_PER_ALERT * SENT_ALERTS_MAX < ENTRY_BYTES_MAX);
 
 /// Counts of this bot's notifications, summed over all receivers.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -180,37 +174,13 @@ impl Alerts {
         }
     }
 
-    /// The alerts that this bot publishes, if they've changed. Open alerts get space first.
+    /// The alerts that this bot publishes, if they've changed.
     pub(crate) fn ledger_entry(&mut self, now: Time) -> Option<Output> {
-        let mut all = Vec::new();
-        for Outbox { scheduler, .. } in &self.outboxes {
-            all.extend(scheduler.ledger.published().into_iter().map(|entry| (scheduler, entry)));
-        }
-        all.sort_by_key(|(_, entry)| !entry.alert.is_open);
-        all.truncate(SENT_ALERTS_MAX);
-        let revisions = all.iter().map(|(_, entry)| (entry.state, revision(&entry.alert)));
-        if !self.published.replace(Some(revisions.collect())) {
+        let published = Published::of(self.outboxes.iter().map(|outbox| &outbox.scheduler));
+        if !self.published.replace(Some(published.revisions())) {
             return None;
         }
-        let open = all.iter().filter(|(_, entry)| entry.alert.is_open).count();
-        let mut packed = PackedAlerts::after(LISTS_COMPONENTS.to_vec());
-        // Adjacent copies of an alert for different receivers share their component list.
-        all[..open].sort_by_key(|(_, entry)| entry.alert.id);
-        for (position, (scheduler, entry)) in all.iter().enumerate() {
-            let now = advanced(scheduler.now, now);
-            let receiver = scheduler.slot.position;
-            let room = ENTRY_BYTES_MAX - ROOM_PER_ALERT * (open.saturating_sub(position + 1));
-            if packed.add(receiver, entry.state, &entry.alert, now, room) {
-                continue;
-            }
-            let mut bare = Alert { cover: Cover::default(), ..entry.alert.clone() };
-            bare.cover.label_sets.clone_from(&entry.alert.cover.label_sets);
-            if !packed.add(receiver, entry.state, &bare, now, room) {
-                bare.cover = Cover::default();
-                packed.add(receiver, entry.state, &bare, now, ENTRY_BYTES_MAX);
-            }
-        }
-        Output::entry(InnerTopic::Alerts.entry(packed.bytes), true)
+        Output::entry(published.pack(now), true)
     }
 
     fn delivery_entry(&self, now: Time) -> DeliveryEntry {

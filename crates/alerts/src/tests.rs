@@ -6,21 +6,24 @@ use std::time::Duration;
 
 use MessageKind::{Ended, Opened, Repeated};
 use canary_core::{
-    Events, Failure, Frame, Histogram, Incarnation, Instance, Labels, MemberView, MeshName,
-    NodeName, Now, Pair, Record, Refusals, Roster, Row, RowEntry, SentAlerts, Snapshot, Standing,
-    Status, Target, Time, Topic, Wall,
+    Failure, Frame, Incarnation, Instance, Labels, MemberView, MeshName, NodeName, Now, Record,
+    Roster, Row, RowEntry, Snapshot, Status, Target, Time, Topic, Wall,
 };
 use canary_insight::cluster::pod_network_id;
-use canary_insight::released::{self, Incident, Planned, Report};
-use canary_insight::silences::Silences;
+use canary_insight::silences::{SilenceMarker, Silences};
 use canary_insight::{
-    Confidence, Coverage, Culprit, Id, Kind, Pairs, Severity, Sight, Subkind, blame,
+    Assessment, Confidence, Coverage, Culprit, Id, IncidentState, IncidentText, Kind, Pairs,
+    Severity, Sight, Subkind,
 };
 
+use crate::holds::turn::Outcome;
 use crate::ledger::alert::Alert;
 use crate::ledger::peers::Peers;
-use crate::notification::MessageKind;
-use crate::planner::{AlertMessage, AlertPlanner};
+use crate::ledger::sent_alerts;
+use crate::notification::{MessageKind, Notification};
+use crate::published::Published;
+use crate::scheduler::AlertScheduler;
+use crate::types::filter::{AlertFilter, ReceiverKind};
 use crate::types::limits::TURN_LENGTH;
 use crate::types::slot::Slot;
 
@@ -32,9 +35,9 @@ mod silences;
 const FAULT: Id = Id(7);
 
 struct Bot {
-    sender: AlertPlanner,
+    sender: AlertScheduler,
     silences: Silences,
-    planned: Planned,
+    marker: SilenceMarker,
     /// Which side of a partition the bot is on. `None` if it's dead.
     side: Option<u8>,
     reaches_receiver: bool,
@@ -60,56 +63,63 @@ fn name(bot: usize) -> NodeName {
     format!("bot-{bot}").parse().unwrap()
 }
 
-fn incident(is_open: bool, severity: Severity) -> Arc<Incident> {
-    Arc::new(Incident {
-        id: FAULT,
+/// A scheduler that opens and resolves each alert with its incident.
+fn scheduler(receiver: u64, forgets: bool) -> AlertScheduler {
+    AlertScheduler::new(receiver, AlertFilter::AT_ONCE, forgets)
+}
+
+fn incident(is_open: bool, severity: Severity) -> Arc<IncidentState> {
+    Arc::new(IncidentState {
         kind: Kind::NodeUnreachable,
-        subkind: None,
         culprit: Culprit::Node("swan".parse().unwrap()),
-        since: Wall::default(),
-        opened: Wall::default(),
         closed: (!is_open).then(Wall::default),
         severity,
         confidence: Confidence::High,
-        pairs: Pairs::default(),
-        evidence: Vec::new(),
-        summary: String::new(),
-        advice: String::new(),
-        reopened: 0,
-        is_replaced: false,
+        ..IncidentState::unknown(FAULT, Wall::default())
     })
 }
 
-fn report(now: Now, open: &[Arc<Incident>], closed: &[Arc<Incident>]) -> Report {
-    Report {
+/// An assessment that has just seen a sign of each open incident.
+fn report(now: Now, open: &[Arc<IncidentState>], closed: &[Arc<IncidentState>]) -> Assessment {
+    let seen = |incident: &Arc<IncidentState>| {
+        Arc::new(IncidentState { last_sign: now.wall, ..IncidentState::clone(incident) })
+    };
+    Assessment {
         now,
         verdict: String::new(),
+        quoted: None,
+        silence: None,
         is_green: false,
-        open: open.to_vec(),
+        open: open.iter().map(seen).collect(),
         closed: closed.to_vec(),
+        waiting: Vec::new(),
+        dependent_checks: Vec::new(),
         events: Vec::new(),
         sight: Sight::default(),
         coverage: Coverage::default(),
+        reach: Arc::default(),
+        network: None,
+        networks: Vec::new(),
     }
 }
 
 fn record(bot: usize) -> Arc<Record> {
-    Arc::new(Record {
-        mesh: MeshName::default(),
-        name: name(bot),
-        target: Target::new("localhost", 8081).unwrap(),
-        labels: Labels::new([("zone".to_owned(), ["a", "b"][bot % 2].to_owned())]).unwrap(),
-        incarnation: Incarnation(1),
-        instance: Instance(bot as u64 + 1),
-    })
+    Arc::new(Record::new(
+        MeshName::default(),
+        name(bot),
+        Target::new("localhost", 8081).unwrap(),
+        Labels::new([("zone".to_owned(), ["a", "b"][bot % 2].to_owned())]).unwrap(),
+        Incarnation(1),
+        Instance(bot as u64 + 1),
+    ))
 }
 
 impl Play {
     fn new(bots: usize, forgets: bool) -> Self {
         let bot = || Bot {
-            sender: AlertPlanner::new(1, forgets),
+            sender: scheduler(1, forgets),
             silences: Silences::default(),
-            planned: Planned::default(),
+            marker: SilenceMarker::default(),
             side: Some(0),
             reaches_receiver: true,
             sees: false,
@@ -142,58 +152,29 @@ impl Play {
 
     fn present_run(&self, bot: usize) -> Arc<Record> {
         let restarted_at = self.bots[bot].restarted_at;
-        Arc::new(Record {
-            instance: Instance(bot as u64 + 1 + 100 * restarted_at),
-            incarnation: Incarnation(1 + 1000 * restarted_at),
-            ..Record::clone(&record(bot))
-        })
+        let mut new = Record::clone(&record(bot));
+        new.instance = Instance(bot as u64 + 1 + 100 * restarted_at);
+        new.incarnation = Incarnation(1 + 1000 * restarted_at);
+        Arc::new(new)
     }
 
     fn snapshot(&self, me: usize) -> Snapshot {
         let now = self.now_of(me);
-        let view = |(bot, other): (usize, &Bot)| MemberView {
-            record: self.present_run(bot),
-            status: if other.side == self.bots[me].side { Status::Alive } else { Status::Dead },
-            since: now.time,
-            evidence_at: now.time,
-            proven: true,
-            known: true,
-            expected: true,
-            pair: Arc::new(Pair::default()),
-            interval: Duration::from_secs(1),
-            takes_part: true,
-            results_valid_for: None,
-            reports_missing: true,
-            row: other.row.clone(),
-            row_holds_at: now.time,
-            row_holds: true,
-            row_is_of_before: false,
-            version: 1,
+        let view = |(bot, other): (usize, &Bot)| {
+            let mut member = MemberView::alive(self.present_run(bot), now.time);
+            member.status =
+                if other.side == self.bots[me].side { Status::Alive } else { Status::Dead };
+            member.interval = Duration::from_secs(1);
+            member.row = other.row.clone();
+            member.version = 1;
+            member
         };
         let others = self.bots.iter().enumerate().filter(|(bot, _)| *bot != me);
-        Snapshot {
-            now,
-            me: self.present_run(me),
-            own_row: None,
-            members: others.map(view).collect(),
-            standing: Standing::Member,
-            isolated: false,
-            targets: Vec::new(),
-            unproven: 0,
-            silent_addresses: Vec::new(),
-            settled: true,
-            unconfirmed: 0,
-            ended: Arc::default(),
-            join_problems: Vec::new(),
-            join_failures: Vec::new(),
-            pair_interval: Duration::from_secs(1),
-            planned_interval: Duration::from_secs(1),
-            publish_interval: Duration::from_secs(1),
-            refusals: Refusals::default(),
-            schedule_delay: Histogram::default(),
-            stalled: Duration::ZERO,
-            events: Events::default(),
-        }
+        let mut snapshot = Snapshot::settled(self.present_run(me), others.map(view).collect(), now);
+        snapshot.pair_interval = Duration::from_secs(1);
+        snapshot.planned_interval = Duration::from_secs(1);
+        snapshot.publish_interval = Duration::from_secs(1);
+        snapshot
     }
 
     fn pass(&mut self, seconds: u64) {
@@ -207,7 +188,10 @@ impl Play {
                 let snapshot = self.snapshot(me);
                 let Self { bots, got, severity, id, .. } = self;
                 let incident = |is_open| {
-                    Arc::new(Incident { id: *id, ..Incident::clone(&incident(is_open, *severity)) })
+                    Arc::new(IncidentState {
+                        id: *id,
+                        ..IncidentState::clone(&incident(is_open, *severity))
+                    })
                 };
                 let bot = &mut bots[me];
                 bot.has_seen |= bot.sees;
@@ -216,18 +200,20 @@ impl Play {
                 let closed = is_closed.then(|| incident(false));
                 let mut report = report(now, open.as_slice(), closed.as_slice());
                 bot.silences.exchange(&snapshot);
-                bot.planned.mark(&mut report, &bot.silences.all(), &snapshot);
+                bot.marker.mark(&mut report, &bot.silences.all(), &snapshot);
                 for notification in bot.sender.due(&snapshot, &report) {
                     if bot.reaches_receiver {
                         bot.sender.sent(&notification, now.time);
                         got.push((self.seconds, me, notification.kind));
                     } else {
-                        bot.sender.failed(&notification, now.time);
+                        bot.sender.record(&notification, Outcome::PausedUntil(now.time), now.time);
                     }
                 }
-                let sent = bot.sender.published(&snapshot);
+                let sent = sent_alerts(bot.sender.slot.group, bot.sender.legacy_list());
+                let ledger = Published::of([&bot.sender]).pack(now.time).unwrap();
                 let entry = RowEntry::new(Topic::Silences, bot.silences.entry(now.time)).unwrap();
                 let frame = Frame::new(1, Roster::new([]).id(), now.wall, &[]).with_entry(entry);
+                let frame = frame.with_entry(ledger);
                 let frame = Arc::new(frame.with_sent_alerts(Some(&sent), now.time));
                 bot.row = Some(Arc::new(Row::new(frame, None, Duration::ZERO, now.time)));
             }
@@ -235,7 +221,11 @@ impl Play {
     }
 
     /// Advances a minute and returns the first bot's notifications, which are all accepted.
-    fn next(&mut self, open: &[Arc<Incident>], closed: &[Arc<Incident>]) -> Vec<AlertMessage> {
+    fn next(
+        &mut self,
+        open: &[Arc<IncidentState>],
+        closed: &[Arc<IncidentState>],
+    ) -> Vec<Notification> {
         self.seconds += 60;
         let (now, snapshot) = (self.now(), self.snapshot(0));
         let sender = &mut self.bots[0].sender;
@@ -248,14 +238,14 @@ impl Play {
     fn restart(&mut self, bot: usize, stored: Vec<Alert>) {
         let now = self.now_of(bot);
         let bot = &mut self.bots[bot];
-        bot.sender = AlertPlanner::new(1, false);
-        bot.sender.scheduler.restore(stored, now);
+        bot.sender = scheduler(1, false);
+        bot.sender.restore(stored, now);
         (bot.row, bot.sees, bot.has_seen, bot.silences) = Default::default();
         bot.restarted_at = self.seconds;
     }
 
     fn file(&self, bot: usize) -> Vec<Alert> {
-        self.bots[bot].sender.scheduler.ledger.alerts().cloned().collect()
+        self.bots[bot].sender.ledger.alerts().cloned().collect()
     }
 
     /// Makes all live bots see the incident, or see that it's over.
@@ -355,7 +345,7 @@ fn a_restarted_bot_repeats_no_notification() {
     play.show(true);
     play.pass(60);
     play.take();
-    play.bots[first].sender = AlertPlanner::new(1, false);
+    play.bots[first].sender = scheduler(1, false);
     (play.bots[first].row, play.bots[first].sees) = (None, false);
     play.pass(5);
     play.bots[first].sees = true;
@@ -371,7 +361,7 @@ fn a_restart_of_the_only_bot_that_sees_an_incident_repeats_no_notification() {
     play.pass(600);
     assert_eq!(play.take(), [(last, Opened)]);
     let bot = &mut play.bots[last];
-    bot.sender = AlertPlanner::new(1, false);
+    bot.sender = scheduler(1, false);
     (bot.row, bot.sees, bot.has_seen, bot.side) = (None, false, false, None);
     play.pass(30);
     play.bots[last].side = Some(0);
@@ -390,15 +380,15 @@ fn the_alert_of_a_replaced_incident_resolves_with_the_later_fault_that_hides_it(
         let names = |names: &[&str]| names.iter().map(|name| name.parse().unwrap()).collect();
         let (sources, targets) = (names(sources), names(&[target]));
         let pairs = Pairs { sources, targets, both_ways: true, ..Pairs::default() };
-        let of_swan = Incident::clone(&incident(is_open, Severity::Critical));
-        Arc::new(Incident { id: Id(id), pairs, is_replaced: id == 2 && !is_open, ..of_swan })
+        let of_swan = IncidentState::clone(&incident(is_open, Severity::Critical));
+        Arc::new(IncidentState { id: Id(id), pairs, is_replaced: id == 2 && !is_open, ..of_swan })
     };
     let owl = fault(1, &["duck", "goose", "swan"], "owl", true);
     let path = |is_open| fault(2, &["duck"], "swan", is_open);
     let swan = |is_open| {
-        let earlier = Incident::clone(&fault(3, &["duck", "goose", "owl"], "swan", is_open));
+        let earlier = IncidentState::clone(&fault(3, &["duck", "goose", "owl"], "swan", is_open));
         let since = Wall::from_unix_millis(earlier.opened.unix_millis() + 60_000);
-        Arc::new(Incident { since, opened: since, ..earlier })
+        Arc::new(IncidentState { since, opened: since, ..earlier })
     };
     let mut play = Play::new(1, false);
     let mut next = |open: &[_], closed: &[_]| -> Vec<_> {
@@ -417,12 +407,12 @@ fn a_better_culprit_of_the_same_fault_needs_no_second_alert() {
         let names = |names: &[&str]| names.iter().map(|name| name.parse().unwrap()).collect();
         let (sources, targets) = (names(sources), names(&["swan"]));
         let pairs = Pairs { sources, targets, both_ways: true, ..Pairs::default() };
-        let of_swan = Incident::clone(&incident(is_open, Severity::Critical));
-        Arc::new(Incident {
+        let of_swan = IncidentState::clone(&incident(is_open, Severity::Critical));
+        Arc::new(IncidentState {
             id: Id(id),
             pairs,
             is_replaced,
-            summary: format!("culprit {id}"),
+            text: IncidentText { summary: format!("culprit {id}"), ..IncidentText::default() },
             ..of_swan
         })
     };
@@ -430,8 +420,12 @@ fn a_better_culprit_of_the_same_fault_needs_no_second_alert() {
     let better = |is_open| fault(2, &["duck", "owl"], is_open, false);
     let mut play = Play::new(1, false);
     let mut next = |open: &[_], closed: &[_]| -> Vec<_> {
-        let said = |notification: AlertMessage| {
-            (notification.incident.id.0, notification.kind, notification.incident.summary.clone())
+        let said = |notification: Notification| {
+            (
+                notification.incident.id.0,
+                notification.kind,
+                notification.incident.text.summary.clone(),
+            )
         };
         play.next(open, closed).into_iter().map(said).collect()
     };
@@ -442,7 +436,8 @@ fn a_better_culprit_of_the_same_fault_needs_no_second_alert() {
     assert_eq!(next(&[], &[better(false), first(false)]), []);
     // The node only asks to join after it has lost the others.
     let (since, subkind) = (Wall::from_unix_millis(5000), Some(Subkind::NodeRefused));
-    let refused = Incident { since, opened: since, subkind, ..Incident::clone(&better(true)) };
+    let refused =
+        IncidentState { since, opened: since, subkind, ..IncidentState::clone(&better(true)) };
     assert_eq!(next(&[first(true)], &[]).len(), 1);
     assert_eq!(next(&[Arc::new(refused)], &[first(false)]), []);
 }
@@ -450,9 +445,10 @@ fn a_better_culprit_of_the_same_fault_needs_no_second_alert() {
 #[test]
 fn a_resolution_does_not_take_the_view_of_a_bot_that_was_cut_off() {
     let culprit = Culprit::Node(name(0));
-    let unreachable = Incident { culprit, ..Incident::clone(&incident(true, Severity::Critical)) };
-    let cut_off = Incident { kind: Kind::HostCutOff, ..unreachable.clone() };
-    let closed = Incident { closed: Some(Wall::default()), ..cut_off.clone() };
+    let unreachable =
+        IncidentState { culprit, ..IncidentState::clone(&incident(true, Severity::Critical)) };
+    let cut_off = IncidentState { kind: Kind::HostCutOff, ..unreachable.clone() };
+    let closed = IncidentState { closed: Some(Wall::default()), ..cut_off.clone() };
     let mut play = Play::new(1, false);
     assert_eq!(play.next(&[Arc::new(unreachable)], &[]).len(), 1);
     assert_eq!(play.next(&[Arc::new(cut_off)], &[]).len(), 0);
@@ -545,7 +541,7 @@ fn an_open_alert_is_repeated_for_a_receiver_that_forgets_it() {
 fn bots_with_another_receiver_do_not_count() {
     let mut play = Play::new(3, false);
     let order = play.order();
-    play.bots[order[0]].sender = AlertPlanner::new(2, false);
+    play.bots[order[0]].sender = scheduler(2, false);
     play.pass(20);
     play.show(true);
     play.pass(3);
@@ -587,10 +583,10 @@ fn the_bots_keep_their_turns_after_a_pause_that_ends_for_all_at_once() {
     play.bots.iter_mut().for_each(|bot| bot.reaches_receiver = false);
     play.show(true);
     play.pass(60);
-    let (incident, severity) = (incident(true, play.severity), play.severity);
-    let notification = AlertMessage { incident, kind: Opened, severity, severity_before: None };
+    let notification = Notification::new(incident(true, play.severity), Opened);
     for bot in &mut play.bots {
-        bot.sender.failed(&notification, now.time + Duration::from_secs(120));
+        let until = now.time + Duration::from_secs(120);
+        bot.sender.record(&notification, Outcome::PausedUntil(until), until);
         bot.reaches_receiver = true;
     }
     play.bots[order[0]].reaches_receiver = false;
@@ -605,8 +601,10 @@ fn a_bot_that_is_not_admitted_leaves_the_alert_about_itself_to_the_others_at_fir
     for (failure, minutes) in [(Failure::Timeout, 0), (Failure::Auth, 5), (Failure::Tls, 5)] {
         let mut play = Play::new(1, false);
         let culprit = Culprit::Node(name(0));
-        let own =
-            [Arc::new(Incident { culprit, ..Incident::clone(&incident(true, play.severity)) })];
+        let own = [Arc::new(IncidentState {
+            culprit,
+            ..IncidentState::clone(&incident(true, play.severity))
+        })];
         let sent = (0..10).position(|_| {
             play.seconds += 60;
             let (now, mut snapshot) = (play.now(), play.snapshot(0));
@@ -624,11 +622,12 @@ fn a_bot_that_is_not_admitted_leaves_the_alert_about_itself_to_the_others_at_fir
 
 #[test]
 fn the_same_bot_sends_an_incident_to_all_receivers() {
-    let notifications = |receiver: u64| {
+    let notifications = |receiver: usize| {
         let mut play = Play::new(5, true);
-        play.id = Id(64 + receiver);
         for bot in &mut play.bots {
-            bot.sender = AlertPlanner::new(1, true).with_receiver_bits(15);
+            let slot = Slot::new(receiver, &Vec::from_iter(0..16));
+            bot.sender =
+                AlertScheduler::with_slot(slot, AlertFilter::AT_ONCE, ReceiverKind::Alertmanager);
         }
         for sees in [false, true, false] {
             play.show(sees);

@@ -15,7 +15,7 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use canary_core::Failure;
-use canary_insight::{Insight, assess};
+use canary_insight::Insight;
 use support::lab::Lab;
 use support::{Shown, TOKEN, serve};
 
@@ -64,7 +64,7 @@ fn matrix_of_a_thousand() -> bool {
     let mut lab = Lab::new(1000, 4);
     lab.ragged = true;
     let snapshot = lab.second();
-    let report = Arc::new(assess(&mut Insight::new(), &snapshot));
+    let report = Arc::new(Insight::new().assess(&snapshot));
     let address = serve(Arc::new(Shown(Mutex::new((Arc::new(snapshot), report)))));
     let mut kept = true;
     for (what, accept) in [("packed", "application/octet-stream"), ("JSON", "application/json")] {
@@ -112,7 +112,7 @@ fn twenty_watchers_of_forty() -> bool {
                 ((seconds + pair) % 40, (seconds * 7 + pair + 1) % 40, Failure::Timeout)
             }));
             let snapshot = lab.second();
-            let report = Arc::new(assess(&mut insight, &snapshot));
+            let report = Arc::new(insight.assess(&snapshot));
             (Arc::new(snapshot), report)
         };
     let shown = Arc::new(Shown(Mutex::new(step())));
@@ -168,7 +168,7 @@ fn show(nodes: usize, fault: &str) -> ! {
             lab.lose(nodes - 1, Failure::Refused);
         }
         let snapshot = lab.second();
-        let report = Arc::new(assess(&mut insight, &snapshot));
+        let report = Arc::new(insight.assess(&snapshot));
         (Arc::new(snapshot), report)
     };
     let shown = Arc::new(Shown(Mutex::new(step(false))));

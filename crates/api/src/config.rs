@@ -20,11 +20,14 @@ pub struct HistoryConfig {
     pub directory: Option<PathBuf>,
     /// The most bytes that it may have.
     pub bytes_max: u64,
+    /// Makes callers end a literal with `..Default::default()`, so that fields can be added.
+    #[doc(hidden)]
+    pub _non_exhaustive: (),
 }
 
 impl Default for HistoryConfig {
     fn default() -> Self {
-        Self { directory: None, bytes_max: HISTORY_MEMORY_BYTES }
+        Self { directory: None, bytes_max: HISTORY_MEMORY_BYTES, _non_exhaustive: () }
     }
 }
 
@@ -46,6 +49,9 @@ pub struct Content {
     pub alerts: Option<AlertReceiver>,
     /// Where to store the history.
     pub history: HistoryConfig,
+    /// Makes callers end a literal with `..Default::default()`, so that fields can be added.
+    #[doc(hidden)]
+    pub _non_exhaustive: (),
 }
 
 impl Default for Content {
@@ -58,6 +64,7 @@ impl Default for Content {
             pushes: Vec::new(),
             alerts: None,
             history: HistoryConfig::default(),
+            _non_exhaustive: (),
         }
     }
 }

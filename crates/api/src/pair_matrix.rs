@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use canary_core::reach::{Need, Role};
 use canary_core::{
-    Attempt, CellView, Delay, Failure, FailureDetail, JitterCode, LatencyCode, Lost, MemberView,
-    NodeName, Outcome, Record, RosterId, Row, RowState, Slower, Snapshot, State, Status, Time,
-    Unmeasured, Wall, is_slow, unmeasured,
+    CellView, Delay, Failure, FailureDetail, JitterCode, LatencyCode, Lost, MemberView, NodeName,
+    Outcome, Record, RosterId, Row, RowState, Slower, Snapshot, State, Status, Time, Unmeasured,
+    Wall, is_slow, unmeasured,
 };
 use canary_queries::moment::RETRANSMISSION_DELAY;
 
@@ -35,9 +35,9 @@ pub(crate) struct PairMatrix {
 /// How often this bot measures each pair. A pair skips its turn while its previous probe is still
 /// running. The slowest pair that answers therefore determines the interval.
 pub(crate) fn pair_interval(snapshot: &Snapshot) -> Duration {
-    let took = |member: &MemberView| match member.pair.main().latest()?.0 {
-        Attempt::Ok(timing) => Some(timing.resolve + timing.total()),
-        Attempt::Failed(_) => None,
+    let took = |member: &MemberView| {
+        let timing = member.pair.main().latest()?.0.timing()?;
+        Some(timing.resolve + timing.total())
     };
     let slowest = snapshot.present().filter(|member| member.takes_part).filter_map(took).max();
     let interval = snapshot.pair_interval.max(Duration::from_millis(1));
@@ -226,7 +226,7 @@ impl PairMatrix {
         let (indices, roles) = Default::default();
         let mut matrix = Self { snapshot, nodes, indices, roles, valid_for };
         matrix.indices = matrix.index_rosters();
-        let rules = matrix.snapshot.rules();
+        let rules = &matrix.snapshot.rules;
         if !rules.is_empty() {
             let roles = (0..matrix.nodes.len()).map(|index| rules.role(matrix.record(index)));
             matrix.roles = roles.collect();
@@ -241,7 +241,7 @@ impl PairMatrix {
     /// The cell of a pair that is not required. It hides the result of a bot with other rules.
     fn excluded(&self, source: usize, target: usize) -> Option<Cell> {
         let (source, target) = (self.roles.get(source)?, self.roles.get(target)?);
-        Cell::excluded(self.snapshot.rules().need(source, target))
+        Cell::excluded(self.snapshot.rules.need(source, target))
     }
 
     /// Whether the rules require a pair.
@@ -394,7 +394,7 @@ impl PairMatrix {
 
     /// Returns the pair from this bot to another node, which may have left.
     pub(crate) fn reached(&self, member: &MemberView) -> Cell {
-        let rules = self.snapshot.rules();
+        let rules = &self.snapshot.rules;
         let need = rules.need(&rules.role(&self.snapshot.me), &rules.role(&member.record));
         Cell::excluded(need).unwrap_or_else(|| self.own_cell(member))
     }
@@ -407,10 +407,8 @@ impl PairMatrix {
         };
         let age = self.snapshot.now.wall.since(wall);
         let (attempts, lost) = series.loss();
-        let (latest, timing) = match attempt {
-            Attempt::Ok(timing) => (Outcome::Ok, Some(timing)),
-            Attempt::Failed(kind) => (Outcome::Failed(kind), None),
-        };
+        let latest = attempt.failure().map_or(Outcome::Ok, Outcome::Failed);
+        let timing = attempt.timing();
         let within = self.snapshot.success_valid_for(None, Some(member));
         let total = timing.map(|timing| LatencyCode::encode(timing.total()));
         let compared = total.zip(member.pair.usual_total());

@@ -24,14 +24,14 @@ use std::time::Duration;
 use axum::Router;
 use axum::body::Body;
 use canary_core::{
-    Attempt, Cell, Detail, Events, Failure, Frame, Histogram, Incarnation, Instance, JitterCode,
-    Labels, LatencyCode, MemberView, MeshName, NodeName, Now, Pair, Record, Refusals, Release,
-    Roster, Row, Slower, Snapshot, Standing, State, Status, Target, Time, Timing, Wall,
+    Attempt, Cell, Detail, Failure, Frame, Incarnation, Instance, JitterCode, Labels, LatencyCode,
+    MemberView, MeshName, NodeName, Now, Pair, Record, Release, Roster, Row, Slower, Snapshot,
+    State, Status, Target, Time, Timing, Wall,
 };
 use canary_delivery::AlertSource;
 use canary_delivery::push::counts::Counts;
 use canary_delivery::push::{Push, PushProtocol};
-use canary_insight::{Assessment, Insight, assess};
+use canary_insight::{Assessment, Insight};
 use canary_net::{Guard, Live, Token, Tokens};
 use canary_queries::{HistorySource, MeshSource};
 use http::{Method, Request, Response, StatusCode, header};
@@ -119,11 +119,7 @@ impl Source for Mesh {
 
     /// All nodes except the goose answer.
     fn describe(&self, source: MemberView, _target: NodeName) -> DetailFuture {
-        let timing = Timing {
-            connect: Duration::from_micros(300),
-            first_request: Duration::from_micros(700),
-            ..Timing::default()
-        };
+        let timing = Timing::new(Duration::from_micros(300), Duration::from_micros(700));
         let detail = Detail { latest: Some(timing), successes: 17, ..Detail::default() };
         let is_silent = source.record.name.as_str() == "goose";
         Box::pin(async move {
@@ -139,7 +135,7 @@ impl Source for Mesh {
 impl Mesh {
     fn new(snapshot: Snapshot) -> Arc<Self> {
         let mut insight = Insight::new();
-        let report = Arc::new(assess(&mut insight, &snapshot));
+        let report = Arc::new(insight.assess(&snapshot));
         let state = Mutex::new((Arc::new(snapshot), report, insight));
         let (past, replaced) = (Mutex::default(), Mutex::default());
         Arc::new(Self { state, is_wedged: AtomicBool::new(false), past, replaced })
@@ -152,21 +148,21 @@ impl Mesh {
 
     fn show(&self, snapshot: Snapshot) {
         let mut held = self.state.lock().unwrap();
-        held.1 = Arc::new(assess(&mut held.2, &snapshot));
+        held.1 = Arc::new(held.2.assess(&snapshot));
         held.0 = Arc::new(snapshot);
     }
 }
 
 fn record(name: &str) -> Arc<Record> {
     let zone = if name.len() == 4 { "east" } else { "west" };
-    Arc::new(Record {
-        mesh: MeshName::default(),
-        name: name.parse().unwrap(),
-        target: Target::new("192.0.2.1", 8081).unwrap(),
-        labels: Labels::new([("zone".to_owned(), zone.to_owned())]).unwrap(),
-        incarnation: Incarnation(7),
-        instance: Instance(3),
-    })
+    Arc::new(Record::new(
+        MeshName::default(),
+        name.parse().unwrap(),
+        Target::new("192.0.2.1", 8081).unwrap(),
+        Labels::new([("zone".to_owned(), zone.to_owned())]).unwrap(),
+        Incarnation(7),
+        Instance(3),
+    ))
 }
 
 /// The rows that other nodes have published at a given second. The duck reaches all nodes except
@@ -207,24 +203,15 @@ fn snapshot(second: u64, duck_to_goose: State) -> Snapshot {
             if source == "duck" { frame.with_slower(Some(&[0, 3].map(slower))) } else { frame };
         Arc::new(Row::new(Arc::new(frame), Some(Arc::clone(&roster)), age, now.time))
     };
-    let member = |name: &str, status, row: Option<Arc<Row>>| MemberView {
-        record: record(name),
-        status,
-        since: now.time.back(Duration::from_secs(60)),
-        evidence_at: now.time.back(Duration::from_secs(2)),
-        proven: true,
-        known: true,
-        expected: status != Status::Left,
-        pair: Arc::new(Pair::default()),
-        interval: Duration::from_secs(3),
-        takes_part: true,
-        results_valid_for: None,
-        reports_missing: true,
-        row_holds_at: now.time,
-        row_holds: true,
-        row_is_of_before: false,
-        version: row.as_ref().map_or(0, |row| row.version()),
-        row,
+    let member = |name: &str, status, row: Option<Arc<Row>>| {
+        let mut member = MemberView::alive(record(name), now.time);
+        member.status = status;
+        member.since = now.time.back(Duration::from_secs(60));
+        member.evidence_at = now.time.back(Duration::from_secs(2));
+        member.expected = status != Status::Left;
+        member.version = row.as_ref().map_or(0, |row| row.version());
+        member.row = row;
+        member
     };
     let mut members = vec![
         member("duck", Status::Alive, Some(row("duck", Duration::from_secs(1)))),
@@ -236,12 +223,10 @@ fn snapshot(second: u64, duck_to_goose: State) -> Snapshot {
     for member in &mut members {
         // The results of the owl itself. It has never reached the last node.
         let ok = |connect| {
-            Attempt::Ok(Timing {
-                connect: Duration::from_micros(connect),
-                first_request: Duration::from_micros(700),
-                request: Some(Duration::from_micros(250)),
-                ..Timing::default()
-            })
+            let mut timing =
+                Timing::new(Duration::from_micros(connect), Duration::from_micros(700));
+            timing.request = Some(Duration::from_micros(250));
+            Attempt::Ok(timing)
         };
         let attempts = match member.record.name.as_str() {
             "duck" => vec![ok(300), Attempt::Failed(Failure::Timeout), ok(500)],
@@ -250,29 +235,13 @@ fn snapshot(second: u64, duck_to_goose: State) -> Snapshot {
         };
         member.pair = Arc::new(Pair::measured(attempts.into_iter().map(|attempt| (attempt, now))));
     }
-    Snapshot {
-        now,
-        me: record("owl"),
-        own_row: None,
-        members,
-        standing: Standing::Member,
-        isolated: false,
-        targets: vec![(Target::new("seed.example", 8081).unwrap(), false)],
-        unproven: 1,
-        silent_addresses: Vec::new(),
-        settled: true,
-        unconfirmed: 0,
-        ended: Arc::default(),
-        join_problems: vec![(Target::new("seed.example", 8081).unwrap(), "no answer".to_owned())],
-        join_failures: Vec::new(),
-        pair_interval: Duration::from_secs(3),
-        planned_interval: Duration::from_secs(3),
-        publish_interval: Duration::from_secs(2),
-        refusals: Refusals::default(),
-        schedule_delay: Histogram::default(),
-        stalled: Duration::ZERO,
-        events: Events::default(),
-    }
+    let mut snapshot = Snapshot::settled(record("owl"), members, now);
+    snapshot.targets = vec![(Target::new("seed.example", 8081).unwrap(), false)];
+    snapshot.unproven = 1;
+    snapshot.join_problems =
+        vec![(Target::new("seed.example", 8081).unwrap(), "no answer".to_owned())];
+    snapshot.publish_interval = Duration::from_secs(2);
+    snapshot
 }
 
 const REFUSED: State = State::Failed(Failure::Refused);

@@ -171,10 +171,8 @@ struct Measured {
 
 impl From<Attempt> for Measured {
     fn from(attempt: Attempt) -> Self {
-        match attempt {
-            Attempt::Ok(timing) => Self { total: Some(timing.total()), request: timing.request },
-            Attempt::Failed(_) => Self { total: None, request: None },
-        }
+        let timing = attempt.timing();
+        Self { total: timing.map(|of| of.total()), request: timing.and_then(|of| of.request) }
     }
 }
 

@@ -55,7 +55,7 @@ fn the_page_shows_the_verdict_and_the_matrix_soon() {
         let mut lab = Lab::new(hosts, 8);
         lab.ragged = true;
         let snapshot = lab.second();
-        let report = Arc::new(canary_insight::assess(&mut Insight::new(), &snapshot));
+        let report = Arc::new(Insight::new().assess(&snapshot));
         let address = serve(Arc::new(Shown(Mutex::new((Arc::new(snapshot), report)))));
         let output = Command::new("node")
             .arg(SCRIPT)
@@ -103,7 +103,8 @@ fn apply_rules(snapshot: &mut Snapshot, rules: &Arc<Rules>, version: u64) {
             Frame::new(version, roster.id(), now.wall, &cells).with_reach(&outcome, now.time);
         Row::new(Arc::new(frame), Some(roster), Duration::ZERO, now.time)
     };
-    snapshot.own_row = Some(Arc::new(row(&snapshot.me).with_rules(rules)));
+    snapshot.own_row = Some(Arc::new(row(&snapshot.me)));
+    snapshot.rules = Arc::clone(rules);
     for member in snapshot.members.iter_mut().filter(|member| member.status.is_present()) {
         (member.row, member.version) = (Some(Arc::new(row(&member.record))), version);
         (member.row_holds, member.row_holds_at) = (true, now.time);
@@ -120,7 +121,7 @@ fn serve_with_rules(mut lab: Lab, reach: &[&str], never: &[&str], dead: usize) -
     let mut step = |lab: &mut Lab| {
         let mut snapshot = lab.second();
         apply_rules(&mut snapshot, &rules, lab.seconds);
-        let report = Arc::new(canary_insight::assess(&mut insight, &snapshot));
+        let report = Arc::new(insight.assess(&snapshot));
         (Arc::new(snapshot), report)
     };
     step(&mut lab);

@@ -27,8 +27,9 @@ use std::time::Duration;
 use canary_core::reach::{RuleKind, Rules};
 use canary_core::{MemberList, RowEntry, Topic};
 use canary_net::tls::{ClientAuth, Mode};
+use canary_node::End;
 
-use crate::{Bot, End};
+use crate::Bot;
 use canary_net::Token;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::oneshot;
@@ -187,7 +188,7 @@ async fn run_at(
     let builder = builder.platform(cluster.platform());
     let builder =
         builder.checks_worked(kept::worked(settings.content.history.directory.as_deref()));
-    let builder = builder.check_settings(settings.checks.clone(), checks_trusted);
+    let builder = builder.checks(settings.checks.clone(), checks_trusted);
     let (mut bot, mut bots, further) = networks::start(builder, &settings, addresses).await?;
     if let Some(members) = former_members.filter(|_| !is_stored) {
         let reader = bot.reader();
@@ -202,7 +203,7 @@ async fn run_at(
         mesh_name = me.mesh.as_str(),
         reach = listed(&settings.rules, RuleKind::Reach),
         never = listed(&settings.rules, RuleKind::Never),
-        tls = %if again.shared.is_some() { "shared" } else { mode_name(mode) },
+        tls = %if again.shared.is_some() { "shared" } else { mode.as_str() },
         mesh_token = if has_mesh_token { "yes" } else { "no" },
         mesh = %bot.address(),
         api = %api_address,
@@ -370,15 +371,6 @@ fn listed(rules: &Rules, kind: RuleKind) -> Option<String> {
     let of_kind = rules.all().iter().filter(|rule| rule.kind() == kind);
     let texts: Vec<_> = of_kind.map(ToString::to_string).collect();
     (!texts.is_empty()).then(|| texts.join(","))
-}
-
-/// A mode as its flag spells it.
-fn mode_name(mode: Mode) -> &'static str {
-    match mode {
-        Mode::None => "none",
-        Mode::Edge => "edge",
-        Mode::Mutual => "mutual",
-    }
 }
 
 /// Runs a task on its own thread, so that it cannot delay a measurement. If the thread fails, the

@@ -137,6 +137,7 @@ pub fn pem(bytes: &[u8]) {
         certificate: Some(inline("certificate", certificate)),
         key: Some(inline("key", key)),
         host: Some("localhost".to_owned()),
+        ..Materials::default()
     };
     if let Ok(set) = mutual.load() {
         assert!(

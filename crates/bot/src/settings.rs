@@ -26,16 +26,18 @@ use std::time::Duration;
 
 use canary_core::reach::Rules;
 use canary_core::{Config, Kind, Labels, MeshName, NodeName, Setting, Target, Value};
+use canary_delivery::alerts::AlertReceiver;
+use canary_delivery::push::PushProtocol;
 use canary_net::IpNet;
 use canary_net::origin::Origin;
 use canary_net::tls::{Materials, PlainText, Set, TlsError};
 use canary_node::{Check, CheckSetting, Protocol, Seed};
 
+use crate::Content;
 use crate::settings::directory::test_directory;
 use crate::settings::flags::Key;
 use crate::settings::sources::{Given, SettingError, Sources};
 use crate::settings::tokens::{Purpose, TokenSource};
-use crate::{AlertReceiver, Content, PushProtocol};
 pub(crate) use parse::{check_host, target, time};
 
 /// The level and the format of the log.
@@ -259,7 +261,7 @@ impl Settings {
         let networks = parser.networks();
         let checks = parser.checks();
         let is_secure = destinations.iter().any(|receiver| receiver.origin.is_secure())
-            || checks.iter().filter_map(CheckSetting::check).any(Check::is_secure)
+            || checks.iter().map(CheckSetting::check).any(Check::is_secure)
             || watchdog.as_ref().is_some_and(|watchdog| watchdog.url.is_secure())
             || alerts.iter().flat_map(|(first, _)| first.all()).any(|one| one.url().is_secure());
         let push_trust = parser.push_trust(is_secure);
@@ -498,8 +500,8 @@ impl Parser<'_> {
             if let Err(error) = CheckSetting::verify_all(&all) {
                 self.problem(given, error);
             }
-            self.warnings.extend(checks.iter().filter_map(canary_node::ignored_limit));
-            for check in checks.iter().filter_map(CheckSetting::check) {
+            self.warnings.extend(checks.iter().filter_map(CheckSetting::ignored_limit));
+            for check in checks.iter().map(CheckSetting::check) {
                 match check.review() {
                     Ok(warnings) => self.warnings.extend(warnings),
                     Err(why) => self.problem(given, why),

@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use canary_api::json::{Break, Incident, Verdict};
 use canary_core::reach::Rule;
-use canary_insight::released::sentences;
 pub(crate) use canary_queries::words::time;
 
 /// A text without characters that could disturb a terminal.
@@ -63,11 +62,7 @@ pub(crate) fn summary(Incident { summary, headline, since, closed_at, .. }: &Inc
 pub(crate) fn summary_beside(incident: &Incident, verdict: &Verdict) -> Option<String> {
     let own = incident.summary_parts().summary_without_silence;
     let own = own.as_deref().unwrap_or(&incident.summary);
-    let is_quoted = match &verdict.quoted_incident {
-        Some(id) => *id == incident.id,
-        None => is_released(incident) && sentences::verdict_repeats(&verdict.verdict, own),
-    };
-    if is_quoted || quotes_headline(verdict, incident) {
+    if verdict.quoted_incident.as_ref() == Some(&incident.id) {
         return None;
     }
     let has_past_tense = incident.closed_at.is_some() && !incident.headline.is_empty();
@@ -76,22 +71,12 @@ pub(crate) fn summary_beside(incident: &Incident, verdict: &Verdict) -> Option<S
 
 /// Whether a verdict has the headline of an incident. One of the past has, if the incident is over.
 pub(crate) fn quotes_headline(verdict: &Verdict, incident: &Incident) -> bool {
-    match &verdict.quoted_incident {
-        Some(id) => *id == incident.id && incident.closed_at.is_some(),
-        None => {
-            is_released(incident)
-                && sentences::verdict_repeats(&verdict.verdict, &incident.headline)
-        }
-    }
+    verdict.quoted_incident.as_ref() == Some(&incident.id) && incident.closed_at.is_some()
 }
 
 /// The evidence of an incident, without its silence if the verdict names that.
 pub(crate) fn evidence_beside<'a>(incident: &'a Incident, verdict: &Verdict) -> &'a [String] {
-    let Some(silence) = &incident.planned else { return &incident.evidence };
-    let is_quoted = match &verdict.quoted_silence {
-        Some(quoted) => quoted == silence,
-        None => is_released(incident) && sentences::verdict_repeats(&verdict.verdict, silence),
-    };
+    let is_quoted = incident.planned.is_some() && incident.planned == verdict.quoted_silence;
     match &incident.evidence[..] {
         // The last line is about the silence.
         [others @ .., _] if is_quoted => others,
@@ -109,13 +94,5 @@ pub(crate) fn has_break(incident: &Incident, found: &Break) -> bool {
         let [Ok(at), Ok(since)] = times else { return false };
         return at <= since + FOUND_WITHIN && since <= at + FOUND_WITHIN;
     }
-    match &incident.parts {
-        Some(parts) => parts.breaks.contains(&found.at),
-        None => sentences::evidence_has_break(&incident.evidence, &found.summary),
-    }
-}
-
-/// Whether a released bot has written an incident, so that only its sentences have the facts.
-fn is_released(incident: &Incident) -> bool {
-    incident.parts.is_none()
+    incident.parts.as_ref().is_some_and(|parts| parts.breaks.contains(&found.at))
 }

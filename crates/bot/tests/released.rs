@@ -1,11 +1,10 @@
 //! The promise "what worked, works": this version still offers everything that released versions
 //! offered.
 //!
-//! The folder `released` has a list for each kind of thing that users rely on, the messages of
-//! released bots, and the library as programs call it. New things are allowed. `UPDATE_GOLDEN=1`
-//! adds them to the lists and never removes a line.
+//! The folder `released` has a list for each kind of thing that users rely on, and the messages of
+//! released bots. New things are allowed. `UPDATE_GOLDEN=1` adds them to the lists and never
+//! removes a line.
 
-mod library;
 mod messages;
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -12,7 +12,7 @@ use crate::support::{
     TOKEN, assert_exit, base64, beside_others, bot_command, counted, eventually, plans, secs,
     stderr, trust,
 };
-use canary_bot::tls::PemObject as _;
+use canary_net::tls::PemObject as _;
 
 const EXPIRED: Kind = Kind { days: (-30, -1), ..GOOD };
 
@@ -226,8 +226,8 @@ fn a_development_certificate_does_not_outlast_its_authority() {
     assert!(issue(30).status.success());
     let expires = |file: &str| {
         let pem = std::fs::read(directory.path(file)).unwrap();
-        let certificate = canary_bot::tls::CertificateDer::from_pem_slice(&pem).unwrap();
-        canary_bot::tls::Facts::of(&certificate).unwrap().not_after
+        let certificate = canary_net::tls::CertificateDer::from_pem_slice(&pem).unwrap();
+        canary_net::tls::Facts::of(&certificate).unwrap().not_after
     };
     assert_eq!(expires("owl.pem"), expires("ca.pem"));
 }

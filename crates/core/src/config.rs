@@ -201,11 +201,18 @@ macro_rules! settings {
             /// The mesh that this bot belongs to. It never joins bots of another mesh.
             pub mesh_name: MeshName,
             $($(#[$doc])* pub $field: by_kind!(type $kind),)*
+            /// Makes callers end a literal with `..Default::default()`, so that fields can be added.
+            #[doc(hidden)]
+            pub _non_exhaustive: (),
         }
 
         impl Default for Config {
             fn default() -> Self {
-                Self { mesh_name: MeshName::default(), $($field: by_kind!(read $kind $default),)* }
+                Self {
+                    mesh_name: MeshName::default(),
+                    $($field: by_kind!(read $kind $default),)*
+                    _non_exhaustive: (),
+                }
             }
         }
 

@@ -343,6 +343,7 @@ impl fmt::Display for Instance {
 
 /// The description that a node publishes of itself.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
 pub struct Record {
     /// Which mesh it belongs to.
     pub mesh: MeshName,
@@ -359,6 +360,19 @@ pub struct Record {
 }
 
 impl Record {
+    /// Creates a record.
+    #[doc(hidden)]
+    pub fn new(
+        mesh: MeshName,
+        name: NodeName,
+        target: Target,
+        labels: Labels,
+        incarnation: Incarnation,
+        instance: Instance,
+    ) -> Self {
+        Self { mesh, name, target, labels, incarnation, instance }
+    }
+
     /// Orders two incarnations of one name: the larger is the newer.
     pub fn succession(&self) -> (Incarnation, Instance) {
         (self.incarnation, self.instance)

@@ -88,14 +88,14 @@ pub use message::{
 };
 pub use pair::baseline::{is_slow, is_unusual};
 pub use pair::packets::Packets;
-pub use pair::series::{Attempt, BothEnds, KernelTiming, Outcome, Series, Timing, heavy_loss_at};
+pub use pair::series::{Attempt, BothEnds, KernelTiming, Outcome, Series, Timing};
 pub use pair::{Detail, Pair};
 pub use route::ecmp::flows::{FlowTable, TraceTurn};
 pub use route::ecmp::search::SearchOrder;
 pub use row::addresses;
 pub use row::cell::{Cell, Failure, PackError, Reader, State, put_varint};
 pub use row::check_path::{self, CheckReport};
-pub use row::entries::{InnerTopic, RowEntry, Topic};
+pub use row::entries::{RowEntry, Topic};
 pub use row::latency_code::{JitterCode, LatencyCode};
 pub use row::notes::CheckNote;
 pub use row::ping_loss;
@@ -115,7 +115,6 @@ pub use row::section::removal::End;
 pub use row::section::slower::Delay;
 pub use row::section::slower::Slower;
 pub use row::section::tls::Secured;
-pub use row::series::ProbeKind;
 pub use row::service_check::{
     CheckId, CheckKind, CheckResult, CheckState, CheckTextError, HostChecks, ServiceCheck,
 };

@@ -16,7 +16,6 @@ use crate::row::section::attempts::Flaw;
 use crate::row::section::failure_detail::FailureDetail;
 use crate::row::section::lost::Lost;
 use crate::row::section::slower::Delay;
-use crate::row::series::ProbeKind;
 use crate::util::time::{Moment, Now, Time, Wall};
 use baseline::Usual;
 use delay_direction::DelayTracker;
@@ -146,17 +145,12 @@ impl Pair {
         pair
     }
 
-    /// The results of the main kind of probe.
+    /// The results of the probes.
     pub fn main(&self) -> &Series {
         &self.main
     }
 
-    /// The results of this kind of probe. `None` if this release does not measure it.
-    pub fn series(&self, kind: ProbeKind) -> Option<&Series> {
-        (kind == ProbeKind::MAIN).then_some(&self.main)
-    }
-
-    /// Details of the main kind that are not published.
+    /// Details that are not published.
     pub fn detail(&self, now: Time) -> Detail {
         let Series { last_success, successes, failures, segments, retransmissions, .. } = self.main;
         let latest = match self.main.latest() {

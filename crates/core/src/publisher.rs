@@ -561,7 +561,7 @@ impl Publisher {
         let frame = log.add_to(frame, |slot| self.index_of(slot), now.time);
         let row =
             Row::new(Arc::new(frame), Some(Arc::clone(&self.roster)), Duration::ZERO, now.time);
-        self.row = Some(Arc::new(row.with_rules(cx.members.rules())));
+        self.row = Some(Arc::new(row));
         let others = cx.members.others().filter(|(_, member)| member.pair.has_lost());
         for slot in others.map(|(slot, _)| slot).collect::<Vec<_>>() {
             if let Some(member) = cx.members.get_mut(slot) {

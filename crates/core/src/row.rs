@@ -12,7 +12,6 @@ pub mod ping_loss;
 pub(crate) mod roster;
 pub(crate) mod route;
 pub(crate) mod section;
-pub(crate) mod series;
 pub(crate) mod service_check;
 pub(crate) mod site;
 
@@ -23,7 +22,6 @@ use std::time::Duration;
 
 use crate::identity::{Instance, NodeName};
 use crate::limits::{CELLS_BYTES_MAX, MISSING_MAX, PATCHES_MAX, ROSTER_NAMES_MAX};
-use crate::reach::Rules;
 use crate::row::cell::{Cell, PackError, Reader, put_varint};
 use crate::row::columns::{Cells, put_cells};
 use crate::row::roster::{Roster, RosterId};
@@ -414,9 +412,6 @@ pub struct Row {
     framed_at: Time,
     /// When the latest version was published, on our clock.
     changed_at: Time,
-    /// The rules of this bot, in its own row. They are never sent. A [`Snapshot`](crate::Snapshot)
-    /// has them here, because the library does not allow it a further field.
-    rules: Option<Arc<Rules>>,
 }
 
 /// The result of merging a patch into a row.
@@ -479,19 +474,7 @@ impl Row {
             roster,
             framed_at: at,
             changed_at: at,
-            rules: None,
         }
-    }
-
-    /// Makes it the own row of a bot with these rules.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn with_rules(self, rules: &Arc<Rules>) -> Self {
-        Self { rules: Some(Arc::clone(rules)), ..self }
-    }
-
-    pub(crate) fn rules(&self) -> Option<&Rules> {
-        self.rules.as_deref()
     }
 
     /// The latest version.

@@ -9,8 +9,8 @@ use crate::support::{
 };
 use canary_core::limits::FLAWS_MAX;
 use canary_core::{
-    Attempts, Cell, EventKind, Exchange, Failure, Flaw, Frame, KernelTiming, Output, ProbeKind,
-    Roster, Row, Timing, Wall,
+    Attempts, Cell, EventKind, Exchange, Failure, Flaw, Frame, KernelTiming, Output, Roster, Row,
+    Wall,
 };
 
 #[test]
@@ -50,7 +50,10 @@ fn a_retransmission_counts_if_the_probe_waited_for_it() {
             run(&mut core, from, from + 1_000, |output, now| match output {
                 Output::Probe { peer, .. } if now > 15_000 && !has_waited => {
                     has_waited = true;
-                    Mock::Probe(answer_timed(peer, |timing| Timing { connect, kernel, ..timing }))
+                    Mock::Probe(answer_timed(peer, |timing| {
+                        timing.connect = connect;
+                        timing.kernel = kernel;
+                    }))
                 }
                 _ => well(output),
             });
@@ -62,15 +65,16 @@ fn a_retransmission_counts_if_the_probe_waited_for_it() {
     }
 }
 
-/// The row that another bot makes of a frame with these attempts and this many other kinds of probes.
-fn received(attempts: &Attempts, kinds: u8) -> Row {
+/// The row that another bot makes of a frame with these attempts and this many unknown sections.
+fn received(attempts: &Attempts, unknown: u32) -> Row {
     let roster = Roster::new(["me", "owl"].map(|name| name.parse().unwrap()));
-    let cells = vec![Cell::default(); 2];
-    let series = (1..=kinds).map(|kind| (ProbeKind::new(kind), cells.clone()));
-    let sent = Frame::new(1, roster.id(), Wall::from_unix_millis(1 << 40), &cells)
-        .with_series(series)
-        .with_unresolved(Some(Duration::from_secs(7)))
-        .with_attempts(attempts);
+    let wall = Wall::from_unix_millis(1 << 40);
+    let plain = Frame::new(1, roster.id(), wall, &[Cell::default(); 2]);
+    let (kind, cells) = plain.sections().next().unwrap();
+    let others = (0..unknown).map(|number| (100 + number, &b"?"[..]));
+    let sent =
+        Frame::from_sections(1, roster.id(), wall, [(kind, &*cells)].into_iter().chain(others));
+    let sent = sent.unwrap().with_unresolved(Some(Duration::from_secs(7))).with_attempts(attempts);
     let sections: Vec<_> = sent.sections().collect();
     let sections = sections.iter().map(|(kind, packed)| (*kind, &**packed));
     let frame = Frame::from_sections(1, roster.id(), sent.wall(), sections).unwrap();
@@ -81,7 +85,7 @@ fn received(attempts: &Attempts, kinds: u8) -> Row {
 fn no_data_is_dropped_if_a_frame_has_more_sections_than_released_bots_pass_on() {
     let flaws = vec![(1, Duration::from_secs(2), Flaw::Retransmitted)];
     let attempts = Attempts { span: Duration::from_secs(10), count: 3, wake_ups: (4, 1), flaws };
-    for kinds in [0, 7, 8, 12] {
+    for kinds in [0, 6, 7] {
         let row = received(&attempts, kinds);
         assert_eq!(row.attempts().as_ref(), Some(&attempts), "{kinds}");
         assert_eq!(row.frame().unresolved(), Some(Duration::from_secs(7)), "{kinds}");

@@ -7,20 +7,23 @@ use std::time::Duration;
 
 use crate::support::{
     Mock, admit, answer_of, answer_timed, at, core, deliver, deliver_row, deliver_undrained, drain,
-    fails, idle, news_of, nothing_new, orders, reached, record, refusals, run, status, suspicion,
-    well, with_frame, with_members, with_records, with_roster,
+    edited, fails, idle, news_of, nothing_new, orders, reached, record, refusals, run, status,
+    suspicion, well, with_frame, with_members, with_records, with_roster,
 };
 use canary_core::limits::{HEARD_PER_INTRODUCER_MAX, HOLDINGS_FLOOR, MEMBERS_MAX};
 use canary_core::{
     CallError, Cell, Config, Core, EventKind, Exchange, Failure, Frame, Instance, KernelTiming,
     Labels, Lines, MemberList, NodeName, Output, ProbeReport, Record, Refusal, Request, RequestId,
-    Response, Roster, State, Status, Target, Timing, Wall,
+    Response, Roster, State, Status, Target, Wall,
 };
 
 fn ghost(number: u64) -> Arc<Record> {
     let (host, port) = (format!("192.0.2.{}", number % 250 + 1), 1000 + (number / 250) as u16);
     let (target, instance) = (Target::new(&host, port).unwrap(), Instance(1 << 40 | number));
-    Arc::new(Record { target, instance, ..(*record(&format!("ghost-{number}"))).clone() })
+    Arc::new(edited(&record(&format!("ghost-{number}")), |new| {
+        new.target = target;
+        new.instance = instance;
+    }))
 }
 
 fn introductions(nodes: impl Iterator<Item = Arc<Record>>) -> Exchange {
@@ -143,7 +146,7 @@ fn reported_nodes_do_not_displace_a_dead_node_that_once_answered() {
 fn requests_of_peers_do_not_delay_the_own_row_or_digests() {
     let fat = |number: u64| {
         let labels = (0..16).map(|key| (format!("key-{key}"), "v".repeat(120)));
-        Arc::new(Record { labels: Labels::new(labels).unwrap(), ..(*ghost(number)).clone() })
+        Arc::new(edited(&ghost(number), |new| new.labels = Labels::new(labels).unwrap()))
     };
     // With these intervals, a calm mesh does not send fewer digests.
     let config = Config { probe_interval: Duration::from_secs(10), ..Config::default() };
@@ -255,7 +258,7 @@ fn a_latency_that_contains_a_retransmission_is_marked() {
     let (mut core, [owl]) = with_members(["owl"]);
     let kernel =
         Some(KernelTiming { rtt: Duration::from_millis(1), retransmissions: 2, segments: 9 });
-    measure(&mut core, |peer| answer_timed(peer, |timing| Timing { kernel, ..timing }), 15_000);
+    measure(&mut core, |peer| answer_timed(peer, |timing| timing.kernel = kernel), 15_000);
     let snapshot = core.snapshot(at(15_000));
     let cell = snapshot.own_row.as_ref().unwrap().cell_of(&owl.name).unwrap();
     assert_eq!(cell.retransmissions, 2);

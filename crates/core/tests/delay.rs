@@ -40,20 +40,16 @@ fn found(probes: u64, drift_ppm: i32, change: impl Fn(u64) -> Change) -> Option<
         // The arrival times wrap around.
         let ahead = 4_294_960.0 + change.clock + millis as f64 * f64::from(drift_ppm) / 1e6;
         let time = |millis: f64| Duration::from_secs_f64(millis / 1000.0);
-        let timing = Timing {
-            connect: time(there + back),
-            first_request: time(there + back + change.busy),
-            request: Some(time(there + back)),
-            kernel: Some(KernelTiming {
-                retransmissions: change.is_retransmitted.into(),
-                ..KernelTiming::default()
-            }),
-            both_ends: Some(BothEnds {
-                transit_micros: ((there + ahead) * 1000.0) as u64 as u32,
-                ..BothEnds::default()
-            }),
-            ..Timing::default()
-        };
+        let mut timing = Timing::new(time(there + back), time(there + back + change.busy));
+        timing.request = Some(time(there + back));
+        timing.kernel = Some(KernelTiming {
+            retransmissions: change.is_retransmitted.into(),
+            ..KernelTiming::default()
+        });
+        timing.both_ends = Some(BothEnds {
+            transit_micros: ((there + ahead) * 1000.0) as u64 as u32,
+            ..BothEnds::default()
+        });
         let failure = Attempt::Failed(Failure::Timeout);
         (if change.fails { failure } else { Attempt::Ok(timing) }, at(millis))
     });

@@ -29,18 +29,15 @@ impl Seen {
         let [there, back] = [self.request_late, self.answer_late].map(|late| 10_000 + late * 1000);
         let request = Duration::from_micros(u64::try_from(there + back).unwrap());
         let retransmissions = self.handshake + self.data;
-        Timing {
-            connect: Duration::from_millis(20),
-            first_request: request,
-            request: Some(request),
-            kernel: Some(KernelTiming { retransmissions, ..KernelTiming::default() }),
-            both_ends: Some(BothEnds {
-                handshake_retransmissions: self.handshake,
-                peer_retransmissions: self.peer,
-                transit_micros: (there - BEHIND) as u32,
-            }),
-            ..Timing::default()
-        }
+        let mut timing = Timing::new(Duration::from_millis(20), request);
+        timing.request = Some(request);
+        timing.kernel = Some(KernelTiming { retransmissions, ..KernelTiming::default() });
+        timing.both_ends = Some(BothEnds {
+            handshake_retransmissions: self.handshake,
+            peer_retransmissions: self.peer,
+            transit_micros: (there - BEHIND) as u32,
+        });
+        timing
     }
 }
 
@@ -50,7 +47,7 @@ fn measured(results: &[Timing]) -> Core {
     let mut results = results.iter();
     run(&mut core, 0, 60_000, |output, _| match output {
         Output::Probe { peer, packets: Packets::Usual, .. } => {
-            Mock::Probe(answer_timed(peer, |usual| results.next().copied().unwrap_or(usual)))
+            Mock::Probe(answer_timed(peer, |own| *own = *results.next().unwrap_or(own)))
         }
         output => well(output),
     });
@@ -100,7 +97,9 @@ fn a_lost_packet_counts_for_the_direction_in_which_it_was_lost() {
 #[test]
 fn without_the_view_of_the_other_host_no_direction_is_claimed() {
     let seen = Seen { handshake: 1, data: 1, request_late: 200, ..Seen::default() }.timing();
-    let core = measured(&[Timing { both_ends: None, ..seen }; 4]);
+    let mut one_end = seen;
+    one_end.both_ends = None;
+    let core = measured(&[one_end; 4]);
     assert_eq!(lost(&core), Lost::default());
     let pair = core.snapshot(at(60_000)).member(&"owl".parse().unwrap()).unwrap().pair.clone();
     assert_eq!(pair.main().retransmissions, 8);
@@ -134,7 +133,7 @@ fn each_lost_packet_is_published_once() {
             let Output::Probe { peer, .. } = output else { return well(output) };
             probes += 1;
             let timing = if probes % 7 == 6 { seen } else { Seen::default() }.timing();
-            Mock::Probe(answer_timed(peer, |_| timing))
+            Mock::Probe(answer_timed(peer, |own| *own = timing))
         });
         let row = core.snapshot(at((second + 1) * 1000)).own_row.unwrap();
         for news in row.news(version).filter(|news| !news.is_patch) {

@@ -8,8 +8,8 @@ use crate::support::{
     Mock, answer, at, core, deliver, entry, refusals, run, with_frame, with_members, with_roster,
 };
 use canary_core::{
-    CellView, Config, Core, Exchange, Failure, FailureDetail, Frame, JoinAnswer, Output, Patch,
-    ProbeKind, Record, Refusal, Release, Request, Response, Roster, RowNews, State, Status, Wall,
+    Config, Core, Exchange, Failure, FailureDetail, Frame, JoinAnswer, Output, Patch, Record,
+    Refusal, Release, Request, Response, Roster, RowNews, State, Status, Wall,
 };
 
 /// Numbers of sections in frames and patches. The last one is not used by any release yet.
@@ -17,7 +17,6 @@ const SECURED: u32 = 2;
 const RELEASE: u32 = 3;
 const PENDING: u32 = 4;
 const COLUMNS: u32 = 5;
-const SERIES: u32 = 16;
 const FUTURE: u32 = 77;
 
 /// The encoded cells of a patch with one failure of this kind, in the third cell, that just
@@ -81,20 +80,6 @@ fn a_failure_of_a_later_release_reads_as_other() {
     let expected = [Failure::Dns, Failure::Refused, Failure::Other].map(State::Failed);
     assert_eq!(states(&core, &owl), expected);
     assert_eq!(refusals(&core, Refusal::Unreadable), 0);
-}
-
-#[test]
-fn cells_of_other_kinds_of_probes_can_be_read() {
-    let cells = all_failed(&[0, 1, 2]);
-    let sections: [(u32, &[u8]); 2] = [(COLUMNS, &cells), (SERIES + 3, &cells)];
-    let (core, owl, _) = with_row(frame(1, &sections), Vec::new());
-    let row = core.member(&owl.name).unwrap().row.unwrap();
-    let kinds: Vec<_> = row.frame().kinds().collect();
-    assert_eq!(kinds, [ProbeKind::new(3)]);
-    let states = |cells: Vec<CellView<'_>>| cells.iter().map(|view| view.cell.state).collect();
-    let (of_kind, of_main): (Vec<_>, Vec<_>) = (states(row.series(kinds[0])), states(row.cells()));
-    assert_eq!(of_kind, of_main);
-    assert!(row.series(ProbeKind::new(9)).is_empty());
 }
 
 #[test]

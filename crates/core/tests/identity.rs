@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use crate::support::{
-    admit, at, core, deliver, deliver_undrained, drain, news_of, orders, record, refusals,
+    admit, at, core, deliver, deliver_undrained, drain, edited, news_of, orders, record, refusals,
     with_members, with_records,
 };
 use canary_core::{
@@ -19,7 +19,11 @@ fn report_of(record: &Record) -> Exchange {
 /// Another run of a node, at the address of `host`.
 fn twin_of(node: &Record, host: &Record, incarnation: u64) -> Record {
     let (target, incarnation) = (host.target.clone(), Incarnation(incarnation));
-    Record { target, incarnation, instance: Instance(99), ..node.clone() }
+    edited(&node, |new| {
+        new.target = target;
+        new.incarnation = incarnation;
+        new.instance = Instance(99);
+    })
 }
 
 /// Returns a core that admitted `owl` and `liar`.
@@ -63,15 +67,18 @@ fn silent() -> Result<Response, CallError> {
 #[test]
 fn an_instance_belongs_to_one_name() {
     let (mut core, owl, liar) = with_owl_and_liar();
-    let ghost = Record { instance: owl.instance, ..(*record("ghost")).clone() };
+    let ghost = edited(&record("ghost"), |new| new.instance = owl.instance);
     deliver(&mut core, &liar, report_of(&ghost), at(1));
-    let zero = Record { instance: Instance(0), ..(*record("zero")).clone() };
+    let zero = edited(&record("zero"), |new| new.instance = Instance(0));
     deliver(&mut core, &liar, report_of(&zero), at(1));
     assert!(!knows(&core, "ghost") && !knows(&core, "zero"));
     assert_eq!(refusals(&core, Refusal::InstanceTaken), 2);
     assert_eq!(core.record_of(owl.instance).unwrap().name, owl.name);
     // An earlier instance of a node also counts as taken.
-    let next = Record { instance: Instance(77), incarnation: Incarnation(2), ..(*owl).clone() };
+    let next = edited(&owl, |new| {
+        new.instance = Instance(77);
+        new.incarnation = Incarnation(2);
+    });
     core.handle_request(RequestId(5), Request::Join(Arc::new(next.clone())), at(2));
     let asked = identify_of(&mut core, &owl.target).unwrap();
     core.handle_response(asked, Ok(Response::Identify(Arc::new(next))), at(2));
@@ -83,7 +90,7 @@ fn an_instance_belongs_to_one_name() {
 fn a_node_that_answers_gets_its_instance_from_one_that_was_only_reported() {
     let (mut core, _, liar) = with_owl_and_liar();
     let duck = record("duck");
-    let ghost = Record { instance: duck.instance, ..(*record("ghost")).clone() };
+    let ghost = edited(&record("ghost"), |new| new.instance = duck.instance);
     deliver(&mut core, &liar, report_of(&ghost), at(1));
     assert!(knows(&core, "ghost"));
     admit(&mut core, &duck, at(2));
@@ -95,7 +102,7 @@ fn a_node_that_answers_gets_its_instance_from_one_that_was_only_reported() {
 fn a_joiner_whose_instance_is_taken_must_choose_another() {
     let (mut core, ..) = with_owl_and_liar();
     let duck = record("duck");
-    let thief = Arc::new(Record { instance: duck.instance, ..(*record("thief")).clone() });
+    let thief = Arc::new(edited(&record("thief"), |new| new.instance = duck.instance));
     admit(&mut core, &thief, at(1));
     core.handle_request(RequestId(5), Request::Join(Arc::clone(&duck)), at(2));
     let asked = identify_of(&mut core, &duck.target).unwrap();
@@ -113,7 +120,7 @@ fn a_joiner_whose_instance_is_taken_must_choose_another() {
 fn a_bot_whose_instance_is_claimed_takes_a_new_one_at_most_once_a_second() {
     let (mut core, _, liar) = with_owl_and_liar();
     for round in 0..20 {
-        let ghost = Record { instance: core.record().instance, ..(*record("ghost")).clone() };
+        let ghost = edited(&record("ghost"), |new| new.instance = core.record().instance);
         let before = core.record().instance;
         deliver(&mut core, &liar, report_of(&ghost), at(round * 100));
         assert!(!knows(&core, "ghost"));
@@ -151,8 +158,10 @@ fn a_node_keeps_its_name_in_its_next_incarnation() {
     let twin = twin_of(&owl, &liar, 9);
     deliver_undrained(&mut core, &liar, report_of(&twin), at(1));
     let asked = identify_of(&mut core, &owl.target).unwrap();
-    let next =
-        Arc::new(Record { incarnation: Incarnation(2), instance: Instance(55), ..(*owl).clone() });
+    let next = Arc::new(edited(&owl, |new| {
+        new.incarnation = Incarnation(2);
+        new.instance = Instance(55);
+    }));
     core.handle_response(asked, Ok(Response::Identify(Arc::clone(&next))), at(2));
     assert!(identify_of(&mut core, &twin.target).is_none(), "the twin is not asked");
     assert_eq!(core.record_of(next.instance).map(|record| &record.target), Some(&owl.target));
@@ -214,7 +223,7 @@ fn a_node_that_is_too_busy_to_answer_keeps_its_name() {
 #[test]
 fn a_new_bot_gives_up_its_name_only_if_the_other_holder_answers() {
     let seed = record("seed");
-    let holder = Arc::new(Record { name: "me".parse().unwrap(), ..(*record("holder")).clone() });
+    let holder = Arc::new(edited(&record("holder"), |new| new.name = "me".parse().unwrap()));
     let start = || {
         let mut core = core(Config::default());
         core.handle_seeds(vec![seed.target.clone()], at(0));
@@ -236,7 +245,7 @@ fn a_new_bot_gives_up_its_name_only_if_the_other_holder_answers() {
 fn meshes_with_different_names_never_merge() {
     let named = Config { mesh_name: "prod".parse().unwrap(), ..Config::default() };
     let mut core = core(named);
-    let ours = Arc::new(Record { mesh: "prod".parse().unwrap(), ..(*record("owl")).clone() });
+    let ours = Arc::new(edited(&record("owl"), |new| new.mesh = "prod".parse().unwrap()));
     admit(&mut core, &ours, at(0));
     drain(&mut core);
     let theirs = record("stranger");

@@ -5,7 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::support::{
-    admit, at, core, core_of, deliver, deliver_undrained, drain, news_of, orders, with_records,
+    admit, at, core, core_of, deliver, deliver_undrained, drain, edited, news_of, orders,
+    with_records,
 };
 use canary_core::limits::{INCARNATION_MAX, INCARNATION_ROOM_FIRST_HAND};
 use canary_core::liveness::Liveness;
@@ -26,7 +27,10 @@ fn record(name: &str, incarnation: u64) -> Arc<Record> {
     // Each incarnation has exactly one instance.
     let instance = Instance(incarnation.wrapping_mul(1000) + u64::from(name.as_bytes()[0]));
     let node = crate::support::record(name);
-    Arc::new(Record { incarnation: Incarnation(incarnation), instance, ..(*node).clone() })
+    Arc::new(edited(&node, |new| {
+        new.incarnation = Incarnation(incarnation);
+        new.instance = instance;
+    }))
 }
 
 /// Returns a core that admitted `peer`.
@@ -364,10 +368,9 @@ fn refused() -> CallError {
 fn no_false_incarnation_keeps_a_restarted_bot_outside() {
     let me = |core: &Core| Arc::clone(core.record());
     let nowhere = |claimed| {
-        Arc::new(Record {
-            target: Target::new("nowhere", 1).unwrap(),
-            ..(*record("me", claimed)).clone()
-        })
+        Arc::new(edited(&record("me", claimed), |new| {
+            new.target = Target::new("nowhere", 1).unwrap()
+        }))
     };
     let lie = |claimed| with_records([news_of(&nowhere(claimed), 9)]);
     let goodbye = |left: &Record| {
@@ -449,8 +452,7 @@ fn no_false_incarnation_keeps_a_restarted_bot_outside() {
 fn a_reported_larger_incarnation_does_not_replace_a_living_member() {
     let (mut core, peer) = core_with_peer();
     let liar = record("peer", 1_000);
-    let elsewhere =
-        Arc::new(Record { target: Target::new("nowhere", 1).unwrap(), ..(*liar).clone() });
+    let elsewhere = Arc::new(edited(&liar, |new| new.target = Target::new("nowhere", 1).unwrap()));
     deliver_undrained(&mut core, &peer, with_records([news_of(&elsewhere, 9)]), now());
     let identified = |core: &mut Core, expected: &Target| {
         let mut asked = None;
@@ -475,12 +477,11 @@ fn a_reported_larger_incarnation_does_not_replace_a_living_member() {
     core.handle_response(asked.unwrap(), Ok(Response::Identify(Arc::clone(&elsewhere))), now());
     assert_eq!(held(&core), elsewhere.instance);
     // The core rejects an incarnation that leaves no space for a next one.
-    let last = Record {
-        incarnation: Incarnation(u64::MAX),
-        instance: Instance(u64::MAX),
-        name: "owl".parse().unwrap(),
-        ..(*liar).clone()
-    };
+    let last = edited(&liar, |new| {
+        new.incarnation = Incarnation(u64::MAX);
+        new.instance = Instance(u64::MAX);
+        new.name = "owl".parse().unwrap();
+    });
     deliver_undrained(&mut core, &elsewhere, with_records([news_of(&last, 9)]), now());
     assert!(core.snapshot(now()).member(&"owl".parse().unwrap()).is_none());
 }

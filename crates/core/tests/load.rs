@@ -5,8 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::support::{
-    Mock, World, admit, answer_of, at, core, deliver, deliver_undrained, drain, entry, fails,
-    introduction, orders, peer_of, record, run, status, suspicion, well,
+    Mock, World, admit, answer_of, at, core, deliver, deliver_undrained, drain, edited, entry,
+    fails, introduction, orders, peer_of, record, run, status, suspicion, well,
 };
 use canary_core::{
     Answer, Config, Core, Exchange, Failure, JoinAnswer, Now, Output, ProbeReport, Record, Request,
@@ -311,10 +311,9 @@ fn a_member_is_admitted_again_without_a_dial_unless_it_is_suspected() {
     let outputs = joined(&mut failing, at(220));
     assert!(outputs.iter().any(dials), "{outputs:?}");
     // The record in the new join request differs from the one that the node answered with earlier.
-    let moved = Arc::new(Record {
-        target: canary_core::Target::new("elsewhere", 8081).unwrap(),
-        ..(*nodes[2]).clone()
-    });
+    let moved = Arc::new(edited(&nodes[2], |new| {
+        new.target = canary_core::Target::new("elsewhere", 8081).unwrap()
+    }));
     core.handle_request(RequestId(8), Request::Join(moved), at(240));
     let outputs: Vec<_> = orders(&mut core).collect();
     assert!(!outputs.iter().any(|output| matches!(output, Output::Reply { .. })), "{outputs:?}");

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::support::{
-    Mock, admit, at, core, deliver, drain, fails, idle, news_of, orders, peer_of, record, run,
-    well, with_frame, with_records, with_roster,
+    Mock, admit, at, core, deliver, drain, edited, fails, idle, news_of, orders, peer_of, record,
+    run, well, with_frame, with_records, with_roster,
 };
 use canary_core::{
     Cell, Config, Core, End, Entry, EventKind, Exchange, Failure, Frame, Heard, Instance,
@@ -62,7 +62,10 @@ fn events(core: &Core) -> Vec<EventKind> {
 fn next_run(node: &Record) -> Arc<Record> {
     let incarnation = canary_core::Incarnation(2);
     let instance = Instance(node.instance.0 + 1);
-    Arc::new(Record { incarnation, instance, ..node.clone() })
+    Arc::new(edited(&node, |new| {
+        new.incarnation = incarnation;
+        new.instance = instance;
+    }))
 }
 
 #[test]
@@ -194,12 +197,11 @@ fn a_new_node_at_the_address_of_a_dead_one_replaces_it_and_one_that_moved_there_
         let (mut core, members) = with_dead_goose();
         let goose = &members[2];
         let heir = if is_new { "swan" } else { "owl" };
-        let heir = Record {
-            target: goose.target.clone(),
-            incarnation: canary_core::Incarnation(2),
-            instance: Instance(4711),
-            ..(*record(heir)).clone()
-        };
+        let heir = edited(&record(heir), |new| {
+            new.target = goose.target.clone();
+            new.incarnation = canary_core::Incarnation(2);
+            new.instance = Instance(4711);
+        });
         let heir = Arc::new(heir);
         admit(&mut core, &heir, at(20_000));
         // If the node moved, the core first checks its old address.

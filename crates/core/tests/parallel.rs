@@ -4,8 +4,8 @@
 use std::time::Duration;
 
 use canary_core::{
-    Config, Core, FailingPorts, Flow, Hop, InnerTopic, Output, PortResult, SearchCounts,
-    SearchOrder, Trace, TraceEnd,
+    Config, Core, FailingPorts, Flow, Hop, Output, PortResult, SearchCounts, SearchOrder, Topic,
+    Trace, TraceEnd,
 };
 
 use crate::support::{Mock, World, admit, at, core, record, well};
@@ -83,7 +83,7 @@ impl Lab {
     /// The entry of the search in the own row.
     fn entry(&self, now: u64) -> Option<Vec<u8>> {
         let row = self.core.snapshot(at(now)).own_row.unwrap();
-        Some(InnerTopic::Flows.read(&row, at(now).time)?.0.to_vec())
+        Some(row.entry(Topic::Flows, at(now).time)?.0.to_vec())
     }
 
     fn published(&self, now: u64) -> (Vec<FailingPorts>, Vec<Trace>) {

@@ -130,10 +130,9 @@ fn versions_with(config: Config, is_slow: impl Fn(u32) -> Option<u32>) -> Versio
         let slow = is_slow(probes).map(|again| (Duration::from_millis(200), again));
         let (wait, retransmissions) = slow.unwrap_or_default();
         let kernel = Some(KernelTiming { retransmissions, ..KernelTiming::default() });
-        let delay = |timing: Timing| Timing {
-            first_request: timing.first_request + wait,
-            kernel,
-            ..timing
+        let delay = |timing: &mut Timing| {
+            timing.first_request += wait;
+            timing.kernel = kernel;
         };
         Mock::Probe(answer_timed(peer, delay))
     });

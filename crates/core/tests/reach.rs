@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use crate::support::{at, core, orders, record};
+use crate::support::{at, core, edited, orders, record};
 use canary_core::limits::WAY_BACK_INCARNATION;
 use canary_core::reach::RuleKind::{self, Never, Reach};
 use canary_core::reach::{Need, Rule, Rules};
@@ -17,7 +17,7 @@ fn rules(given: &[(RuleKind, &str)]) -> Rules {
 
 fn node(name: &str, tier: &str) -> Record {
     let labels = Labels::new([("tier".to_owned(), tier.to_owned())]).unwrap();
-    Record { labels, ..Record::clone(&record(name)) }
+    edited(&record(name), |new| new.labels = labels)
 }
 
 #[test]
@@ -109,6 +109,6 @@ fn only_credentials_admit_a_host_without_a_call_to_it() {
     let spoke = node("spoke", "web");
     assert!(matches!(answer_of_hub(spoke.clone(), true), Some(JoinAnswer::Admitted(_))));
     assert!(answer_of_hub(spoke.clone(), false).is_none());
-    let tester = Record { incarnation: Incarnation(WAY_BACK_INCARNATION), ..spoke };
+    let tester = edited(&spoke, |new| new.incarnation = Incarnation(WAY_BACK_INCARNATION));
     assert!(matches!(answer_of_hub(tester, true), Some(JoinAnswer::Unreachable(_))));
 }

@@ -6,13 +6,12 @@ use std::time::Duration;
 
 use canary_core::{
     Answer, CallId, Config, Core, Exchange, Failure, Flow, Hop, Instance, Labels, NoTrace,
-    NodeName, Output, Record, Request, RequestId, Response, Roster, Route, Status, Timing, Trace,
-    TraceEnd,
+    NodeName, Output, Record, Request, RequestId, Response, Roster, Route, Status, Trace, TraceEnd,
 };
 
 use crate::support::{
-    Mock, World, admit, answer_timed, at, core, deliver, deliver_row, drain, entry, introduction,
-    orders, reached, record, run, status, well,
+    Mock, World, admit, answer_timed, at, core, deliver, deliver_row, drain, edited, entry,
+    introduction, orders, reached, record, run, status, well,
 };
 
 const PORT: u16 = 41234;
@@ -109,7 +108,7 @@ fn while_all_is_well_one_node_of_each_zone_is_traced_every_hour() {
     let in_zone = |(number, node): (usize, Arc<Record>)| {
         let zone = ["a", "b"][number % 2].to_owned();
         let labels = Labels::new([("zone".to_owned(), zone)]).unwrap();
-        Arc::new(Record { labels, ..Record::clone(&node) })
+        Arc::new(edited(&node, |new| new.labels = labels))
     };
     let nodes: Vec<_> = named(10).into_iter().enumerate().map(in_zone).collect();
     let mut core = tracer(&nodes);
@@ -359,7 +358,7 @@ fn a_slow_pair_leaves_time_for_routers_that_do_not_answer() {
         }
         Output::Probe { .. } if now > 90_000 => Mock::Timeout(flow()),
         Output::Probe { peer, .. } => {
-            Mock::Probe(answer_timed(peer, |timing| Timing { connect: slow, ..timing })).after(701)
+            Mock::Probe(answer_timed(peer, |timing| timing.connect = slow)).after(701)
         }
         output => well(output),
     });

@@ -6,7 +6,7 @@ use std::time::Duration;
 use crate::support::{
     Mock, World, admit, answer_of, answer_timed, at, core, deliver, introduction, record, run, well,
 };
-use canary_core::{Config, Failure, KernelTiming, Output, ProbeReport, Request, Timing};
+use canary_core::{Config, Failure, KernelTiming, Output, ProbeReport, Request};
 
 #[test]
 fn nodes_that_joined_together_are_not_probed_in_step() {
@@ -108,7 +108,7 @@ fn digests(members: usize, latency: u64, loses: bool) -> Vec<u64> {
         }
         Output::Probe { peer, .. } if loses && peer.name.as_str() == "node-01" => {
             let kernel = Some(KernelTiming { retransmissions: 1, ..KernelTiming::default() });
-            Mock::Probe(answer_timed(peer, |timing| Timing { kernel, ..timing }))
+            Mock::Probe(answer_timed(peer, |timing| timing.kernel = kernel))
         }
         _ => well(output),
     });

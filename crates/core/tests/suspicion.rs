@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use crate::support::{
     Mock, World, admit, answer, answer_of, at, core, core_with_old, deliver, deliver_undrained,
-    drain, entry, fails, idle, introduction, news_of, orders, peer_of, record, run, status,
+    drain, edited, entry, fails, idle, introduction, news_of, orders, peer_of, record, run, status,
     suspicion, well, with_members, with_records,
 };
 use canary_core::{
@@ -227,11 +227,10 @@ fn broadcasts_and_indirect_probes_only_go_to_nodes_that_gossip() {
 fn a_node_that_refuses_only_this_bot_stays_alive_in_its_latest_incarnation() {
     for restarts in [true, false] {
         let (mut core, [peer, other]) = with_members(["peer", "other"]);
-        let heir = Arc::new(Record {
-            incarnation: canary_core::Incarnation(2),
-            instance: canary_core::Instance(99),
-            ..(*other).clone()
-        });
+        let heir = Arc::new(edited(&other, |new| {
+            new.incarnation = canary_core::Incarnation(2);
+            new.instance = canary_core::Instance(99);
+        }));
         let mut world = World::new(|output: &Output, now| {
             let refused = peer_of(output).is_some_and(|peer| peer.name == other.name) && now > 1000;
             if refused { fails(output, Failure::Refused) } else { well(output) }

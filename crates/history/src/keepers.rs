@@ -40,7 +40,7 @@ impl Candidate {
     /// The node with this name. If the mesh has forgotten its labels, it gets the role of this bot,
     /// which can ask no other keepers.
     pub fn named(name: &NodeName, snapshot: &Snapshot) -> Self {
-        let rules = snapshot.rules();
+        let rules = &snapshot.rules;
         match snapshot.member(name) {
             Some(member) => Self::new(&member.record, rules),
             None if *name == snapshot.me.name => Self::new(&snapshot.me, rules),
@@ -55,7 +55,7 @@ pub fn candidates(snapshot: &Snapshot) -> Vec<Candidate> {
     let others = snapshot.present().filter(takes_part).map(|member| &member.record);
     let mut all: Vec<_> = others
         .chain([&snapshot.me])
-        .map(|record| Candidate::new(record, snapshot.rules()))
+        .map(|record| Candidate::new(record, &snapshot.rules))
         .collect();
     all.sort_unstable_by(|a, b| a.name.cmp(&b.name));
     all
@@ -197,14 +197,14 @@ mod tests {
         let rules = Rules::new(Rule::parse(RuleKind::Reach, "role=spoke->role=hub")).unwrap();
         let node = |number: usize| {
             let role = if number < 2 { "hub" } else { "spoke" };
-            let record = Record {
-                mesh: MeshName::default(),
-                name: format!("{role}-{number}").parse().unwrap(),
-                target: Target::new("192.0.2.1", 8081).unwrap(),
-                labels: Labels::new([("role".to_owned(), role.to_owned())]).unwrap(),
-                incarnation: Incarnation(1),
-                instance: Instance(1),
-            };
+            let record = Record::new(
+                MeshName::default(),
+                format!("{role}-{number}").parse().unwrap(),
+                Target::new("192.0.2.1", 8081).unwrap(),
+                Labels::new([("role".to_owned(), role.to_owned())]).unwrap(),
+                Incarnation(1),
+                Instance(1),
+            );
             Candidate::new(&record, &rules)
         };
         for (nodes, of_spoke, of_hub) in [(40, 39, 39), (41, 2, 39), (1_002, 2, 3)] {

@@ -88,7 +88,7 @@ impl Members {
                 labels.push((reader.text()?.to_owned(), reader.text()?.to_owned()));
             }
             let labels = Labels::new(labels).map_err(|_| Malformed)?;
-            let record = Node { mesh: mesh.clone(), name, target, labels, incarnation, instance };
+            let record = Node::new(mesh.clone(), name, target, labels, incarnation, instance);
             list.expected.push(ExpectedNode { record: Arc::new(record), silence, usual });
         }
         Ok(Self { at, by, list })

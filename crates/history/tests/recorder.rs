@@ -204,7 +204,7 @@ fn a_dead_node_that_was_removed_no_longer_fails() {
 fn a_failure_between_two_snapshots_is_recorded_with_its_kind() {
     let mut lab = Lab::new(2, 0);
     let mut recorder = Recorder::default();
-    let ok = Attempt::Ok(Timing { connect: Duration::from_millis(2), ..Timing::default() });
+    let ok = Attempt::Ok(Timing::new(Duration::from_millis(2), Duration::ZERO));
     let (mut attempts, mut records) = (Vec::new(), Vec::new());
     // The probe after a timeout is due at once.
     let timeout = Attempt::Failed(Failure::Timeout);
@@ -307,7 +307,7 @@ enum Pause {
 /// The seconds without a record, of the first 240 in the lab.
 fn unrecorded(pause: Pause, during: std::ops::Range<u64>) -> Vec<u64> {
     let mut lab = Lab::new(2, 0);
-    let ok = Attempt::Ok(Timing { connect: Duration::from_millis(2), ..Timing::default() });
+    let ok = Attempt::Ok(Timing::new(Duration::from_millis(2), Duration::ZERO));
     let (mut recorder, mut attempts, mut written) = (Recorder::default(), Vec::new(), Vec::new());
     let begun = lab.now().wall.unix_millis() + 1_000;
     for second in 0..300 {

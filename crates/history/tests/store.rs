@@ -282,13 +282,15 @@ fn a_store_that_is_killed_at_1000_points_loses_only_the_minute_that_it_writes() 
 
 /// The members that a bot lists: one lives, and one has been silent for an hour.
 fn members(by: usize, at: Wall) -> Members {
-    let node = |number: usize| canary_core::Record {
-        mesh: "blue".parse::<MeshName>().unwrap(),
-        name: name(number),
-        target: Target::new("fd00::7", 8081).unwrap(),
-        labels: Labels::new([("zone".to_owned(), "a".to_owned())]).unwrap(),
-        incarnation: Incarnation(1_797_930_000_000),
-        instance: Instance(u64::MAX - number as u64),
+    let node = |number: usize| {
+        canary_core::Record::new(
+            "blue".parse::<MeshName>().unwrap(),
+            name(number),
+            Target::new("fd00::7", 8081).unwrap(),
+            Labels::new([("zone".to_owned(), "a".to_owned())]).unwrap(),
+            Incarnation(1_797_930_000_000),
+            Instance(u64::MAX - number as u64),
+        )
     };
     let node = |number, seconds, usual| ExpectedNode {
         record: Arc::new(node(number)),

@@ -10,7 +10,7 @@ use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
 use canary_core::Failure;
-use canary_insight::{Insight, assess};
+use canary_insight::Insight;
 use support::Lab;
 
 /// The number of measured observations, one per simulated second.
@@ -52,7 +52,7 @@ fn cost(lab: &mut Lab, insight: &mut Insight) -> Duration {
     for _ in 0..WATCHED {
         let snapshot = lab.second();
         let begun = Instant::now();
-        std::hint::black_box(assess(insight, &snapshot));
+        std::hint::black_box(insight.assess(&snapshot));
         taken += begun.elapsed();
     }
     taken / WATCHED

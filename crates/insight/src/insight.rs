@@ -26,7 +26,6 @@ use crate::find::{networks, reported, restarts, service_check};
 use crate::model::limits::ATTEMPT;
 use crate::read::matrix::Matrix;
 use crate::refine::{agreement, departures, living_hosts};
-use crate::released::Report;
 use crate::track::{Fate, Tracker};
 use crate::types::assessment::Assessment;
 use crate::types::facts::pulse::View;
@@ -62,12 +61,6 @@ pub(crate) struct Surroundings<'a> {
     pub(crate) further: &'a [MeasuredNetwork<'a>],
 }
 
-/// Reads the new data of a snapshot, and finds the problems. It is no method, because the library
-/// exports all methods of [`Insight`].
-pub fn assess(insight: &mut Insight, snapshot: &Snapshot) -> Assessment {
-    insight.assess_main(snapshot, Surroundings::default())
-}
-
 impl Insight {
     /// Creates an instance that has seen no snapshot.
     pub fn new() -> Self {
@@ -80,14 +73,13 @@ impl Insight {
         self.tracker.resume(open, now.time);
     }
 
-    /// Reads the new data of a snapshot, and reports what is wrong.
-    pub fn observe(&mut self, snapshot: &Snapshot) -> Report {
-        Report::from_assessment(&assess(self, snapshot))
+    /// Reads the new data of a snapshot, and finds the problems.
+    pub fn assess(&mut self, snapshot: &Snapshot) -> Assessment {
+        self.assess_main(snapshot, Surroundings::default())
     }
 
     /// The breaks and facts that the pulse has shown up to the latest observation, and the changes of
     /// latency that are no incidents.
-    #[doc(hidden)]
     pub fn pulse(&self) -> Arc<View> {
         let mut view = self.pulses.view();
         if !self.diagnosis.notices().is_empty() {

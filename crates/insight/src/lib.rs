@@ -1,9 +1,9 @@
 //! Finds the reason why a matrix is red.
 //!
-//! A single fault can make many pairs of the matrix red. [`Insight::observe`] reads a snapshot and
-//! reports the fault as an [`Incident`]: its kind, its culprit, when it began, and a summary in one
-//! sentence. This crate is pure: it opens no socket and reads no clock. The same snapshots in the
-//! same order give the same report, whichever bot they come from.
+//! A single fault can make many pairs of the matrix red. [`Insight::assess`] reads a snapshot and
+//! reports the fault as an [`IncidentState`]: its kind, its culprit, when it began, and a summary in
+//! one sentence. This crate is pure: it opens no socket and reads no clock. The same snapshots in
+//! the same order give the same assessment, whichever bot they come from.
 //!
 //! # The model
 //!
@@ -45,9 +45,7 @@
 //! | `model` | the parameters, the limits and the measure of harm |
 //! | `wording` | makes all sentences |
 //! | `format` | formats durations, percentages and lists, for all crates |
-//! | `released` | converts to the frozen types of the library |
 
-pub mod blame;
 mod conclude;
 mod find;
 pub mod format;
@@ -56,21 +54,19 @@ mod model;
 mod observer;
 mod read;
 mod refine;
-pub mod released;
 mod track;
 mod types;
 mod wording;
 
 pub use conclude::{declared, setup, silences};
 pub use find::{cluster, links, pulse, reach, restarts, roll, service_check};
-pub use insight::{Insight, assess};
+pub use insight::Insight;
 pub use model::pace::pause_after;
 pub use model::{COUNTING_WINDOW, STARTED_TOGETHER, expiry, harm, limits, recorded};
 pub use observer::networks::{self, NetworkSetting};
 pub use observer::{
     Observation, Observer, ObserverInput, ObserverOutput, Restored, USUAL_LOSS_FILE,
 };
-pub use released::{Event, Incident, Report};
 pub use types::assessment::{
     Assessment, DependentCheck, NetworkState, NetworkView, WaitingFinding,
 };

@@ -37,7 +37,7 @@ use crate::types::finding::Finding;
 use crate::types::incident::IncidentText;
 
 /// Begins the advice of an incident that seems to be over.
-pub(crate) const ADVICE_SEEMS_OVER: &str = "It appears to have recovered. ";
+const ADVICE_SEEMS_OVER: &str = "It appears to have recovered. ";
 
 /// The text of an incident that began at `since`, and came back `reopened` times.
 pub(crate) fn describe(finding: &Finding, since: Wall, reopened: u32, now: Wall) -> IncidentText {

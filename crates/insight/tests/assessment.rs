@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use canary_alerts::{AlertFilter, AlertScheduler, MessageKind};
 use canary_core::Failure;
-use canary_insight::{Assessment, Culprit, Hold, IncidentText, Insight, Kind, Severity, assess};
+use canary_insight::{Assessment, Culprit, Hold, IncidentText, Insight, Kind, Severity};
 
 use crate::support::{Lab, name, watch};
 
@@ -12,12 +12,12 @@ use crate::support::{Lab, name, watch};
 fn until_incident(mut lab: Lab, fault: impl Fn(&mut Lab)) -> Vec<Assessment> {
     let mut insight = Insight::new();
     watch(&mut lab, &mut insight, 20);
-    assert_eq!(assess(&mut insight, &lab.second()).waiting, []);
+    assert_eq!(insight.assess(&lab.second()).waiting, []);
     fault(&mut lab);
     let mut assessments: Vec<Assessment> = Vec::new();
     while assessments.last().is_none_or(|latest| latest.open.is_empty()) {
         assert!(assessments.len() < 300, "no incident opens");
-        assessments.push(assess(&mut insight, &lab.second()));
+        assessments.push(insight.assess(&lab.second()));
     }
     assessments
 }
@@ -68,7 +68,7 @@ fn messages_without_sentences(receiver_from: u64) -> Vec<MessageKind> {
             lab.failing.clear();
         }
         let snapshot = lab.second();
-        let mut assessment = assess(&mut insight, &snapshot);
+        let mut assessment = insight.assess(&snapshot);
         assessment.verdict.clear();
         for incident in assessment.open.iter_mut().chain(&mut assessment.closed) {
             Arc::make_mut(incident).text = IncidentText::default();
@@ -107,7 +107,7 @@ fn filtered(filter: AlertFilter, is_cut: impl Fn(u64) -> bool) -> Vec<Sent> {
             cut_zones(&mut lab);
         }
         let snapshot = lab.second();
-        for message in scheduler.due(&snapshot, &assess(&mut insight, &snapshot)) {
+        for message in scheduler.due(&snapshot, &insight.assess(&snapshot)) {
             scheduler.sent(&message, snapshot.now.time);
             sent.push((second, message.kind));
         }
@@ -153,7 +153,7 @@ fn a_receiver_of_critical_incidents_gets_a_warning_that_becomes_critical_and_its
             lab.failing.clear();
         }
         let snapshot = lab.second();
-        let mut assessment = assess(&mut insight, &snapshot);
+        let mut assessment = insight.assess(&snapshot);
         if !critical.contains(&second) {
             for incident in assessment.open.iter_mut().chain(&mut assessment.closed) {
                 Arc::make_mut(incident).severity = Severity::Warning;

@@ -3,7 +3,7 @@
 use crate::support::{Lab, name, watch};
 use canary_core::{End, Failure, Instance, RowEntry, SilentAddress, Status, Target, Topic};
 use canary_insight::cluster::{Census, Entry, Missing, Phase, Problem, State};
-use canary_insight::{Insight, Report, Severity};
+use canary_insight::{Assessment, Insight, Severity};
 
 /// Lets all hosts be in a cluster of so many nodes. Host 0 publishes that these have no bot.
 fn publish(lab: &mut Lab, expected: usize, missing: &[(usize, Phase)], problem: Option<Problem>) {
@@ -20,7 +20,7 @@ fn publish(lab: &mut Lab, expected: usize, missing: &[(usize, Phase)], problem: 
     }
 }
 
-fn state(report: &Report) -> (bool, usize) {
+fn state(report: &Assessment) -> (bool, usize) {
     (report.is_green, report.open.len())
 }
 
@@ -41,7 +41,11 @@ fn a_node_without_a_bot_is_never_green_and_an_incident_once_it_is_overdue() {
         assert_eq!(state(&report), expected, "{}", report.verdict);
         assert!(report.verdict.contains(words), "{}", report.verdict);
         let count = format!("4 of {} nodes have a bot", 4 + missing.len());
-        assert!(report.open.iter().all(|one| one.evidence.contains(&count)), "{:?}", report.open);
+        assert!(
+            report.open.iter().all(|one| one.text.evidence.contains(&count)),
+            "{:?}",
+            report.open
+        );
     }
 }
 
@@ -127,7 +131,7 @@ fn the_pod_of_a_stopped_node_is_no_missing_target_if_the_nodes_are_known() {
         let since = snapshot.now.time;
         snapshot.targets.push((address.clone(), false));
         snapshot.silent_addresses.push(SilentAddress { address, source, since, left: None });
-        let report = insight.observe(&snapshot);
+        let report = insight.assess(&snapshot);
         assert_eq!(report.is_green, is_green, "{}", report.verdict);
     }
 }

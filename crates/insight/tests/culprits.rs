@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use crate::support::{Lab, name, watch};
 use canary_core::{Failure, FailureDetail, Secured, Status};
-use canary_insight::{Confidence, Culprit, Insight, Kind, Report, Severity, Subkind};
+use canary_insight::{Assessment, Confidence, Culprit, Insight, Kind, Severity, Subkind};
 
 /// Returns a healthy mesh after its start.
 fn settled(nodes: usize, zones: usize) -> (Lab, Insight) {
@@ -20,7 +20,7 @@ fn bar(lab: &mut Lab, host: usize, inbound: Failure, outbound: Failure) {
     }
 }
 
-fn contains(report: &Report, words: &[&str]) {
+fn contains(report: &Assessment, words: &[&str]) {
     for said in words {
         assert!(report.verdict.contains(said), "{said:?} in {:?}", report.verdict);
     }
@@ -172,7 +172,7 @@ fn a_wrong_clock_is_reported_and_changes_no_other_times() {
         let clock = found(Kind::ObserverUnreliable);
         assert_eq!((clock.subkind, clock.severity), (Some(Subkind::ClockWrong), Severity::Warning));
         let head = format!("The clock on {} has been 1 h ahead", name(host));
-        assert!(clock.summary.starts_with(&head), "{}", clock.summary);
+        assert!(clock.text.summary.starts_with(&head), "{}", clock.text.summary);
         let since = found(Kind::BotDown).since.unix_millis();
         assert!(since.abs_diff(expected) < 3000, "{since} {expected}");
     }
@@ -321,14 +321,14 @@ fn the_evidence_says_why_the_confidence_is_not_high() {
         let report = watch(&mut lab, &mut insight, 30);
         let [incident] = &report.open[..] else { panic!("{:?}", report.open) };
         assert_eq!(incident.confidence, confidence, "{incident:?}");
-        let named = incident.evidence.iter().filter(|text| text.contains("confidence"));
+        let named = incident.text.evidence.iter().filter(|text| text.contains("confidence"));
         assert_eq!(named.collect::<Vec<_>>(), reasons, "{incident:?}");
     }
 }
 
 #[test]
 fn among_pairs_that_fail_at_times_a_path_is_named_only_if_it_keeps_failing() {
-    let paths = |report: &Report| {
+    let paths = |report: &Assessment| {
         let opened = report.events.iter().map(|event| &event.incident);
         let paths = opened.filter(|incident| incident.kind == Kind::PathFailing);
         paths.map(|incident| incident.culprit.to_string()).collect::<Vec<_>>()
@@ -359,7 +359,7 @@ fn a_path_is_named_late_and_with_low_confidence_if_most_rows_are_missing() {
     let report = watch(&mut lab, &mut insight, 30);
     let [incident] = &report.open[..] else { panic!("{:?}", report.open) };
     let why = "low confidence: results from many nodes are missing";
-    let reasons = incident.evidence.iter().filter(|text| text.contains("confidence"));
+    let reasons = incident.text.evidence.iter().filter(|text| text.contains("confidence"));
     assert_eq!(reasons.collect::<Vec<_>>(), [why], "{incident:?}");
 }
 

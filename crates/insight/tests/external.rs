@@ -11,7 +11,7 @@ use canary_core::{
     CheckNote, CheckResult, CheckState, Failure, FailureDetail, HostChecks, JoinFailure, RowEntry,
     Secured, ServiceCheck, Wall, stable_hash,
 };
-use canary_insight::{Culprit, Incident, Insight, Kind, Report, Severity, Subkind};
+use canary_insight::{Assessment, Culprit, IncidentState, Insight, Kind, Severity, Subkind};
 
 const WORKS: CheckState = CheckState::Ok(None);
 const TIMEOUT: CheckState = CheckState::Failed(Failure::Timeout);
@@ -50,7 +50,7 @@ impl Outside {
         seconds: u64,
         checks: &[&str],
         state: impl Fn(usize, &str) -> CheckState,
-    ) -> Report {
+    ) -> Assessment {
         let mut report = None;
         for _ in 0..seconds {
             let now = self.lab.now();
@@ -88,13 +88,13 @@ impl Outside {
                 let others = others.iter().map(|result| result.check.id()).collect();
                 self.lab.checks[host] = HostChecks { results, others };
             }
-            report = Some(self.insight.observe(&self.lab.second()));
+            report = Some(self.insight.assess(&self.lab.second()));
         }
         report.unwrap()
     }
 }
 
-fn only(report: &Report) -> &Incident {
+fn only(report: &Assessment) -> &IncidentState {
     let [incident] = &report.open[..] else { panic!("{} {:#?}", report.verdict, report.open) };
     incident
 }
@@ -215,18 +215,18 @@ fn what_follows_from_a_failure_opens_no_incident_of_its_own() {
     };
     let report = outside.watch(30, &checks, state);
     let head = "Queries to the DNS server 10.0.0.2";
-    assert!(only(&report).summary.starts_with(head), "{}", report.verdict);
+    assert!(only(&report).text.summary.starts_with(head), "{}", report.verdict);
     let mut snapshot = outside.lab.second();
     let target: canary_core::Target = "seed.example:8081".parse().unwrap();
     snapshot.targets.push((target.clone(), false));
     let since = snapshot.now.time.back(Duration::from_secs(90));
     let failure = Some(Failure::Dns);
     snapshot.join_failures.push(JoinFailure { target, failure, since });
-    assert_eq!(outside.insight.observe(&snapshot).open.len(), 1);
+    assert_eq!(outside.insight.assess(&snapshot).open.len(), 1);
     // The name server has failed before the gateway, so its incident stays.
     let report = outside.watch(60, &checks, |_, _| TIMEOUT);
     let mut summaries: Vec<_> =
-        report.open.iter().map(|open| open.summary.split(" 10.").next().unwrap()).collect();
+        report.open.iter().map(|open| open.text.summary.split(" 10.").next().unwrap()).collect();
     summaries.sort_unstable();
     assert_eq!(summaries, ["Probes to the gateway", "Queries to the DNS server"]);
 
@@ -235,7 +235,7 @@ fn what_follows_from_a_failure_opens_no_incident_of_its_own() {
     outside.watch(10, &checks, |_, _| WORKS);
     let report = outside.watch(40, &checks, |_, _| TIMEOUT);
     let head = "Probes to the gateway 10.0.0.1";
-    assert!(only(&report).summary.starts_with(head), "{}", report.verdict);
+    assert!(only(&report).text.summary.starts_with(head), "{}", report.verdict);
 }
 
 #[test]
@@ -248,7 +248,7 @@ fn a_cut_names_the_dead_gateway_of_one_side() {
     let report = outside.watch(30, &checks, |host, _| if host < 3 { TIMEOUT } else { WORKS });
     let [incident] = &report.open[..] else { panic!("{:?}", report.open) };
     assert_eq!(incident.kind, Kind::Partition);
-    assert!(incident.summary.contains("The gateway 10.0.0.1"), "{}", incident.summary);
+    assert!(incident.text.summary.contains("The gateway 10.0.0.1"), "{}", incident.text.summary);
 }
 
 #[test]
@@ -265,7 +265,7 @@ fn a_host_that_starts_during_a_fault_does_not_end_the_incident() {
     outside.watch(40, &check, state(CheckState::Unmeasured));
     for _ in 0..25 {
         let report = outside.watch(1, &check, state(WORKS));
-        assert!(only(&report).summary.contains("4 "), "{}", report.verdict);
+        assert!(only(&report).text.summary.contains("4 "), "{}", report.verdict);
     }
 }
 
@@ -280,9 +280,9 @@ fn a_service_that_is_measured_before_its_name_server_opens_no_incident() {
     for _ in 0..40 {
         for incident in &outside.watch(1, &checks, state).open {
             assert!(
-                incident.summary.starts_with("Queries to the DNS server"),
+                incident.text.summary.starts_with("Queries to the DNS server"),
                 "{}",
-                incident.summary
+                incident.text.summary
             );
         }
     }
@@ -316,7 +316,11 @@ fn a_dead_name_server_hides_no_other_fault_while_the_next_one_works() {
         _ => CheckState::Failed(Failure::Dns),
     };
     let report = outside.watch(30, &checks, state);
-    assert!(only(&report).summary.starts_with("Queries to the DNS servers"), "{}", report.verdict);
+    assert!(
+        only(&report).text.summary.starts_with("Queries to the DNS servers"),
+        "{}",
+        report.verdict
+    );
 }
 
 #[test]
@@ -331,8 +335,11 @@ fn several_services_that_fail_for_one_host_are_one_incident() {
     let incident = only(&report);
     let head = "Checks of https://pay.example/ and db.example:5432 have been timing out from \
                 host-0002, but no other node, since";
-    assert!(incident.summary.starts_with(head), "{}", incident.summary);
-    assert_eq!(incident.evidence[1], "tcp:db.example:5432 is failing from 1 of 5 nodes: timeout");
+    assert!(incident.text.summary.starts_with(head), "{}", incident.text.summary);
+    assert_eq!(
+        incident.text.evidence[1],
+        "tcp:db.example:5432 is failing from 1 of 5 nodes: timeout"
+    );
 }
 
 #[test]
@@ -356,7 +363,7 @@ fn a_fault_is_stated_only_after_the_other_hosts_have_measured_the_service() {
     let first = |host, _: &str| if host == 1 { TIMEOUT } else { CheckState::Unmeasured };
     assert!(outside.watch(15, &check, first).open.is_empty());
     let report = outside.watch(10, &check, |_, _| TIMEOUT);
-    assert!(only(&report).summary.contains("from all 5 nodes"), "{}", report.verdict);
+    assert!(only(&report).text.summary.contains("from all 5 nodes"), "{}", report.verdict);
 }
 
 #[test]
@@ -382,7 +389,7 @@ fn a_certificate_that_expires_soon_is_reported() {
                 has_recovered: false,
             };
             outside.lab.checks[1] = HostChecks { results: vec![result], others: Vec::new() };
-            report = Some(outside.insight.observe(&outside.lab.second()));
+            report = Some(outside.insight.assess(&outside.lab.second()));
         }
         let report = report.unwrap();
         assert_eq!(report.open.len(), expected, "{}", report.verdict);
@@ -397,7 +404,7 @@ fn checks_that_fail_together_at_one_address_are_one_incident() {
     outside.watch(10, &checks, |_, _| WORKS);
     let report =
         outside.watch(20, &checks, |_, text| if text.contains("db.") { TIMEOUT } else { WORKS });
-    assert!(only(&report).summary.contains("from all 5 nodes"), "{}", report.verdict);
+    assert!(only(&report).text.summary.contains("from all 5 nodes"), "{}", report.verdict);
 }
 
 #[test]
@@ -408,13 +415,13 @@ fn a_check_that_crosses_a_lossy_link_is_evidence_of_it() {
     outside.lab.lossy.extend([0, 1, 2, 4].into_iter().flat_map(|other| [(3, other), (other, 3)]));
     outside.watch(20, &check, |_, _| WORKS);
     let report = outside.watch(20, &check, |host, _| if host == 3 { TIMEOUT } else { WORKS });
-    let evidence = &only(&report).evidence;
+    let evidence = &only(&report).text.evidence;
     let crossing = "tcp:db.example:5432 is also failing from 1 node".to_owned();
     assert!(evidence.contains(&crossing), "{evidence:?}");
     // The host does not measure the service again until long after the repair.
     outside.lab.lossy.clear();
     for _ in 0..60 {
-        let report = outside.insight.observe(&outside.lab.second());
+        let report = outside.insight.assess(&outside.lab.second());
         assert!(report.open.iter().all(|open| open.kind == Kind::NodeLossy), "{}", report.verdict);
     }
 }
@@ -452,12 +459,12 @@ fn only_a_good_result_ends_an_incident_and_no_result_at_all_is_one() {
     for gone in 0..10 {
         let state = |host, _: &str| if host <= gone { CheckState::Unmeasured } else { TIMEOUT };
         let report = outside.watch(20, URL, state);
-        assert_eq!((&only(&report).summary, report.closed.len()), (&failed.summary, 0));
+        assert_eq!((&only(&report).text.summary, report.closed.len()), (&failed.text.summary, 0));
     }
     assert_eq!(outside.watch(60, URL, |_, _| WORKS).open, []);
     assert_eq!(outside.watch(50, URL, |_, _| CheckState::Unmeasured).open, []);
     let report = outside.watch(40, URL, |_, _| CheckState::Unmeasured);
-    assert!(only(&report).summary.starts_with("No node has been able to check http://pay/"));
+    assert!(only(&report).text.summary.starts_with("No node has been able to check http://pay/"));
     assert_eq!(outside.watch(90, URL, |_, _| WORKS).open, []);
 }
 
@@ -468,7 +475,7 @@ fn the_warning_about_a_certificate_lasts_while_its_service_is_down() {
     let soon = outside.lab.now().wall.unix_millis() + 5 * 86_400_000;
     outside.expires = Some(Wall::from_unix_millis(soon));
     let warns =
-        |report: Report| report.open.iter().any(|one| one.kind == Kind::CertificateExpiring);
+        |report: Assessment| report.open.iter().any(|one| one.kind == Kind::CertificateExpiring);
     assert!(warns(outside.watch(120, URL, |_, _| WORKS)));
     assert!(warns(outside.watch(120, URL, |_, _| TIMEOUT)));
     outside.expires = None;
@@ -488,7 +495,7 @@ fn a_server_that_answers_with_errors_at_times_is_one_lasting_incident() {
                 if (drawn >> 20).is_multiple_of(3) { ERROR } else { WORKS }
             };
             let report = outside.watch(1, checks, state);
-            for Incident { advice, .. } in report.open.iter().map(|open| &**open) {
+            for advice in report.open.iter().map(|open| &open.text.advice) {
                 let blames_nodes = advice.contains("host-") || advice.contains("those nodes");
                 assert!(!blames_nodes, "{seed}: {advice}");
             }

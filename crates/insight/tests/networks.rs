@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use canary_alerts::Monitor;
-use canary_core::{Failure, Frame, InnerTopic, Roster, Row, RowEntry, Status, Time, Wall};
+use canary_core::{Failure, Frame, Roster, Row, RowEntry, Status, Time, Topic, Wall};
 use canary_insight::{Assessment, Change, NetworkSetting, Observation, Observer, Output};
 
 use crate::support::Lab;
@@ -54,7 +54,7 @@ impl Host {
             self.monitor.observe(&mut self.observer, &main, &BTreeMap::from_iter(further));
         for output in self.monitor.take_outputs(main.now) {
             let Output::Entry { entry, .. } = output else { continue };
-            if Some(&entry) == InnerTopic::Incidents.entry(Vec::new()).as_ref() {
+            if Some(&entry) == RowEntry::new(Topic::Incidents, Vec::new()).as_ref() {
                 self.entry.clear();
             } else if let Some(packed) = incidents_in(entry) {
                 self.entry = packed;
@@ -72,14 +72,14 @@ impl Host {
 
     /// Lets host 1 publish this entry.
     fn receive(&mut self, entry: &[u8]) {
-        self.main.entries.insert(1, InnerTopic::Incidents.entry(entry.to_vec()).unwrap());
+        self.main.entries.insert(1, RowEntry::new(Topic::Incidents, entry.to_vec()).unwrap());
     }
 }
 
 fn incidents_in(entry: RowEntry) -> Option<Vec<u8>> {
     let frame = Frame::new(1, Roster::new([]).id(), Wall::default(), &[]).with_entry(entry);
     let row = Row::new(Arc::new(frame), None, Duration::ZERO, Time::ZERO);
-    Some(InnerTopic::Incidents.read(&row, Time::ZERO)?.0.to_vec())
+    Some(row.entry(Topic::Incidents, Time::ZERO)?.0.to_vec())
 }
 
 /// Makes host 3 unreachable during these seconds.

@@ -65,8 +65,12 @@ fn large_packets_that_are_lost_are_one_incident_with_their_size() {
         let report = watch(&mut lab, &mut insight, 40);
         let [incident] = &report.open[..] else { panic!("{sentence}: {:?}", report.open) };
         assert_eq!((incident.kind, incident.kind_name()), (kind, "large_packets_lost"));
-        assert!(incident.summary.starts_with(sentence), "{}", incident.summary);
-        assert!(incident.summary.contains(". Small packets get through"), "{}", incident.summary);
+        assert!(incident.text.summary.starts_with(sentence), "{}", incident.text.summary);
+        assert!(
+            incident.text.summary.contains(". Small packets get through"),
+            "{}",
+            incident.text.summary
+        );
         assert!(report.events.iter().all(|event| event.change == Change::Opened));
         (lab.failing, lab.notes) = Default::default();
         let report = watch(&mut lab, &mut insight, 20);
@@ -106,7 +110,11 @@ fn a_host_or_proxy_that_answers_for_a_hanging_bot_is_named() {
             let report = watch(&mut lab, &mut insight, 12);
             let [incident] = &report.open[..] else { panic!("{nodes}: {:?}", report.open) };
             assert_eq!(incident.kind, named);
-            assert!(incident.summary.ends_with(&format!("{words}.")), "{}", incident.summary);
+            assert!(
+                incident.text.summary.ends_with(&format!("{words}.")),
+                "{}",
+                incident.text.summary
+            );
         }
     }
 }

@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use canary_alerts::{AlertPlanner, MessageKind};
+use canary_alerts::{AlertFilter, AlertScheduler, MessageKind};
 use canary_core::{Failure, stable_hash};
 use canary_insight::{Insight, Kind};
 
@@ -14,7 +14,8 @@ type Cut = (Range<usize>, Range<usize>, Range<u64>);
 /// The messages about partitions of twelve hosts in ten minutes. One bot dies in this second.
 fn messages(cuts: &[Cut], death: Option<u64>) -> Vec<MessageKind> {
     let (mut lab, mut insight) = (Lab::new(12, 3), Insight::new());
-    let (mut planner, mut sent) = (AlertPlanner::new(1, false), Vec::new());
+    let (mut scheduler, mut sent) =
+        (AlertScheduler::new(1, AlertFilter::AT_ONCE, false), Vec::new());
     watch(&mut lab, &mut insight, 20);
     for second in 0..600 {
         lab.failing.clear();
@@ -27,8 +28,8 @@ fn messages(cuts: &[Cut], death: Option<u64>) -> Vec<MessageKind> {
             lab.lose(11, Failure::Refused);
         }
         let snapshot = lab.second();
-        for message in planner.due(&snapshot, &insight.observe(&snapshot)) {
-            planner.sent(&message, snapshot.now.time);
+        for message in scheduler.due(&snapshot, &insight.assess(&snapshot)) {
+            scheduler.sent(&message, snapshot.now.time);
             sent.extend((message.incident.kind == Kind::Partition).then_some(message.kind));
         }
     }

@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use crate::support::{Lab, watch};
 use canary_core::Delay;
-use canary_insight::{Change, Culprit, Event, Insight, Kind, Report};
+use canary_insight::{Assessment, Change, Culprit, IncidentEvent, Insight, Kind};
 
-fn kinds(report: &Report) -> Vec<Kind> {
+fn kinds(report: &Assessment) -> Vec<Kind> {
     report.open.iter().map(|incident| incident.kind).collect()
 }
 
@@ -123,7 +123,7 @@ fn packets_that_are_lost_in_one_direction_are_named_with_it() {
         lab.losing = losing.into_iter().collect();
         let report = watch(&mut lab, &mut insight, 90);
         let [incident] = &report.open[..] else { panic!("{sentence}: {:?}", report.open) };
-        assert!(incident.summary.contains(sentence), "{sentence}: {}", incident.summary);
+        assert!(incident.text.summary.contains(sentence), "{sentence}: {}", incident.text.summary);
     }
 }
 
@@ -143,7 +143,7 @@ fn slow_summary(pairs: &[(usize, usize)], known: Known) -> String {
     lab.delays = lab.slow.iter().filter_map(delay).collect();
     let report = watch(&mut lab, &mut insight, 40);
     let [incident] = &report.open[..] else { panic!("{:?}", report.open) };
-    incident.summary.clone()
+    incident.text.summary.clone()
 }
 
 #[test]
@@ -215,7 +215,8 @@ fn a_group_that_is_slow_now_and_then_is_one_incident() {
         report = Some(watch(&mut lab, &mut insight, 30));
     }
     let report = report.unwrap();
-    let is_of_zone = |event: &Event| event.incident.culprit.to_string() == "zone=2 <-> rest";
+    let is_of_zone =
+        |event: &IncidentEvent| event.incident.culprit.to_string() == "zone=2 <-> rest";
     assert!(report.events.iter().all(is_of_zone), "{:#?}", report.events);
     // It may close after the first episode, but then it is known to come back.
     assert!(report.open.len() == 1 && report.events.len() <= 3, "{:#?}", report.events);
@@ -242,7 +243,7 @@ fn far_zones() -> (Lab, Insight) {
     (lab, insight)
 }
 
-fn slow_down_zones(lab: &mut Lab, insight: &mut Insight, seconds: usize) -> Report {
+fn slow_down_zones(lab: &mut Lab, insight: &mut Insight, seconds: usize) -> Assessment {
     for (one, other) in (0..50).flat_map(|one| (50..100).map(move |other| (one, other))) {
         lab.slow.extend([(one, other), (other, one)]);
     }

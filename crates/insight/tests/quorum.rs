@@ -36,8 +36,8 @@ impl Mesh {
         let report = watch(&mut self.lab, &mut self.insight, 30);
         let incident = report.open.iter().find(|incident| incident.kind == kind);
         let incident = incident.unwrap_or_else(|| panic!("{}", report.verdict));
-        assert!(incident.summary.ends_with(&format!("{}.", incident.advice)));
-        incident.advice.clone()
+        assert!(incident.text.summary.ends_with(&format!("{}.", incident.text.advice)));
+        incident.text.advice.clone()
     }
 }
 
@@ -151,6 +151,6 @@ fn a_bot_that_may_not_know_all_members_names_no_majority() {
     assert!(mesh.advice(Kind::Partition).contains("majority"));
     let mut snapshot = mesh.lab.second();
     snapshot.unconfirmed = 2;
-    let verdict = mesh.insight.observe(&snapshot).verdict;
+    let verdict = mesh.insight.assess(&snapshot).verdict;
     assert!(!verdict.contains("majority"), "{verdict}");
 }

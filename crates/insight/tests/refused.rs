@@ -6,7 +6,7 @@ use crate::support::{Lab, name, watch};
 use canary_core::{
     Client, Failure, JoinFailure, RefusedFor, RefusedHost, Secured, Snapshot, Status, Target, Wall,
 };
-use canary_insight::{Incident, Insight, Kind, Report, Severity, Subkind};
+use canary_insight::{Assessment, IncidentState, Insight, Kind, Severity, Subkind};
 
 fn refused(lab: &Lab, address: &str, why: RefusedFor, node: Option<usize>) -> RefusedHost {
     RefusedHost {
@@ -18,7 +18,7 @@ fn refused(lab: &Lab, address: &str, why: RefusedFor, node: Option<usize>) -> Re
     }
 }
 
-fn only(report: &Report) -> &Incident {
+fn only(report: &Assessment) -> &IncidentState {
     let [incident] = &report.open[..] else { panic!("{} {:#?}", report.verdict, report.open) };
     incident
 }
@@ -48,7 +48,11 @@ fn a_host_that_left_and_is_refused_is_one_critical_incident_for_all_until_it_is_
          mesh since 22:13:30 UTC. Its mesh token is wrong. Give it the same mesh token as the \
          other nodes."
     );
-    assert!(incident.evidence[0].contains("host-0001 and host-0002"), "{:?}", incident.evidence);
+    assert!(
+        incident.text.evidence[0].contains("host-0001 and host-0002"),
+        "{:?}",
+        incident.text.evidence
+    );
     let id = incident.id;
     // Another bot that never had this host as a member gives the incident the same id.
     let mut other = Insight::new();
@@ -97,7 +101,7 @@ fn the_reason_says_what_to_do_and_a_stranger_is_a_warning() {
         let report = watch(&mut lab, &mut insight, 2);
         let incident = only(&report);
         assert_eq!(incident.severity, Severity::Warning);
-        let summary = &incident.summary;
+        let summary = &incident.text.summary;
         let head = "A host at 2001:db8::/64 has been unable to join the mesh since";
         assert!(summary.starts_with(head), "{summary}");
         assert!(summary.contains(expected), "{summary}");
@@ -161,7 +165,7 @@ fn an_expired_certificate_explains_the_failed_connections_of_its_node() {
     lab.status[3] = Status::Dead;
     for _ in 0..60 {
         let report = watch(&mut lab, &mut insight, 1);
-        assert!(only(&report).summary.contains("has expired"), "{}", report.verdict);
+        assert!(only(&report).text.summary.contains("has expired"), "{}", report.verdict);
     }
 }
 
@@ -209,10 +213,10 @@ fn a_bot_without_peers_names_the_cause_after_half_a_minute() {
         ),
     ];
     for (failures, expected) in table {
-        let report = Insight::new().observe(&alone(29, failures));
+        let report = Insight::new().assess(&alone(29, failures));
         assert!(report.open.is_empty(), "{}", report.verdict);
         assert!(report.verdict.starts_with("host-0000 is waiting for its first peer"));
-        let report = Insight::new().observe(&alone(31, failures));
+        let report = Insight::new().assess(&alone(31, failures));
         let incident = only(&report);
         assert_eq!((incident.kind, incident.severity), (Kind::HostCutOff, Severity::Critical));
         let head = "host-0000 hasn't reached any other node since 22:14:30 UTC. ";
@@ -226,7 +230,7 @@ fn a_bot_without_targets_or_with_itself_as_the_only_one_waits() {
     let mut only_itself = alone(100, &[]);
     only_itself.targets.push(("owl:8081".parse().unwrap(), true));
     for snapshot in [alone(1000, &[]), only_itself] {
-        let report = Insight::new().observe(&snapshot);
+        let report = Insight::new().assess(&snapshot);
         assert!(report.open.is_empty());
         let verdict = report.verdict;
         assert!(verdict.starts_with("host-0000 is waiting for its first peer"), "{verdict}");
@@ -269,7 +273,7 @@ fn a_join_target_that_falls_silent_with_a_node_is_no_incident_of_its_own() {
             let mut snapshot = lab.second();
             snapshot.targets.push((join.target.clone(), false));
             snapshot.join_failures.push(join.clone());
-            report = insight.observe(&snapshot);
+            report = insight.assess(&snapshot);
         }
         assert_eq!(report.is_green, status == Status::Left, "{}", report.verdict);
         let has_it = report.open.iter().any(|incident| incident.kind == Kind::TargetUnanswered);
@@ -287,5 +291,5 @@ fn a_node_that_left_minutes_ago_does_not_explain_a_join_target_that_falls_silent
     snapshot.targets.push((target.clone(), false));
     let since = snapshot.now.time;
     snapshot.join_failures.push(JoinFailure { target, failure: Some(Failure::Timeout), since });
-    assert!(!insight.observe(&snapshot).is_green);
+    assert!(!insight.assess(&snapshot).is_green);
 }

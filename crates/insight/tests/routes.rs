@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use crate::support::{Lab, watch};
 use canary_core::{Failure, Flow, Hop, PortShare, Trace, TraceEnd};
-use canary_insight::{Incident, Insight};
+use canary_insight::{IncidentState, Insight};
 
 /// A trace from a source port. The routers are the last parts of their addresses, and 0 for one that
 /// does not answer.
@@ -32,18 +32,18 @@ fn crossing() -> impl Iterator<Item = (usize, usize)> {
 }
 
 /// The incident of a fault between two zones. Each list of traces is that of one source.
-fn incident(traces: Vec<Vec<Trace>>, fault: impl Fn(&mut Lab)) -> Incident {
+fn incident(traces: Vec<Vec<Trace>>, fault: impl Fn(&mut Lab)) -> IncidentState {
     let (mut lab, mut insight) = (Lab::new(8, 2), Insight::new());
     watch(&mut lab, &mut insight, 5);
     fault(&mut lab);
     lab.traces.extend(traces.into_iter().enumerate().map(|(source, traces)| ((source, 4), traces)));
     let report = watch(&mut lab, &mut insight, 40);
     let [incident] = &report.open[..] else { panic!("{:?}", report.open) };
-    Incident::clone(incident)
+    IncidentState::clone(incident)
 }
 
-fn place(incident: &Incident) -> Option<&str> {
-    incident.evidence.iter().find_map(|line| line.strip_prefix("from zone=0, "))
+fn place(incident: &IncidentState) -> Option<&str> {
+    incident.text.evidence.iter().find_map(|line| line.strip_prefix("from zone=0, "))
 }
 
 #[test]
@@ -82,7 +82,7 @@ fn a_cut_names_a_router_only_if_several_traces_agree() {
             }
         });
         assert_eq!(place(&incident), expected, "{name}");
-        assert_eq!(incident.summary.contains("10.4.0."), expected.is_some(), "{name}");
+        assert_eq!(incident.text.summary.contains("10.4.0."), expected.is_some(), "{name}");
     }
 }
 
@@ -111,7 +111,7 @@ fn working(port: u16, link: u8) -> Trace {
 
 /// The incident of a broken link, of which each source has these traces. Port 1 of the first
 /// source worked before, by link 9.
-fn broken_link(traces: &[Trace]) -> Incident {
+fn broken_link(traces: &[Trace]) -> IncidentState {
     let mut traces = vec![[&[failing(2, &[1])], traces].concat(); 4];
     traces[0].extend([working(1, 9), failing(1, &[1])]);
     incident(traces, |lab| {
@@ -124,7 +124,7 @@ fn broken_link(traces: &[Trace]) -> Incident {
 fn ports_that_fail_every_time_are_a_broken_link_although_no_probe_happens_to_fail() {
     // The answer to port 3 is lost on the way back.
     let incident = broken_link(&[failing(3, &[1, 5, 3]), working(4, 5)]);
-    let (head, tail) = incident.summary.split_once(" since ").unwrap();
+    let (head, tail) = incident.text.summary.split_once(" since ").unwrap();
     let (from, to) = ("zone=0 (4 nodes)", "zone=1 (4 nodes)");
     assert_eq!(head, format!("2 of 16 test connections from {from} to {to} have been failing"));
     let advice = "Packets from zone=0 stop after 10.4.0.1. The same source ports fail every time, \

@@ -5,7 +5,7 @@ use std::ops::Range;
 
 use crate::support::{Lab, name, watch};
 use canary_core::{Failure, MemberView, Release, Secured, Status, Wall};
-use canary_insight::{Change, Confidence, Culprit, Insight, Kind, Report, Severity, Sight};
+use canary_insight::{Assessment, Change, Confidence, Culprit, Insight, Kind, Severity, Sight};
 
 /// Makes all connections between these hosts fail in both directions.
 fn cut(lab: &mut Lab, ones: Range<usize>, others: Range<usize>) {
@@ -14,7 +14,7 @@ fn cut(lab: &mut Lab, ones: Range<usize>, others: Range<usize>) {
     lab.failing.extend(both.map(|(source, target)| (source, target, Failure::Timeout)));
 }
 
-fn kinds(report: &Report) -> Vec<Kind> {
+fn kinds(report: &Assessment) -> Vec<Kind> {
     report.open.iter().map(|incident| incident.kind).collect()
 }
 
@@ -32,9 +32,9 @@ fn a_node_that_refuses_all_others_is_down_since_the_first_failure() {
     // The first failed probe started 250 ms before the sixth second.
     assert_eq!(incident.since.unix_millis(), 1_700_000_005_750);
     assert_eq!((incident.pairs.explained, incident.pairs.contradicting), (5, 0));
-    assert_eq!(report.verdict, incident.summary);
+    assert_eq!(report.verdict, incident.text.summary);
     let head = "host-0003 (host-3) has been unreachable from all 5 other nodes since 22:13:25 UTC";
-    assert!(incident.summary.contains(head), "{}", incident.summary);
+    assert!(incident.text.summary.contains(head), "{}", incident.text.summary);
 }
 
 #[test]
@@ -46,7 +46,7 @@ fn a_node_that_died_before_its_pairs_were_measured_again_is_down_since_its_death
     lab.lose(3, Failure::Refused);
     let report = watch(&mut lab, &mut insight, 8);
     let [incident] = &report.open[..] else { panic!("{:?}", report.open) };
-    assert_eq!(incident.since.unix_millis(), 1_700_000_005_000, "{}", incident.summary);
+    assert_eq!(incident.since.unix_millis(), 1_700_000_005_000, "{}", incident.text.summary);
 }
 
 #[test]
@@ -125,12 +125,12 @@ fn failures_in_one_direction_are_an_inbound_or_an_outbound_incident() {
         ]
     );
     assert!(
-        report.open.iter().any(|incident| incident.summary.contains("Check its DNS resolver")),
+        report.open.iter().any(|incident| incident.text.summary.contains("Check its DNS resolver")),
         "{:?}",
         report.open
     );
     assert!(
-        report.open.iter().any(|incident| incident.summary.contains("Check its certificate")),
+        report.open.iter().any(|incident| incident.text.summary.contains("Check its certificate")),
         "{:?}",
         report.open
     );
@@ -152,7 +152,11 @@ fn an_incident_without_evidence_is_closed_and_keeps_its_id_when_it_returns() {
         assert!(report.open.is_empty(), "{:?}", report.open);
         assert_eq!(report.closed.len(), 1);
         assert!(report.closed[0].closed.is_some());
-        assert!(!report.closed[0].advice.contains("appears"), "{}", report.closed[0].advice);
+        assert!(
+            !report.closed[0].text.advice.contains("appears"),
+            "{}",
+            report.closed[0].text.advice
+        );
     }
     assert_eq!(ids[0], ids[1]);
     let changes: Vec<_> = watch(&mut lab, &mut insight, 1)
@@ -451,11 +455,11 @@ fn a_fault_of_some_paths_between_two_zones_keeps_its_incidents() {
         }
         let before = watch(&mut lab, &mut insight, 30);
         let after = watch(&mut lab, &mut insight, 120);
-        let ids = |report: &Report| -> BTreeSet<_> {
+        let ids = |report: &Assessment| -> BTreeSet<_> {
             report.open.iter().map(|incident| incident.id).collect()
         };
         assert!(!before.open.is_empty(), "{share}%");
-        let state = |report: &Report| (ids(report), report.closed.len());
+        let state = |report: &Assessment| (ids(report), report.closed.len());
         assert_eq!(state(&before), state(&after), "{share}%");
     }
 }
@@ -535,7 +539,7 @@ fn a_partition_has_the_same_id_on_every_bot() {
                 learned_later.clone().any(|host| name(host) == node.record.name)
             };
             snapshot.members.retain(|node| !is_late(node));
-            insight.observe(&snapshot);
+            insight.assess(&snapshot);
             watch(&mut lab, &mut insight, 5);
             cut(&mut lab, 0..5, 5..10);
             let report = watch(&mut lab, &mut insight, 20);

@@ -2,14 +2,14 @@
 
 use crate::support::{Lab, watch};
 use canary_core::Failure;
-use canary_insight::{Insight, Kind, Report};
+use canary_insight::{Assessment, Insight, Kind};
 
 /// Breaks the pairs for which `is_broken` holds, and returns the report of a minute later.
 fn after(
     (nodes, zones): (usize, usize),
     is_broken: impl Fn(usize, usize) -> bool,
     breaks: impl Fn(&mut Lab, (usize, usize)) -> bool,
-) -> Report {
+) -> Assessment {
     let (mut lab, mut insight) = (Lab::new(nodes, zones), Insight::new());
     (lab.published_every, lab.measured_every) = (6, 3);
     watch(&mut lab, &mut insight, 30);
@@ -20,7 +20,7 @@ fn after(
     watch(&mut lab, &mut insight, 60)
 }
 
-fn is_only(report: &Report, kind: Kind, words: &str) {
+fn is_only(report: &Assessment, kind: Kind, words: &str) {
     let [event] = &report.events[..] else { panic!("{:#?}", report.events) };
     assert_eq!(event.incident.kind, kind, "{}", report.verdict);
     assert!(event.incident.culprit.is_shared(), "{}", report.verdict);
@@ -74,7 +74,10 @@ fn look_ups_that_fail_during_an_outage_between_all_zones_are_its_evidence() {
         },
     );
     let [incident] = &report.open[..] else { panic!("{:#?}", report.open) };
-    assert!(incident.evidence.iter().any(|line| line.starts_with("DNS lookups")), "{incident:#?}");
+    assert!(
+        incident.text.evidence.iter().any(|line| line.starts_with("DNS lookups")),
+        "{incident:#?}"
+    );
 }
 
 #[test]

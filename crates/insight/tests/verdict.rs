@@ -46,7 +46,7 @@ fn it_is_only_green_if_every_pair_is_measured_and_every_target_is_known() {
     let (mut lab, mut insight) = (Lab::new(4, 0), Insight::new());
     let mut snapshot = lab.second();
     snapshot.targets = vec![(Target::new("swan", 8081).unwrap(), false)];
-    let report = insight.observe(&snapshot);
+    let report = insight.assess(&snapshot);
     let said = "but this bot hasn't been able to join through swan:8081";
     assert!(report.verdict.contains(said), "{}", report.verdict);
     assert!(!report.is_green);

@@ -96,12 +96,6 @@ impl RefusedClients {
         self.record_at(address, why, clock::now().time);
     }
 
-    /// A released name of [`Self::record`].
-    #[doc(hidden)]
-    pub fn note(&self, address: IpAddr, why: RefusedFor) {
-        self.record(address, why);
-    }
-
     fn record_at(&self, address: IpAddr, why: RefusedFor, now: Time) {
         let new = RefusedClient::new(address, why, now);
         let mut held = crate::lock(&self.held);

@@ -43,6 +43,7 @@ const CERTIFICATES_MAX: usize = 1024;
 
 /// Which connections use TLS, and which side verifies the other.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
 pub enum Mode {
     /// Plain text everywhere.
     #[default]
@@ -54,8 +55,20 @@ pub enum Mode {
     Mutual,
 }
 
+impl Mode {
+    /// The name that `--tls` and the log use.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::None => "none",
+            Self::Edge => "edge",
+            Self::Mutual => "mutual",
+        }
+    }
+}
+
 /// Whether the mesh port requests a certificate from its clients.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
 pub enum ClientAuth {
     /// It does not ask for one.
     Off,
@@ -68,6 +81,7 @@ pub enum ClientAuth {
 
 /// Where certificates or a key come from.
 #[derive(Clone, PartialEq, Eq)]
+#[non_exhaustive]
 pub enum Material {
     /// A PEM file, read again when it changes.
     File(PathBuf),
@@ -120,6 +134,7 @@ impl Material {
 /// Why certificates or keys cannot be used. Each message names the file and the solution.
 #[derive(Debug, thiserror::Error)]
 #[expect(missing_docs, reason = "the messages say what the fields are")]
+#[non_exhaustive]
 pub enum TlsError {
     #[error("cannot read {file}: {source}")]
     Read { file: String, source: io::Error },
@@ -203,6 +218,9 @@ pub struct Materials {
     pub key: Option<Material>,
     /// The host at which others reach this bot. Its own certificate must be valid for this host.
     pub host: Option<String>,
+    /// Makes callers end a literal with `..Default::default()`, so that fields can be added.
+    #[doc(hidden)]
+    pub _non_exhaustive: (),
 }
 
 /// All TLS settings that belong together. The default is plain text.

@@ -182,7 +182,7 @@ fn own_certificate() -> Set {
         ca: vec![inline(&pem)],
         certificate: Some(inline(&pem)),
         key: Some(inline(&key.serialize_pem())),
-        host: None,
+        ..Materials::default()
     };
     materials.load().unwrap()
 }

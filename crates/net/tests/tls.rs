@@ -62,6 +62,7 @@ fn set(
         certificate: Some(inline(certificate)),
         key: Some(inline(key)),
         host: host.map(str::to_owned),
+        ..Materials::default()
     };
     materials.load()
 }

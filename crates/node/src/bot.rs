@@ -34,11 +34,11 @@ use crate::prober::Prober;
 use crate::query::history::Recaller;
 use crate::query::pair_details::Describer;
 use crate::service_check::Checker;
-use crate::service_check::setting::{Check, CheckSetting};
+use crate::service_check::setting::CheckSetting;
 use crate::transport::traffic::Traffic;
 use crate::transport::{IncomingRequest, Links, MeshService, serve};
 
-pub use reader::{Reader, order_search, restore_after_rename, resume_baselines};
+pub use reader::Reader;
 pub use way_back::WayBack;
 
 /// Most requests of peers that wait for the driver. Further requests are refused and counted.
@@ -48,6 +48,7 @@ const COMMANDS_WAITING_MAX: usize = 16;
 
 /// Why a bot did not start.
 #[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
 pub enum StartError {
     /// The configuration cannot work.
     #[error("invalid configuration: {}", .0.iter().map(ToString::to_string).collect::<Vec<_>>().join("; "))]
@@ -158,13 +159,6 @@ impl Builder {
         self
     }
 
-    /// A released name of [`Self::remove_unlisted`].
-    #[doc(hidden)]
-    #[must_use]
-    pub fn names_decide(self, remove: bool) -> Self {
-        self.remove_unlisted(remove)
-    }
-
     /// Whether the bot waits for the list of members that it stored before a restart. Until it has
     /// the list, for a limited time, it does not claim to know which nodes the mesh expects. Use this
     /// if `serve_api` stores the history in a directory. Default: no.
@@ -172,13 +166,6 @@ impl Builder {
     pub fn wait_for_stored_members(mut self, wait: bool) -> Self {
         self.waits_for_stored = wait;
         self
-    }
-
-    /// A released name of [`Self::wait_for_stored_members`].
-    #[doc(hidden)]
-    #[must_use]
-    pub fn restores(self, wait: bool) -> Self {
-        self.wait_for_stored_members(wait)
     }
 
     /// Whether the bot has the seeds of the run that stored its members. If so, it joins at these
@@ -238,16 +225,10 @@ impl Builder {
         self
     }
 
-    /// Services outside the mesh that this bot measures, and the settings for `https`. Bots with the
-    /// same check share the work. Default: none.
+    /// The service checks of this bot, and the TLS settings for `https`. Bots with the same check
+    /// share the work. Default: none.
     #[must_use]
-    pub fn checks(self, checks: Vec<Check>, trust: Live<Set>) -> Self {
-        self.check_settings(checks.into_iter().map(CheckSetting::from).collect(), trust)
-    }
-
-    /// Like [`Self::checks`], with checks by ping and names.
-    #[must_use]
-    pub fn check_settings(mut self, checks: Vec<CheckSetting>, trust: Live<Set>) -> Self {
+    pub fn checks(mut self, checks: Vec<CheckSetting>, trust: Live<Set>) -> Self {
         (self.checks, self.checks_trust) = (checks, trust);
         self
     }

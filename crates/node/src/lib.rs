@@ -28,9 +28,7 @@ mod query;
 mod service_check;
 mod transport;
 
-pub use bot::{
-    Bot, Builder, Reader, StartError, WayBack, order_search, restore_after_rename, resume_baselines,
-};
+pub use bot::{Bot, Builder, Reader, StartError, WayBack};
 pub use channels::End;
 pub use cluster::{Part, Platform};
 #[doc(hidden)]
@@ -44,7 +42,5 @@ pub use prober::{Once, PacketSizes, Prober, TraceError, Unmeasured};
 pub use query::history::RecallError;
 pub use query::pair_details::{DescribeError, Described};
 pub use service_check::address_policy::Forbidden;
-pub use service_check::setting::{
-    Check, CheckError, CheckSetting, CheckSettingError, ChecksError, ignored_limit,
-};
+pub use service_check::setting::{Check, CheckError, CheckSetting, ChecksError};
 pub use transport::traffic::{Direction, Kind, Traffic};

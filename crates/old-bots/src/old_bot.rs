@@ -11,14 +11,7 @@ pub fn record(name: &NodeName, target: &Target, incarnation: Incarnation) -> Rec
     let instance = instance_of(name, target, incarnation);
     // The record has no mesh name, because a mesh with a name does not admit old bots.
     let mesh = MeshName::default();
-    Record {
-        mesh,
-        name: name.clone(),
-        target: target.clone(),
-        labels: Labels::default(),
-        incarnation,
-        instance,
-    }
+    Record::new(mesh, name.clone(), target.clone(), Labels::default(), incarnation, instance)
 }
 
 /// The last 16 bits of the instance of every old bot. So [`is_old_bot`] computes a hash for only
@@ -99,7 +92,6 @@ mod tests {
     #![allow(clippy::unwrap_used)]
     use std::collections::BTreeMap;
     use std::sync::Arc;
-    use std::time::Duration;
 
     use super::*;
 
@@ -109,25 +101,10 @@ mod tests {
 
     fn held(record: &Record, status: Status) -> MemberView {
         let now = canary_core::Time::ZERO;
-        MemberView {
-            record: Arc::new(record.clone()),
-            status,
-            since: now,
-            evidence_at: now,
-            proven: true,
-            known: true,
-            expected: status != Status::Left,
-            pair: Arc::default(),
-            interval: Duration::from_secs(3),
-            takes_part: true,
-            results_valid_for: None,
-            reports_missing: false,
-            row: None,
-            version: 0,
-            row_holds_at: now,
-            row_holds: true,
-            row_is_of_before: false,
-        }
+        let mut member = MemberView::alive(Arc::new(record.clone()), now);
+        member.status = status;
+        member.expected = status != Status::Left;
+        member
     }
 
     #[test]
@@ -136,7 +113,9 @@ mod tests {
         let first = record_for(&owl, &target, None);
         assert!(is_old_bot(&first));
         assert_eq!(record_for(&owl, &target, Some(&held(&first, Status::Dead))), first);
-        assert!(!is_old_bot(&Record { instance: Instance(7), ..first.clone() }));
+        let mut new_bot = first.clone();
+        new_bot.instance = Instance(7);
+        assert!(!is_old_bot(&new_bot));
         // The old bot moves, takes over a name from a new bot, or returns after another node
         // reported that it left. In each case, it gets a larger incarnation.
         let moved =
@@ -147,7 +126,7 @@ mod tests {
                 .iter()
                 .all(|record| is_old_bot(record) && record.incarnation > first.incarnation)
         );
-        let new_bot = Record { instance: Instance(7), incarnation: Incarnation(1 << 40), ..first };
+        new_bot.incarnation = Incarnation(1 << 40);
         assert_eq!(
             record_for(&owl, &target, Some(&held(&new_bot, Status::Dead))).incarnation,
             new_bot.incarnation.next()

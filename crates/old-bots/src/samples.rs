@@ -6,8 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use canary_core::{
-    Attempt, Cell, Failure, Frame, LatencyCode, NodeName, Roster, Row, Snapshot, State, Version,
-    Wall,
+    Cell, Failure, Frame, LatencyCode, NodeName, Roster, Row, Snapshot, State, Version, Wall,
 };
 
 use crate::old_bot::is_old_bot;
@@ -337,18 +336,9 @@ pub fn news_of(
                 continue;
             };
             newest = newest.max(wall.unix_millis());
-            match attempt {
-                Attempt::Ok(timing) => tell(
-                    &snapshot.me.name,
-                    &member.record.name,
-                    Some(timing.total()),
-                    timing.request,
-                    wall,
-                ),
-                Attempt::Failed(_) => {
-                    tell(&snapshot.me.name, &member.record.name, None, None, wall);
-                }
-            }
+            let total = attempt.timing().map(|timing| timing.total());
+            let request = attempt.timing().and_then(|timing| timing.request);
+            tell(&snapshot.me.name, &member.record.name, total, request, wall);
         }
         progress.insert(snapshot.me.name.clone(), (newest, 0));
         return news;

@@ -4,4 +4,5 @@ pub mod episodes;
 pub mod events;
 pub mod layout;
 pub mod pulse;
+pub(crate) mod sentences;
 pub mod silences;

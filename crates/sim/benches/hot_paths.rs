@@ -22,15 +22,14 @@ fn now() -> Now {
 
 fn record(number: u64) -> Arc<Record> {
     let name = format!("host-{number:04}.example.net");
-    Arc::new(Record {
-        mesh: canary_core::MeshName::default(),
-        target: Target::new(&name, 8081).unwrap(),
-        name: name.parse().unwrap(),
-        labels: Labels::default(),
-        incarnation: Incarnation(1),
-        // The instances are distributed like random ones.
-        instance: Instance((number + 1).wrapping_mul(0x9e37_79b9_7f4a_7c15)),
-    })
+    Arc::new(Record::new(
+        canary_core::MeshName::default(),
+        name.parse().unwrap(),
+        Target::new(&name, 8081).unwrap(),
+        Labels::default(),
+        Incarnation(1),
+        Instance((number + 1).wrapping_mul(0x9e37_79b9_7f4a_7c15)),
+    ))
 }
 
 fn cells(version: u64) -> Vec<Cell> {

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use canary_core::{Config, Labels};
 use canary_insight::limits::OBSERVE_INTERVAL;
-use canary_insight::{Insight, Kind, assess, pause_after};
+use canary_insight::{Insight, Kind, pause_after};
 use canary_sim::{HostId, Link, World};
 
 const HOSTS: usize = 1_000;
@@ -33,7 +33,7 @@ impl Observer {
     fn observe(&mut self, host: HostId, world: &World) {
         let snapshot = world.snapshot(host).unwrap();
         let begun = Instant::now();
-        let report = assess(&mut self.insight, &snapshot);
+        let report = self.insight.assess(&snapshot);
         let used = begun.elapsed();
         self.due = world.elapsed() + pause_after(used, used);
         let Some(after) = world.elapsed().checked_sub(CUT_AT) else { return };

@@ -88,7 +88,7 @@ impl Matrix {
         others.len() + 1 == self.running.len()
             && others.iter().all(|member| match member.pair.main().latest() {
                 Some((Attempt::Ok(_), _)) => true,
-                Some((Attempt::Failed(_), _)) => self.lossy,
+                Some(_) => self.lossy,
                 None => false,
             })
             && others.iter().all(|member| {
@@ -247,7 +247,7 @@ pub fn no_bogus_latency(world: &World, probe_timeout: Duration) -> bool {
     world.snapshots().all(|snapshot| {
         let own = snapshot.members.iter().all(|member| match member.pair.main().latest() {
             Some((Attempt::Ok(timing), _)) => timing.total() <= longest,
-            Some((Attempt::Failed(_), _)) | None => true,
+            _ => true,
         });
         own && snapshot.members.iter().filter_map(|member| member.row.as_ref()).all(|row| {
             row.cells().iter().all(|view| match view.cell.state {

@@ -1,15 +1,18 @@
 //! Simulates faults while the bots that send alerts are killed, and while the mesh is cut in two.
 //!
-//! The bots have the real core, analysis and planner of alerts. The receiver merges alerts by their
+//! The bots have the real core, diagnosis and alerting. The receiver merges alerts by their
 //! labels and ends those that are not repeated, as Alertmanager does. `CANARY_ALERT_RUNS` sets the
 //! number of runs.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use canary_alerts::{AlertMessage, AlertPlanner, MessageKind};
-use canary_core::{Config, Failure, Labels, SentAlerts};
-use canary_insight::{Culprit, Id, Insight, Severity};
+use canary_alerts::{
+    AlertFilter, MessageKind, Monitor, Notification, Receiver, ReceiverKind, Request, Undelivered,
+};
+use canary_core::{Config, Failure, Labels};
+use canary_insight::setup::DeliveryFailure;
+use canary_insight::{Culprit, Id, Observer, Output, Severity};
 use canary_sim::score::ten_checks;
 use canary_sim::{HostId, Link, World, invariant};
 use fastrand::Rng;
@@ -23,14 +26,15 @@ const SERVICE: &str = "tcp:10.0.0.9:5672";
 
 /// The parts of a process that send alerts.
 struct Sender {
-    insight: Insight,
-    planner: AlertPlanner,
-    published: Option<SentAlerts>,
+    observer: Observer,
+    monitor: Monitor,
 }
 
 impl Sender {
     fn new() -> Self {
-        Self { insight: Insight::new(), planner: AlertPlanner::new(1, true), published: None }
+        let (kind, filter) = (ReceiverKind::Alertmanager, AlertFilter::AT_ONCE);
+        let monitor = Monitor::new(&[Receiver { id: 1, file_id: 1, kind, filter }]);
+        Self { observer: Observer::new(Vec::new()), monitor }
     }
 }
 
@@ -121,35 +125,41 @@ impl Run {
 
     /// Does what the task of a bot that sends alerts does once a second.
     fn send(&mut self, id: HostId) {
-        let snapshot = self.world.snapshot(id).unwrap();
-        let report = self.senders[id.0].insight.observe(&snapshot);
-        for message in self.senders[id.0].planner.due(&snapshot, &report) {
+        let (snapshot, others) = (self.world.snapshot(id).unwrap(), BTreeMap::new());
+        let Sender { observer, monitor } = &mut self.senders[id.0];
+        monitor.observe(observer, &snapshot, &others);
+        while let Some(request) = self.senders[id.0].monitor.next_request(0, &snapshot, &others) {
+            let mut answer = Ok(());
             if self.cut_off.contains(&id) {
-                self.senders[id.0].planner.failed(&message, snapshot.now.time);
-                break;
+                answer = Err(Undelivered::temporary(DeliveryFailure::NoConnection));
+            } else if let Request::Send(message) = request {
+                let kill = self.kill.filter(|_| message.kind == MessageKind::Opened);
+                if !matches!(kill, Some(Kill::BeforeSending)) {
+                    self.receive(id, &message);
+                }
+                if matches!(kill, Some(Kill::BeforeSending | Kill::BeforePublishing)) {
+                    return self.crash(id);
+                }
             }
-            let kill = self.kill.filter(|_| message.kind == MessageKind::Opened);
-            if !matches!(kill, Some(Kill::BeforeSending)) {
-                self.receive(id, &message);
-            }
-            if matches!(kill, Some(Kill::BeforeSending | Kill::BeforePublishing)) {
-                return self.crash(id);
-            }
-            self.senders[id.0].planner.sent(&message, snapshot.now.time);
+            self.senders[id.0].monitor.answer(0, answer, snapshot.now.time);
         }
-        let Sender { planner, published, .. } = &mut self.senders[id.0];
-        let sent = planner.published(&snapshot);
-        if !published.as_ref().is_some_and(|before| before.says_the_same(&sent)) {
-            *published = Some(sent.clone());
-            self.world.tell(id, |core, now| core.handle_sent_alerts(sent, now));
+        for output in self.senders[id.0].monitor.take_outputs(snapshot.now) {
+            self.world.tell(id, |core, now| match output {
+                Output::Entry { entry, is_urgent } => core.handle_entry(entry, is_urgent, now),
+                Output::SentAlerts(alerts) => core.handle_sent_alerts(alerts, now),
+                Output::Search { .. } | Output::Baselines(_) | Output::File { .. } => {}
+            });
         }
     }
 
-    fn receive(&mut self, from: HostId, message: &AlertMessage) {
-        let AlertMessage { incident, kind, severity, severity_before } = message;
+    fn receive(&mut self, from: HostId, message: &Notification) {
+        let Notification { incident, kind, severity, severity_before, .. } = message;
         if *kind != MessageKind::Repeated {
             let (id, culprit) = (incident.id, &incident.culprit);
-            self.note(&format!("bot-{}: {kind:?} {id} {culprit}: {}", from.0, incident.summary));
+            self.note(&format!(
+                "bot-{}: {kind:?} {id} {culprit}: {}",
+                from.0, incident.text.summary
+            ));
         }
         let now = self.now();
         let new = || Alert { culprit: incident.culprit.clone(), ends: 0, began: 0 };

@@ -121,12 +121,12 @@ fn run(Case { fault, location, seconds, .. }: Case, nodes: usize, seed: u64) -> 
         world.run(Duration::from_secs(1));
         (is_named, is_open) = (true, true);
         for (id, insight) in &mut observers {
-            let report = insight.observe(&world.snapshot(*id).expect("no bot ends"));
+            let report = insight.assess(&world.snapshot(*id).expect("no bot ends"));
             let mut is_right = false;
             for incident in &report.open {
-                match is_from_first(&incident.summary, &names) {
+                match is_from_first(&incident.text.summary, &names) {
                     Some(is_from_first) if is_from_first == is_outbound => is_right = true,
-                    Some(_) => return Named::Wrong(incident.summary.clone()),
+                    Some(_) => return Named::Wrong(incident.text.summary.clone()),
                     None => {}
                 }
             }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use canary_core::reach::{Rule, RuleKind, Rules};
 use canary_core::{Config, Labels};
-use canary_insight::{Assessment, Headline, IncidentState, Insight, Kind, Tense, assess};
+use canary_insight::{Assessment, Headline, IncidentState, Insight, Kind, Tense};
 use canary_sim::{Effect, HostId, Impairment, Line, Link, World};
 
 const FLAT: &[&str] = &[];
@@ -73,8 +73,7 @@ impl Company {
             self.world.run(Duration::from_secs(1));
             self.latest.clear();
             for id in self.world.running() {
-                let assessment =
-                    assess(&mut self.insights[id.0], &self.world.snapshot(id).unwrap());
+                let assessment = self.insights[id.0].assess(&self.world.snapshot(id).unwrap());
                 let new = assessment.open.iter().filter(|open| open.opened == assessment.now.wall);
                 self.opened.extend(new.map(|incident| (id, Arc::clone(incident))));
                 self.latest.push(assessment);

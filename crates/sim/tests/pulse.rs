@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use canary_core::{Config, Labels};
-use canary_insight::{Change, Insight, Report};
+use canary_insight::{Assessment, Change, Insight};
 use canary_sim::generate::Case;
 use canary_sim::generate::brief::{self, ShortFaults};
 use canary_sim::trial::{Detail, Sample};
@@ -32,10 +32,10 @@ impl Mesh {
         mesh
     }
 
-    fn watch(&mut self, seconds: u32) -> Report {
+    fn watch(&mut self, seconds: u32) -> Assessment {
         let mut observe = || {
             self.world.run(Duration::from_secs(1));
-            self.insight.observe(&self.world.snapshot(HostId(0)).unwrap())
+            self.insight.assess(&self.world.snapshot(HostId(0)).unwrap())
         };
         (1..seconds).for_each(|_| drop(observe()));
         observe()
@@ -65,7 +65,7 @@ impl Mesh {
     }
 }
 
-fn changes(report: &Report) -> Vec<Change> {
+fn changes(report: &Assessment) -> Vec<Change> {
     report.events.iter().map(|event| event.change).collect()
 }
 
@@ -134,9 +134,9 @@ fn a_low_loss_is_remembered_without_the_time_after_its_repair() {
     let mut mesh = Mesh::start(Link::default());
     let percent = |text: &str| text.split([' ', '%']).nth(1).unwrap().parse::<f64>().unwrap();
     mesh.lose(0.007, |_, to| to == 2);
-    let during = percent(&mesh.watch(200).open[0].summary);
+    let during = percent(&mesh.watch(200).open[0].text.summary);
     mesh.world.impair(Vec::new());
-    let after = percent(&mesh.watch(150).closed[0].summary);
+    let after = percent(&mesh.watch(150).closed[0].text.summary);
     assert!(after >= 0.85 * during, "{during}%, then {after}%");
 }
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 use canary_core::reach::{Rule, RuleKind, Rules};
 use canary_core::{Config, Failure, Labels, NodeName, Status, Target};
 use canary_insight::reach::{LabelledNode, suggest};
-use canary_insight::{Assessment, Change, Insight, Severity, Subkind, assess};
+use canary_insight::{Assessment, Change, Insight, Severity, Subkind};
 use canary_sim::{HostId, Link, World};
 
 const TIERS: &str = "tier=web->tier=app, tier=app->tier=db, same:tier";
@@ -78,7 +78,7 @@ impl Mesh {
             self.world.run(Duration::from_secs(1));
             for id in self.world.ids() {
                 let snapshot = self.world.snapshot(id);
-                self.latest[id.0] = snapshot.map(|now| assess(&mut self.insights[id.0], &now));
+                self.latest[id.0] = snapshot.map(|now| self.insights[id.0].assess(&now));
             }
         }
     }
@@ -219,7 +219,7 @@ fn large_zones_that_only_their_gateways_connect_stay_green() {
     let (observer, mut insight) = (mesh.id("a1"), Insight::new());
     for _ in 0..120 {
         mesh.world.run(Duration::from_secs(1));
-        let report = assess(&mut insight, &mesh.world.snapshot(observer).unwrap());
+        let report = insight.assess(&mesh.world.snapshot(observer).unwrap());
         assert!(report.is_green, "{}", report.verdict);
     }
 }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use canary_core::{Config, Labels, RowEntry, Topic};
 use canary_insight::restarts::Restarts;
-use canary_insight::{Insight, Severity, assess};
+use canary_insight::{Insight, Severity};
 use canary_sim::{HostId, Link, World};
 
 const STEP: Duration = Duration::from_secs(5);
@@ -63,7 +63,7 @@ impl Mesh {
                 bot.stored = bot.restarts.pack(snapshot.now.time);
                 let entry = RowEntry::new(Topic::Restarts, bot.stored.clone()).unwrap();
                 self.world.tell(id, |core, now| core.handle_entry(entry, false, now));
-                let open = assess(&mut bot.insight, &snapshot).open;
+                let open = bot.insight.assess(&snapshot).open;
                 assert!(open.iter().all(|incident| incident.severity == Severity::Warning));
                 bot.open =
                     open.iter().map(|of| format!("{} {}", of.kind_name(), of.culprit)).collect();

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use canary_core::{Config, Failure};
-use canary_insight::{Culprit, Incident, Insight, Kind, Report};
+use canary_insight::{Assessment, Culprit, IncidentState, Insight, Kind};
 use canary_sim::{Clock, HostId, Link, World};
 use fastrand::Rng;
 
@@ -24,9 +24,9 @@ enum Outage {
 
 struct Mesh {
     world: World,
-    bots: Vec<(Insight, Option<Report>)>,
+    bots: Vec<(Insight, Option<Assessment>)>,
     /// The incidents of all new events.
-    incidents: Vec<Arc<Incident>>,
+    incidents: Vec<Arc<IncidentState>>,
     log: Vec<String>,
 }
 
@@ -59,21 +59,21 @@ impl Mesh {
         }
     }
 
-    fn is_outage_of(&self, host: HostId, incident: &Incident) -> bool {
+    fn is_outage_of(&self, host: HostId, incident: &IncidentState) -> bool {
         incident.culprit == Culprit::Node(self.world.name(host).clone())
             && incident.kind != Kind::NodeLossy
     }
 
     /// Lets at most these seconds pass. Returns whether the reports of all bots were `done`.
-    fn until(&mut self, seconds: u64, done: impl Fn(&Report) -> bool) -> bool {
+    fn until(&mut self, seconds: u64, done: impl Fn(&Assessment) -> bool) -> bool {
         (0..seconds).any(|_| {
             self.world.run(Duration::from_secs(1));
             let mut are_done = true;
             for id in self.world.running().filter(|id| self.world.runs_freely(*id)) {
                 let (insight, before) = &mut self.bots[id.0];
-                let report = insight.observe(&self.world.snapshot(id).unwrap());
+                let report = insight.assess(&self.world.snapshot(id).unwrap());
                 for event in &report.events[before.as_ref().map_or(0, |of| of.events.len())..] {
-                    let (at, summary) = (self.world.elapsed(), &event.incident.summary);
+                    let (at, summary) = (self.world.elapsed(), &event.incident.text.summary);
                     self.log.push(format!("{at:?}   {id:?} {:?}: {summary}", event.change));
                     self.incidents.push(Arc::clone(&event.incident));
                 }
@@ -103,7 +103,7 @@ fn play(seed: u64) -> Result<(), String> {
             .into_iter()
             .find(|incident| !mesh.is_outage_of(victim, incident) || incident.since < earliest);
         if !is_named || !is_closed || wrong.is_some() {
-            let (wrong, log) = (wrong.map(|wrong| wrong.summary.clone()), mesh.log.join("\n"));
+            let (wrong, log) = (wrong.map(|wrong| wrong.text.summary.clone()), mesh.log.join("\n"));
             return Err(format!(
                 "seed {seed}, {outage:?}: named {is_named}, closed {is_closed}, {wrong:?}\n{log}"
             ));
@@ -137,7 +137,11 @@ fn an_outage_that_is_almost_long_enough_for_an_incident_is_no_loss() {
         }
         let wrong =
             mesh.incidents.iter().find(|incident| !mesh.is_outage_of(HostId(2), incident))?;
-        Some(format!("seed {seed}, single {outage:?}: {}\n{}", wrong.summary, mesh.log.join("\n")))
+        Some(format!(
+            "seed {seed}, single {outage:?}: {}\n{}",
+            wrong.text.summary,
+            mesh.log.join("\n")
+        ))
     };
     let failed: Vec<_> = seeds().chain(RARE).filter_map(play).collect();
     assert!(failed.is_empty(), "{}", failed.join("\n\n"));

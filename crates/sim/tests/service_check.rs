@@ -89,12 +89,12 @@ impl Mesh {
             self.world.run(Duration::from_secs(1));
             let snapshot = self.world.snapshot(HostId(0)).unwrap();
             self.records.extend(self.recorder.observe(&snapshot));
-            let report = self.insight.observe(&snapshot);
+            let report = self.insight.assess(&snapshot);
             self.open = report.open.len();
             for incident in &report.open {
                 let is_of_service = matches!(incident.culprit, Culprit::Target(_));
                 self.was_critical |= is_of_service && incident.severity == Severity::Critical;
-                self.summaries.insert(incident.id, incident.summary.clone());
+                self.summaries.insert(incident.id, incident.text.summary.clone());
             }
         }
         start..self.world.wall()

@@ -10,7 +10,9 @@ use std::time::Duration;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use canary_core::{InnerTopic, Instance, Now, Reader, Snapshot, Time, Version, Wall, put_varint};
+use canary_core::{
+    Instance, Now, Reader, RowEntry, Snapshot, Time, Topic, Version, Wall, put_varint,
+};
 use canary_insight::clock::{ClockSteps, apart};
 use canary_insight::{Effect, Latest, NotificationRecord, Output, packed};
 
@@ -131,7 +133,7 @@ impl Journal {
         let before = std::mem::take(&mut self.frames);
         for node in snapshot.nodes() {
             let Some(row) = &node.row else { continue };
-            let Some((bytes, age)) = InnerTopic::Messages.read(row, now.time) else { continue };
+            let Some((bytes, age)) = row.entry(Topic::Messages, now.time) else { continue };
             let version = row.frame().version();
             self.frames.insert(node.record.instance, version);
             if before.get(&node.record.instance) != Some(&version) {
@@ -174,7 +176,7 @@ impl Journal {
         if !self.published.replace(numbers) {
             return None;
         }
-        Output::entry(InnerTopic::Messages.entry(bytes), is_urgent)
+        Output::entry(RowEntry::new(Topic::Messages, bytes), is_urgent)
     }
 
     fn file(&mut self, now: Wall) -> Option<Output> {

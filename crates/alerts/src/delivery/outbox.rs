@@ -9,8 +9,8 @@ use canary_core::{NodeName, Now, Reader, Snapshot, Time, Wall, put_varint};
 use canary_insight::clock::{ClockSteps, advanced, wall};
 use canary_insight::setup::DeliveryFailure;
 use canary_insight::{
-    Assessment, Effect, HEADLINE_CHARS_MAX, INCIDENTS_MAX, IncidentState, Latest,
-    NotificationRecord, Output, Severity, blame, packed,
+    Assessment, Culprit, Effect, HEADLINE_CHARS_MAX, INCIDENTS_MAX, IncidentState, Latest,
+    NotificationRecord, Output, Severity, packed,
 };
 
 use super::sender::{Answer, Request, Sender};
@@ -113,7 +113,7 @@ impl Outbox {
         for incident in incidents {
             let mut alert =
                 Alert { version: 0, sent_at: Wall::default(), ..Alert::new(incident.id, now.wall) };
-            if incident.culprit != blame::unknown() {
+            if incident.culprit != Culprit::unknown() {
                 Notification::new(Arc::new(incident), MessageKind::Opened).describe(&mut alert);
                 alert.sent_at = alert.since;
                 // The file has the initial severity, which may have been raised since.

@@ -4,7 +4,9 @@
 
 use std::time::Duration;
 
-use canary_core::{InnerTopic, NodeName, Reader, Row, Snapshot, Time, put_varint, stable_hash};
+use canary_core::{
+    NodeName, Reader, Row, RowEntry, Snapshot, Time, Topic, put_varint, stable_hash,
+};
 use canary_insight::setup::DeliveryFailure;
 use canary_insight::{Assessment, DeliveryEntry, Output};
 
@@ -65,7 +67,7 @@ impl Caller {
 
     /// Returns `None` if the bot has a different URL, or none.
     fn read(name: &NodeName, row: &Row, url: u64, now: Time) -> Option<Self> {
-        let (bytes, age) = InnerTopic::Watchdog.read(row, now)?;
+        let (bytes, age) = row.entry(Topic::Watchdog, now)?;
         let mut reader = Reader(bytes);
         reader.varint().ok().filter(|theirs| *theirs == url)?;
         let has_called = reader.byte().ok()? != 0;
@@ -158,6 +160,6 @@ impl Watchdog {
         bytes.push(self.own.is_some().into());
         let failure = self.own.as_ref().and_then(|call| call.failure);
         put_varint(&mut bytes, failure.map_or(0, DeliveryFailure::code).into());
-        Output::entry(InnerTopic::Watchdog.entry(bytes), true)
+        Output::entry(RowEntry::new(Topic::Watchdog, bytes), true)
     }
 }

@@ -5,7 +5,7 @@ use canary_core::{CheckKind, Now, ServiceCheck, Time, Wall};
 use canary_insight::clock::{advanced, wall};
 use canary_insight::limits::{CHECK_ATTEMPT, CHECKS_MISSING_MAX};
 use canary_insight::service_check::{grown_at, loss_times};
-use canary_insight::{Course, Severity, blame};
+use canary_insight::{Course, Severity};
 
 use super::Inputs;
 
@@ -55,8 +55,7 @@ impl<'a> Causes<'a> {
         let mut causes = Vec::new();
         for incident in &assessment.open {
             // A single dead host doesn't break the other hosts' paths to a service.
-            let is_one_host =
-                blame::is_node_down(incident.kind) && incident.pairs.sources.len() > 1;
+            let is_one_host = incident.kind.is_down() && incident.pairs.sources.len() > 1;
             let is_fault =
                 incident.severity == Severity::Critical && incident.course != Course::Setup;
             if is_fault && !is_one_host {

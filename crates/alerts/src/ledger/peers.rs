@@ -1,6 +1,6 @@
 //! The bots that notify the same receiver: the alerts in their rows, and the order of their turns.
 
-use canary_core::{InnerTopic, NodeName, Now, Reader, Row, SentAlert, Snapshot, Wall, stable_hash};
+use canary_core::{NodeName, Now, Reader, Row, SentAlert, Snapshot, Topic, Wall, stable_hash};
 use canary_insight::{DeliveryEntry, Id, packed};
 
 use super::alert::Alert;
@@ -114,7 +114,7 @@ impl<'a> Peer<'a> {
     fn read(name: &'a NodeName, row: &'a Row, slot: Slot, now: Now) -> Option<Self> {
         let mut legacy_list = row.sent_alerts().filter(|list| list.receiver == slot.group)?.alerts;
         legacy_list.retain(|listed| slot.key(Id(listed.incident)) == Id(listed.incident));
-        let entry = InnerTopic::Alerts.read(row, now.time);
+        let entry = row.entry(Topic::Alerts, now.time);
         let (packed, age) = entry.unwrap_or_default();
         let generation = match entry {
             None => Generation::PerIncident,
@@ -175,7 +175,7 @@ impl<'a> Peers<'a> {
         let nodes = snapshot.nodes().filter(|node| node.expected || node.status.is_present());
         let mut rows = nodes.filter_map(|node| node.row.as_deref());
         rows.all(|row| {
-            let entry = InnerTopic::Alerts.read(row, snapshot.now.time);
+            let entry = row.entry(Topic::Alerts, snapshot.now.time);
             entry.is_some_and(|(bytes, _)| bytes.starts_with(&LISTS_COMPONENTS))
                 || row.sent_alerts().is_none_or(|list| list.receiver != self.slot.group)
         })

@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 
 use canary_core::{NodeName, Reader, ServiceCheck, put_varint, stable_hash};
-use canary_insight::{Culprit, IncidentState, Pairs, Subkind, blame, packed};
+use canary_insight::{Culprit, IncidentState, Pairs, Subkind, packed};
 
 use crate::down::Down;
 use crate::types::component::Component;
@@ -158,7 +158,7 @@ impl Scope {
             // These paths don't match the intended design, but nothing has broken.
             Some(Subkind::ForbiddenConnection | Subkind::NeverWorked) => empty,
             Some(Subkind::CheckFailed) => {
-                let hosts = Sample::of_nodes(blame::nodes(culprit));
+                let hosts = Sample::of_nodes(culprit.nodes());
                 Self { checks: Sample::of_checks(checks), hosts, ..empty }
             }
             _ => Self::of_paths(culprit, pairs, network.clone()),
@@ -313,8 +313,8 @@ impl Scope {
 /// The blamed side of some paths, or else the smaller side, sorted.
 pub(crate) fn near_side<'a>(culprit: &'a Culprit, pairs: &'a Pairs) -> &'a [NodeName] {
     let Pairs { sources, targets, .. } = pairs;
-    if blame::nodes(culprit) == sources || blame::nodes(culprit) == targets {
-        return blame::nodes(culprit);
+    if culprit.nodes() == sources || culprit.nodes() == targets {
+        return culprit.nodes();
     }
     if (sources.len(), sources) < (targets.len(), targets) { sources } else { targets }
 }
@@ -330,7 +330,7 @@ mod tests {
         let [sources, targets] = [one, other].map(|hosts| {
             Vec::from_iter(hosts.map(|host| format!("host-{host:04}").parse().unwrap()))
         });
-        Scope::of_paths(&blame::unknown(), &Pairs { sources, targets, ..Pairs::default() }, None)
+        Scope::of_paths(&Culprit::unknown(), &Pairs { sources, targets, ..Pairs::default() }, None)
     }
 
     #[test]

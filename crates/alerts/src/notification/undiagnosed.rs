@@ -6,7 +6,7 @@ use std::sync::Arc;
 use canary_core::{NodeName, ServiceCheck, Time};
 use canary_insight::service_check::culprit_of;
 use canary_insight::{
-    Confidence, Course, Culprit, Id, IncidentState, Kind, Pairs, Severity, Subkind, blame,
+    Confidence, Course, Culprit, Id, IncidentState, Kind, Pairs, Severity, Subkind,
     check_outage_id, outage_id,
 };
 
@@ -76,7 +76,7 @@ fn of_hosts(hosts: Group<NodeName>, network: Option<&str>, round: &Round<'_>) ->
     let targets = Vec::from_iter(hosts.members);
     let mut sources = side(round.snapshot, &round.assessment.reach.hidden);
     sources.retain(|name| targets.binary_search(name).is_err());
-    let culprit = blame::on_nodes(targets.clone());
+    let culprit = Culprit::from_nodes(targets.clone());
     let mut incident = IncidentState {
         kind: Kind::NodeUnreachable,
         pairs: Pairs { sources, targets, both_ways: true, ..Pairs::default() },

@@ -11,7 +11,7 @@ use canary_insight::harm::Activity;
 use canary_insight::limits::{CHECKS_LISTED, NAMES_LISTED};
 use canary_insight::{
     Confidence, Course, Culprit, FailingService, IncidentState, IncidentText, Kind, ServiceSymptom,
-    Tense, blame, on_network,
+    Tense, on_network,
 };
 
 use crate::types::component::Component;
@@ -65,9 +65,8 @@ impl Fault<'_> {
         } else if kinds.clone().all(|kind| kind == Some(Kind::BotDown)) {
             Some(format!("The bots on {names} {are} down"))
         } else {
-            let is_lost = kinds.all(|kind| {
-                kind.is_some_and(|of| blame::is_node_down(of) || of == Kind::Partition)
-            });
+            let is_lost =
+                kinds.all(|kind| kind.is_some_and(|of| of.is_down() || of == Kind::Partition));
             is_lost.then(|| format!("{names} {are} unreachable{on}"))
         }
     }
@@ -233,7 +232,7 @@ fn is_of_service(check: &ServiceCheck) -> bool {
 
 /// Describes dead hosts that no incident explains.
 pub(crate) fn describe_lost_hosts(incident: &mut IncidentState, now: Wall) {
-    let hosts = blame::nodes(&incident.culprit);
+    let hosts = incident.culprit.nodes();
     let have = inflect(hosts.len(), "has", "have");
     let on = incident.network.as_deref().map(on_network).unwrap_or_default();
     let since = clock(incident.since, now);

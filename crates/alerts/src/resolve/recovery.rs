@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 
 use canary_core::limits::CHECK_INTERVAL;
 use canary_core::{NodeName, Time, Wall, check_path};
+use canary_insight::STARTED_TOGETHER;
 use canary_insight::clock::later;
 use canary_insight::limits::{CHECK_ATTEMPT, RECOVERY_TIME};
-use canary_insight::{STARTED_TOGETHER, blame};
 
 use super::symptoms::Symptoms;
 use crate::down::Failure;
@@ -144,7 +144,7 @@ pub(crate) fn removed_hosts<'a>(alert: &'a Alert, round: &Round<'a>) -> BTreeSet
         }
     }
     // A bot that started after the removal, such as the replacement, only has the alert's record.
-    for name in alert.summary.iter().flat_map(|summary| blame::nodes(&summary.culprit)) {
+    for name in alert.summary.iter().flat_map(|summary| summary.culprit.nodes()) {
         let id = ComponentId::of_host(name, alert.scope.network.as_deref());
         if alert.cover.covers(id) && !round.down.has_worked(id) && *name != round.snapshot.me.name {
             hosts.insert(name);
@@ -175,7 +175,7 @@ pub(crate) fn heavy_loss_at(alert: &Alert, round: &Round<'_>) -> Option<Time> {
     }
     let me = &round.snapshot.me.name;
     let losses = round.snapshot.nodes().filter_map(|node| {
-        let at = canary_core::heavy_loss_at(node.pair.main())?;
+        let at = node.pair.main().heavy_loss_at()?;
         let is_after_outage = round.wall(at) > alert.until;
         (is_after_outage && alert.scope.has_main_path(me, &node.record.name)).then_some(at)
     });

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use canary_core::{CheckKind, NodeName, ServiceCheck, Wall, check_path};
 use canary_insight::limits::RECOVERY_TIME;
 use canary_insight::service_check::culprit_of;
-use canary_insight::{Course, Culprit, IncidentState, Kind, Severity, Subkind, blame};
+use canary_insight::{Course, Culprit, IncidentState, Kind, Severity, Subkind};
 
 use crate::ledger::alert::{Alert, Summary};
 use crate::notification::wording::{add_still_down, describe_earlier_outage, recovery_headline};
@@ -161,7 +161,7 @@ impl<'a> OwnComponents<'a> {
             _ if summary.subkind == Some(Subkind::CheckFailed) => return true,
             _ if summary.kind == Kind::HostCutOff && !self.has_rest => return true,
             Culprit::Groups { from, to, .. } => vec![&from.nodes[..], &to.nodes[..]],
-            culprit => vec![blame::nodes(culprit)],
+            culprit => vec![culprit.nodes()],
         };
         let mut is_own = false;
         for side in sides {

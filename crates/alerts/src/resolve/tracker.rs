@@ -6,7 +6,7 @@ use std::time::Duration;
 use canary_core::{Time, check_path};
 use canary_insight::clock::ClockStep;
 use canary_insight::limits::{CLOSE_AFTER, RECOVERY_TIME, RESUMED_WITHIN};
-use canary_insight::{COUNTING_WINDOW, Course, IncidentState, Kind, Severity, blame};
+use canary_insight::{COUNTING_WINDOW, Course, IncidentState, Kind, Severity};
 
 use super::resolution::Ending;
 use super::symptoms::{Match, Symptoms};
@@ -358,6 +358,5 @@ fn is_of_other_network(alert: &Alert, round: &Round<'_>) -> bool {
 }
 
 fn blames_this_bot(incident: &IncidentState, round: &Round<'_>) -> bool {
-    incident.kind == Kind::HostCutOff
-        && blame::nodes(&incident.culprit).contains(&round.snapshot.me.name)
+    incident.kind == Kind::HostCutOff && incident.culprit.nodes().contains(&round.snapshot.me.name)
 }

@@ -9,7 +9,7 @@ use canary_core::reach::{Need, Role};
 use canary_core::{NodeName, Snapshot, Wall};
 use canary_insight::clock::apart;
 use canary_insight::limits::RECOVERY_TIME;
-use canary_insight::{Course, IncidentState, Pairs, STARTED_TOGETHER, Severity, Subkind, blame};
+use canary_insight::{Course, IncidentState, Pairs, STARTED_TOGETHER, Severity, Subkind};
 
 use super::{Round, is_current};
 use crate::down::{Exception, Failure, Suppression};
@@ -48,7 +48,7 @@ impl Impact {
     pub(crate) fn new(incident: &Arc<IncidentState>, round: &Round<'_>) -> Self {
         let snapshot = round.snapshot;
         let mut incident = Arc::clone(incident);
-        if !snapshot.rules().is_empty() && incident.subkind != Some(Subkind::ForbiddenConnection) {
+        if !snapshot.rules.is_empty() && incident.subkind != Some(Subkind::ForbiddenConnection) {
             let pairs = &mut Arc::make_mut(&mut incident).pairs;
             keep_connected(&mut pairs.sources, &pairs.targets, snapshot);
             keep_connected(&mut pairs.targets, &pairs.sources, snapshot);
@@ -173,7 +173,7 @@ fn stands_for(failure: &Failure, incident: &IncidentState, round: &Round<'_>) ->
 fn explained_hosts(incident: &IncidentState, round: &Round<'_>) -> Vec<ComponentId> {
     let mut sides = Vec::new();
     if matches!(incident.subkind, Some(Subkind::NodeRefused | Subkind::CertificateExpired)) {
-        sides.push(blame::nodes(&incident.culprit));
+        sides.push(incident.culprit.nodes());
     }
     let is_outage = incident.severity == Severity::Critical
         && incident.course != Course::Impairment
@@ -199,7 +199,7 @@ fn explained_hosts(incident: &IncidentState, round: &Round<'_>) -> Vec<Component
 
 /// The incident's checks, in the zones of the hosts that it blames.
 fn explained_checks(incident: &IncidentState, round: &Round<'_>) -> Vec<ComponentId> {
-    let blamed = blame::nodes(&incident.culprit).iter();
+    let blamed = incident.culprit.nodes().iter();
     let zones: BTreeSet<_> =
         blamed.map(|host| label_of(host, "zone", round.snapshot).unwrap_or_default()).collect();
     let is_failure = incident.course == Course::Outage || incident.severity == Severity::Critical;
@@ -220,7 +220,7 @@ fn explained_checks(incident: &IncidentState, round: &Round<'_>) -> Vec<Componen
 /// Keeps only the nodes with a required path to or from one of the `others`, unless that leaves none.
 fn keep_connected(nodes: &mut Vec<NodeName>, others: &[NodeName], snapshot: &Snapshot) {
     let roles: BTreeSet<_> = others.iter().filter_map(|other| role(other, snapshot)).collect();
-    let rules = snapshot.rules();
+    let rules = &snapshot.rules;
     let mut connected = nodes.clone();
     connected.retain(|node| {
         let Some(own) = role(node, snapshot) else { return true };
@@ -236,5 +236,5 @@ fn keep_connected(nodes: &mut Vec<NodeName>, others: &[NodeName], snapshot: &Sna
 fn role(node: &NodeName, snapshot: &Snapshot) -> Option<Role> {
     let record =
         if *node == snapshot.me.name { &snapshot.me } else { &snapshot.member(node)?.record };
-    Some(snapshot.rules().role(record))
+    Some(snapshot.rules.role(record))
 }

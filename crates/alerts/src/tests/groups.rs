@@ -2,12 +2,9 @@
 
 use std::ops::Range;
 
-use canary_insight::{Course, IncidentState};
+use canary_insight::Course;
 
 use super::*;
-use crate::holds::turn::Outcome;
-use crate::scheduler::AlertScheduler;
-use crate::types::filter::AlertFilter;
 
 /// One bot with a receiver that groups incidents.
 struct Pager {
@@ -38,7 +35,7 @@ impl Pager {
         let sources = (0..10).filter(|host| !hosts.contains(host)).map(name).collect();
         IncidentState {
             kind: Kind::NodeUnreachable,
-            culprit: blame::on_nodes(targets.clone()),
+            culprit: Culprit::from_nodes(targets.clone()),
             course: Course::Outage,
             severity: Severity::Critical,
             confidence: Confidence::High,
@@ -53,7 +50,7 @@ impl Pager {
         for _ in 0..seconds {
             self.play.seconds += 1;
             let now = self.play.now();
-            let mut assessment = released::to_assessment(&report(now, &[], &[]));
+            let mut assessment = report(now, &[], &[]);
             for incident in incidents {
                 let last_sign = incident.closed.unwrap_or(now.wall);
                 let list =

@@ -50,8 +50,10 @@ fn an_outdated_file_does_not_hide_a_fault_that_begins_after_the_restart() {
     play.restart(0, play.file(0));
     play.pass(30);
     let since = play.now().wall;
-    let new =
-        [Arc::new(Incident { since, ..Incident::clone(&incident(true, Severity::Critical)) })];
+    let new = [Arc::new(IncidentState {
+        since,
+        ..IncidentState::clone(&incident(true, Severity::Critical))
+    })];
     let notifications = [play.next(&new, &[]), play.next(&new, &[])].concat();
     assert_eq!(
         Vec::from_iter(notifications.iter().map(|notification| notification.kind)),

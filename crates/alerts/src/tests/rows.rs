@@ -1,17 +1,14 @@
 //! Tests how a row entry carries an alert's components.
 
-use canary_core::InnerTopic;
 use canary_core::limits::ENTRY_BYTES_MAX;
-use canary_insight::{IncidentState, Output};
+use canary_insight::Output;
 
 use super::*;
 use crate::delivery::outbox::Receiver;
 use crate::ledger::cover::Listing;
 use crate::ledger::peers::read_alerts;
-use crate::notification::Notification;
 use crate::receivers::Alerts;
 use crate::types::component::ComponentId;
-use crate::types::filter::{AlertFilter, ReceiverKind};
 
 const RECEIVERS: u8 = 4;
 
@@ -46,7 +43,7 @@ fn published(alert: &Alert, now: Now) -> Vec<Alert> {
     };
     let frame = Frame::new(1, Roster::new([]).id(), now.wall, &[]).with_entry(entry);
     let row = Row::new(Arc::new(frame), None, Duration::ZERO, now.time);
-    let (bytes, _) = InnerTopic::Alerts.read(&row, now.time).unwrap();
+    let (bytes, _) = row.entry(Topic::Alerts, now.time).unwrap();
     assert!(bytes.len() <= ENTRY_BYTES_MAX);
     (0..RECEIVERS).map(|position| read_alerts(bytes, position, now.wall).remove(0).1).collect()
 }

@@ -1,8 +1,8 @@
 //! Tests silences in a simulated mesh.
 
-use canary_core::{CheckResult, CheckState, HostChecks, ServiceCheck, addresses};
+use canary_core::{CheckResult, CheckState, HostChecks, SentAlerts, ServiceCheck, addresses};
 use canary_insight::Group;
-use canary_insight::silences::{Silence, SilenceMarker, ignored_by, is_passed_on};
+use canary_insight::silences::{Silence, ignored_by, is_passed_on};
 
 use super::*;
 
@@ -104,11 +104,21 @@ fn a_silence_covers_an_incident_only_if_it_explains_all_of_it() {
         ("tcp:db:1", Culprit::Target("tcp:db:12".to_owned()), false),
         ("*", Culprit::Target("seed:8081".to_owned()), true),
     ] {
-        let fault = Incident { culprit, ..Incident::clone(&incident(true, Severity::Critical)) };
+        let fault =
+            IncidentState { culprit, ..IncidentState::clone(&incident(true, Severity::Critical)) };
         let mut report = report(play.now(), &[Arc::new(fault)], &[]);
-        Planned::default().mark(&mut report, &[play.silence(covers, 3600)], &play.snapshot(0));
+        SilenceMarker::default().mark(
+            &mut report,
+            &[play.silence(covers, 3600)],
+            &play.snapshot(0),
+        );
         let expected = is_planned.then_some("new uplink (ann, until 01:02 UTC)");
-        assert_eq!(report.open[0].planned(), expected, "{covers}: {}", report.open[0].culprit);
+        assert_eq!(
+            report.open[0].silence.as_deref(),
+            expected,
+            "{covers}: {}",
+            report.open[0].culprit
+        );
     }
 }
 
@@ -198,7 +208,7 @@ fn an_incident_stays_silenced_after_its_silence_until_its_fault_shows_again() {
                 silences[0].ended = Some((play.now().time, "bob".to_owned()));
             }
             let open = [incident(true, Severity::Critical)];
-            let mut assessment = released::to_assessment(&report(play.now(), &open, &[]));
+            let mut assessment = report(play.now(), &open, &[]);
             let last_sign = Wall::from_unix_millis((begin + state) * 1000);
             Arc::make_mut(&mut assessment.open[0]).last_sign = last_sign;
             marker.mark(&mut assessment, &silences, &play.snapshot(0));
@@ -241,8 +251,7 @@ fn a_silence_of_a_host_covers_its_checks_under_any_name_or_address() {
             let row = Row::new(Arc::new(frame), None, Duration::ZERO, now.time);
             play.bots[usize::from(bot)].row = Some(Arc::new(row));
         }
-        let mut assessment =
-            released::to_assessment(&report(now, &[incident(true, play.severity)], &[]));
+        let mut assessment = report(now, &[incident(true, play.severity)], &[]);
         let fault = Arc::make_mut(&mut assessment.open[0]);
         fault.subkind = Some(Subkind::CheckFailed);
         fault.culprit = Culprit::Target(check.to_string());

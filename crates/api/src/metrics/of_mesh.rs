@@ -83,7 +83,7 @@ pub(super) fn coverage(coverage: &Coverage, out: &mut Exposition) {
 
 /// How far the rules hold. A bot without rules does not have these families.
 pub(super) fn rules(scrape: &Scrape, out: &mut Exposition) {
-    if scrape.snapshot.rules().is_empty() {
+    if scrape.snapshot.rules.is_empty() {
         return;
     }
     let reach = &scrape.report.reach;
@@ -123,7 +123,7 @@ pub(super) fn setup(snapshot: &Snapshot, out: &mut Exposition) {
 /// one series for every open incident.
 pub(super) fn incidents(scrape: &Scrape, out: &mut Exposition) {
     let Scrape { snapshot, report, .. } = scrape;
-    let forbids = snapshot.rules().all().iter().any(|rule| rule.kind() == RuleKind::Never);
+    let forbids = snapshot.rules.all().iter().any(|rule| rule.kind() == RuleKind::Never);
     let kinds = Kind::all().map(|kind| (kind.as_str(), kind.severity()));
     let subkinds = Subkind::KINDS.iter().filter_map(|kind| match kind {
         Subkind::ForbiddenConnection => forbids.then_some((kind.as_str(), Severity::Critical)),

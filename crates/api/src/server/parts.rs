@@ -29,8 +29,7 @@ impl Parts {
         port: Arc<Stats>,
     ) -> Self {
         let Config { guard, content, watchdog, version, port_forward } = config;
-        let Content { metrics, operators, page: has_page, pins, pushes, alerts, history: _ } =
-            content;
+        let Content { metrics, operators, page: has_page, pins, pushes, alerts, .. } = content;
         let requests = Requests::default();
         let api = Arc::new(Api {
             source,

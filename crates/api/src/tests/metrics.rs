@@ -70,7 +70,9 @@ async fn labels_of_a_node_are_shown_though_their_names_are_taken() {
     let labels = labels.map(|(key, value)| (key.to_owned(), value.to_owned()));
     let labels = Labels::new(labels).unwrap();
     let member = duck(&mut mesh);
-    member.record = Arc::new(Record { labels, ..Record::clone(&member.record) });
+    let mut new = Record::clone(&member.record);
+    new.labels = labels;
+    member.record = Arc::new(new);
     let infos = lines(mesh, "canary_mesh_node_info{node=\"duck\",").await;
     assert_eq!(
         infos,
@@ -92,8 +94,12 @@ async fn reporters(count: usize, is_present: fn(usize, usize) -> bool) -> Vec<us
         mesh.targets = (0..count).map(|index| (named(index).target.clone(), index > 40)).collect();
         let status = |other| if is_present(me, other) { Status::Alive } else { Status::Dead };
         let others = (0..count).filter(|other| *other != me);
-        let member =
-            |other| MemberView { record: named(other), status: status(other), ..node.clone() };
+        let member = |other| {
+            let mut member = node.clone();
+            member.record = named(other);
+            member.status = status(other);
+            member
+        };
         mesh.members = others.map(member).collect();
         let metrics = crate::Metrics {
             level: crate::MetricsLevel::Off,
@@ -129,7 +135,7 @@ async fn three_bots_report_each_node_at_the_lowest_level() {
 async fn a_pair_is_measured_no_more_often_than_it_answers() {
     let mut mesh = snapshot(0, REFUSED);
     mesh.pair_interval = Duration::from_millis(200);
-    let took = |connect| Attempt::Ok(Timing { connect, ..Timing::default() });
+    let took = |connect| Attempt::Ok(Timing::new(connect, Duration::ZERO));
     for (millis, interval) in [(10, "0.2"), (500, "0.6")] {
         let attempt = (took(Duration::from_millis(millis)), mesh.now);
         duck(&mut mesh).pair = Arc::new(Pair::measured([attempt]));
@@ -142,13 +148,10 @@ async fn a_pair_is_measured_no_more_often_than_it_answers() {
 fn slow_to_target() -> impl Iterator<Item = Attempt> {
     [0; 20].into_iter().chain([10_000; 2]).map(|transit_micros: u32| {
         let request = Duration::from_micros(1000 + u64::from(transit_micros));
-        Attempt::Ok(Timing {
-            connect: request,
-            first_request: request,
-            request: Some(request),
-            both_ends: Some(BothEnds { transit_micros, ..BothEnds::default() }),
-            ..Timing::default()
-        })
+        let mut timing = Timing::new(request, request);
+        timing.request = Some(request);
+        timing.both_ends = Some(BothEnds { transit_micros, ..BothEnds::default() });
+        Attempt::Ok(timing)
     })
 }
 
@@ -176,12 +179,10 @@ async fn the_reference_of_metrics_is_what_is_served() {
     let api = Api::showing(Content { pushes: vec![push], alerts, ..Content::default() });
     // Labels are read from series. So this bot needs a certificate, a lost packet, a slow pair and
     // an open incident, and it has to answer a request and send metrics.
-    let lossy = Timing {
-        request: Some(Duration::ZERO),
-        kernel: Some(KernelTiming { retransmissions: 1, ..KernelTiming::default() }),
-        both_ends: Some(BothEnds { handshake_retransmissions: 1, ..BothEnds::default() }),
-        ..Timing::default()
-    };
+    let mut lossy = Timing::default();
+    lossy.request = Some(Duration::ZERO);
+    lossy.kernel = Some(KernelTiming { retransmissions: 1, ..KernelTiming::default() });
+    lossy.both_ends = Some(BothEnds { handshake_retransmissions: 1, ..BothEnds::default() });
     for second in 1..120 {
         let mut mesh = snapshot(second, REFUSED);
         let secured = Secured { version: 0x0304, group: 29, expires: 2_000_000_000 };
@@ -190,7 +191,8 @@ async fn the_reference_of_metrics_is_what_is_served() {
         let frame = frame.with_secured(Some(secured)).with_checks(&checks, mesh.now.time);
         let frame = Arc::new(frame);
         let rules = Arc::new(Rules::new(Rule::parse(RuleKind::Reach, "*<->*")).unwrap());
-        let row = Row::new(frame, None, Duration::ZERO, mesh.now.time).with_rules(&rules);
+        let row = Row::new(frame, None, Duration::ZERO, mesh.now.time);
+        mesh.rules = rules;
         mesh.own_row = Some(Arc::new(row));
         let attempts = slow_to_target().chain([Attempt::Ok(lossy)]);
         duck(&mut mesh).pair = Arc::new(Pair::measured(attempts.map(|one| (one, mesh.now))));

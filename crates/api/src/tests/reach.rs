@@ -12,10 +12,8 @@ use super::*;
 fn with_rules(api: Api) -> Api {
     let rules = [(RuleKind::Reach, "zone=east->zone=west"), (RuleKind::Never, "goose->owl")];
     let rules = Rules::new(rules.map(|(kind, text)| Rule::parse(kind, text).unwrap())).unwrap();
-    let (mut mesh, roster) = (snapshot(0, REFUSED), Roster::new([]));
-    let frame = Arc::new(Frame::new(0, roster.id(), mesh.now.wall, &[]));
-    let row = Row::new(frame, Some(roster), Duration::ZERO, mesh.now.time);
-    mesh.own_row = Some(Arc::new(row.with_rules(&Arc::new(rules))));
+    let mut mesh = snapshot(0, REFUSED);
+    mesh.rules = Arc::new(rules);
     api.mesh.show(mesh);
     api
 }

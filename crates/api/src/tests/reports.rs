@@ -282,10 +282,16 @@ fn mesh_of(seconds: u64, nodes: &[(&str, &str)]) -> Snapshot {
     let mut mesh = snapshot(0, REFUSED);
     let node = |(name, zone): &(&str, &str)| {
         let labels = Labels::new([("zone".to_owned(), (*zone).to_owned())]).unwrap();
-        Arc::new(Record { labels, ..Record::clone(&record(name)) })
+        let mut new = Record::clone(&record(name));
+        new.labels = labels;
+        Arc::new(new)
     };
     let alive = mesh.member(&"duck".parse().unwrap()).unwrap().clone();
-    let others = nodes[1..].iter().map(|of| MemberView { record: node(of), ..alive.clone() });
+    let others = nodes[1..].iter().map(|of| {
+        let mut member = alive.clone();
+        member.record = node(of);
+        member
+    });
     (mesh.now.wall, mesh.me, mesh.members) = (ago(seconds), node(&nodes[0]), others.collect());
     mesh
 }

@@ -54,7 +54,7 @@ pub(super) async fn reach(
 
 /// `None` if a node is unknown, or if both are the same.
 fn pair_rules(source: String, target: String, snapshot: &Snapshot) -> Option<PairRules> {
-    let rules = snapshot.rules();
+    let rules = &snapshot.rules;
     let role = |name: &str| Some(rules.role(node(snapshot, &name.parse().ok()?)?));
     let (from, to) = (role(&source)?, role(&target).filter(|_| source != target)?);
     let deciding = rules.deciding(&from, &to);

@@ -2,11 +2,11 @@
 
 use std::fmt::Write as _;
 
+use canary_delivery::alerts::AlertReceiver;
 use canary_delivery::alerts::receiver_label;
 use serde_json::json;
 
 use super::list::List;
-use crate::AlertReceiver;
 use crate::settings::flags::{FLAGS, Flag, Key, ValueKind, with_headings};
 use crate::settings::named_files::counted;
 use crate::settings::sources::{Given, Sources};

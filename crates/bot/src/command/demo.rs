@@ -8,6 +8,7 @@ use std::io::{self, IsTerminal as _, Write};
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
+use canary_core::Labels;
 use canary_core::{NodeName, Target};
 use canary_node::CheckSetting;
 use tokio::signal::unix::{SignalKind, signal};
@@ -19,7 +20,7 @@ use crate::daemon::diagnosis::{Explained, explain};
 use crate::daemon::error::DaemonError;
 use crate::daemon::{api_source, log};
 use crate::render::matrix::Grid;
-use crate::{Bot, Content, Guard, Labels, Live, Seed, Token, Tokens};
+use crate::{Bot, Content, Guard, Live, Seed, Token, Tokens};
 pub(crate) use fault::Fault;
 use fault::Way;
 
@@ -154,8 +155,7 @@ async fn start(
     let zone = if is_north { "north" } else { "south" };
     let labels = Labels::new([("zone".to_owned(), zone.to_owned())])
         .expect("the labels of a demonstration are valid");
-    let mut builder =
-        Bot::builder(name).labels(labels).check_settings(checks.clone(), Live::default());
+    let mut builder = Bot::builder(name).labels(labels).checks(checks.clone(), Live::default());
     if fault.is_some() {
         builder = builder.config(fault::config());
     }

@@ -293,9 +293,7 @@ impl<W: Write> FindingWriter<'_, W> {
             _ if settings.shared.is_some() => (listening, guard.clone()),
             // The certificate is valid for the host to which others connect.
             Mode::Mutual => (Some(own_target(settings)), guard.clone()),
-            Mode::None | Mode::Edge => {
-                (listening, Guard { tokens: guard.tokens.clone(), ..Guard::default() })
-            }
+            _ => (listening, Guard { tokens: guard.tokens.clone(), ..Guard::default() }),
         };
         let Some(target) = target else { return Ok(None) };
         if let Ok(once) = Prober::new(TARGET_TIMEOUT, guard).measure(&target).await {

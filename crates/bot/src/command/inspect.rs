@@ -129,6 +129,6 @@ pub(crate) fn remedy(kind: Failure, detail: Option<FailureDetail>) -> &'static s
              port instead (8081 by default)"
         }
         Failure::Identity => "a different node responds at that address; fix the target",
-        Failure::Local | Failure::Other => "this host is out of file descriptors, ports or memory",
+        _ => "this host is out of file descriptors, ports or memory",
     }
 }

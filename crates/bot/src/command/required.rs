@@ -28,15 +28,14 @@ pub(super) struct Directions {
 
 impl<'a> Required<'a> {
     pub(super) fn of(settings: &'a Settings) -> Self {
-        let me = Record {
-            mesh: settings.config.mesh_name.clone(),
-            name: settings.name.clone(),
-            target: own_target(settings),
-            labels: settings.labels.clone(),
-            // Rules do not look at these.
-            incarnation: Incarnation(0),
-            instance: Instance(0),
-        };
+        let me = Record::new(
+            settings.config.mesh_name.clone(),
+            settings.name.clone(),
+            own_target(settings),
+            settings.labels.clone(),
+            Incarnation(0),
+            Instance(0),
+        );
         Self { rules: &settings.rules, me }
     }
 
@@ -50,12 +49,11 @@ impl<'a> Required<'a> {
 
     /// The same for a node that a running bot lists.
     pub(super) fn with(&self, node: &Node) -> Option<Directions> {
-        Some(self.between(&Record {
-            name: node.name.parse().ok()?,
-            target: node.target.parse().ok()?,
-            labels: Labels::new(node.labels.clone()).ok()?,
-            ..self.me.clone()
-        }))
+        let mut record = self.me.clone();
+        record.name = node.name.parse().ok()?;
+        record.target = node.target.parse().ok()?;
+        record.labels = Labels::new(node.labels.clone()).ok()?;
+        Some(self.between(&record))
     }
 
     fn between(&self, node: &Record) -> Directions {

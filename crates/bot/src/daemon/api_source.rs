@@ -142,6 +142,7 @@ fn history_of(network: &str, main: &HistoryConfig) -> HistoryConfig {
     HistoryConfig {
         directory: main.directory.as_ref().map(|path| path.join(format!("network-{network}"))),
         bytes_max: main.bytes_max / NETWORKS_MAX as u64,
+        ..HistoryConfig::default()
     }
 }
 

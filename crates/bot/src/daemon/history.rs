@@ -181,7 +181,7 @@ impl Archive {
             let (archive, source, wanted) = (Arc::clone(self), source.clone(), wanted.clone());
             let failed = failed.clone();
             asking.spawn(async move { archive.ask(source, is_held, wanted, failed).await });
-            if asking.len() >= ROWS_AT_ONCE && !snapshot.rules().is_empty() {
+            if asking.len() >= ROWS_AT_ONCE && !snapshot.rules.is_empty() {
                 answers.extend(asking.join_next().await);
             }
         }
@@ -397,7 +397,7 @@ fn can_ask(snapshot: &Snapshot, member: &MemberView) -> bool {
 /// The other bots that store the measurements of a node and can be asked, the best first.
 fn copies<'a>(snapshot: &'a Snapshot, name: &NodeName) -> Vec<&'a MemberView> {
     let all = candidates(snapshot);
-    let keepers = keepers(&Candidate::named(name, snapshot), &all, snapshot.rules()).into_iter();
+    let keepers = keepers(&Candidate::named(name, snapshot), &all, &snapshot.rules).into_iter();
     let keepers = keepers.filter_map(|keeper| snapshot.member(keeper));
     let mut keepers: Vec<_> = keepers.filter(|of| can_ask(snapshot, of)).collect();
     if is_gone(snapshot, name) {

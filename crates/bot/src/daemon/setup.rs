@@ -56,8 +56,7 @@ pub(crate) fn follow(
     let reviews = Reviews { wanted: Arc::default(), latest };
     let wanted = Arc::clone(&reviews.wanted);
     let checks = settings.checks_digest();
-    let has_named_checks =
-        settings.checks.iter().any(|of| !matches!(of.check(), Some(Check::Host)));
+    let has_named_checks = settings.checks.iter().any(|of| *of.check() != Check::Host);
     let receivers =
         canary_delivery::alerts::receivers_digest(settings.alerts.as_ref().map(|(all, _)| all));
     let lacks_directory = settings.content.history.directory.is_none();

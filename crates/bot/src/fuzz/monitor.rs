@@ -14,9 +14,9 @@ use canary_alerts::{
     AlertFilter, Answer, Monitor, Notification, Receiver, ReceiverKind, Request, Undelivered,
 };
 use canary_core::{
-    Attempt, Cell, Events, Failure, Frame, Histogram, Incarnation, Instance, Labels, LatencyCode,
-    MemberView, MeshName, Now, Pair, Patch, Record, Refusals, Roster, Row, RowEntry, Snapshot,
-    Standing, State, Status, Time, Timing, Version, Wall, put_varint,
+    Attempt, Cell, Failure, Frame, Incarnation, Instance, Labels, LatencyCode, MemberView,
+    MeshName, Now, Pair, Patch, Record, Roster, Row, RowEntry, Snapshot, State, Status, Time,
+    Timing, Version, Wall, put_varint,
 };
 use canary_insight::setup::DeliveryFailure;
 use canary_insight::silences::Silence;
@@ -247,29 +247,16 @@ impl Network {
         let latest_first = self.own_entries.iter().rev().cloned();
         let own_frame = Arc::new(latest_first.fold(self.frame(0, now), Frame::with_entry));
         let own_row = Row::new(own_frame, Some(Arc::clone(&self.roster)), Duration::ZERO, now.time);
-        Snapshot {
+        let mut snapshot = Snapshot::settled(
+            Arc::clone(&self.me),
+            self.peers.iter().map(|peer| peer.view(now)).collect(),
             now,
-            me: Arc::clone(&self.me),
-            own_row: Some(Arc::new(own_row)),
-            members: self.peers.iter().map(|peer| peer.view(now)).collect(),
-            standing: Standing::Member,
-            isolated: false,
-            targets: Vec::new(),
-            unproven: 0,
-            silent_addresses: Vec::new(),
-            settled: true,
-            unconfirmed: 0,
-            ended: Arc::default(),
-            join_problems: Vec::new(),
-            join_failures: Vec::new(),
-            pair_interval: PAIR_INTERVAL,
-            planned_interval: PAIR_INTERVAL,
-            publish_interval: PUBLISH_INTERVAL,
-            refusals: Refusals::default(),
-            schedule_delay: Histogram::default(),
-            stalled: Duration::ZERO,
-            events: Events::default(),
-        }
+        );
+        snapshot.own_row = Some(Arc::new(own_row));
+        snapshot.pair_interval = PAIR_INTERVAL;
+        snapshot.planned_interval = PAIR_INTERVAL;
+        snapshot.publish_interval = PUBLISH_INTERVAL;
+        snapshot
     }
 
     /// The frame of a source that reaches all nodes that are present.
@@ -290,14 +277,14 @@ impl Network {
 fn record(position: usize) -> Arc<Record> {
     let (name, zone) = NODES[position];
     let number = position as u64 + 1;
-    Arc::new(Record {
-        mesh: MeshName::default(),
-        name: name.parse().expect("the name is a plain word"),
-        target: format!("10.0.0.{number}:8081").parse().expect("it is an address with a port"),
-        labels: Labels::new([("zone".to_owned(), zone.to_owned())]).expect("the label is plain"),
-        incarnation: Incarnation(1),
-        instance: Instance(number),
-    })
+    Arc::new(Record::new(
+        MeshName::default(),
+        name.parse().expect("the name is a plain word"),
+        format!("10.0.0.{number}:8081").parse().expect("it is an address with a port"),
+        Labels::new([("zone".to_owned(), zone.to_owned())]).expect("the label is plain"),
+        Incarnation(1),
+        Instance(number),
+    ))
 }
 
 /// Another bot, whose row has the bytes of the input.
@@ -387,29 +374,21 @@ impl Peer {
     fn view(&self, now: Now) -> MemberView {
         let is_present = self.status.is_present();
         let attempt = if is_present {
-            Attempt::Ok(Timing { connect: ROUND_TRIP, ..Timing::default() })
+            Attempt::Ok(Timing::new(ROUND_TRIP, Duration::ZERO))
         } else {
             Attempt::Failed(Failure::Timeout)
         };
         let evidence_at = if is_present { now.time } else { self.since };
-        MemberView {
-            record: Arc::clone(&self.record),
-            status: self.status,
-            since: self.since,
-            evidence_at,
-            proven: true,
-            known: true,
-            expected: self.status != Status::Left,
-            pair: Arc::new(Pair::measured([(attempt, now)])),
-            interval: PAIR_INTERVAL,
-            takes_part: true,
-            results_valid_for: None,
-            reports_missing: true,
-            row: self.row.clone(),
-            row_holds_at: evidence_at,
-            row_holds: true,
-            row_is_of_before: false,
-            version: self.row.as_ref().map_or(0, |row| row.version()),
-        }
+        let mut member = MemberView::alive(Arc::clone(&self.record), now.time);
+        member.status = self.status;
+        member.since = self.since;
+        member.evidence_at = evidence_at;
+        member.expected = self.status != Status::Left;
+        member.pair = Arc::new(Pair::measured([(attempt, now)]));
+        member.interval = PAIR_INTERVAL;
+        member.row = self.row.clone();
+        member.row_holds_at = evidence_at;
+        member.version = self.row.as_ref().map_or(0, |row| row.version());
+        member
     }
 }

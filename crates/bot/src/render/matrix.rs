@@ -370,7 +370,7 @@ fn row_of(snapshot: &Snapshot, source: &NodeName, targets: &[&NodeName]) -> Vec<
                     set(&member.record.name, answered(timing.total()));
                 }
                 Some((Attempt::Failed(kind), _)) => set(&member.record.name, failed(kind)),
-                None => {}
+                _ => {}
             }
         }
     }

@@ -135,7 +135,7 @@ fn checks_digest(checks: &[CheckSetting]) -> u32 {
 }
 
 fn digested_text(setting: &CheckSetting) -> String {
-    let Some(Check::Http(url)) = setting.check() else { return setting.to_string() };
+    let Check::Http(url) = setting.check() else { return setting.to_string() };
     let options = url.options().filter(|(name, _)| !name.ends_with("-file"));
     format!("{setting} {:?}", BTreeMap::from_iter(options))
 }

@@ -4,7 +4,10 @@ use std::ops::RangeInclusive;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use canary_api::{Metrics, MetricsLevel};
+use canary_delivery::alerts::AlertReceiver;
 use canary_delivery::alerts::watchdog::Watchdog;
+use canary_delivery::push::PushProtocol;
 use canary_net::origin::{Origin, OriginError};
 use canary_net::tls::{Material, Materials, Mode};
 
@@ -13,7 +16,7 @@ use crate::settings::certificate_expiry;
 use crate::settings::flags::Key;
 use crate::settings::sources::Given;
 use crate::settings::tokens::{Purpose, TokenSource};
-use crate::{AlertReceiver, Content, HistoryConfig, Metrics, MetricsLevel, PushProtocol};
+use crate::{Content, HistoryConfig};
 use canary_core::NodeName;
 
 /// The usual size of a history on disk: weeks of 200 hosts.
@@ -75,7 +78,11 @@ impl Parser<'_> {
             Some(_) => Err("the minimum is 1MB"),
             None => Err("use a size such as 500MB or 2GiB"),
         });
-        HistoryConfig { directory, bytes_max: bytes_max.unwrap_or(usual) }
+        HistoryConfig {
+            directory,
+            bytes_max: bytes_max.unwrap_or(usual),
+            ..HistoryConfig::default()
+        }
     }
 
     /// The receivers of metrics.

@@ -214,7 +214,7 @@ impl Secrets {
         let what = "CAs for metrics and alert receivers";
         let trusted = secrets.add_set(what, &settings.push_trust, Materials::load)?;
         let checks_trust =
-            match settings.checks.iter().filter_map(CheckSetting::check).any(Check::is_secure) {
+            match settings.checks.iter().map(CheckSetting::check).any(Check::is_secure) {
                 true => &settings.push_trust,
                 false => &Materials::default(),
             };

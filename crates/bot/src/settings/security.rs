@@ -287,7 +287,7 @@ impl Parser<'_> {
                 say("with --tls edge, the bot listens in plain text and presents no certificate; \
                     remove the certificate or use --tls mutual");
             }
-            (Some(Mode::Mutual), ..) => {
+            (Some(_), ..) => {
                 let needed = [
                     (authority, "--ca-cert-path"),
                     (certificate.is_some(), "--server-cert-path"),
@@ -307,8 +307,15 @@ impl Parser<'_> {
             say("--client-auth only applies with --tls mutual, where the mesh port asks for \
                 client certificates; remove it, or add a CA, a certificate and a key");
         }
-        let materials =
-            Materials { mode, client_auth, ca, certificate, key, host: join.map(Join::host) };
+        let materials = Materials {
+            mode,
+            client_auth,
+            ca,
+            certificate,
+            key,
+            host: join.map(Join::host),
+            ..Materials::default()
+        };
         if self.problems.len() == before {
             match certificate_loader(is_shared)(&materials) {
                 Ok(set) => self.warnings.extend(certificate_expiry::warnings(&set)),

@@ -10,25 +10,17 @@ use crate::reach::shape::Shape;
 use crate::row::addresses;
 use crate::util::time::Now;
 
-static NO_RULES: Rules = Rules::NONE;
-
 impl Snapshot {
-    /// The rules of this bot.
-    #[doc(hidden)]
-    pub fn rules(&self) -> &Rules {
-        self.own_row.as_ref().and_then(|row| row.rules()).unwrap_or(&NO_RULES)
-    }
-
     /// Whether this bot must reach a node. It connects to no other node.
     #[doc(hidden)]
     pub fn dials(&self, node: &Record) -> bool {
-        self.rules().requires(&self.me, node)
+        self.rules.requires(&self.me, node)
     }
 
     /// Returns a test for nodes that so many others dial that they must be spared.
     #[doc(hidden)]
     pub fn crowded(&self) -> impl Fn(&Record) -> bool {
-        let rules = self.rules();
+        let rules = &self.rules;
         let others = self.present().map(|member| &member.record);
         let roles: Vec<_> = others.chain([&self.me]).map(|node| rules.role(node)).collect();
         let shape = Shape::new(rules, roles.iter());

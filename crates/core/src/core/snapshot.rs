@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::Core;
-use crate::context::Context;
+use crate::config::Config;
 use crate::context::counters::{Events, Refusals};
 use crate::context::liveness::Status;
 use crate::context::member::Member;
@@ -15,9 +15,9 @@ use crate::limits::ENDS_STORED_MAX;
 use crate::membership::member_list::{ExpectedNode, MemberList};
 use crate::membership::{JoinFailure, SilentAddress, Standing};
 use crate::pair::Pair;
-use crate::row::roster::Roster;
+use crate::reach::Rules;
 use crate::row::section::pending_joins::PendingJoin;
-use crate::row::{Frame, Row, Version};
+use crate::row::{Row, Version};
 use crate::util::hash::all_runs;
 use crate::util::histogram::Histogram;
 use crate::util::time::{Now, Time};
@@ -28,6 +28,7 @@ const MEASURES_WITHIN: Duration = Duration::from_secs(30);
 /// The state of a bot at one instant. Rows and pairs are shared, so a snapshot costs a few pointers
 /// for each member, and never a copy of the matrix.
 #[derive(Clone, Debug)]
+#[non_exhaustive]
 pub struct Snapshot {
     /// When the snapshot was made.
     pub now: Now,
@@ -35,6 +36,8 @@ pub struct Snapshot {
     pub me: Arc<Record>,
     /// The row that this bot published, as others see it.
     pub own_row: Option<Arc<Row>>,
+    /// The reachability rules of this bot.
+    pub rules: Arc<Rules>,
     /// All other members, sorted by name. [`Snapshot::nodes`] leaves out those that never answered.
     pub members: Vec<MemberView>,
     /// Whether this bot holds its own name.
@@ -79,6 +82,7 @@ pub struct Snapshot {
 
 /// One other node.
 #[derive(Clone, Debug)]
+#[non_exhaustive]
 pub struct MemberView {
     /// The node's description of itself.
     pub record: Arc<Record>,
@@ -125,6 +129,30 @@ pub struct MemberView {
 }
 
 impl MemberView {
+    /// A live member that has no results or row yet. Tests build their meshes from it.
+    #[doc(hidden)]
+    pub fn alive(record: Arc<Record>, now: Time) -> Self {
+        Self {
+            record,
+            status: Status::Alive,
+            since: now,
+            evidence_at: now,
+            proven: true,
+            known: true,
+            expected: true,
+            pair: Arc::default(),
+            interval: Config::default().probe_interval,
+            takes_part: true,
+            results_valid_for: None,
+            reports_missing: true,
+            row: None,
+            row_holds_at: now,
+            row_holds: true,
+            row_is_of_before: false,
+            version: 0,
+        }
+    }
+
     /// Whether lists show the node: it is known, and alive or suspected.
     pub fn is_listed(&self) -> bool {
         self.known && self.status.is_present()
@@ -132,6 +160,36 @@ impl MemberView {
 }
 
 impl Snapshot {
+    /// A settled bot with these members and the default intervals. Tests build their meshes from it.
+    #[doc(hidden)]
+    pub fn settled(me: Arc<Record>, members: Vec<MemberView>, now: Now) -> Self {
+        let Config { probe_interval, publish_interval, .. } = Config::default();
+        Self {
+            now,
+            me,
+            own_row: None,
+            rules: Arc::default(),
+            members,
+            standing: Standing::Member,
+            isolated: false,
+            targets: Vec::new(),
+            unproven: 0,
+            silent_addresses: Vec::new(),
+            settled: true,
+            unconfirmed: 0,
+            ended: Arc::default(),
+            join_problems: Vec::new(),
+            join_failures: Vec::new(),
+            pair_interval: probe_interval,
+            planned_interval: probe_interval,
+            publish_interval,
+            refusals: Refusals::default(),
+            schedule_delay: Histogram::default(),
+            stalled: Duration::ZERO,
+            events: Events::default(),
+        }
+    }
+
     /// The node called `name`.
     pub fn member(&self, name: &NodeName) -> Option<&MemberView> {
         let index = self.members.binary_search_by(|member| member.record.name.cmp(name)).ok()?;
@@ -288,7 +346,8 @@ impl Core {
         Snapshot {
             now,
             me: Arc::clone(cx.record()),
-            own_row: self.gossip.rows.row(ME).cloned().or_else(|| empty_row(cx)),
+            own_row: self.gossip.rows.row(ME).cloned(),
+            rules: Arc::clone(cx.members.rules()),
             members,
             standing: membership.standing().clone(),
             isolated: cx.local_health.is_isolated(),
@@ -309,14 +368,6 @@ impl Core {
             events: cx.journal.events().clone(),
         }
     }
-}
-
-/// The own row of a bot with rules that has published none. Readers get the rules from it.
-fn empty_row(cx: &Context) -> Option<Arc<Row>> {
-    let rules = Some(cx.members.rules()).filter(|rules| !rules.is_empty())?;
-    let roster = Roster::new([]);
-    let frame = Arc::new(Frame::new(0, roster.id(), cx.now.wall, &[]));
-    Some(Arc::new(Row::new(frame, Some(roster), Duration::ZERO, cx.now.time).with_rules(rules)))
 }
 
 /// Whether a row was still correct about the state of every pair at the highest heartbeat of its

@@ -1,4 +1,4 @@
-//! The exact measurements of one pair by one kind of probe.
+//! The exact measurements of one pair.
 
 use std::fmt;
 use std::time::Duration;
@@ -11,6 +11,7 @@ use crate::util::time::{Moment, Time, Wall};
 
 /// The times that the prober measured for each phase of a probe.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
 pub struct Timing {
     /// Resolving the host name of the target. Zero if the target is an address.
     pub resolve: Duration,
@@ -57,6 +58,12 @@ pub struct BothEnds {
 }
 
 impl Timing {
+    /// The timing of a probe without a DNS lookup or TLS.
+    #[doc(hidden)]
+    pub fn new(connect: Duration, first_request: Duration) -> Self {
+        Self { connect, first_request, ..Self::default() }
+    }
+
     /// Connect, TLS and first request.
     pub fn total(&self) -> Duration {
         self.connect + self.tls.unwrap_or_default() + self.first_request
@@ -70,11 +77,30 @@ impl Timing {
 
 /// How the latest attempt ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
 pub enum Attempt {
     /// It was answered. The timing shows how long it took.
     Ok(Timing),
     /// It failed.
     Failed(Failure),
+}
+
+impl Attempt {
+    /// How long it took, if it was answered.
+    pub fn timing(self) -> Option<Timing> {
+        match self {
+            Self::Ok(timing) => Some(timing),
+            Self::Failed(_) => None,
+        }
+    }
+
+    /// Why it failed, if it did.
+    pub fn failure(self) -> Option<Failure> {
+        match self {
+            Self::Ok(_) => None,
+            Self::Failed(failure) => Some(failure),
+        }
+    }
 }
 
 /// How the latest attempt of a pair ended, without the measured times.
@@ -114,7 +140,7 @@ impl fmt::Debug for DatedAttempt {
     }
 }
 
-/// The attempts of one kind to reach one node.
+/// The attempts to reach one node.
 #[derive(Clone, Debug, Default)]
 pub struct Series {
     /// The latest attempt. `None` before the first one.
@@ -154,15 +180,13 @@ pub struct Series {
     pub retransmissions: u64,
 }
 
-/// When the latest attempt began, if it has lost a packet, as half of the last eight have.
-///
-/// A method of [`Series`] would become part of the library of `canary_bot`.
-pub fn heavy_loss_at(series: &Series) -> Option<Time> {
-    let is_heavy = series.stalls & 1 == 1 && series.stalls.count_ones() >= u8::BITS / 2;
-    series.answered_latest().filter(|_| is_heavy)
-}
-
 impl Series {
+    /// When the latest attempt began, if it has lost a packet, as half of the last eight have.
+    pub fn heavy_loss_at(&self) -> Option<Time> {
+        let is_heavy = self.stalls & 1 == 1 && self.stalls.count_ones() >= u8::BITS / 2;
+        self.answered_latest().filter(|_| is_heavy)
+    }
+
     /// The latest attempt, with the wall-clock time it began.
     pub fn latest(&self) -> Option<(Attempt, Wall)> {
         self.latest.map(|latest| (latest.attempt, latest.wall))

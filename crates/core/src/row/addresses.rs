@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 
 use super::Row;
-use super::entries::{InnerTopic, RowEntry, Topic};
+use super::entries::{RowEntry, Topic};
 use super::notes::CheckNote;
 use crate::row::service_check::ServiceCheck;
 use crate::util::time::Time;
@@ -28,12 +28,12 @@ pub fn of_host(row: &Row) -> Vec<IpAddr> {
 
 /// The entry with the address of the NAT of this host.
 pub fn nat_entry(address: IpAddr) -> Option<RowEntry> {
-    InnerTopic::Nat.entry(address.to_string().into_bytes())
+    RowEntry::new(Topic::Nat, address.to_string().into_bytes())
 }
 
 /// The address of the NAT of the source of a row. `None` if no peer has seen one.
 pub(crate) fn of_nat(row: &Row) -> Option<IpAddr> {
-    let (packed, _) = InnerTopic::Nat.read(row, Time::ZERO)?;
+    let (packed, _) = row.entry(Topic::Nat, Time::ZERO)?;
     std::str::from_utf8(packed).ok()?.parse().ok()
 }
 

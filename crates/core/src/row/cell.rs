@@ -9,6 +9,7 @@ use crate::row::latency_code::{JitterCode, LatencyCode};
 /// This enum gets no new variants, because programs that embed the bot match it exhaustively. For a
 /// new kind of failure, use the closest variant and add a [`FailureDetail`](crate::FailureDetail).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[non_exhaustive]
 pub enum Failure {
     /// The name could not be resolved.
     Dns,

@@ -9,11 +9,10 @@ use crate::row::cell::{Reader, put_varint};
 use crate::row::section::kind;
 use crate::util::time::Time;
 
-/// The subject of an entry. A row has at most one entry of each.
-#[doc(hidden)]
+/// The subject of an entry. A row has at most one entry of each. The order determines the numbers on
+/// the wire, so add new topics at the end.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[repr(u32)]
-#[non_exhaustive]
 pub enum Topic {
     /// Planned maintenance.
     Silences = kind::TOPICS,
@@ -41,14 +40,8 @@ pub enum Topic {
     Networks,
     /// The source takes part in a large mesh that may be calm. The core reads this entry itself.
     Calm,
-}
-
-/// Further subjects of entries. The library exports [`Topic`], so new ones are added here.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[repr(u32)]
-pub enum InnerTopic {
     /// The record of the alerts that people were told.
-    Alerts = Topic::Calm as u32 + 1,
+    Alerts,
     /// The open incidents that the source has found.
     Incidents,
     /// The usual loss of the paths on which the source sends beats.
@@ -63,24 +56,11 @@ pub enum InnerTopic {
     Messages,
     /// The latest call of the source to the URL of the watchdog.
     Watchdog,
-    /// The rest of [`Self::CheckPaths`], which released bots do not read.
+    /// The rest of [`Self::CheckPaths`].
     CheckDetails,
 }
 
-impl InnerTopic {
-    /// See [`RowEntry::new`].
-    pub fn entry(self, packed: Vec<u8>) -> Option<RowEntry> {
-        RowEntry::of_kind(self as u32, packed)
-    }
-
-    /// See [`Row::entry`].
-    pub fn read(self, row: &Row, now: Time) -> Option<(&[u8], Duration)> {
-        row.entry_of_kind(self as u32, now)
-    }
-}
-
 /// The packed data of one topic.
-#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RowEntry {
     kind: u32,
@@ -90,10 +70,7 @@ pub struct RowEntry {
 impl RowEntry {
     /// `None` if the data is longer than [`ENTRY_BYTES_MAX`]. Empty data removes the topic.
     pub fn new(topic: Topic, packed: Vec<u8>) -> Option<Self> {
-        Self::of_kind(topic as u32, packed)
-    }
-
-    fn of_kind(kind: u32, packed: Vec<u8>) -> Option<Self> {
+        let kind = topic as u32;
         (packed.len() <= ENTRY_BYTES_MAX).then(|| Self { kind, packed: packed.into() })
     }
 }
@@ -142,7 +119,6 @@ impl Frame {
     }
 
     /// Adds an entry that was given just now.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_entry(self, entry: RowEntry) -> Self {
         let mut entries = Entries::default();
@@ -162,14 +138,20 @@ impl Row {
 
     /// The data of a topic, and how long before `now` its source gave it. This age does not depend
     /// on wall clocks.
-    #[doc(hidden)]
     pub fn entry(&self, topic: Topic, now: Time) -> Option<(&[u8], Duration)> {
-        self.entry_of_kind(topic as u32, now)
-    }
-
-    fn entry_of_kind(&self, kind: u32, now: Time) -> Option<(&[u8], Duration)> {
-        let mut reader = Reader(self.frame.carried.get(kind)?);
+        let mut reader = Reader(self.frame.carried.get(topic as u32)?);
         let age = Duration::from_millis(reader.varint().ok()?);
         (reader.0.len() <= ENTRY_BYTES_MAX).then(|| (reader.0, age + self.frame_age(now)))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn topics_keep_their_numbers_on_the_wire() {
+        let topics = [Topic::Silences, Topic::Calm, Topic::Alerts, Topic::CheckDetails];
+        assert_eq!(topics.map(|topic| topic as u32), [512, 524, 525, 533]);
     }
 }

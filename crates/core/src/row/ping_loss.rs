@@ -3,7 +3,7 @@
 use super::Row;
 use super::cell::{Reader, put_varint};
 use super::check_path::round_trips;
-use super::entries::{InnerTopic, RowEntry, Topic};
+use super::entries::{RowEntry, Topic};
 use crate::limits::SERVICE_CHECKS_MAX;
 use crate::row::service_check::{CheckId, CheckKind, ServiceCheck};
 use crate::util::time::Time;
@@ -58,7 +58,7 @@ pub(crate) fn losses(row: &Row) -> impl Iterator<Item = (CheckId, PingLoss)> {
 
 /// The share of its requests that the source of a row has lost. `None` if it does not count them.
 pub fn ratio(row: &Row, check: &ServiceCheck) -> Option<f64> {
-    let has_paths = InnerTopic::CheckPaths.read(row, Time::ZERO).is_some();
+    let has_paths = row.entry(Topic::CheckPaths, Time::ZERO).is_some();
     if check.kind() != CheckKind::Ping && !(has_paths && round_trips(check) > 0) {
         return None;
     }

@@ -5,11 +5,11 @@ use std::time::Duration;
 
 use super::{HOUR, events, listed, next_run, silent_for};
 use crate::support::{
-    Mock, admit, answer_timed, at, core, deliver, drain, fails, peer_of, record, run, well,
+    Mock, admit, answer_timed, at, core, deliver, drain, edited, fails, peer_of, record, run, well,
 };
 use canary_core::{
     Config, Core, EventKind, Exchange, ExpectedNode, Failure, JoinAnswer, LatencyCode, MemberList,
-    Output, Record, Request, Response, Status, Timing,
+    Output, Record, Request, Response, Status,
 };
 
 fn stored(node: &Arc<Record>, silence: Duration) -> ExpectedNode {
@@ -81,8 +81,8 @@ fn a_stored_node_that_a_peer_mentions_is_missing_unless_it_ran_since_the_restart
 #[test]
 fn stored_nodes_that_do_not_belong_to_the_mesh_any_more_are_not_missing() {
     let goose = record("goose");
-    let other_mesh = Record { mesh: "staging".parse().unwrap(), ..(*goose).clone() };
-    let own_name = Record { name: "me".parse().unwrap(), ..(*goose).clone() };
+    let other_mesh = edited(&goose, |new| new.mesh = "staging".parse().unwrap());
+    let own_name = edited(&goose, |new| new.name = "me".parse().unwrap());
     let in_a_minute = Duration::from_secs(60);
     for (what, node, silence) in [
         ("the list is of another mesh", Arc::new(other_mesh), in_a_minute),
@@ -165,7 +165,7 @@ fn a_renamed_host_replaces_the_stored_one_and_a_host_that_moved_there_does_not()
     let (owl, goose) = (record("owl"), record("goose"));
     for (name, status) in [("swan", Status::Left), ("owl", Status::Dead)] {
         let mut core = restarted(&[&owl, &goose], Duration::from_secs(60));
-        let heir = Record { target: goose.target.clone(), ..(*next_run(&record(name))).clone() };
+        let heir = edited(&next_run(&record(name)), |new| new.target = goose.target.clone());
         let heir = Arc::new(heir);
         admit(&mut core, &heir, at(10));
         run(&mut core, 20, 16_000, |output, _| match peer_of(output) {
@@ -188,7 +188,7 @@ fn a_path_that_is_slow_after_a_restart_is_slower_than_usual() {
     let first_request = Duration::from_millis(80);
     run(&mut core, 20, 40_000, |output, _| match output {
         Output::Probe { peer, .. } => {
-            Mock::Probe(answer_timed(peer, |timing| Timing { first_request, ..timing })).after(80)
+            Mock::Probe(answer_timed(peer, |timing| timing.first_request = first_request)).after(80)
         }
         output => well(output),
     });

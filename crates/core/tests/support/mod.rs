@@ -21,14 +21,21 @@ pub fn at(millis: u64) -> Now {
 }
 
 pub fn record(name: &str) -> Arc<Record> {
-    Arc::new(Record {
-        mesh: canary_core::MeshName::default(),
-        name: name.parse().unwrap(),
-        target: Target::new(name, 8081).unwrap(),
-        labels: Labels::default(),
-        incarnation: Incarnation(1),
-        instance: Instance(name.bytes().fold(7, |sum, byte| sum * 31 + u64::from(byte))),
-    })
+    Arc::new(Record::new(
+        canary_core::MeshName::default(),
+        name.parse().unwrap(),
+        Target::new(name, 8081).unwrap(),
+        Labels::default(),
+        Incarnation(1),
+        Instance(name.bytes().fold(7, |sum, byte| sum * 31 + u64::from(byte))),
+    ))
+}
+
+/// A copy of a record, with a change.
+pub fn edited(record: &Record, edit: impl FnOnce(&mut Record)) -> Record {
+    let mut new = record.clone();
+    edit(&mut new);
+    new
 }
 
 /// The core of the bot with this name.
@@ -70,15 +77,16 @@ pub fn admit(core: &mut Core, joiner: &Arc<Record>, now: Now) {
 
 /// The result of a probe that is answered immediately.
 pub fn answer_of(peer: &Record) -> ProbeReport {
-    answer_timed(peer, |timing| timing)
+    answer_timed(peer, |_| {})
 }
 
 /// The result of a probe that is answered. `change` gets the timing of an immediate answer.
-pub fn answer_timed(peer: &Record, change: impl FnOnce(Timing) -> Timing) -> ProbeReport {
+pub fn answer_timed(peer: &Record, change: impl FnOnce(&mut Timing)) -> ProbeReport {
     let (name, incarnation, instance) = (peer.name.clone(), peer.incarnation, peer.instance);
     let millisecond = Duration::from_millis(1);
-    let timing = Timing { connect: millisecond, first_request: millisecond, ..Timing::default() };
-    ProbeReport::Answered { timing: change(timing), name, incarnation, instance }
+    let mut timing = Timing::new(millisecond, millisecond);
+    change(&mut timing);
+    ProbeReport::Answered { timing, name, incarnation, instance }
 }
 
 /// Passes an exchange from `peer` to the core, and returns the answer of the core.

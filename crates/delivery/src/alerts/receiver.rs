@@ -302,7 +302,7 @@ pub fn receiver_settings(receivers: Option<&AlertReceiver>) -> Vec<Receiver> {
 }
 
 /// A digest of all receivers, with the options that decide which messages they get. It is 0 only
-/// without receivers. It is no method, because the library exports those of [`AlertReceiver`].
+/// without receivers.
 pub fn receivers_digest(receivers: Option<&AlertReceiver>) -> u32 {
     let Some(receivers) = receivers else { return 0 };
     let text = |receiver: &AlertReceiver| {

@@ -73,7 +73,7 @@ impl Copies {
         if candidates == self.candidates && nodes == self.nodes {
             return;
         }
-        let rules = snapshot.rules();
+        let rules = &snapshot.rules;
         let me = Candidate::new(&snapshot.me, rules);
         let mut former = std::mem::take(&mut self.by_source);
         for MemberView { record, status, .. } in others(snapshot) {

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use canary_core::{
-    Attempt, Failure, FailureDetail, LatencyCode, MemberView, NodeName, Pair, Snapshot, Time, Wall,
+    Failure, FailureDetail, LatencyCode, MemberView, NodeName, Pair, Snapshot, Time, Wall,
 };
 
 use super::track::{Clock, Pace, ProbeResult, Tracks, read_baselines, to_row};
@@ -96,10 +96,8 @@ impl OwnPairs {
 
 fn latest_result(pair: &Pair, clock: Clock) -> Option<ProbeResult> {
     let (attempt, wall) = pair.latest()?;
-    let (failure, latency) = match attempt {
-        Attempt::Ok(timing) => (None, Some(LatencyCode::encode(timing.total()))),
-        Attempt::Failed(failure) => (Some(failure), None),
-    };
+    let failure = attempt.failure();
+    let latency = attempt.timing().map(|timing| LatencyCode::encode(timing.total()));
     let is_accepted = pair.note() == Some(FailureDetail::Accepted);
     let at = clock.now.time.back(clock.now.wall.since(wall));
     Some(ProbeResult { failure, is_accepted, latency, at })

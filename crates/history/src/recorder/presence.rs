@@ -12,7 +12,7 @@ pub(super) fn is_silent(member: &MemberView, snapshot: &Snapshot) -> bool {
 /// Whether the contact with a node is broken, even if its row is not old yet.
 pub(super) fn is_interrupted(member: &MemberView, snapshot: &Snapshot) -> bool {
     member.status != Status::Alive
-        || is_silent(member, snapshot) && snapshot.rules().requires(&member.record, &snapshot.me)
+        || is_silent(member, snapshot) && snapshot.rules.requires(&member.record, &snapshot.me)
 }
 
 pub(super) fn has_not_left(member: &MemberView) -> bool {

@@ -97,7 +97,7 @@ pub(crate) fn of_network(name: &str, prefix: &str, main: &Snapshot) -> State {
     } else if hosts.iter().all(|host| host.participant.target.host() == host.node.target.host()) {
         Some(Gap::OnlyMainAddresses)
     } else {
-        gap_in_rules(&hosts, main.rules())
+        gap_in_rules(&hosts, &main.rules)
     };
     gap.map_or(State::Measured, State::NotTested)
 }

@@ -24,7 +24,7 @@ use std::net::Ipv4Addr;
 use std::time::Duration;
 
 use canary_core::limits::SEARCH_HOSTS;
-use canary_core::{InnerTopic, NodeName, Record, SearchCounts, SearchOrder, Snapshot, Time};
+use canary_core::{NodeName, Record, SearchCounts, SearchOrder, Snapshot, Time, Topic};
 
 pub use self::hosts::choose_hosts;
 pub use self::judge::locate;
@@ -166,7 +166,7 @@ fn entries(snapshot: &Snapshot) -> impl Iterator<Item = (&Record, &[u8])> {
     let current = snapshot.present().filter(|member| !member.row_is_of_before);
     let others = current.map(|member| (&member.record, &member.row));
     others.chain([(&snapshot.me, &snapshot.own_row)]).filter_map(|(record, row)| {
-        let (packed, _) = InnerTopic::Flows.read(row.as_ref()?, snapshot.now.time)?;
+        let (packed, _) = row.as_ref()?.entry(Topic::Flows, snapshot.now.time)?;
         Some((&**record, packed))
     })
 }

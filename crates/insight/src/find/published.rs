@@ -7,7 +7,7 @@
 
 use std::time::Duration;
 
-use canary_core::{InnerTopic, MemberView, NodeName, Now, Reader, Snapshot, Wall, put_varint};
+use canary_core::{MemberView, NodeName, Now, Reader, Snapshot, Topic, Wall, put_varint};
 
 use crate::model::limits::{CLOCK_WRONG, OPEN_MAX};
 use crate::types::clock::apart;
@@ -63,7 +63,7 @@ pub(crate) fn read(snapshot: &Snapshot, now: Now) -> Vec<PublishedIncident<'_>> 
 
 /// `None` if there is no entry, or if it is malformed.
 fn read_entry(member: &MemberView, now: Now) -> Option<Vec<PublishedIncident<'_>>> {
-    let (packed, age) = InnerTopic::Incidents.read(member.row.as_ref()?, now.time)?;
+    let (packed, age) = member.row.as_ref()?.entry(Topic::Incidents, now.time)?;
     let mut reader = Reader(packed);
     let by_writer = Wall::from_unix_millis(reader.varint().ok()?);
     let by_reader = now.wall.back(age);

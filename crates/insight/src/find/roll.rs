@@ -134,7 +134,7 @@ fn record_in(network: &str, member: &MemberView, own: &Snapshot) -> Option<Arc<R
     // Its bot could otherwise direct all others to any name or to their own hosts.
     let address: std::net::IpAddr = target.host().parse().ok()?;
     let Record { name, labels, .. } = Record::clone(&member.record);
-    let record = Record { mesh: own.me.mesh.clone(), name, target, labels, incarnation, instance };
+    let record = Record::new(own.me.mesh.clone(), name, target, labels, incarnation, instance);
     (!address.is_loopback()).then(|| Arc::new(record))
 }
 

@@ -64,7 +64,7 @@ pub(crate) fn locate(finding: &Finding, snapshot: &Snapshot) -> Vec<FaultyRoute>
 
 /// The sources that must reach any of the targets. No others trace them.
 fn dialling(sources: &[NodeName], targets: &[NodeName], snapshot: &Snapshot) -> Vec<NodeName> {
-    let rules = snapshot.rules();
+    let rules = &snapshot.rules;
     let targets: BTreeSet<_> = targets.iter().map(|name| role(name, snapshot)).collect();
     let mut dialling = sources.to_vec();
     dialling.retain(|source| {
@@ -75,7 +75,7 @@ fn dialling(sources: &[NodeName], targets: &[NodeName], snapshot: &Snapshot) -> 
 }
 
 fn role(name: &NodeName, snapshot: &Snapshot) -> Role {
-    snapshot.rules().role(snapshot.member(name).map_or(&snapshot.me, |member| &member.record))
+    snapshot.rules.role(snapshot.member(name).map_or(&snapshot.me, |member| &member.record))
 }
 
 /// The label of the side of a culprit that has exactly these nodes.

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use canary_core::{InnerTopic, Time};
+use canary_core::{RowEntry, Time, Topic};
 
 use crate::find::pulse::usual_loss::UsualLoss;
 use crate::types::output::{Latest, Output};
@@ -40,7 +40,7 @@ impl LossList {
             let packed = self.published.value().clone();
             let text = STANDARD.encode(&packed);
             outputs.push(Output::File { name: USUAL_LOSS_FILE.to_owned(), text });
-            outputs.extend(Output::entry(InnerTopic::UsualLoss.entry(packed), false));
+            outputs.extend(Output::entry(RowEntry::new(Topic::UsualLoss, packed), false));
         }
     }
 }

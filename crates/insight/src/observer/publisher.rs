@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use canary_core::limits::ENTRY_BYTES_MAX;
-use canary_core::{InnerTopic, Now, Snapshot, Time};
+use canary_core::{Now, RowEntry, Snapshot, Time, Topic};
 
 use crate::find::networks::MeasuredNetwork;
 use crate::find::published::{self, PublishedIncident};
@@ -84,7 +84,7 @@ impl Publisher {
             packed.clear();
         }
         let is_urgent = self.urgent.replace(urgent);
-        Output::entry(InnerTopic::Incidents.entry(packed), is_urgent)
+        Output::entry(RowEntry::new(Topic::Incidents, packed), is_urgent)
             .filter(|_| had_entry || self.has_entry)
     }
 

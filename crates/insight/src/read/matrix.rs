@@ -180,9 +180,9 @@ impl Matrix {
             self.renumber(snapshot);
         }
         self.forget_rosters(snapshot);
-        if !has_same_nodes || self.required.rules() != snapshot.rules() {
+        if !has_same_nodes || self.required.rules() != &*snapshot.rules {
             let nodes = self.order.iter().copied().zip(records(snapshot).map(|record| &**record));
-            self.required = Required::new(snapshot.rules(), nodes, self.nodes.len());
+            self.required = Required::new(&snapshot.rules, nodes, self.nodes.len());
         }
         self.read_nodes(snapshot);
         self.find_hidden_nodes();

@@ -16,8 +16,6 @@ use crate::types::incident::{Culprit, Id, IncidentEvent, IncidentState, Kind, Pa
 const AGE_MAX: Duration = Duration::from_secs(180);
 
 /// The problems that one observation found.
-///
-/// The library exports the frozen [`crate::Report`] instead, so this type may change.
 #[derive(Clone, Debug)]
 pub struct Assessment {
     /// When the snapshot was made.

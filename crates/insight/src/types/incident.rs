@@ -20,8 +20,6 @@ pub use self::kind::{Confidence, Kind, SUBKINDS, Severity, Subkind};
 pub use self::part::{Part, RouteLoss};
 
 /// An incident at one time. Code reads its fields, and only people read its `text`.
-///
-/// The library exports the frozen [`crate::Incident`] instead, so this type may change.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct IncidentState {
     /// All bots compute the same id, and it stays the same if the incident comes back.

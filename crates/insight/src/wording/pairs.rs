@@ -116,7 +116,7 @@ pub(super) fn failure(kind: Failure) -> &'static str {
         Failure::Auth => "authentication failed",
         Failure::Identity => "a different node responded",
         Failure::Local => "local error",
-        Failure::Other => "unknown error",
+        _ => "unknown error",
     }
 }
 

@@ -6,7 +6,7 @@ use crate::format::minute;
 use crate::types::incident::IncidentText;
 
 /// Begins the last line of evidence of such an incident.
-pub(crate) const EVIDENCE_SILENCED: &str = "silenced: ";
+const EVIDENCE_SILENCED: &str = "silenced: ";
 
 /// Describes a silence. Its end has no seconds, so that the text does not change.
 pub(crate) fn silence(reason: &str, author: &str, until: Wall, now: Wall) -> String {

@@ -12,7 +12,6 @@ use crate::types::assessment::Assessment;
 use crate::types::facts::cluster::BlindSpot;
 use crate::types::facts::coverage::{Coverage, Sight};
 use crate::types::facts::verdict::{OpenIncidents, RulesHold, Verdict, WhyNoPeer, Worst};
-use crate::types::incident::IncidentState;
 
 impl Assessment {
     /// Writes the verdict, the blind spots in a cluster, and the first problem of the rules. If all
@@ -44,17 +43,6 @@ impl Assessment {
             sight: Sight { ok: 0, unknown: self.sight.unknown + self.sight.ok, ..self.sight },
             coverage: self.coverage.outdated(),
             ..self.clone()
-        }
-    }
-}
-
-/// A verdict that quotes one of several incidents.
-pub(crate) fn worst_of(first: &IncidentState, more: usize) -> String {
-    match more {
-        0 => first.text.summary.clone(),
-        _ => {
-            let are = inflect(more, "is", "are");
-            format!("{} There {are} {}.", first.text.summary, count(more, "more incident"))
         }
     }
 }

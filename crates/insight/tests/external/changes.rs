@@ -1,6 +1,6 @@
 //! Tests faults of a service whose hosts change.
 
-use canary_alerts::AlertPlanner;
+use canary_alerts::{AlertFilter, AlertScheduler};
 use canary_core::Status;
 
 use super::*;
@@ -17,7 +17,7 @@ fn mesh(hosts: usize) -> Outside {
 }
 
 /// The report of each second.
-fn play(outside: &mut Outside, seconds: u64, fails: Fails) -> Vec<Report> {
+fn play(outside: &mut Outside, seconds: u64, fails: Fails) -> Vec<Assessment> {
     let second = |at| outside.watch(1, DB, |host, _| if fails(at, host) { TIMEOUT } else { WORKS });
     (0..seconds).map(second).collect()
 }
@@ -62,11 +62,12 @@ fn a_fault_that_spreads_is_a_new_alert_and_one_that_shrinks_is_none() {
         (|at, host| host < 3 || at < 200, DB),
     ];
     for (fails, expected) in table {
-        let (mut outside, mut planner) = (mesh(9), AlertPlanner::new(1, false));
+        let (mut outside, mut scheduler) =
+            (mesh(9), AlertScheduler::new(1, AlertFilter::AT_ONCE, false));
         let (snapshot, mut sent) = (outside.lab.second(), Vec::new());
         for report in play(&mut outside, 400, fails) {
-            for message in planner.due(&snapshot, &report) {
-                planner.sent(&message, report.now.time);
+            for message in scheduler.due(&snapshot, &report) {
+                scheduler.sent(&message, report.now.time);
                 sent.push(message.incident.culprit.to_string());
             }
         }
@@ -81,7 +82,7 @@ fn a_closed_incident_has_all_its_checks_although_they_recovered_one_by_one() {
     outside.watch(10, &checks, |_, check| if check == DB[0] { TIMEOUT } else { WORKS });
     let closed = outside.watch(30, &checks, |_, _| WORKS).closed;
     let head = "2 checks of db.test (http://db.test/ and tcp:db.test:1) have been timing out";
-    assert!(closed[0].summary.starts_with(head), "{closed:?}");
+    assert!(closed[0].text.summary.starts_with(head), "{closed:?}");
 }
 
 #[test]
@@ -93,7 +94,7 @@ fn a_closed_incident_has_all_its_checks_although_one_failed_at_times_later() {
         outside.watch(10, &checks, |host, check| if fails(host, check) { TIMEOUT } else { WORKS });
     }
     let closed = outside.watch(120, &checks, |_, _| WORKS).closed;
-    assert!(closed.iter().any(|one| one.summary.starts_with("2 checks of")), "{closed:?}");
+    assert!(closed.iter().any(|one| one.text.summary.starts_with("2 checks of")), "{closed:?}");
 }
 
 #[test]

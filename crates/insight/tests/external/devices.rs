@@ -29,7 +29,7 @@ fn devices_that_fail_together_stay_one_incident_while_they_return_one_by_one() {
         let state = |_, text: &str| if checks[..back].contains(&text) { WORKS } else { TIMEOUT };
         let report = outside.watch(200, &checks, state);
         assert_eq!(only(&report).id, id);
-        assert!(!only(&report).summary.contains("10.0.0.51"), "{}", report.verdict);
+        assert!(!only(&report).text.summary.contains("10.0.0.51"), "{}", report.verdict);
     }
 }
 

@@ -7,12 +7,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use canary_core::{
-    Attempt, Attempts, Cell, Delay, Events, Failure, FailureDetail, Flaw, Frame, Histogram,
-    HostChecks, Incarnation, Instance, Labels, LatencyCode, Lost, MemberView, MeshName, NodeName,
-    Now, Pair, PortShare, Record, Refusals, RefusedHost, Release, Roster, Row, Secured, Slower,
-    Snapshot, Standing, State, Status, Target, Time, Timing, Trace, Wall,
+    Attempt, Attempts, Cell, Delay, Failure, FailureDetail, Flaw, Frame, HostChecks, Incarnation,
+    Instance, Labels, LatencyCode, Lost, MemberView, MeshName, NodeName, Now, Pair, PortShare,
+    Record, RefusedHost, Release, Roster, Row, Secured, Slower, Snapshot, State, Status, Target,
+    Time, Timing, Trace, Wall,
 };
-use canary_insight::{Insight, Report};
+use canary_insight::{Assessment, Insight};
 
 /// A mesh of hosts in which some pairs fail.
 pub struct Lab {
@@ -175,14 +175,14 @@ impl Lab {
     }
 
     fn record(&self, index: usize) -> Arc<Record> {
-        Arc::new(Record {
-            mesh: MeshName::default(),
-            name: name(index),
-            target: Target::new(&format!("host-{index}"), 8081).unwrap(),
-            labels: self.labels[index].clone(),
-            incarnation: Incarnation(1),
-            instance: Instance(index as u64 + 1),
-        })
+        Arc::new(Record::new(
+            MeshName::default(),
+            name(index),
+            Target::new(&format!("host-{index}"), 8081).unwrap(),
+            self.labels[index].clone(),
+            Incarnation(1),
+            Instance(index as u64 + 1),
+        ))
     }
 
     fn publish(&mut self, source: usize) {
@@ -350,9 +350,7 @@ impl Lab {
         let attempt = match view.cell.state {
             State::Unknown => return Arc::default(),
             State::Failed(kind) => Attempt::Failed(kind),
-            State::Ok { total, .. } => {
-                Attempt::Ok(Timing { connect: total.decode(), ..Timing::default() })
-            }
+            State::Ok { total, .. } => Attempt::Ok(Timing::new(total.decode(), Duration::ZERO)),
         };
         let time = self.now().time.back(row.age(self.now().time) + view.cell.age());
         Arc::new(Pair::measured([(attempt, Now { time, wall: view.wall })]))
@@ -373,55 +371,38 @@ impl Lab {
         }
         let now = self.now();
         let own_wall = Wall::from_unix_millis(now.wall.unix_millis() + self.ahead[0] * 1000);
-        let view = |index: usize| MemberView {
-            record: self.record(index),
-            status: self.status[index],
-            since: now.time.back(Duration::from_secs(
+        let view = |index: usize| {
+            let mut member = MemberView::alive(self.record(index), now.time);
+            member.status = self.status[index];
+            member.since = now.time.back(Duration::from_secs(
                 self.changed[index].map_or(3600, |second| self.seconds - second),
-            )),
-            evidence_at: now.time,
-            proven: true,
-            known: true,
-            expected: self.status[index] != Status::Left,
-            pair: self.pair(index),
-            interval: Duration::from_secs(3),
-            takes_part: !self.originals.contains(&index),
-            results_valid_for: self
+            ));
+            member.expected = self.status[index] != Status::Left;
+            member.pair = self.pair(index);
+            member.takes_part = !self.originals.contains(&index);
+            member.results_valid_for = self
                 .originals
                 .contains(&index)
-                .then(|| Duration::from_secs(24 * (self.nodes as u64 - 1))),
-            reports_missing: true,
-            row_holds_at: self.row_holds_at(index),
-            row_holds: !self.late.contains(&index) && !self.hasty.contains(&index),
-            row_is_of_before: self.rows[index]
+                .then(|| Duration::from_secs(24 * (self.nodes as u64 - 1)));
+            member.row_holds_at = self.row_holds_at(index);
+            member.row_holds = !self.late.contains(&index) && !self.hasty.contains(&index);
+            member.row_is_of_before = self.rows[index]
                 .as_ref()
-                .is_some_and(|row| self.lost_rows[index] == Some(row.version())),
-            version: self.rows[index].as_ref().map_or(0, |row| row.version()),
-            row: self.rows[index].clone(),
+                .is_some_and(|row| self.lost_rows[index] == Some(row.version()));
+            member.version = self.rows[index].as_ref().map_or(0, |row| row.version());
+            member.row = self.rows[index].clone();
+            member
         };
-        Snapshot {
-            now: Now { wall: own_wall, ..now },
-            me: self.record(0),
-            own_row: self.rows[0].clone(),
-            members: (1..self.nodes).map(view).collect(),
-            standing: Standing::Member,
-            isolated: false,
-            targets: Vec::new(),
-            unproven: 0,
-            silent_addresses: Vec::new(),
-            settled: true,
-            unconfirmed: 0,
-            ended: Arc::default(),
-            join_problems: Vec::new(),
-            join_failures: Vec::new(),
-            pair_interval: Duration::from_secs(self.measured_every),
-            planned_interval: Duration::from_secs(self.measured_every),
-            publish_interval: Duration::from_secs(self.published_every),
-            refusals: Refusals::default(),
-            schedule_delay: Histogram::default(),
-            stalled: Duration::ZERO,
-            events: Events::default(),
-        }
+        let mut snapshot = Snapshot::settled(
+            self.record(0),
+            (1..self.nodes).map(view).collect(),
+            Now { wall: own_wall, ..now },
+        );
+        snapshot.own_row = self.rows[0].clone();
+        snapshot.pair_interval = Duration::from_secs(self.measured_every);
+        snapshot.planned_interval = Duration::from_secs(self.measured_every);
+        snapshot.publish_interval = Duration::from_secs(self.published_every);
+        snapshot
     }
 
     /// Makes a host unreachable and silent.
@@ -435,10 +416,10 @@ impl Lab {
 }
 
 /// Returns the report after this many seconds.
-pub fn watch(lab: &mut Lab, insight: &mut Insight, seconds: usize) -> Report {
-    let mut report = insight.observe(&lab.second());
+pub fn watch(lab: &mut Lab, insight: &mut Insight, seconds: usize) -> Assessment {
+    let mut report = insight.assess(&lab.second());
     for _ in 1..seconds {
-        report = insight.observe(&lab.second());
+        report = insight.assess(&lab.second());
     }
     report
 }

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use canary_core::check_path::StoredBaselines;
 use canary_core::{
     Labels, MemberList, MemberView, NoTrace, NodeName, NotRemoved, Record, Response, Route,
     RowEntry, SearchOrder, SentAlerts, Snapshot,
@@ -30,23 +31,6 @@ pub struct Reader {
     pub(super) describer: Describer,
     pub(super) recaller: Recaller,
     pub(super) is_idle_test_due: Arc<AtomicBool>,
-}
-
-/// Like [`Reader::restore`], for members that this host stored under another name.
-pub fn restore_after_rename(reader: &Reader, members: MemberList) {
-    // If the driver has ended, nothing needs them.
-    let _ = reader.commands.blocking_send(Command::StoredBeforeRename(members));
-}
-
-/// Begins or changes the part of a bot in the search for a lossy link. `None` ends it. Returns false
-/// if the bot is too busy. It is no method, because the library exports all methods of [`Reader`].
-pub fn order_search(reader: &Reader, order: Option<SearchOrder>) -> bool {
-    reader.commands.try_send(Command::Search(order)).is_ok()
-}
-
-/// Gives a bot the baselines of its checks from the previous run, in the same way.
-pub fn resume_baselines(reader: &Reader, stored: canary_core::check_path::StoredBaselines) -> bool {
-    reader.commands.try_send(Command::Baselines(stored)).is_ok()
 }
 
 impl Reader {
@@ -151,6 +135,27 @@ impl Reader {
     pub fn restore(&self, members: MemberList) {
         // If the driver has ended, nothing needs them.
         let _ = self.commands.blocking_send(Command::Stored(members));
+    }
+
+    /// Like [`Self::restore`], for members that this host stored under another name.
+    #[doc(hidden)]
+    pub fn restore_after_rename(&self, members: MemberList) {
+        // If the driver has ended, nothing needs them.
+        let _ = self.commands.blocking_send(Command::StoredBeforeRename(members));
+    }
+
+    /// Passes the baselines of the checks from the previous run. Returns false if the bot is too
+    /// busy.
+    #[doc(hidden)]
+    pub fn resume_baselines(&self, stored: StoredBaselines) -> bool {
+        self.commands.try_send(Command::Baselines(stored)).is_ok()
+    }
+
+    /// Starts or changes this bot's part in the search for a lossy link. `None` ends it. Returns
+    /// false if the bot is too busy.
+    #[doc(hidden)]
+    pub fn order_search(&self, order: Option<SearchOrder>) -> bool {
+        self.commands.try_send(Command::Search(order)).is_ok()
     }
 
     /// Passes the nodes of a further network to its bot, and the labels that the main bot has now.

@@ -82,9 +82,13 @@ impl Builder {
             snapshot.clone(),
         );
         let name = WAY_BACK_NAME.parse().expect("the name is valid");
-        let other = Arc::new(Record { name, ..Record::clone(core.record()) });
+        let mut other = Record::clone(core.record());
+        other.name = name;
+        let other = Arc::new(other);
         let incarnation = Incarnation(WAY_BACK_INCARNATION);
-        let joiner = Arc::new(Record { incarnation, ..Record::clone(core.record()) });
+        let mut joiner = Record::clone(core.record());
+        joiner.incarnation = incarnation;
+        let joiner = Arc::new(joiner);
         let me = watch::channel(Identity { me: Arc::clone(&other), introduction: other }).1;
         let (requests_in, mut requests) = mpsc::channel(1);
         let port = Arc::<canary_net::Stats>::default();

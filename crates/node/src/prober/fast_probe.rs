@@ -94,16 +94,12 @@ pub(super) async fn exchange(
                 transit_micros: peer_view.arrived_micros.wrapping_sub(sent_micros),
             }
         });
-        let timing = Timing {
-            resolve: peer.resolve,
-            connect: dialled.connect,
-            tls: dialled.tls,
-            first_request: taken,
-            // The other host's clock may have changed while the request waited.
-            request: taken.checked_sub(waited).filter(|_| waited < probe_codec::WAITED_MAX),
-            kernel: canary_net::lock(&dialled.clock).kernel,
-            both_ends,
-        };
+        let mut timing = Timing::new(dialled.connect, taken);
+        timing.resolve = peer.resolve;
+        timing.tls = dialled.tls;
+        timing.request = taken.checked_sub(waited).filter(|_| waited < probe_codec::WAITED_MAX);
+        timing.kernel = canary_net::lock(&dialled.clock).kernel;
+        timing.both_ends = both_ends;
         let secured = dialled.secured;
         return Ok(Some(ProbeAnswer { name, incarnation, instance, timing, secured }));
     }

@@ -62,12 +62,13 @@ pub(super) async fn ask(
                 .map_err(|why| ProbeError::failed(Failure::Protocol, why))?,
         };
         // The first answer proves the pair. If the second request fails, only its time is missing.
-        let resolve = peer.resolve;
-        let timing = Timing { resolve, connect, tls, first_request, ..Timing::default() };
+        let mut timing = Timing::new(connect, first_request);
+        timing.resolve = peer.resolve;
+        timing.tls = tls;
         let first = ProbeAnswer { name, incarnation, instance, timing, secured };
         *progress = Progress::Answered(first.clone());
-        let request = send_request().await.ok().and_then(|_| take_lap(&clock));
-        Ok::<_, ProbeError>(ProbeAnswer { timing: Timing { request, ..timing }, ..first })
+        timing.request = send_request().await.ok().and_then(|_| take_lap(&clock));
+        Ok::<_, ProbeError>(ProbeAnswer { timing, ..first })
     };
     let mut requests = std::pin::pin!(requests);
     // One task drives both. A switch to another task would be part of the measured time.

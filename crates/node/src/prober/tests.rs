@@ -40,14 +40,14 @@ fn prober(guard: Guard, timeout: Duration) -> Prober {
 
 /// A member at this address.
 fn peer(address: SocketAddr) -> Record {
-    Record {
-        mesh: canary_core::MeshName::default(),
-        name: NAME.parse().unwrap(),
-        target: address.to_string().parse().unwrap(),
-        labels: Labels::default(),
-        incarnation: Incarnation(1),
-        instance: Instance(1),
-    }
+    Record::new(
+        canary_core::MeshName::default(),
+        NAME.parse().unwrap(),
+        address.to_string().parse().unwrap(),
+        Labels::default(),
+        Incarnation(1),
+        Instance(1),
+    )
 }
 
 /// The report of a probe. Repeats the probe if this host was too slow for it.
@@ -107,6 +107,7 @@ fn mutual() -> Guard {
         certificate: Some(inline(&pem)),
         key: Some(inline(&key.serialize_pem())),
         host: Some("127.0.0.1".to_owned()),
+        ..Materials::default()
     };
     let guard = Guard::default();
     guard.tls.swap(materials.load().unwrap());

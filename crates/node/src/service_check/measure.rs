@@ -104,7 +104,7 @@ impl Measurer {
                 requested.result
             }
             Service::Given(Check::Host) => Err(MeasureError::NotTried),
-            Service::Device(ping) => self.ping(ping, measurement).await,
+            Service::Given(Check::Ping(ping)) => self.ping(ping, measurement).await,
         }
     }
 

@@ -60,7 +60,7 @@ pub(super) fn public_reason<'a>(error: &'a MeasureError, service: &Service) -> O
         (MeasureError::Explained(Failure::Tls | Failure::Protocol | Failure::Dns, why), _) => {
             why.split(" (").next()
         }
-        (MeasureError::Explained(_, why), Service::Device(_)) => Some(why.as_str()),
+        (MeasureError::Explained(_, why), Service::Given(Check::Ping(_))) => Some(why.as_str()),
         (MeasureError::PingForbidden, _) => Some(PING_FORBIDDEN),
         (MeasureError::Misconfigured(_), _) => {
             Some("its address is not allowed, or its file cannot be read")

@@ -35,7 +35,7 @@ const HEADER_BYTES: usize = 8;
 
 /// A check of a device by ping.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Ping {
+pub struct Ping {
     /// Its port has no meaning.
     pub(super) target: Target,
     /// The bytes of data in each request, which must not be fragmented.

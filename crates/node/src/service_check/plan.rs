@@ -29,8 +29,8 @@ impl Plan {
         previous: &Self,
     ) -> Self {
         let mut plan = Self::default();
-        for setting in settings.iter().filter(|setting| setting.check() != Some(&Check::Host)) {
-            plan.add(&setting.to_string(), Service::of(setting), false);
+        for setting in settings.iter().filter(|setting| *setting.check() != Check::Host) {
+            plan.add(&setting.to_string(), Service::Given(setting.check().clone()), false);
         }
         if settings.contains(&Check::Host.into()) {
             plan.add_host_services(&host, previous);

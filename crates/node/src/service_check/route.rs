@@ -34,7 +34,7 @@ impl Checker {
         let mut trace = trace.map_err(|error| NoTrace::Failed(error.to_string()))?;
         // The trace uses TCP, which only the check of a connection needs.
         let has_arrived = match service {
-            Service::Device(_) | Service::Gateway(_) => {
+            Service::Given(Check::Ping(_)) | Service::Gateway(_) => {
                 trace.end == TraceEnd::Refused || ping::answers(address).await.is_some()
             }
             Service::NameServer(_) | Service::Given(Check::Dns(_)) => {
@@ -66,7 +66,9 @@ impl Checker {
             }
             Service::NameServer(server) => return name_server(*server),
             Service::Given(Check::Dns(_)) => return name_server(*name_servers.first()?),
-            Service::Device(ping) => Target::new(ping.target.host(), DISCARD_PORT).ok()?,
+            Service::Given(Check::Ping(ping)) => {
+                Target::new(ping.target.host(), DISCARD_PORT).ok()?
+            }
             Service::Given(Check::Http(url)) => Target::new(url.host(), url.port()).ok()?,
             Service::Given(Check::Tcp(target)) | Service::ApiServer(target) => target.clone(),
             Service::Given(Check::Closed(_) | Check::Host) | Service::Cluster(_) => return None,

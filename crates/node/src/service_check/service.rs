@@ -6,8 +6,7 @@ use canary_core::Target;
 
 use super::cluster;
 use super::host::{Gateway, HostConfig};
-use super::ping::Ping;
-use super::setting::{Check, CheckSetting, Checked, text_of};
+use super::setting::Check;
 use crate::cluster::Part;
 
 /// A service to measure.
@@ -18,26 +17,17 @@ pub(super) enum Service {
     ApiServer(Target),
     Cluster(Part),
     Given(Check),
-    Device(Ping),
 }
 
 impl Service {
-    pub(super) fn of(setting: &CheckSetting) -> Self {
-        match &setting.checked {
-            Checked::Service(check) => Self::Given(check.clone()),
-            Checked::Device(ping) => Self::Device(ping.clone()),
-        }
-    }
-
-    /// The text by which all bots know it, without options.
+    /// The text by which all bots know it.
     pub(super) fn text(&self) -> String {
         match self {
             Self::Gateway(gateway) => format!("gateway:{}", gateway.address),
             Self::NameServer(address) => format!("name-server:{}", address.ip()),
             Self::ApiServer(address) => format!("api-server:{address}"),
             Self::Cluster(part) => cluster::describe(part).0,
-            Self::Given(check) => text_of(check),
-            Self::Device(ping) => format!("ping:{}", ping.target.host()),
+            Self::Given(check) => check.to_string(),
         }
     }
 
@@ -57,7 +47,7 @@ impl Service {
             Self::NameServer(server) => {
                 !host.resolver.has_servers && !host.resolver.servers.contains(server)
             }
-            Self::ApiServer(_) | Self::Cluster(_) | Self::Given(_) | Self::Device(_) => false,
+            Self::ApiServer(_) | Self::Cluster(_) | Self::Given(_) => false,
         }
     }
 }

@@ -27,13 +27,15 @@ pub(super) const MYSQL_WARNING: &str = "MySQL and MariaDB count each probe as an
     login, and block this host after max_connect_errors of them; set host_cache_size=0 on the \
     server, or check a different port";
 
-/// A setting that adds checks of services outside the mesh.
+/// What a check measures.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Check {
     /// The name servers and the default gateways of this host and, in Kubernetes, the API server.
     Host,
     /// A name that the name servers of this host must know.
     Dns(String),
+    /// A device that must answer ping.
+    Ping(Ping),
     /// A port that must accept connections.
     Tcp(Target),
     /// A port that must not accept connections.
@@ -43,7 +45,7 @@ pub enum Check {
     Http(Box<Origin>),
 }
 
-/// Why a text is no [`Check`].
+/// Why a text is not a valid check.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum CheckError {
     /// It has none of the forms.
@@ -54,7 +56,7 @@ pub enum CheckError {
     Form,
     /// The name of a `dns:` check is no domain name.
     #[error("it needs a valid domain name; use dns:NAME, such as dns:db.example.net")]
-    Name,
+    Domain,
     /// The target of a `tcp:` or `closed:` check is invalid.
     #[error("{0}")]
     Target(TargetError),
@@ -67,6 +69,27 @@ pub enum CheckError {
     /// The address is not allowed.
     #[error("{0}; use a different address")]
     Forbidden(Forbidden),
+    /// The host of a `ping:` check is invalid.
+    #[error("it needs a valid host; use ping:HOST with a name or an address, and no port")]
+    Host,
+    /// The size of a `ping:` check is invalid.
+    #[error(
+        "size must be a number of bytes up to {PING_BYTES_MAX}; use #size=1472 for an MTU of 1500"
+    )]
+    Size,
+    /// The name is invalid.
+    #[error(
+        "a name can only contain letters, digits and the characters - _ . /; for example, \
+         #name=printer-2"
+    )]
+    Name,
+    /// This kind of check does not have an option.
+    #[error(
+        "it has an unknown option or value; use name=NAME, every=30s (2s to 5m), rtt=20ms (at most \
+         60s), loss=1% (below 100%), judge=up or, for ping: checks, size=1472. closed: checks only \
+         take name and every, and host takes no options"
+    )]
+    Option,
 }
 
 /// Why a bot cannot have all of these checks.
@@ -95,13 +118,18 @@ impl FromStr for Check {
         if text.eq_ignore_ascii_case("host") {
             return Ok(Self::Host);
         }
+        if let Some((scheme, host)) = text.split_once(':')
+            && scheme.eq_ignore_ascii_case("ping")
+        {
+            return ping(host).map(Self::Ping);
+        }
         // Options are not published, so their length does not count.
         text.split('#').next().unwrap_or(text).parse::<ServiceCheck>()?;
         let (scheme, rest) = text.split_once(':').ok_or(CheckError::Form)?;
         let target = || rest.parse::<Target>().map_err(CheckError::Target);
         let (check, host) = match scheme.to_ascii_lowercase().as_str() {
             "dns" if host::is_name(rest) => (Self::Dns(rest.to_ascii_lowercase()), String::new()),
-            "dns" => return Err(CheckError::Name),
+            "dns" => return Err(CheckError::Domain),
             "tcp" => (Self::Tcp(target()?), target()?.host().to_owned()),
             "closed" => (Self::Closed(target()?), target()?.host().to_owned()),
             "http" | "https" => {
@@ -113,7 +141,7 @@ impl FromStr for Check {
         };
         address_policy::allow_host(&host).map_err(CheckError::Forbidden)?;
         // This text may be longer than the given one.
-        text_of(&check).parse::<ServiceCheck>()?;
+        check.to_string().parse::<ServiceCheck>()?;
         Ok(check)
     }
 }
@@ -138,86 +166,47 @@ impl Check {
             _ => Ok(Vec::new()),
         }
     }
+}
 
-    /// Verifies that a bot can have all of these checks.
-    pub fn verify_all(checks: &[Self]) -> Result<(), ChecksError> {
-        CheckSetting::verify_all(&Vec::from_iter(checks.iter().cloned().map(CheckSetting::from)))
+impl fmt::Display for Check {
+    /// The text by which all bots know it. It has no query, which may contain a key.
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Host => f.write_str("host"),
+            Self::Dns(name) => write!(f, "dns:{name}"),
+            Self::Ping(Ping { target, size: None }) => write!(f, "ping:{}", target.host()),
+            Self::Ping(Ping { target, size: Some(size) }) => {
+                write!(f, "ping:{}#size={size}", target.host())
+            }
+            Self::Tcp(target) => write!(f, "tcp:{target}"),
+            Self::Closed(target) => write!(f, "closed:{target}"),
+            Self::Http(origin) => origin.fmt(f),
+        }
     }
 }
 
-/// The text by which all bots know a check. It has no query, which may contain a key.
-pub(super) fn text_of(check: &Check) -> String {
-    match check {
-        Check::Host => "host".to_owned(),
-        Check::Dns(name) => format!("dns:{name}"),
-        Check::Tcp(target) => format!("tcp:{target}"),
-        Check::Closed(target) => format!("closed:{target}"),
-        Check::Http(origin) => origin.to_string(),
-    }
-}
-
-/// One value of `--check`. It can say more than [`Check`], which the library has released.
+/// One value of `--check`: a check with its name and options.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CheckSetting {
-    pub(super) checked: Checked,
+    check: Check,
     name: Option<String>,
     /// The options that say how often it is measured and how it is judged, by their keys.
     judging: BTreeMap<String, String>,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Checked {
-    Service(Check),
-    Device(Ping),
-}
-
-/// Why a text is no [`CheckSetting`].
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
-pub enum CheckSettingError {
-    /// The part before the options is invalid.
-    #[error(transparent)]
-    Check(#[from] CheckError),
-    /// The host of a `ping:` check is invalid.
-    #[error("it needs a valid host; use ping:HOST with a name or an address, and no port")]
-    Host,
-    /// The size of a `ping:` check is invalid.
-    #[error(
-        "size must be a number of bytes up to {PING_BYTES_MAX}; use #size=1472 for an MTU of 1500"
-    )]
-    Size,
-    /// The name is invalid.
-    #[error(
-        "a name can only contain letters, digits and the characters - _ . /; for example, \
-         #name=printer-2"
-    )]
-    Name,
-    /// This kind of check does not have an option.
-    #[error(
-        "it has an unknown option or value; use name=NAME, every=30s (2s to 5m), rtt=20ms (at most \
-         60s), loss=1% (below 100%), judge=up or, for ping: checks, size=1472. closed: checks only \
-         take name and every, and host takes no options"
-    )]
-    Option,
-}
-
 impl From<Check> for CheckSetting {
     fn from(check: Check) -> Self {
-        Self { checked: Checked::Service(check), name: None, judging: BTreeMap::new() }
+        Self { check, name: None, judging: BTreeMap::new() }
     }
 }
 
 impl FromStr for CheckSetting {
-    type Err = CheckSettingError;
+    type Err = CheckError;
 
-    fn from_str(text: &str) -> Result<Self, CheckSettingError> {
+    fn from_str(text: &str) -> Result<Self, CheckError> {
         let (address, options) = text.split_once('#').unwrap_or((text, ""));
-        let checked = match address.split_once(':') {
-            Some((scheme, host)) if scheme.eq_ignore_ascii_case("ping") => device(host)?,
-            _ if address.contains("://") => Checked::Service(text.parse()?),
-            _ => Checked::Service(address.parse()?),
-        };
-        let mut setting = Self { checked, name: None, judging: BTreeMap::new() };
+        let is_url = address.contains("://");
+        let mut setting = Self::from(if is_url { text } else { address }.parse::<Check>()?);
         for option in options.split(['&', '#']).filter(|option| !option.is_empty()) {
             setting.set(option)?;
         }
@@ -226,33 +215,25 @@ impl FromStr for CheckSetting {
     }
 }
 
-fn device(host: &str) -> Result<Checked, CheckSettingError> {
+fn ping(host: &str) -> Result<Ping, CheckError> {
     let bare = host.trim_start_matches('[').trim_end_matches(']');
     // All spellings of an address or a name must give one check.
     let host = match bare.parse::<IpAddr>() {
         Ok(address) => address.to_canonical().to_string(),
         Err(_) if host::is_name(host) => host.to_ascii_lowercase(),
-        Err(_) => return Err(CheckSettingError::Host),
+        Err(_) => return Err(CheckError::Host),
     };
     address_policy::allow_host(&host).map_err(CheckError::Forbidden)?;
-    let target = Target::new(&host, 1).map_err(|_| CheckSettingError::Host)?;
-    Ok(Checked::Device(Ping { target, size: None }))
+    let target = Target::new(&host, 1).map_err(|_| CheckError::Host)?;
+    Ok(Ping { target, size: None })
 }
 
 impl fmt::Display for CheckSetting {
     /// The text by which all bots know it.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let mut separator = '#';
-        match &self.checked {
-            Checked::Service(check) => f.write_str(&text_of(check))?,
-            Checked::Device(Ping { target, size }) => {
-                write!(f, "ping:{}", target.host())?;
-                if let Some(size) = size {
-                    write!(f, "#size={size}")?;
-                    separator = '&';
-                }
-            }
-        }
+        self.check.fmt(f)?;
+        let has_option = matches!(self.check, Check::Ping(Ping { size: Some(_), .. }));
+        let mut separator = if has_option { '&' } else { '#' };
         for (key, value) in &self.judging {
             write!(f, "{separator}{key}={value}")?;
             separator = '&';
@@ -261,26 +242,17 @@ impl fmt::Display for CheckSetting {
     }
 }
 
-/// The warning about a check with a limit that has no effect. It is no method, because the library
-/// exports all methods of [`CheckSetting`].
-pub fn ignored_limit(setting: &CheckSetting) -> Option<String> {
-    let limit = ["rtt", "loss"].into_iter().find(|key| setting.judging.contains_key(*key))?;
-    let is_ignored = setting.judging.contains_key("judge");
-    is_ignored
-        .then(|| format!("{setting}: {limit} has no effect with {UP_ONLY}; remove one of them"))
-}
-
 impl CheckSetting {
-    fn set(&mut self, option: &str) -> Result<(), CheckSettingError> {
+    fn set(&mut self, option: &str) -> Result<(), CheckError> {
         let (key, value) = option.split_once('=').unwrap_or((option, ""));
-        match (key, &mut self.checked) {
-            (_, Checked::Service(Check::Host)) => return Err(CheckSettingError::Option),
+        match (key, &mut self.check) {
+            (_, Check::Host) => return Err(CheckError::Option),
             ("name", _) => {
                 let is_plain = |sign: char| {
                     !sign.is_ascii() || sign.is_alphanumeric() || "-_./".contains(sign)
                 };
                 if value.is_empty() || !value.chars().all(is_plain) {
-                    return Err(CheckSettingError::Name);
+                    return Err(CheckError::Name);
                 }
                 self.name = Some(value.to_owned());
             }
@@ -288,38 +260,43 @@ impl CheckSetting {
                 let interval = humantime::parse_duration(value).ok();
                 let interval = interval.filter(|interval| CHECK_INTERVALS.contains(interval));
                 // All spellings of a time must give one check.
-                let seconds = interval.ok_or(CheckSettingError::Option)?.as_secs_f64().ceil();
+                let seconds = interval.ok_or(CheckError::Option)?.as_secs_f64().ceil();
                 self.judging.insert(key.to_owned(), format!("{seconds}s"));
             }
-            ("size", Checked::Device(ping)) => {
+            ("size", Check::Ping(ping)) => {
                 let size = value.parse().ok().filter(|size| *size <= PING_BYTES_MAX);
-                ping.size = Some(size.ok_or(CheckSettingError::Size)?);
+                ping.size = Some(size.ok_or(CheckError::Size)?);
             }
-            (_, Checked::Service(Check::Closed(_))) => return Err(CheckSettingError::Option),
+            (_, Check::Closed(_)) => return Err(CheckError::Option),
             ("rtt" | "loss" | "judge", _) => {
                 if option != UP_ONLY && read_limits(option).is_none() {
-                    return Err(CheckSettingError::Option);
+                    return Err(CheckError::Option);
                 }
                 self.judging.insert(key.to_owned(), value.to_owned());
             }
             // A URL reads its other options itself.
-            (_, Checked::Service(Check::Http(_))) => {}
-            _ => return Err(CheckSettingError::Option),
+            (_, Check::Http(_)) => {}
+            _ => return Err(CheckError::Option),
         }
         Ok(())
     }
 
-    /// The check, unless it is one by ping.
-    pub fn check(&self) -> Option<&Check> {
-        match &self.checked {
-            Checked::Service(check) => Some(check),
-            Checked::Device(_) => None,
-        }
+    /// What it measures.
+    pub fn check(&self) -> &Check {
+        &self.check
     }
 
     /// Whether it sends ping.
     pub fn is_ping(&self) -> bool {
-        self.check().is_none()
+        matches!(self.check, Check::Ping(_))
+    }
+
+    /// The warning about a limit that has no effect.
+    pub fn ignored_limit(&self) -> Option<String> {
+        let limit = ["rtt", "loss"].into_iter().find(|key| self.judging.contains_key(*key))?;
+        let is_ignored = self.judging.contains_key("judge");
+        is_ignored
+            .then(|| format!("{self}: {limit} has no effect with {UP_ONLY}; remove one of them"))
     }
 
     /// Verifies that a bot can have all of these checks.

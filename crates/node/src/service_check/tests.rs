@@ -104,7 +104,9 @@ async fn a_name_that_leads_to_no_host_fails_and_shows_nothing_about_a_closed_por
 #[test]
 fn checks_that_would_be_dropped_are_refused() {
     let verify = |texts: &[String]| {
-        Check::verify_all(&texts.iter().map(|text| text.parse().unwrap()).collect::<Vec<_>>())
+        CheckSetting::verify_all(
+            &texts.iter().map(|text| text.parse().unwrap()).collect::<Vec<_>>(),
+        )
     };
     let ports = |count: usize| (1..=count).map(|port| format!("tcp:db:{port}"));
     let host = || std::iter::once("host".to_owned());
@@ -202,7 +204,7 @@ async fn connections_to_services_are_measured() {
 
 #[test]
 fn a_limit_without_an_effect_gets_a_warning() {
-    let warning = |text: &str| setting::ignored_limit(&text.parse().unwrap());
+    let warning = |text: &str| text.parse::<CheckSetting>().unwrap().ignored_limit();
     assert!(warning("tcp:a:1#judge=up&rtt=5ms").unwrap().contains("rtt has no effect"));
     assert_eq!(warning("tcp:a:1#judge=up&every=1m").or(warning("tcp:a:1#loss=1%")), None);
 }

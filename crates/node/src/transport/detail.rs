@@ -54,15 +54,15 @@ pub(super) fn read(described: pb::DescribeResponse) -> Detail {
             segments: timing.kernel_segments,
         });
         let spent = |span: Option<pb::Span>| time_of(span).unwrap_or_default();
-        Timing {
-            resolve: spent(timing.resolve.into_option()),
-            connect: spent(timing.connect.into_option()),
-            tls: time_of(timing.tls.into_option()),
-            first_request: spent(timing.first_request.into_option()),
-            request: time_of(timing.request.into_option()),
-            kernel,
-            both_ends: None,
-        }
+        let mut read = Timing::new(
+            spent(timing.connect.into_option()),
+            spent(timing.first_request.into_option()),
+        );
+        read.resolve = spent(timing.resolve.into_option());
+        read.tls = time_of(timing.tls.into_option());
+        read.request = time_of(timing.request.into_option());
+        read.kernel = kernel;
+        read
     });
     let mut failures = [0; Failure::ALL.len()];
     for (kind, count) in described.failures {
@@ -94,15 +94,9 @@ mod tests {
         let kernel =
             Some(KernelTiming { rtt: Duration::from_nanos(7), retransmissions: 1, segments: 9 });
         let spent = Duration::from_micros;
-        let timing = Timing {
-            resolve: spent(0),
-            connect: spent(3),
-            tls: Some(spent(0)),
-            first_request: spent(5),
-            request: None,
-            kernel,
-            both_ends: None,
-        };
+        let mut timing = Timing::new(spent(3), spent(5));
+        timing.tls = Some(spent(0));
+        timing.kernel = kernel;
         let mut full = Detail {
             latest: Some(timing),
             last_success: Some(Wall::from_unix_millis(5)),

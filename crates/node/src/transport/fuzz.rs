@@ -25,14 +25,14 @@ fn at(millis: u64) -> Now {
 fn living() -> Option<(Core, CallId)> {
     let record = |name: &str, instance| {
         let target = format!("{name}:1").parse().ok()?;
-        Some(Record {
-            mesh: MeshName::default(),
-            name: name.parse().ok()?,
+        Some(Record::new(
+            MeshName::default(),
+            name.parse().ok()?,
             target,
-            labels: Labels::default(),
-            incarnation: Incarnation(7),
+            Labels::default(),
+            Incarnation(7),
             instance,
-        })
+        ))
     };
     let me = record("owl", Instance(1))?;
     let peer = Arc::new(record("duck", MEMBER)?);

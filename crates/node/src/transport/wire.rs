@@ -118,14 +118,14 @@ pub(super) fn record(node: pb::Node) -> Result<Arc<Record>, Malformed> {
     if node.labels.len() > LABELS_MAX {
         return Err("a node has too many labels".to_owned());
     }
-    Ok(Arc::new(Record {
-        mesh: node.mesh.parse().map_err(malformed)?,
-        name: node.name.parse().map_err(malformed)?,
-        target: node.target.parse().map_err(malformed)?,
-        labels: Labels::new(node.labels).map_err(malformed)?,
-        incarnation: Incarnation(node.incarnation),
-        instance: Instance(node.instance),
-    }))
+    Ok(Arc::new(Record::new(
+        node.mesh.parse().map_err(malformed)?,
+        node.name.parse().map_err(malformed)?,
+        node.target.parse().map_err(malformed)?,
+        Labels::new(node.labels).map_err(malformed)?,
+        Incarnation(node.incarnation),
+        Instance(node.instance),
+    )))
 }
 
 pub(super) fn millis(duration: Duration) -> u64 {

@@ -1,13 +1,13 @@
 //! Gives the JSON shape of an incident its headline, so that stored incidents get one, too.
 
 use canary_core::NodeName;
-use canary_insight::released::sentences;
 use canary_insight::{
     Headline, Id, Impairment, IncidentState, SUBKINDS, ServiceSymptom, Severity, Subkind,
     SummaryParts, Tense,
 };
 
 use crate::json::{Culprit, FailingService, Group, Incident, OrNewer, parse_time};
+use crate::stored::sentences;
 
 impl Incident {
     /// `None` if it has none, or one of a newer release.
@@ -16,7 +16,7 @@ impl Incident {
         SUBKINDS.iter().copied().find(|subkind| subkind.as_str() == exact)
     }
 
-    /// The parts of its summary, also if a released bot has written it.
+    /// The parts of its summary, also if it was stored without them.
     pub fn summary_parts(&self) -> SummaryParts {
         let Some(parts) = self.parts.clone() else {
             return sentences::summary_parts(self.known_subkind(), &self.summary, &self.advice);

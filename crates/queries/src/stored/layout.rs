@@ -91,7 +91,7 @@ impl LayoutRecorder {
         if !snapshot.settled {
             return None;
         }
-        let (minute, rules) = (Minute::of(snapshot.now.wall), snapshot.rules());
+        let (minute, rules) = (Minute::of(snapshot.now.wall), &snapshot.rules);
         let is_recent = (self.whole_at..self.whole_at.plus(WHOLE_EVERY)).contains(&minute);
         let is_whole = !is_recent || rules.digest() != self.rules_digest;
         if is_whole {
@@ -159,7 +159,7 @@ impl Layout {
             period,
             members: known.map(|node| (node.name.clone(), whole.clone())).collect(),
             records: records.collect(),
-            rules: [(PRESENT, snapshot.rules().clone())].into(),
+            rules: [(PRESENT, Rules::clone(&snapshot.rules))].into(),
             me: Arc::clone(&snapshot.me),
         }
     }
@@ -203,8 +203,11 @@ impl Layout {
             let (Ok(labels), Ok(target)) = (labels, target) else { continue };
             for name in nodes.iter().filter_map(|name| name.parse::<NodeName>().ok()) {
                 list.nodes.insert(name.clone());
-                let (labels, target) = (labels.clone(), target.clone());
-                self.add(at, Arc::new(Node { name, labels, target, ..Node::clone(&self.me) }));
+                let mut node = Node::clone(&self.me);
+                node.name = name;
+                node.labels = labels.clone();
+                node.target = target.clone();
+                self.add(at, Arc::new(node));
             }
         }
         list
@@ -270,8 +273,9 @@ impl Layout {
             let changes = self.records.get(name).into_iter().flat_map(BTreeMap::keys).copied();
             let edges: Vec<_> =
                 [Wall::default()].into_iter().chain(changes).chain([PRESENT]).collect();
-            let bare =
-                Node { name: name.clone(), labels: Labels::default(), ..Node::clone(&self.me) };
+            let mut bare = Node::clone(&self.me);
+            bare.name = name.clone();
+            bare.labels = Labels::default();
             let parts = edges.windows(2).map(|part| part[0]..part[1]);
             let parts = parts.filter(|part| passes(self.node(name, part.start).unwrap_or(&bare)));
             let time = time.and(&parts.collect());

@@ -7,11 +7,11 @@ use std::time::Duration;
 use canary_core::{NodeName, Wall};
 use canary_history::{Breaks, Incident, IncidentKind, Record, Times};
 use canary_insight::pulse::{self, BreakKind, Fact, FactKind, Location, View};
-use canary_insight::released::sentences;
 use serde::{Deserialize, Serialize};
 
 use super::episodes::events;
 use super::layout::Layout;
+use super::sentences;
 use crate::json::{Break, Event, PulseFact, PulseLocation, parse_time, time};
 
 /// Two bots give times to the same break that differ by at most this.

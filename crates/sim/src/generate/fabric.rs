@@ -174,14 +174,14 @@ impl Fabric {
 
     fn record(&self, host: usize) -> Record {
         let rack = self.has_labels.then(|| ("rack".to_owned(), self.leaf_of(host).to_string()));
-        Record {
-            mesh: MeshName::default(),
-            name: name(host),
-            target: Target::unknown(),
-            labels: Labels::new(rack).expect("this is a label"),
-            incarnation: Incarnation(1),
-            instance: Instance(1),
-        }
+        Record::new(
+            MeshName::default(),
+            name(host),
+            Target::unknown(),
+            Labels::new(rack).expect("this is a label"),
+            Incarnation(1),
+            Instance(1),
+        )
     }
 
     /// Whether flows can tell the lossy part from all others. With two racks, a spine and its links

@@ -58,7 +58,7 @@ impl Verdicts {
         let noticed_within = NOTICED_WITHIN + pair_interval * 2;
         for (id, (_, insight)) in &mut self.watched {
             let Some(snapshot) = world.snapshot(*id) else { continue };
-            if !insight.observe(&snapshot).is_green {
+            if !insight.assess(&snapshot).is_green {
                 continue;
             }
             let expected = expected(&snapshot);

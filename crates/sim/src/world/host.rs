@@ -149,14 +149,14 @@ impl Host {
 
     /// Its description, without that of a process.
     pub(super) fn record(&self) -> Record {
-        Record {
-            mesh: MeshName::default(),
-            name: self.name.clone(),
-            target: self.target.clone(),
-            labels: self.labels.clone(),
-            incarnation: Incarnation(0),
-            instance: Instance(0),
-        }
+        Record::new(
+            MeshName::default(),
+            self.name.clone(),
+            self.target.clone(),
+            self.labels.clone(),
+            Incarnation(0),
+            Instance(0),
+        )
     }
 
     /// Whether a process runs. Without one, connections are refused.

@@ -220,18 +220,14 @@ impl World {
         // directions count this.
         let retransmissions = retransmissions + both_ends.map_or(0, |_| lost);
         let taken = answered.since(sent);
-        let timing = Timing {
-            connect,
-            first_request: taken,
-            request: Some(taken.saturating_sub(SERVICE_TIME)),
-            kernel: Some(KernelTiming {
-                rtt: link.delay * 2,
-                retransmissions,
-                segments: SEGMENTS + retransmissions,
-            }),
-            both_ends,
-            ..Timing::default()
-        };
+        let mut timing = Timing::new(connect, taken);
+        timing.request = Some(taken.saturating_sub(SERVICE_TIME));
+        timing.kernel = Some(KernelTiming {
+            rtt: link.delay * 2,
+            retransmissions,
+            segments: SEGMENTS + retransmissions,
+        });
+        timing.both_ends = both_ends;
         let report = ProbeReport::Answered {
             timing,
             name: record.name.clone(),

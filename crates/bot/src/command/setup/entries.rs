@@ -2,10 +2,10 @@
 
 use canary_core::ServiceCheck;
 use canary_core::reach::{Rule, RuleKind};
+use canary_delivery::alerts::AlertReceiver;
 use canary_delivery::alerts::{receiver_label, receiver_name};
 use canary_node::CheckSetting;
 
-use crate::AlertReceiver;
 use crate::settings::flags::Key;
 use crate::settings::sources::{SettingError, Sources};
 use crate::text::printable;

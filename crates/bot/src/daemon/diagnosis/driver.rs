@@ -10,7 +10,7 @@ use canary_delivery::alerts::receiver_settings;
 use canary_delivery::alerts::released::{read_released_alerts, released_alerts_file};
 use canary_insight::{NetworkSetting, Observation, Observer, Output};
 use canary_net::clock;
-use canary_node::{Reader, order_search, resume_baselines};
+use canary_node::Reader;
 
 use crate::daemon::networks::Further;
 use crate::daemon::small_files::SmallFiles;
@@ -126,13 +126,13 @@ impl Driver {
         match output.clone() {
             Output::Entry { entry, is_urgent } => self.reader.publish_entry(entry, is_urgent),
             Output::SentAlerts(alerts) => self.reader.publish_sent_alerts(alerts),
-            Output::Search { network: None, order } => order_search(&self.reader, order),
+            Output::Search { network: None, order } => self.reader.order_search(order),
             Output::Search { network: Some(name), order } => {
                 let further = self.further.iter().find(|further| further.network.name == name);
                 let reader = further.and_then(|further| further.reader.as_ref());
-                reader.is_none_or(|reader| order_search(reader, order))
+                reader.is_none_or(|reader| reader.order_search(order))
             }
-            Output::Baselines(stored) => resume_baselines(&self.reader, stored),
+            Output::Baselines(stored) => self.reader.resume_baselines(stored),
             Output::File { .. } => true,
         }
     }

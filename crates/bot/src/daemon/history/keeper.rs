@@ -100,7 +100,7 @@ fn shifted(at: Wall, millis: i64) -> Wall {
 impl Keeper {
     pub(super) fn open(
         reader: Reader,
-        HistoryConfig { directory, bytes_max }: HistoryConfig,
+        HistoryConfig { directory, bytes_max, .. }: HistoryConfig,
         explained: Explained,
         shared: Arc<Mutex<Shared>>,
     ) -> Self {
@@ -195,7 +195,7 @@ impl Keeper {
             Some(members) if members.by != *me => {
                 let former = FormerName { name: members.by.clone(), stopped_at: members.at };
                 canary_net::lock(&self.shared).former_name = Some(former);
-                canary_node::restore_after_rename(&self.reader, members.aged(now));
+                self.reader.restore_after_rename(members.aged(now));
             }
             own => self.reader.restore(own.map(|members| members.aged(now)).unwrap_or_default()),
         }

@@ -36,7 +36,7 @@ const POLLS_MAX: u32 = 4;
 
 /// How often this bot must ask for marks. `None` if every other bot sends them here.
 fn poll_interval(snapshot: &Snapshot) -> Option<Duration> {
-    let sends = |member: &MemberView| snapshot.rules().requires(&member.record, &snapshot.me);
+    let sends = |member: &MemberView| snapshot.rules.requires(&member.record, &snapshot.me);
     let by_size = Duration::from_secs(snapshot.members.len() as u64);
     (!snapshot.present().all(sends)).then(|| by_size.max(POLL_INTERVAL_MIN))
 }

@@ -225,7 +225,7 @@ impl Archive {
         let wanted = Wanted { events: false, nodes: false, ..Wanted::all(hour.clone()) };
         let mut of_witness = Some(fetched.of(self.request(witness, first, &wanted).await));
         let mut sources = named(of_witness.as_deref().unwrap_or_default());
-        if !snapshot.rules().requires(&witness.record, &snapshot.me) {
+        if !snapshot.rules.requires(&witness.record, &snapshot.me) {
             // The witness does not measure this bot, and may still have its row.
             sources.entry(me.clone()).or_insert(hour.clone());
         }
@@ -245,8 +245,7 @@ impl Archive {
             let is_kept = || {
                 let kept = Candidate::named(&source, snapshot);
                 let own = all.iter().find(|candidate| candidate.name == *me);
-                source == *me
-                    || own.is_some_and(|own| is_keeper(own, &kept, &all, snapshot.rules()))
+                source == *me || own.is_some_and(|own| is_keeper(own, &kept, &all, &snapshot.rules))
             };
             if !*fetched.is_kept.entry(source.clone()).or_insert_with(is_kept) {
                 continue;

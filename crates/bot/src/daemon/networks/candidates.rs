@@ -34,7 +34,7 @@ impl Peers {
         let mut peers = Self::default();
         for node in main.nodes().filter(|node| node.status != Status::Left) {
             let is_dialled = main.dials(&node.record);
-            if !is_dialled && !main.rules().requires(&node.record, &main.me) {
+            if !is_dialled && !main.rules.requires(&node.record, &main.me) {
                 continue;
             }
             let all = node.row.as_deref().map(addresses::of_host).unwrap_or_default();

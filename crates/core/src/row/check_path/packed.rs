@@ -8,7 +8,7 @@ use super::{Baselines, CheckPath, PathAttempt, Phase, StoredBaselines, Timed};
 use crate::limits::{CHECK_ATTEMPTS_MAX, ENTRY_BYTES_MAX, SERVICE_CHECKS_MAX};
 use crate::row::Row;
 use crate::row::cell::{Failure, Reader, TICK, put_varint};
-use crate::row::entries::{InnerTopic, RowEntry};
+use crate::row::entries::{RowEntry, Topic};
 use crate::row::latency_code::LatencyCode;
 use crate::row::service_check::{CheckId, ServiceCheck};
 use crate::util::time::Time;
@@ -32,8 +32,10 @@ pub fn entries(paths: &[(CheckId, CheckPath)], now: Time) -> Vec<RowEntry> {
         }
         if depth <= 1 || released.len().max(details.len()) <= ENTRY_BYTES_MAX {
             details.truncate(ENTRY_BYTES_MAX);
-            let both =
-                [InnerTopic::CheckPaths.entry(released), InnerTopic::CheckDetails.entry(details)];
+            let both = [
+                RowEntry::new(Topic::CheckPaths, released),
+                RowEntry::new(Topic::CheckDetails, details),
+            ];
             return both.into_iter().flatten().collect();
         }
         depth = depth * 3 / 4;
@@ -56,8 +58,8 @@ fn read_paths(
     now: Time,
     is_wanted: impl Fn(CheckId) -> bool,
 ) -> BTreeMap<CheckId, CheckPath> {
-    let (released, age) = InnerTopic::CheckPaths.read(row, now).unwrap_or_default();
-    let (details, _) = InnerTopic::CheckDetails.read(row, now).unwrap_or_default();
+    let (released, age) = row.entry(Topic::CheckPaths, now).unwrap_or_default();
+    let (details, _) = row.entry(Topic::CheckDetails, now).unwrap_or_default();
     let given_at = now.back(age);
     let mut details = parts(details);
     let mut paths = BTreeMap::new();

@@ -9,7 +9,7 @@ use std::net::IpAddr;
 use crate::identity::NodeName;
 use crate::limits::{SEARCH_FLOWS, SEARCH_HOSTS, TRACE_HOPS_MAX};
 use crate::row::cell::{Reader, put_varint};
-use crate::row::entries::{InnerTopic, RowEntry};
+use crate::row::entries::{RowEntry, Topic};
 
 /// The route of one flow, and how many of its attempts were lost.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -61,7 +61,7 @@ impl SearchCounts {
                 }
             }
         }
-        InnerTopic::Flows.entry(packed)
+        RowEntry::new(Topic::Flows, packed)
     }
 
     /// Reads the data of an entry. `None` if it is malformed, or beyond a limit.

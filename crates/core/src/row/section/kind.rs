@@ -32,9 +32,6 @@ pub(crate) const LOST: u32 = 13;
 pub(crate) const SENT_ALERTS: u32 = 14;
 /// Traces of routes to nodes that the source does not reach.
 pub(crate) const ROUTES: u32 = 15;
-/// Cells of another kind of probe, like [`COLUMNS`]. The number of the section is this one plus
-/// the number of the kind, from 1 to 255.
-pub(crate) const SERIES: u32 = 16;
 /// Results of checks of services outside the mesh. Only a source with such checks publishes this
 /// section.
 pub(crate) const SERVICE_CHECKS: u32 = 272;

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use canary_core::pulse::BEAT;
-use canary_core::{InnerTopic, NodeName, Snapshot, Time, stable_hash};
+use canary_core::{NodeName, Snapshot, Time, Topic, stable_hash};
 
 use super::sources::{BeatCount, WINDOW};
 use crate::read::matrix::row_of;
@@ -135,7 +135,7 @@ pub(super) fn published(paths: &[[&NodeName; 2]], snapshot: &Snapshot) -> BeatSu
     let mut sum = BeatSum::default();
     for [source, target] in paths {
         if let Some(row) = row_of(source, snapshot)
-            && let Some((packed, _)) = InnerTopic::UsualLoss.read(row, snapshot.now.time)
+            && let Some((packed, _)) = row.entry(Topic::UsualLoss, snapshot.now.time)
             && let Some(record) = UsualLoss::unpack(packed).paths.get(&key(target))
         {
             sum.add(record.sum);

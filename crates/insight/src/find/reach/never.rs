@@ -73,7 +73,7 @@ fn finding(
     let all = sources.iter().flat_map(|(_, outcome)| &outcome.breaches);
     let since = all.map(|breach| breach.since).min()?;
     let mut breaches = Breaches {
-        rule: snapshot.rules().all().iter().find(|rule| rule.id() == id).cloned(),
+        rule: snapshot.rules.all().iter().find(|rule| rule.id() == id).cloned(),
         port: sources[0].1.port,
         listed: Vec::new(),
         open: 0,

@@ -19,7 +19,7 @@ impl Contact {
 
     /// That of this bot. `own` is its snapshot of the network.
     pub(crate) fn of(own: &Snapshot) -> Self {
-        let rules = own.rules();
+        let rules = &own.rules;
         let me = rules.role(&own.me);
         let mut lost = 0;
         for peer in own.nodes().filter(|node| is_pair(rules, &me, &rules.role(&node.record))) {

@@ -20,7 +20,7 @@ pub(crate) struct Island<'a> {
 impl<'a> Island<'a> {
     /// `contact` is that of this bot.
     pub(crate) fn find(network: &str, main: &'a Snapshot, contact: Contact) -> Self {
-        let rules = main.rules();
+        let rules = &main.rules;
         let mut outside = Vec::new();
         for member in main.present() {
             let Some(Participant { contact, has_incident, .. }) = Participant::of(member, network)

@@ -346,7 +346,7 @@ fn explains(fault: &Finding, cause: &Cause, snapshot: &Snapshot) -> bool {
 /// Whether most attempts that went wrong come from one `side` of a fault. With rules, further hosts
 /// may lie behind that side, and have no pair with the `other` one.
 fn is_on_side(cause: &Cause, side: &[NodeName], other: &[NodeName], snapshot: &Snapshot) -> bool {
-    let rules = snapshot.rules();
+    let rules = &snapshot.rules;
     let far = other.first().map(|name| snapshot.member(name).map_or(&snapshot.me, |of| &of.record));
     let mut on_side = 0;
     let mut behind = 0;

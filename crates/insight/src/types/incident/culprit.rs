@@ -38,12 +38,12 @@ pub enum Culprit {
 
 impl Culprit {
     /// That of an incident which no bot knows any more. No check or target has this text.
-    pub(crate) fn unknown() -> Self {
+    pub fn unknown() -> Self {
         Self::Target("unknown".to_owned())
     }
 
     /// One node, or several nodes without a label. The names must be sorted.
-    pub(crate) fn from_nodes(nodes: Vec<NodeName>) -> Self {
+    pub fn from_nodes(nodes: Vec<NodeName>) -> Self {
         match &nodes[..] {
             [name] => Self::Node(name.clone()),
             _ => Self::Nodes(Group::of(nodes)),
@@ -71,7 +71,7 @@ impl Culprit {
     }
 
     /// The nodes that it blames. Empty for paths and addresses.
-    pub(crate) fn nodes(&self) -> &[NodeName] {
+    pub fn nodes(&self) -> &[NodeName] {
         match self {
             Self::Node(node) => std::slice::from_ref(node),
             Self::Nodes(group) => &group.nodes,

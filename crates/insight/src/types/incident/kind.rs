@@ -135,7 +135,7 @@ impl Kind {
     }
 
     /// Whether a node or its bot does not answer at all.
-    pub(crate) fn is_down(self) -> bool {
+    pub fn is_down(self) -> bool {
         matches!(self, Self::BotDown | Self::NodeUnreachable)
     }
 }
