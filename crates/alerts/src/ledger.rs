@@ -230,7 +230,7 @@ impl Ledger {
             let key = self.slot.key(copy.id);
             let Some(entry) = self.entries.get_mut(&key) else { continue };
             let own = *digests.entry(key).or_insert_with(|| components_digest(&entry.alert.cover));
-            entry.count(copy, own, peers.is_before_me(peer, copy.id));
+            entry.count(copy, own, peers.is_before_me(peer));
         }
     }
 
@@ -302,7 +302,7 @@ impl Ledger {
             let is_needed = alert.is_open
                 || now.wall.since(alert.sent_at) < RESOLUTION_PUBLISHED
                 || copies.has_older;
-            let rank = if is_needed { peers.rank(alert.id, &[]) } else { 0 };
+            let rank = if is_needed { peers.rank(&[]) } else { 0 };
             // Every bot sees a component recover, so let the keepers publish the change first.
             let counts = (alert.cover.components.len(), alert.cover.covered().count());
             let has_changed = std::mem::replace(&mut entry.component_counts, counts) != counts;

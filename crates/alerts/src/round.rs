@@ -36,7 +36,7 @@ pub(crate) struct Round<'a> {
 impl Round<'_> {
     /// Whether an alert may be about several incidents.
     pub(crate) fn is_grouping(&self) -> bool {
-        !self.filter.is_at_once() && !self.peers.has_per_incident_peer
+        !self.filter.is_at_once()
     }
 
     pub(crate) fn is_diagnosis_stuck(&self) -> bool {

@@ -257,9 +257,7 @@ impl Play {
     fn order(&self) -> Vec<usize> {
         let mut order: Vec<_> = (0..self.bots.len()).collect();
         let slot = Slot::new(0, &[1]);
-        order.sort_by_key(|bot| {
-            Peers::read(&self.snapshot(*bot), &[], slot, self.now()).rank(FAULT, &[])
-        });
+        order.sort_by_key(|bot| Peers::read(&self.snapshot(*bot), &[], slot, self.now()).rank(&[]));
         order
     }
 

@@ -19,7 +19,7 @@ pub(crate) enum FaultState {
     Ongoing,
 }
 
-/// Starts the row entry of a bot that lists components. Release 0.3 skips it as a malformed alert.
+/// Starts every row entry. Without it, 0.5.0 takes the bot for one that lists no components.
 pub(crate) const LISTS_COMPONENTS: [u8; 2] = [1, 1];
 
 /// The alerts of all receivers in a row entry, or of one receiver in a file.
@@ -93,41 +93,22 @@ pub(crate) struct Peer<'a> {
     /// split, there are too many to unpack in every round.
     pub(crate) packed: &'a [u8],
     pub(crate) packed_at: Wall,
-    /// The list that every release publishes. It has only ids, times and two flags.
+    /// The short list, which has only ids, times and two flags.
     pub(crate) legacy_list: Vec<SentAlert>,
     pub(crate) delivery: DeliveryEntry,
-    generation: Generation,
-}
-
-/// How a peer's release handles alerts.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Generation {
-    /// Up to 0.2: one alert for each incident, and no ledger.
-    PerIncident,
-    /// 0.3: a ledger, which lists no components.
-    WithLedger,
-    /// Notifies about every host and check that is down.
-    Current,
 }
 
 impl<'a> Peer<'a> {
     fn read(name: &'a NodeName, row: &'a Row, slot: Slot, now: Now) -> Option<Self> {
         let mut legacy_list = row.sent_alerts().filter(|list| list.receiver == slot.group)?.alerts;
         legacy_list.retain(|listed| slot.key(Id(listed.incident)) == Id(listed.incident));
-        let entry = row.entry(Topic::Alerts, now.time);
-        let (packed, age) = entry.unwrap_or_default();
-        let generation = match entry {
-            None => Generation::PerIncident,
-            Some(_) if packed.starts_with(&LISTS_COMPONENTS) => Generation::Current,
-            Some(_) => Generation::WithLedger,
-        };
+        let (packed, age) = row.entry(Topic::Alerts, now.time).unwrap_or_default();
         Some(Self {
             name,
             packed,
             packed_at: now.wall.back(age),
             legacy_list,
             delivery: DeliveryEntry::of(row, now.time).unwrap_or_default(),
-            generation,
         })
     }
 }
@@ -148,8 +129,6 @@ pub(crate) struct Peers<'a> {
     /// Whether this bot has published that it can't send to the receiver.
     is_blocked: bool,
     pub(crate) others: Vec<Peer<'a>>,
-    /// Whether any peer runs a release up to 0.2, which sends one alert for each incident.
-    pub(crate) has_per_incident_peer: bool,
 }
 
 impl<'a> Peers<'a> {
@@ -161,24 +140,9 @@ impl<'a> Peers<'a> {
             let row = member.row.as_deref();
             others.extend(row.and_then(|row| Peer::read(&member.record.name, row, slot, now)));
         }
-        let has_per_incident_peer =
-            others.iter().any(|peer| peer.generation == Generation::PerIncident);
         let own = snapshot.own_row.as_ref().and_then(|row| DeliveryEntry::of(row, now.time));
         let is_blocked = own.is_some_and(|own| own.is_blocked(slot.position));
-        Self { me: &snapshot.me.name, slot, is_blocked, others, has_per_incident_peer }
-    }
-
-    /// Whether no node with this receiver runs release 0.3 or earlier. Such a bot only resolves an
-    /// alert by its id and the labels of its subject. Dead nodes count too, because they may come
-    /// back.
-    pub(crate) fn are_all_upgraded(&self, snapshot: &Snapshot) -> bool {
-        let nodes = snapshot.nodes().filter(|node| node.expected || node.status.is_present());
-        let mut rows = nodes.filter_map(|node| node.row.as_deref());
-        rows.all(|row| {
-            let entry = row.entry(Topic::Alerts, snapshot.now.time);
-            entry.is_some_and(|(bytes, _)| bytes.starts_with(&LISTS_COMPONENTS))
-                || row.sent_alerts().is_none_or(|list| list.receiver != self.slot.group)
-        })
+        Self { me: &snapshot.me.name, slot, is_blocked, others }
     }
 
     pub(crate) fn attempts(&self) -> PeerAttempts {
@@ -186,23 +150,22 @@ impl<'a> Peers<'a> {
         for Peer { name, delivery, .. } in &self.others {
             let is_sending = delivery.waiting >> self.slot.position & 1 == 1;
             attempts.is_sending |= is_sending;
-            attempts.is_sending_before_me |= is_sending && self.is_before_me(name, Id(0));
+            attempts.is_sending_before_me |= is_sending && self.is_before_me(name);
             attempts.cannot_connect |= !delivery.connects();
         }
         attempts
     }
 
-    /// How many other bots come before this one for an alert. The affected hosts (`affected_hosts`,
-    /// sorted) come last, because they may be unable to publish what they've sent.
-    pub(crate) fn rank(&self, alert: Id, affected_hosts: &[NodeName]) -> usize {
-        self.count_before(self.others.iter(), alert, affected_hosts, &[])
+    /// How many other bots come before this one. The affected hosts (`affected_hosts`, sorted) come
+    /// last, because they may be unable to publish what they've sent.
+    pub(crate) fn rank(&self, affected_hosts: &[NodeName]) -> usize {
+        self.count_before(self.others.iter(), affected_hosts, &[])
     }
 
     /// Like [`Self::rank`], but skips the bots that can't send to the receiver, unless this one
     /// can't either. `returned` lists the bots that were lost when the fault started, sorted.
     pub(crate) fn rank_among_connected(
         &self,
-        alert: Id,
         affected_hosts: &[NodeName],
         returned: &[&NodeName],
     ) -> usize {
@@ -210,44 +173,37 @@ impl<'a> Peers<'a> {
             .others
             .iter()
             .filter(|peer| self.is_blocked || !peer.delivery.is_blocked(self.slot.position));
-        self.count_before(connected, alert, affected_hosts, returned)
+        self.count_before(connected, affected_hosts, returned)
     }
 
     fn count_before<'p>(
         &self,
         peers: impl Iterator<Item = &'p Peer<'p>>,
-        alert: Id,
         affected_hosts: &[NodeName],
         returned: &[&NodeName],
     ) -> usize {
-        let own = self.priority(self.me, alert, affected_hosts);
-        let before = peers.filter(|peer| self.priority(peer.name, alert, affected_hosts) > own);
-        // Bots that run 0.3 or have just returned may all miss that a notification is due, so they
-        // share a single turn.
-        let (counted, others): (Vec<_>, Vec<_>) = before.partition(|peer| {
-            peer.generation != Generation::WithLedger && returned.binary_search(&peer.name).is_err()
-        });
+        let own = self.priority(self.me, affected_hosts);
+        let before = peers.filter(|peer| self.priority(peer.name, affected_hosts) > own);
+        // Bots that have just returned may all miss that a notification is due, so they share a
+        // single turn.
+        let (counted, others): (Vec<_>, Vec<_>) =
+            before.partition(|peer| returned.binary_search(&peer.name).is_err());
         counted.len() + others.len().min(1)
     }
 
-    pub(crate) fn is_before_me(&self, peer: &NodeName, alert: Id) -> bool {
-        self.priority(peer, alert, &[]) > self.priority(self.me, alert, &[])
+    pub(crate) fn is_before_me(&self, peer: &NodeName) -> bool {
+        self.priority(peer, &[]) > self.priority(self.me, &[])
     }
 
     /// The order is the same for all alerts, so two bots that give one fault different ids don't
-    /// both send. Bots up to 0.2 derive the order from the alert's id.
+    /// both send.
     fn priority<'n>(
         &self,
         name: &'n NodeName,
-        alert: Id,
         affected_hosts: &[NodeName],
     ) -> (bool, u64, &'n NodeName) {
-        let id = if self.has_per_incident_peer {
-            alert.0 & !self.slot.ignored_bits
-        } else {
-            self.slot.group
-        };
-        let hash = stable_hash(name.as_str().bytes().chain([0xff]).chain(id.to_le_bytes()));
-        (self.has_per_incident_peer || affected_hosts.binary_search(name).is_err(), hash, name)
+        let group = self.slot.group.to_le_bytes();
+        let hash = stable_hash(name.as_str().bytes().chain([0xff]).chain(group));
+        (affected_hosts.binary_search(name).is_err(), hash, name)
     }
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use canary_core::Time;
 use canary_insight::cluster::pod_network_id;
-use canary_insight::limits::{CHECK_ATTEMPT, CLOSE_AFTER, RECOVERY_TIME};
+use canary_insight::limits::{CHECK_ATTEMPT, RECOVERY_TIME};
 use canary_insight::{Id, Severity};
 
 use super::consequences;
@@ -20,7 +20,7 @@ use crate::round::impact::Impact;
 use crate::round::{Round, is_current};
 use crate::types::component::{Component, ComponentId};
 use crate::types::filter::ReceiverKind;
-use crate::types::limits::{PEER_TIME_ERROR, SAME_FAULT_WITHIN};
+use crate::types::limits::SAME_FAULT_WITHIN;
 
 /// How long a notification waits for the diagnosis once `wait` is over. A check may start failing
 /// 15 s after the fault, and its page must still arrive within 30 s.
@@ -260,14 +260,6 @@ impl Context<'_> {
             Isolation::Alone => 3,
         };
         facts.delay = Delay { length: LARGER_SIDE_STEP * steps, reason: Wait::LargerSide };
-        if let Destination::Raised(alert) = destination
-            && let Some(alert) = self.ledger.alert(alert).filter(|_| !self.round.is_grouping())
-        {
-            // Bots up to 0.2 can only tell a raise from the opening by its time.
-            let age = self.round.now.wall.since(alert.sent_at);
-            let left = (PEER_TIME_ERROR + CLOSE_AFTER / 2).checked_sub(age);
-            facts.lasts_at = facts.lasts_at.or(left.map(|left| self.round.now.time + left));
-        }
         Candidate {
             id,
             facts,

@@ -113,9 +113,8 @@ pub(super) fn compose(
     note_delayed(&mut notification, group, context);
     notification.is_from_minority = is_from_minority(first, round);
     let partition = partition.filter(|_| first.destination == Destination::Shared);
-    let are_all_upgraded = round.peers.are_all_upgraded(round.snapshot);
-    notification.raises.extend(raised.filter(|_| are_all_upgraded).map(|warning| warning.version));
-    if round.receiver_kind == ReceiverKind::Alertmanager && are_all_upgraded {
+    notification.raises.extend(raised.map(|warning| warning.version));
+    if round.receiver_kind == ReceiverKind::Alertmanager {
         notification.cover.label_sets = match partition {
             Some(partition) => alertmanager::of_partition(&partition.lost, round),
             None => alertmanager::of_failures(group, &following, impacts, round),

@@ -196,7 +196,7 @@ impl Unsent {
             // The other bots need one turn to say what they've sent.
             self.pending.turn = Turn::new(now + TURN_LENGTH);
         }
-        let rank = round.peers.rank(first.id, near_side(&first.culprit, &first.pairs));
+        let rank = round.peers.rank(near_side(&first.culprit, &first.pairs));
         if now < self.pending.turn.begins_at(rank, Duration::ZERO) {
             return Fate::Waits;
         }

@@ -111,7 +111,7 @@ impl Missed {
             self.turn = None;
             return None;
         }
-        let rank = round.peers.rank_among_connected(ids::missed_failures(), &[], &[]);
+        let rank = round.peers.rank_among_connected(&[], &[]);
         if now < self.turn.get_or_insert(Turn::new(now)).begins_at(rank, Duration::ZERO) {
             return None;
         }

@@ -5,9 +5,9 @@ use std::time::Duration;
 use canary_core::{Attempt, Failure, NodeName, Snapshot, Time};
 use canary_insight::cluster::{pod_network_id, rank_among_lost};
 use canary_insight::roll::Participant;
-use canary_insight::{Course, Culprit, Id, IncidentState, STARTED_TOGETHER, Severity};
+use canary_insight::{Course, Culprit, IncidentState, STARTED_TOGETHER, Severity};
 
-use super::candidates::{Candidate, Context, Destination};
+use super::candidates::{Candidate, Context};
 use crate::down::Down;
 use crate::down::isolation::Isolation;
 use crate::down::partition::Partition;
@@ -48,12 +48,6 @@ impl Context<'_> {
     ) -> Order {
         let Round { peers, snapshot, receiver_kind, .. } = self.round;
         let incident = candidate.impact.map(|position| &*self.impacts[position].incident);
-        let id = match candidate.destination {
-            Destination::Raised(alert) => alert,
-            Destination::New | Destination::Shared | Destination::Older => {
-                incident.map_or(Id(0), |of| of.id)
-            }
-        };
         let mut last = self.affected_hosts();
         if let Some(network) = candidate.facts.component.network().filter(|_| incident.is_none()) {
             last.extend(blind_in(network, snapshot));
@@ -64,11 +58,11 @@ impl Context<'_> {
         if *receiver_kind == ReceiverKind::Chat && delay.is_zero() {
             delay = self.round.lone_wait.unwrap_or_default();
         }
-        let is_takeover = peers.rank(id, &last) > 0;
+        let is_takeover = peers.rank(&last) > 0;
         // A partition doesn't restart an incident's wait, so each sender keeps its turn.
         let is_down = candidate.facts.component.is_down();
         let returned = if is_down { self.returned(since) } else { Vec::new() };
-        let rank = peers.rank_among_connected(id, &last, &returned);
+        let rank = peers.rank_among_connected(&last, &returned);
         let held =
             partition.and_then(|partition| self.held_until(&candidate.facts, incident?, partition));
         let delay = match held.map(|until| until.since(since)) {

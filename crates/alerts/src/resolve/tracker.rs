@@ -244,7 +244,7 @@ impl Tracker {
         }
         self.turn.take_if(|(version, _)| *version != alert.version);
         let (_, turn) = *self.turn.get_or_insert((alert.version, Turn::new(now)));
-        let rank = if is_over { round.peers.rank(alert.id, &[]) } else { 0 };
+        let rank = if is_over { round.peers.rank(&[]) } else { 0 };
         if now < turn.begins_at(rank, Duration::ZERO) {
             return None;
         }
@@ -262,7 +262,7 @@ impl Tracker {
         if round.receiver_kind != ReceiverKind::Alertmanager || !self.is_held() || !can_describe {
             return false;
         }
-        let rank = round.peers.rank(entry.alert.id, &[]);
+        let rank = round.peers.rank(&[]);
         let is_repeater = entry.is_mine || rank < REPEATERS;
         let interval = if is_repeater { REPEAT_INTERVAL } else { REPEAT_INTERVAL * 3 };
         (is_repeater || rank < TURNS_MAX) && round.now.time.since(self.repeated_at) >= interval
@@ -295,8 +295,7 @@ impl Tracker {
         let is_recovery = !is_unknown && removed.is_empty();
         let ending = if is_recovery { Ending::Recovery } else { Ending::Unconfirmed };
         let mut end = resolution::compose(&entry.alert, &self.opening, until, ending, round);
-        if self.severity_max > entry.alert.severity && round.peers.are_all_upgraded(round.snapshot)
-        {
+        if self.severity_max > entry.alert.severity {
             // A raise may have arrived even though its sender got no response.
             end.raises.insert(entry.alert.version);
         }

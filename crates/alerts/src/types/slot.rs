@@ -1,4 +1,4 @@
-//! Lets several receivers share the single legacy list that bots up to 0.2 read.
+//! Lets several receivers share the single legacy list of a row.
 //!
 //! Each receiver has its own ledger, so that a failing receiver neither delays the others nor
 //! causes duplicates for them. In the legacy list, the lowest bits of an id identify the receiver.
@@ -20,8 +20,6 @@ pub(crate) struct Slot {
     pub(crate) position: u8,
     /// The bits of an id that the position replaces. A single receiver keeps its ids unchanged.
     replaced_bits: u64,
-    /// The bits of an id that don't affect the bots' order, so that one bot sends to all receivers.
-    pub(crate) ignored_bits: u64,
 }
 
 impl Slot {
@@ -31,7 +29,7 @@ impl Slot {
             return Self { group: *only, ..Self::default() };
         }
         let group = stable_hash(ids.iter().flat_map(|id| id.to_le_bytes()));
-        Self { group, position: position as u8, replaced_bits: BITS, ignored_bits: BITS }
+        Self { group, position: position as u8, replaced_bits: BITS }
     }
 
     /// An alert's id as it appears in the legacy list.
