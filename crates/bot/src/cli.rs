@@ -34,7 +34,6 @@ use crate::cli::invocation::{
     refuse, request, room, server,
 };
 use crate::client::local_bot::Access;
-use crate::client::older::Older;
 use crate::client::{AskError, local_bot};
 use crate::command::demo::Demo;
 use crate::command::doctor::FindingWriter;
@@ -131,15 +130,7 @@ fn only_subcommand(matches: &ArgMatches) -> &ArgMatches {
 /// Writes a list to stdout.
 fn put(list: &List, form: Form) -> Result<ExitCode, RunError> {
     print(|out| list.write(form, room(), out))?;
-    warn(list.older.as_ref());
     Ok(ExitCode::SUCCESS)
-}
-
-/// Says on stderr what the output lacks.
-fn warn(older: Option<&Older>) {
-    if let Some(older) = older {
-        log::say(format!("canary-bot: {older}"));
-    }
 }
 
 fn nodes(matches: &ArgMatches) -> Result<ExitCode, RunError> {
@@ -178,7 +169,6 @@ fn matrix(matches: &ArgMatches) -> Result<ExitCode, RunError> {
             Some(_) => Services::default(),
             None => {
                 let verdict = server.verdict(None).await?.shape;
-                warn(Older::of_verdict(&verdict).as_ref());
                 Services::of(&server, &verdict).await?
             }
         };

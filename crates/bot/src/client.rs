@@ -5,7 +5,6 @@ mod credentials;
 mod endpoint;
 mod error;
 pub(crate) mod local_bot;
-pub(crate) mod older;
 mod requests;
 mod response;
 

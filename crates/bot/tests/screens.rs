@@ -71,7 +71,8 @@ fn of_this_release(path: &str) -> String {
         .replace("\"severity\": null", "\"severity\": \"critical\"")
         .replace("\"critical\": 0", "\"critical\": 1")
         .replace("\"failed\": 1,\n    \"ok\": 2", "\"failed\": 2,\n    \"ok\": 1")
-        .replace("1 of 12 paths is failing, and the cause isn't known yet.", SENTENCE);
+        .replace("1 of 12 paths is failing, and the cause isn't known yet.", SENTENCE)
+        .replacen('{', r#"{ "quoted_incident": "42db1d5849efdf34","#, 1);
     // Simulates a proxy that serves the API under a subpath.
     let path = path.strip_prefix("/net/canary").unwrap_or(path);
     match path.split('?').next().unwrap() {
@@ -123,7 +124,8 @@ fn status_names_repeated_breaks_as_the_page_does_and_only_once() {
     let url = serve_with(|_, path| {
         let kind = r#""group_lossy", "subkind": "short_breaks", "headline": "Short breaks""#;
         let body = of_this_release(path).replace("\"bot_down\"", kind);
-        (200, body.replace("2 of 2 pairs are bad", "The second break of duck"))
+        let parts = r#""parts": { "breaks": ["2023-11-14T22:12:00Z"] }, "evidence": ["The second break of duck","#;
+        (200, body.replace(r#""evidence": ["2 of 2 pairs are bad","#, parts))
     });
     let text = stdout(&bot_command().args(["status", "--server", &url]).output().unwrap());
     assert!(text.contains("critical: Short breaks (short_breaks, high"), "{text}");
@@ -209,71 +211,6 @@ fn edit(value: &mut Value, change: &dyn Fn(&mut Map<String, Value>)) {
         }
         Value::Array(values) => values.iter_mut().for_each(|value| edit(value, change)),
         _ => {}
-    }
-}
-
-/// The responses of the first release. It has no history, traces, checks or removal of nodes.
-fn of_first_release(method: &str, path: &str) -> (u16, String) {
-    const LATER_FIELDS: &str = "green coverage left history_problem checks gaps subkind advice slower \
-        not_measured failure_note packet_bytes_max usual_rtt_seconds delay_to_target_seconds \
-        delay_to_source_seconds lost_to_target lost_to_source headline";
-    let refusal = |status, detail: &str| {
-        (status, json!({ "title": "Refused", "status": status, "detail": detail }).to_string())
-    };
-    let (route, query) = path.split_once('?').unwrap_or((path, ""));
-    let mut names = query.split('&').filter_map(|pair| Some(pair.split_once('=')?.0));
-    match (route, names.find(|name| ["at", "from", "to"].contains(name))) {
-        _ if method == "DELETE" => {
-            refusal(405, "this path does not know the method; see the header Allow")
-        }
-        ("/api/v2/history" | "/api/v2/route" | "/api/v2/checks" | "/api/v2/pulse", _) => {
-            refusal(404, "API v2 has no such path; see /docs")
-        }
-        // The verdict ignores all parameters.
-        ("/api/v2/verdict", _) | (_, None) => {
-            let mut body = serde_json::from_str(&of_this_release(route)).unwrap();
-            edit(&mut body, &|object| {
-                object.retain(|key, _| !LATER_FIELDS.split(' ').any(|later| later == key));
-            });
-            (200, body.to_string())
-        }
-        (_, Some(name)) => {
-            let why = format!("{name}: unknown field `{name}`, expected `state`");
-            refusal(400, &format!("the query does not work: {why}; /docs lists the parameters"))
-        }
-    }
-}
-
-#[test]
-fn a_command_says_what_an_older_bot_lacks() {
-    let url = serve_with(of_first_release);
-    let counts = "does not report unmeasured paths, service checks or nodes that have left";
-    for (command, code, shown, lacks) in [
-        ("status", 3, SENTENCE, Some(counts)),
-        ("top --once", 0, SENTENCE, Some(counts)),
-        ("matrix", 0, "refused", Some(counts)),
-        ("pairs", 0, "failed: refused", Some("does not report delay and packet loss by direction")),
-        ("nodes", 0, "this bot", None),
-        ("events", 0, "node_joined", None),
-        ("status --json", 3, "open_incidents", None),
-        ("status --at 21:00", 1, "", Some("does not support --at")),
-        ("top --once --at 21:00", 1, "", Some("does not support --at")),
-        ("top --json --at 21:00", 1, "", Some("does not support --at")),
-        ("matrix --at 21:00", 1, "", Some("does not support --at")),
-        ("events --from 21:00", 1, "", Some("does not support --from")),
-        ("history duck goose", 1, "", Some("does not serve /api/v2/history")),
-        ("route duck goose", 1, "", Some("does not serve /api/v2/route")),
-        ("checks", 1, "", Some("does not serve /api/v2/checks")),
-        ("forget goose", 1, "", Some("cannot change /api/v2/nodes/goose")),
-    ] {
-        let output =
-            bot_command().args(command.split(' ')).args(["--server", &url]).output().unwrap();
-        let (text, all) = (stdout(&output), stdout(&output) + &stderr(&output));
-        assert_eq!(output.status.code(), Some(code), "{command}: {all}");
-        assert!(text.contains(shown) && text.is_empty() == shown.is_empty(), "{command}: {all}");
-        let said = all.split_once("this bot runs an older version that ").map(|(_, rest)| rest);
-        let said = said.and_then(|rest| rest.split_once("; query a newer bot with --server"));
-        assert_eq!(said.map(|(lacks, _)| lacks), lacks, "{command}: {all}");
     }
 }
 

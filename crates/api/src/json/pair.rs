@@ -74,12 +74,10 @@ pub struct Measured {
     pub retransmissions: u32,
     /// Packets that were lost on the way from the source to the target, as far as the direction is
     /// known. Counted like `retransmissions`.
-    #[cfg_attr(test, schema(value_type = u64))]
-    pub lost_to_target: Option<u64>,
+    pub lost_to_target: u64,
     /// Packets that were lost on the way back, from the target to the source. Counted like
     /// `retransmissions`.
-    #[cfg_attr(test, schema(value_type = u64))]
-    pub lost_to_source: Option<u64>,
+    pub lost_to_source: u64,
     /// When the latest probe began, by the clock of the source. Null before the first probe.
     pub attempted_at: Option<String>,
     /// Time since the latest probe began, by the clock of the answering bot.
@@ -123,12 +121,10 @@ pub struct Detail {
     pub retransmissions: u64,
     /// Packets of successful probes that were lost on the way from the source to the target, as far
     /// as the direction is known. Bots of earlier releases do not report what this needs.
-    #[cfg_attr(test, schema(value_type = u64))]
-    pub lost_to_target: Option<u64>,
+    pub lost_to_target: u64,
     /// Packets of successful probes that were lost on the way back, from the target to the source,
     /// as far as the direction is known.
-    #[cfg_attr(test, schema(value_type = u64))]
-    pub lost_to_source: Option<u64>,
+    pub lost_to_source: u64,
 }
 
 /// The phases of one probe. Connect, TLS and first request add up to `rtt_seconds`.

@@ -16,8 +16,7 @@ pub struct Verdict {
     pub healthy: bool,
     /// Whether there is no problem at all: every pair was measured recently and works, every join
     /// target has accepted this bot, and no incident is open.
-    #[cfg_attr(test, schema(value_type = bool))]
-    pub green: Option<bool>,
+    pub green: bool,
     /// The worst severity of an open incident: `warning` or `critical`; null if none is open.
     pub severity: Option<String>,
     /// The time of this verdict.
@@ -31,13 +30,11 @@ pub struct Verdict {
     /// Counts of the pairs whose source is visible, by state.
     pub pairs: PairCounts,
     /// All pairs of all nodes, measured or not.
-    #[cfg_attr(test, schema(value_type = Coverage))]
-    pub coverage: Option<Coverage>,
+    pub coverage: Coverage,
     /// Open incidents by severity.
     pub incidents: IncidentCounts,
     /// Nodes that left or were removed in the last 24 hours, latest first. At most 16 are listed.
-    #[cfg_attr(test, schema(value_type = Vec<Gone>))]
-    pub left: Option<Vec<Gone>>,
+    pub left: Vec<Gone>,
     /// Why the answering bot cannot store its history on disk. Null if there is no problem.
     pub history_problem: Option<String>,
     /// Counts of the checks of services outside the mesh. Absent if no node has any.

@@ -119,8 +119,8 @@ impl Detail {
                 .collect(),
             segments: detail.segments,
             retransmissions: detail.retransmissions,
-            lost_to_target: Some(detail.lost.to_target),
-            lost_to_source: Some(detail.lost.to_source),
+            lost_to_target: detail.lost.to_target,
+            lost_to_source: detail.lost.to_source,
         }
     }
 }

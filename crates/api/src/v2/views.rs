@@ -155,7 +155,7 @@ impl Verdict {
         Self {
             verdict: report.verdict.clone(),
             healthy: critical == 0,
-            green: Some(report.is_green),
+            green: report.is_green,
             severity: report
                 .open
                 .iter()
@@ -171,9 +171,9 @@ impl Verdict {
                 failed: report.sight.failed,
                 unknown: report.sight.unknown,
             },
-            coverage: Some(Coverage::of(&report.coverage)),
+            coverage: Coverage::of(&report.coverage),
             incidents: IncidentCounts { critical, warning },
-            left: Some(Gone::all(snapshot)),
+            left: Gone::all(snapshot),
             history_problem: None,
             checks: CheckCounts::of(&checks, report),
             reach: Some(&*report.reach)
@@ -237,8 +237,8 @@ impl Measured {
             jitter_seconds: seconds(cell.jitter),
             loss_ratio: cell.loss,
             retransmissions: cell.retransmissions,
-            lost_to_target: Some(cell.lost.to_target),
-            lost_to_source: Some(cell.lost.to_source),
+            lost_to_target: cell.lost.to_target,
+            lost_to_source: cell.lost.to_source,
             attempted_at: cell.attempted.map(time),
             age_seconds: cell.age.map(|age| age.as_secs_f64()),
         }

@@ -54,8 +54,7 @@ async fn wait(matches: &ArgMatches) -> Result<(Status, Vec<String>), AskError> {
         let left = timeout.saturating_sub(begun.elapsed());
         match answer {
             Ok(status) => {
-                let mut missing = missing(&status, nodes_min)
-                    .map_err(|older| AskError::Older { url: server.url(), older })?;
+                let mut missing = missing(&status, nodes_min);
                 if missing.is_empty() {
                     return Ok((status, missing));
                 }

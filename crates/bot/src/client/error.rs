@@ -7,7 +7,6 @@ use canary_net::tls::TlsError;
 use http::StatusCode;
 
 use super::RESPONSE_BYTES_MAX;
-use super::older::Older;
 use crate::settings::flags::Key;
 
 /// Why a request to a bot failed.
@@ -64,8 +63,6 @@ pub(crate) enum AskError {
          another one with --server HOST:PORT"
     )]
     Answer { url: String, why: String },
-    #[error("{url}: {older}")]
-    Older { url: String, older: Older },
     #[error("cannot remove {node} from the mesh: {why}")]
     Kept { node: String, why: String },
     #[error("no node is named {0}; run `canary-bot nodes` to list them")]

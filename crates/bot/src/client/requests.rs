@@ -8,7 +8,6 @@ use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 use super::error::AskError;
-use super::older::Older;
 use super::{Client, RESPONSE_BYTES_MAX};
 use crate::text::printable;
 use crate::url::{encoded, query};
@@ -64,7 +63,7 @@ impl Client {
     ) -> Result<Vec<u8>, AskError> {
         let response =
             self.within_timeout(self.send(Method::GET, path, Bytes::new(), Some(accept))).await?;
-        let mut body = self.expect_status(response, path, StatusCode::OK).await?;
+        let mut body = self.expect_status(response, StatusCode::OK).await?;
         let mut text = Vec::new();
         while let Some(frame) = self.within_timeout(async { Ok(body.frame().await) }).await? {
             let frame = frame.map_err(|why| AskError::broken(&self.url(), why))?;
@@ -88,12 +87,7 @@ impl Client {
 
     /// The verdict, now or at an earlier time.
     pub(crate) async fn verdict(&self, at: Option<&str>) -> Result<Reply<Verdict>, AskError> {
-        let verdict: Reply<Verdict> = self.reply(&query("/api/v2/verdict", &[("at", at)])).await?;
-        // A bot without `coverage` ignores `at`, and answers with the present.
-        if at.is_some() && verdict.shape.coverage.is_none() {
-            return Err(AskError::Older { url: self.url(), older: Older::without_parameter("at") });
-        }
-        Ok(verdict)
+        self.reply(&query("/api/v2/verdict", &[("at", at)])).await
     }
 
     /// The network that the answers are about, such as `main network`. `None` if the bot has only
@@ -131,7 +125,7 @@ impl Client {
     ) -> Result<Bytes, AskError> {
         let body = body.map(|body| Bytes::from(body.to_string())).unwrap_or_default();
         self.within_timeout(async {
-            self.read_body(self.send(method, path, body, None).await?, path, expected).await
+            self.read_body(self.send(method, path, body, None).await?, expected).await
         })
         .await
     }

@@ -12,7 +12,6 @@ use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 use super::error::AskError;
-use super::older::Older;
 use super::{Client, RESPONSE_BYTES_MAX, WANTS_TOKEN};
 use crate::text::printable;
 
@@ -21,7 +20,6 @@ impl Client {
     pub(super) async fn expect_status(
         &self,
         response: Response<Incoming>,
-        path: &str,
         expected: StatusCode,
     ) -> Result<Incoming, AskError> {
         let retry_after = response.headers().get(header::RETRY_AFTER);
@@ -32,14 +30,10 @@ impl Client {
             status if status == expected => Ok(response.into_body()),
             StatusCode::UNAUTHORIZED => Err(self.unauthorized(response.headers())),
             status => {
-                let Some(mut problem) = read_json::<Problem>(response).await else {
+                let Some(problem) = read_json::<Problem>(response).await else {
                     return Err(AskError::Status { url: self.url(), status, retry_after });
                 };
-                problem.detail = printable(&problem.detail);
-                Err(match Older::of_refusal(&problem, path) {
-                    Some(older) => AskError::Older { url: self.url(), older },
-                    None => AskError::Refused(problem.detail),
-                })
+                Err(AskError::Refused(printable(&problem.detail)))
             }
         }
     }
@@ -47,10 +41,9 @@ impl Client {
     pub(super) async fn read_body(
         &self,
         response: Response<Incoming>,
-        path: &str,
         expected: StatusCode,
     ) -> Result<Bytes, AskError> {
-        let body = self.expect_status(response, path, expected).await?;
+        let body = self.expect_status(response, expected).await?;
         match Limited::new(body, RESPONSE_BYTES_MAX).collect().await {
             Ok(body) => Ok(body.to_bytes()),
             Err(why) if why.is::<LengthLimitError>() => Err(AskError::Large { url: self.url() }),

@@ -4,18 +4,13 @@ use canary_api::json::{Incident, Nodes, Pairs, RuleState};
 use canary_insight::{Kind, Subkind, format};
 
 use crate::client::Client;
-use crate::client::older::Older;
 use crate::command::reach::some_of;
 use crate::command::status::Status;
 
 /// Describes everything that keeps the mesh from passing. Empty if it passes.
-///
-/// # Errors
-///
-/// If the bot does not report whether all pairs are measured.
-pub(crate) fn missing(status: &Status, nodes_min: usize) -> Result<Vec<String>, Older> {
+pub(crate) fn missing(status: &Status, nodes_min: usize) -> Vec<String> {
     let verdict = status.verdict();
-    let coverage = verdict.coverage.as_ref().ok_or_else(|| Older::without("unmeasured paths"))?;
+    let coverage = &verdict.coverage;
     let mut missing = Vec::new();
     if verdict.nodes.visible < nodes_min {
         missing.push(format!("nodes: only {} of {nodes_min} present", verdict.nodes.visible));
@@ -31,8 +26,8 @@ pub(crate) fn missing(status: &Status, nodes_min: usize) -> Result<Vec<String>, 
     }
     if let Some(reach) = &verdict.reach {
         for RuleState { kind, rule, pairs, broken, not_measured, .. } in &reach.rules {
-            // A newer bot lists the rules that are only not measured with all that is not tested.
-            if *broken > 0 || *not_measured > 0 && verdict.declared.is_none() {
+            // Rules that are only unmeasured are listed below, with everything that isn't tested.
+            if *broken > 0 {
                 missing.push(format!(
                     "{kind} rule '{rule}': {broken} broken and {not_measured} not measured, out of \
                      {}",
@@ -63,7 +58,7 @@ pub(crate) fn missing(status: &Status, nodes_min: usize) -> Result<Vec<String>, 
     for incident in status.incidents().iter().filter(|incident| blocks(incident)) {
         missing.push(format!("incident {} is open: {}", incident.id, incident.headline));
     }
-    Ok(missing)
+    missing
 }
 
 /// Whether an open incident contradicts the rules.

@@ -14,7 +14,6 @@ use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 use unicode_width::UnicodeWidthStr;
 
-use crate::client::older::Older;
 use crate::client::{AskError, Client, Reply};
 use crate::render::degraded::Degraded;
 use crate::render::short_names::{self, Names, folded};
@@ -40,8 +39,6 @@ pub(crate) struct List {
     entries: Vec<Value>,
     /// The nodes that the texts name, in addition to those in columns of names.
     mentioned: Vec<String>,
-    /// Set if the bot lacks a column.
-    pub(crate) older: Option<Older>,
 }
 
 /// Columns with names of nodes. The names are shortened if the table is wider than the terminal.
@@ -118,8 +115,6 @@ impl List {
                 (pairs, entries) = all(server, "pairs", &whole, split).await?;
             }
         }
-        let is_older = pairs.iter().any(|pair| pair.measured.lost_to_target.is_none());
-        let older = is_older.then(|| Older::without("delay and packet loss by direction"));
         let mut incidents = Vec::new();
         if form == Form::Table {
             incidents = server.get::<Incidents>("/api/v2/incidents?state=open").await?.incidents;
@@ -143,7 +138,7 @@ impl List {
         let columns = &[
             "SOURCE", "TARGET", "STATE", "TOTAL", "REQUEST", "JITTER", "FAILURES", "AGE", DIRECTION,
         ];
-        Ok(Self { older, ..Self::of(columns, pairs.into_iter().map(row), entries) })
+        Ok(Self::of(columns, pairs.into_iter().map(row), entries))
     }
 
     /// The checks of services outside the mesh.
@@ -502,7 +497,7 @@ fn by_direction(pair: &Measured) -> String {
     });
     let lost = [(pair.lost_to_target, "forward"), (pair.lost_to_source, "return")].into_iter();
     let lost =
-        lost.filter_map(|(count, way)| Some(format!("{} lost ({way})", count.filter(|n| *n > 0)?)));
+        lost.filter(|(count, _)| *count > 0).map(|(count, way)| format!("{count} lost ({way})"));
     delays.chain(lost).collect::<Vec<_>>().join(", ")
 }
 
@@ -547,7 +542,7 @@ mod tests {
         let table = "SOURCE  BY DIRECTION\nowl     +10.0 ms (forward), 2 lost (return)\n";
         assert_eq!(written(pair.clone(), Form::Table), table);
         assert_eq!(written(pair, Form::Plain), "owl\n");
-        let lossless = json!({ "lost_to_target": 0, "state": "ok", "retransmissions": 0 });
+        let lossless = json!({ "lost_to_target": 0, "lost_to_source": 0, "state": "ok", "retransmissions": 0 });
         assert_eq!(written(lossless, Form::Table), "SOURCE\nowl\n");
     }
 

@@ -11,7 +11,6 @@ use canary_api::json::{
 use ratatui::crossterm::style::{Color, Stylize as _};
 use serde_json::Value;
 
-use crate::client::older::Older;
 use crate::client::{AskError, Client, Reply};
 use crate::daemon::log;
 use crate::render::degraded::Degraded;
@@ -57,7 +56,7 @@ impl Status {
         let verdict = server.verdict(at).await?;
         let incidents = query("/api/v2/incidents", &[("state", Some("open")), ("at", at)]);
         let incidents = server.reply(&incidents).await?;
-        // An older bot has no pulse, and the verdict must not depend on it.
+        // The verdict is worth showing even if these requests fail.
         let pulse: Option<Pulse> =
             if at.is_none() { server.get("/api/v2/pulse").await.ok() } else { None };
         let breaks = pulse.map(|pulse| pulse.breaks).unwrap_or_default();
@@ -119,7 +118,7 @@ impl Status {
         let colour = |severity: &str| {
             if severity == "critical" { Color::DarkRed } else { Color::DarkYellow }
         };
-        let calm = if *green == Some(true) { Color::DarkGreen } else { Color::DarkYellow };
+        let calm = if *green { Color::DarkGreen } else { Color::DarkYellow };
         let (verdict, rest) = text.split_once("\n\n").unwrap_or((&text, ""));
         writeln!(out, "{}\n", verdict.with(severity.as_deref().map_or(calm, colour)).bold())?;
         rest.lines().try_for_each(|line| match line.split_once(':') {
@@ -178,7 +177,7 @@ impl Status {
         let Incidents { incidents, waiting, .. } = &self.incidents.shape;
         let Verdict { green, checks, .. } = &self.verdict.shape;
         let a_check_fails = checks.as_ref().is_some_and(|checks| checks.failed > 0);
-        let all_is_well = *green == Some(true) && !a_check_fails;
+        let all_is_well = *green && !a_check_fails;
         if all_is_well || !incidents.is_empty() {
             return Ok(());
         }
@@ -226,20 +225,16 @@ impl Status {
         let PairCounts { ok, failed, unknown } = verdict.pairs;
         let paths = Degraded::new(incidents).count(ok, &[(failed, "failed"), (unknown, "unknown")]);
         writeln!(out, "paths      {paths}{of_network}")?;
-        if let Some(coverage) = &verdict.coverage {
-            writeln!(out, "coverage   {}{of_network}", printable(&coverage.summary))?;
-        }
+        writeln!(out, "coverage   {}{of_network}", printable(&verdict.coverage.summary))?;
         self.write_rules(out)?;
         for network in verdict.networks.iter().filter(|_| verdict.network.is_none()) {
             writeln!(out, "network    {}", printable(&network.summary))?;
         }
-        if let Some(older) = Older::of_verdict(verdict) {
-            writeln!(out, "unknown    {older}")?;
-        }
         if let Some(counts) = &verdict.checks {
             writeln!(out, "checks     {}", crate::render::service_check::counts(counts))?;
         }
-        if let Some(left) = verdict.left.as_ref().filter(|left| !left.is_empty()) {
+        let left = &verdict.left;
+        if !left.is_empty() {
             let one = |gone: &Gone| format!("{} at {} UTC", printable(&gone.name), time(&gone.at));
             let mut all: Vec<_> = left.iter().take(LEFT_MAX).map(one).collect();
             if left.len() > LEFT_MAX {
@@ -287,7 +282,7 @@ impl Status {
         writeln!(out, "incidents  {}", incidents.len())?;
         for incident @ Incident { severity, headline, confidence, id, .. } in incidents {
             let kind = incident.subkind.as_ref().unwrap_or(&incident.kind);
-            // An older bot has an empty headline, and a verdict of the past may quote it.
+            // A stored incident may have no headline, and a verdict of the past may quote it.
             let title = match headline.is_empty() || quotes_headline(verdict, incident) {
                 true => format!("{severity}: {kind} ({confidence} confidence, {id})"),
                 false => format!("{severity}: {headline} ({kind}, {confidence} confidence, {id})"),

@@ -2,7 +2,7 @@
 // be large, has a pace of its own. No connection stays open, because proxies and other tabs need
 // them.
 
-import { diagnose, Problem } from "./errors.js";
+import { diagnose } from "./errors.js";
 import { isLossy, METRICS, ofNetwork } from "./matrix.js";
 import { networkToShow } from "./networks.js";
 import { isMinor } from "./breaks.js";
@@ -271,9 +271,6 @@ export class Follower {
   async #look(signal, isWanted) {
     const { mesh, incidents } = await this.#askAboutShown(signal);
     const { known } = this;
-    // During an upgrade, a proxy may ask a bot of an earlier release.
-    if (!mesh.verdict.coverage)
-      throw new Problem("bot", "A bot with an older version responded.", "Retrying.");
     const isNews = mesh.verdict.verdict !== known.verdict?.verdict;
     if (mesh.verdict.as_of !== known.verdict?.as_of) {
       this.#judgedAt = Date.now();
@@ -333,7 +330,6 @@ export class Follower {
   async #lookAtSilences(signal) {
     const { known } = this;
     const asking = this.#bot.json("silences", "silences", signal, { network: null });
-    // Bots of earlier releases have no such route.
     const answer = await asking.catch(() => null);
     if (!answer || signal.aborted) return;
     this.#bot.keepToken(answer.may_change);
@@ -346,7 +342,6 @@ export class Follower {
   async #lookAtPulse(signal) {
     const { known } = this;
     this.#askedAt.pulse = performance.now();
-    // Bots of earlier releases have no such route.
     known.pulse = await this.#bot.json("pulse", "facts", signal).catch(() => null);
     if (!signal.aborted) this.#on.news();
   }
@@ -366,7 +361,6 @@ export class Follower {
       // The answer for another span is gone.
       this.#askedAt[`history ${days === 7 ? 1 : 7}`] = undefined;
     } catch {
-      // Bots of earlier releases have no history.
       known.history ??= null;
       this.#askedAt[`history ${days}`] += HISTORY_AGAIN - HISTORY_EVERY;
     }

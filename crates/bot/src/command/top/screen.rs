@@ -15,7 +15,6 @@ use ratatui::text::{Line, Span, Text};
 use ratatui::widgets::{Paragraph, Sparkline};
 
 use crate::client::AskError;
-use crate::client::older::Older;
 use crate::render::degraded::Degraded;
 use crate::render::matrix::{Cell, CellCounts, Grid, METRICS};
 use crate::render::service_check::{self, Services};
@@ -76,7 +75,8 @@ impl Loaded {
         let CellCounts { ok, failed, unknown, stale } = grid.counts();
         let measured = ok + failed;
         let all = measured + unknown + stale;
-        let partial = verdict.coverage.as_ref().filter(|_| measured < all).map(|coverage| {
+        let coverage = &verdict.coverage;
+        let unmeasured = (measured < all).then(|| {
             match coverage.measured_pairs == measured && coverage.expected_pairs == all {
                 true => printable(&coverage.summary),
                 false => format!("{measured} of {all} paths measured"),
@@ -93,7 +93,6 @@ impl Loaded {
             1 => format!("1 of {all} paths is failing, and the cause isn't known yet."),
             _ => format!("{failed} of {all} paths are failing, and the cause isn't known yet."),
         };
-        let unmeasured = partial.or(Older::of_verdict(verdict).map(|older| older.to_string()));
         let names = || grid.names.iter().map(String::as_str);
         let incidents = incidents.iter().filter_map(|it| {
             let level = if it.planned.is_some() { "silenced" } else { &it.severity };
@@ -114,7 +113,7 @@ impl Loaded {
         Self {
             verdict: sentence,
             severity: verdict.severity.clone(),
-            is_green: verdict.green == Some(true) && !is_outdated && measured == all,
+            is_green: verdict.green && !is_outdated && measured == all,
             counts: format!("{network}{view}; paths: {paths}{checks}"),
             incidents: unmeasured.into_iter().chain(incidents).collect(),
             zones: zones.unwrap_or_default(),

@@ -30,7 +30,7 @@ fn loaded_with(failing: bool, grid: Grid) -> Loaded {
         "All 3 nodes can reach each other."
     };
     let verdict = json!({ "verdict": sentence, "severity": failing.then_some("critical"), "node": "owl",
-        "healthy": !failing, "green": !failing, "as_of": as_of, "isolated": false,
+        "healthy": !failing, "green": !failing, "as_of": as_of, "left": [], "isolated": false,
         "nodes": { "known": 3, "visible": 3 - usize::from(failing) }, "pairs": { "ok": 6, "failed": 0, "unknown": 0 },
         "coverage": { "expected_nodes": 3, "expected_pairs": 6, "measured_pairs": 6, "not_measured": {}, "summary": "" },
         "incidents": { "critical": usize::from(failing), "warning": 0 } });
@@ -48,21 +48,14 @@ fn incident() -> Incident {
 }
 
 #[test]
-fn the_verdict_of_a_bot_that_does_not_report_unmeasured_pairs_is_not_green() {
-    let colour = |loaded| Screen::new(loaded, true).verdict_style().fg;
-    assert_eq!(colour(loaded(false)), Some(Color::Green));
-    let older = json!({ "verdict": "All 3 nodes reach each other.", "healthy": true, "as_of": "", "node": "owl",
-        "isolated": false, "nodes": { "known": 3, "visible": 3 }, "pairs": { "ok": 6, "failed": 0, "unknown": 0 },
-        "incidents": { "critical": 0, "warning": 0 } });
-    let older = serde_json::from_value(older).unwrap();
-    let older = Loaded::new(&older, &[], Grid::default(), Services::default());
-    assert_eq!(colour(older), Some(Color::Yellow));
+fn a_verdict_without_problems_is_green() {
+    assert_eq!(Screen::new(loaded(false), true).verdict_style().fg, Some(Color::Green));
 }
 
 #[test]
 fn the_sentence_and_the_counts_follow_a_matrix_that_is_newer_than_the_verdict() {
     let green = json!({ "verdict": "All 3 nodes can reach each other.",
-        "healthy": true, "green": true, "as_of": "",
+        "healthy": true, "green": true, "as_of": "", "left": [],
         "node": "owl", "isolated": false, "nodes": { "known": 3, "visible": 3 },
         "pairs": { "ok": 6, "failed": 0, "unknown": 0 }, "incidents": { "critical": 0, "warning": 0 },
         "coverage": { "expected_nodes": 3, "expected_pairs": 6, "measured_pairs": 6, "not_measured": {}, "summary": "" } });
