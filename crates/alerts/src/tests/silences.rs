@@ -1,8 +1,8 @@
 //! Tests silences in a simulated mesh.
 
-use canary_core::{CheckResult, CheckState, HostChecks, SentAlerts, ServiceCheck, addresses};
+use canary_core::{CheckResult, CheckState, HostChecks, ServiceCheck, addresses};
 use canary_insight::Group;
-use canary_insight::silences::{Silence, ignored_by, is_passed_on};
+use canary_insight::silences::{Silence, is_passed_on};
 
 use super::*;
 
@@ -120,16 +120,6 @@ fn a_silence_covers_an_incident_only_if_it_explains_all_of_it() {
             report.open[0].culprit
         );
     }
-}
-
-#[test]
-fn a_bot_that_sends_alerts_and_knows_no_silences_is_named() {
-    let mut play = Play::new(3, false);
-    let (now, sent) = (play.now(), SentAlerts::default());
-    let frame = Frame::new(1, Roster::new([]).id(), now.wall, &[]);
-    let frame = Arc::new(frame.with_sent_alerts(Some(&sent), now.time));
-    play.bots[2].row = Some(Arc::new(Row::new(frame, None, Duration::ZERO, now.time)));
-    assert_eq!(Vec::from_iter(ignored_by(&play.snapshot(0))), [&name(2)]);
 }
 
 #[test]

@@ -409,7 +409,6 @@ export interface Known extends MeshState {
   others: MeshNode[];
   checks: Check[] | null;
   silences: Silence[];
-  severityIgnoredBy: string[];
   isOperator: boolean;
   history: { gaps: object[] } | null | undefined;
   pulse: {

@@ -11,8 +11,7 @@ use axum::Json;
 use axum::extract::rejection::{JsonRejection, PathRejection, QueryRejection};
 use axum::extract::{ConnectInfo, Path, Query, State};
 use axum::response::Response;
-use canary_core::{Snapshot, Wall};
-use canary_delivery::version;
+use canary_core::Wall;
 use canary_history::when;
 use canary_insight::silences::{
     self, AHEAD_MAX, LENGTH_MAX, SILENCES_MAX, TEXT_BYTES_MAX, covers_node, severity,
@@ -33,20 +32,10 @@ const PASSING_ON_MAX: Duration = Duration::from_secs(4);
 /// Active and scheduled silences.
 #[cfg_attr(test, utoipa::path(get, path = "/api/v2/silences", responses((status = 200, body = crate::schemas::json::Silences), super::views::Refusals)))]
 pub(super) async fn silences(State(api): State<Arc<Api>>, headers: HeaderMap) -> Response {
-    let (snapshot, now) = (api.source.snapshot(), api.source.report().now);
+    let now = api.source.report().now;
     let silences = lasting(&api).map(|silence| Silence::of(&silence, now)).collect();
-    let ignored_by = silences::ignored_by(&snapshot).map(ToString::to_string).collect();
-    let severity_ignored_by = severity_ignored_by(&snapshot);
     let may_change = is_operator(&api, &headers);
-    answer(&headers, &Silences { silences, ignored_by, severity_ignored_by, may_change })
-}
-
-fn severity_ignored_by(snapshot: &Snapshot) -> Vec<String> {
-    let older = snapshot.present().filter(|member| {
-        let release = member.row.as_ref().and_then(|row| row.frame().release());
-        release.is_some_and(|release| version::is_before(release.as_str(), [0, 5]))
-    });
-    older.map(|member| member.record.name.to_string()).collect()
+    answer(&headers, &Silences { silences, may_change, ..Silences::default() })
 }
 
 fn lasting(api: &Api) -> impl Iterator<Item = silences::Silence> {

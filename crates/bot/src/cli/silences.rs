@@ -15,7 +15,6 @@ use crate::client::Reply;
 use crate::client::local_bot::Access;
 use crate::command::error::RunError;
 use crate::command::list::{self, List};
-use crate::daemon::log;
 use crate::text::{escaped, printable};
 use crate::url::encoded;
 
@@ -92,7 +91,7 @@ fn set(matches: &ArgMatches) -> Result<(), RunError> {
     let mut words: Vec<String> = matches.get_many("words").into_iter().flatten().cloned().collect();
     let reason = words.pop().unwrap_or_default();
     words.extend(matches.get_flag("all").then(|| EVERYTHING.to_owned()));
-    let (answer, all) = request(async {
+    let silence: Silence = request(async {
         let nodes = list::node_names(&server).await?;
         // A list shows names without their domain.
         let whole = |word: String| list::meant(&nodes, word.clone()).unwrap_or(word);
@@ -103,12 +102,10 @@ fn set(matches: &ArgMatches) -> Result<(), RunError> {
             from: chosen(matches, "from").map(str::to_owned),
             by: Some(author(matches)),
         };
-        let all: Silences = server.get(PATH).await?;
         let answer =
             server.request(Method::POST, PATH, Some(json!(new)), StatusCode::CREATED).await?;
-        Ok((serde_json::from_slice(&answer).map_err(|why| server.unreadable(why))?, all))
+        serde_json::from_slice(&answer).map_err(|why| server.unreadable(why))
     })?;
-    let silence: Silence = answer;
     let (id, subject, [from, until]) = (&silence.id, silence.subject(), silence.period());
     let text = match matches.get_flag("json") {
         true => escaped(&format!("{:#}", json!(silence))),
@@ -118,7 +115,6 @@ fn set(matches: &ArgMatches) -> Result<(), RunError> {
         )),
     };
     print(|out| writeln!(out, "{text}"))?;
-    warn(&all, &[silence]);
     Ok(())
 }
 
@@ -134,7 +130,6 @@ fn show(matches: &ArgMatches) -> Result<(), RunError> {
     let entries = json["silences"].as_array().cloned().unwrap_or_default();
     let list = List::of(columns, shape.silences.iter().map(row), entries);
     print(|out| list.write(form(matches), room(), out))?;
-    warn(&shape, &shape.silences);
     Ok(())
 }
 
@@ -146,24 +141,4 @@ fn end(matches: &ArgMatches) -> Result<(), RunError> {
     print(|out| {
         writeln!(out, "Ended the silence. Incidents that are still open will now trigger alerts.")
     })
-}
-
-/// Names the bots that won't treat the `shown` silences as they should.
-fn warn(all: &Silences, shown: &[Silence]) {
-    let is_for_warnings =
-        shown.iter().any(|one| one.covers.iter().any(|entry| one.is_for_warnings(entry)));
-    if is_for_warnings && !all.severity_ignored_by.is_empty() {
-        log::say(printable(&format!(
-            "canary-bot: warning: bots older than 0.5.0 silence critical alerts along with \
-             warnings, so an outage may not page anyone; upgrade {}",
-            all.severity_ignored_by.join(", ")
-        )));
-    }
-    if !all.ignored_by.is_empty() {
-        log::say(printable(&format!(
-            "canary-bot: warning: bots on an older version ignore silences and will still send \
-             alerts; upgrade {}",
-            all.ignored_by.join(", ")
-        )));
-    }
 }

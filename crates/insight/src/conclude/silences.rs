@@ -367,15 +367,6 @@ fn has_passed_for_most(at: Wall, stored_at: Wall, snapshot: &Snapshot) -> bool {
     passed > (offsets.len() / 2).max(1) || 2 * passed == offsets.len() && decides_tie
 }
 
-/// The bots that send alerts, and whose release knows no silences.
-pub fn ignored_by(snapshot: &Snapshot) -> impl Iterator<Item = &NodeName> {
-    snapshot.present().filter_map(|member| {
-        let row = member.row.as_ref()?;
-        let is_older = row.entry(Topic::Silences, snapshot.now.time).is_none();
-        (is_older && row.sent_alerts().is_some()).then_some(&member.record.name)
-    })
-}
-
 /// Whether another bot publishes this silence, or its end. Also true if no other bot could.
 pub fn is_passed_on(silence: &Silence, snapshot: &Snapshot) -> bool {
     let entries = peer_entries(snapshot);

@@ -80,7 +80,7 @@ impl Silence {
     }
 
     /// Whether an entry of `covers` lets critical alerts through.
-    pub fn is_for_warnings(&self, entry: &str) -> bool {
+    fn is_for_warnings(&self, entry: &str) -> bool {
         self.severity_limits.get(entry).is_some_and(|limit| limit == Severity::Warning.as_str())
     }
 

@@ -5,13 +5,13 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 /// The silences that are active or scheduled, by their begin.
-#[derive(Debug, Deserialize, Serialize)]
+#[derive(Debug, Default, Deserialize, Serialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct Silences {
     pub silences: Vec<Silence>,
-    /// Bots of an older release that send alerts in spite of silences.
+    /// Always empty, because every supported release obeys silences.
     pub ignored_by: Vec<String>,
-    /// Bots of release 0.4 or earlier. They treat a silence of warnings as one of all alerts.
+    /// Always empty, because every supported release obeys silences of warnings.
     #[serde(default)]
     pub severity_ignored_by: Vec<String>,
     /// Whether the token of the request is that of an operator.

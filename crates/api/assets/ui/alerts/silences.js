@@ -42,17 +42,9 @@ export function SilenceBanner() {
     </p>`,
   );
   return html`<div id="silences" class="banner">
-    <div>${lines}<${OlderBotsWarning} /></div>
+    <div>${lines}</div>
     <${Link} to=${address.ofTab("alerts")}>Manage silences<//>
   </div>`;
-}
-
-function OlderBotsWarning() {
-  const { silences, severityIgnoredBy: bots } = usePage().follower.known;
-  if (!bots.length || !silences.some((silence) => warningsOnly(silence).length)) return null;
-  return html`<p class="warning">
-    Bots older than 0.5.0 also silence critical alerts, so an outage may not page: ${list(bots)}.
-  </p>`;
 }
 
 export function Silences() {
@@ -74,7 +66,6 @@ export function Silences() {
             ${silences.map((silence) => html`<${Entry} key=${silence.id} silence=${silence} />`)}
           </ul>`
         : html`<${Empty}>Nothing is silenced.<//>`}
-      <${OlderBotsWarning} />
     <//>`;
 }
 

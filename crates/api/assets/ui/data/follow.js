@@ -41,7 +41,6 @@ const nothing = () => ({
   silences: [],
   isOperator: false,
   /** The bots that treat a silence of warnings as a full silence. */
-  severityIgnoredBy: [],
   /** `undefined` before the first answer, and `null` if the bot has none. */
   history: undefined,
   pulse: null,
@@ -335,7 +334,6 @@ export class Follower {
     this.#bot.keepToken(answer.may_change);
     known.isOperator = Boolean(answer.may_change);
     known.silences = answer.silences.filter(({ state }) => state !== "ended");
-    known.severityIgnoredBy = answer.severity_ignored_by ?? [];
     this.#on.news();
   }
 
