@@ -118,12 +118,6 @@ async fn run_at_each_address(
              one with --token-file"
         );
     }
-    // The chart gives its default in this way if the image may be one that refuses MESH_CHECK.
-    if settings.checks.is_empty()
-        && std::env::var("CANARY_CHECK").is_ok_and(|check| check == "host")
-    {
-        settings.checks.push(canary_node::Check::Host.into());
-    }
     let cluster = tokio::select! {
         cluster = Kubernetes::start(settings.kubernetes_node.take(), &mut settings.labels) => cluster,
         _ = signals.terminate.recv() => return Ok(Ended::Well),

@@ -115,8 +115,6 @@ pub const ENTRY_BYTES_MAX: usize = 16 * 1024;
 /// Service checks of one bot. Each takes about 40 bytes in the rows of the bots that measure it,
 /// and 5 in all others. It leaves 200 devices of a site room for other checks.
 pub const SERVICE_CHECKS_MAX: usize = 256;
-/// The checks of a row that released bots read.
-pub const RELEASED_CHECKS_MAX: usize = 32;
 /// The longest time for which Linux takes a silent neighbour for reachable: 45 s, and 8 s of probes.
 pub const NEIGHBOUR_KEPT_MAX: Duration = Duration::from_secs(55);
 /// Longest text of a service check in bytes: a URL with a path fits.

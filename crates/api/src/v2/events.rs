@@ -14,8 +14,7 @@ use canary_queries::reading::{Reading, days};
 use canary_queries::stored::events as stored_events;
 use canary_queries::stored::events::{MARK_CHARS_MAX, is_label};
 use http::{HeaderMap, StatusCode};
-use serde::{Deserialize, Serialize, Serializer};
-use serde_json::json;
+use serde::Deserialize;
 #[cfg(test)]
 use utoipa::IntoParams;
 
@@ -91,19 +90,6 @@ pub(super) async fn events(
     Ok(answer(&headers, &Events { events, next_after }))
 }
 
-/// [`Events`] with sorted keys, as every release sends recorded events.
-#[derive(Serialize)]
-struct Recorded {
-    #[serde(serialize_with = "with_sorted_keys")]
-    events: Vec<Event>,
-    next_after: u64,
-}
-
-/// Converts one event at a time, because a tree of JSON values takes ten times the memory of its text.
-fn with_sorted_keys<S: Serializer>(events: &[Event], serializer: S) -> Result<S::Ok, S::Error> {
-    serializer.collect_seq(events.iter().map(|event| json!(event)))
-}
-
 /// The events of a period, as they were recorded.
 async fn recorded(
     reading: &Reading,
@@ -112,7 +98,7 @@ async fn recorded(
     after: u64,
     topics: &[Topic],
     limit: usize,
-) -> Recorded {
+) -> Events {
     let me = reading.source.snapshot().me.name.clone();
     let events = events_of(reading, &me, (from, to), 0).await;
     // The history has no events of paths, because it has their changes with the measurements.
@@ -129,7 +115,7 @@ async fn recorded(
     events.truncate(limit);
     let next_after = events.last().map_or(after, |(_, event)| event.sequence);
     events.sort_by_key(|(at, _)| *at);
-    Recorded { events: events.into_iter().map(|(_, event)| event).collect(), next_after }
+    Events { events: events.into_iter().map(|(_, event)| event).collect(), next_after }
 }
 
 /// Record a change, such as a deployment, as a mark.

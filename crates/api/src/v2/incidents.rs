@@ -11,7 +11,7 @@ use canary_queries::moment::{Past, incidents_at};
 use canary_queries::reading::{DAYS_MIN, days};
 use canary_queries::stored::episodes::Episode;
 use http::HeaderMap;
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
 #[cfg(test)]
 use utoipa::{IntoParams, ToSchema};
 
@@ -19,7 +19,7 @@ use super::past_verdict;
 use super::period::{period_of, time_of};
 use super::questions::Questions;
 use super::response::answer;
-use crate::json::{Gap, Incident, Incidents, Problem, Verdict, WaitingFinding, with_sorted_keys};
+use crate::json::{Gap, Incident, Incidents, Problem, Verdict, WaitingFinding};
 use crate::state::Api;
 
 /// Which incidents.
@@ -162,14 +162,7 @@ pub(super) async fn incidents(
     Ok(answer(&headers, &Incidents { incidents, gaps: None, waiting }))
 }
 
-/// Every release sends recorded incidents with sorted keys.
-#[derive(Serialize)]
-struct Recorded {
-    gaps: Vec<Gap>,
-    #[serde(serialize_with = "with_sorted_keys")]
-    incidents: Vec<Incident>,
-}
-
-fn recorded(episodes: Vec<Episode>, gaps: Vec<Gap>) -> Recorded {
-    Recorded { gaps, incidents: episodes.into_iter().map(|episode| episode.incident).collect() }
+fn recorded(episodes: Vec<Episode>, gaps: Vec<Gap>) -> Incidents {
+    let incidents = episodes.into_iter().map(|episode| episode.incident).collect();
+    Incidents { incidents, gaps: Some(gaps), waiting: Vec::new() }
 }

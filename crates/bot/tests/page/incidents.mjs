@@ -196,11 +196,8 @@ await step("if the host fails again, each link shows its own fault", async () =>
   const { id } = again.incident;
   assert.equal(id, alerts.host.incident.id);
   await showsThePast("host", home);
-  // Release 0.3 writes links without a time.
-  for (const alert of [again, { page_url: again.page_url.split("&")[0] }]) {
-    await follow(alert);
-    await until(page, "incident-head", "Started at");
-  }
+  await follow(again);
+  await until(page, "incident-head", "Started at");
   const silenced = await on(home, `canary-bot silence ${id} --for 1h scrapped`);
   assert.ok(silenced.startsWith(`Silenced ${MARKUP} from`), silenced);
   await on(home, `canary-bot forget '${MARKUP}'`);

@@ -42,7 +42,7 @@ await step("an open page changes to the network with the fault", async () => {
   await shows(unattended, "storage network", "failing");
   await until(unattended, "verdict-text", HEADLINE);
   const id = await unattended.getAttribute("#incidents .incident", "data-key");
-  link = `?incident=${id}&network=storage`;
+  link = `?incident=${id}&time=${new Date().toISOString()}&network=storage`;
   await accessible(unattended, "a further network");
   await unattended.screenshot({ path: `${pictures}/network-fault.png` });
 });

@@ -84,8 +84,6 @@ await step("links from earlier versions still lead to what they showed", async (
   const { id, since } = (await response.json()).incidents.find((of) => of.headline === outage);
   const pair = `source=${home.name}&target=${victim.name}`;
   const links = [
-    [`incident=${id}`, "incident-head", outage],
-    [`incident=${id}&network=main`, "incident-head", outage],
     [`incident=${id}&time=${encodeURIComponent(since)}`, "incident-head", outage],
     [`node=${victim.name}`, "node", "Inbound"],
     [pair, "pair", "Jitter"],
@@ -101,7 +99,7 @@ await step("links from earlier versions still lead to what they showed", async (
     await page.goto(`${home.url}/?${query}`);
     await until(page, element, words);
   }
-  await page.goto(`${home.url}/?incident=unknown`);
+  await page.goto(`${home.url}/?incident=unknown&time=${encodeURIComponent(since)}`);
   await until(page, "incident-head", "This incident can't be shown");
   await page.context().close();
 });

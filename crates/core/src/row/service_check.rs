@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::identity::{NodeName, is_invisible};
-use crate::limits::{RELEASED_CHECKS_MAX, SERVICE_CHECK_BYTES_MAX, SERVICE_CHECKS_MAX};
+use crate::limits::{SERVICE_CHECK_BYTES_MAX, SERVICE_CHECKS_MAX};
 use crate::row::cell::{Failure, PackError, Reader, TICK, put_varint};
 use crate::row::{Frame, Row};
 use crate::util::hash::stable_hash;
@@ -294,12 +294,7 @@ impl HostChecks {
     /// of the check and, if it is measured, the result. Later releases may append to an entry.
     pub(crate) fn pack(&self, now: Time) -> Vec<u8> {
         let mut packed = Vec::new();
-        let mut results: Vec<_> = self.results.iter().collect();
-        if results.len() > RELEASED_CHECKS_MAX {
-            // Released bots must see a fault, and then its repair.
-            results.sort_by_key(|result| (!result.state.is_failed(), !result.has_recovered));
-        }
-        let results = results.into_iter().map(|result| result.pack(now));
+        let results = self.results.iter().map(|result| result.pack(now));
         let others = self.others.iter().map(|id| id.0.to_le_bytes().to_vec());
         for entry in results.chain(others).take(SERVICE_CHECKS_MAX) {
             put_varint(&mut packed, entry.len() as u64);

@@ -2,7 +2,7 @@
 
 mod report;
 
-use serde::{Deserialize, Serialize, Serializer};
+use serde::{Deserialize, Serialize};
 
 pub use report::*;
 
@@ -46,7 +46,6 @@ pub struct PairHistory {
     /// Every change of the state of the pair, in both directions.
     pub changes: Vec<PairChanged>,
     /// Incidents that concern the pair.
-    #[serde(serialize_with = "with_sorted_keys")]
     pub incidents: Vec<Incident>,
     /// Short breaks and pauses that concern the pair, oldest first.
     #[serde(default)]
@@ -55,7 +54,6 @@ pub struct PairHistory {
     #[serde(default)]
     pub pulse_facts: Vec<PulseFact>,
     /// Marks of the period.
-    #[serde(serialize_with = "with_sorted_keys")]
     pub marks: Vec<Event>,
     /// The time from one point to the next.
     pub step_seconds: u64,
@@ -160,12 +158,4 @@ pub struct Point {
 pub struct Unanswered {
     pub node: String,
     pub why: String,
-}
-
-/// Every release sends recorded events and incidents with sorted keys.
-pub fn with_sorted_keys<S: Serializer>(
-    values: &[impl Serialize],
-    out: S,
-) -> Result<S::Ok, S::Error> {
-    out.collect_seq(values.iter().map(|value| serde_json::json!(value)))
 }

@@ -47,12 +47,6 @@ export class Address {
   constructor(changed) {
     this.changed = changed;
     this.#read();
-    // The links in the alerts of release 0.3 and earlier have only an incident and its network.
-    const keys = [...new URLSearchParams(location.search).keys()];
-    if (keys.filter((key) => key !== "network").join() === "incident") {
-      this.time = "latest";
-      history.replaceState(null, "", `${location.pathname}${this.query()}${location.hash}`);
-    }
     addEventListener("popstate", () => {
       this.#read();
       changed();

@@ -28,7 +28,7 @@ const SETTLED_AFTER = 600_000;
  */
 function pathOf(id, time, part = "", parameters = {}) {
   const query = new URLSearchParams(parameters);
-  if (time && time !== "latest") query.set("time", time);
+  if (time) query.set("time", time);
   return `incidents/${encodeURIComponent(id)}${part}?${query}`;
 }
 
@@ -40,15 +40,7 @@ export function IncidentView() {
   /** @type {{ data: ?IncidentRecord, problem: string }} */
   const { data: record, problem } = useQuery(path, { key: "incident", every, network: null });
   closedAt.current = Date.parse(record?.incident.closed_at ?? "");
-  // A link without a time would show a later recurrence tomorrow.
-  useEffect(() => {
-    if (record && address.time === "latest") {
-      address.show({ time: record.incident.since }, { replace: true });
-    }
-  }, [record]);
-  if (record && address.time !== "latest") {
-    return html`<${Details} record=${record} every=${every} />`;
-  }
+  if (record) return html`<${Details} record=${record} every=${every} />`;
   return html`<div id="incident-head">
     <${ViewHeader} title=${problem ? "This incident can't be shown" : "Incident"} />
     <${Loading} problem=${problem} />
