@@ -617,7 +617,6 @@ impl Core {
                 ecmp.forget(slot, cx);
                 tracer.forget(slot, cx);
                 gossip.rows.forget(slot);
-                membership.record_forgotten(all_runs, cx);
                 if let Some(at) = ended_at {
                     membership.remember_end(instance, at);
                     membership.remember_end(all_runs, at);

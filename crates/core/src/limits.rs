@@ -269,8 +269,7 @@ pub const MISSING_MAX: usize = 2048;
 pub const UNCONFIRMED_MAX: usize = 8;
 /// A bot that no target has admitted stops waiting for the list of expected nodes after this time.
 pub const JOINED_AFTER: Duration = Duration::from_secs(3);
-/// A bot with other members stops waiting for the list of expected nodes after this time. Members
-/// of the first release do not send the list, and by then their rows have been read.
+/// A bot with other members stops waiting for the list of expected nodes after this time.
 pub const SETTLED_AFTER: Duration = Duration::from_secs(15);
 /// A node from before the restart of this bot is missing if the bot has not found it this long
 /// after the start.

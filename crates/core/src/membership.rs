@@ -13,7 +13,6 @@ pub(crate) mod missing_list;
 mod name_conflicts;
 mod removal;
 mod roll;
-mod row_names;
 mod seeds;
 mod stored_members;
 mod vouch;
@@ -109,12 +108,6 @@ impl Membership {
     /// Nodes that left or were removed, with the time of the latest evidence of each.
     pub(crate) fn ended(&self) -> Arc<BTreeMap<Instance, Time>> {
         self.expected.ended()
-    }
-
-    /// Remembers for a while that this bot has forgotten the node with this name. Others may still
-    /// list it. `all_runs` stands for all its runs.
-    pub(crate) fn record_forgotten(&mut self, all_runs: Instance, cx: &Context) {
-        self.expected.record_forgotten(all_runs, cx.now.time);
     }
 
     /// Remembers that a node left, when the node itself is forgotten.

@@ -98,12 +98,6 @@ impl Frame {
         in_order(read, &self.carried)
     }
 
-    /// Whether it has a section that the first release does not publish. Every later bot publishes
-    /// one as soon as it knows the usual latencies, or measures the services of its host.
-    pub(crate) fn is_of_later_release(&self) -> bool {
-        [kind::SLOWER, kind::SERVICE_CHECKS].iter().any(|kind| self.carried.get(*kind).is_some())
-    }
-
     fn and(self, section: Option<(u32, Box<[u8]>)>) -> Self {
         Self { carried: self.carried.and(section), ..self }
     }

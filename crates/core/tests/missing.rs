@@ -9,9 +9,9 @@ use crate::support::{
     run, well, with_frame, with_records, with_roster,
 };
 use canary_core::{
-    Cell, Config, Core, End, Entry, EventKind, Exchange, Failure, Frame, Heard, Instance,
-    InstanceRange, JoinAnswer, Line, Listing, MemberList, NodeName, NotRemoved, Output, Record,
-    Request, Response, Roster, State, Status, Target,
+    Cell, Config, Core, End, Entry, EventKind, Exchange, Failure, Frame, Heard, Incarnation,
+    Instance, InstanceRange, JoinAnswer, Line, Listing, MemberList, NotRemoved, Output, Record,
+    Request, Response, Roster, Status, Target,
 };
 
 mod stored;
@@ -146,7 +146,7 @@ fn a_peer_with_other_missing_nodes_gets_the_list_once() {
         missing_digest,
         ..Exchange::default()
     };
-    // A bot of the first release does not send this hash.
+    // A peer that is short of budget leaves out the hash.
     let silent = answer(&mut core, &members[1], digest(0), 60_000);
     assert_eq!(silent.missing, []);
     let first = answer(&mut core, &members[0], digest(7), 60_000);
@@ -274,54 +274,17 @@ fn a_listed_address_at_which_no_bot_answers_is_reported_unless_a_known_node_may_
     assert_eq!(snapshot.targets, [(source, true)], "the name alone is a target");
 }
 
-/// Passes a row of `source` to the core, which lists these names and fails to reach one of them.
-fn deliver_failing_row(
-    core: &mut Core,
-    source: &Record,
-    names: &[&str],
-    failing: &str,
-    ends: &[End],
-    now: u64,
-) {
+/// Passes a row of `source` to the core, which lists these names and ends.
+fn deliver_row(core: &mut Core, source: &Record, names: &[&str], ends: &[End], now: u64) {
     let roster = Roster::new(names.iter().map(|name| name.parse().unwrap()));
-    let failed = Cell { state: State::Failed(Failure::Timeout), ..Cell::default() };
-    let cell = |name: &NodeName| if name.as_str() == failing { failed } else { Cell::default() };
-    let cells: Vec<_> = roster.names().iter().map(cell).collect();
+    let cells = vec![Cell::default(); names.len()];
     let frame = Frame::new(now, roster.id(), at(now).wall, &cells).with_ends(ends);
     deliver(core, source, with_frame(source, frame), at(now));
     deliver(core, source, with_roster(&roster), at(now));
 }
 
 #[test]
-fn a_node_that_only_appears_in_two_rows_is_also_missing() {
-    let goose = record("goose");
-    for is_reported in [false, true] {
-        let (mut core, members) = drained_core(&["owl", "duck"]);
-        let mock = without(&goose, Failure::Timeout);
-        if is_reported {
-            // Bots of the first release report nodes that died less than ten minutes ago.
-            deliver(&mut core, &members[0], silent_for(&goose, HOUR / 12), at(1));
-        }
-        for (reporters, status) in [(1, None), (2, Some(Status::Dead))] {
-            let until = 12_000 * reporters as u64;
-            let names = ["duck", "goose", "me", "owl"];
-            deliver_failing_row(
-                &mut core,
-                &members[reporters - 1],
-                &names,
-                "goose",
-                &[],
-                until - 11_000,
-            );
-            run(&mut core, until - 11_000, until, mock);
-            let what = format!("{reporters} list it, reported: {is_reported}");
-            assert_eq!(listed(&core, &goose, until), status, "{what}");
-        }
-    }
-}
-
-#[test]
-fn a_removed_node_that_a_new_bot_found_in_old_rows_is_not_missing_for_long() {
+fn a_peer_that_knows_only_the_name_of_a_removed_node_is_told_of_its_end() {
     let goose = record("goose");
     for is_back in [false, true] {
         // This bot removed the goose, which had been dead for hours.
@@ -341,59 +304,18 @@ fn a_removed_node_that_a_new_bot_found_in_old_rows_is_not_missing_for_long() {
             now += 20_000;
             assert_eq!(listed(&old, &goose, now), Some(Status::Dead));
         }
-        let (mut new, _) = drained_core(&["owl", "duck"]);
-        for member in &members {
-            deliver_failing_row(
-                &mut new,
-                member,
-                &["duck", "goose", "me", "owl"],
-                "goose",
-                &[],
-                1000,
-            );
-        }
-        run(&mut new, 1000, 12_000, |output, _| well(output));
-        let found = new.snapshot(at(12_000)).member(&goose.name).unwrap().record.clone();
+        // 0.5.0 makes such a record for a name that it finds in the rows of others.
+        let found = Arc::new(edited(&goose, |record| {
+            record.target = Target::unknown();
+            record.incarnation = Incarnation(0);
+            record.instance = Instance(99);
+        }));
         let asked = answer(&mut old, &members[0], reporting_missing(&found), now);
         assert_eq!(asked.wants_records, [found.instance]);
-        let wanted = Exchange { wants_records: asked.wants_records, ..Exchange::default() };
-        let records = answer(&mut new, &members[0], wanted, 12_000).records;
-        let reply =
-            answer(&mut old, &members[0], Exchange { records, ..Exchange::default() }, now + 10);
-        let entries = reply.entries.into_iter().filter(|entry| entry.instance == found.instance);
-        let entries = Exchange { entries: entries.collect(), ..Exchange::default() };
-        deliver(&mut new, &members[0], entries, at(12_010));
-        let status = if is_back { Status::Dead } else { Status::Left };
-        assert_eq!(listed(&new, &goose, 12_020), Some(status), "is back: {is_back}");
+        let reply = answer(&mut old, &members[0], silent_for(&found, HOUR / 4), now + 10);
+        let is_end = |entry: &Entry| entry.instance == found.instance && entry.line.left;
+        assert_eq!(reply.entries.iter().any(is_end), !is_back, "is back: {is_back}");
     }
-}
-
-#[test]
-fn hosts_that_are_forgotten_together_do_not_return_through_the_rows_of_others() {
-    let retain_nodes = Duration::from_secs(60);
-    let mut core = core(Config { retain_nodes, ..Config::default() });
-    let [owl, duck, goose, swan] = ["owl", "duck", "goose", "swan"].map(record);
-    let members = [owl, duck];
-    members.iter().for_each(|member| admit(&mut core, member, at(0)));
-    for lost in [&goose, &swan] {
-        members
-            .iter()
-            .for_each(|member| deliver(&mut core, member, reporting_missing(lost), at(1)));
-        deliver(&mut core, &members[0], silent_for(lost, retain_nodes / 2), at(2));
-    }
-    let mock = |output: &Output, _| match peer_of(output) {
-        Some(peer) if [&goose, &swan].contains(&peer) => fails(output, Failure::Timeout),
-        _ => well(output),
-    };
-    run(&mut core, 20, 50_000, mock);
-    assert_eq!([&goose, &swan].map(|lost| listed(&core, lost, 50_000)), [Some(Status::Dead); 2]);
-    run(&mut core, 50_000, 70_000, mock);
-    // The others have forgotten one of them a moment earlier than the other.
-    for member in &members {
-        deliver_failing_row(&mut core, member, &["duck", "me", "owl", "swan"], "swan", &[], 70_000);
-    }
-    run(&mut core, 70_000, 75_000, mock);
-    assert_eq!([&goose, &swan].map(|lost| listed(&core, lost, 75_000)), [None; 2]);
 }
 
 #[test]
@@ -414,7 +336,7 @@ fn the_reason_for_the_end_of_a_node_may_arrive_late_even_if_the_node_died_long_a
     deliver(&mut core, &owl, Exchange { entries, ..Exchange::default() }, at(16_000));
     run(&mut core, 16_000, 20_000, mock);
     let end = End { instance: goose.instance, why: "removed by ops".into() };
-    deliver_failing_row(&mut core, &owl, &["me", "owl"], "", &[end], 20_000);
+    deliver_row(&mut core, &owl, &["me", "owl"], &[end], 20_000);
     run(&mut core, 20_000, 22_000, mock);
     let removed = EventKind::Removed(goose.name.clone(), "removed by ops (owl)".into());
     assert!(events(&core).contains(&removed), "{:?}", events(&core));

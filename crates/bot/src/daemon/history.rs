@@ -384,9 +384,9 @@ impl Archive {
     }
 }
 
-/// Bots of the first release have no history, and count a request for it as malformed.
+/// Bots of the Go program have no history.
 fn has_history(member: &MemberView) -> bool {
-    member.status.is_present() && member.reports_missing
+    member.status.is_present() && member.takes_part
 }
 
 /// Whether a member has a history, and the rules let this bot connect to it.

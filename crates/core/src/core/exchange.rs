@@ -323,13 +323,6 @@ impl Core {
         }
         match self.gossip.rows.receive_row(news, &self.cx.members, now) {
             Ok(Received { push_since, tells_of_large_lost }) => {
-                // Only neighbours send digests, so the release of other members is read from their
-                // rows.
-                let is_later =
-                    news.frame.as_ref().is_some_and(|(frame, _)| frame.is_of_later_release());
-                if is_later && let Some(source) = self.cx.members.of_instance(news.source) {
-                    self.membership.runs_later_release(source, &self.cx);
-                }
                 if tells_of_large_lost {
                     self.schedule.try_large_everywhere(now);
                 }

@@ -28,7 +28,6 @@ impl Core {
         gossip.rows.collect_garbage(&cx.members, publisher.roster(), cx.now.time);
         let rows = gossip.partner_rows(cx);
         membership.find_vouchers(&rows, cx);
-        membership.learn_names_from_rows(&rows, cx);
         if cx.members.unproven() > 0 && !membership.yields() && gossip.may_begin(cx) {
             for slot in membership.slow_nodes_to_call(|slot| gossip.is_exchanging(slot), cx) {
                 gossip.begin_exchange(slot, cx);

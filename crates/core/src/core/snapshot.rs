@@ -111,9 +111,6 @@ pub struct MemberView {
     /// How long its successes stay valid if it measures at intervals of its own. `None` if it
     /// follows the schedule of the mesh.
     pub results_valid_for: Option<Duration>,
-    /// Whether it reports missing nodes. A bot that does not is of the first release, which has no
-    /// marks and no history.
-    pub reports_missing: bool,
     /// The row that it published. `None` until the first row is readable.
     pub row: Option<Arc<Row>>,
     /// Until when `row` is correct about the state of every pair: the source published no other
@@ -144,7 +141,6 @@ impl MemberView {
             interval: Config::default().probe_interval,
             takes_part: true,
             results_valid_for: None,
-            reports_missing: true,
             row: None,
             row_holds_at: now,
             row_holds: true,
@@ -322,7 +318,6 @@ impl Core {
             interval: self.cx.probe_interval(member).max(self.achieved_interval()),
             takes_part: member.can_gossip,
             results_valid_for: self.cx.members.results_valid_for(member),
-            reports_missing: self.membership.reports_missing(slot),
             row: row.cloned(),
             version: rows.version(slot),
             row_holds_at,

@@ -6,7 +6,7 @@
 //! it. Reports of a single member are accepted for a few nodes only, which limits how many nodes a
 //! malicious member can invent.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -20,26 +20,20 @@ use crate::context::members::{ME, Slot};
 use crate::context::per_member::PerMember;
 use crate::context::reaction::Reaction;
 use crate::context::{Context, Fact, Timer};
-use crate::identity::{Instance, NodeName, Record};
+use crate::identity::{Instance, Record};
 use crate::limits::{
-    ENDED_MAX, ENDED_MIN, ENDED_PER_NODE, ENDED_RETAINED, JOINED_AFTER, MEMBERS_MAX, MISSING_MAX,
-    SETTLED_AFTER, UNCONFIRMED_MAX, UNPROVEN_FORGET_AFTER, WANTS_MAX,
+    ENDED_MAX, ENDED_MIN, ENDED_PER_NODE, ENDED_RETAINED, JOINED_AFTER, MISSING_MAX, SETTLED_AFTER,
+    UNCONFIRMED_MAX, UNPROVEN_FORGET_AFTER, WANTS_MAX,
 };
 use crate::membership::missing_list::{digest_of, missing};
 use crate::message::digest::{Entry, Line};
 use crate::pair::series::Attempt;
-use crate::row::roster::RosterId;
 use crate::util::hash::all_runs;
 use crate::util::time::Time;
 
 /// Shortest pause between two lists to the same peer. The hashes of bots that retain nodes for
 /// different times always differ.
 const LIST_PAUSE: Duration = Duration::from_secs(20);
-/// How many rosters are remembered.
-const ROSTERS_MAX: usize = 64;
-/// Others may list a node for this long after this bot has forgotten it. Bots forget a node within
-/// seconds of each other, and then publish new rows.
-const LISTED_AFTER_END: Duration = Duration::from_secs(600);
 /// A missing node that others reported is dialled for the first time within this time.
 const FIRST_DIAL: Duration = Duration::from_secs(2);
 
@@ -73,21 +67,13 @@ struct Missed {
     at: Time,
 }
 
-/// The exchange of lists of missing nodes with one peer.
-#[derive(Clone, Copy, Debug, Default)]
-struct Lists {
-    /// Whether the peer reports missing nodes. Bots of the first release do not.
-    are_reported: bool,
-    /// When this bot last sent it a list.
-    sent_at: Time,
-}
-
 /// Missing nodes that others reported, and nodes that are known to have ended.
 #[derive(Debug)]
 pub(crate) struct Expected {
     started: Time,
     missed: PerMember<Missed>,
-    lists: PerMember<Lists>,
+    /// When this bot last sent its list of missing nodes to each peer.
+    list_sent_at: PerMember<Time>,
     /// The members that reported each missing node whose record has not arrived yet.
     reported: BTreeMap<Instance, Reporters>,
     /// When `reported` was last cleared.
@@ -100,10 +86,6 @@ pub(crate) struct Expected {
     ended: Arc<BTreeMap<Instance, Time>>,
     /// The most entries of `ended`. It never falls, because a mesh that shrinks needs them most.
     ended_max: usize,
-    /// Rosters of other bots that contain only known names.
-    rosters: BTreeSet<RosterId>,
-    /// When this bot forgot nodes, by the instance that stands for all runs of each.
-    forgotten: BTreeMap<Instance, Time>,
 }
 
 impl Expected {
@@ -111,45 +93,17 @@ impl Expected {
         Self {
             started: now,
             missed: PerMember::default(),
-            lists: PerMember::default(),
+            list_sent_at: PerMember::default(),
             reported: BTreeMap::new(),
             reported_since: now,
             read: Reporters::default(),
             ended: Arc::default(),
             ended_max: ENDED_MIN,
-            rosters: BTreeSet::new(),
-            forgotten: BTreeMap::new(),
         }
     }
 
     pub(crate) fn started(&self) -> Time {
         self.started
-    }
-
-    /// Whether all names of this roster were known at the last check.
-    pub(crate) fn is_known(&self, roster: RosterId) -> bool {
-        self.rosters.contains(&roster)
-    }
-
-    pub(crate) fn record_known(&mut self, roster: RosterId) {
-        // A settled mesh has few rosters. In a mesh that changes, they are checked again.
-        if self.rosters.len() >= ROSTERS_MAX {
-            self.rosters.clear();
-        }
-        self.rosters.insert(roster);
-    }
-
-    pub(crate) fn record_forgotten(&mut self, all_runs: Instance, now: Time) {
-        // More nodes than a bot can know are forgotten only if names change all the time.
-        if self.forgotten.len() >= MEMBERS_MAX {
-            self.forgotten.clear();
-        }
-        self.forgotten.insert(all_runs, now);
-    }
-
-    /// Whether this bot forgot the node with this name lately.
-    pub(crate) fn has_forgotten(&self, name: &NodeName) -> bool {
-        self.forgotten.contains_key(&all_runs(name))
     }
 
     /// Removes and returns the members that reported this missing node. Returns `None` if there are
@@ -163,7 +117,7 @@ impl Expected {
     }
 
     pub(super) fn restarted(&mut self, slot: Slot) {
-        self.lists.reset(slot);
+        self.list_sent_at.reset(slot);
     }
 
     /// Remembers that a node left, with the time of the latest evidence of it.
@@ -209,20 +163,14 @@ impl Membership {
         else {
             return;
         };
-        let (reporter, sent_at) = (peer.record.instance, self.expected.lists.get(from).sent_at);
+        let (reporter, sent_at) = (peer.record.instance, self.expected.list_sent_at.get(from));
         for instance in reported.iter().take(MISSING_MAX) {
             self.missing_reported(*instance, reporter, reaction, cx);
         }
-        if !is_whole {
+        // A peer that is short of budget answers without the hash.
+        if !is_whole || digest == 0 {
             return;
         }
-        if digest == 0 {
-            // A bot of the first release reports no missing nodes. Its rows list them, so it still
-            // knows better than a stored list if it ran all the time.
-            self.stored.compared_with(reporter);
-            return;
-        }
-        self.expected.lists.get_mut(from).are_reported = true;
         let missing = missing(cx);
         let differs = digest != digest_of(&missing);
         if !differs || !reported.is_empty() {
@@ -231,25 +179,13 @@ impl Membership {
         }
         if differs && !missing.is_empty() && now.time.since(sent_at) > LIST_PAUSE {
             reaction.answer.missing = missing;
-            self.expected.lists.get_mut(from).sent_at = now.time;
+            *self.expected.list_sent_at.get_mut(from) = now.time;
         }
     }
 
     /// Lets the next answer to a peer have the list of missing nodes.
     pub(crate) fn missing_list_withheld(&mut self, peer: Slot) {
-        self.expected.lists.get_mut(peer).sent_at = Time::ZERO;
-    }
-
-    /// Handles a row that shows that its source runs a later release than the first one.
-    pub(crate) fn runs_later_release(&mut self, source: Slot, cx: &Context) {
-        if cx.members.get(source).is_some_and(|member| member.can_gossip) {
-            self.expected.lists.get_mut(source).are_reported = true;
-        }
-    }
-
-    /// Whether a member reports missing nodes.
-    pub(crate) fn reports_missing(&self, slot: Slot) -> bool {
-        self.expected.lists.get(slot).are_reported
+        *self.expected.list_sent_at.get_mut(peer) = Time::ZERO;
     }
 
     /// Whether another member reported this one as missing recently.
@@ -312,8 +248,8 @@ impl Membership {
         let left = member.filter(|member| member.liveness.status() == Status::Left);
         let forgotten = self.expected.ended.get(&all_runs(&record.name)).copied();
         let ended_at = left.map(|member| member.liveness.evidence_at()).max(forgotten);
-        // A peer that knows only the name does not know when the node died. So every end counts,
-        // unless the node came back after it.
+        // 0.5.0 may know only the name, and not when the node died. So every end counts, unless the
+        // node came back after it.
         let is_back = member.is_some() && left.is_none();
         let has_time = !record.target.is_unknown();
         ended_at.is_some_and(|at| if has_time { at > evidence_at } else { !is_back })
@@ -449,7 +385,6 @@ impl Membership {
         if expected.ended.values().any(is_old) {
             Arc::make_mut(&mut expected.ended).retain(|_, at| !is_old(at));
         }
-        expected.forgotten.retain(|_, at| now.since(*at) <= LISTED_AFTER_END);
         // Peers report the nodes again that are still missing.
         if now.since(expected.reported_since) > UNPROVEN_FORGET_AFTER {
             expected.reported.clear();

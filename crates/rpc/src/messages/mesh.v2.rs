@@ -863,7 +863,7 @@ pub struct Gossip {
     /// Field 12: `lines`
     pub lines: ::buffa::alloc::vec::Vec<u8>,
     /// In a digest and in its answer: a hash of the missing nodes that the speaker knows of, those that it expects and considers dead; 0 from
-    /// bots of the first release, which do not tell. It is that of "lines" over their instances in ascending order, or 1 instead of 0.
+    /// a bot that is short of budget. It is that of "lines" over their instances in ascending order, or 1 instead of 0.
     ///
     /// Field 13: `missing_digest`
     pub missing_digest: u64,
