@@ -275,5 +275,5 @@ impl<'a> Results<'a> {
 
 /// Whether a device responds but drops large packets.
 fn is_impaired(result: &CheckResult) -> bool {
-    result.check.kind() == CheckKind::Ping && result.state == CheckState::Failed(Failure::Other)
+    result.state == CheckState::Failed(Failure::TooLarge)
 }

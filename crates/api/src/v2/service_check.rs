@@ -32,7 +32,7 @@ impl CheckOnNode {
         let row = row_of(record, snapshot);
         let loss_ratio = row.and_then(|row| ping_loss::ratio(row, &result.check));
         let is_impaired =
-            loss_ratio.is_some() && result.state == CheckState::Failed(Failure::Other);
+            loss_ratio.is_some() && result.state == CheckState::Failed(Failure::TooLarge);
         let note = row.filter(|_| is_impaired).and_then(|row| row.check_note(&result.check));
         let path = row.and_then(|row| check_path::of_check(row, &result.check, now.time));
         let path = path.unwrap_or_default();

@@ -44,6 +44,8 @@ fn reason_for_joiner(failure: Failure) -> &'static str {
         | Failure::Timeout
         | Failure::Reset
         | Failure::Local
+        | Failure::PortOpen
+        | Failure::TooLarge
         | Failure::Other => "no connection",
     }
 }

@@ -3,11 +3,9 @@
 use std::time::Duration;
 
 use crate::row::latency_code::{JitterCode, LatencyCode};
+use crate::row::service_check::CheckKind;
 
-/// Why a probe failed.
-///
-/// This enum gets no new variants, because programs that embed the bot match it exhaustively. For a
-/// new kind of failure, use the closest variant and add a [`FailureDetail`](crate::FailureDetail).
+/// Why a probe or a check failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[non_exhaustive]
 pub enum Failure {
@@ -32,7 +30,11 @@ pub enum Failure {
     /// The source could not carry out the probe, many times in a row. It lacks file descriptors,
     /// ports, memory or CPU time.
     Local,
-    /// A kind that a later release of the source knows and this one does not.
+    /// A port that should be closed accepted a connection.
+    PortOpen,
+    /// A device answers small pings, but not those of the configured size.
+    TooLarge,
+    /// The kind isn't known: a later release reported it, or the history has no record of it.
     Other,
 }
 
@@ -67,8 +69,8 @@ impl Failure {
         matches!(self, Self::Refused | Self::Unreachable | Self::Timeout | Self::Reset)
     }
 
-    /// The code on the wire. This enum gets no new variants: add a [`FailureDetail`](crate::FailureDetail),
-    /// as `crates/node/README.md` describes.
+    /// The code on the wire and in the history. The failures that belong to one kind of check share
+    /// the code of `Other`, and the kind of the check tells them apart.
     pub const fn code(self) -> u8 {
         match self {
             Self::Dns => 0,
@@ -81,7 +83,7 @@ impl Failure {
             Self::Auth => 7,
             Self::Identity => 8,
             Self::Local => 9,
-            Self::Other => 13,
+            Self::PortOpen | Self::TooLarge | Self::Other => 13,
         }
     }
 
@@ -102,6 +104,16 @@ impl Failure {
         }
     }
 
+    /// The failure with this code in a result of this kind of check.
+    pub(crate) const fn of_check(code: u32, kind: CheckKind) -> Self {
+        let is_shared = code == Self::Other.code() as u32;
+        match kind {
+            CheckKind::Closed if is_shared => Self::PortOpen,
+            CheckKind::Ping if is_shared => Self::TooLarge,
+            _ => Self::from_code(code),
+        }
+    }
+
     /// The lower-case name, as in metrics and APIs.
     pub const fn as_str(self) -> &'static str {
         match self {
@@ -115,7 +127,7 @@ impl Failure {
             Self::Auth => "auth",
             Self::Identity => "identity",
             Self::Local => "local",
-            Self::Other => "other",
+            Self::PortOpen | Self::TooLarge | Self::Other => "other",
         }
     }
 }

@@ -220,7 +220,7 @@ pub enum CheckState {
     Unmeasured,
     /// It works. The time from the request to the answer, if there was an answer.
     Ok(Option<Duration>),
-    /// It does not work. A port that must be closed fails with [`Failure::Other`].
+    /// It does not work.
     Failed(Failure),
 }
 
@@ -394,13 +394,15 @@ impl CheckResult {
             let len = usize::try_from(reader.varint()?).map_err(|_| PackError::Long)?;
             let text = std::str::from_utf8(reader.take(len)?).ok();
             let has_recovered = reader.byte()? & 1 != 0;
-            Ok(text.and_then(|text| text.parse().ok()).map(|check| Self {
-                check,
+            Ok(text.and_then(|text| text.parse().ok()).map(|check: ServiceCheck| Self {
                 state: match code {
                     0 => CheckState::Unmeasured,
                     1 => CheckState::Ok(micros.checked_sub(1).map(Duration::from_micros)),
-                    code => CheckState::Failed(Failure::from_code(u32::from(code - FAILED))),
+                    code => {
+                        CheckState::Failed(Failure::of_check((code - FAILED).into(), check.kind()))
+                    }
                 },
+                check,
                 since: published.back(lasting),
                 at: published.back(age),
                 status: u16::try_from(status).ok().filter(|status| *status > 0),
@@ -447,7 +449,9 @@ mod tests {
                 result("gateway:10.0.0.1", CheckState::Ok(None)),
                 result("tcp:db:5432", CheckState::Unmeasured),
                 result("dns:db.example", CheckState::Failed(Failure::Dns)),
-                result("closed:db:23", CheckState::Failed(Failure::Other)),
+                result("closed:db:23", CheckState::Failed(Failure::PortOpen)),
+                result("ping:switch", CheckState::Failed(Failure::TooLarge)),
+                result("tcp:db:24", CheckState::Failed(Failure::Other)),
             ],
             others: vec![result("tcp:owl:1", CheckState::Unmeasured).check.id()],
         };

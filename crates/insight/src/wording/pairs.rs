@@ -116,6 +116,8 @@ pub(super) fn failure(kind: Failure) -> &'static str {
         Failure::Auth => "authentication failed",
         Failure::Identity => "a different node responded",
         Failure::Local => "local error",
+        Failure::PortOpen => "the port is open, but should be closed",
+        Failure::TooLarge => "large packets are dropped",
         _ => "unknown error",
     }
 }

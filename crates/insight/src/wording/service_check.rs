@@ -243,7 +243,6 @@ fn error_text(check: &ServiceCheck, error: RequestError) -> String {
     let detail = match (check.kind(), error.failure) {
         (CheckKind::Ping, Failure::Timeout) => return no_ping_reply(),
         (_, Failure::Timeout) if error.is_accepted => "connected, but no response",
-        (CheckKind::Closed, Failure::Other) => "the port is open, but should be closed",
         (CheckKind::NameServer, Failure::Dns) => "the server reports a failure",
         (_, Failure::Protocol) => "unexpected response",
         (_, failure) => super::pairs::failure(failure),
@@ -302,7 +301,7 @@ fn service_advice(one: &CheckFailure) -> &'static str {
         }
         (_, Failure::Dns) => "Check its DNS record",
         (_, Failure::Tls) => "Check its certificate",
-        (CheckKind::Ping, Failure::Other) => "The device is up, so check the links to it",
+        (_, Failure::TooLarge) => "The device is up, so check the links to it",
         _ if one.reason.is_some() => "Check its TLS settings",
         (_, Failure::Protocol) => "The server is up, but returns errors. Check its logs",
         _ if one.measured == 1 => "Either it's down, or that node has lost its network",

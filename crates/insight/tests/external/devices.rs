@@ -4,8 +4,8 @@ use canary_insight::Id;
 
 use super::*;
 
-/// Released bots report a high loss so, and all bots the loss of large packets.
-const LOSSY: CheckState = CheckState::Failed(Failure::Other);
+/// The device drops large packets.
+const LOSSY: CheckState = CheckState::Failed(Failure::TooLarge);
 
 /// The open incidents after so many seconds, in which each check has one state on all hosts.
 fn open_after<const N: usize>(

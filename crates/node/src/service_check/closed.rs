@@ -19,7 +19,7 @@ pub(super) async fn is_closed(
     host: &str,
 ) -> Result<CheckReport, MeasureError> {
     match try_port(addresses, host, None).await? {
-        Port::Open => Err(MeasureError::Failed(Failure::Other)),
+        Port::Open => Err(MeasureError::Failed(Failure::PortOpen)),
         Port::Closed => Ok(works(None)),
         // Without a route, nothing was tried.
         Port::NoRoute => Err(MeasureError::NotTried),

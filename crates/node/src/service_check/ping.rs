@@ -121,7 +121,10 @@ impl Ping {
 
     fn too_large(&self) -> MeasureError {
         let size = self.size.unwrap_or(USUAL_BYTES);
-        MeasureError::Explained(Failure::Other, format!("{size} bytes of data exceed the path MTU"))
+        MeasureError::Explained(
+            Failure::TooLarge,
+            format!("{size} bytes of data exceed the path MTU"),
+        )
     }
 }
 

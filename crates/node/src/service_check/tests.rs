@@ -197,7 +197,7 @@ async fn connections_to_services_are_measured() {
     };
     let (open, closed) = (open.local_addr().unwrap(), closed.local_addr().unwrap());
     assert!(outcome("tcp", open).await.unwrap().is_some());
-    assert_eq!(outcome("closed", open).await, Err(Failure::Other));
+    assert_eq!(outcome("closed", open).await, Err(Failure::PortOpen));
     assert_eq!(outcome("tcp", closed).await, Err(Failure::Refused));
     assert_eq!(outcome("closed", closed).await, Ok(None));
 }

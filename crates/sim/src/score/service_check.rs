@@ -119,7 +119,9 @@ pub(super) const ALL: &[Fault] = &[
         fail_for_all(mesh, expect, &[DATABASE], Failure::Refused);
     }),
     fault("service silent", |mesh, expect| fail_for_all(mesh, expect, &[PAGE], Failure::Timeout)),
-    fault("closed port open", |mesh, expect| fail_for_all(mesh, expect, &[CLOSED], Failure::Other)),
+    fault("closed port open", |mesh, expect| {
+        fail_for_all(mesh, expect, &[CLOSED], Failure::PortOpen)
+    }),
     fault("name removed", |mesh, expect| fail_for_all(mesh, expect, &[NAME], Failure::Dns)),
     fault("one name server down", |mesh, expect| {
         fail_for_all(mesh, expect, &NAME_SERVERS[..1], Failure::Timeout);

@@ -100,7 +100,7 @@ impl World {
         let outcome = match (check.kind(), failure) {
             // A port counts as closed unless it accepts the connection.
             (CheckKind::Closed, Some(Failure::Dns)) => None,
-            (CheckKind::Closed, Some(Failure::Other)) => Some(Err(Failure::Other)),
+            (CheckKind::Closed, Some(Failure::PortOpen)) => Some(Err(Failure::PortOpen)),
             (CheckKind::Closed, _) => Some(Ok(None)),
             (_, Some(failure)) => Some(Err(failure)),
             (_, None) => Some(Ok(Some(taken))),

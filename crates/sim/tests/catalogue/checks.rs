@@ -106,7 +106,7 @@ pub(super) const ALL: &[Scenario] = &[
     .checking(&[GATEWAY, DATABASE]),
     scenario(
         "A port that should be closed accepts connections",
-        |mesh| mesh.fail_check(mesh::ALL, TELNET, Failure::Other),
+        |mesh| mesh.fail_check(mesh::ALL, TELNET, Failure::PortOpen),
         Mesh::repair_checks,
     )
     .checking(&[TELNET]),

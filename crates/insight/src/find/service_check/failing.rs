@@ -72,7 +72,7 @@ impl<'a> FailingCheck<'a> {
         });
         let failure = FailureCount::by_frequency(kinds).first()?.failure;
         let mut reason = None;
-        let is_impaired = is_impaired(check, failure);
+        let is_impaired = failure == Failure::TooLarge;
         if is_impaired
             || matches!(check.kind(), CheckKind::Http | CheckKind::Tcp | CheckKind::Ping)
                 && matches!(failure, Failure::Tls | Failure::Protocol | Failure::Dns)
@@ -161,8 +161,9 @@ impl<'a> FailingCheck<'a> {
         self.status.is_some() || matches!(self.failure, Failure::Tls | Failure::Protocol)
     }
 
+    /// Whether a device answers, but loses large packets.
     pub(super) fn is_impaired(&self) -> bool {
-        is_impaired(self.check, self.failure)
+        self.failure == Failure::TooLarge
     }
 
     /// Whether nothing has answered, neither the server nor its host.
@@ -195,11 +196,6 @@ pub(super) fn is_of_site(
     }
     suffering.dedup();
     !others.is_empty() && suffering.iter().all(|site| !others.contains(site))
-}
-
-/// Whether a device answers, but loses large packets. Released bots also report a high loss so.
-fn is_impaired(check: &ServiceCheck, failure: Failure) -> bool {
-    check.kind() == CheckKind::Ping && failure == Failure::Other
 }
 
 /// Whether a check has failed without a pause for most of its hosts, whatever it did before.
