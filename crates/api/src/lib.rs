@@ -7,20 +7,11 @@ mod etag;
 #[doc(hidden)]
 pub mod fuzz;
 mod html;
-pub mod json;
 mod lost_packets;
 mod metrics;
 mod page;
 mod pair_matrix;
 mod permit;
-/// The shapes of `canary-queries` with their OpenAPI schemas. Compiling them a second time keeps the
-/// generator out of the product's build.
-#[cfg(test)]
-#[allow(dead_code, unreachable_pub, unused_imports, reason = "only the schemas are used")]
-#[path = "../../queries/src"]
-mod schemas {
-    pub(crate) mod json;
-}
 mod server;
 mod source;
 mod state;

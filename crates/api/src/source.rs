@@ -131,7 +131,7 @@ pub type DetailFuture = Pin<Box<dyn Future<Output = Result<(Detail, Duration), S
 #[derive(Clone, Debug, Default)]
 pub struct Transport {
     /// The bytes of the connections to peers.
-    pub traffic: crate::json::Traffic,
+    pub traffic: canary_queries::json::Traffic,
     /// Messages and their bytes, by kind and direction.
     pub messages: Vec<Messages>,
     /// Connections and requests that were refused before they reached the core, by reason.

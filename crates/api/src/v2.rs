@@ -46,11 +46,10 @@ use http::HeaderMap;
 use serde_json::Value;
 
 use crate::etag::{JSON, tagged};
-use crate::json::Problem;
 use crate::state::Api;
 use live::Live;
 use questions::Budgets;
-pub(crate) use response::{BODY_BYTES_MAX, refuse};
+pub(crate) use response::{ApiError, BODY_BYTES_MAX, refuse};
 
 /// The OpenAPI document of API v2.
 pub const OPENAPI: &str = include_str!("../../../docs/openapi.json");

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use canary_api::json::{Break, Incident, Verdict};
 use canary_core::reach::Rule;
+use canary_queries::json::{Break, Incident, Verdict};
 pub(crate) use canary_queries::words::time;
 
 /// A text without characters that could disturb a terminal.

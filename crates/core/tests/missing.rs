@@ -60,7 +60,7 @@ fn events(core: &Core) -> Vec<EventKind> {
 
 /// The next run of a node.
 fn next_run(node: &Record) -> Arc<Record> {
-    let incarnation = canary_core::Incarnation(2);
+    let incarnation = Incarnation(2);
     let instance = Instance(node.instance.0 + 1);
     Arc::new(edited(&node, |new| {
         new.incarnation = incarnation;
@@ -199,7 +199,7 @@ fn a_new_node_at_the_address_of_a_dead_one_replaces_it_and_one_that_moved_there_
         let heir = if is_new { "swan" } else { "owl" };
         let heir = edited(&record(heir), |new| {
             new.target = goose.target.clone();
-            new.incarnation = canary_core::Incarnation(2);
+            new.incarnation = Incarnation(2);
             new.instance = Instance(4711);
         });
         let heir = Arc::new(heir);

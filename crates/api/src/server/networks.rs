@@ -10,8 +10,8 @@ use axum::response::{IntoResponse as _, Response};
 use canary_queries::networks::bot_in;
 use http::{Method, Uri};
 
-use crate::json::Problem;
 use crate::source::Source;
+use crate::v2::ApiError;
 use crate::v2::history::OneNetwork;
 
 /// Selects the main network.
@@ -81,7 +81,7 @@ fn take_name(uri: &mut Uri) -> Option<String> {
 /// Refuses a request for a network that this bot cannot show.
 pub(crate) async fn refuse_unavailable(request: Request, next: Next) -> Response {
     match request.extensions().get::<Unavailable>() {
-        Some(Unavailable(why)) => Problem::not_found(why.clone()).into_response(),
+        Some(Unavailable(why)) => ApiError::not_found(why.clone()).into_response(),
         None => next.run(request).await,
     }
 }

@@ -40,7 +40,7 @@ pub(super) fn stored_incident(fields: Value) -> Value {
 
 /// The record of an event with these fields.
 pub(super) fn stored(at: Wall, mut event: Value) -> Past {
-    event["at"] = crate::json::time(at).into();
+    event["at"] = canary_queries::json::time(at).into();
     Past::Event(StoredEvent { at, text: event.to_string() })
 }
 
@@ -564,7 +564,7 @@ async fn a_low_loss_without_an_incident_prevents_the_acquittal_of_its_paths() {
         ("node", &["goose"], "-20m", false),
         ("everywhere", &[], "-4m", false),
     ] {
-        let (api, [since, until]) = (api(), [ago(900), ago(600)].map(crate::json::time));
+        let (api, [since, until]) = (api(), [ago(900), ago(600)].map(canary_queries::json::time));
         let note = serde_json::json!({ "pulse": {
             "kind": "loss", "location": { "scope": scope, "nodes": nodes },
             "since": since, "until": until, "summary": summary,
@@ -584,7 +584,7 @@ async fn a_new_route_is_one_notice_of_its_pairs_in_history_and_report() {
     // A second bot has started later, and has recorded the same change.
     for (since, until) in [(900, 600), (700, 300)] {
         let note = serde_json::json!({ "pulse": {
-            "kind": "latency", "since": crate::json::time(ago(since)), "until": crate::json::time(ago(until)),
+            "kind": "latency", "since": canary_queries::json::time(ago(since)), "until": canary_queries::json::time(ago(until)),
             "location": { "scope": "sides", "nodes": ["duck"], "other_nodes": ["owl"] }, "summary": summary,
         } });
         api.mesh.past.lock().unwrap().push(stored(ago(until), note));
@@ -593,7 +593,7 @@ async fn a_new_route_is_one_notice_of_its_pairs_in_history_and_report() {
     let [notice] = &report["notices"].as_array().unwrap()[..] else { panic!("{report}") };
     assert_eq!(
         [&notice["since"], &notice["until"]],
-        [900, 300].map(|at| crate::json::time(ago(at))).each_ref()
+        [900, 300].map(|at| canary_queries::json::time(ago(at))).each_ref()
     );
     let other = api.get("/api/v2/report?source=goose&target=duck&from=-20m").await;
     assert_eq!(other["notices"], serde_json::json!([]));

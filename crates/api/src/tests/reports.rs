@@ -95,7 +95,7 @@ async fn a_report_has_the_same_figures_in_all_its_forms() {
     };
     assert_eq!((data("report"), data("csv")), (report.clone(), json!(csv)));
     assert_eq!(data("progress"), json!({ "done": 2, "all": 2 }));
-    let mut report: crate::json::NetworkReport = serde_json::from_value(report).unwrap();
+    let mut report: canary_queries::json::NetworkReport = serde_json::from_value(report).unwrap();
     for name in ["=1+1", "@x", "007", "1e5", "mar-1", "dec1", "TRUE"] {
         report.directions[0].source = name.to_owned();
         assert!(report.csv().contains(&format!("\n\"'{name}\",")), "{name}");
@@ -187,7 +187,7 @@ async fn a_slow_question_delays_no_health_check_and_too_many_are_refused() {
 #[tokio::test]
 async fn an_incident_of_several_days_is_found_in_its_middle_with_its_end() {
     const DAY: u64 = 86_400;
-    let (api, time) = (api(), |days| crate::json::time(ago(days * DAY)));
+    let (api, time) = (api(), |days| canary_queries::json::time(ago(days * DAY)));
     let event = |closed: Option<String>| {
         let incident =
             json!({ "kind": "large_packets_lost", "since": time(6), "closed_at": closed });
@@ -304,7 +304,7 @@ fn api_after(meshes: &[Snapshot]) -> Api {
     let mut recorder = canary_queries::stored::layout::LayoutRecorder::default();
     let notes = meshes.iter().filter_map(|mesh| recorder.observe(mesh)).map(Past::Event);
     let silence = json!({ "id": "1", "covers": ["zone=b"], "reason": "work", "by": "ops", "state": "active",
-        "from": crate::json::time(ago(700)), "until": crate::json::time(ago(540)) });
+        "from": canary_queries::json::time(ago(700)), "until": canary_queries::json::time(ago(540)) });
     let silence =
         stored(ago(700), json!({ "sequence": 1, "kind": "silence_set", "silence": silence }));
     api.mesh.past.lock().unwrap().extend(notes.chain([silence]));
@@ -353,7 +353,7 @@ async fn downtime_under_the_silence_of_an_incident_is_not_planned() {
         let api = api();
         let silence = json!({ "id": "1", "covers": covers, "severity_limits": limits, "reason": "known",
             "by": "ops", "state": "active",
-            "from": crate::json::time(ago(700)), "until": crate::json::time(ago(540)) });
+            "from": canary_queries::json::time(ago(700)), "until": canary_queries::json::time(ago(540)) });
         let event = json!({ "sequence": 1, "kind": "silence_set", "silence": silence });
         api.mesh.past.lock().unwrap().push(stored(ago(700), event));
         api.mesh.show(mesh_of(0, &THEN));
@@ -405,7 +405,7 @@ async fn a_short_break_lowers_the_availability_of_its_pairs() {
     let api = api();
     for (seconds, kind) in [(1_000, "stalled"), (900, "process_paused")] {
         let location = json!({ "scope": "node", "label": null, "nodes": ["duck"] });
-        let found = json!({ "kind": kind, "location": location, "at": crate::json::time(ago(seconds)),
+        let found = json!({ "kind": kind, "location": location, "at": canary_queries::json::time(ago(seconds)),
             "length_seconds": 1.5, "summary": "" });
         let event = json!({ "sequence": seconds, "kind": "break", "break": found });
         api.mesh.past.lock().unwrap().push(stored(ago(seconds), event));
@@ -552,7 +552,7 @@ async fn history_and_report_agree_that_a_paused_machine_is_not_the_network() {
         let api = api();
         let location = json!({ "scope": "node", "label": null, "nodes": [node] });
         let found = json!({ "kind": "machine_paused", "location": location,
-            "at": crate::json::time(ago(591)), "length_seconds": 98.0, "summary": "It was paused." });
+            "at": canary_queries::json::time(ago(591)), "length_seconds": 98.0, "summary": "It was paused." });
         let event = json!({ "sequence": 1, "kind": "break", "break": found });
         without_events(&api).push(stored(ago(490), event));
         let question = "source=duck&target=goose&from=22:00&to=22:10";

@@ -31,7 +31,7 @@ fn at(minute: i64) -> Wall {
 }
 
 fn time(minute: i64) -> String {
-    crate::json::time(at(minute))
+    canary_queries::json::time(at(minute))
 }
 
 /// The owl measures these checks now. The goose is in its zone.

@@ -14,10 +14,10 @@ use canary_delivery::alerts::watchdog::Watchdog;
 use canary_insight::setup::is_ledger_volatile;
 use canary_insight::{Effect, NotificationRecord};
 use canary_queries::convert::event::EventType;
-
-use crate::json::{
+use canary_queries::json::{
     AlertMessage, Alerts, Event, FailedDelivery, OpenAlert, ReceiverAlerts, WatchdogCalls, time,
 };
+
 use crate::source::Source;
 use crate::state::Api;
 

@@ -19,8 +19,7 @@ use super::history::USUAL_PERIOD;
 use super::incident::search::find_in_own_network;
 use super::period::period_of;
 use super::questions::Questions;
-use super::response::answer;
-use crate::json::Problem;
+use super::response::{ApiError, answer};
 use crate::state::Api;
 
 #[derive(Debug, Default, Deserialize)]
@@ -49,8 +48,8 @@ pub(crate) struct Filter {
     path = "/api/v2/chart",
     params(Filter),
     responses(
-        (status = 200, body = crate::schemas::json::Chart),
-        (status = 404, body = Problem, content_type = "application/problem+json", description = "No node or check has this name."),
+        (status = 200, body = canary_queries::json::Chart),
+        (status = 404, body = canary_queries::json::Problem, content_type = "application/problem+json", description = "No node or check has this name."),
         crate::v2::views::Refusals
     )
 ))]
@@ -59,7 +58,7 @@ pub(crate) async fn chart(
     questions: Questions,
     headers: HeaderMap,
     filter: Result<Query<Filter>, QueryRejection>,
-) -> Result<Response, Problem> {
+) -> Result<Response, ApiError> {
     let Query(Filter { target, source, from, to }) = filter?;
     let now = api.source.snapshot().now.wall;
     let period = period_of(from.as_deref(), to.as_deref(), USUAL_PERIOD, now)?;
@@ -91,8 +90,8 @@ pub(crate) struct IncidentFilter {
     path = "/api/v2/incidents/{id}/chart",
     params(("id" = String, Path, description = "The id of the incident or of its alert."), IncidentFilter),
     responses(
-        (status = 200, body = crate::schemas::json::IncidentChart),
-        (status = 404, body = Problem, content_type = "application/problem+json", description = "No bot that was asked has a record of this incident."),
+        (status = 200, body = canary_queries::json::IncidentChart),
+        (status = 404, body = canary_queries::json::Problem, content_type = "application/problem+json", description = "No bot that was asked has a record of this incident."),
         crate::v2::views::Refusals
     )
 ))]
@@ -102,7 +101,7 @@ pub(crate) async fn incident_chart(
     headers: HeaderMap,
     id: Result<Path<String>, PathRejection>,
     filter: Result<Query<IncidentFilter>, QueryRejection>,
-) -> Result<Response, Problem> {
+) -> Result<Response, ApiError> {
     let (Path(id), Query(IncidentFilter { time, target })) = (id?, filter?);
     let snapshot = api.source.snapshot();
     let which = super::incident::Filter::near(time).which(snapshot.now.wall)?;

@@ -10,6 +10,7 @@ use axum::response::{IntoResponse, Response};
 use canary_core::Wall;
 use canary_core::joiners::is_unprintable;
 use canary_queries::incidents::events_of;
+use canary_queries::json::{Event, Events, NewMark, parse_time};
 use canary_queries::reading::{Reading, days};
 use canary_queries::stored::events as stored_events;
 use canary_queries::stored::events::{MARK_CHARS_MAX, is_label};
@@ -22,8 +23,7 @@ use super::live::{Live, Marked, Topic};
 use super::paging::Limit;
 use super::period::period_of;
 use super::questions::Questions;
-use super::response::answer;
-use crate::json::{Event, Events, NewMark, Problem, parse_time};
+use super::response::{ApiError, answer};
 use crate::state::Api;
 
 #[derive(Debug, Default, Deserialize)]
@@ -62,18 +62,18 @@ const AFTER_MAX: u64 = (1 << 53) - 1;
 /// The bot keeps the latest 1024 events. Sequence numbers increase by one, or by more after a
 /// restart, so a gap means that events are missing. Path events only cover paths from this bot;
 /// problems on other paths appear as incidents.
-#[cfg_attr(test, utoipa::path(get, path = "/api/v2/events", params(Filter), responses((status = 200, body = crate::schemas::json::Events), super::views::Refusals)))]
+#[cfg_attr(test, utoipa::path(get, path = "/api/v2/events", params(Filter), responses((status = 200, body = canary_queries::json::Events), super::views::Refusals)))]
 pub(super) async fn events(
     State(api): State<Arc<Api>>,
     questions: Questions,
     State(live): State<Arc<Live>>,
     headers: HeaderMap,
     filter: Result<Query<Filter>, QueryRejection>,
-) -> Result<Response, Problem> {
+) -> Result<Response, ApiError> {
     let Query(Filter { after, topics, limit: Limit(limit), from, to }) = filter?;
     let topics = Topic::list(topics.as_deref())?;
     if after > AFTER_MAX {
-        return Err(Problem::bad_request(format!("after must be at most {AFTER_MAX}")));
+        return Err(ApiError::bad_request(format!("after must be at most {AFTER_MAX}")));
     }
     if from.is_some() || to.is_some() {
         let now = api.source.snapshot().now.wall;
@@ -124,12 +124,12 @@ async fn recorded(
 #[cfg_attr(test, utoipa::path(
     post,
     path = "/api/v2/marks",
-    request_body = crate::schemas::json::NewMark,
+    request_body = canary_queries::json::NewMark,
     responses(
-        (status = 201, body = crate::schemas::json::Event),
-        (status = 413, body = Problem, content_type = "application/problem+json", description = "The body is too large."),
-        (status = 415, body = Problem, content_type = "application/problem+json", description = "The body is not JSON."),
-        (status = 422, body = Problem, content_type = "application/problem+json", description = "The body has a missing, unknown or invalid field."),
+        (status = 201, body = canary_queries::json::Event),
+        (status = 413, body = canary_queries::json::Problem, content_type = "application/problem+json", description = "The body is too large."),
+        (status = 415, body = canary_queries::json::Problem, content_type = "application/problem+json", description = "The body is not JSON."),
+        (status = 422, body = canary_queries::json::Problem, content_type = "application/problem+json", description = "The body has a missing, unknown or invalid field."),
         super::views::Refusals
     )
 ))]
@@ -137,21 +137,21 @@ pub(super) async fn mark(
     State(api): State<Arc<Api>>,
     State(live): State<Arc<Live>>,
     body: Result<Json<NewMark>, JsonRejection>,
-) -> Result<Response, Problem> {
+) -> Result<Response, ApiError> {
     let Json(NewMark { text }) = body?;
     // Pasted text may contain invisible characters. Only a second line is refused.
     let is_line = |c: char| c.is_control() || matches!(c, '\u{2028}' | '\u{2029}');
     let text: String = text.chars().filter(|c| is_line(*c) || !is_unprintable(*c)).collect();
     if !is_label(&text) {
         let detail = format!("text must be one line with 1 to {MARK_CHARS_MAX} characters");
-        return Err(Problem::new(StatusCode::UNPROCESSABLE_ENTITY, detail));
+        return Err(ApiError::new(StatusCode::UNPROCESSABLE_ENTITY, detail));
     }
     match live.mark(text.clone(), api.source.snapshot().now.wall) {
         Marked::Set(event) => {
             api.source.spread_mark(&text);
             Ok((StatusCode::CREATED, Json(Event::clone(&event))).into_response())
         }
-        Marked::TooMany => Err(Problem::new(
+        Marked::TooMany => Err(ApiError::new(
             StatusCode::TOO_MANY_REQUESTS,
             "the limit of 30 marks per minute has been reached; try again later",
         )),

@@ -16,6 +16,7 @@ use canary_history::{Record, when};
 use canary_queries::chart::incident;
 use canary_queries::incidents::incidents_of;
 use canary_queries::incidents::search::{Found, Which};
+use canary_queries::json::{PairChanged, parse_time};
 use canary_queries::nodes::node;
 use canary_queries::pair::{Answered, PairQuery};
 use canary_queries::reading::{REPORT_DAYS, Reading};
@@ -27,8 +28,8 @@ use self::sheet::Sheet;
 use super::incident::Filter;
 use super::incident::search::find_in_own_network;
 use super::questions::Questions;
+use super::response::ApiError;
 use crate::html;
-use crate::json::{PairChanged, Problem, parse_time};
 use crate::source::Source;
 use crate::state::Api;
 
@@ -48,7 +49,7 @@ const LATEST_WITHIN: Duration = Duration::from_secs(31 * 24 * 3600);
     params(("id" = String, Path, description = "The id of the incident or of its alert, or the name of a node or check for its latest incident."), Filter),
     responses(
         (status = 200, body = String, content_type = "text/html", description = "The file."),
-        (status = 404, body = Problem, content_type = "application/problem+json", description = "The bot has no record of this incident."),
+        (status = 404, body = canary_queries::json::Problem, content_type = "application/problem+json", description = "The bot has no record of this incident."),
         super::views::Refusals
     )
 ))]
@@ -57,7 +58,7 @@ pub(super) async fn export(
     questions: Questions,
     id: Result<Path<String>, PathRejection>,
     filter: Result<Query<Filter>, QueryRejection>,
-) -> Result<Response, Problem> {
+) -> Result<Response, ApiError> {
     let (Path(id), Query(filter)) = (id?, filter?);
     let which = filter.which(api.source.snapshot().now.wall)?;
     questions.ask(REPORT_DAYS, |reading| file(reading, Arc::clone(&api.source), id, which)).await
@@ -68,7 +69,7 @@ async fn file(
     bot: Arc<dyn Source>,
     id: String,
     which: Which,
-) -> Result<Response, Problem> {
+) -> Result<Response, ApiError> {
     let snapshot = reading.source.snapshot();
     let called = Service::called(&id, &BTreeSet::new(), &snapshot)?;
     let named_node = id.parse().ok().filter(|name| node(&snapshot, name).is_some());
@@ -176,7 +177,7 @@ async fn latest_about(
     reading: &Reading,
     subject: &Subject<'_>,
     at: Wall,
-) -> Result<Episode, Problem> {
+) -> Result<Episode, ApiError> {
     let (mut episodes, _) = incidents_of(reading, (at.back(LATEST_WITHIN), at), &[]).await;
     episodes.retain(|episode| subject.is_involved_in(episode));
     if let Some(latest_start) = episodes.iter().map(|episode| episode.since).max() {
@@ -186,7 +187,7 @@ async fn latest_about(
     }
     let latest = episodes.into_iter().max_by_key(|one| (one.incident.is_critical(), one.since));
     latest.ok_or_else(|| {
-        Problem::not_found(format!(
+        ApiError::not_found(format!(
             "{} had no incident in the last 31 days; canary-bot incidents lists all incidents",
             subject.name()
         ))

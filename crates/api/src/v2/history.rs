@@ -20,8 +20,7 @@ use utoipa::IntoParams;
 
 use super::period::period_of;
 use super::questions::Questions;
-use super::response::answer;
-use crate::json::Problem;
+use super::response::{ApiError, answer};
 use crate::state::Api;
 
 /// The period if the request names none.
@@ -65,8 +64,8 @@ pub(super) struct Filter {
     path = "/api/v2/history",
     params(Filter),
     responses(
-        (status = 200, body = crate::schemas::json::PairHistory),
-        (status = 404, body = Problem, content_type = "application/problem+json", description = "No node has this name, now or in the history."),
+        (status = 200, body = canary_queries::json::PairHistory),
+        (status = 404, body = canary_queries::json::Problem, content_type = "application/problem+json", description = "No node has this name, now or in the history."),
         super::views::Refusals
     )
 ))]
@@ -76,7 +75,7 @@ pub(super) async fn history(
     one_network: Option<Extension<OneNetwork>>,
     headers: HeaderMap,
     filter: Result<Query<Filter>, QueryRejection>,
-) -> Result<Response, Problem> {
+) -> Result<Response, ApiError> {
     let Query(Filter { source, target, from, to, step }) = filter?;
     let now = api.source.snapshot().now.wall;
     let period = period_of(from.as_deref(), to.as_deref(), USUAL_PERIOD, now)?;
@@ -86,7 +85,7 @@ pub(super) async fn history(
     let (source, target) = (name(&source)?, name(&target)?);
     if source == target {
         let detail = "source and target are the same node; a node does not measure itself";
-        return Err(Problem::bad_request(detail));
+        return Err(ApiError::bad_request(detail));
     }
     let asked =
         PairQuery { source, target, period, step, is_whole: from.is_some() || to.is_some() };
@@ -100,16 +99,16 @@ pub(super) async fn history(
     questions.ask(days(period), work).await
 }
 
-fn step_of(text: &str, minutes: u32) -> Result<u32, Problem> {
+fn step_of(text: &str, minutes: u32) -> Result<u32, ApiError> {
     let step = when::period(text).map_err(|_| {
-        Problem::bad_request(format!(
+        ApiError::bad_request(format!(
             "{text:?} is not a valid duration; use a step such as 1m, 15m or 1h"
         ))
     })?;
     let step = u32::try_from(step.as_secs() / 60).unwrap_or(u32::MAX).max(1);
     if minutes.div_ceil(step) > POINTS_MAX {
         let detail = format!("that would be more than {POINTS_MAX} points; use a longer step");
-        return Err(Problem::bad_request(detail));
+        return Err(ApiError::bad_request(detail));
     }
     Ok(step)
 }

@@ -16,6 +16,7 @@ use canary_history::{Record, when};
 use canary_insight::Effect;
 use canary_queries::incidents::events_of;
 use canary_queries::incidents::search::{Found, Which};
+use canary_queries::json::{AlertMessage, ChartSubject, Incident, IncidentRecord, parse_time};
 use canary_queries::reading::{DAYS_MIN, Reading};
 use canary_queries::route::between;
 use canary_queries::route::recorded::{example, recorded_route, route_of};
@@ -29,9 +30,8 @@ use utoipa::IntoParams;
 use self::search::find;
 use super::period::time_of;
 use super::questions::Questions;
-use super::response::answer;
+use super::response::{ApiError, answer};
 use super::silences::victims;
-use crate::json::{AlertMessage, ChartSubject, Incident, IncidentRecord, Problem, parse_time};
 use crate::source::Source;
 use crate::state::Api;
 
@@ -58,12 +58,12 @@ impl Filter {
         Self { at: None, time }
     }
 
-    pub(super) fn which(&self, now: Wall) -> Result<Which, Problem> {
+    pub(super) fn which(&self, now: Wall) -> Result<Which, ApiError> {
         match (&self.time, &self.at) {
             // The clock of the sender may be ahead.
             (Some(time), _) => match when::parse(time, now) {
                 Ok(time) => Ok(Which::Near(time.min(now))),
-                Err(error) => Err(Problem::bad_request(error.to_string())),
+                Err(error) => Err(ApiError::bad_request(error.to_string())),
             },
             (None, Some(at)) => time_of(at, now).map(Which::Latest),
             (None, None) => Ok(Which::Latest(now)),
@@ -79,8 +79,8 @@ impl Filter {
     path = "/api/v2/incidents/{id}",
     params(("id" = String, Path, description = "The id of the incident or of its alert."), Filter),
     responses(
-        (status = 200, body = crate::schemas::json::IncidentRecord),
-        (status = 404, body = Problem, content_type = "application/problem+json", description = "No bot that was asked has a record of this incident."),
+        (status = 200, body = canary_queries::json::IncidentRecord),
+        (status = 404, body = canary_queries::json::Problem, content_type = "application/problem+json", description = "No bot that was asked has a record of this incident."),
         super::views::Refusals
     )
 ))]
@@ -90,7 +90,7 @@ pub(super) async fn incident(
     headers: HeaderMap,
     id: Result<Path<String>, PathRejection>,
     filter: Result<Query<Filter>, QueryRejection>,
-) -> Result<Response, Problem> {
+) -> Result<Response, ApiError> {
     let (Path(id), Query(filter)) = (id?, filter?);
     let which = filter.which(api.source.snapshot().now.wall)?;
     let work = |reading| async move {
@@ -104,7 +104,7 @@ async fn record(
     bot: &dyn Source,
     id: &str,
     which: Which,
-) -> Result<IncidentRecord, Problem> {
+) -> Result<IncidentRecord, ApiError> {
     let Found { mut episode, mut records, witness, .. } = find(&reading, bot, id, which).await?;
     let main = reading.source.snapshot();
     let period = (episode.since, episode.until.unwrap_or(main.now.wall));
@@ -199,8 +199,8 @@ fn subjects(episode: &Episode, snapshot: &Snapshot) -> Vec<ChartSubject> {
     path = "/api/v2/incidents/{id}/route",
     params(("id" = String, Path, description = "The id of the incident."), Filter),
     responses(
-        (status = 200, body = crate::schemas::json::NodeRoute),
-        (status = 404, body = Problem, content_type = "application/problem+json", description = "The bot has no route of this incident."),
+        (status = 200, body = canary_queries::json::NodeRoute),
+        (status = 404, body = canary_queries::json::Problem, content_type = "application/problem+json", description = "The bot has no route of this incident."),
         super::views::Refusals
     )
 ))]
@@ -210,7 +210,7 @@ pub(super) async fn incident_route(
     headers: HeaderMap,
     id: Result<Path<String>, PathRejection>,
     filter: Result<Query<Filter>, QueryRejection>,
-) -> Result<Response, Problem> {
+) -> Result<Response, ApiError> {
     let (Path(id), Query(filter)) = (id?, filter?);
     let (snapshot, report) = (api.source.snapshot(), api.source.report());
     let open = report
@@ -225,7 +225,7 @@ pub(super) async fn incident_route(
     let work = |reading| async move {
         let Found { episode, records, .. } = find(&reading, &*api.source, &id, which).await?;
         let route = route_of(&records, &episode, now)
-            .ok_or_else(|| Problem::not_found("this bot recorded no route for this incident"))?;
+            .ok_or_else(|| ApiError::not_found("this bot recorded no route for this incident"))?;
         Ok(answer(&headers, &route))
     };
     questions.ask(DAYS_MIN, work).await

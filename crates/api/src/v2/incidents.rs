@@ -7,6 +7,7 @@ use axum::extract::rejection::QueryRejection;
 use axum::extract::{Query, State};
 use axum::response::Response;
 use canary_queries::incidents::incidents_of;
+use canary_queries::json::{Gap, Incident, Incidents, WaitingFinding};
 use canary_queries::moment::{Past, incidents_at};
 use canary_queries::reading::{DAYS_MIN, days};
 use canary_queries::stored::episodes::Episode;
@@ -18,8 +19,8 @@ use utoipa::{IntoParams, ToSchema};
 use super::past_verdict;
 use super::period::{period_of, time_of};
 use super::questions::Questions;
-use super::response::answer;
-use crate::json::{Gap, Incident, Incidents, Problem, Verdict, WaitingFinding};
+use super::response::{ApiError, answer};
+use super::views::verdict_of;
 use crate::state::Api;
 
 /// Which incidents.
@@ -78,14 +79,14 @@ const USUAL_PERIOD: Duration = Duration::from_secs(24 * 3600);
     get,
     path = "/api/v2/verdict",
     params(Moment),
-    responses((status = 200, body = Verdict), super::views::Refusals)
+    responses((status = 200, body = canary_queries::json::Verdict), super::views::Refusals)
 ))]
 pub(super) async fn verdict(
     State(api): State<Arc<Api>>,
     questions: Questions,
     headers: HeaderMap,
     moment: Result<Query<Moment>, QueryRejection>,
-) -> Result<Response, Problem> {
+) -> Result<Response, ApiError> {
     let Query(Moment { at }) = moment?;
     let snapshot = api.source.snapshot();
     if let Some(at) = at {
@@ -95,7 +96,7 @@ pub(super) async fn verdict(
         };
         return questions.ask(DAYS_MIN, work).await;
     }
-    let verdict = Verdict::of(&api.source.report(), &snapshot).with_history(api.source.history());
+    let verdict = verdict_of(&api.source.report(), &snapshot, api.source.history());
     Ok(answer(&headers, &verdict))
 }
 
@@ -110,19 +111,19 @@ pub(super) async fn verdict(
     get,
     path = "/api/v2/incidents",
     params(Filter),
-    responses((status = 200, body = crate::schemas::json::Incidents), super::views::Refusals)
+    responses((status = 200, body = canary_queries::json::Incidents), super::views::Refusals)
 ))]
 pub(super) async fn incidents(
     State(api): State<Arc<Api>>,
     questions: Questions,
     headers: HeaderMap,
     filter: Result<Query<Filter>, QueryRejection>,
-) -> Result<Response, Problem> {
+) -> Result<Response, ApiError> {
     let Query(Filter { state, at, from, to }) = filter?;
     let now = api.source.snapshot().now.wall;
     if let Some(at) = at {
         if from.is_some() || to.is_some() {
-            return Err(Problem::bad_request(
+            return Err(ApiError::bad_request(
                 "at lists the incidents that were open at one time; leave out from and to"
                     .to_owned(),
             ));

@@ -10,13 +10,16 @@ use std::time::Duration;
 
 use canary_core::{RowState, Snapshot, Version, Wall};
 use canary_insight::Assessment;
+use canary_queries::json::{Event, time};
 use canary_queries::record::event_log::EventLog;
 use serde::{Deserialize, Serialize};
 use tokio::sync::{Semaphore, broadcast};
 
+use super::pairs::pair_of;
+use super::response::ApiError;
 use super::views::state_code;
+use super::views::verdict_of;
 use crate::HistoryState;
-use crate::json::{Event, Pair, Problem, Verdict, time};
 use crate::lost_packets::LostPackets;
 use crate::pair_matrix::PairMatrix;
 
@@ -62,11 +65,11 @@ impl Topic {
     }
 
     /// Reads a list of topics from a query. No list means all topics.
-    pub(super) fn list(topics: Option<&str>) -> Result<Vec<Self>, Problem> {
+    pub(super) fn list(topics: Option<&str>) -> Result<Vec<Self>, ApiError> {
         let Some(topics) = topics else { return Ok(Self::ALL.to_vec()) };
         let named = |name: &str| Self::ALL.into_iter().find(|topic| topic.as_str() == name);
         let unknown = || {
-            Problem::bad_request(
+            ApiError::bad_request(
                 "topics must be a comma-separated list of verdict, incident, node, pair, mark or \
                  alert",
             )
@@ -245,7 +248,7 @@ impl Journal {
         if self.verdict != report.verdict || self.history_problem != history.trouble {
             self.verdict.clone_from(&report.verdict);
             self.history_problem.clone_from(&history.trouble);
-            let verdict = Verdict::of(report, snapshot).with_history(history);
+            let verdict = verdict_of(report, snapshot, history);
             messages.push(Message::new(Topic::Verdict, None, &verdict));
         }
         if watched {
@@ -308,7 +311,7 @@ impl Journal {
         self.sent = Some(Sent { names, present, rows });
         if changes.len() <= PAIRS_MAX {
             messages.extend(changes.iter().map(|(source, target, cell)| {
-                Message::new(Topic::Pair, None, &Pair::of(&matrix, *source, *target, cell))
+                Message::new(Topic::Pair, None, &pair_of(&matrix, *source, *target, cell))
             }));
         } else {
             messages.push(Message::for_all("reload", "pairs_changed", changes.len()));

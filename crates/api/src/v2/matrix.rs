@@ -10,6 +10,9 @@ use axum::extract::{Query, State};
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use canary_core::{LatencyCode, NodeName, Outcome, Snapshot, Status};
+#[cfg(test)]
+use canary_queries::json::Matrix;
+use canary_queries::json::{Column, Head, Row, Slower, time};
 use canary_queries::moment::{Past, PastCell};
 use canary_queries::nodes::node;
 use canary_queries::reading::DAYS_MIN;
@@ -21,11 +24,8 @@ use utoipa::{IntoParams, ToSchema};
 use super::live::Live;
 use super::period::time_of;
 use super::questions::Questions;
-use super::response::{PACKED, prefers_packed};
+use super::response::{ApiError, PACKED, prefers_packed};
 use super::views::{labels_of, state_code};
-#[cfg(test)]
-use crate::json::Matrix;
-use crate::json::{Column, Head, Problem, Row, Slower, time};
 use crate::lost_packets::Shares;
 use crate::pair_matrix::{Cell, MeasuredTime, PairMatrix};
 use crate::state::Api;
@@ -266,7 +266,7 @@ pub(super) async fn matrix(
     State(live): State<Arc<Live>>,
     headers: HeaderMap,
     filter: Result<Query<Filter>, QueryRejection>,
-) -> Result<Response, Problem> {
+) -> Result<Response, ApiError> {
     let Query(Filter { metric, at }) = filter?;
     let is_packed = prefers_packed(&headers);
     let snapshot = api.source.snapshot();
@@ -285,7 +285,7 @@ pub(super) async fn matrix(
                     "the history has no {}; choose total or loss for an earlier time",
                     metric.as_str()
                 );
-                return Err(Problem::bad_request(detail));
+                return Err(ApiError::bad_request(detail));
             }
             let at = time_of(&at, snapshot.now.wall)?;
             let work = |reading| async move {

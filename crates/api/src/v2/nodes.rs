@@ -8,16 +8,16 @@ use axum::extract::rejection::{PathRejection, QueryRejection};
 use axum::extract::{Path, Query, State};
 use axum::response::Response;
 use canary_core::{MemberView, NodeName, Record, Row, Status, Target, Wall};
+use canary_queries::json::{Counts, Node, NodeDetail, Nodes, time};
 use http::HeaderMap;
 use serde::Deserialize;
 #[cfg(test)]
 use utoipa::{IntoParams, ToSchema};
 
-use super::Problem;
 use super::paging::{self, Limit};
-use super::response::answer;
+use super::response::{ApiError, answer};
 use super::views::labels_of;
-use crate::json::{Counts, Measured, Node, NodeDetail, Nodes, time};
+use super::views::measured_of;
 use crate::pair_matrix::{self, PairMatrix};
 use crate::state::Api;
 
@@ -63,75 +63,71 @@ pub(super) struct Filter {
     page_token: Option<String>,
 }
 
-impl Counts {
-    fn count(&mut self, cell: &pair_matrix::Cell) {
-        match cell.word() {
-            "ok" => self.ok += 1,
-            "failed" => self.failed += 1,
-            "stale" => self.stale += 1,
-            _ if cell.excluded.is_some() => *self.not_required.get_or_insert(0) += 1,
-            _ => self.unknown += 1,
-        }
+fn count(counts: &mut Counts, cell: &pair_matrix::Cell) {
+    match cell.word() {
+        "ok" => counts.ok += 1,
+        "failed" => counts.failed += 1,
+        "stale" => counts.stale += 1,
+        _ if cell.excluded.is_some() => *counts.not_required.get_or_insert(0) += 1,
+        _ => counts.unknown += 1,
     }
 }
 
-impl Node {
-    fn me(matrix: &PairMatrix) -> Self {
-        let snapshot = matrix.snapshot();
-        Self {
-            is_self: true,
-            row_age_seconds: Some(0.0),
-            visible: true,
-            version: release(snapshot.own_row.as_deref()),
-            certificate_expires_at: expiry(snapshot.own_row.as_deref()),
-            addresses: addresses(snapshot.own_row.as_deref()),
-            ..Self::of(&snapshot.me)
-        }
+fn own_node(matrix: &PairMatrix) -> Node {
+    let snapshot = matrix.snapshot();
+    Node {
+        is_self: true,
+        row_age_seconds: Some(0.0),
+        visible: true,
+        version: release(snapshot.own_row.as_deref()),
+        certificate_expires_at: expiry(snapshot.own_row.as_deref()),
+        addresses: addresses(snapshot.own_row.as_deref()),
+        ..bare_node(&snapshot.me)
     }
+}
 
-    fn other(matrix: &PairMatrix, member: &MemberView, stuck: &BTreeSet<&Target>) -> Self {
-        let now = matrix.snapshot().now;
-        let index = matrix.index_of(&member.record.name);
-        let is_visible =
-            index.and_then(|index| matrix.nodes().get(index)).is_some_and(|node| node.is_visible());
-        Self {
-            state: member.status.as_str().to_owned(),
-            since: Some(time(matrix.wall(member.since))),
-            last_evidence_at: Some(time(matrix.wall(member.evidence_at))),
-            row_age_seconds: member.row.as_ref().map(|row| row.age(now.time).as_secs_f64()),
-            clock_offset_seconds: member
-                .row
-                .as_ref()
-                .map(|row| row.clock_offset_millis(now) as f64 / 1000.0),
-            visible: is_visible,
-            stuck: member.status.is_present() && stuck.contains(&member.record.target),
-            version: release(member.row.as_deref()),
-            certificate_expires_at: expiry(member.row.as_deref()),
-            reached: Some(Measured::of(&matrix.reached(member))),
-            addresses: addresses(member.row.as_deref()),
-            ..Self::of(&member.record)
-        }
+fn other_node(matrix: &PairMatrix, member: &MemberView, stuck: &BTreeSet<&Target>) -> Node {
+    let now = matrix.snapshot().now;
+    let index = matrix.index_of(&member.record.name);
+    let is_visible =
+        index.and_then(|index| matrix.nodes().get(index)).is_some_and(|node| node.is_visible());
+    Node {
+        state: member.status.as_str().to_owned(),
+        since: Some(time(matrix.wall(member.since))),
+        last_evidence_at: Some(time(matrix.wall(member.evidence_at))),
+        row_age_seconds: member.row.as_ref().map(|row| row.age(now.time).as_secs_f64()),
+        clock_offset_seconds: member
+            .row
+            .as_ref()
+            .map(|row| row.clock_offset_millis(now) as f64 / 1000.0),
+        visible: is_visible,
+        stuck: member.status.is_present() && stuck.contains(&member.record.target),
+        version: release(member.row.as_deref()),
+        certificate_expires_at: expiry(member.row.as_deref()),
+        reached: Some(measured_of(&matrix.reached(member))),
+        addresses: addresses(member.row.as_deref()),
+        ..bare_node(&member.record)
     }
+}
 
-    fn of(record: &Record) -> Self {
-        Self {
-            name: record.name.as_str().to_owned(),
-            is_self: false,
-            state: Status::Alive.as_str().to_owned(),
-            since: None,
-            target: record.target.to_string(),
-            addresses: Vec::new(),
-            labels: labels_of(record),
-            version: None,
-            incarnation: record.incarnation.0,
-            last_evidence_at: None,
-            row_age_seconds: None,
-            clock_offset_seconds: None,
-            visible: false,
-            stuck: false,
-            certificate_expires_at: None,
-            reached: None,
-        }
+fn bare_node(record: &Record) -> Node {
+    Node {
+        name: record.name.as_str().to_owned(),
+        is_self: false,
+        state: Status::Alive.as_str().to_owned(),
+        since: None,
+        target: record.target.to_string(),
+        addresses: Vec::new(),
+        labels: labels_of(record),
+        version: None,
+        incarnation: record.incarnation.0,
+        last_evidence_at: None,
+        row_age_seconds: None,
+        clock_offset_seconds: None,
+        visible: false,
+        stuck: false,
+        certificate_expires_at: None,
+        reached: None,
     }
 }
 
@@ -154,7 +150,7 @@ pub(super) async fn nodes(
     State(api): State<Arc<Api>>,
     headers: HeaderMap,
     filter: Result<Query<Filter>, QueryRejection>,
-) -> Result<Response, Problem> {
+) -> Result<Response, ApiError> {
     let Query(Filter { state, limit: Limit(limit), page_token }) = filter?;
     let after = paging::key_of::<1>(page_token.as_deref())?.map(|[name]| name);
     let matrix = PairMatrix::of(api.source.snapshot());
@@ -177,7 +173,7 @@ pub(super) async fn nodes(
     let mut page = Vec::new();
     while let Some((_, member)) = wanted.next_if(|_| page.len() < limit) {
         page.push(
-            member.map_or_else(|| Node::me(&matrix), |member| Node::other(&matrix, member, &stuck)),
+            member.map_or_else(|| own_node(&matrix), |member| other_node(&matrix, member, &stuck)),
         );
     }
     let next_page_token =
@@ -190,23 +186,23 @@ pub(super) async fn nodes(
     get,
     path = "/api/v2/nodes/{name}",
     params(("name" = String, Path, description = "The name of the node.")),
-    responses((status = 200, body = NodeDetail), (status = 404, body = Problem, content_type = "application/problem+json", description = "No node has this name."), super::views::Refusals)
+    responses((status = 200, body = NodeDetail), (status = 404, body = canary_queries::json::Problem, content_type = "application/problem+json", description = "No node has this name."), super::views::Refusals)
 ))]
 pub(super) async fn node(
     State(api): State<Arc<Api>>,
     headers: HeaderMap,
     name: Result<Path<String>, PathRejection>,
-) -> Result<Response, Problem> {
+) -> Result<Response, ApiError> {
     let Path(name) = name?;
     let matrix = PairMatrix::of(api.source.snapshot());
-    let unknown = || Problem::not_found("no node has this name; /api/v2/nodes lists them all");
+    let unknown = || ApiError::not_found("no node has this name; /api/v2/nodes lists them all");
     let name: NodeName = name.parse().map_err(|_| unknown())?;
     let node = if name == matrix.snapshot().me.name {
-        Node::me(&matrix)
+        own_node(&matrix)
     } else {
         let member =
             matrix.snapshot().member(&name).filter(|member| member.known).ok_or_else(unknown)?;
-        Node::other(&matrix, member, &matrix.snapshot().stuck())
+        other_node(&matrix, member, &matrix.snapshot().stuck())
     };
     // This reads every row of the mesh. A blocking thread keeps the bot responsive.
     let counting = tokio::task::spawn_blocking(move || {
@@ -215,13 +211,13 @@ pub(super) async fn node(
             for (other, cell) in
                 matrix.row(index).iter().enumerate().filter(|(other, _)| *other != index)
             {
-                outbound.count(cell);
-                inbound.count(&matrix.cell(other, index));
+                count(&mut outbound, cell);
+                count(&mut inbound, &matrix.cell(other, index));
             }
         }
         (outbound, inbound)
     });
-    let failed = |_| Problem::internal("the pairs could not be counted");
+    let failed = |_| ApiError::internal("the pairs could not be counted");
     let (outbound, inbound) = counting.await.map_err(failed)?;
     Ok(answer(&headers, &NodeDetail { node, outbound, inbound }))
 }

@@ -117,7 +117,7 @@ fn every_endpoint_is_in_the_document() {
 fn every_shape_has_a_name_of_its_own() {
     let root = std::path::Path::new(env!("CARGO_MANIFEST_DIR"));
     let mut names = std::collections::BTreeSet::new();
-    let mut paths = vec![root.join("src/json"), root.join("../queries/src/json")];
+    let mut paths = vec![root.join("../queries/src/json")];
     while let Some(path) = paths.pop() {
         if path.is_dir() {
             paths.extend(std::fs::read_dir(path).unwrap().map(|entry| entry.unwrap().path()));

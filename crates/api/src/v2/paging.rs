@@ -5,7 +5,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use serde::{Deserialize, Deserializer, de};
 
-use super::Problem;
+use super::response::ApiError;
 
 /// The maximum number of entries on a page.
 pub(crate) const LIMIT_MAX: usize = 10_000;
@@ -44,7 +44,7 @@ pub(crate) fn token_after(key: &[&str]) -> String {
 /// Decodes a token to a key with this number of parts.
 pub(crate) fn key_of<const PARTS: usize>(
     token: Option<&str>,
-) -> Result<Option<[String; PARTS]>, Problem> {
+) -> Result<Option<[String; PARTS]>, ApiError> {
     let Some(token) = token else { return Ok(None) };
     let read = || {
         let bytes = URL_SAFE_NO_PAD
@@ -54,7 +54,7 @@ pub(crate) fn key_of<const PARTS: usize>(
         parts.try_into().ok()
     };
     let refused = || {
-        Problem::bad_request(
+        ApiError::bad_request(
             "page_token is not valid for this endpoint; omit it to start from the beginning",
         )
     };

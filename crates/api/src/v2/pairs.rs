@@ -7,16 +7,16 @@ use axum::extract::rejection::{PathRejection, QueryRejection};
 use axum::extract::{Path, Query, State};
 use axum::response::Response;
 use canary_core::{Failure, NodeName, Wall};
+use canary_queries::json::{Detail, Pair, PairDetail, Pairs, Phases, time};
 use http::HeaderMap;
 use serde::Deserialize;
 use tokio::sync::Semaphore;
 #[cfg(test)]
 use utoipa::{IntoParams, ToSchema};
 
-use super::Problem;
 use super::paging::{self, Limit};
-use super::response::answer;
-use crate::json::{Detail, Measured, Pair, PairDetail, Pairs, Phases, time};
+use super::response::{ApiError, answer};
+use super::views::measured_of;
 use crate::pair_matrix::{Cell, PairMatrix};
 use crate::permit::hold_until_sent;
 use crate::state::Api;
@@ -87,41 +87,37 @@ pub(super) struct Filter {
     page_token: Option<String>,
 }
 
-impl Pair {
-    pub(super) fn of(matrix: &PairMatrix, source: usize, target: usize, cell: &Cell) -> Self {
-        let name = |index| matrix.name(index).as_str().to_owned();
-        Self { source: name(source), target: name(target), measured: Measured::of(cell) }
-    }
+pub(super) fn pair_of(matrix: &PairMatrix, source: usize, target: usize, cell: &Cell) -> Pair {
+    let name = |index| matrix.name(index).as_str().to_owned();
+    Pair { source: name(source), target: name(target), measured: measured_of(cell) }
 }
 
-impl Detail {
-    /// `now` is the time at which the source sent the details.
-    fn of(detail: &canary_core::Detail, now: Wall) -> Self {
-        let phases = detail.latest.map(|timing| Phases {
-            resolve_seconds: timing.resolve.as_secs_f64(),
-            connect_seconds: timing.connect.as_secs_f64(),
-            tls_seconds: timing.tls.map(|tls| tls.as_secs_f64()),
-            first_request_seconds: timing.first_request.as_secs_f64(),
-            request_seconds: timing.request.map(|request| request.as_secs_f64()),
-            kernel_rtt_seconds: timing.kernel.map(|kernel| kernel.rtt.as_secs_f64()),
-        });
-        let count = |kind: Failure| {
-            detail.failures.get(usize::from(kind.code())).copied().filter(|count| *count > 0)
-        };
-        Self {
-            phases,
-            failing_since: detail.failing_for.map(|lasted| time(now.back(lasted))),
-            last_success_at: detail.last_success.map(time),
-            successes: detail.successes,
-            failures: Failure::ALL
-                .into_iter()
-                .filter_map(|kind| Some((kind.as_str().to_owned(), count(kind)?)))
-                .collect(),
-            segments: detail.segments,
-            retransmissions: detail.retransmissions,
-            lost_to_target: detail.lost.to_target,
-            lost_to_source: detail.lost.to_source,
-        }
+/// `now` is the time at which the source sent the details.
+fn detail_of(detail: &canary_core::Detail, now: Wall) -> Detail {
+    let phases = detail.latest.map(|timing| Phases {
+        resolve_seconds: timing.resolve.as_secs_f64(),
+        connect_seconds: timing.connect.as_secs_f64(),
+        tls_seconds: timing.tls.map(|tls| tls.as_secs_f64()),
+        first_request_seconds: timing.first_request.as_secs_f64(),
+        request_seconds: timing.request.map(|request| request.as_secs_f64()),
+        kernel_rtt_seconds: timing.kernel.map(|kernel| kernel.rtt.as_secs_f64()),
+    });
+    let count = |kind: Failure| {
+        detail.failures.get(usize::from(kind.code())).copied().filter(|count| *count > 0)
+    };
+    Detail {
+        phases,
+        failing_since: detail.failing_for.map(|lasted| time(now.back(lasted))),
+        last_success_at: detail.last_success.map(time),
+        successes: detail.successes,
+        failures: Failure::ALL
+            .into_iter()
+            .filter_map(|kind| Some((kind.as_str().to_owned(), count(kind)?)))
+            .collect(),
+        segments: detail.segments,
+        retransmissions: detail.retransmissions,
+        lost_to_target: detail.lost.to_target,
+        lost_to_source: detail.lost.to_source,
     }
 }
 
@@ -135,7 +131,7 @@ pub(super) async fn pairs(
     State(Lists(room)): State<Lists>,
     headers: HeaderMap,
     filter: Result<Query<Filter>, QueryRejection>,
-) -> Result<Response, Problem> {
+) -> Result<Response, ApiError> {
     let Query(filter) = filter?;
     let after = paging::key_of::<2>(filter.page_token.as_deref())?;
     let permit = Arc::new(room.acquire_owned().await);
@@ -145,7 +141,7 @@ pub(super) async fn pairs(
         let pairs = list(&PairMatrix::of(snapshot), &filter, after.as_ref());
         hold_until_sent(answer(&headers, &pairs), permit)
     });
-    list.await.map_err(|_| Problem::internal("the list could not be built"))
+    list.await.map_err(|_| ApiError::internal("the list could not be built"))
 }
 
 fn list(matrix: &PairMatrix, filter: &Filter, after: Option<&[String; 2]>) -> Pairs {
@@ -172,7 +168,7 @@ fn list(matrix: &PairMatrix, filter: &Filter, after: Option<&[String; 2]>) -> Pa
                 let next_page_token = Some(paging::token_after(&[&last.source, &last.target]));
                 return Pairs { pairs, next_page_token };
             }
-            pairs.push(Pair::of(matrix, source, target, cell));
+            pairs.push(pair_of(matrix, source, target, cell));
         }
     }
     Pairs { pairs, next_page_token: None }
@@ -183,19 +179,19 @@ fn list(matrix: &PairMatrix, filter: &Filter, after: Option<&[String; 2]>) -> Pa
     get,
     path = "/api/v2/pairs/{source}/{target}",
     params(("source" = String, Path, description = "The node that sends the probes."), ("target" = String, Path, description = "The node that is probed.")),
-    responses((status = 200, body = PairDetail), (status = 404, body = Problem, content_type = "application/problem+json", description = "There is no such pair."), super::views::Refusals)
+    responses((status = 200, body = PairDetail), (status = 404, body = canary_queries::json::Problem, content_type = "application/problem+json", description = "There is no such pair."), super::views::Refusals)
 ))]
 pub(super) async fn pair(
     State(api): State<Arc<Api>>,
     headers: HeaderMap,
     names: Result<Path<(String, String)>, PathRejection>,
-) -> Result<Response, Problem> {
+) -> Result<Response, ApiError> {
     let Path((source, target)) = names?;
     let matrix = PairMatrix::of(api.source.snapshot());
     let index = |name: &str| name.parse::<NodeName>().ok().and_then(|name| matrix.index_of(&name));
     let indices = index(&source).zip(index(&target)).filter(|(source, target)| source != target);
     let (source, target) = indices.ok_or_else(|| {
-        Problem::not_found("there is no such pair; /api/v2/nodes lists all names")
+        ApiError::not_found("there is no such pair; /api/v2/nodes lists all names")
     })?;
     let now = matrix.snapshot().now;
     let cell = matrix.cell(source, target);
@@ -207,11 +203,11 @@ pub(super) async fn pair(
         (None, Some(member)) => Ok((member.pair.detail(now.time), Duration::ZERO)),
         (None, None) => Err("there is no such pair".to_owned()),
     };
-    let pair = Pair::of(&matrix, source, target, &cell);
-    let reverse = Measured::of(&matrix.cell(target, source));
+    let pair = pair_of(&matrix, source, target, &cell);
+    let reverse = measured_of(&matrix.cell(target, source));
     let (detail, detail_age_seconds, detail_problem) = match details {
         Ok((detail, age)) => {
-            (Some(Detail::of(&detail, now.wall.back(age))), Some(age.as_secs_f64()), None)
+            (Some(detail_of(&detail, now.wall.back(age))), Some(age.as_secs_f64()), None)
         }
         Err(why) => (None, None, Some(why)),
     };

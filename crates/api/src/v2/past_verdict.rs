@@ -4,10 +4,9 @@ use std::collections::BTreeMap;
 
 use canary_core::Snapshot;
 use canary_insight::{Severity, format};
+use canary_queries::json::{Coverage, IncidentCounts, NodeCounts, PairCounts, Verdict, time};
 use canary_queries::moment::Past;
 use canary_queries::stored::episodes::Episode;
-
-use crate::json::{Coverage, IncidentCounts, NodeCounts, PairCounts, Verdict, time};
 
 /// The verdict of the node that answers.
 pub(super) fn verdict(past: &Past, snapshot: &Snapshot) -> Verdict {

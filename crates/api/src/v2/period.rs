@@ -5,15 +5,15 @@ use std::time::Duration;
 use canary_core::Wall;
 use canary_history::{Minute, when};
 
-use crate::json::Problem;
+use super::response::ApiError;
 
 /// The longest period of one request. A store rarely has more. A month has one more hour if the
 /// clocks are set back in it.
 const PERIOD_MAX: Duration = Duration::from_secs((31 * 24 + 1) * 3600);
 
 /// A time or a period from the query, which must not be in the future.
-pub(crate) fn time_of(text: &str, now: Wall) -> Result<Wall, Problem> {
-    let refused = |why: String| Problem::bad_request(why);
+pub(crate) fn time_of(text: &str, now: Wall) -> Result<Wall, ApiError> {
+    let refused = |why: String| ApiError::bad_request(why);
     let at = when::parse(text, now).map_err(|error| refused(error.to_string()))?;
     if Minute::of(at) > Minute::of(now) {
         return Err(refused(format!("{} UTC is in the future", when::date_time(at))));
@@ -29,8 +29,8 @@ pub(crate) fn period_of(
     to: Option<&str>,
     usual: Duration,
     now: Wall,
-) -> Result<(Wall, Wall), Problem> {
-    let refused = |why: String| Problem::bad_request(why);
+) -> Result<(Wall, Wall), ApiError> {
+    let refused = |why: String| ApiError::bad_request(why);
     let (from, to) =
         when::parse_period(from, to, usual, now).map_err(|error| refused(error.to_string()))?;
     if to.back(PERIOD_MAX) > from {

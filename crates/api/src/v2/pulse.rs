@@ -7,18 +7,17 @@ use axum::response::Response;
 use canary_core::pulse::{Connection, Entry, IdleLimit};
 use canary_core::{Snapshot, Topic};
 use canary_insight::pulse::{FactKind, hindrance_text, idle_text};
+use canary_queries::json::{Break, Pulse, PulseFact};
 use http::{HeaderMap, StatusCode};
 
-use super::Problem;
-use super::response::answer;
-use crate::json::{Break, Pulse, PulseFact};
+use super::response::{ApiError, answer};
 use crate::state::Api;
 
 /// Brief interruptions, low packet loss, idle timeouts and rising host counters.
 ///
 /// Each bot keeps connections open to about three peers. A result appears once all bots have
 /// published theirs, which takes up to `--publish-interval`.
-#[cfg_attr(test, utoipa::path(get, path = "/api/v2/pulse", responses((status = 200, body = crate::schemas::json::Pulse), super::views::Refusals)))]
+#[cfg_attr(test, utoipa::path(get, path = "/api/v2/pulse", responses((status = 200, body = canary_queries::json::Pulse), super::views::Refusals)))]
 pub(super) async fn pulse(State(api): State<Arc<Api>>, headers: HeaderMap) -> Response {
     let (snapshot, view) = (api.source.snapshot(), api.source.pulse());
     let held = held(&snapshot);
@@ -51,12 +50,12 @@ pub(super) async fn pulse(State(api): State<Arc<Api>>, headers: HeaderMap) -> Re
     path = "/api/v2/pulse/idle-test",
     responses(
         (status = 202, description = "The test will start shortly."),
-        (status = 409, body = Problem, content_type = "application/problem+json", description = "The bot has no pulse."),
+        (status = 409, body = canary_queries::json::Problem, content_type = "application/problem+json", description = "The bot has no pulse."),
         super::views::Refusals
     )
 ))]
-pub(super) async fn test_idle(State(api): State<Arc<Api>>) -> Result<StatusCode, Problem> {
-    held(&api.source.snapshot()).map_err(|why| Problem::new(StatusCode::CONFLICT, why))?;
+pub(super) async fn test_idle(State(api): State<Arc<Api>>) -> Result<StatusCode, ApiError> {
+    held(&api.source.snapshot()).map_err(|why| ApiError::new(StatusCode::CONFLICT, why))?;
     api.source.test_idle_timeout();
     Ok(StatusCode::ACCEPTED)
 }

@@ -14,7 +14,7 @@ use http::{StatusCode, header};
 use tokio::runtime::Handle;
 use tokio_util::sync::CancellationToken;
 
-use crate::json::Problem;
+use super::response::ApiError;
 use crate::permit::hold_until_sent;
 
 /// The dashboard sends this header with the value `low`.
@@ -60,19 +60,19 @@ impl Questions {
         &self,
         days: u32,
         work: impl FnOnce(Reading) -> F,
-    ) -> Result<Response, Problem>
+    ) -> Result<Response, ApiError>
     where
-        F: Future<Output = Result<Response, Problem>> + Send + 'static,
+        F: Future<Output = Result<Response, ApiError>> + Send + 'static,
     {
         let Some(permit) = self.budget.admit(days).map(Arc::new) else {
             let detail = "this bot is handling too many history queries; try again in a few \
                 seconds, or query a different bot";
-            let refusal = Problem::new(StatusCode::TOO_MANY_REQUESTS, detail);
+            let refusal = ApiError::new(StatusCode::TOO_MANY_REQUESTS, detail);
             return Ok(([(header::RETRY_AFTER, "2")], refusal).into_response());
         };
         let reading = Reading::new(Arc::clone(&self.source), Arc::clone(&permit));
         let answer = in_own_thread(work(reading)).await;
-        let response = answer.ok_or_else(|| Problem::internal("the query failed"))??;
+        let response = answer.ok_or_else(|| ApiError::internal("the query failed"))??;
         Ok(hold_until_sent(response, permit))
     }
 }

@@ -6,15 +6,15 @@ use axum::extract::rejection::QueryRejection;
 use axum::extract::{Query, State};
 use axum::response::Response;
 use canary_core::Snapshot;
+use canary_queries::json::{FurtherRule, PairRules, Reach};
 use canary_queries::nodes::node;
 use http::HeaderMap;
 use serde::Deserialize;
 #[cfg(test)]
 use utoipa::IntoParams;
 
-use super::Problem;
-use super::response::answer;
-use crate::json::{FurtherRule, PairRules, Reach, RulesState};
+use super::response::{ApiError, answer};
+use super::views::rules_state;
 use crate::state::Api;
 
 #[derive(Debug, Default, Deserialize)]
@@ -33,23 +33,23 @@ pub(super) struct Filter {
     get,
     path = "/api/v2/reach",
     params(Filter),
-    responses((status = 200, body = Reach), (status = 404, body = Problem, content_type = "application/problem+json", description = "There is no such pair."), super::views::Refusals)
+    responses((status = 200, body = Reach), (status = 404, body = canary_queries::json::Problem, content_type = "application/problem+json", description = "There is no such pair."), super::views::Refusals)
 ))]
 pub(super) async fn reach(
     State(api): State<Arc<Api>>,
     headers: HeaderMap,
     filter: Result<Query<Filter>, QueryRejection>,
-) -> Result<Response, Problem> {
+) -> Result<Response, ApiError> {
     let pair = match filter?.0 {
         Filter { source: None, target: None } => None,
         Filter { source: Some(source), target: Some(target) } => {
             let unknown =
-                || Problem::not_found("there is no such pair; /api/v2/nodes lists all names");
+                || ApiError::not_found("there is no such pair; /api/v2/nodes lists all names");
             Some(pair_rules(source, target, &api.source.snapshot()).ok_or_else(unknown)?)
         }
-        _ => return Err(Problem::bad_request("set both source and target, or neither")),
+        _ => return Err(ApiError::bad_request("set both source and target, or neither")),
     };
-    Ok(answer(&headers, &Reach { state: RulesState::of(&api.source.report().reach), pair }))
+    Ok(answer(&headers, &Reach { state: rules_state(&api.source.report().reach), pair }))
 }
 
 /// `None` if a node is unknown, or if both are the same.

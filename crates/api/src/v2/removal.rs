@@ -11,7 +11,7 @@ use serde::Deserialize;
 #[cfg(test)]
 use utoipa::IntoParams;
 
-use super::Problem;
+use super::response::ApiError;
 use crate::state::Api;
 use crate::token::is_operator;
 
@@ -38,9 +38,9 @@ pub(super) struct Author {
     params(("name" = String, Path, description = "The name of the node."), Author),
     responses(
         (status = 204, description = "The node was removed."),
-        (status = 403, body = Problem, content_type = "application/problem+json", description = "The token is read-only."),
-        (status = 404, body = Problem, content_type = "application/problem+json", description = "No node has this name."),
-        (status = 409, body = Problem, content_type = "application/problem+json", description = "The node is not dead."),
+        (status = 403, body = canary_queries::json::Problem, content_type = "application/problem+json", description = "The token is read-only."),
+        (status = 404, body = canary_queries::json::Problem, content_type = "application/problem+json", description = "No node has this name."),
+        (status = 409, body = canary_queries::json::Problem, content_type = "application/problem+json", description = "The node is not dead."),
         super::views::Refusals
     )
 ))]
@@ -50,17 +50,17 @@ pub(super) async fn remove(
     headers: HeaderMap,
     name: Result<Path<String>, PathRejection>,
     author: Result<Query<Author>, QueryRejection>,
-) -> Result<StatusCode, Problem> {
+) -> Result<StatusCode, ApiError> {
     let (Path(name), Query(Author { by })) = (name?, author?);
     let by = operator(&api, &headers, peer, by, "removing nodes")?;
-    let unknown = || Problem::not_found("no node has this name; /api/v2/nodes lists them all");
+    let unknown = || ApiError::not_found("no node has this name; /api/v2/nodes lists them all");
     let name: NodeName = name.parse().map_err(|_| unknown())?;
     match api.source.remove(name, by).await {
         Ok(()) => Ok(StatusCode::NO_CONTENT),
         Err(NotRemoved::Unknown) => Err(unknown()),
-        Err(why @ NotRemoved::Lives) => Err(Problem::new(StatusCode::CONFLICT, why.to_string())),
+        Err(why @ NotRemoved::Lives) => Err(ApiError::new(StatusCode::CONFLICT, why.to_string())),
         Err(why @ NotRemoved::Busy) => {
-            Err(Problem::new(StatusCode::SERVICE_UNAVAILABLE, why.to_string()))
+            Err(ApiError::new(StatusCode::SERVICE_UNAVAILABLE, why.to_string()))
         }
     }
 }
@@ -72,11 +72,11 @@ pub(super) fn operator(
     peer: SocketAddr,
     by: Option<String>,
     change: &str,
-) -> Result<String, Problem> {
+) -> Result<String, ApiError> {
     let by = by.unwrap_or_else(|| peer.ip().to_canonical().to_string());
     if !(1..=BY_CHARS_MAX).contains(&by.chars().count()) || by.chars().any(is_invisible) {
         let detail = format!("by must have 1 to {BY_CHARS_MAX} visible characters");
-        return Err(Problem::bad_request(detail));
+        return Err(ApiError::bad_request(detail));
     }
     if is_operator(api, headers) {
         return Ok(by);
@@ -88,5 +88,5 @@ pub(super) fn operator(
     } else {
         "this token is read-only; use one from --operator-token-file".to_owned()
     };
-    Err(Problem::new(StatusCode::FORBIDDEN, detail))
+    Err(ApiError::new(StatusCode::FORBIDDEN, detail))
 }

@@ -12,6 +12,7 @@ use axum::extract::{Query, State};
 use axum::response::{IntoResponse, Response};
 use canary_core::Wall;
 use canary_history::when;
+use canary_queries::json::ReportProgress;
 use canary_queries::reading::{REPORT_DAYS, Reading};
 use canary_queries::report::{check, make};
 use canary_queries::stored::layout::Layout;
@@ -26,8 +27,7 @@ use utoipa::IntoParams;
 use super::live::spell;
 use super::period::period_of;
 use super::questions::{Questions, in_own_thread};
-use super::response::{CSV, EVENT_STREAM, answer, preferred};
-use crate::json::{Problem, ReportProgress};
+use super::response::{ApiError, CSV, EVENT_STREAM, answer, preferred};
 use crate::state::Api;
 
 /// The period if the request names none.
@@ -71,8 +71,8 @@ pub(crate) struct Filter {
     path = "/api/v2/report",
     params(Filter),
     responses(
-        (status = 200, content((crate::schemas::json::NetworkReport = "application/json"), (String = "text/csv"), (String = "text/html"), (String = "text/event-stream"))),
-        (status = 404, body = Problem, content_type = "application/problem+json", description = "No node has this name or label."),
+        (status = 200, content((canary_queries::json::NetworkReport = "application/json"), (String = "text/csv"), (String = "text/html"), (String = "text/event-stream"))),
+        (status = 404, body = canary_queries::json::Problem, content_type = "application/problem+json", description = "No node has this name or label."),
         crate::v2::views::Refusals
     )
 ))]
@@ -81,20 +81,20 @@ pub(crate) async fn report(
     questions: Questions,
     headers: HeaderMap,
     filter: Result<Query<Filter>, QueryRejection>,
-) -> Result<Response, Problem> {
+) -> Result<Response, ApiError> {
     let Query(Filter { source, target, month, from, to, printable }) = filter?;
     if printable && (source.is_some() || target.is_some()) {
-        return Err(Problem::bad_request(
+        return Err(ApiError::bad_request(
             "a printable report covers all nodes; leave out source and target",
         ));
     }
     if month.is_some() && (from.is_some() || to.is_some()) {
-        return Err(Problem::bad_request("give either a month, or from and to"));
+        return Err(ApiError::bad_request("give either a month, or from and to"));
     }
     let now = api.source.snapshot().now.wall;
     let period = match month {
         Some(month) => when::parse_month(&month, now)
-            .map_err(|error| Problem::bad_request(error.to_string()))?,
+            .map_err(|error| ApiError::bad_request(error.to_string()))?,
         None => period_of(from.as_deref(), to.as_deref(), USUAL_PERIOD, now)?,
     };
     if printable {
@@ -110,7 +110,7 @@ async fn respond(
     names: [Option<String>; 2],
     period: (Wall, Wall),
     headers: HeaderMap,
-) -> Result<Response, Problem> {
+) -> Result<Response, ApiError> {
     // The layout of a long period takes time to read, and a client waits only shortly for the head.
     let present = Layout::present(&reading.source.snapshot(), period.0..period.1);
     if check(&reading, &names, &present).await.is_err() {

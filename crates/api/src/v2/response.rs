@@ -5,11 +5,11 @@ use axum::extract::rejection::{JsonRejection, PathRejection, QueryRejection};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use canary_queries::QueryError;
+use canary_queries::json::Problem;
 use http::{HeaderMap, HeaderValue, StatusCode, header};
 use serde::Serialize;
 
 use crate::etag::{JSON, tagged};
-use crate::json::Problem;
 
 const PROBLEM: HeaderValue = HeaderValue::from_static("application/problem+json");
 
@@ -21,13 +21,17 @@ pub(crate) const EVENT_STREAM: &str = "text/event-stream";
 /// The maximum size of a request body. Only marks and silences have a body.
 pub(crate) const BODY_BYTES_MAX: usize = 4 * 1024;
 
-impl Problem {
+/// A request that failed, and the response that says why.
+#[derive(Debug)]
+pub(crate) struct ApiError(Problem);
+
+impl ApiError {
     pub(crate) fn new(status: StatusCode, detail: impl Into<String>) -> Self {
-        Self {
+        Self(Problem {
             title: status.canonical_reason().unwrap_or("refused").to_owned(),
             status: status.as_u16(),
             detail: detail.into(),
-        }
+        })
     }
 
     pub(crate) fn not_found(detail: impl Into<String>) -> Self {
@@ -44,15 +48,16 @@ impl Problem {
     }
 }
 
-impl IntoResponse for Problem {
+impl IntoResponse for ApiError {
     fn into_response(self) -> Response {
-        let status = StatusCode::from_u16(self.status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
-        let body = serde_json::to_vec(&self).expect("a problem is a number and texts");
+        let status =
+            StatusCode::from_u16(self.0.status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
+        let body = serde_json::to_vec(&self.0).expect("a problem is a number and texts");
         (status, [(header::CONTENT_TYPE, PROBLEM)], body).into_response()
     }
 }
 
-impl From<QueryRejection> for Problem {
+impl From<QueryRejection> for ApiError {
     fn from(rejection: QueryRejection) -> Self {
         let text = rejection.body_text();
         let why = text.strip_prefix("Failed to deserialize query string: ").unwrap_or(&text);
@@ -60,7 +65,7 @@ impl From<QueryRejection> for Problem {
     }
 }
 
-impl From<QueryError> for Problem {
+impl From<QueryError> for ApiError {
     fn from(error: QueryError) -> Self {
         match error {
             QueryError::NotFound(detail) => Self::not_found(detail),
@@ -69,13 +74,13 @@ impl From<QueryError> for Problem {
     }
 }
 
-impl From<PathRejection> for Problem {
+impl From<PathRejection> for ApiError {
     fn from(rejection: PathRejection) -> Self {
         Self::bad_request(rejection.body_text())
     }
 }
 
-impl From<JsonRejection> for Problem {
+impl From<JsonRejection> for ApiError {
     fn from(rejection: JsonRejection) -> Self {
         let status = rejection.status();
         let detail = match status {
@@ -90,7 +95,7 @@ impl From<JsonRejection> for Problem {
 
 /// Refuses a request with a status and a text that explains how to correct the request.
 pub(crate) fn refuse(status: StatusCode, detail: impl Into<String>) -> Response {
-    Problem::new(status, detail).into_response()
+    ApiError::new(status, detail).into_response()
 }
 
 /// Returns JSON, or 304 if the client already has this response.

@@ -14,8 +14,7 @@ use serde::Deserialize;
 #[cfg(test)]
 use utoipa::IntoParams;
 
-use super::response::answer;
-use crate::json::Problem;
+use super::response::{ApiError, answer};
 use crate::state::Api;
 
 #[derive(Debug, Default, Deserialize)]
@@ -35,8 +34,8 @@ pub(super) struct Filter {
     path = "/api/v2/route",
     params(Filter),
     responses(
-        (status = 200, body = crate::schemas::json::NodeRoute),
-        (status = 404, body = Problem, content_type = "application/problem+json", description = "No node has this name."),
+        (status = 200, body = canary_queries::json::NodeRoute),
+        (status = 404, body = canary_queries::json::Problem, content_type = "application/problem+json", description = "No node has this name."),
         super::views::Refusals
     )
 ))]
@@ -44,7 +43,7 @@ pub(super) async fn route(
     State(api): State<Arc<Api>>,
     headers: HeaderMap,
     filter: Result<Query<Filter>, QueryRejection>,
-) -> Result<Response, Problem> {
+) -> Result<Response, ApiError> {
     let Query(Filter { source, target }) = filter?;
     let snapshot = api.source.snapshot();
     let known = |name: &str| {
@@ -60,7 +59,7 @@ pub(super) async fn route(
     let target = known(&target).ok_or_else(|| unknown(&target))?;
     if source == target {
         let detail = "source and target are the same node";
-        return Err(Problem::bad_request(detail));
+        return Err(ApiError::bad_request(detail));
     }
     Ok(answer(&headers, &between(&*api.source, &source, &target).await))
 }

@@ -11,51 +11,48 @@ use canary_core::{
     CheckResult, CheckState, CheckedBy, Failure, Record, ServiceCheck, Snapshot, ping_loss,
 };
 use canary_insight::Assessment;
+use canary_queries::json::{Check, CheckOnNode, Checks, time};
 use canary_queries::nodes::row_of;
 use http::HeaderMap;
 
 use super::response::answer;
 use super::views::impairment;
-use crate::json::{Check, CheckOnNode, Checks, time};
 use crate::state::Api;
 
 /// In a large mesh, nearly all nodes leave a check to others. So many are asked for a reason.
 const REASONS_READ_MAX: usize = 8;
 
-impl CheckOnNode {
-    fn of(record: &Record, result: &CheckResult, snapshot: &Snapshot) -> Self {
-        let now = snapshot.now;
-        let failure = match result.state {
-            CheckState::Failed(failure) => Some(failure.as_str().to_owned()),
-            CheckState::Ok(_) | CheckState::Unmeasured => None,
-        };
-        let row = row_of(record, snapshot);
-        let loss_ratio = row.and_then(|row| ping_loss::ratio(row, &result.check));
-        let is_impaired =
-            loss_ratio.is_some() && result.state == CheckState::Failed(Failure::TooLarge);
-        let note = row.filter(|_| is_impaired).and_then(|row| row.check_note(&result.check));
-        let path = row.and_then(|row| check_path::of_check(row, &result.check, now.time));
-        let path = path.unwrap_or_default();
-        let phases = Phase::ALL.into_iter().filter_map(|phase| {
-            Some((phase.as_str().to_owned(), path.phases.time(phase)?.as_secs_f64()))
-        });
-        Self {
-            total_seconds: path.phases.total().map(|total| total.as_secs_f64()),
-            phase_seconds: phases.collect(),
-            failed_phase: path.phases.failed.map(|phase| phase.as_str().to_owned()),
-            address: path.address.map(|address| address.to_string()),
-            dead_address: path.dead_address.map(|address| address.to_string()),
-            error_ratio: path.error_ratio(),
-            loss_ratio,
-            reason: note.and_then(|note| note.reason),
-            node: record.name.to_string(),
-            state: if failure.is_some() { "failed" } else { "ok" }.to_owned(),
-            failure,
-            status: result.status,
-            rtt_seconds: rtt(result).map(|rtt| rtt.as_secs_f64()),
-            since: time(now.wall.back(now.time.since(result.since))),
-            age_seconds: now.time.since(result.at).as_secs_f64(),
-        }
+fn check_on_node(record: &Record, result: &CheckResult, snapshot: &Snapshot) -> CheckOnNode {
+    let now = snapshot.now;
+    let failure = match result.state {
+        CheckState::Failed(failure) => Some(failure.as_str().to_owned()),
+        CheckState::Ok(_) | CheckState::Unmeasured => None,
+    };
+    let row = row_of(record, snapshot);
+    let loss_ratio = row.and_then(|row| ping_loss::ratio(row, &result.check));
+    let is_impaired = loss_ratio.is_some() && result.state == CheckState::Failed(Failure::TooLarge);
+    let note = row.filter(|_| is_impaired).and_then(|row| row.check_note(&result.check));
+    let path = row.and_then(|row| check_path::of_check(row, &result.check, now.time));
+    let path = path.unwrap_or_default();
+    let phases = Phase::ALL.into_iter().filter_map(|phase| {
+        Some((phase.as_str().to_owned(), path.phases.time(phase)?.as_secs_f64()))
+    });
+    CheckOnNode {
+        total_seconds: path.phases.total().map(|total| total.as_secs_f64()),
+        phase_seconds: phases.collect(),
+        failed_phase: path.phases.failed.map(|phase| phase.as_str().to_owned()),
+        address: path.address.map(|address| address.to_string()),
+        dead_address: path.dead_address.map(|address| address.to_string()),
+        error_ratio: path.error_ratio(),
+        loss_ratio,
+        reason: note.and_then(|note| note.reason),
+        node: record.name.to_string(),
+        state: if failure.is_some() { "failed" } else { "ok" }.to_owned(),
+        failure,
+        status: result.status,
+        rtt_seconds: rtt(result).map(|rtt| rtt.as_secs_f64()),
+        since: time(now.wall.back(now.time.since(result.since))),
+        age_seconds: now.time.since(result.at).as_secs_f64(),
     }
 }
 
@@ -77,48 +74,48 @@ fn mean(values: impl Iterator<Item = f64>) -> Option<f64> {
     (!values.is_empty()).then(|| values.iter().sum::<f64>() / values.len() as f64)
 }
 
-impl Check {
-    fn of(check: &ServiceCheck, by: &CheckedBy, report: &Assessment, snapshot: &Snapshot) -> Self {
-        let failed = by.results.iter().filter(|(_, result)| result.state.is_failed()).count();
-        let ok = by.results.len() - failed;
-        let expires = by.results.iter().filter_map(|(_, result)| result.expires).min();
-        let mut results: Vec<_> = by
-            .results
-            .iter()
-            .map(|(record, result)| CheckOnNode::of(record, result, snapshot))
-            .collect();
-        results.sort_by_key(|result| result.failure.is_none());
-        let reason = |node: &Arc<Record>| {
-            let reason = row_of(node, snapshot)?.check_note(check)?.reason?;
-            Some(format!("{}: {reason}", node.name))
-        };
-        let loss_ratio = mean(results.iter().filter_map(|result| result.loss_ratio));
-        let error_ratio = mean(results.iter().filter_map(|result| result.error_ratio));
-        let window = CHECK_LOSS_WINDOW * check_path::stretch(check);
-        Self {
-            not_measured_reason: by.others.iter().take(REASONS_READ_MAX).find_map(reason),
-            check: check.without_name().to_owned(),
-            name: check.name().map(str::to_owned),
-            loss_ratio,
-            error_ratio,
-            packet_loss_ratio: loss_ratio.map(check_path::packet_loss),
-            window_seconds: loss_ratio.or(error_ratio).and(Some(window.as_secs())),
-            impairment: impairment(check, by, report).map(str::to_owned),
-            kind: check.kind().as_str().to_owned(),
-            state: match (failed, ok) {
-                (0, 0) => "not_measured",
-                (0, _) => "ok",
-                _ => "failed",
-            }
-            .to_owned(),
-            ok,
-            failed,
-            not_measured: by.others.len(),
-            rtt_seconds: median(results.iter().filter_map(|result| result.rtt_seconds)),
-            total_seconds: median(results.iter().filter_map(|result| result.total_seconds)),
-            certificate_expires_at: expires.map(time),
-            results,
+fn check_of(
+    check: &ServiceCheck,
+    by: &CheckedBy,
+    report: &Assessment,
+    snapshot: &Snapshot,
+) -> Check {
+    let failed = by.results.iter().filter(|(_, result)| result.state.is_failed()).count();
+    let ok = by.results.len() - failed;
+    let expires = by.results.iter().filter_map(|(_, result)| result.expires).min();
+    let mut results: Vec<_> =
+        by.results.iter().map(|(record, result)| check_on_node(record, result, snapshot)).collect();
+    results.sort_by_key(|result| result.failure.is_none());
+    let reason = |node: &Arc<Record>| {
+        let reason = row_of(node, snapshot)?.check_note(check)?.reason?;
+        Some(format!("{}: {reason}", node.name))
+    };
+    let loss_ratio = mean(results.iter().filter_map(|result| result.loss_ratio));
+    let error_ratio = mean(results.iter().filter_map(|result| result.error_ratio));
+    let window = CHECK_LOSS_WINDOW * check_path::stretch(check);
+    Check {
+        not_measured_reason: by.others.iter().take(REASONS_READ_MAX).find_map(reason),
+        check: check.without_name().to_owned(),
+        name: check.name().map(str::to_owned),
+        loss_ratio,
+        error_ratio,
+        packet_loss_ratio: loss_ratio.map(check_path::packet_loss),
+        window_seconds: loss_ratio.or(error_ratio).and(Some(window.as_secs())),
+        impairment: impairment(check, by, report).map(str::to_owned),
+        kind: check.kind().as_str().to_owned(),
+        state: match (failed, ok) {
+            (0, 0) => "not_measured",
+            (0, _) => "ok",
+            _ => "failed",
         }
+        .to_owned(),
+        ok,
+        failed,
+        not_measured: by.others.len(),
+        rtt_seconds: median(results.iter().filter_map(|result| result.rtt_seconds)),
+        total_seconds: median(results.iter().filter_map(|result| result.total_seconds)),
+        certificate_expires_at: expires.map(time),
+        results,
     }
 }
 
@@ -135,7 +132,6 @@ pub(super) async fn checks(State(api): State<Arc<Api>>, headers: HeaderMap) -> R
     let snapshot = api.source.snapshot();
     let report = api.source.report();
     let checks = snapshot.checks();
-    let checks =
-        checks.iter().map(|(check, by)| Check::of(check, by, &report, &snapshot)).collect();
+    let checks = checks.iter().map(|(check, by)| check_of(check, by, &report, &snapshot)).collect();
     answer(&headers, &Checks { checks })
 }

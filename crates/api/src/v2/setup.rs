@@ -8,11 +8,11 @@ use axum::{Extension, Json};
 use canary_delivery::alerts::receivers_digest;
 use canary_delivery::alerts::trial::Receivers;
 use canary_delivery::alerts::watchdog::Watchdog;
+use canary_queries::json::{AlertTest, Setup, TokenGroup};
 use futures_util::future::OptionFuture;
 use http::{HeaderMap, StatusCode};
 
-use super::Problem;
-use crate::json::{AlertTest, Setup, TokenGroup};
+use super::response::ApiError;
 use crate::state::Api;
 use crate::token::is_operator;
 
@@ -53,8 +53,8 @@ pub(super) async fn setup(
     path = "/api/v2/alerts/test",
     responses(
         (status = 200, body = AlertTest),
-        (status = 403, body = Problem, content_type = "application/problem+json", description = "The token is read-only."),
-        (status = 409, body = Problem, content_type = "application/problem+json", description = "Another test is running."),
+        (status = 403, body = canary_queries::json::Problem, content_type = "application/problem+json", description = "The token is read-only."),
+        (status = 409, body = canary_queries::json::Problem, content_type = "application/problem+json", description = "Another test is running."),
         super::views::Refusals
     )
 ))]
@@ -63,14 +63,17 @@ pub(super) async fn test_alert(
     Extension(receivers): Extension<Arc<Receivers>>,
     ConnectInfo(peer): ConnectInfo<SocketAddr>,
     headers: HeaderMap,
-) -> Result<Json<AlertTest>, Problem> {
+) -> Result<Json<AlertTest>, ApiError> {
     if !is_operator(&api, &headers) && !is_on_this_host(peer, &headers) {
         let detail =
             "running a test from a different host needs a token from --operator-token-file";
-        return Err(Problem::new(StatusCode::FORBIDDEN, detail));
+        return Err(ApiError::new(StatusCode::FORBIDDEN, detail));
     }
     let Ok(_only_test) = receivers.tests.try_acquire() else {
-        return Err(Problem::new(StatusCode::CONFLICT, "another test is running; try again later"));
+        return Err(ApiError::new(
+            StatusCode::CONFLICT,
+            "another test is running; try again later",
+        ));
     };
     let call = OptionFuture::from(receivers.watchdog.as_ref().map(|of| of.test(api.version)));
     let (receivers, watchdog) = tokio::join!(receivers.test(&*api.source, api.version), call);

@@ -17,12 +17,12 @@ use canary_insight::silences::{
     self, AHEAD_MAX, LENGTH_MAX, SILENCES_MAX, TEXT_BYTES_MAX, covers_node, severity,
 };
 use canary_insight::{Severity, networks};
+use canary_queries::json::{NewSilence, Silence, Silences};
 use canary_queries::nodes::nodes;
 use http::{HeaderMap, StatusCode};
 
 use super::removal::{Author, operator};
-use super::response::answer;
-use crate::json::{NewSilence, Problem, Silence, Silences};
+use super::response::{ApiError, answer};
 use crate::state::Api;
 use crate::token::is_operator;
 
@@ -30,7 +30,7 @@ use crate::token::is_operator;
 const PASSING_ON_MAX: Duration = Duration::from_secs(4);
 
 /// Active and scheduled silences.
-#[cfg_attr(test, utoipa::path(get, path = "/api/v2/silences", responses((status = 200, body = crate::schemas::json::Silences), super::views::Refusals)))]
+#[cfg_attr(test, utoipa::path(get, path = "/api/v2/silences", responses((status = 200, body = canary_queries::json::Silences), super::views::Refusals)))]
 pub(super) async fn silences(State(api): State<Arc<Api>>, headers: HeaderMap) -> Response {
     let now = api.source.report().now;
     let silences = lasting(&api).map(|silence| Silence::of(&silence, now)).collect();
@@ -49,14 +49,14 @@ fn lasting(api: &Api) -> impl Iterator<Item = silences::Silence> {
 #[cfg_attr(test, utoipa::path(
     post,
     path = "/api/v2/silences",
-    request_body = crate::schemas::json::NewSilence,
+    request_body = canary_queries::json::NewSilence,
     responses(
-        (status = 201, body = crate::schemas::json::Silence),
-        (status = 403, body = Problem, content_type = "application/problem+json", description = "The token is read-only."),
-        (status = 409, body = Problem, content_type = "application/problem+json", description = "There are too many silences."),
-        (status = 413, body = Problem, content_type = "application/problem+json", description = "The body is too large."),
-        (status = 415, body = Problem, content_type = "application/problem+json", description = "The body is not JSON."),
-        (status = 422, body = Problem, content_type = "application/problem+json", description = "The body has a missing, unknown or invalid field."),
+        (status = 201, body = canary_queries::json::Silence),
+        (status = 403, body = canary_queries::json::Problem, content_type = "application/problem+json", description = "The token is read-only."),
+        (status = 409, body = canary_queries::json::Problem, content_type = "application/problem+json", description = "There are too many silences."),
+        (status = 413, body = canary_queries::json::Problem, content_type = "application/problem+json", description = "The body is too large."),
+        (status = 415, body = canary_queries::json::Problem, content_type = "application/problem+json", description = "The body is not JSON."),
+        (status = 422, body = canary_queries::json::Problem, content_type = "application/problem+json", description = "The body has a missing, unknown or invalid field."),
         super::views::Refusals
     )
 ))]
@@ -65,10 +65,10 @@ pub(super) async fn set(
     ConnectInfo(peer): ConnectInfo<SocketAddr>,
     headers: HeaderMap,
     body: Result<Json<NewSilence>, JsonRejection>,
-) -> Result<(StatusCode, Json<Silence>), Problem> {
+) -> Result<(StatusCode, Json<Silence>), ApiError> {
     let Json(NewSilence { covers, reason, duration, from, by }) = body?;
     let by = operator(&api, &headers, peer, by, "silences")?;
-    let invalid = |detail: String| Problem::new(StatusCode::UNPROCESSABLE_ENTITY, detail);
+    let invalid = |detail: String| ApiError::new(StatusCode::UNPROCESSABLE_ENTITY, detail);
     let (snapshot, now) = (api.source.snapshot(), api.source.report().now);
     let checks = snapshot.checks();
     let report = api.source.report();
@@ -117,7 +117,7 @@ pub(super) async fn set(
     }
     if lasting(&api).count() >= SILENCES_MAX {
         let detail = format!("a mesh can have at most {SILENCES_MAX} silences; end one first");
-        return Err(Problem::new(StatusCode::CONFLICT, detail));
+        return Err(ApiError::new(StatusCode::CONFLICT, detail));
     }
     let shape = Silence::of(&silence, now);
     add(&api, silence).await;
@@ -202,8 +202,8 @@ fn begin(text: &str, length: Duration, now: Wall) -> Result<Wall, String> {
     params(("id" = String, Path, description = "The id of the silence."), Author),
     responses(
         (status = 204, description = "The silence has ended."),
-        (status = 403, body = Problem, content_type = "application/problem+json", description = "The token is read-only."),
-        (status = 404, body = Problem, content_type = "application/problem+json", description = "No active or scheduled silence has this id."),
+        (status = 403, body = canary_queries::json::Problem, content_type = "application/problem+json", description = "The token is read-only."),
+        (status = 404, body = canary_queries::json::Problem, content_type = "application/problem+json", description = "No active or scheduled silence has this id."),
         super::views::Refusals
     )
 ))]
@@ -213,14 +213,14 @@ pub(super) async fn end(
     headers: HeaderMap,
     id: Result<Path<String>, PathRejection>,
     author: Result<Query<Author>, QueryRejection>,
-) -> Result<StatusCode, Problem> {
+) -> Result<StatusCode, ApiError> {
     let (Path(id), Query(Author { by })) = (id?, author?);
     let ended =
         Some((api.source.snapshot().now.time, operator(&api, &headers, peer, by, "silences")?));
     let silence = lasting(&api).find(|silence| u32::from_str_radix(&id, 16) == Ok(silence.id));
     let unknown =
         "no active or scheduled silence has this id; canary-bot silence list shows them all";
-    let silence = silence.ok_or_else(|| Problem::not_found(unknown))?;
+    let silence = silence.ok_or_else(|| ApiError::not_found(unknown))?;
     add(&api, silences::Silence { ended, ..silence }).await;
     Ok(StatusCode::NO_CONTENT)
 }

@@ -15,9 +15,9 @@ use tokio::sync::broadcast::error::RecvError;
 #[cfg(test)]
 use utoipa::IntoParams;
 
-use super::Problem;
 use super::live::{Live, Message, Topic, WATCHERS_MAX, spell};
-use crate::json::Verdict;
+use super::response::ApiError;
+use super::views::verdict_of;
 use crate::state::Api;
 
 #[derive(Debug, Default, Deserialize)]
@@ -80,7 +80,7 @@ impl Watcher {
     params(Filter),
     responses(
         (status = 200, body = String, content_type = "text/event-stream", description = "Events until the client or the bot ends the stream."),
-        (status = 503, body = Problem, content_type = "application/problem+json", description = "64 other clients are already using this stream."),
+        (status = 503, body = canary_queries::json::Problem, content_type = "application/problem+json", description = "64 other clients are already using this stream."),
         super::views::Refusals
     )
 ))]
@@ -89,11 +89,11 @@ pub(super) async fn stream(
     State(live): State<Arc<Live>>,
     headers: HeaderMap,
     filter: Result<Query<Filter>, QueryRejection>,
-) -> Result<Response, Problem> {
+) -> Result<Response, ApiError> {
     let Query(filter) = filter?;
     let topics = Topic::list(filter.topics.as_deref())?;
     let full = |_| {
-        Problem::new(
+        ApiError::new(
             StatusCode::SERVICE_UNAVAILABLE,
             format!("{WATCHERS_MAX} clients are already watching this bot; use a different bot"),
         )
@@ -105,7 +105,7 @@ pub(super) async fn stream(
     first.push_str(&spell(
         Topic::Verdict.as_str(),
         None,
-        &Verdict::of(&api.source.report(), &snapshot).with_history(api.source.history()),
+        &verdict_of(&api.source.report(), &snapshot, api.source.history()),
     ));
     let last: Option<u64> =
         headers.get("last-event-id").and_then(|id| id.to_str().ok()).and_then(|id| id.parse().ok());

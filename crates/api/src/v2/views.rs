@@ -12,15 +12,15 @@ use canary_insight::setup::{self, ProblemKind};
 use canary_insight::{Assessment, Course, Impairment, NetworkState, Severity, declared};
 use canary_queries::convert::event::word;
 #[cfg(test)]
-use utoipa::IntoResponses;
-
-use crate::HistoryState;
-#[cfg(test)]
-use crate::json::Problem;
-use crate::json::{
+use canary_queries::json::Problem;
+use canary_queries::json::{
     CheckCounts, Coverage, Declaration, Declared, Gone, IncidentCounts, Measured, Network,
     NodeCounts, PairCounts, RuleState, RulesState, SetupProblem, Verdict, time,
 };
+#[cfg(test)]
+use utoipa::IntoResponses;
+
+use crate::HistoryState;
 use crate::pair_matrix::{Cell, MeasuredTime};
 
 /// How long nodes that left are listed beside the verdict, and the maximum number of them. A day is
@@ -43,162 +43,150 @@ pub(super) fn impairment(
     open.map(|of| of.impairment.unwrap_or(Impairment::Errors)).min().map(Impairment::state)
 }
 
-impl CheckCounts {
-    fn of(checks: &BTreeMap<ServiceCheck, CheckedBy>, report: &Assessment) -> Option<Self> {
-        let mut counts = Self::default();
-        for (check, by) in checks {
-            if let Some(word) = impairment(check, by, report) {
-                *counts.impaired.entry(word.to_owned()).or_default() += 1;
-            }
-            let fails = by.results.iter().any(|(_, result)| result.state.is_failed());
-            match by.results.is_empty() {
-                true => counts.not_measured += 1,
-                false if fails => counts.failed += 1,
-                false => counts.ok += 1,
-            }
+fn check_counts(
+    checks: &BTreeMap<ServiceCheck, CheckedBy>,
+    report: &Assessment,
+) -> Option<CheckCounts> {
+    let mut counts = CheckCounts::default();
+    for (check, by) in checks {
+        if let Some(word) = impairment(check, by, report) {
+            *counts.impaired.entry(word.to_owned()).or_default() += 1;
         }
-        (!checks.is_empty()).then_some(counts)
-    }
-}
-
-impl Gone {
-    fn all(snapshot: &Snapshot) -> Vec<Self> {
-        let now = snapshot.now;
-        let mut left: Vec<_> = snapshot
-            .nodes()
-            .filter(|node| node.status == Status::Left && now.time.since(node.since) <= GONE_FOR)
-            .collect();
-        left.sort_by(|a, b| b.since.cmp(&a.since).then(a.record.name.cmp(&b.record.name)));
-        let gone = |node: &MemberView| Self {
-            name: node.record.name.to_string(),
-            at: time(now.wall.back(now.time.since(node.since))),
-        };
-        left.into_iter().take(GONE_MAX).map(gone).collect()
-    }
-}
-
-impl Coverage {
-    fn of(coverage: &canary_insight::Coverage) -> Self {
-        Self {
-            expected_nodes: coverage.nodes,
-            expected_pairs: coverage.pairs(),
-            measured_pairs: coverage.ok + coverage.failed,
-            not_measured: Unmeasured::ALL
-                .into_iter()
-                .map(|why| (why.as_str().to_owned(), coverage.unmeasured(why)))
-                .collect(),
-            summary: coverage.summary(),
+        let fails = by.results.iter().any(|(_, result)| result.state.is_failed());
+        match by.results.is_empty() {
+            true => counts.not_measured += 1,
+            false if fails => counts.failed += 1,
+            false => counts.ok += 1,
         }
     }
+    (!checks.is_empty()).then_some(counts)
 }
 
-impl RulesState {
-    pub(super) fn of(reach: &ReachState) -> Self {
-        let rules = reach.rules.iter().map(|state| RuleState {
-            kind: state.rule.kind().as_str().to_owned(),
-            rule: state.rule.to_string(),
-            pairs: state.pairs,
-            holding: state.holding,
-            broken: state.broken,
-            not_measured: state.not_measured(),
-            untestable: state.untestable,
-        });
-        Self { rules: rules.collect(), problems: reach.problems.clone() }
+fn departures(snapshot: &Snapshot) -> Vec<Gone> {
+    let now = snapshot.now;
+    let mut left: Vec<_> = snapshot
+        .nodes()
+        .filter(|node| node.status == Status::Left && now.time.since(node.since) <= GONE_FOR)
+        .collect();
+    left.sort_by(|a, b| b.since.cmp(&a.since).then(a.record.name.cmp(&b.record.name)));
+    let gone = |node: &MemberView| Gone {
+        name: node.record.name.to_string(),
+        at: time(now.wall.back(now.time.since(node.since))),
+    };
+    left.into_iter().take(GONE_MAX).map(gone).collect()
+}
+
+fn coverage_of(coverage: &canary_insight::Coverage) -> Coverage {
+    Coverage {
+        expected_nodes: coverage.nodes,
+        expected_pairs: coverage.pairs(),
+        measured_pairs: coverage.ok + coverage.failed,
+        not_measured: Unmeasured::ALL
+            .into_iter()
+            .map(|why| (why.as_str().to_owned(), coverage.unmeasured(why)))
+            .collect(),
+        summary: coverage.summary(),
     }
 }
 
-impl SetupProblem {
-    fn all(snapshot: &Snapshot) -> Vec<Self> {
-        let mut problems = setup::problems(snapshot);
-        // The problems of the rules have this one.
-        problems.retain(|problem| problem.kind != ProblemKind::OtherRules);
-        let shape = |problem: &setup::SetupProblem| Self {
-            kind: problem.kind.as_str().to_owned(),
-            summary: problem.summary(),
-            nodes: problem.nodes.len(),
+pub(super) fn rules_state(reach: &ReachState) -> RulesState {
+    let rules = reach.rules.iter().map(|state| RuleState {
+        kind: state.rule.kind().as_str().to_owned(),
+        rule: state.rule.to_string(),
+        pairs: state.pairs,
+        holding: state.holding,
+        broken: state.broken,
+        not_measured: state.not_measured(),
+        untestable: state.untestable,
+    });
+    RulesState { rules: rules.collect(), problems: reach.problems.clone() }
+}
+
+fn setup_problems(snapshot: &Snapshot) -> Vec<SetupProblem> {
+    let mut problems = setup::problems(snapshot);
+    // The problems of the rules have this one.
+    problems.retain(|problem| problem.kind != ProblemKind::OtherRules);
+    let shape = |problem: &setup::SetupProblem| SetupProblem {
+        kind: problem.kind.as_str().to_owned(),
+        summary: problem.summary(),
+        nodes: problem.nodes.len(),
+    };
+    problems.iter().map(shape).collect()
+}
+
+fn declared_of(all: &[declared::Declared]) -> Option<Declared> {
+    let mut counted = Declared::default();
+    for one in all {
+        let mut shape = Declaration {
+            kind: one.kind.to_owned(),
+            name: one.name.clone(),
+            summary: None,
+            is_by_design: false,
         };
-        problems.iter().map(shape).collect()
-    }
-}
-
-impl Declared {
-    fn of(all: &[declared::Declared]) -> Option<Self> {
-        let mut counted = Self::default();
-        for one in all {
-            let mut shape = Declaration {
-                kind: one.kind.to_owned(),
-                name: one.name.clone(),
-                summary: None,
-                is_by_design: false,
-            };
-            match &one.state {
-                declared::State::Measured => counted.measured += 1,
-                declared::State::Failing => counted.failing.push(shape),
-                declared::State::NotTested(gap) => {
-                    shape.summary = Some(one.summary(gap));
-                    shape.is_by_design = !gap.can_be_closed();
-                    counted.not_tested.push(shape);
-                }
+        match &one.state {
+            declared::State::Measured => counted.measured += 1,
+            declared::State::Failing => counted.failing.push(shape),
+            declared::State::NotTested(gap) => {
+                shape.summary = Some(one.summary(gap));
+                shape.is_by_design = !gap.can_be_closed();
+                counted.not_tested.push(shape);
             }
         }
-        (!all.is_empty()).then_some(counted)
+    }
+    (!all.is_empty()).then_some(counted)
+}
+
+pub(crate) fn verdict_of(
+    report: &Assessment,
+    snapshot: &Snapshot,
+    history: HistoryState,
+) -> Verdict {
+    let checks = snapshot.checks();
+    let count = |severity: Severity| {
+        report.open.iter().filter(|incident| incident.severity == severity).count()
+    };
+    let (critical, warning) = (count(Severity::Critical), count(Severity::Warning));
+    Verdict {
+        verdict: report.verdict.clone(),
+        healthy: critical == 0,
+        green: report.is_green,
+        severity: report
+            .open
+            .iter()
+            .map(|incident| incident.severity)
+            .max()
+            .map(|worst| worst.as_str().to_owned()),
+        as_of: time(report.now.wall),
+        node: snapshot.me.name.as_str().to_owned(),
+        isolated: snapshot.isolated,
+        nodes: NodeCounts { known: report.sight.nodes, visible: report.sight.visible },
+        pairs: PairCounts {
+            ok: report.sight.ok,
+            failed: report.sight.failed,
+            unknown: report.sight.unknown,
+        },
+        coverage: coverage_of(&report.coverage),
+        incidents: IncidentCounts { critical, warning },
+        left: departures(snapshot),
+        history_problem: history.trouble,
+        checks: check_counts(&checks, report),
+        reach: Some(&*report.reach)
+            .filter(|reach| **reach != ReachState::default())
+            .map(rules_state),
+        setup_problems: Some(setup_problems(snapshot))
+            .filter(|all| !all.is_empty() && report.network.is_none()),
+        declared: declared_of(&declared::all(report, &checks, snapshot)),
+        network: report.network.clone(),
+        networks: report.networks.iter().cloned().map(network_of).collect(),
+        quoted_incident: report.quoted.map(|id| id.to_string()),
+        quoted_silence: report.silence.clone(),
     }
 }
 
-impl Verdict {
-    pub(crate) fn of(report: &Assessment, snapshot: &Snapshot) -> Self {
-        let checks = snapshot.checks();
-        let count = |severity: Severity| {
-            report.open.iter().filter(|incident| incident.severity == severity).count()
-        };
-        let (critical, warning) = (count(Severity::Critical), count(Severity::Warning));
-        Self {
-            verdict: report.verdict.clone(),
-            healthy: critical == 0,
-            green: report.is_green,
-            severity: report
-                .open
-                .iter()
-                .map(|incident| incident.severity)
-                .max()
-                .map(|worst| worst.as_str().to_owned()),
-            as_of: time(report.now.wall),
-            node: snapshot.me.name.as_str().to_owned(),
-            isolated: snapshot.isolated,
-            nodes: NodeCounts { known: report.sight.nodes, visible: report.sight.visible },
-            pairs: PairCounts {
-                ok: report.sight.ok,
-                failed: report.sight.failed,
-                unknown: report.sight.unknown,
-            },
-            coverage: Coverage::of(&report.coverage),
-            incidents: IncidentCounts { critical, warning },
-            left: Gone::all(snapshot),
-            history_problem: None,
-            checks: CheckCounts::of(&checks, report),
-            reach: Some(&*report.reach)
-                .filter(|reach| **reach != ReachState::default())
-                .map(RulesState::of),
-            setup_problems: Some(SetupProblem::all(snapshot))
-                .filter(|all| !all.is_empty() && report.network.is_none()),
-            declared: Declared::of(&declared::all(report, &checks, snapshot)),
-            network: report.network.clone(),
-            networks: report.networks.iter().cloned().map(Network::of).collect(),
-            quoted_incident: report.quoted.map(|id| id.to_string()),
-            quoted_silence: report.silence.clone(),
-        }
-    }
-
-    /// Adds the state of the history.
-    pub(super) fn with_history(self, history: HistoryState) -> Self {
-        Self { history_problem: history.trouble, ..self }
-    }
-}
-
-impl Network {
-    fn of(NetworkState { name, prefix, address, is_green, summary, .. }: NetworkState) -> Self {
-        Self { name, prefix, address, green: is_green, summary }
-    }
+fn network_of(
+    NetworkState { name, prefix, address, is_green, summary, .. }: NetworkState,
+) -> Network {
+    Network { name, prefix, address, green: is_green, summary }
 }
 
 /// How any request may be refused.
@@ -220,28 +208,26 @@ pub(crate) enum Refusals {
     Often(Problem),
 }
 
-impl Measured {
-    pub(super) fn of(cell: &Cell) -> Self {
-        let seconds = |time: Option<MeasuredTime>| time.map(|time| time.duration().as_secs_f64());
-        Self {
-            state: cell.word().to_owned(),
-            not_measured: cell.unmeasured.map(|why| why.as_str().to_owned()),
-            failure: cell.failure().map(word),
-            failure_note: cell.detail.map(|detail| detail.as_str().to_owned()),
-            packet_bytes_max: cell.detail.and_then(FailureDetail::packet_bytes_max),
-            rtt_seconds: seconds(cell.total),
-            usual_rtt_seconds: cell.usual.map(|usual| usual.decode().as_secs_f64()),
-            delay_to_target_seconds: cell.delay.map(|delay| delay.to_target().as_secs_f64()),
-            delay_to_source_seconds: cell.delay.map(|delay| delay.to_source().as_secs_f64()),
-            request_seconds: seconds(cell.request),
-            jitter_seconds: seconds(cell.jitter),
-            loss_ratio: cell.loss,
-            retransmissions: cell.retransmissions,
-            lost_to_target: cell.lost.to_target,
-            lost_to_source: cell.lost.to_source,
-            attempted_at: cell.attempted.map(time),
-            age_seconds: cell.age.map(|age| age.as_secs_f64()),
-        }
+pub(super) fn measured_of(cell: &Cell) -> Measured {
+    let seconds = |time: Option<MeasuredTime>| time.map(|time| time.duration().as_secs_f64());
+    Measured {
+        state: cell.word().to_owned(),
+        not_measured: cell.unmeasured.map(|why| why.as_str().to_owned()),
+        failure: cell.failure().map(word),
+        failure_note: cell.detail.map(|detail| detail.as_str().to_owned()),
+        packet_bytes_max: cell.detail.and_then(FailureDetail::packet_bytes_max),
+        rtt_seconds: seconds(cell.total),
+        usual_rtt_seconds: cell.usual.map(|usual| usual.decode().as_secs_f64()),
+        delay_to_target_seconds: cell.delay.map(|delay| delay.to_target().as_secs_f64()),
+        delay_to_source_seconds: cell.delay.map(|delay| delay.to_source().as_secs_f64()),
+        request_seconds: seconds(cell.request),
+        jitter_seconds: seconds(cell.jitter),
+        loss_ratio: cell.loss,
+        retransmissions: cell.retransmissions,
+        lost_to_target: cell.lost.to_target,
+        lost_to_source: cell.lost.to_source,
+        attempted_at: cell.attempted.map(time),
+        age_seconds: cell.age.map(|age| age.as_secs_f64()),
     }
 }
 

@@ -3,7 +3,7 @@
 use std::io::{self, Write};
 use std::process::ExitCode;
 
-use canary_api::json::{AlertMessage, Alerts, OpenAlert, ReceiverAlerts, UnsentAlert};
+use canary_queries::json::{AlertMessage, Alerts, OpenAlert, ReceiverAlerts, UnsentAlert};
 use clap::{ArgMatches, Command};
 
 use super::invocation::{form, print, request, room, server};

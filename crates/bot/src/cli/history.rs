@@ -3,8 +3,8 @@
 use std::io::{self, Write as _};
 use std::process::ExitCode;
 
-use canary_api::json::Verdict;
 use canary_history::Answer;
+use canary_queries::json::Verdict;
 use clap::{Arg, ArgMatches, Command};
 
 use crate::cli::invocation::{UNHEALTHY, UNKNOWN, chosen, node_name, print, request, room, server};

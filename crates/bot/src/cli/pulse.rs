@@ -3,8 +3,8 @@
 use std::io::Write as _;
 use std::process::ExitCode;
 
-use canary_api::json::Pulse;
 use canary_insight::format::count;
+use canary_queries::json::Pulse;
 use canary_queries::words::Fact;
 use clap::{ArgMatches, Command};
 use http::{Method, StatusCode};

@@ -3,7 +3,7 @@
 use std::io::Write as _;
 use std::process::ExitCode;
 
-use canary_api::json::Reach;
+use canary_queries::json::Reach;
 use clap::{ArgMatches, Command};
 use serde_json::Value;
 

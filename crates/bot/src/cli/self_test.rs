@@ -5,11 +5,11 @@ use std::path::Path;
 use std::process::ExitCode;
 use std::time::Duration;
 
-use canary_api::json::{AlertTest, ReceiverTest, Setup};
 use canary_delivery::alerts::receiver::TestResult;
 use canary_delivery::alerts::trial::TEST_TIMEOUT;
 use canary_delivery::alerts::watchdog::Watchdog;
 use canary_delivery::alerts::{AlertReceiver, receivers_digest};
+use canary_queries::json::{AlertTest, ReceiverTest, Setup};
 use clap::ArgMatches;
 
 use super::invocation::{FAILED, chosen, drive, print, refuse, request, server};

@@ -3,8 +3,8 @@
 use std::io::Write as _;
 use std::process::ExitCode;
 
-use canary_api::json::{NewSilence, Silence, Silences};
 use canary_insight::silences::EVERYTHING;
+use canary_queries::json::{NewSilence, Silence, Silences};
 use clap::{Arg, ArgMatches, Command};
 use http::{Method, StatusCode};
 use serde_json::json;

@@ -1,7 +1,7 @@
 //! The requests that commands can make.
 
 use bytes::Bytes;
-use canary_api::json::{NewMark, Verdict};
+use canary_queries::json::{NewMark, Verdict};
 use http::{Method, StatusCode};
 use http_body_util::BodyExt as _;
 use serde::de::DeserializeOwned;

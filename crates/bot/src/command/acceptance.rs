@@ -1,7 +1,7 @@
 //! The acceptance test of a mesh: enough nodes are there, and all that is declared was measured.
 
-use canary_api::json::{Incident, Nodes, Pairs, RuleState};
 use canary_insight::{Kind, Subkind, format};
+use canary_queries::json::{Incident, Nodes, Pairs, RuleState};
 
 use crate::client::Client;
 use crate::command::reach::some_of;

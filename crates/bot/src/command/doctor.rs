@@ -18,12 +18,12 @@ use std::io::{self, ErrorKind, Write};
 use std::net::{SocketAddr, TcpListener};
 use std::sync::Arc;
 
-use canary_api::json::{Mesh, Node, Pair, Pairs, Reach};
 use canary_core::{Failure, FailureDetail, Target};
 use canary_insight::format;
 use canary_net::Guard;
 use canary_net::tls::Mode;
 use canary_node::{Once, Prober, Protocol, Seed, Unmeasured};
+use canary_queries::json::{Mesh, Node, Pair, Pairs, Reach};
 
 pub(crate) use self::findings::FindingWriter;
 use self::findings::Severity;

@@ -5,10 +5,10 @@ use std::ffi::OsString;
 use std::io::{self, Write};
 use std::time::Duration;
 
-use canary_api::json::{NoticeableFault, PairHistory, PairOnNetwork, PastMeasured};
 use canary_core::Wall;
 use canary_history::{Answer, when};
 use canary_insight::format;
+use canary_queries::json::{NoticeableFault, PairHistory, PairOnNetwork, PastMeasured};
 use canary_queries::words::Fact;
 
 use crate::client::{AskError, Client, Reply};

@@ -1,6 +1,6 @@
 //! `canary-bot incidents`: open and recent incidents, one per line.
 
-use canary_api::json::{Incident, Incidents};
+use canary_queries::json::{Incident, Incidents};
 use canary_queries::words::{lasted, time};
 
 use crate::client::{AskError, Client, Reply};

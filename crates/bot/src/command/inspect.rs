@@ -4,8 +4,8 @@
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
-use canary_api::json::Nodes;
 use canary_core::{Failure, FailureDetail, Target};
+use canary_queries::json::Nodes;
 
 use crate::settings::own_address::is_here;
 use crate::settings::{Join, Settings};

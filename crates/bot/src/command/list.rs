@@ -3,12 +3,12 @@
 use std::collections::BTreeSet;
 use std::io::{self, Write};
 
-use canary_api::json::{
-    Check, CheckOnNode, Checks, Event, Events, Incidents, Measured, Node, Nodes, Pair, Pairs,
-};
 use canary_core::check_path::packet_loss;
 use canary_core::limits::{CHECK_INTERVAL, CHECK_LOSS_WINDOW};
 use canary_insight::format::{self, no_ping_reply};
+use canary_queries::json::{
+    Check, CheckOnNode, Checks, Event, Events, Incidents, Measured, Node, Nodes, Pair, Pairs,
+};
 use comfy_table::{CellAlignment, ColumnConstraint, ContentArrangement, Table, presets};
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};

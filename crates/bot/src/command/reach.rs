@@ -3,11 +3,11 @@
 
 use std::io::{self, Write};
 
-use canary_api::json::{Column, Matrix, PairRules, Reach, RulesState};
 use canary_core::reach::Rule;
 use canary_core::{Labels, NodeName};
 use canary_insight::format;
 use canary_insight::reach::{LabelledNode, suggest};
+use canary_queries::json::{Column, Matrix, PairRules, Reach, RulesState};
 use serde_json::{Value, json};
 
 use crate::client::{AskError, Client, Reply};

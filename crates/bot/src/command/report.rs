@@ -2,8 +2,8 @@
 
 use std::io::{self, IsTerminal as _, Write};
 
-use canary_api::json::{NetworkReport, ReportProgress};
 use canary_insight::format;
+use canary_queries::json::{NetworkReport, ReportProgress};
 use canary_queries::words::ReportWords;
 use serde::Deserialize as _;
 use serde_json::Value;

@@ -1,9 +1,9 @@
 //! The required directions between this host and other nodes, for commands that test them.
 
-use canary_api::json::Node;
 use canary_core::reach::{Rule, RuleKind, Rules};
 use canary_core::{Incarnation, Instance, Labels, Record, Target};
 use canary_node::{Prober, WayBack};
+use canary_queries::json::Node;
 
 use crate::command::inspect::own_target;
 use crate::settings::Settings;

@@ -2,8 +2,8 @@
 
 use std::io::{self, Write};
 
-use canary_api::json::{Checks, NodeRoute, RouteHop, RouteTrace};
 use canary_insight::format;
+use canary_queries::json::{Checks, NodeRoute, RouteHop, RouteTrace};
 use unicode_width::UnicodeWidthStr as _;
 
 use crate::client::{AskError, Client, Reply};
@@ -158,7 +158,7 @@ fn end(trace: &RouteTrace) -> String {
 
 #[cfg(test)]
 mod tests {
-    use canary_api::json::RouteWay;
+    use canary_queries::json::RouteWay;
 
     use super::*;
 

@@ -18,10 +18,10 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use aws_lc_rs::digest::{Context, SHA256};
-use canary_api::json::Setup;
 use canary_core::{Failure, Target};
 use canary_net::Guard;
 use canary_node::{Prober, Unmeasured, WayBack};
+use canary_queries::json::Setup;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::time::{Instant, sleep};
 

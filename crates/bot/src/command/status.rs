@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::io::{self, Write};
 use std::time::Duration;
 
-use canary_api::json::{
+use canary_queries::json::{
     Break, Gone, Incident, Incidents, NodeCounts, PairCounts, Pulse, RuleState, Silence, Silences,
     Verdict,
 };

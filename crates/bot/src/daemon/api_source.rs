@@ -355,7 +355,7 @@ impl Source for ReaderSource {
         };
         Transport {
             messages: Kind::ALL.iter().flat_map(|kind| each(*kind)).collect(),
-            traffic: canary_api::json::Traffic {
+            traffic: canary_queries::json::Traffic {
                 seconds: stats.meter().elapsed().as_secs_f64(),
                 within_zone_bytes: stats.meter().within_zone(),
                 between_zones_bytes: stats.meter().between_zones(),

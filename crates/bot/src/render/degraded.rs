@@ -1,7 +1,7 @@
 //! The paths that work, but are lossy or slow according to an open incident.
 
-use canary_api::json::{ExplainedPairs, Incident};
 use canary_insight::{Kind, Subkind};
+use canary_queries::json::{ExplainedPairs, Incident};
 
 /// The kinds of incident whose paths still pass their probes.
 const KINDS: [Kind; 6] = [

@@ -5,9 +5,9 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use canary_api::json::{Matrix, Row};
 use canary_core::{Attempt, Failure, NodeName, Snapshot, State};
 use canary_insight::format;
+use canary_queries::json::{Matrix, Row};
 
 use crate::client::{AskError, Client};
 use crate::render::short_names::{Names, at_left, at_right};

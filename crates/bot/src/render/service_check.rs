@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use canary_api::json::{CheckCounts, Checks, Verdict};
+use canary_queries::json::{CheckCounts, Checks, Verdict};
 
 use crate::client::{AskError, Client};
 use crate::render::matrix::{Cell, Grid};
@@ -119,7 +119,7 @@ impl Services {
 
 #[cfg(test)]
 pub(crate) mod tests {
-    use canary_api::json::{Check, CheckOnNode};
+    use canary_queries::json::{Check, CheckOnNode};
 
     use super::*;
 

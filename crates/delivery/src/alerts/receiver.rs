@@ -9,6 +9,7 @@ use canary_insight::Severity;
 use canary_net::origin::{Origin, OriginError};
 use canary_net::tls::Set;
 use canary_net::{Live, Tokens, outbound};
+use canary_queries::json::ReceiverTest;
 
 use crate::outbound::Link;
 
@@ -271,6 +272,13 @@ pub struct TestResult {
     pub receiver: String,
     /// The responses, or why a request wasn't accepted.
     pub result: Result<Vec<String>, String>,
+}
+
+impl From<TestResult> for ReceiverTest {
+    fn from(TestResult { receiver, result }: TestResult) -> Self {
+        let problem = result.as_ref().err().cloned();
+        Self { receiver, answers: result.unwrap_or_default(), problem }
+    }
 }
 
 impl TestResult {

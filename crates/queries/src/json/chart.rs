@@ -1,12 +1,12 @@
 //! Latency and loss over time.
 
 use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 
 use super::ReportIncident;
 
 /// The latency and the loss of a pair or a service in a period.
-#[derive(Debug, Deserialize, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[derive(Debug, Deserialize, Serialize, ToSchema)]
 pub struct Chart {
     /// The check, if the target is a service. Null otherwise.
     pub check: Option<String>,
@@ -24,8 +24,7 @@ pub struct Chart {
 }
 
 /// The measurements behind an incident.
-#[derive(Debug, Deserialize, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[derive(Debug, Deserialize, Serialize, ToSchema)]
 pub struct IncidentChart {
     /// For paths, the first line is the direction that's most affected.
     #[serde(flatten)]
@@ -41,8 +40,7 @@ pub struct IncidentChart {
 }
 
 /// A quantity in a chart. Later releases may add more.
-#[derive(Clone, Copy, Debug, Deserialize, PartialEq, Eq, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[derive(Clone, Copy, Debug, Deserialize, PartialEq, Eq, Serialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum ChartMetric {
     /// `failure_ratio` in `points`.
@@ -58,8 +56,7 @@ pub enum ChartMetric {
 }
 
 /// One direction, zone or host.
-#[derive(Debug, Deserialize, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[derive(Debug, Deserialize, Serialize, ToSchema)]
 pub struct ChartLine {
     pub label: String,
     /// The network. Steps without a record have no point.
@@ -71,8 +68,7 @@ pub struct ChartLine {
 }
 
 /// One step. Its latencies are null if nothing was answered.
-#[derive(Debug, Deserialize, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[derive(Debug, Deserialize, Serialize, ToSchema)]
 pub struct ChartPoint {
     /// Its begin.
     pub at: String,
@@ -89,8 +85,7 @@ pub struct ChartPoint {
 }
 
 /// The part of a silence that lies in the period.
-#[derive(Debug, Deserialize, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[derive(Debug, Deserialize, Serialize, ToSchema)]
 pub struct ChartSilence {
     pub from: String,
     pub to: String,

@@ -1,12 +1,12 @@
 //! Events and marks. The history stores events in this form, too.
 
 use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 
 use super::{AlertMessage, Break, Incident, Silence};
 
 /// Events, oldest first.
-#[derive(Debug, Deserialize, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[derive(Debug, Deserialize, Serialize, ToSchema)]
 pub struct Events {
     pub events: Vec<Event>,
     /// The value of `after` for the next request: the sequence number of the last event in this
@@ -15,8 +15,7 @@ pub struct Events {
 }
 
 /// An event of the mesh, or a mark.
-#[derive(Clone, Debug, Default, Deserialize, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[derive(Clone, Debug, Default, Deserialize, Serialize, ToSchema)]
 // Most events have none of the large parts, and a bot keeps many. So those are boxed.
 pub struct Event {
     /// The sequence number, which grows by one with each event.
@@ -48,11 +47,10 @@ pub struct Event {
 }
 
 /// A change that people made to the network.
-#[derive(Debug, Deserialize, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[derive(Debug, Deserialize, Serialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct NewMark {
     /// What was done, such as "kernel 6.12 on rack 7": 1 to 200 characters on one line.
-    #[cfg_attr(test, schema(min_length = 1, max_length = 200))]
+    #[schema(min_length = 1, max_length = 200)]
     pub text: String,
 }

@@ -3,14 +3,14 @@
 mod report;
 
 use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 
 pub use report::*;
 
 use super::{Break, Event, Gap, Incident, PulseFact};
 
 /// The past of one pair, or of the path from a node to a service.
-#[derive(Debug, Default, Deserialize, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[derive(Debug, Default, Deserialize, Serialize, ToSchema)]
 pub struct PairHistory {
     pub source: String,
     pub target: String,
@@ -70,8 +70,7 @@ pub struct PairHistory {
 }
 
 /// The past of a pair on one further network.
-#[derive(Debug, Deserialize, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[derive(Debug, Deserialize, Serialize, ToSchema)]
 pub struct PairOnNetwork {
     pub name: String,
     /// `network`, `not_network` or `unknown`, for this network alone.
@@ -83,8 +82,7 @@ pub struct PairOnNetwork {
 }
 
 /// The sums over all minutes that the period touches.
-#[derive(Debug, Default, Deserialize, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[derive(Debug, Default, Deserialize, Serialize, ToSchema)]
 pub struct PastMeasured {
     /// Probes from the source to the target.
     pub attempts: u64,
@@ -92,7 +90,7 @@ pub struct PastMeasured {
     pub failures: u64,
     /// For how long the pair failed within the period. A node that is down is probed less often, so
     /// this says more than `failures`.
-    #[cfg_attr(test, schema(value_type = f64))]
+    #[schema(value_type = f64)]
     pub failing_seconds: Option<f64>,
     /// TCP segments that the source sent again because packets were lost.
     pub retransmissions: u64,
@@ -101,8 +99,7 @@ pub struct PastMeasured {
 }
 
 /// A fault of this size prevents `not_network` in 95 of 100 cases. Smaller ones may be missed.
-#[derive(Debug, Deserialize, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[derive(Debug, Deserialize, Serialize, ToSchema)]
 pub struct NoticeableFault {
     /// The length of a break of the connection.
     pub break_seconds: f64,
@@ -111,8 +108,7 @@ pub struct NoticeableFault {
 }
 
 /// The measurements of the other nodes at one time.
-#[derive(Debug, Deserialize, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[derive(Debug, Deserialize, Serialize, ToSchema)]
 pub struct Others {
     pub at: String,
     /// How many other nodes reached the target, and how many did not.
@@ -123,8 +119,7 @@ pub struct Others {
     pub missed_by_source: usize,
 }
 
-#[derive(Debug, Deserialize, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[derive(Debug, Deserialize, Serialize, ToSchema)]
 pub struct PairChanged {
     /// When the first probe with the new state began.
     pub at: String,
@@ -134,8 +129,7 @@ pub struct PairChanged {
     pub failure: Option<String>,
 }
 
-#[derive(Debug, Deserialize, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[derive(Debug, Deserialize, Serialize, ToSchema)]
 pub struct Point {
     /// The begin of the step.
     pub at: String,
@@ -153,8 +147,7 @@ pub struct Point {
     pub packet_loss_ratio: Option<f64>,
 }
 
-#[derive(Debug, Deserialize, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[derive(Debug, Deserialize, Serialize, ToSchema)]
 pub struct Unanswered {
     pub node: String,
     pub why: String,

@@ -1,12 +1,12 @@
 //! Incidents and their culprits.
 
 use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 
 use super::{AlertMessage, NodeRoute, OrNewer};
 
 /// Incidents, open ones first.
-#[derive(Debug, Deserialize, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[derive(Debug, Deserialize, Serialize, ToSchema)]
 pub struct Incidents {
     pub incidents: Vec<Incident>,
     /// Parts of the requested period in which the answering bot recorded no measurements, so that
@@ -21,15 +21,14 @@ pub struct Incidents {
 }
 
 /// A possible problem that is no incident yet. It may disappear without becoming one.
-#[derive(Clone, Debug, Deserialize, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[derive(Clone, Debug, Deserialize, Serialize, ToSchema)]
 pub struct WaitingFinding {
     /// The id that its incident would have, if it opened now.
     pub id: String,
     /// The kind that its incident would have.
     pub kind: String,
     /// The cause that it would blame.
-    #[cfg_attr(test, schema(value_type = Culprit))]
+    #[schema(value_type = Culprit)]
     pub culprit: OrNewer<Culprit>,
     /// When the answering bot found it.
     pub found_at: String,
@@ -40,8 +39,7 @@ pub struct WaitingFinding {
 }
 
 /// A problem in the mesh, which is open or closed.
-#[derive(Clone, Debug, Deserialize, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[derive(Clone, Debug, Deserialize, Serialize, ToSchema)]
 pub struct Incident {
     /// The id of the incident. All bots give the same id to the same problem with the same culprit,
     /// also when the problem comes back.
@@ -65,7 +63,7 @@ pub struct Incident {
     /// When the incident ended. Null while it is open.
     pub closed_at: Option<String>,
     /// The cause of the problem: nodes, paths or a join target.
-    #[cfg_attr(test, schema(value_type = Culprit))]
+    #[schema(value_type = Culprit)]
     pub culprit: OrNewer<Culprit>,
     /// The pairs that the incident explains.
     pub pairs: ExplainedPairs,
@@ -74,13 +72,13 @@ pub struct Incident {
     /// The incident in about ten words. It has the past tense if the incident is over, and in a
     /// response to a request with `at`.
     #[serde(default)]
-    #[cfg_attr(test, schema(required))]
+    #[schema(required)]
     pub headline: String,
     /// The incident in one sentence.
     pub summary: String,
     /// The last part of `summary`: more about the cause, and what to do.
     #[serde(default)]
-    #[cfg_attr(test, schema(required))]
+    #[schema(required)]
     pub advice: String,
     /// How often the incident was opened again.
     pub reopened: u32,
@@ -105,8 +103,7 @@ pub struct Incident {
 }
 
 /// The checks that fail or are impaired in an incident.
-#[derive(Clone, Debug, Deserialize, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[derive(Clone, Debug, Deserialize, Serialize, ToSchema)]
 pub struct AffectedServices {
     /// Their whole texts.
     pub checks: Vec<String>,
@@ -115,8 +112,7 @@ pub struct AffectedServices {
 }
 
 /// A part of the network that loses packets.
-#[derive(Clone, Debug, Deserialize, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[derive(Clone, Debug, Deserialize, Serialize, ToSchema)]
 pub struct LossyPart {
     /// `link`, `router`, `gateway` or `stretch`. Later releases add kinds.
     pub kind: String,
@@ -128,8 +124,7 @@ pub struct LossyPart {
 }
 
 /// The attempts to connect that took one route. Each is one packet.
-#[derive(Clone, Debug, Deserialize, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[derive(Clone, Debug, Deserialize, Serialize, ToSchema)]
 pub struct RouteLoss {
     /// A host at its start.
     pub source: String,
@@ -145,8 +140,7 @@ pub struct RouteLoss {
 }
 
 /// One incident from its begin to its end, with all that its page shows.
-#[derive(Debug, Deserialize, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[derive(Debug, Deserialize, Serialize, ToSchema)]
 pub struct IncidentRecord {
     /// As it is now if it is open, and otherwise at its worst.
     pub incident: Incident,
@@ -168,8 +162,7 @@ pub struct IncidentRecord {
 }
 
 /// A pair, or a service.
-#[derive(Debug, Deserialize, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[derive(Debug, Deserialize, Serialize, ToSchema)]
 pub struct ChartSubject {
     /// Null for a service that no single host has lost.
     pub source: Option<String>,
@@ -179,8 +172,7 @@ pub struct ChartSubject {
 }
 
 /// Parts of the texts of an incident. Each is absent if the incident has none.
-#[derive(Clone, Debug, Default, Deserialize, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[derive(Clone, Debug, Default, Deserialize, Serialize, ToSchema)]
 #[serde(default)]
 pub struct IncidentParts {
     /// The lost packets, such as `5% of packets from zone a to zone b`.
@@ -215,8 +207,7 @@ pub struct IncidentParts {
 }
 
 /// The services of an incident, and what's wrong with them.
-#[derive(Clone, Debug, Deserialize, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[derive(Clone, Debug, Deserialize, Serialize, ToSchema)]
 pub struct FailingService {
     /// Such as `db and web`, or `the gateway 10.0.0.1`.
     pub name: String,
@@ -227,8 +218,7 @@ pub struct FailingService {
 }
 
 /// The cause of the problem: nodes, paths or a join target.
-#[derive(Clone, Debug, Deserialize, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[derive(Clone, Debug, Deserialize, Serialize, ToSchema)]
 #[serde(tag = "type", rename_all = "snake_case")]
 pub enum Culprit {
     /// A node.
@@ -244,8 +234,7 @@ pub enum Culprit {
 }
 
 /// A group of nodes.
-#[derive(Clone, Debug, Deserialize, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[derive(Clone, Debug, Deserialize, Serialize, ToSchema)]
 pub struct Group {
     /// `key=value` if the group is all nodes with this label, or all but a few of them. Null if no
     /// label describes the group.
@@ -256,8 +245,7 @@ pub struct Group {
 }
 
 /// All pairs from the sources to the targets.
-#[derive(Clone, Debug, Deserialize, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[derive(Clone, Debug, Deserialize, Serialize, ToSchema)]
 pub struct ExplainedPairs {
     pub sources: Vec<String>,
     pub targets: Vec<String>,
@@ -270,8 +258,7 @@ pub struct ExplainedPairs {
 }
 
 /// A period without a record.
-#[derive(Debug, Deserialize, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[derive(Debug, Deserialize, Serialize, ToSchema)]
 pub struct Gap {
     pub from: String,
     pub to: String,

@@ -1,10 +1,10 @@
 //! A notification to a receiver. The history stores it as an event.
 
 use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 
 /// A message that a receiver has accepted, or never got.
-#[derive(Clone, Debug, Deserialize, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[derive(Clone, Debug, Deserialize, Serialize, ToSchema)]
 pub struct AlertMessage {
     /// The id of its alert.
     pub id: String,

@@ -1,10 +1,10 @@
 //! The results of the pulse. The history stores breaks and facts in this form, too.
 
 use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 
 /// The pulse of the answering bot, and the results of all pulses.
-#[derive(Debug, Deserialize, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[derive(Debug, Deserialize, Serialize, ToSchema)]
 pub struct Pulse {
     /// Whether the answering bot holds connections.
     pub is_beating: bool,
@@ -23,8 +23,7 @@ pub struct Pulse {
 }
 
 /// A short interruption that held connections showed.
-#[derive(Clone, Debug, Deserialize, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[derive(Clone, Debug, Deserialize, Serialize, ToSchema)]
 pub struct Break {
     /// `stalled`, `cut`, `service_cut`, `partial`, `machine_paused` or `process_paused`.
     pub kind: String,
@@ -41,8 +40,7 @@ pub struct Break {
 }
 
 /// Something that held for a time. It causes no alert.
-#[derive(Clone, Debug, Deserialize, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[derive(Clone, Debug, Deserialize, Serialize, ToSchema)]
 pub struct PulseFact {
     /// `loss`, `bursts`, `idle_timeout`, or `counter` for a counter of a host that rose.
     pub kind: String,
@@ -55,8 +53,7 @@ pub struct PulseFact {
 }
 
 /// The connections that a break or a fact is about.
-#[derive(Clone, Debug, Deserialize, Serialize, PartialEq, Eq, PartialOrd, Ord)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[derive(Clone, Debug, Deserialize, Serialize, PartialEq, Eq, PartialOrd, Ord, ToSchema)]
 pub struct PulseLocation {
     /// `node` or `group`: between `nodes` and all others. `path`: between the two `nodes`.
     /// `between`: between the groups of `label`. `sides`: between `nodes` and `other_nodes`. Or

@@ -1,11 +1,11 @@
 //! The route between two nodes.
 
 use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 
 /// The route between two nodes. Each node traces its own direction for this response, unless it did
 /// so in the last seconds.
-#[derive(Debug, Default, Deserialize, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[derive(Debug, Default, Deserialize, Serialize, ToSchema)]
 pub struct NodeRoute {
     pub source: String,
     pub target: String,
@@ -29,8 +29,7 @@ pub struct NodeRoute {
 }
 
 /// The route in one direction.
-#[derive(Debug, Default, Deserialize, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[derive(Debug, Default, Deserialize, Serialize, ToSchema)]
 pub struct RouteWay {
     /// The latest trace. Null if there is none.
     pub now: Option<RouteTrace>,
@@ -44,8 +43,7 @@ pub struct RouteWay {
 
 /// One trace: connection attempts whose packets end at the first router, at the second one, and so
 /// on.
-#[derive(Debug, Default, Deserialize, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[derive(Debug, Default, Deserialize, Serialize, ToSchema)]
 pub struct RouteTrace {
     pub at: String,
     /// The traced node.
@@ -70,8 +68,7 @@ pub struct RouteTrace {
 }
 
 /// One router.
-#[derive(Debug, Default, Deserialize, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[derive(Debug, Default, Deserialize, Serialize, ToSchema)]
 pub struct RouteHop {
     /// Null if the router did not answer.
     pub address: Option<String>,

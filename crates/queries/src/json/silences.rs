@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 
 /// The silences that are active or scheduled, by their begin.
-#[derive(Debug, Default, Deserialize, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[derive(Debug, Default, Deserialize, Serialize, ToSchema)]
 pub struct Silences {
     pub silences: Vec<Silence>,
     /// Always empty, because every supported release obeys silences.
@@ -20,8 +20,7 @@ pub struct Silences {
 }
 
 /// A period in which a part of the mesh causes no alerts.
-#[derive(Clone, Debug, Deserialize, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[derive(Clone, Debug, Deserialize, Serialize, ToSchema)]
 pub struct Silence {
     pub id: String,
     /// Names of nodes, labels as `key=value`, checks, or `*` for the whole mesh.
@@ -43,8 +42,7 @@ pub struct Silence {
 }
 
 /// The announcement of planned maintenance. Its texts have at most 600 bytes together.
-#[derive(Debug, Deserialize, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[derive(Debug, Deserialize, Serialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct NewSilence {
     /// What to silence: node names, labels as `key=value`, checks, or `*` for the whole mesh. The id

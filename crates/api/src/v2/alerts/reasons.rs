@@ -3,8 +3,7 @@
 use canary_alerts::{Exception, Reason, UnsentFault, Wait};
 use canary_core::Time;
 use canary_insight::Severity;
-
-use crate::json::{UnsentAlert, time};
+use canary_queries::json::{UnsentAlert, time};
 
 pub(super) fn unsent(fault: &UnsentFault, now: Time) -> UnsentAlert {
     let incident = fault.incident.as_ref();

@@ -5,11 +5,11 @@
 use canary_core::Wall;
 use canary_history::when;
 use canary_insight::format;
+use canary_queries::json::{Chart, ChartLine, ChartMetric, ChartPoint, IncidentChart};
 use canary_queries::stored::episodes::Episode;
 
 use super::wall;
 use crate::html::{element, text};
-use crate::json::{Chart, ChartLine, ChartMetric, ChartPoint, IncidentChart};
 
 /// The same as in the dashboard.
 const COLOURS: [&str; 7] =

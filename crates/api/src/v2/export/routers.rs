@@ -5,15 +5,15 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use canary_insight::format;
+use canary_queries::json::{
+    ChartMetric, Incident, IncidentChart, LossyPart, NodeRoute, RouteLoss, RouteTrace, RouteWay,
+};
 use canary_queries::stored::episodes::Episode;
 use futures_util::future::join_all;
 
 use super::{utc, wall};
 use crate::Source;
 use crate::html::{element, table, text};
-use crate::json::{
-    ChartMetric, Incident, IncidentChart, LossyPart, NodeRoute, RouteLoss, RouteTrace, RouteWay,
-};
 
 /// More routers than these are far from the fault.
 const NAMES_MAX: usize = 32;

@@ -2,13 +2,13 @@
 
 use canary_core::Snapshot;
 use canary_insight::format;
+use canary_queries::json::{ChartMetric, Culprit, IncidentChart, NodeRoute, OrNewer, PairChanged};
 use canary_queries::nodes::node;
 use canary_queries::stored::episodes::Episode;
 
 use super::routers::{self, Trace};
 use super::{chart, utc, wall};
 use crate::html::{self, element, table, text};
-use crate::json::{ChartMetric, Culprit, IncidentChart, NodeRoute, OrNewer, PairChanged};
 
 /// The most state changes, and the most hosts of each side, that are listed.
 const LISTED_MAX: usize = 50;

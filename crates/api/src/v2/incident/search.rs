@@ -3,15 +3,15 @@
 use canary_queries::incidents::search::{self, Fault, Found, Which};
 use canary_queries::reading::Reading;
 
-use crate::json::Problem;
 use crate::source::Source;
+use crate::v2::ApiError;
 
 pub(crate) async fn find(
     reading: &Reading,
     bot: &dyn Source,
     id: &str,
     which: Which,
-) -> Result<Found, Problem> {
+) -> Result<Found, ApiError> {
     Ok(search::find(reading, id, which, || in_ledger(bot, id, which)).await?)
 }
 
@@ -37,11 +37,11 @@ pub(crate) async fn find_in_own_network(
     bot: &dyn Source,
     id: &str,
     which: Which,
-) -> Result<(Reading, Found), Problem> {
+) -> Result<(Reading, Found), ApiError> {
     let found = find(&reading, bot, id, which).await?;
     let Some(network) = &found.episode.incident.network else { return Ok((reading, found)) };
     let own = reading.in_network(network).ok_or_else(|| {
-        Problem::not_found(format!(
+        ApiError::not_found(format!(
             "this incident is on the {network} network; ask a bot on that network"
         ))
     })?;

@@ -4,6 +4,7 @@ use axum::response::Response;
 use canary_core::{Snapshot, Wall};
 use canary_history::when;
 use canary_insight::format;
+use canary_queries::json::{NetworkReport, ReportZones};
 use canary_queries::reading::Reading;
 use canary_queries::report::whole_mesh::WholeMeshReport;
 use canary_queries::words::report::overview::{Bar, Row, Tile};
@@ -12,7 +13,7 @@ use http::HeaderMap;
 
 use super::{progress_channel, with_progress};
 use crate::html::{self, element, table, text};
-use crate::json::{NetworkReport, Problem, ReportZones};
+use crate::v2::ApiError;
 use crate::v2::live::spell;
 use crate::v2::response::{EVENT_STREAM, preferred};
 
@@ -27,7 +28,7 @@ pub(super) async fn respond(
     reading: Reading,
     period: (Wall, Wall),
     headers: HeaderMap,
-) -> Result<Response, Problem> {
+) -> Result<Response, ApiError> {
     let (progress, latest) = progress_channel();
     let making = async move {
         let report = WholeMeshReport::read(&reading, period, ROWS_MAX, &progress).await;

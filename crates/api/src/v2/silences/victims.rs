@@ -6,10 +6,10 @@ use canary_core::Snapshot;
 use canary_insight::Severity;
 use canary_insight::networks::only_in;
 use canary_insight::silences::covers_node;
+use canary_queries::json::{Culprit, Group, Incident, OrNewer};
 use canary_queries::nodes::nodes;
 
 use crate::Source;
-use crate::json::{Culprit, Group, Incident, OrNewer};
 
 /// Its checks, its blamed hosts, or the smaller side of a fault between two. Empty if it has none of these.
 pub(crate) fn covers(incident: &Incident, snapshot: &Snapshot) -> Vec<String> {

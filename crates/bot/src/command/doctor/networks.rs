@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Write};
 use std::net::IpAddr;
 
-use canary_api::json::{Network, Node, Nodes, Verdict};
 use canary_net::IpNet;
+use canary_queries::json::{Network, Node, Nodes, Verdict};
 
 use super::{FindingWriter, Severity};
 use crate::client::Client;

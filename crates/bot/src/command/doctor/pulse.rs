@@ -2,7 +2,7 @@
 
 use std::io::{self, Write};
 
-use canary_api::json::Pulse;
+use canary_queries::json::Pulse;
 
 use super::FindingWriter;
 

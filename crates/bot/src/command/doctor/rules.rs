@@ -2,8 +2,8 @@
 
 use std::io::{self, Write};
 
-use canary_api::json::{Node, Nodes, RulesState};
 use canary_core::Target;
+use canary_queries::json::{Node, Nodes, RulesState};
 
 use super::{FindingWriter, Severity};
 use crate::client::local_bot;

@@ -2,7 +2,7 @@
 
 use std::io::{self, Write};
 
-use canary_api::json::{Alerts, Setup, Verdict, WatchdogCalls};
+use canary_queries::json::{Alerts, Setup, Verdict, WatchdogCalls};
 
 use super::{FindingWriter, Severity};
 use crate::client::Client;

@@ -2,7 +2,7 @@
 
 use std::io::{self, Write};
 
-use canary_api::json::Traffic;
+use canary_queries::json::Traffic;
 
 use super::FindingWriter;
 

@@ -5,12 +5,12 @@
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use canary_api::json::{Node, Setup, TokenGroup};
 use canary_core::Failure;
 use canary_net::tls::SHARED_TOKEN_LENGTH_MIN;
 use canary_net::token::fingerprints;
 use canary_net::{Token, Tokens, with_causes};
 use canary_node::Prober;
+use canary_queries::json::{Node, Setup, TokenGroup};
 
 use super::changes::{Changes, PUBLIC};
 use super::error::{RotationError, SetupError};

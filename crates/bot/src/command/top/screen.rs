@@ -4,9 +4,9 @@
 use std::collections::VecDeque;
 use std::time::SystemTime;
 
-use canary_api::json::{Incident, NodeCounts, Verdict};
 use canary_core::Wall;
 use canary_history::when;
+use canary_queries::json::{Incident, NodeCounts, Verdict};
 use ratatui::Frame;
 use ratatui::crossterm::event::{KeyCode, KeyEvent, KeyEventKind, KeyModifiers};
 use ratatui::layout::{Constraint, Layout, Rect};

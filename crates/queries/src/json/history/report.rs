@@ -1,12 +1,12 @@
 //! How good the network was in a period.
 
 use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 
 use super::super::{Break, Gap, PulseFact};
 
 /// How good the network between two sets of nodes was in a period.
-#[derive(Debug, Default, Deserialize, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[derive(Debug, Default, Deserialize, Serialize, ToSchema)]
 pub struct NetworkReport {
     /// One side: a node, a label such as `zone=a`, or `all nodes`.
     pub source: String,
@@ -81,8 +81,7 @@ pub struct NetworkReport {
 }
 
 /// The results for one day or hour.
-#[derive(Clone, Debug, Default, Deserialize, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[derive(Clone, Debug, Default, Deserialize, Serialize, ToSchema)]
 pub struct ReportBar {
     pub from: String,
     pub to: String,
@@ -97,8 +96,7 @@ pub struct ReportBar {
 }
 
 /// The outages of one host, by its incidents.
-#[derive(Debug, Deserialize, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[derive(Debug, Deserialize, Serialize, ToSchema)]
 pub struct ReportHost {
     pub node: String,
     /// Without planned maintenance.
@@ -107,8 +105,7 @@ pub struct ReportHost {
 }
 
 /// The paths between two zones, without the outages of single hosts.
-#[derive(Debug, Deserialize, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[derive(Debug, Deserialize, Serialize, ToSchema)]
 pub struct ReportZones {
     /// Both are the same for the paths within a zone.
     pub zones: Vec<String>,
@@ -125,8 +122,7 @@ pub struct ReportZones {
 }
 
 /// The packets that were lost from one zone to another.
-#[derive(Debug, Deserialize, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[derive(Debug, Deserialize, Serialize, ToSchema)]
 pub struct ReportLoss {
     pub source: String,
     pub target: String,
@@ -137,8 +133,7 @@ pub struct ReportLoss {
 
 /// One pair, with both of its directions. If more than 8,192 pairs had as much trouble on some day,
 /// its figures may be too low.
-#[derive(Debug, Deserialize, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[derive(Debug, Deserialize, Serialize, ToSchema)]
 pub struct ReportPair {
     /// Its two nodes.
     pub nodes: Vec<String>,
@@ -157,8 +152,7 @@ pub struct ReportPair {
 }
 
 /// The probes and packets from one side to the other.
-#[derive(Debug, Deserialize, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[derive(Debug, Deserialize, Serialize, ToSchema)]
 pub struct ReportDirection {
     pub source: String,
     pub target: String,
@@ -180,8 +174,7 @@ pub struct ReportDirection {
 }
 
 /// An incident in short. `/api/v2/incidents` has the rest.
-#[derive(Debug, Deserialize, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[derive(Debug, Deserialize, Serialize, ToSchema)]
 pub struct ReportIncident {
     pub id: String,
     pub kind: String,
@@ -273,8 +266,7 @@ fn text_cell(name: &str) -> String {
 }
 
 /// A part of the time of the requests to a service.
-#[derive(Debug, Default, Deserialize, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[derive(Debug, Default, Deserialize, Serialize, ToSchema)]
 pub struct ReportTime {
     pub median_seconds: f64,
     pub worst_seconds: f64,

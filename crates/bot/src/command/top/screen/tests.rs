@@ -2,7 +2,7 @@
 
 #![allow(clippy::unwrap_used)]
 
-use canary_api::json::PairHistory;
+use canary_queries::json::PairHistory;
 use ratatui::Terminal;
 use ratatui::backend::TestBackend;
 use serde_json::json;

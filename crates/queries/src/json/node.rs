@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 
 use super::Measured;
 
 /// One page of nodes, sorted by name.
-#[derive(Debug, Deserialize, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[derive(Debug, Deserialize, Serialize, ToSchema)]
 pub struct Nodes {
     pub nodes: Vec<Node>,
     /// The `page_token` of the next page. Null on the last page.
@@ -16,8 +16,7 @@ pub struct Nodes {
 }
 
 /// One node.
-#[derive(Debug, Deserialize, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[derive(Debug, Deserialize, Serialize, ToSchema)]
 pub struct Node {
     pub name: String,
     /// Whether the node is the answering bot.
@@ -58,8 +57,7 @@ pub struct Node {
 }
 
 /// One node, with counts of its pairs in both directions.
-#[derive(Debug, Deserialize, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[derive(Debug, Deserialize, Serialize, ToSchema)]
 pub struct NodeDetail {
     #[serde(flatten)]
     pub node: Node,
@@ -69,8 +67,7 @@ pub struct NodeDetail {
     pub inbound: Counts,
 }
 
-#[derive(Debug, Default, Deserialize, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[derive(Debug, Default, Deserialize, Serialize, ToSchema)]
 pub struct Counts {
     pub ok: usize,
     pub failed: usize,

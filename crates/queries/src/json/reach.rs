@@ -1,10 +1,10 @@
 //! The rules that state which nodes must reach each other, and which must not.
 
 use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 
 /// The rules of the answering bot, and how far they are known to hold.
-#[derive(Debug, Deserialize, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[derive(Debug, Deserialize, Serialize, ToSchema)]
 pub struct Reach {
     #[serde(flatten)]
     pub state: RulesState,
@@ -14,8 +14,7 @@ pub struct Reach {
 }
 
 /// Rules, and the mistakes in them.
-#[derive(Debug, Default, Deserialize, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[derive(Debug, Default, Deserialize, Serialize, ToSchema)]
 pub struct RulesState {
     /// The rules, in the order in which they were given. Without a `reach` rule, every pair is
     /// required that no `never` rule forbids.
@@ -26,8 +25,7 @@ pub struct RulesState {
 }
 
 /// One rule, and its pairs by state. The last four counts add up to `pairs`.
-#[derive(Debug, Deserialize, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[derive(Debug, Deserialize, Serialize, ToSchema)]
 pub struct RuleState {
     /// `reach` or `never`.
     pub kind: String,
@@ -46,8 +44,7 @@ pub struct RuleState {
 }
 
 /// The rules that apply to one pair.
-#[derive(Debug, Deserialize, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[derive(Debug, Deserialize, Serialize, ToSchema)]
 pub struct PairRules {
     /// The node that connects.
     pub source: String,
@@ -62,8 +59,7 @@ pub struct PairRules {
 }
 
 /// A rule that applies to a pair, and does not decide it.
-#[derive(Debug, Deserialize, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[derive(Debug, Deserialize, Serialize, ToSchema)]
 pub struct FurtherRule {
     /// `reach` or `never`.
     pub kind: String,

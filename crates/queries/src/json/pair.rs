@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 
 /// One page of pairs, sorted by source, then by target.
-#[derive(Debug, Deserialize, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[derive(Debug, Deserialize, Serialize, ToSchema)]
 pub struct Pairs {
     pub pairs: Vec<Pair>,
     /// The `page_token` of the next page. Null on the last page.
@@ -14,8 +14,7 @@ pub struct Pairs {
 }
 
 /// One direction between two nodes.
-#[derive(Debug, Deserialize, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[derive(Debug, Deserialize, Serialize, ToSchema)]
 pub struct Pair {
     /// The node that measures.
     pub source: String,
@@ -26,8 +25,7 @@ pub struct Pair {
 }
 
 /// The latest probe of a pair, and statistics of recent probes.
-#[derive(Debug, Deserialize, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[derive(Debug, Deserialize, Serialize, ToSchema)]
 pub struct Measured {
     /// `ok`, `failed`, `unknown`, or `stale` if the latest result is too old. With rules also
     /// `not_required` or `forbidden`: such a pair is not measured, and has no values.
@@ -85,8 +83,7 @@ pub struct Measured {
 }
 
 /// One pair, its opposite direction, and details that only its source has.
-#[derive(Debug, Deserialize, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[derive(Debug, Deserialize, Serialize, ToSchema)]
 pub struct PairDetail {
     #[serde(flatten)]
     pub pair: Pair,
@@ -102,8 +99,7 @@ pub struct PairDetail {
 }
 
 /// The counters of the source for a pair since it started.
-#[derive(Debug, Deserialize, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[derive(Debug, Deserialize, Serialize, ToSchema)]
 pub struct Detail {
     /// Phases of the latest probe. Null if it failed.
     pub phases: Option<Phases>,
@@ -128,8 +124,7 @@ pub struct Detail {
 }
 
 /// The phases of one probe. Connect, TLS and first request add up to `rtt_seconds`.
-#[derive(Debug, Deserialize, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[derive(Debug, Deserialize, Serialize, ToSchema)]
 pub struct Phases {
     pub resolve_seconds: f64,
     pub connect_seconds: f64,

@@ -4,10 +4,10 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 
 /// The matrix of all nodes that belong to the mesh, alive or dead.
-#[derive(Debug, Deserialize, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[derive(Debug, Deserialize, Serialize, ToSchema)]
 pub struct Matrix {
     #[serde(flatten)]
     pub head: Head,
@@ -16,8 +16,7 @@ pub struct Matrix {
 }
 
 /// The properties of the whole matrix.
-#[derive(Debug, Deserialize, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[derive(Debug, Deserialize, Serialize, ToSchema)]
 pub struct Head {
     /// The answering bot.
     pub node: String,
@@ -34,8 +33,7 @@ pub struct Head {
     pub nodes: Vec<Column>,
 }
 
-#[derive(Debug, Deserialize, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[derive(Debug, Deserialize, Serialize, ToSchema)]
 pub struct Column {
     pub name: String,
     /// `alive`, `suspect` or `dead`.
@@ -46,8 +44,7 @@ pub struct Column {
 }
 
 /// The results of one source for all nodes.
-#[derive(Debug, Deserialize, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[derive(Debug, Deserialize, Serialize, ToSchema)]
 pub struct Row {
     pub source: String,
     /// Time since the source published this row. Null if it has not published any.
@@ -60,7 +57,7 @@ pub struct Row {
     pub values: Vec<Option<f64>>,
     /// The nodes that the source reaches more slowly than usual.
     #[serde(default)]
-    #[cfg_attr(test, schema(required))]
+    #[schema(required)]
     pub slower: Vec<Slower>,
     /// The other nodes whose `total` is slow: by a few slow probes, or by a retransmission. Absent if
     /// there are none.
@@ -69,8 +66,7 @@ pub struct Row {
 }
 
 /// A node that is reached more slowly than usual.
-#[derive(Debug, Deserialize, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[derive(Debug, Deserialize, Serialize, ToSchema)]
 pub struct Slower {
     pub target: String,
     /// The usual duration of a probe.

@@ -1,18 +1,17 @@
 //! The messages that the receivers of alerts have got, and the faults without one.
 
 use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 
 use super::AlertMessage;
 
 /// The alerts of the mesh, as the answering bot knows them.
-#[derive(Clone, Debug, Deserialize, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[derive(Clone, Debug, Deserialize, Serialize, ToSchema)]
 pub struct Alerts {
     /// Those of the answering bot, and then those of other bots that have got a message.
     pub receivers: Vec<ReceiverAlerts>,
     /// The latest 256 messages of all bots, oldest first. Repetitions for an Alertmanager, tests, and
     /// messages of release 0.3 or earlier are left out.
-    #[cfg_attr(test, schema(value_type = Vec<crate::schemas::json::AlertMessage>))]
     pub messages: Vec<AlertMessage>,
     /// Whether no bot with a receiver has a data directory, so that a restart of all loses the record.
     pub is_volatile: bool,
@@ -25,8 +24,7 @@ impl Alerts {
 }
 
 /// The state of one receiver.
-#[derive(Clone, Debug, Deserialize, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[derive(Clone, Debug, Deserialize, Serialize, ToSchema)]
 pub struct ReceiverAlerts {
     /// Its name, if it has one, and its URL without the secret parts. If other receivers look the
     /// same, its number in the settings follows.
@@ -44,8 +42,7 @@ pub struct ReceiverAlerts {
 }
 
 /// An alert that is open at a receiver.
-#[derive(Clone, Debug, Deserialize, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[derive(Clone, Debug, Deserialize, Serialize, ToSchema)]
 pub struct OpenAlert {
     pub id: String,
     /// `warning` or `critical`. Null if it is not known.
@@ -63,8 +60,7 @@ pub struct OpenAlert {
 }
 
 /// A fault about which a receiver got no message.
-#[derive(Clone, Debug, Deserialize, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[derive(Clone, Debug, Deserialize, Serialize, ToSchema)]
 pub struct UnsentAlert {
     /// The id of the incident. Null for a single host or check.
     pub incident: Option<String>,
@@ -80,8 +76,7 @@ pub struct UnsentAlert {
     pub detail: String,
 }
 
-#[derive(Clone, Debug, Deserialize, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[derive(Clone, Debug, Deserialize, Serialize, ToSchema)]
 pub struct FailedDelivery {
     pub node: String,
     /// How it failed, such as `status 500`.
@@ -89,8 +84,7 @@ pub struct FailedDelivery {
 }
 
 /// The calls of the outside service that pages if they stop.
-#[derive(Clone, Debug, Deserialize, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[derive(Clone, Debug, Deserialize, Serialize, ToSchema)]
 pub struct WatchdogCalls {
     /// Its URL without the secret parts.
     pub url: String,

@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 
 use super::{RulesState, SetupProblem};
 
 /// The state of the mesh.
-#[derive(Debug, Deserialize, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[derive(Debug, Deserialize, Serialize, ToSchema)]
 pub struct Verdict {
     /// The state of the mesh in one sentence.
     pub verdict: String,
@@ -67,8 +67,7 @@ pub struct Verdict {
 }
 
 /// Rules, further networks and checks, by state.
-#[derive(Debug, Default, Deserialize, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[derive(Debug, Default, Deserialize, Serialize, ToSchema)]
 pub struct Declared {
     /// How many are measured, and work.
     pub measured: usize,
@@ -86,8 +85,7 @@ impl Declared {
 }
 
 /// One rule, further network or check.
-#[derive(Debug, Deserialize, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[derive(Debug, Deserialize, Serialize, ToSchema)]
 pub struct Declaration {
     /// `reach rule`, `never rule`, `network`, `check`, or `checks of` for all checks of one node.
     pub kind: String,
@@ -100,8 +98,7 @@ pub struct Declaration {
 }
 
 /// A further network. The parameter `network=NAME` selects it on every path.
-#[derive(Debug, Deserialize, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[derive(Debug, Deserialize, Serialize, ToSchema)]
 pub struct Network {
     pub name: String,
     pub prefix: String,
@@ -114,8 +111,7 @@ pub struct Network {
 }
 
 /// Services outside the mesh, by state.
-#[derive(Debug, Default, Deserialize, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[derive(Debug, Default, Deserialize, Serialize, ToSchema)]
 pub struct CheckCounts {
     /// Services that work for all nodes that measure them.
     pub ok: usize,
@@ -129,8 +125,7 @@ pub struct CheckCounts {
 }
 
 /// A node that left the mesh or was removed from it.
-#[derive(Debug, Deserialize, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[derive(Debug, Deserialize, Serialize, ToSchema)]
 pub struct Gone {
     /// The name of the node.
     pub name: String,
@@ -138,8 +133,7 @@ pub struct Gone {
     pub at: String,
 }
 
-#[derive(Debug, Deserialize, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[derive(Debug, Deserialize, Serialize, ToSchema)]
 pub struct NodeCounts {
     /// Nodes that belong to the mesh, alive or dead, including the answering bot.
     pub known: usize,
@@ -147,8 +141,7 @@ pub struct NodeCounts {
     pub visible: usize,
 }
 
-#[derive(Debug, Deserialize, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[derive(Debug, Deserialize, Serialize, ToSchema)]
 pub struct PairCounts {
     /// Pairs whose latest probe succeeded.
     pub ok: usize,
@@ -160,8 +153,7 @@ pub struct PairCounts {
 
 /// How much of the mesh is measured. Only if every pair is measured, the verdict can say that all
 /// nodes reach each other.
-#[derive(Debug, Deserialize, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[derive(Debug, Deserialize, Serialize, ToSchema)]
 pub struct Coverage {
     /// Nodes that belong to the mesh, alive or dead, including the answering bot.
     pub expected_nodes: usize,
@@ -175,16 +167,14 @@ pub struct Coverage {
     pub summary: String,
 }
 
-#[derive(Debug, Deserialize, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[derive(Debug, Deserialize, Serialize, ToSchema)]
 pub struct IncidentCounts {
     pub critical: usize,
     pub warning: usize,
 }
 
 /// The mesh and the answering bot.
-#[derive(Debug, Deserialize, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[derive(Debug, Deserialize, Serialize, ToSchema)]
 pub struct Mesh {
     /// The answering bot.
     pub node: String,
@@ -218,8 +208,7 @@ pub struct Mesh {
 
 /// The bytes of the connections that a bot has opened to other bots: both directions, with the
 /// headers of IP and TCP.
-#[derive(Clone, Copy, Debug, Default, Deserialize, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[derive(Clone, Copy, Debug, Default, Deserialize, Serialize, ToSchema)]
 pub struct Traffic {
     /// The time in which they were counted.
     pub seconds: f64,
@@ -229,8 +218,7 @@ pub struct Traffic {
     pub between_zones_bytes: u64,
 }
 
-#[derive(Debug, Default, Deserialize, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[derive(Debug, Default, Deserialize, Serialize, ToSchema)]
 pub struct States {
     /// Nodes that have shown a recent sign of life.
     pub alive: usize,
@@ -242,8 +230,7 @@ pub struct States {
     pub left: usize,
 }
 
-#[derive(Debug, Deserialize, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[derive(Debug, Deserialize, Serialize, ToSchema)]
 pub struct JoinTarget {
     pub target: String,
     /// Whether the target accepted this bot at the last attempt.

@@ -1,11 +1,10 @@
 //! The set-up of the bots, and the test of their receivers.
 
-use canary_delivery::alerts::receiver::TestResult;
 use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 
 /// A reason why the mesh may send no alert, or a setting that differs between hosts.
-#[derive(Debug, Deserialize, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[derive(Debug, Deserialize, Serialize, ToSchema)]
 pub struct SetupProblem {
     /// `delivery_fails`, `would_not_start`, `needs_restart`, `no_receiver`, `one_receiver`,
     /// `other_receivers`, `other_mesh_tokens`, `other_api_tokens` or `other_checks`.
@@ -17,8 +16,7 @@ pub struct SetupProblem {
 }
 
 /// The settings that the answering bot runs with, compared with its files as they are now.
-#[derive(Debug, Deserialize, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[derive(Debug, Deserialize, Serialize, ToSchema)]
 pub struct Setup {
     /// The answering bot.
     pub node: String,
@@ -38,8 +36,7 @@ pub struct Setup {
 }
 
 /// Nodes that have the same tokens.
-#[derive(Debug, Deserialize, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[derive(Debug, Deserialize, Serialize, ToSchema)]
 pub struct TokenGroup {
     /// A fingerprint of each token, or 0. The nodes present the first token. Null for nodes that
     /// are dead, have just started, run an earlier release, or are not known here yet.
@@ -47,20 +44,12 @@ pub struct TokenGroup {
     pub nodes: Vec<String>,
 }
 
-impl From<TestResult> for ReceiverTest {
-    fn from(TestResult { receiver, result }: TestResult) -> Self {
-        let problem = result.as_ref().err().cloned();
-        Self { receiver, answers: result.unwrap_or_default(), problem }
-    }
-}
-
 impl Setup {
     pub const PATH: &str = "/api/v2/setup";
 }
 
 /// The results of a test alert.
-#[derive(Debug, Deserialize, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[derive(Debug, Deserialize, Serialize, ToSchema)]
 pub struct AlertTest {
     /// One result for each receiver of the answering bot.
     pub receivers: Vec<ReceiverTest>,
@@ -68,8 +57,7 @@ pub struct AlertTest {
     pub watchdog: Option<ReceiverTest>,
 }
 
-#[derive(Debug, Deserialize, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[derive(Debug, Deserialize, Serialize, ToSchema)]
 pub struct ReceiverTest {
     /// The name of the receiver, if it has one, and its URL without the secret parts.
     pub receiver: String,

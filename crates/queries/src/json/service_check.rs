@@ -3,18 +3,17 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 
 /// The checks of services outside the mesh, such as name servers.
-#[derive(Debug, Default, Deserialize, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[derive(Debug, Default, Deserialize, Serialize, ToSchema)]
 pub struct Checks {
     pub checks: Vec<Check>,
 }
 
 /// One check, with its results on all nodes.
-#[derive(Debug, Default, Deserialize, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-#[cfg_attr(test, schema(as = ServiceCheck))]
+#[derive(Debug, Default, Deserialize, Serialize, ToSchema)]
+#[schema(as = ServiceCheck)]
 pub struct Check {
     /// The check as `--check` has it, without the query of a URL and the name. The checks of `--check host` begin
     /// with `gateway:`, `name-server:` and `api-server:`.
@@ -76,8 +75,7 @@ impl Check {
 }
 
 /// The latest result of a check on one node.
-#[derive(Debug, Default, Deserialize, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[derive(Debug, Default, Deserialize, Serialize, ToSchema)]
 pub struct CheckOnNode {
     pub node: String,
     /// `ok` or `failed`.
