@@ -369,7 +369,7 @@ fn a_restart_of_the_only_bot_that_sees_an_incident_repeats_no_notification() {
     assert_eq!(play.take(), []);
     play.bots[last].sees = false;
     play.pass(100);
-    assert_eq!(play.take(), [(last, Ended)]);
+    assert_eq!(play.take(), [(play.order()[0], Ended)]);
 }
 
 #[test]

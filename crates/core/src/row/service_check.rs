@@ -458,7 +458,7 @@ mod tests {
         let packed = checks.pack(at(100));
         assert_eq!(HostChecks::unpack(&packed, at(100)), checks);
         let fails: Vec<_> = entries(&packed).map(PackedCheck::fails).collect();
-        assert_eq!(fails, [false, false, false, true, true, false]);
+        assert_eq!(fails, [false, false, false, true, true, true, true, false]);
         // Another bot has another clock.
         let read = HostChecks::unpack(&packed, at(5100));
         assert!(read.results.iter().all(|result| result.since == at(5040)));

@@ -219,7 +219,7 @@ fn a_bot_that_moved_to_another_mesh_leaves_the_stored_nodes_alone() {
 }
 
 #[test]
-fn a_stored_node_that_left_is_not_missing_if_bots_of_the_first_release_ran_all_the_time() {
+fn a_peer_that_never_reports_its_missing_nodes_does_not_overrule_the_stored_list() {
     let (owl, goose) = (record("owl"), record("goose"));
     let mut core = restarted(&[&owl, &goose], HOUR * 8);
     admit(&mut core, &owl, at(10));
@@ -228,5 +228,5 @@ fn a_stored_node_that_left_is_not_missing_if_bots_of_the_first_release_ran_all_t
         Some(peer) if peer.name == owl.name => well(output),
         _ => fails(output, Failure::Timeout),
     });
-    assert_eq!(listed(&core, &goose, 16_000), None);
+    assert_eq!(listed(&core, &goose, 16_000), Some(Status::Dead));
 }
