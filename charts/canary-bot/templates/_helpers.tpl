@@ -153,7 +153,7 @@ httpGet:
 
 {{/*
 How Kubernetes finds out that a bot must be restarted. A command in the pod also works while the network of the node is broken.
-Released programs cannot check a bot with TLS. --help lets them succeed, and newer ones ignore it here.
+With TLS, the bot only recognises its liveness check by exactly these arguments, including --help.
 */}}
 {{- define "canary-bot.liveness" -}}
 exec:
@@ -174,11 +174,6 @@ exec:
 {{- else if and (eq (default $service.type $service.api.type) "NodePort") (not .Values.networkPolicy.enabled) }}
 {{- $full }}-api
 {{- end }}
-{{- end }}
-
-{{/* Not empty if the image may be the first release, which refuses MESH_CHECK and MESH_REMOVE_UNLISTED. */}}
-{{- define "canary-bot.mayBeFirstRelease" -}}
-{{- if and (eq .Values.image.tag "0.1.0") (not .Values.image.digest) }}yes{{ end }}
 {{- end }}
 
 {{- define "canary-bot.apiPort" -}}

@@ -4,12 +4,11 @@
 {{- with include "canary-bot.targets" . }}{{ $_ := set $public "MESH_TARGET" . }}{{ end }}
 {{- /* The Service for peers lists every pod, healthy or not. If it no longer lists a dead one, that one is gone for good. Other names may leave out hosts that are only broken. */}}
 {{- $names := regexFindAll "dns:[^,]*" (default "" (get $public "MESH_TARGET")) -1 }}
-{{- if and (eq (len $names) 1) (hasPrefix (printf "dns:%s." (include "canary-bot.peers" .)) (toString (first $names))) (not (hasKey $public "MESH_REMOVE_UNLISTED")) (not (include "canary-bot.mayBeFirstRelease" .)) }}
+{{- if and (eq (len $names) 1) (hasPrefix (printf "dns:%s." (include "canary-bot.peers" .)) (toString (first $names))) (not (hasKey $public "MESH_REMOVE_UNLISTED")) }}
 {{- $_ := set $public "MESH_REMOVE_UNLISTED" "true" }}
 {{- end }}
 {{- if and .Values.checks (not (hasKey $public "MESH_CHECK")) }}
-{{- $checks := join "," .Values.checks }}
-{{- $_ := set $public (ternary "CANARY_CHECK" "MESH_CHECK" (and (eq $checks "host") (ne (include "canary-bot.mayBeFirstRelease" .) ""))) $checks }}
+{{- $_ := set $public "MESH_CHECK" (join "," .Values.checks) }}
 {{- end }}
 {{- range $name, $rules := dict "MESH_REACH" .Values.reach "MESH_NEVER" .Values.never }}
 {{- if and $rules (hasKey $public $name) }}
@@ -24,7 +23,7 @@
 {{- else if $networks }}
 {{- $_ := set $public "MESH_NETWORK" (join "," $networks) }}
 {{- end }}
-{{- /* Released bots refuse MESH_ variables that they do not know, so these have another prefix. */}}
+{{- /* A bot refuses MESH_ variables that aren't settings, so these have another prefix. */}}
 {{- $_ := set $public "CANARY_WORKLOAD" (printf "%s/%s/%s" .Release.Namespace (include "canary-bot.kind" . | lower) (include "canary-bot.fullname" .)) }}
 {{- if include "canary-bot.expectsNodes" . }}
 {{- $_ := set $public "CANARY_DAEMON_SET" (printf "%s/%s" .Release.Namespace (include "canary-bot.fullname" .)) }}

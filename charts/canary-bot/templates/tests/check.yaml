@@ -1,5 +1,5 @@
 {{- include "canary-bot.values" . }}
-{{- /* Only on request: status needs the token of the API, and released programs refuse its flags. */}}
+{{- /* The acceptance test is optional, because status needs the API token. */}}
 {{- $accepts := or .Values.test.wait .Values.test.nodes }}
 {{- $tls := include "canary-bot.tlsSecret" . }}
 {{- if and $accepts (not (include "canary-bot.tokenSecret" .)) }}
