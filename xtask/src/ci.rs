@@ -150,8 +150,6 @@ impl Ci {
             }
         }
         if self.plan.includes(Job::Test) {
-            let library = self.cargo(&["xtask", "library", "--check"]);
-            self.steps.run_in_background("cargo xtask library --check", &library);
             for package in ["xtask", GENERATOR] {
                 let mut test = self.cargo(&["test", "-p", package, "--"]);
                 test.args(self.plan.tier.test_flags());

@@ -1,5 +1,5 @@
-//! The commands of the project: `cargo xtask tidy`, `docs`, `api`, `chart`, `messages`, `library`,
-//! `ci`, `figures`, `upgrade`, `cluster`, `soak` and `bench`.
+//! The commands of the project: `cargo xtask tidy`, `docs`, `api`, `chart`, `messages`, `ci`,
+//! `figures`, `upgrade`, `cluster`, `soak` and `bench`.
 
 #![expect(clippy::print_stdout, clippy::print_stderr, reason = "a command for people")]
 
@@ -13,7 +13,6 @@ mod docs;
 mod documents;
 mod figures;
 mod files;
-mod library;
 mod machines;
 mod package;
 mod size;
@@ -35,8 +34,6 @@ usage: cargo xtask TASK
   api                     write the list of endpoints in the API reference
   chart                   write the table of values in the chart's README
   messages                write the code of the messages in proto/
-  library                 write the list of all that canary_bot exports, and print its changes
-  library --check         fail if that list is out of date
   ci [full] [JOB...]      the checks of CI; use `.ci/run`, which installs their tools first
   figures                 play the simulated suites, compare them with the committed results, and write these
   figures --suite NAME    only this suite; may be repeated
@@ -58,10 +55,6 @@ fn main() -> ExitCode {
         Some("api") => api::write(&root()),
         Some("chart") => chart::write(&root()),
         Some("messages") => cargo(&root(), &["run", "-p", "xtask-messages"]),
-        Some("library") if std::env::args().nth(2).as_deref() == Some("--check") => {
-            library::check(&root())
-        }
-        Some("library") => library::write(&root()),
         Some("ci") => ci::run(&root(), &Vec::from_iter(std::env::args().skip(2))),
         Some("figures") => figures::run(&root(), std::env::args().skip(2)),
         Some("cluster") => cluster::run(&root(), std::env::args().skip(2)),

@@ -2,7 +2,7 @@ name: Set up Rust
 description: Installs the pinned toolchain and restores the job's build cache.
 inputs:
   toolchain:
-    description: The Rust version. It's pinned because a new Clippy or rustdoc can fail code that hasn't changed.
+    description: The Rust version. It's pinned because a new Clippy can fail code that hasn't changed.
     default: 1.95.0
   cache:
     description: Whether to cache compiled dependencies.
