@@ -10,8 +10,7 @@ use crate::support::pki::Directory;
 use crate::support::tools::{Running, program, said};
 use crate::support::webhook::Webhook;
 use crate::support::{
-    Bot, beside_others, eventually, get_with, mesh_of, own_address, patience, plans_with, secs,
-    throughout,
+    Bot, beside_others, eventually, get_with, mesh_of, own_address, plans_with, secs, throughout,
 };
 
 const NOTIFIED_WITHIN: Duration = secs(90);
@@ -32,7 +31,7 @@ impl Alertmanager {
         let (directory, notified) = (Directory::new(), Webhook::start());
         let address = configure(&mut command, own_address(), &directory, &notified, GROUP_WAIT);
         let process = Running::start(&mut command);
-        eventually!(patience(secs(60)), || get_with(address, "/-/ready", "").is_ok());
+        eventually!(secs(60), || get_with(address, "/-/ready", "").is_ok());
         Some(Self { address, notified, _process: process, _directory: directory })
     }
 
@@ -68,7 +67,7 @@ impl Alertmanager {
     }
 
     fn first(&self, status: &str) -> Vec<String> {
-        eventually!(patience(NOTIFIED_WITHIN), || !self.notifications(status).is_empty());
+        eventually!(NOTIFIED_WITHIN, || !self.notifications(status).is_empty());
         self.notifications(status).remove(0)
     }
 }
@@ -102,7 +101,7 @@ fn each_dead_host_has_its_own_node_and_zone_until_its_end() {
     assert_eq!(alertmanager.first("firing"), ["bot-03/b", "bot-04/c"]);
     let _back = [3, 4].map(|number| bots[number].plan.start());
     let ends = || BTreeSet::from_iter(alertmanager.notifications("resolved").concat());
-    eventually!(patience(NOTIFIED_WITHIN * 2), || ends().len() == 2, "{:?}", ends());
+    eventually!(NOTIFIED_WITHIN * 2, || ends().len() == 2, "{:?}", ends());
 }
 
 #[test]

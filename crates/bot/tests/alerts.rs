@@ -115,12 +115,12 @@ fn each_receiver_gets_only_the_incidents_that_it_wants() {
     dead.kill();
     let has =
         |receiver: &Webhook, start| receiver.texts().iter().any(|text| text.starts_with(start));
-    eventually!(patience(MINUTE), || has(&all, "Critical") && has(&critical, "Critical"));
+    eventually!(MINUTE, || has(&all, "Critical") && has(&critical, "Critical"));
     // A join target that does not answer is a warning.
     dead.plan.add(&[&format!("--target={}", free_port_at(own_address()))]);
     let _back = dead.plan.start();
     let warned = || has(&all, "Warning") && has(&critical, "Resolved");
-    eventually!(patience(MINUTE * 2), warned, "{:?}", all.texts());
+    eventually!(MINUTE * 2, warned, "{:?}", all.texts());
     assert!(!has(&critical, "Warning"), "{:?}", critical.texts());
     // A wrong setting needs no wait.
     assert!(
@@ -190,14 +190,14 @@ fn with_several_receivers_a_bot_that_never_saw_an_incident_ends_its_alert_by_the
         let files = std::fs::read_dir(directory.path(&plan.name)).into_iter().flatten().flatten();
         files.filter(|file| file.file_name().to_string_lossy().starts_with("alerts-")).count() >= 2
     };
-    eventually!(patience(MINUTE), || all_have(1) && has_stored(&plans[0]), "{:?}", webhooks[0].got);
+    eventually!(MINUTE, || all_have(1) && has_stored(&plans[0]), "{:?}", webhooks[0].got);
     first.signal("TERM");
     assert!(first.ended(MINUTE).is_some());
 
     let bots = mesh_of(&plans);
-    eventually!(patience(MINUTE), || has_stored(&plans[1]));
+    eventually!(MINUTE, || has_stored(&plans[1]));
     bots[0].signal("TERM");
-    eventually!(patience(MINUTE * 3), || all_have(2), "{:?}", webhooks[0].got);
+    eventually!(MINUTE * 3, || all_have(2), "{:?}", webhooks[0].got);
 }
 
 #[test]
@@ -300,7 +300,7 @@ fn a_receiver_that_answers_after_the_turn_of_the_next_bot_gets_one_message() {
             .filter(|text| text.starts_with("Critical: The bot on bot-02"))
             .count()
     };
-    eventually!(patience(MINUTE), || count() > 0, "{}", bots[0].logged());
+    eventually!(MINUTE, || count() > 0, "{}", bots[0].logged());
     assert!(wait(secs(45), || count() > 1).is_none(), "{:?}", webhook.texts());
     let failed = |bot| counted(bot, "canary_alert_messages_total{result=\"failed\"}");
     assert_eq!(bots.iter().map(failed).sum::<f64>(), 0.0);
@@ -330,10 +330,10 @@ fn each_replica_and_each_receiver_gets_the_alert_while_dns_and_another_receiver_
     let more = vec![urls, format!("--check=tcp:{dead}")];
     let bot = Plan { more, ..Plan::at("host-1", lab.address(1)) }.start_by(lab.command(1));
     // The incident opens before the receivers' `wait` ends, so DNS is down when the alert is due.
-    eventually!(patience(MINUTE), || !bot.incidents().is_empty());
+    eventually!(MINUTE, || !bot.incidents().is_empty());
     name_server.fall_silent();
     let all_got = || [&chat, &first, &second].iter().all(|receiver| !receiver.texts().is_empty());
-    eventually!(patience(MINUTE), all_got, "{}", bot.logged());
+    eventually!(MINUTE, all_got, "{}", bot.logged());
     let message = chat.got.lock().unwrap()[0].clone();
     assert_eq!(message["text"], format!("**Critical: {dead} is down**"));
     let body = message["attachments"][0]["text"].as_str().unwrap();
@@ -412,7 +412,7 @@ fn both_sides_of_a_partition_report_it_with_one_id_and_say_where_the_majority_is
         };
         let is_shown =
             || bot.incidents().iter().any(has_advice) && bot.ask(&["status"]).1.contains(end);
-        eventually!(patience(MINUTE), is_shown, "{:#?}", bot.incidents());
+        eventually!(MINUTE, is_shown, "{:#?}", bot.incidents());
     }
 }
 
@@ -451,9 +451,9 @@ fn a_host_whose_cut_ends_while_it_connects_to_the_receiver_does_not_repeat_the_a
     lab.iptables(3, "-A INPUT -j DROP");
     let count = |start| webhook.texts().iter().filter(|text| text.starts_with(start)).count();
     // At this time, the alert is due for the host that is cut off, too.
-    eventually!(patience(MINUTE * 2), || count("Critical: host-3") > 0);
+    eventually!(MINUTE * 2, || count("Critical: host-3") > 0);
     lab.iptables(3, "-F INPUT");
-    eventually!(patience(MINUTE * 2), || count("Resolved: host-3") > 0);
+    eventually!(MINUTE * 2, || count("Resolved: host-3") > 0);
     assert_eq!(count("Critical: host-3"), 1, "{:#?}", webhook.texts());
 }
 
@@ -495,7 +495,7 @@ fn broken_promise(seed: u64) -> Option<String> {
     let (directory, notified) = (Directory::new(), Webhook::start());
     let server = configure(&mut alertmanager, lab.address(254), &directory, &notified, "1s");
     let _alertmanager = Running::start(&mut alertmanager);
-    eventually!(patience(MINUTE), || shown(server).is_some());
+    eventually!(MINUTE, || shown(server).is_some());
     let mut bots = in_zones(&lab, 3, |_| vec![format!("--alert-url=http://{server}#wait=0s")]);
     let mut expected = BTreeSet::new();
     let is_cut = seed.is_multiple_of(2);
@@ -567,13 +567,13 @@ fn a_silence_reaches_every_bot_marks_its_incident_and_survives_a_restart() {
     let is_planned = |incident: &Value| {
         incident["planned"].as_str().is_some_and(|mark| mark.starts_with("uplink (ann, until "))
     };
-    eventually!(patience(MINUTE), || bots[1].incidents().iter().any(is_planned));
+    eventually!(MINUTE, || bots[1].incidents().iter().any(is_planned));
     assert_eq!(counted(&bots[1], "canary_node_silenced{node=\"bot-02\"}"), 1.0);
     assert!(bots[1].ask(&["events"]).1.contains("the silence for bot-02 by ann lasts until"));
     bots.iter_mut().take(2).for_each(Bot::kill);
     let alone = plans[1].start();
     let listed = || silence(&alone, "list --plain").1;
-    eventually!(patience(MINUTE), || listed().contains("active\tbot-02"));
+    eventually!(MINUTE, || listed().contains("active\tbot-02"));
     assert!(listed().contains("scheduled"), "{}", listed());
     assert!(silence(&alone, &format!("end {}", set.trim().rsplit(' ').next().unwrap())).0);
     assert!(!listed().contains("active"), "{}", listed());

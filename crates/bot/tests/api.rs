@@ -8,7 +8,7 @@ use std::time::Duration;
 use crate::support::pki::Directory;
 use crate::support::{
     Bot, Plan, Sample, TOKEN, assert_contains, beside_others, bot_command, eventually, get,
-    get_json, get_with, mesh, mesh_of, plans, plans_with, secs, stderr, stdout, wait,
+    get_json, get_with, mesh, mesh_of, plans, plans_with, secs, stderr, stdout, wait_patiently,
 };
 
 #[test]
@@ -70,7 +70,7 @@ fn a_failed_pair_is_nan_and_counted() {
     victim.signal("STOP");
     let timeouts = || probes(&bots[0], victim.name(), "timeout");
     let mut counted = None;
-    let failed = wait(secs(3), || {
+    let failed = wait_patiently(secs(3), || {
         counted = timeouts().or(counted);
         bots[0].has_sample(bots[1].name(), victim.name(), false) && counted >= Some(1.0)
     });
@@ -301,7 +301,7 @@ fn slow_and_greedy_clients_are_limited_and_the_bot_recovers_from_them() {
         greedy.len() <= 128
     };
     // Sooner than the time limit for headers, which would close them too.
-    assert!(wait(secs(15), is_limited).is_some(), "{} are open", greedy.len());
+    eventually!(secs(15), is_limited, "{} are open", greedy.len());
     greedy.truncate(100);
     // It first renders thousands of pages for the greedy clients, which delays other clients.
     let successes = || probes(&bots[0], "bot-01", "success");
@@ -310,7 +310,7 @@ fn slow_and_greedy_clients_are_limited_and_the_bot_recovers_from_them() {
         before = successes();
         before.is_some() && bots[0].lists_count(2)
     };
-    assert!(wait(secs(30), has_recovered).is_some(), "the bot does not answer");
+    eventually!(secs(30), has_recovered, "the bot does not answer");
     let before = before.unwrap();
     eventually!(secs(10), || successes() >= Some(before + 2.0), "it goes on measuring");
     let long = format!("X-Long: {}\r\n", "a".repeat(100_000));

@@ -106,7 +106,7 @@ fn services_outside_the_mesh_are_measured_and_the_place_of_a_fault_is_named() {
     let expected: BTreeMap<_, _> =
         given[1..].iter().chain(&implied).map(|check| (check.clone(), "ok 3".to_owned())).collect();
     let all_work = || bots.iter().all(|bot| states(bot) == expected);
-    eventually!(patience(MINUTE), all_work, "{:#?}", states(&bots[0]));
+    eventually!(MINUTE, all_work, "{:#?}", states(&bots[0]));
     let (works, text) = bots[0].ask(&["status"]);
     assert!(works && text.contains("checks     9 ok\n"), "{text}");
     let (works, text) = bots[0].ask(&["checks"]);
@@ -152,7 +152,7 @@ fn services_outside_the_mesh_are_measured_and_the_place_of_a_fault_is_named() {
     only(&bots, &[format!("{server} have been failing from all 3 nodes")]);
     // Applications do not find a service without its name, so it does not count as working.
     let fails = || states(&bots[0]).get(&given[4]).is_some_and(|state| state.starts_with("failed"));
-    eventually!(patience(MINUTE * 2), fails, "{:#?}", states(&bots[0]));
+    eventually!(MINUTE * 2, fails, "{:#?}", states(&bots[0]));
     only(&bots, &[format!("{server} have been failing from all 3 nodes")]);
     lab.cut(4, true);
     // The name server has failed before the gateway, and still does.
@@ -182,20 +182,15 @@ fn each_next_hop_is_checked_also_for_ipv6_and_still_expected_after_a_restart() {
     let bot = start();
     let expected: BTreeMap<_, _> =
         expected.into_iter().map(|one| (one, "ok 1".to_owned())).collect();
-    eventually!(patience(MINUTE), || states(&bot) == expected, "{:#?}", states(&bot));
+    eventually!(MINUTE, || states(&bot) == expected, "{:#?}", states(&bot));
 
     let stored = || std::fs::read_to_string(&services).unwrap();
-    eventually!(patience(MINUTE), || stored().lines().count() == expected.len(), "{}", stored());
+    eventually!(MINUTE, || stored().lines().count() == expected.len(), "{}", stored());
     drop(bot);
     lab.cut(3, true);
     assert!(ip(&format!("-n {host} neigh flush all")));
     let bot = start();
-    eventually!(
-        patience(MINUTE),
-        || states(&bot).keys().eq(expected.keys()),
-        "{:#?}",
-        states(&bot)
-    );
+    eventually!(MINUTE, || states(&bot).keys().eq(expected.keys()), "{:#?}", states(&bot));
 }
 
 /// The hosts that have a recent result of a check.
@@ -244,7 +239,7 @@ fn three_bots_of_a_zone_measure_a_service_and_all_do_when_it_fails_for_another_z
             && hosts[3..] == ["host-5", "host-6"]
             && counts("not_measuring").is_some_and(|count| count == "1.0")
     };
-    eventually!(patience(MINUTE * 3), is_shared, "{:?}", measuring(&bots[6], &check));
+    eventually!(MINUTE * 3, is_shared, "{:?}", measuring(&bots[6], &check));
     // The services of `host` never worked, so they are left out.
     assert_eq!(states(&bots[0]).into_keys().collect::<Vec<_>>(), [check.as_str()]);
 
@@ -267,7 +262,7 @@ fn three_bots_of_a_zone_measure_a_service_and_all_do_when_it_fails_for_another_z
         (&["export", &check], "is one check of"),
     ] {
         eventually!(
-            patience(MINUTE),
+            MINUTE,
             || bots[6].ask(command).1.contains(words),
             "{}",
             bots[6].ask(command).1
@@ -320,7 +315,7 @@ fn devices_answer_ping_by_name_and_those_that_fail_together_are_one_incident() {
     let start = |number| lab.start_with(number, &["--check".to_owned(), checks.join(",")]);
     let bots: Vec<_> = (1..=3).map(start).collect();
     let is_forbidden = || bots[0].ask(&["checks"]).1.contains("the kernel doesn't allow ping");
-    eventually!(patience(MINUTE), is_forbidden, "{}", bots[0].ask(&["checks"]).1);
+    eventually!(MINUTE, is_forbidden, "{}", bots[0].ask(&["checks"]).1);
     only(&bots, &["No node has been able to check camera-101".to_owned()]);
 
     for host in &lab.hosts[..3] {
@@ -331,7 +326,7 @@ fn devices_answer_ping_by_name_and_those_that_fail_together_are_one_incident() {
         );
     }
     let all_work = || states(&bots[0]).values().filter(|state| *state == "ok 3").count() == 41;
-    eventually!(patience(MINUTE), all_work, "{:#?}", states(&bots[0]));
+    eventually!(MINUTE, all_work, "{:#?}", states(&bots[0]));
     assert!(bots[0].ask(&["checks"]).1.contains("camera-140"));
     only(&bots, &[]);
 
@@ -341,13 +336,13 @@ fn devices_answer_ping_by_name_and_those_that_fail_together_are_one_incident() {
     let rule = format!("INPUT -p icmp {path} {every_tenth} -j REJECT");
     assert!(inside(&lab.hosts[3], &format!("iptables -A {rule}")));
     let has_loss = || bots[0].series("canary_check_loss_ratio").iter().any(|(_, loss)| *loss > 0.0);
-    eventually!(patience(MINUTE), has_loss, "{}", bots[0].ask(&["checks"]).1);
+    eventually!(MINUTE, has_loss, "{}", bots[0].ask(&["checks"]).1);
     assert!(inside(&lab.hosts[3], &format!("iptables -D {rule}")));
 
     lab.cut(4, true);
     // The summary names three of the 41 checks.
     let has_all = |bot: &Bot| incidents(bot).iter().any(|one| one.contains(" and 38 more have "));
-    eventually!(patience(MINUTE * 3), || bots.iter().all(has_all), "{:#?}", incidents(&bots[0]));
+    eventually!(MINUTE * 3, || bots.iter().all(has_all), "{:#?}", incidents(&bots[0]));
     only(&bots, &["Checks of ".to_owned()]);
     lab.cut(4, false);
     for host in 1..=3 {
@@ -377,7 +372,7 @@ fn the_script_of_the_debian_package_lets_the_service_measure_by_ping() {
     plan.add(&["--check", &format!("ping:{}", lab.address(2))]);
     let bot = plan.start_by(command);
     let works = || states(&bot).values().any(|state| state == "ok 1");
-    eventually!(patience(MINUTE), works, "{}", bot.ask(&["checks"]).1);
+    eventually!(MINUTE, works, "{}", bot.ask(&["checks"]).1);
 }
 
 #[test]
@@ -393,7 +388,7 @@ fn a_device_answers_ping_if_any_address_of_its_name_does() {
     assert!(shell.status().unwrap().success());
     let bot = lab.start_with(1, &["--check=ping:nas.example.net".to_owned()]);
     let works = || states(&bot).values().any(|state| state == "ok 1");
-    eventually!(patience(MINUTE), works, "{}", bot.ask(&["checks"]).1);
+    eventually!(MINUTE, works, "{}", bot.ask(&["checks"]).1);
 }
 
 #[test]
@@ -410,7 +405,7 @@ fn a_slow_service_has_one_state_in_all_views_and_shows_its_phases() {
     );
     let check = || get_json(bot.api(), "/api/v2/checks").unwrap_or_default()["checks"][0].clone();
     let is_slow = || check()["impairment"] == "slow";
-    eventually!(patience(MINUTE * 3), is_slow, "{}", check());
+    eventually!(MINUTE * 3, is_slow, "{}", check());
     assert_eq!(check()["state"], "ok");
     assert_eq!(check()["results"][0]["address"], lab.address(254).to_string());
     for (command, words) in [
@@ -422,5 +417,5 @@ fn a_slow_service_has_one_state_in_all_views_and_shows_its_phases() {
         assert!(said.contains(words), "{said}");
     }
     let phases = || bot.series("canary_check_phase_seconds").len() == 3;
-    eventually!(patience(MINUTE), phases, "{}", check());
+    eventually!(MINUTE, phases, "{}", check());
 }

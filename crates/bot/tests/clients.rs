@@ -9,7 +9,7 @@ use crate::support::tools::{
 };
 use crate::support::{
     Bot, TOKEN, assert_contains, beside_others, eventually, free_port_at, get, get_with, mesh,
-    mesh_of, own_address, secs, stderr, stdout, wait,
+    mesh_of, own_address, secs, stderr, stdout, wait_patiently,
 };
 
 const PROTO: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../proto");
@@ -265,7 +265,7 @@ impl Prometheus {
     }
 
     fn answered(&self, expression: &str) -> String {
-        let answer = wait(secs(60), || self.query(expression).is_some())
+        let answer = wait_patiently(secs(60), || self.query(expression).is_some())
             .and_then(|_| self.query(expression));
         answer.unwrap_or_else(|| panic!("no answer to {expression}"))
     }

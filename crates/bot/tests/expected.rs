@@ -46,7 +46,7 @@ fn a_host_that_is_down_stays_an_incident_while_all_other_bots_are_restarted() {
     down.kill();
     let name = down.name().to_owned();
     let is_reported = |bots: &[Bot]| bots.iter().all(|bot| !blamed(bot, &name).is_empty());
-    eventually!(patience(REPORTED_WITHIN), || is_reported(&bots), "{}", bots[0].verdict());
+    eventually!(REPORTED_WITHIN, || is_reported(&bots), "{}", bots[0].verdict());
     let id = blamed(&bots[0], &name);
     for index in 0..bots.len() {
         let plan = bots[index].plan.clone();
@@ -64,7 +64,7 @@ fn a_host_that_is_down_stays_an_incident_while_all_other_bots_are_restarted() {
     }
     bots.push(down.plan.start());
     settle(&bots);
-    eventually!(patience(REPORTED_WITHIN), || all_is_well(&bots, 5), "{}", bots[0].verdict());
+    eventually!(REPORTED_WITHIN, || all_is_well(&bots, 5), "{}", bots[0].verdict());
 }
 
 #[test]
@@ -94,10 +94,10 @@ fn restarted_bots_learn_of_a_dead_host_from_a_single_bot() {
     let mut down = bots.pop().unwrap();
     down.kill();
     let is_reported = |bots: &[Bot]| bots.iter().all(|bot| !blamed(bot, down.name()).is_empty());
-    eventually!(patience(REPORTED_WITHIN), || is_reported(&bots), "{}", bots[0].verdict());
+    eventually!(REPORTED_WITHIN, || is_reported(&bots), "{}", bots[0].verdict());
     let plans: Vec<_> = bots.drain(1..).map(|bot| bot.plan.clone()).collect();
     bots.extend(plans.iter().map(Plan::start));
-    eventually!(patience(REPORTED_WITHIN), || is_reported(&bots), "{}", bots[1].verdict());
+    eventually!(REPORTED_WITHIN, || is_reported(&bots), "{}", bots[1].verdict());
 }
 
 #[test]
@@ -134,11 +134,11 @@ fn a_host_that_stays_down_after_a_power_failure_is_reported() {
             !blamed(bot, &down.name).is_empty() && verdict["nodes"]["known"] == 3
         })
     };
-    eventually!(patience(REPORTED_WITHIN), || is_reported(&bots), "{}", bots[0].verdict());
+    eventually!(REPORTED_WITHIN, || is_reported(&bots), "{}", bots[0].verdict());
     assert!(plans.iter().all(|plan| bots.iter().all(|bot| blamed(bot, &plan.name).is_empty())));
     bots.push(down.start());
     settle(&bots);
-    eventually!(patience(REPORTED_WITHIN), || all_is_well(&bots, 3), "{}", bots[0].verdict());
+    eventually!(REPORTED_WITHIN, || all_is_well(&bots, 3), "{}", bots[0].verdict());
 }
 
 #[test]
@@ -162,12 +162,12 @@ fn a_container_that_is_created_again_under_another_name_replaces_the_former_one(
     former.kill();
     let plan = Plan { name: "beef2222".to_owned(), ..former.plan.clone() };
     bots.push(plan.start());
-    eventually!(patience(REPORTED_WITHIN), || all_is_well(&bots, 4), "{}", bots[0].verdict());
+    eventually!(REPORTED_WITHIN, || all_is_well(&bots, 4), "{}", bots[0].verdict());
     let is_logged = |bot: &Bot| {
         event(bot, "node_removed", former.name())
             .is_some_and(|why| why.contains("replaced by beef2222"))
     };
-    eventually!(patience(REPORTED_WITHIN), || bots[..3].iter().all(is_logged));
+    eventually!(REPORTED_WITHIN, || bots[..3].iter().all(is_logged));
 }
 
 /// Runs `canary-bot doctor` on the host of a bot that does not run.
@@ -192,7 +192,7 @@ fn the_doctor_changes_nothing_that_the_mesh_knows_of_its_host() {
     assert!(stopped.ended(patience(REPORTED_WITHIN)).is_some());
     down.kill();
     let is_reported = || bots.iter().all(|bot| !blamed(bot, down.name()).is_empty());
-    eventually!(patience(REPORTED_WITHIN), is_reported, "{}", bots[0].verdict());
+    eventually!(REPORTED_WITHIN, is_reported, "{}", bots[0].verdict());
     let incidents = || bots.iter().map(|bot| blamed(bot, down.name())).collect::<Vec<_>>();
     let before = incidents();
     let newcomer = Plan { name: "newcomer".to_owned(), ..stopped.plan.clone() };
@@ -216,10 +216,10 @@ fn a_crash_is_reported_although_the_doctor_runs_at_once() {
     let said = doctor(&down.plan, &bots[0].plan.target());
     assert!(said.contains("inbound paths  1 of 1 working"), "{said}");
     let is_gone = || state(&bots[0], down.name()).is_some_and(|is| is == "dead" || is == "left");
-    eventually!(patience(REPORTED_WITHIN), is_gone, "{said}");
+    eventually!(REPORTED_WITHIN, is_gone, "{said}");
     assert_eq!(state(&bots[0], down.name()).as_deref(), Some("dead"), "{said}");
     let is_reported = || !blamed(&bots[0], down.name()).is_empty();
-    eventually!(patience(REPORTED_WITHIN), is_reported, "{}", bots[0].verdict());
+    eventually!(REPORTED_WITHIN, is_reported, "{}", bots[0].verdict());
 }
 
 #[test]
@@ -243,18 +243,18 @@ fn an_operator_removes_a_dead_host_and_every_bot_reports_who_did_it() {
     down.kill();
     let name = down.name().to_owned();
     let is_reported = || bots.iter().all(|bot| !blamed(bot, &name).is_empty());
-    eventually!(patience(REPORTED_WITHIN), is_reported, "{}", bots[0].verdict());
+    eventually!(REPORTED_WITHIN, is_reported, "{}", bots[0].verdict());
     let (code, said) = forget(&bots[0], &name, &api);
     assert!(code == Some(1) && said.contains("is read-only"), "{code:?} {said}");
     let (code, said) = forget(&bots[0], &name, &file);
     assert_eq!(code, Some(0), "{said}");
-    eventually!(patience(REPORTED_WITHIN), || all_is_well(&bots, 3), "{}", bots[1].verdict());
+    eventually!(REPORTED_WITHIN, || all_is_well(&bots, 3), "{}", bots[1].verdict());
     let is_logged = |bot: &Bot| {
         event(bot, "node_removed", &name).is_some_and(|why| why.starts_with("removed by ops"))
     };
-    eventually!(patience(REPORTED_WITHIN), || bots.iter().all(is_logged));
+    eventually!(REPORTED_WITHIN, || bots.iter().all(is_logged));
     bots.push(down.plan.start());
-    eventually!(patience(REPORTED_WITHIN), || all_know_all(&bots), "it runs again, and is back");
+    eventually!(REPORTED_WITHIN, || all_know_all(&bots), "it runs again, and is back");
 }
 
 #[test]
@@ -272,7 +272,7 @@ fn a_name_that_decides_who_belongs_to_the_mesh_is_followed() {
     let words = format!("peers.example lists {}:8081, but no bot", lab.address(4));
     let says =
         |bot: &Bot| bot.verdict()["verdict"].as_str().is_some_and(|said| said.contains(&words));
-    let followed = patience(secs(150));
+    let followed = secs(150);
     eventually!(followed, || bots.iter().all(says), "{}", bots[0].verdict());
     bots.push(lab.start_with(4, &flags));
     eventually!(followed, || all_is_well(&bots, 4), "{}", bots[0].verdict());

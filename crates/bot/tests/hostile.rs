@@ -11,7 +11,7 @@ use crate::support::puppet::{
 };
 use crate::support::{
     Bot, Plan, all_know_all, beside_others, counted, eventually, full_matrix, get, get_json,
-    keep_measuring, mesh, own_address, secs, wait,
+    keep_measuring, mesh, own_address, secs, wait_patiently,
 };
 
 /// The maximum memory in kB of a bot in a small mesh during these tests.
@@ -24,7 +24,7 @@ fn unharmed(bots: &mut [Bot]) {
         assert!(bot.running(), "{} died", bot.name());
     }
     // The bots may also have accepted the test clients. Only the real bots must all be present.
-    let whole = wait(secs(30), || {
+    let whole = wait_patiently(secs(30), || {
         bots.iter().all(|bot| {
             let pairs = bot.measured_pairs();
             let own = |name: &str| bots.iter().any(|other| other.name() == name);
@@ -341,7 +341,7 @@ fn details_of_a_pair_come_from_its_source_and_only_members_get_them() {
     let mut bots = mesh(3);
     let pair =
         |bots: &[Bot]| get_json(bots[0].api(), "/api/v2/pairs/bot-01/bot-02").unwrap_or_default();
-    let arrived = wait(secs(10), || {
+    let arrived = wait_patiently(secs(10), || {
         pair(&bots)["detail"]["phases"]["connect_seconds"].as_f64().is_some_and(|time| time > 0.0)
     });
     assert!(arrived.is_some(), "{}", pair(&bots));
@@ -370,7 +370,7 @@ fn details_of_a_pair_come_from_its_source_and_only_members_get_them() {
     );
 
     bots[1].kill();
-    let silent = wait(secs(10), || {
+    let silent = wait_patiently(secs(10), || {
         pair(&bots)["detail_problem"]
             .as_str()
             .is_some_and(|why| why.starts_with("could not query bot-01: "))

@@ -8,7 +8,7 @@ use std::process::Stdio;
 use crate::support::pki::Directory;
 use crate::support::{
     Plan, TOKEN, assert_contains, beside_others, bot_command, counted, eventually, keep_measuring,
-    mesh, patience, plans, plans_with, secs, settle, suspects, wait,
+    mesh, plans, plans_with, secs, settle, suspects, wait,
 };
 
 /// Starts two bots with the given stderr. A third bot joins and dies. The two bots must continue to
@@ -154,7 +154,7 @@ fn a_generated_token_that_cannot_be_printed_ends_the_start_with_an_error() {
 fn the_level_is_raised_and_restored_while_the_bot_runs() {
     let _turn = beside_others();
     let mut bots = mesh(3);
-    let soon = patience(secs(10));
+    let soon = secs(10);
     let (mut first, mut second) = (bots.pop().unwrap(), bots.pop().unwrap());
     let bot = bots.pop().unwrap();
     // At level debug, each step of the failure detection of a crashed node has its own line.

@@ -9,7 +9,7 @@ use crate::support::old_bot::OldBot;
 use crate::support::{
     Bot, Plan, alone, assert_contains, base64, beside_others, bot_command, eventually,
     free_port_at, free_ports, get, get_with, mesh_of, own_address, plans, plans_at, plans_with,
-    secs, settle, tls_client, tls_server, tls_stream, trust, unix_now, wait,
+    secs, settle, tls_client, tls_server, tls_stream, trust, unix_now, wait, wait_patiently,
 };
 
 #[test]
@@ -274,7 +274,8 @@ fn the_commands_of_the_guide_run() {
                 .all(|from| answer.body.contains(&format!(r#""from":"{from}""#)))
         })
     };
-    let whole = wait(secs(20), || serves(ports[1], &tokens[0]) && serves(ports[3], &tokens[1]));
+    let whole =
+        wait_patiently(secs(20), || serves(ports[1], &tokens[0]) && serves(ports[3], &tokens[1]));
     for bot in &mut bots {
         let _ = bot.kill();
         let _ = bot.wait();

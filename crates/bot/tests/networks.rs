@@ -15,8 +15,7 @@ use crate::support::pki::Directory;
 use crate::support::tools::{node_with, program, said};
 use crate::support::webhook::Webhook;
 use crate::support::{
-    Bot, TOKEN, assert_contains, beside_others, eventually, get_json, patience, secs,
-    without_settings,
+    Bot, TOKEN, assert_contains, beside_others, eventually, get_json, secs, without_settings,
 };
 
 const LIMIT: Duration = secs(90);
@@ -49,7 +48,7 @@ fn wait_for_incidents(bots: &[Bot], wanted: &[&str]) {
             && wanted.iter().all(|summary| open.iter().any(|one| one.starts_with(summary)))
     };
     eventually!(
-        patience(LIMIT),
+        LIMIT,
         || bots.iter().all(has_all),
         "{:?}",
         Vec::from_iter(bots.iter().map(summaries))
@@ -63,7 +62,7 @@ fn wait_for_green(bots: &[Bot], network: &str, nodes: usize) {
         own.is_some_and(|own| own["pairs"]["ok"] == nodes * (nodes - 1))
             && bot.verdict()["green"] == true
     };
-    eventually!(patience(LIMIT), || bots.iter().all(is_green), "{}", bots[0].verdict());
+    eventually!(LIMIT, || bots.iter().all(is_green), "{}", bots[0].verdict());
 }
 
 #[test]
@@ -143,7 +142,7 @@ fn a_lost_address_is_a_fault_of_its_network_even_after_a_restart() {
     wait_for_incident(&bots[..3], summary);
     set_address(&lab, 3, "add", "198.19.5.");
     wait_for_green(&bots[..3], "storage", 3);
-    eventually!(patience(LIMIT), || bots[3].verdict()["green"] == true, "{}", bots[3].verdict());
+    eventually!(LIMIT, || bots[3].verdict()["green"] == true, "{}", bots[3].verdict());
 }
 
 #[test]
@@ -222,7 +221,7 @@ fn with_rules_each_part_of_a_network_that_dies_is_one_incident_that_outlasts_a_r
     let start = |number| start(&lab, number, &["--network", STORAGE, "--reach", rules]);
     let mut bots: Vec<_> = (1..=6).map(start).collect();
     let all_green = |bots: &[Bot]| bots.iter().all(|bot| bot.verdict()["green"] == true);
-    eventually!(patience(LIMIT), || all_green(&bots), "{}", bots[1].verdict());
+    eventually!(LIMIT, || all_green(&bots), "{}", bots[1].verdict());
 
     set_address(&lab, 2, "del", "198.19.5.");
     let of_hub = "host-2 is unreachable on the storage network (since ";
@@ -255,7 +254,7 @@ fn callers_that_have_never_reached_their_hub_on_a_network_report_that_themselves
     }
     let flags = ["--network", STORAGE, "--reach", "*->host-1"];
     let bots: Vec<_> = (1..=4).map(|number| start(&lab, number, &flags)).collect();
-    eventually!(patience(LIMIT * 2), || !bots[0].incidents().is_empty(), "{}", bots[0].verdict());
+    eventually!(LIMIT * 2, || !bots[0].incidents().is_empty(), "{}", bots[0].verdict());
     wait_for_incident(&bots, "host-3 and host-4 can't reach any other node on the storage network");
     assert_eq!(bots[2].incidents()[0]["id"], bots[3].incidents()[0]["id"]);
 }
@@ -283,16 +282,11 @@ fn a_host_that_dies_on_all_networks_is_one_incident_and_one_alert() {
     // A fault of only the further network takes longer, so the first one would show by then.
     assert!(inside(&lab.hosts[1], "ip -6 route add prohibit fd00:5::1/128"));
     let of_ipv6 = |open: &Value| open["network"] == "ipv6";
-    eventually!(
-        patience(LIMIT),
-        || bots[0].incidents().iter().any(of_ipv6),
-        "{}",
-        bots[0].verdict()
-    );
+    eventually!(LIMIT, || bots[0].incidents().iter().any(of_ipv6), "{}", bots[0].verdict());
     assert_eq!(bots[0].incidents().len(), 2, "{:?}", summaries(&bots[0]));
     let about_host = |text: &&String| text.contains("host-3");
     eventually!(
-        patience(LIMIT),
+        LIMIT,
         || webhook.texts().iter().any(|text| text.contains("ipv6 network")),
         "no alert"
     );
@@ -332,7 +326,7 @@ fn addresses_that_all_hosts_share_or_that_are_for_containers_are_not_measured() 
     let expected = ["198.19.5.1".into(), "198.19.5.2".into(), Value::Null, Value::Null];
     let verdict_of_third = || get_json(bots[2].api(), "/api/v2/verdict").unwrap_or_default();
     eventually!(
-        patience(LIMIT),
+        LIMIT,
         || verdict_of_third()["networks"][0]["summary"].to_string().contains("no address"),
         "{}",
         verdict_of_third()
@@ -387,5 +381,5 @@ fn a_network_or_check_that_measures_nothing_fails_the_acceptance_test() {
     let test = || bots[0].ask(&["status", "--nodes", "2"]);
     let has_reasons =
         || matches!(test(), (false, text) if reasons.iter().all(|reason| text.contains(reason)));
-    eventually!(patience(LIMIT), has_reasons, "{}", test().1);
+    eventually!(LIMIT, has_reasons, "{}", test().1);
 }

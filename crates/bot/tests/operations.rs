@@ -41,8 +41,8 @@ fn plan_with_early_clock(directory: &Directory, seconds: i64) -> Plan {
 fn a_bot_waits_until_its_certificate_is_valid() {
     let directory = Directory::new();
     let bot = plan_with_early_clock(&directory, 8).start();
-    bot.wait_for_log(patience(LIMIT), "waiting to start");
-    bot.wait_for_log(patience(LIMIT), "started");
+    bot.wait_for_log(LIMIT, "waiting to start");
+    bot.wait_for_log(LIMIT, "started");
 }
 
 #[test]
@@ -50,7 +50,7 @@ fn a_waiting_bot_stops_on_request_and_does_not_wait_beside_a_real_mistake() {
     let directory = Directory::new();
     let plan = plan_with_early_clock(&directory, 3600);
     let mut bot = plan.start();
-    bot.wait_for_log(patience(LIMIT), "waiting to start");
+    bot.wait_for_log(LIMIT, "waiting to start");
     stop(&mut bot);
     for words in [&["config", "check"][..], &["run", "--dry-run"], &["run", "--label", "no-value"]]
     {
@@ -68,7 +68,7 @@ fn the_original_host_waits_for_its_name_and_a_clone_does_not() {
     let mut bots = mesh_of(&plans);
     let mut original = bots.pop().unwrap();
     let held = Path::new(&directory.path(original.name())).join("name");
-    eventually!(patience(LIMIT), || held.exists());
+    eventually!(LIMIT, || held.exists());
     let copy = Path::new(&directory.path(&clone.name)).join("name");
     std::fs::create_dir(copy.parent().unwrap()).unwrap();
     std::fs::copy(held, copy).unwrap();
@@ -79,11 +79,11 @@ fn the_original_host_waits_for_its_name_and_a_clone_does_not() {
     bots.push(clone.start());
     settle(&bots);
     let original = original.plan.start();
-    original.wait_for_log(patience(LIMIT), "waiting for this host's name");
+    original.wait_for_log(LIMIT, "waiting for this host's name");
     stop(&mut bots.pop().unwrap());
     bots.push(original);
     let is_whole = || bots.iter().all(|bot| bot.lists_count(3));
-    eventually!(patience(LIMIT), is_whole, "{}", bots[3].logged());
+    eventually!(LIMIT, is_whole, "{}", bots[3].logged());
 }
 
 #[test]
@@ -94,7 +94,7 @@ fn a_dead_host_stays_dead_when_all_others_get_new_names_and_addresses() {
     let mut bots = mesh_of(&plans);
     let mut dead = bots.remove(2);
     dead.kill();
-    eventually!(patience(LIMIT), || bots.iter().all(|bot| !bot.incidents().is_empty()));
+    eventually!(LIMIT, || bots.iter().all(|bot| !bot.incidents().is_empty()));
     bots.iter_mut().for_each(stop);
     for (bot, name) in bots.iter_mut().zip(["owl", "duck", "swan"]) {
         // The first two are the join targets, so only the last one can move.
@@ -106,7 +106,7 @@ fn a_dead_host_stays_dead_when_all_others_get_new_names_and_addresses() {
             && bot.verdict()["nodes"]["known"] == 4
     };
     let are_right = || bots.iter().all(blames_only_the_dead);
-    eventually!(patience(LIMIT), are_right, "{}", bots[0].verdict());
+    eventually!(LIMIT, are_right, "{}", bots[0].verdict());
     throughout(secs(10), || assert!(are_right(), "{}", bots[0].verdict()));
 }
 
@@ -122,12 +122,12 @@ fn a_rolling_restart_without_files_keeps_the_start_of_an_incident() {
         let critical = incidents.iter().find(|incident| incident["severity"] == "critical")?;
         humantime::parse_rfc3339(critical["since"].as_str()?).ok()
     };
-    eventually!(patience(LIMIT), || bots.iter().all(|bot| since(bot).is_some()));
+    eventually!(LIMIT, || bots.iter().all(|bot| since(bot).is_some()));
     let latest = bots.iter().filter_map(since).max().unwrap();
     for bot in &mut bots {
         stop(bot);
         *bot = bot.plan.start();
-        eventually!(patience(LIMIT), || since(bot).is_some());
+        eventually!(LIMIT, || since(bot).is_some());
     }
     let starts = Vec::from_iter(bots.iter().filter_map(since));
     assert!(starts.iter().all(|start| *start <= latest), "{starts:?} after {latest:?}");
@@ -151,11 +151,11 @@ fn with_shared_tls_the_dashboard_takes_a_server_certificate_for_any_name() {
     let mut run = bot_command();
     run.envs(variables.clone()).stderr(std::process::Stdio::piped());
     let bot = plan.start_bare(run);
-    bot.wait_for_log(patience(LIMIT), "started");
+    bot.wait_for_log(LIMIT, "started");
     // A command on the host must still get through when a renewal has gone wrong.
     directory.write("fullchain.pem", "half a file");
     let status = || said(bot_command().arg("status").envs(variables.clone())).1;
-    eventually!(patience(LIMIT), || status().contains("wouldn't start"), "{}", status());
+    eventually!(LIMIT, || status().contains("wouldn't start"), "{}", status());
 }
 
 #[test]
@@ -163,13 +163,13 @@ fn a_renewal_that_would_stop_the_next_start_shows_in_status_until_it_is_correcte
     let (directory, authority) = (Directory::new(), Authority::new("the authority"));
     let plan = mutual(&directory, &authority, 1).remove(0);
     let bot = plan.start();
-    bot.wait_for_log(patience(LIMIT), "started");
+    bot.wait_for_log(LIMIT, "started");
     for client in [false, true] {
         let own =
             authority.issue(&plan.name, &[&plan.address.to_string()], Kind { client, ..GOOD });
         flags(&directory, &plan.name, &authority.pem(), &own);
         let problems = || bot.verdict()["setup_problems"].to_string();
-        eventually!(patience(LIMIT), || problems().contains("would_not_start") != client);
+        eventually!(LIMIT, || problems().contains("would_not_start") != client);
     }
 }
 
@@ -189,7 +189,7 @@ fn lines_have_a_priority_only_if_they_go_to_the_journal() {
         run.stderr(std::fs::File::options().append(true).open(&path).unwrap());
         let _bot = plan.start_bare(run);
         let log = || std::fs::read_to_string(&path).unwrap();
-        eventually!(patience(LIMIT), || log().contains("the mesh port is open"));
+        eventually!(LIMIT, || log().contains("the mesh port is open"));
         for (words, priority) in [(" started ", "<6>"), ("the mesh port is open", "<4>")] {
             let has_it =
                 log().lines().any(|line| line.contains(words) && line.starts_with(priority));

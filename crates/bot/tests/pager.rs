@@ -13,7 +13,7 @@ use crate::support::tools::said;
 use crate::support::webhook::Webhook;
 use crate::support::{
     Bot, TOKEN, assert_contains, beside_others, bot_command, eventually, free_port_at, mesh_of,
-    own_address, patience, plans_with, secs, settle, throughout,
+    own_address, plans_with, secs, settle, throughout,
 };
 
 /// With a `wait` of 10 s, this leaves room for the turns of two bots.
@@ -84,7 +84,7 @@ impl Company {
         let before = self.pages().len();
         fault(self);
         let is_paged = || self.pages()[before..].iter().any(|page| page.contains(words));
-        eventually!(patience(PAGED_WITHIN), is_paged, "{words}: {:#?}", self.pager.texts());
+        eventually!(PAGED_WITHIN, is_paged, "{words}: {:#?}", self.pager.texts());
     }
 }
 
@@ -126,11 +126,11 @@ fn a_device_pages_if_it_fails_for_the_only_host_that_may_ping() {
     let bots = [1, 2].map(|number| lab.start_with(number, &flags));
     settle(&bots);
     let works = || bots[1].ask(&["checks", "--plain"]).1.contains("\tok\t");
-    eventually!(patience(PAGED_WITHIN), works, "{}", bots[1].ask(&["checks"]).1);
+    eventually!(PAGED_WITHIN, works, "{}", bots[1].ask(&["checks"]).1);
 
     lab.cut(3, true);
     let is_paged = || pager.texts().iter().any(|text| text.contains("printer"));
-    eventually!(patience(PAGED_WITHIN), is_paged, "{}", bots[0].ask(&["status"]).1);
+    eventually!(PAGED_WITHIN, is_paged, "{}", bots[0].ask(&["status"]).1);
 }
 
 #[test]
@@ -147,10 +147,10 @@ fn every_bot_says_who_was_notified_and_exports_the_alert_of_a_cut() {
         let listed = || bot.ask(&["alert", "list", "--plain"]).1;
         let line = format!("\t{id}\tcritical\tbot-00\t");
         let is_open = || listed().lines().any(|one| one.starts_with("open") && one.contains(&line));
-        eventually!(patience(PAGED_WITHIN), is_open, "{}", listed());
+        eventually!(PAGED_WITHIN, is_open, "{}", listed());
         let event =
             format!("bot-00: opened the critical alert {id} at http://{}:", company.pager.address);
-        eventually!(patience(PAGED_WITHIN), || bot.ask(&["events", "--plain"]).1.contains(&event));
+        eventually!(PAGED_WITHIN, || bot.ask(&["events", "--plain"]).1.contains(&event));
         assert!(!listed().contains("/hook"), "{}", listed());
         let (_, file) = bot.ask(&["export", &id]);
         assert_contains(&file, &["<h1>", "bot-0"]);
@@ -185,7 +185,7 @@ fn a_host_that_dies_after_a_warning_triggers_a_new_key_at_pagerduty() {
         };
         Some(got.iter().find(is_of_loss)?["dedup_key"].as_str()?.to_owned())
     };
-    eventually!(patience(secs(240)), || warning().is_some(), "{:?}", pager.got);
+    eventually!(secs(240), || warning().is_some(), "{:?}", pager.got);
     let old = warning().unwrap();
     let events = || {
         let mut events = Vec::new();
@@ -199,9 +199,9 @@ fn a_host_that_dies_after_a_warning_triggers_a_new_key_at_pagerduty() {
         events
     };
     assert!(inside(&lab.hosts[3], "iptables -w -I INPUT -j DROP"));
-    eventually!(patience(secs(120)), || events().len() >= 3, "{:?}", pager.got);
+    eventually!(secs(120), || events().len() >= 3, "{:?}", pager.got);
     assert!(inside(&lab.hosts[3], "iptables -w -F INPUT"));
-    eventually!(patience(secs(400)), || events().len() >= 5, "{:?}", events());
+    eventually!(secs(400), || events().len() >= 5, "{:?}", events());
     assert_eq!(
         events(),
         ["trigger old", "trigger new", "resolve old", "resolve new", "resolve old"]
@@ -218,10 +218,10 @@ fn the_record_is_written_once_the_disk_works_again_and_its_damage_is_logged() {
     let url = format!("--alert-url=http://{}/hook#wait=0s&severity=critical", pager.address);
     let check = format!("--check=tcp:{}", database.address);
     let mut bot = mesh_of(&plans_with(1, &[&url, &check, "--data-dir", &data])).remove(0);
-    eventually!(patience(PAGED_WITHIN), || std::fs::rename(&data, &away).is_ok());
+    eventually!(PAGED_WITHIN, || std::fs::rename(&data, &away).is_ok());
     std::fs::write(&data, "no directory").unwrap();
     database.kill();
-    bot.wait_for_log(patience(PAGED_WITHIN), "alerts-ledger-");
+    bot.wait_for_log(PAGED_WITHIN, "alerts-ledger-");
 
     std::fs::remove_file(&data).unwrap();
     std::fs::create_dir_all(&data).unwrap();
@@ -231,16 +231,16 @@ fn the_record_is_written_once_the_disk_works_again_and_its_damage_is_logged() {
             path.extension().is_none() && path.to_string_lossy().contains("alerts-ledger-")
         })
     };
-    eventually!(patience(PAGED_WITHIN), || ledger().is_some(), "{}", bot.logged());
+    eventually!(PAGED_WITHIN, || ledger().is_some(), "{}", bot.logged());
     bot.kill();
     database.repair();
     bot = bot.plan.start();
     let has_ended = || pager.texts().iter().any(|text| text.starts_with("Resolved"));
-    eventually!(patience(PAGED_WITHIN * 2), has_ended, "{}", bot.logged());
+    eventually!(PAGED_WITHIN * 2, has_ended, "{}", bot.logged());
     assert!(!bot.logged().contains("data directory is corrupt"), "{}", bot.logged());
 
     bot.kill();
     let text = std::fs::read_to_string(ledger().unwrap()).unwrap();
     std::fs::write(ledger().unwrap(), &text[..32]).unwrap();
-    bot.plan.start().wait_for_log(patience(PAGED_WITHIN), "data directory is corrupt");
+    bot.plan.start().wait_for_log(PAGED_WITHIN, "data directory is corrupt");
 }

@@ -61,9 +61,9 @@ fn a_bot_that_did_not_run_gets_the_marks_of_that_time() {
     let away = bots.pop().unwrap().plan.clone();
     mark(&bots[0], "deploy 119");
     let is_everywhere = |bots: &[Bot]| bots.iter().all(|bot| has_mark(bot, "deploy 119"));
-    eventually!(patience(secs(20)), || is_everywhere(&bots));
+    eventually!(secs(20), || is_everywhere(&bots));
     bots.push(away.start());
-    eventually!(patience(secs(40)), || is_everywhere(&bots));
+    eventually!(secs(40), || is_everywhere(&bots));
 }
 
 #[test]
@@ -76,7 +76,7 @@ fn a_bot_that_started_while_it_was_cut_off_gets_the_marks_later() {
     cut_off.signal("STOP");
     let neighbour = plans[0].start();
     let answers = || get_json(neighbour.api(), "/api/v2/verdict").is_some();
-    eventually!(patience(secs(20)), answers);
+    eventually!(secs(20), answers);
     mark(&neighbour, "deploy 122");
     let bot = plans[1].start();
     let has = |text: &str| wait(patience(secs(60)), || has_mark(&bot, text));
@@ -103,9 +103,7 @@ fn a_rolling_restart_without_files_keeps_the_history() {
         bots[next].signal("TERM");
         bots[next].ended(patience(secs(10))).unwrap();
         bots[next] = plans[next].start();
-        eventually!(patience(secs(20)), || bots[next]
-            .logged()
-            .contains("fetched missing history records"));
+        eventually!(secs(20), || bots[next].logged().contains("fetched missing history records"));
     }
     let found = states(&history(&bots[0], &plans[0].name, &plans[1].name));
     assert_eq!(time_of(&found[0].0), SystemTime::UNIX_EPOCH + secs(u64::from(minute.0) * 60));
@@ -170,7 +168,7 @@ fn after_a_partition_both_sides_of_every_second_are_in_the_record() {
     let events = get_json(bots[0].api(), "/api/v2/events?from=-1h&topics=pair").unwrap();
     assert!(events.to_string().contains("path_failed"), "{events:#}");
     let is_marked = || bots.iter().all(|bot| has_mark(bot, "deploy 120"));
-    eventually!(patience(secs(40)), is_marked);
+    eventually!(secs(40), is_marked);
 }
 
 #[test]
@@ -189,11 +187,11 @@ fn a_partition_can_be_exported_while_it_lasts() {
         }
     }
     let open = || get_json(bots[0].api(), "/api/v2/incidents").unwrap()["incidents"][0].clone();
-    eventually!(patience(secs(60)), || open()["pairs"]["explained"] == 8, "{}", open());
+    eventually!(secs(60), || open()["pairs"]["explained"] == 8, "{}", open());
     let id = open()["id"].as_str().unwrap().to_owned();
     // The command gives up after 10 s.
     let export = || bots[0].ask(&["export", &id]).1;
-    eventually!(patience(secs(30)), || export().contains("<h3>Failed probes</h3>"), "{}", export());
+    eventually!(secs(30), || export().contains("<h3>Failed probes</h3>"), "{}", export());
 }
 
 #[test]
@@ -216,7 +214,7 @@ fn a_new_bot_finds_the_past_of_a_node_that_is_gone() {
     bots[1].ended(patience(secs(10))).unwrap();
     let new = plans[2].start();
     let has_pair = || recorded(&new).iter().any(|(minute, _)| *minute == at);
-    eventually!(patience(secs(30)), has_pair);
+    eventually!(secs(30), has_pair);
     let matrix = get_json(new.api(), &format!("/api/v2/matrix?at={at}")).unwrap();
     let row = matrix["rows"].as_array().unwrap().iter().find(|row| row["source"] == *gone);
     assert!(row.unwrap()["states"].as_array().unwrap().contains(&"ok".into()), "{matrix:#}");
@@ -234,7 +232,7 @@ fn a_killed_bot_loses_at_most_a_minute_and_every_bot_gets_the_marks() {
     let mut bots = mesh_of(&plans);
     mark(&bots[0], "deploy 118");
     let has_mark = |bot: &Bot| has_mark(bot, "deploy 118");
-    eventually!(patience(secs(20)), || bots.iter().all(has_mark));
+    eventually!(secs(20), || bots.iter().all(has_mark));
 
     let (two, one) = (plans[2].name.clone(), plans[1].name.clone());
     let minutes = |bot: &Bot| states(&history(bot, &two, &one)).len();
@@ -247,7 +245,7 @@ fn a_killed_bot_loses_at_most_a_minute_and_every_bot_gets_the_marks() {
     bots[0].ended(secs(10)).unwrap();
     assert!(files(Path::new(&folder(&plans[2]))) > 0);
     let bot = plans[2].start();
-    eventually!(patience(secs(30)), || !states(&history(&bot, &two, &one)).is_empty());
+    eventually!(secs(30), || !states(&history(&bot, &two, &one)).is_empty());
     let after = states(&history(&bot, &two, &one));
     let lost = before.iter().filter(|minute| !after.contains(minute)).count();
     assert!(lost <= 1, "{before:?} {after:?}");
@@ -336,7 +334,7 @@ fn a_directory_that_cannot_be_used_is_reported_at_the_start() {
         bots[0].verdict()["history_problem"].is_string()
             && bots[0].logged().contains("cannot write history to disk")
     };
-    eventually!(patience(secs(10)), is_reported);
+    eventually!(secs(10), is_reported);
     // The first records are written after a minute.
     assert!(begun.elapsed() < secs(60));
 }

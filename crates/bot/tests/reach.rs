@@ -8,8 +8,8 @@ use serde_json::{Value, json};
 
 use crate::support::pki::Directory;
 use crate::support::{
-    Plan, TOKEN, assert_contains, assert_exit, bot_command, free_port_at, plans, secs, stderr,
-    stdout, wait,
+    Plan, TOKEN, assert_contains, assert_exit, bot_command, eventually, free_port_at, plans, secs,
+    stderr, stdout,
 };
 
 const TO_HUB: &str = "role=spoke->role=hub";
@@ -154,7 +154,7 @@ fn the_acceptance_test_waits_for_the_mesh_and_reach_explains_its_rules() {
     bots[0].kill();
     let spoke = &plans[1];
     let fails = || ask(spoke, "status --nodes 1").status.code() == Some(6);
-    assert!(wait(secs(60), fails).is_some());
+    eventually!(secs(60), fails);
     assert_prints(&ask(spoke, "status --nodes 3"), 6, &["The acceptance test failed."]);
 }
 
@@ -169,7 +169,7 @@ fn a_forbidden_connection_and_a_rule_without_nodes_fail_the_acceptance_test() {
     let _bots: Vec<_> = plans.iter().map(Plan::start).collect();
     let broken = format!("missing    never rule '{never}': 1 broken");
     let is_broken = || stdout(&ask(&plans[0], "status --nodes 2")).contains(&broken);
-    assert!(wait(secs(60), is_broken).is_some());
+    eventually!(secs(60), is_broken);
     assert_prints(&ask(&plans[0], "status --wait 1s"), 6, &[&broken, "missing    rules: "]);
     let status = stdout(&ask(&plans[0], "status"));
     assert_contains(&status, &["rules      1 violated, 2 with no path to test"]);

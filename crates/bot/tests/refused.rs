@@ -95,7 +95,7 @@ fn a_host_with_another_token_for_shared_tls_is_reported_with_that_reason() {
             .iter()
             .all(|part| text.contains(part))
     };
-    assert!(wait(REPORTED_WITHIN, is_reported).is_some(), "{:#?}", member.incidents());
+    eventually!(REPORTED_WITHIN, is_reported, "{:#?}", member.incidents());
 }
 
 /// Writes the certificate of a host, trusts its API, and returns its flags.

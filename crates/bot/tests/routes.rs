@@ -81,7 +81,7 @@ fn trace_faults(is_ipv6: bool) {
         let route = route(&bots[0]);
         routers(&route["there"]["now"]) == whole && route["back"]["now"]["end"] == "reached"
     };
-    eventually!(patience(secs(30)), is_whole, "{:#}", route(&bots[0]));
+    eventually!(secs(30), is_whole, "{:#}", route(&bots[0]));
     for Fault { name, rule, rule_ipv6, end, named } in FAULTS {
         let rule = if is_ipv6 { rule_ipv6 } else { rule };
         lab.rule("r2", true, rule);
@@ -107,7 +107,7 @@ fn trace_faults(is_ipv6: bool) {
             assert_eq!(routers(&route_now["there"]["before"]), whole, "{name}");
         }
         lab.rule("r2", false, rule);
-        eventually!(patience(secs(60)), is_whole, "{name} is over: {:#}", route(&bots[0]));
+        eventually!(secs(60), is_whole, "{name} is over: {:#}", route(&bots[0]));
     }
 }
 
@@ -145,11 +145,11 @@ fn routers_that_share_an_address_are_a_loop_only_if_packets_expire() {
     );
     lab.run("r1", &rules);
     let trace = || route(&bots[0])["there"]["now"].clone();
-    eventually!(patience(secs(30)), || routers(&trace()) == [&*shared; 3], "{}", trace());
+    eventually!(secs(30), || routers(&trace()) == [&*shared; 3], "{}", trace());
     assert_eq!(trace()["end"], "reached");
     let (owl, back) = (lab.address("owl"), lab.towards("r1", "r2"));
     lab.run("r2", &format!("ip route replace {owl}/32 via {back}"));
-    eventually!(patience(secs(60)), || trace()["end"] == "loop", "{}", trace());
+    eventually!(secs(60), || trace()["end"] == "loop", "{}", trace());
 }
 
 #[test]

@@ -8,7 +8,7 @@ use crate::support::pki::Directory;
 use crate::support::webhook::Webhook;
 use crate::support::{
     Bot, Plan, TOKEN, assert_contains, assert_exit, bot_command, eventually, free_port_at, mesh_of,
-    own_address, patience, plans, secs, stderr, stdout,
+    own_address, plans, secs, stderr, stdout,
 };
 
 const LIMIT: Duration = secs(30);
@@ -21,7 +21,7 @@ fn problems(bot: &Bot) -> Vec<String> {
 
 #[track_caller]
 fn wait_for(bot: &Bot, kinds: &[&str]) {
-    eventually!(patience(LIMIT), || problems(bot) == kinds, "{:?}", problems(bot));
+    eventually!(LIMIT, || problems(bot) == kinds, "{:?}", problems(bot));
 }
 
 /// Runs a command with the settings of a bot, as on its host.
@@ -176,7 +176,7 @@ fn a_delivery_that_fails_is_known_to_every_bot_until_one_works() {
         let mut files = std::fs::read_dir(directory.path("data")).unwrap().flatten();
         files.any(|file| file.file_name().to_string_lossy().starts_with("alerts-"))
     };
-    eventually!(patience(LIMIT), is_stored);
+    eventually!(LIMIT, is_stored);
     bots[0].signal("TERM");
     assert!(bots[0].ended(LIMIT).is_some());
     bots[0] = plans[0].start();

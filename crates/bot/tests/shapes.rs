@@ -6,7 +6,7 @@
 
 use crate::support::kernel;
 use crate::support::lab::{Lab, inside};
-use crate::support::{Bot, beside_others, eventually, patience, secs};
+use crate::support::{Bot, beside_others, eventually, secs};
 
 const MESH_TOKEN: &str = "--mesh-token=a-mesh-token-for-tests-that-is-long-enough";
 
@@ -19,7 +19,7 @@ fn start(lab: &Lab, number: u8, flags: &[&str]) -> Bot {
 fn all_say(bots: &[Bot], words: &str, within: u64) {
     let sentences = || bots.iter().map(Bot::sentence).collect::<Vec<_>>();
     let is_said = || sentences().iter().all(|sentence| sentence.contains(words));
-    eventually!(patience(secs(within)), is_said, "{words}: {:#?}", sentences());
+    eventually!(secs(within), is_said, "{words}: {:#?}", sentences());
 }
 
 #[test]

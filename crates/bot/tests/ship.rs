@@ -13,7 +13,7 @@ use crate::support::pki::Directory;
 use crate::support::tools::{Running, program, said};
 use crate::support::{
     Bot, TOKEN, beside_others, bot_command, eventually, free_port_at, get, mesh, mesh_of, plans,
-    plans_with, secs, wait,
+    plans_with, secs, wait, wait_patiently,
 };
 use crate::support::{kernel, skip};
 use serde_json::Value;
@@ -489,7 +489,7 @@ fn every_query_of_every_dashboard_returns_data_of_bots_alone_with_classic_and_wi
         let all = dashboard_queries(|board| all_jobs(*address, board), ".*");
         let mut empty = all.clone();
         assert!(empty.len() > 30, "{}", empty.len());
-        let took = wait(secs(60), || {
+        let took = wait_patiently(secs(60), || {
             empty.retain(|(_, expression)| query(*address, expression).is_empty());
             empty.is_empty()
         });
@@ -570,7 +570,7 @@ fn a_killed_bot_makes_exactly_one_page() {
     };
     assert!(pages().is_empty(), "{:?}", pages());
     bots.pop().unwrap().kill();
-    let paged = wait(secs(60), || !pages().is_empty());
+    let paged = wait_patiently(secs(60), || !pages().is_empty());
     eprintln!("the page comes after {paged:.1?}");
     // Further pages would arrive when the other bots detect the fault.
     let more = wait(secs(20), || pages().len() > 1);

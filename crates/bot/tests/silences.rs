@@ -38,7 +38,7 @@ fn a_service_whose_warning_was_silenced_by_its_id_pages_when_it_goes_down() {
     let url = format!("http://{}/hook", chat.address);
     let flags = ["--operator-token-file", &operators, "--alert-url", &url, "--check", &check];
     let bots = mesh_of(&plans_with(3, &flags));
-    eventually!(patience(secs(180)), || !chat.texts().is_empty());
+    eventually!(secs(180), || !chat.texts().is_empty());
     let warning = chat.got.lock().unwrap()[0]["incident"].clone();
     assert_eq!(warning["severity"], "warning");
 
@@ -50,7 +50,7 @@ fn a_service_whose_warning_was_silenced_by_its_id_pages_when_it_goes_down() {
 
     is_down.store(true, Relaxed);
     let has_page = || chat.texts().iter().any(|text| text.starts_with("Critical"));
-    eventually!(patience(secs(90)), has_page, "{:?}", chat.texts());
+    eventually!(secs(90), has_page, "{:?}", chat.texts());
 }
 
 #[test]
@@ -64,6 +64,6 @@ fn prometheus_still_sees_the_silence_of_a_host_that_was_shut_down() {
     assert!(is_set, "{text}");
     bots[1].signal("TERM");
     assert!(bots[1].ended(patience(secs(30))).is_some());
-    eventually!(patience(secs(30)), || bots[0].omits("bot-01"));
+    eventually!(secs(30), || bots[0].omits("bot-01"));
     assert_eq!(bots[0].metric("canary_node_silenced", "bot-01"), 1.0);
 }

@@ -263,7 +263,7 @@ mod exclusive {
         );
         assert!(known.is_some() && full.is_some(), "known after {known:?}, full after {full:?}");
         assert!(bots.iter_mut().all(Bot::running));
-        eventually!(patience(secs(30)), || all_know_all(&bots), "a bot lost a member");
+        eventually!(secs(30), || all_know_all(&bots), "a bot lost a member");
     }
 
     #[test]

@@ -9,7 +9,8 @@ use crate::support::pki::Directory;
 use crate::support::tools::{program, said};
 use crate::support::{
     Bot, Plan, TOKEN, assert_contains, base64, beside_others, bot_command, eventually, free_ports,
-    mesh, mesh_of, own_address, patience, plans, plans_at, plans_with, secs, stderr, stdout, wait,
+    mesh, mesh_of, own_address, patience, plans, plans_at, plans_with, secs, stderr, stdout,
+    wait_patiently,
 };
 
 fn ask(bot: &Bot, token: &str, arguments: &[&str]) -> (Option<i32>, String) {
@@ -96,7 +97,7 @@ fn a_command_finds_the_bot_of_its_host_by_the_settings_of_the_bot() {
         command.stderr(Stdio::piped());
         let mut bot = plan.start_bare(command);
         let ask = |what: &str| said(with_settings(&settings).arg(what));
-        eventually!(patience(secs(10)), || ask("check").0, "{given:?}: {}", ask("check").1);
+        eventually!(secs(10), || ask("check").0, "{given:?}: {}", ask("check").1);
         let (_, text) = ask("status");
         assert!(text.contains("1 known, 1 visible from owl"), "{given:?}: {text}");
         if let Some((_, host)) = given.first().filter(|_| number == 1) {
@@ -124,7 +125,7 @@ fn a_bot_on_loopback_is_found_and_gets_no_token_that_is_not_its_own() {
     let settings = [("MESH_API_PORT".to_owned(), plan.api_port.to_string())];
     let ask = |more: &[&str]| said(with_settings(&settings).arg("status").args(more));
     let given = ["--token-file", &token];
-    eventually!(patience(secs(10)), || ask(&given).0, "{}", bot.log());
+    eventually!(secs(10), || ask(&given).0, "{}", bot.log());
     let own = ("MESH_TOKEN_FILE".to_owned(), token.clone());
     let elsewhere = ("MESH_API_ADDRESS".to_owned(), own_address().to_string());
     let settings = [&settings[..], &[own, elsewhere]].concat();
@@ -458,7 +459,7 @@ fn shells_complete_commands_flags_values_files_and_nodes() {
         ] {
             // A completed word ends with a space, or with the character that separates a value.
             terminal.press(&[typed, "Tab", "X"]);
-            let found = wait(secs(10), || {
+            let found = wait_patiently(secs(10), || {
                 let screen = terminal.screen();
                 [" X", "=X"].iter().any(|end| screen.contains(&format!("{completed}{end}")))
             });

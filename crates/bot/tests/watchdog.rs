@@ -44,7 +44,7 @@ fn one_bot_calls_the_watchdog_and_every_bot_shows_who_did_without_logging_the_se
         let words = format!("{} pinged", caller.name());
         bots.iter().all(|bot| listed(bot).contains(&words))
     };
-    eventually!(patience(secs(30)), || bots.iter().any(all_name), "{}", listed(&bots[0]));
+    eventually!(secs(30), || bots.iter().any(all_name), "{}", listed(&bots[0]));
     assert!(bots.iter().all(|bot| !bot.logged().contains("a-secret")));
 }
 

@@ -39,10 +39,10 @@ pub use client::*;
 
 pub const TOKEN: &str = "a-token-for-tests";
 
-/// Asserts that [`wait`] with this limit and this condition succeeds. A message may follow.
+/// Asserts that [`wait_patiently`] with this limit and this condition succeeds. A message may follow.
 macro_rules! eventually {
     ($limit:expr, $done:expr $(, $($message:tt)+)?) => {
-        assert!($crate::support::wait($limit, $done).is_some() $(, $($message)+)?)
+        assert!($crate::support::wait_patiently($limit, $done).is_some() $(, $($message)+)?)
     };
 }
 pub(crate) use eventually;
@@ -591,6 +591,17 @@ pub fn wait(limit: Duration, done: impl FnMut() -> bool) -> Option<Duration> {
     wait_at_rest(limit, 0, done)
 }
 
+/// Like [`wait`], but scales the limit to the speed of this machine. Other tests and a compiler may
+/// have started since [`patience`] measured that speed, so it's measured again before giving up.
+pub fn wait_patiently(limit: Duration, mut done: impl FnMut() -> bool) -> Option<Duration> {
+    let begun = Instant::now();
+    if let Some(taken) = wait(patience(limit), &mut done) {
+        return Some(taken);
+    }
+    let rest = limit.mul_f64(pace::slowness()).checked_sub(begun.elapsed())?;
+    wait(rest, done).map(|_| begun.elapsed())
+}
+
 /// Like [`wait`], but pauses after each check for `rest` times its duration. This is for checks
 /// that load the machine.
 pub fn wait_at_rest(
@@ -650,9 +661,8 @@ pub fn base64(text: &str) -> String {
 
 /// Waits until every bot has all nodes and all pairs.
 pub fn settle(bots: &[Bot]) {
-    let settled =
-        wait(patience(Duration::from_secs(30)), || all_know_all(bots) && full_matrix(bots));
-    assert!(settled.is_some(), "the mesh of {} did not become whole", bots.len());
+    let is_whole = || all_know_all(bots) && full_matrix(bots);
+    eventually!(secs(30), is_whole, "the mesh of {} did not become whole", bots.len());
 }
 
 /// Waits until each bot has finished this many further probes.
