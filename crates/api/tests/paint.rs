@@ -45,6 +45,7 @@ fn browser() -> Option<(PathBuf, PathBuf)> {
 }
 
 #[test]
+#[ignore = "full tier: measures time"]
 fn the_page_shows_the_verdict_and_the_matrix_soon() {
     let _turn = BROWSER.lock().unwrap_or_else(PoisonError::into_inner);
     let Some((tools, chromium)) = browser() else { return };

@@ -560,6 +560,7 @@ fn lists_of_members_of_every_version_are_read() {
 /// come from other bots at the same time. Reading one minute needs one or two files, however many
 /// there are, so half a day is enough here. `CANARY_TEST_DAYS=7` fills a week.
 #[test]
+#[ignore = "full tier: measures time"]
 fn any_minute_of_200_hosts_is_read_within_a_second() {
     let days = std::env::var("CANARY_TEST_DAYS").map(|days| days.parse::<u32>().unwrap());
     let count = days.map_or(12 * 60, |days| days * 24 * 60);
