@@ -8,8 +8,8 @@ use serde_json::{Value, json};
 
 use crate::support::pki::Directory;
 use crate::support::{
-    Plan, TOKEN, assert_contains, assert_exit, bot_command, eventually, free_port_at, plans, secs,
-    stderr, stdout,
+    Plan, TOKEN, assert_contains, assert_exit, beside_others, bot_command, eventually,
+    free_port_at, plans, secs, stderr, stdout,
 };
 
 const TO_HUB: &str = "role=spoke->role=hub";
@@ -124,6 +124,7 @@ fn a_malformed_rule_is_refused_with_its_place_and_an_example() {
 
 #[test]
 fn the_acceptance_test_waits_for_the_mesh_and_reach_explains_its_rules() {
+    let _turn = beside_others();
     let plans = hub_and_spokes(&[]);
     let (hub, directory) = (&plans[0], Directory::new());
     assert_exit(&ask(hub, "status --wait 1s"), 1, &["cannot connect"]);
@@ -151,8 +152,10 @@ fn the_acceptance_test_waits_for_the_mesh_and_reach_explains_its_rules() {
     assert_exit(&ask(hub, "reach bot-01 owl"), 1, &["no node is named owl"]);
     assert_exit(&ask(hub, "reach bot-01"), 2, &["TARGET"]);
 
-    bots[0].kill();
+    // A spoke learns the results later than the hub, and also fails the test until it has them.
     let spoke = &plans[1];
+    assert_prints(&ask(spoke, "status --wait 2m --nodes 3"), 0, &passed);
+    bots[0].kill();
     let fails = || ask(spoke, "status --nodes 1").status.code() == Some(6);
     eventually!(secs(60), fails);
     assert_prints(&ask(spoke, "status --nodes 3"), 6, &["The acceptance test failed."]);
@@ -160,6 +163,7 @@ fn the_acceptance_test_waits_for_the_mesh_and_reach_explains_its_rules() {
 
 #[test]
 fn a_forbidden_connection_and_a_rule_without_nodes_fail_the_acceptance_test() {
+    let _turn = beside_others();
     let mut plans = plans(2);
     let database = TcpListener::bind((plans[0].address, 0)).unwrap();
     let never = format!("bot-00->bot-01:{}", database.local_addr().unwrap().port());
@@ -182,6 +186,7 @@ fn a_forbidden_connection_and_a_rule_without_nodes_fail_the_acceptance_test() {
 
 #[test]
 fn doctor_tests_only_what_the_rules_require_and_joins_no_mesh() {
+    let _turn = beside_others();
     let mut plans = hub_and_spokes(&[]);
     let hub = plans[0].start();
     assert_prints(&ask(&plans[0], "status --wait 1m --nodes 1"), 0, &[]);
