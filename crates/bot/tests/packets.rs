@@ -7,7 +7,7 @@
 use std::process::Command;
 
 use crate::support::kernel;
-use crate::support::lab::{Lab, NameServer, ResolverFile, inside, ip};
+use crate::support::lab::{Lab, NameServer, ResolverFile, inside, ip, one_packet_in};
 use crate::support::old_bot::OldBot;
 use crate::support::pki::{Authority, Directory, GOOD, flags};
 use crate::support::tools::Running;
@@ -147,13 +147,10 @@ fn lost_packets_are_counted_where_no_probe_fails() {
         return;
     }
     let Some(lab) = Lab::build(2) else { return };
-    lab.iptables(
-        2,
-        "-A INPUT -p tcp --dport 8081 -m statistic --mode random --probability 0.1 -j DROP",
-    );
+    lab.iptables(2, &format!("-A INPUT -p tcp --dport 8081 {} -j DROP", one_packet_in(11)));
     let bots: Vec<_> = (1..=2).map(|number| lab.start(number)).collect();
     let again = || counted(&bots[0], "canary_probe_retransmissions_total{target=\"host-2\"}");
-    eventually!(secs(120), || again() > 0.0, "one packet of ten is lost, and none is counted");
+    eventually!(secs(120), || again() > 0.0, "packets are lost, and none is counted");
     assert!(counted(&bots[0], "canary_probe_segments_total{target=\"host-2\"}") > again());
 }
 
@@ -168,8 +165,7 @@ fn a_lost_packet_counts_for_the_direction_in_which_it_was_lost() {
     // data.
     for flags in ["SYN SYN", "PSH PSH"] {
         let packets = format!("-s {} -p tcp --tcp-flags {flags}", lab.address(1));
-        let some = "-m statistic --mode random --probability 0.15";
-        lab.iptables(2, &format!("-A INPUT {packets} {some} -j DROP"));
+        lab.iptables(2, &format!("-A INPUT {packets} {} -j DROP", one_packet_in(7)));
     }
     let often = ["--probe-interval", "500ms"].map(str::to_owned);
     let bots: Vec<_> = (1..=2).map(|number| lab.start_with(number, &often)).collect();
@@ -459,9 +455,8 @@ mod exclusive {
                     && incident["kind"] == *kind
                     && incident["severity"] == "critical"
             };
-            let named =
-                wait(secs(25), || bots.iter().all(|bot| open(bot).first().is_some_and(is_right)));
-            assert!(named.is_some(), "{kind}: {:?}", Vec::from_iter(bots.iter().map(open)));
+            let is_named = || bots.iter().all(|bot| open(bot).first().is_some_and(is_right));
+            eventually!(secs(25), is_named, "{kind}: {:?}", Vec::from_iter(bots.iter().map(open)));
             let incident = open(&bots[0]).remove(0);
             assert!(incident["summary"].as_str().unwrap().ends_with(says), "{incident}");
             assert!(
@@ -476,20 +471,15 @@ mod exclusive {
             let (code, said) = status(&lab, &bots[0]);
             assert_eq!(code, Some(3), "{said}");
             assert!(said.starts_with(incident["summary"].as_str().unwrap()), "{said}");
-            assert!(
-                bots[0]
-                    .logged()
-                    .lines()
-                    .any(|line| line.contains("incident: ") && line.contains(kind)),
-                "{}",
-                bots[0].logged()
-            );
+            // The log reaches this process through a pipe, so it may lag behind the API.
+            let is_of_fault = |line: &str| line.contains("incident: ") && line.contains(kind);
+            eventually!(secs(5), || bots[0].logged().lines().any(is_of_fault));
             let series = format!("canary_incidents{{kind=\"{kind}\",severity=\"critical\"}}");
             assert_eq!(counted(&bots[0], &series), 1.0);
             repair(&lab, &mut victim, *host);
             bots.insert(usize::from(*host) - 1, victim);
-            let closed = wait(secs(60), || bots.iter().all(|bot| open(bot).is_empty()));
-            assert!(closed.is_some(), "{kind}: {:?}", Vec::from_iter(bots.iter().map(open)));
+            let is_closed = || bots.iter().all(|bot| open(bot).is_empty());
+            eventually!(secs(60), is_closed, "{kind}: {:?}", Vec::from_iter(bots.iter().map(open)));
         }
         assert_eq!(status(&lab, &bots[0]).0, Some(0));
     }

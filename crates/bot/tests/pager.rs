@@ -7,7 +7,7 @@ use std::time::Duration;
 use serde_json::Value;
 
 use crate::support::kernel;
-use crate::support::lab::{Lab, inside};
+use crate::support::lab::{Lab, inside, one_packet_in};
 use crate::support::pki::Directory;
 use crate::support::tools::said;
 use crate::support::webhook::Webhook;
@@ -176,7 +176,7 @@ fn a_host_that_dies_after_a_warning_triggers_a_new_key_at_pagerduty() {
         pager.address
     );
     let _bots = crate::alerts::in_zones(&lab, 4, |_| vec![url.clone()]);
-    lab.iptables(4, "-A INPUT ! -i lo -m statistic --mode random --probability 0.1 -j DROP");
+    lab.iptables(4, &format!("-A INPUT ! -i lo {} -j DROP", one_packet_in(11)));
     // A busy machine may cause further warnings.
     let warning = || {
         let got = pager.got.lock().unwrap();

@@ -162,6 +162,12 @@ impl Drop for Lab {
     }
 }
 
+/// An iptables match for an exact share of the packets, because the random match can't be seeded.
+/// Use a prime, or it may always hit the same packet of a repeated exchange.
+pub fn one_packet_in(count: u8) -> String {
+    format!("-m statistic --mode nth --every {count} --packet 0")
+}
+
 /// The program in a namespace.
 pub fn bot_inside(namespace: &str) -> Command {
     let mut command = Command::new("ip");
