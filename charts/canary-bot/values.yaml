@@ -23,7 +23,7 @@ fullnameOverride: ""
 # MESH_MESH_TOKEN, MESH_SERVER_KEY, MESH_ALERT_URL and MESH_WATCHDOG_URL are stored in a Secret, and the rest in a
 # ConfigMap. Quote names and tokens that are all digits.
 mesh: {}
-# Extra environment variables for the container, in Kubernetes syntax.
+# Extra environment variables for the container, in Kubernetes syntax. They replace any that the chart sets.
 addEnv: []
 # Bots to join in other clusters or sites, such as other.example.net:8081.
 externalPeers: []

@@ -36,6 +36,7 @@ data:
   MESH_LISTEN_ADDRESS: "0.0.0.0"
   MESH_REMOVE_UNLISTED: "true"
   MESH_TARGET: "dns:canary-canary-bot-peers.canary.svc:8081"
+
 ---
 # Source: canary-bot/templates/serviceaccount.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -128,6 +129,7 @@ subjects:
   - kind: ServiceAccount
     name: canary-canary-bot
     namespace: canary
+
 ---
 # Source: canary-bot/templates/services.yaml
 apiVersion: v1
@@ -208,6 +210,7 @@ spec:
   selector:
     app.kubernetes.io/name: canary-bot
     app.kubernetes.io/instance: canary
+
 ---
 # Source: canary-bot/templates/workload.yaml
 apiVersion: apps/v1

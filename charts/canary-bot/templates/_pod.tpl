@@ -1,6 +1,5 @@
 {{- define "canary-bot.pod" -}}
 {{- $kind := include "canary-bot.kind" . }}
-{{- $namesItself := and (eq $kind "Deployment") (eq (int .Values.replicaCount) 1) }}
 {{- $unmeshed := include "canary-bot.unmeshed" . | fromYaml }}
 {{- /* Istio takes the label before the annotation. */}}
 {{- if hasKey .Values.podAnnotations "sidecar.istio.io/inject" }}{{ $_ := unset $unmeshed.labels "sidecar.istio.io/inject" }}{{ end }}
@@ -50,44 +49,13 @@ spec:
       imagePullPolicy: {{ .Values.image.pullPolicy }}
       args: [run]
       env:
-        {{- if not $namesItself }}
-        - name: MESH_NAME
-          valueFrom:
-            fieldRef:
-              fieldPath: {{ ternary "spec.nodeName" "metadata.name" (eq $kind "DaemonSet") }}
+        {{- /* addEnv replaces a variable of ours, because Helm 4 refuses a name that appears twice. */}}
+        {{- $added := dict }}
+        {{- range .Values.addEnv }}{{ $_ := set $added (toString .name) true }}{{ end }}
+        {{- range include "canary-bot.env" . | fromYamlArray }}
+        {{- if not (hasKey $added .name) }}
+        {{- toYaml (list .) | nindent 8 }}
         {{- end }}
-        {{- if and .Values.zoneFromNode (not .Values.rbac.namespaced) }}
-        - name: MESH_KUBERNETES_NODE
-          valueFrom:
-            fieldRef:
-              fieldPath: spec.nodeName
-        {{- end }}
-        {{- if include "canary-bot.expectsNodes" . }}
-        - name: CANARY_NODE_ADDRESS
-          valueFrom:
-            fieldRef:
-              fieldPath: status.hostIP
-        {{- end }}
-        {{- /* Other programs of the node have the same ports at other addresses, such as its DNS cache. */}}
-        {{- if and (include "canary-bot.listensAtNode" .) (not (contains "\"MESH_LISTEN_ADDRESS\"" (toJson (list .Values.mesh .Values.addEnv)))) }}
-        - name: MESH_LISTEN_ADDRESS
-          valueFrom:
-            fieldRef:
-              fieldPath: status.hostIP
-        - name: CANARY_API_ON_LOOPBACK
-          value: "true"
-        {{- end }}
-        {{- if include "canary-bot.tokenSecret" . }}
-        - name: MESH_TOKEN_FILE
-          value: /etc/canary-bot/api/token
-        {{- end }}
-        {{- if .Values.meshToken.existingSecret.name }}
-        - name: MESH_MESH_TOKEN_FILE
-          value: /etc/canary-bot/mesh/token
-        {{- end }}
-        {{- if .Values.operatorToken.existingSecret.name }}
-        - name: MESH_OPERATOR_TOKEN_FILE
-          value: /etc/canary-bot/operator/token
         {{- end }}
         {{- with .Values.addEnv }}
         {{- toYaml . | nindent 8 }}
@@ -220,4 +188,49 @@ spec:
   tolerations:
     {{- toYaml . | nindent 4 }}
   {{- end }}
+{{- end }}
+
+{{/* The variables that the chart sets on the container itself. */}}
+{{- define "canary-bot.env" -}}
+{{- $kind := include "canary-bot.kind" . }}
+{{- $namesItself := and (eq $kind "Deployment") (eq (int .Values.replicaCount) 1) }}
+{{- if not $namesItself }}
+- name: MESH_NAME
+  valueFrom:
+    fieldRef:
+      fieldPath: {{ ternary "spec.nodeName" "metadata.name" (eq $kind "DaemonSet") }}
+{{- end }}
+{{- if and .Values.zoneFromNode (not .Values.rbac.namespaced) }}
+- name: MESH_KUBERNETES_NODE
+  valueFrom:
+    fieldRef:
+      fieldPath: spec.nodeName
+{{- end }}
+{{- if include "canary-bot.expectsNodes" . }}
+- name: CANARY_NODE_ADDRESS
+  valueFrom:
+    fieldRef:
+      fieldPath: status.hostIP
+{{- end }}
+{{- /* Other programs of the node have the same ports at other addresses, such as its DNS cache. */}}
+{{- if and (include "canary-bot.listensAtNode" .) (not (contains "\"MESH_LISTEN_ADDRESS\"" (toJson (list .Values.mesh .Values.addEnv)))) }}
+- name: MESH_LISTEN_ADDRESS
+  valueFrom:
+    fieldRef:
+      fieldPath: status.hostIP
+- name: CANARY_API_ON_LOOPBACK
+  value: "true"
+{{- end }}
+{{- if include "canary-bot.tokenSecret" . }}
+- name: MESH_TOKEN_FILE
+  value: /etc/canary-bot/api/token
+{{- end }}
+{{- if .Values.meshToken.existingSecret.name }}
+- name: MESH_MESH_TOKEN_FILE
+  value: /etc/canary-bot/mesh/token
+{{- end }}
+{{- if .Values.operatorToken.existingSecret.name }}
+- name: MESH_OPERATOR_TOKEN_FILE
+  value: /etc/canary-bot/operator/token
+{{- end }}
 {{- end }}

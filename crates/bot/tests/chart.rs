@@ -12,10 +12,11 @@ use std::process::{Command, Stdio};
 use crate::support::lab::{Lab, NameServer, ResolverFile};
 use crate::support::pki::Directory;
 use crate::support::tools::{
-    helm, kubernetes_validate, node_with, program, python, run_with_input, said,
+    helm, helm_3, kubernetes_validate, node_with, program, python, run_with_input, said,
 };
 use crate::support::{
-    Bot, Plan, TOKEN, alone, assert_contains, bot_command, get_json, secs, stderr, wait,
+    Bot, Plan, TOKEN, alone, assert_contains, bot_command, get_json, patience, secs, stderr,
+    wait_patiently,
 };
 use serde_json::Value;
 
@@ -26,7 +27,7 @@ const KUBERNETES: [&str; 2] = ["1.25", "1.37"];
 
 /// Whether all tools for these tests are installed.
 fn tools_are_there() -> bool {
-    helm().is_some() && kubernetes_validate().is_some() && python().is_some()
+    helm().is_some() && helm_3().is_some() && kubernetes_validate().is_some() && python().is_some()
 }
 
 /// All value files that the tests render.
@@ -40,7 +41,11 @@ fn value_files() -> Vec<PathBuf> {
 }
 
 fn render(more: &[&str]) -> (bool, String) {
-    said(helm().unwrap().args(["template", "canary", CHART, "--namespace", "probes"]).args(more))
+    render_by(helm().unwrap(), more)
+}
+
+fn render_by(mut helm: Command, more: &[&str]) -> (bool, String) {
+    said(helm.args(["template", "canary", CHART, "--namespace", "probes"]).args(more))
 }
 
 /// Parses manifests.
@@ -131,6 +136,9 @@ fn every_value_file_renders_the_same_twice_by_both_helms_and_is_valid_from_the_o
             assert!(done, "{path} for Kubernetes {version}: {why}");
         }
         let all = parsed(&manifests);
+        let (done, by_helm_3) = render_by(helm_3().unwrap(), &["-f", path]);
+        assert!(done, "{path}: {by_helm_3}");
+        assert_eq!(parsed(&by_helm_3), all, "{path}: Helm 3 and Helm 4 differ");
         let pod = &workload(&all)["spec"]["template"];
         let container = &pod["spec"]["containers"][0];
         assert_eq!(pod["spec"]["enableServiceLinks"], false, "{path}");
@@ -194,19 +202,6 @@ fn every_value_file_renders_the_same_twice_by_both_helms_and_is_valid_from_the_o
                 "{path}: {manifest}"
             );
         }
-    }
-    // The engine of Helm 4 renders the same manifests.
-    let script = "import json,sys,yaml\nfrom helm_python import Chart\n\
-                  out={}\nwith Chart.load(sys.argv[1]) as chart:\n for path in sys.argv[2:]:\n  made=chart.render(values=yaml.safe_load(open(path)) or {},name='canary',namespace='probes')\n  \
-                  out[path]=len([d for text in (made.values() if isinstance(made,dict) else [made]) for d in yaml.safe_load_all(text if isinstance(text,str) and ('kind:' in text) else '') if d])\n\
-                  json.dump(out,sys.stdout)";
-    let (done, counts) = said(python().unwrap().args(["-c", script, CHART]).args(&files));
-    assert!(done, "{counts}");
-    let counts: BTreeMap<String, usize> = serde_json::from_str(&counts).unwrap();
-    for file in &files {
-        let path = file.to_str().unwrap();
-        let ours = parsed(&render(&["-f", path]).1).len();
-        assert_eq!(counts[path], ours, "{path}: Helm 4 makes another number of manifests");
     }
 }
 
@@ -537,7 +532,7 @@ mod exclusive {
             BTreeMap::from([("api", TOKEN), ("mesh", "a-token-between-the-bots-of-this-test")]);
         let mut bots: Vec<_> =
             (1..=3).map(|number| start_pod(&lab, number, &manifests, &secrets)).collect();
-        let whole = wait(secs(30), || {
+        let whole = wait_patiently(secs(30), || {
             bots.iter().all(|bot| {
                 let verdict = get_json(bot.api(), "/api/v2/verdict").unwrap_or_default();
                 verdict["pairs"]["ok"] == 6 && verdict["nodes"]["known"] == 3
@@ -557,7 +552,11 @@ mod exclusive {
         // Kubernetes stops a container with SIGTERM and waits.
         for bot in &mut bots {
             bot.signal("TERM");
-            assert!(bot.ended(secs(3)).is_some_and(|status| status.success()), "{}", bot.logged());
+            assert!(
+                bot.ended(patience(secs(3))).is_some_and(|status| status.success()),
+                "{}",
+                bot.logged()
+            );
         }
     }
 
@@ -572,7 +571,7 @@ mod exclusive {
         assert!(done, "{manifests}");
         let made = std::fs::create_dir("/etc/canary-bot").is_ok();
         let bot = start_pod(&lab, 1, &parsed(&manifests), &BTreeMap::from([("api", TOKEN)]));
-        let answers = wait(secs(30), || {
+        let answers = wait_patiently(secs(30), || {
             said(lab.command(1).args(["check", "--server", "http://127.0.0.1:8080"])).0
         });
         if made {

@@ -5,10 +5,10 @@ use std::process::Command;
 
 use serde_json::{Map, Value};
 
-use super::{CHART, of_kind, parsed, render, tools_are_there, workload};
+use super::{CHART, of_kind, parsed, render, render_by, tools_are_there, workload};
 use crate::support::bot_command;
 use crate::support::pki::Directory;
-use crate::support::tools::{helm, python, said};
+use crate::support::tools::{helm, helm_3, said};
 
 fn render_values(text: &str) -> (bool, String) {
     let directory = Directory::new();
@@ -244,7 +244,6 @@ fn a_section_whose_lines_are_all_comments_has_its_defaults() {
             }
         }
     }
-    let usual = render(&[]).1;
     let (mut sections, mut below) = (String::new(), String::new());
     // A switch without a value is off.
     let is_on = |value: &Value| *value == true;
@@ -257,18 +256,17 @@ fn a_section_whose_lines_are_all_comments_has_its_defaults() {
             below.push_str(&format!("  {key}:\n  #  all: comments\n"));
         }
     }
-    for values in [&sections, &below] {
-        assert_eq!(render_values(values), (true, usual.clone()), "{values}");
+    // Helm 3 and Helm 4 treat null values differently.
+    let directory = Directory::new();
+    for helm in [helm, helm_3] {
+        let unchanged = render_by(helm().unwrap(), &[]);
+        assert!(unchanged.0, "{}", unchanged.1);
+        for values in [&sections, &below] {
+            let file = directory.write("values.yaml", values);
+            assert_eq!(render_by(helm().unwrap(), &["-f", &file]), unchanged, "{values}");
+        }
     }
     let (done, why) = lint_values("mesh:\nauth:\ningress:\ntls:\n", &["--strict"]);
-    assert!(done, "{why}");
-    // The engine of Helm 4 passes null values unchanged.
-    let script = "import sys\nfrom helm_python import Chart\nwith Chart.load(sys.argv[1]) as chart:\n \
-                  made=lambda values: chart.render(values=values,name='canary',namespace='probes')\n \
-                  assert all(made({key:None})==made({}) for key in sys.argv[2:])";
-    let keys = defaults.as_object().unwrap().iter().filter(|(_, value)| !is_on(value));
-    let (done, why) =
-        said(python().unwrap().args(["-c", script, CHART]).args(keys.map(|(key, _)| key)));
     assert!(done, "{why}");
 }
 
@@ -347,6 +345,24 @@ fn the_chart_accepts_a_tls_mode_that_other_settings_may_give() {
 }
 
 #[test]
+fn an_added_variable_replaces_the_one_that_the_chart_sets() {
+    if !tools_are_there() {
+        return;
+    }
+    let variables = |values: &str| {
+        let all = manifests(&format!("hostNetwork: true\nauth: {{ token: x }}\n{values}"));
+        workload(&all)["spec"]["template"]["spec"]["containers"][0]["env"].clone()
+    };
+    let mut added = Vec::new();
+    for variable in variables("").as_array().unwrap() {
+        added.push(serde_json::json!({ "name": variable["name"], "value": "added" }));
+    }
+    assert!(added.len() >= 6, "{added:?}");
+    let added = Value::from(added);
+    assert_eq!(variables(&format!("addEnv: {added}")), added);
+}
+
+#[test]
 fn the_number_of_bots_may_be_left_to_an_autoscaler() {
     if !tools_are_there() {
         return;
@@ -408,12 +424,12 @@ fn a_name_of_digits_is_noted_since_yaml_may_have_changed_it() {
         return;
     }
     assert_eq!(settings(&manifests("mesh: { MESH_NAME: 83 }"))["MESH_NAME"], "83");
-    // `helm template` does not render the notes.
-    let script = "import sys,yaml\nfrom helm_python import Chart\nwith Chart.load(sys.argv[1]) as chart:\n \
-                  print(chart.render(values=yaml.safe_load(sys.argv[2]),name='canary',namespace='probes')['canary-bot/templates/NOTES.txt'])";
+    let directory = Directory::new();
     for (name, is_noted) in [("83", true), ("'83'", false), ("owl", false)] {
-        let values = format!("mesh: {{ MESH_NAME: {name} }}");
-        let (done, notes) = said(python().unwrap().args(["-c", script, CHART, &values]));
+        let values = directory.write("values.yaml", &format!("mesh: {{ MESH_NAME: {name} }}"));
+        // `helm template` does not render the notes.
+        let install = ["install", "canary", CHART, "--dry-run=client", "-f", &values];
+        let (done, notes) = said(helm().unwrap().args(install));
         assert!(done, "{notes}");
         assert_eq!(notes.contains("NOTE: mesh.MESH_NAME is 83"), is_noted, "{name}: {notes}");
     }

@@ -42,7 +42,7 @@ pub fn program(name: &str) -> Option<Command> {
 }
 
 /// Returns a file in the folder of `CANARY_TEST_TOOLS`, which has Python packages in `python`, npm
-/// packages in `node_modules`, and Helm in `helm`.
+/// packages in `node_modules`, and Helm in `helm3` and `helm4`.
 fn tool(name: &str, path: &str) -> Option<PathBuf> {
     let file = std::env::var_os("CANARY_TEST_TOOLS")
         .map(|folder| PathBuf::from(folder).join(path))
@@ -114,9 +114,14 @@ impl Bot {
     }
 }
 
-/// Helm 3.
+/// Helm 4.
 pub fn helm() -> Option<Command> {
-    tool("helm", "helm/bin/helm").map(Command::new)
+    tool("Helm 4", "helm4/bin/helm").map(Command::new)
+}
+
+/// The oldest Helm that the chart supports.
+pub fn helm_3() -> Option<Command> {
+    tool("Helm 3", "helm3/bin/helm").map(Command::new)
 }
 
 /// The validator of Kubernetes manifests.
