@@ -8,10 +8,10 @@ metadata:
   name: canary-canary-bot
   namespace: canary
   labels:
-    helm.sh/chart: canary-bot-0.5.0
+    helm.sh/chart: canary-bot-0.6.0
     app.kubernetes.io/name: canary-bot
     app.kubernetes.io/instance: canary
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
 automountServiceAccountToken: false
 ---
@@ -22,10 +22,10 @@ metadata:
   name: canary-canary-bot
   namespace: canary
   labels:
-    helm.sh/chart: canary-bot-0.5.0
+    helm.sh/chart: canary-bot-0.6.0
     app.kubernetes.io/name: canary-bot
     app.kubernetes.io/instance: canary
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
 data:
   CANARY_DAEMON_SET: "canary/canary-canary-bot"
@@ -44,10 +44,10 @@ kind: ClusterRole
 metadata:
   name: canary-canary-canary-bot
   labels:
-    helm.sh/chart: canary-bot-0.5.0
+    helm.sh/chart: canary-bot-0.6.0
     app.kubernetes.io/name: canary-bot
     app.kubernetes.io/instance: canary
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
 rules:
   - apiGroups: [""]
@@ -66,10 +66,10 @@ kind: ClusterRoleBinding
 metadata:
   name: canary-canary-canary-bot
   labels:
-    helm.sh/chart: canary-bot-0.5.0
+    helm.sh/chart: canary-bot-0.6.0
     app.kubernetes.io/name: canary-bot
     app.kubernetes.io/instance: canary
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -87,10 +87,10 @@ metadata:
   name: canary-canary-bot
   namespace: canary
   labels:
-    helm.sh/chart: canary-bot-0.5.0
+    helm.sh/chart: canary-bot-0.6.0
     app.kubernetes.io/name: canary-bot
     app.kubernetes.io/instance: canary
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
 rules:
   - apiGroups:
@@ -116,10 +116,10 @@ metadata:
   name: canary-canary-bot
   namespace: canary
   labels:
-    helm.sh/chart: canary-bot-0.5.0
+    helm.sh/chart: canary-bot-0.6.0
     app.kubernetes.io/name: canary-bot
     app.kubernetes.io/instance: canary
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -138,10 +138,10 @@ metadata:
   name: canary-canary-bot-api
   namespace: canary
   labels:
-    helm.sh/chart: canary-bot-0.5.0
+    helm.sh/chart: canary-bot-0.6.0
     app.kubernetes.io/name: canary-bot
     app.kubernetes.io/instance: canary
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/component: api
 spec:
@@ -165,10 +165,10 @@ metadata:
   name: canary-canary-bot-mesh
   namespace: canary
   labels:
-    helm.sh/chart: canary-bot-0.5.0
+    helm.sh/chart: canary-bot-0.6.0
     app.kubernetes.io/name: canary-bot
     app.kubernetes.io/instance: canary
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/component: mesh
 spec:
@@ -193,10 +193,10 @@ metadata:
   name: canary-canary-bot-peers
   namespace: canary
   labels:
-    helm.sh/chart: canary-bot-0.5.0
+    helm.sh/chart: canary-bot-0.6.0
     app.kubernetes.io/name: canary-bot
     app.kubernetes.io/instance: canary
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/component: peers
 spec:
@@ -219,10 +219,10 @@ metadata:
   name: canary-canary-bot
   namespace: canary
   labels:
-    helm.sh/chart: canary-bot-0.5.0
+    helm.sh/chart: canary-bot-0.6.0
     app.kubernetes.io/name: canary-bot
     app.kubernetes.io/instance: canary
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
 spec:
   updateStrategy:
@@ -242,7 +242,7 @@ spec:
         sidecar.istio.io/inject: "false"
       annotations:
         # These checksums restart the pods when the settings change, and only then.
-        checksum/config: cde21c112e6178c39e3731efe54be23e4be0267632f1690f1e3a39c4eda9babd
+        checksum/config: 8fe69c8f26aa16f08d312cf62609e63f2c6d426aae5fb3688aeacb5b786afd29
         checksum/secret: 01ba4719c80b6fe911b091a7c05124b64eeece964e09c058ef8f9805daca546b
         linkerd.io/inject: disabled
     spec:
@@ -260,7 +260,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: canary-bot
-          image: ghcr.io/canary-bot/canary-bot:0.5.0
+          image: ghcr.io/canary-bot/canary-bot:0.6.0
           imagePullPolicy: IfNotPresent
           args: [run]
           env:
