@@ -2,46 +2,39 @@
 # shellcheck disable=SC2317 # The functions are called by name.
 # The faults that `play` knows.
 
-# Phrases that several verdicts share.
-failing='have been (failing|timing out) from'
-only_n3='n3, but no other node,'
-pods_fail="pods (don't|can't)\\. Check the overlay"
-n4_unreachable='n4 (\([^)]*\) )?has been unreachable'
-full_table='n3 .*(firewall and its conntrack table|conntrack table is full)'
-
-# The verdict of n1 that each fault must lead to, as an extended regular expression.
+# The incident that n1 must report for each fault, as a condition of status.jq.
 # shellcheck disable=SC2034
 declare -A expected=(
-    [overlay_pair]="n3 and n4 .* their $pods_fail"
-    [overlay_node]="n3 responds, but its $pods_fail"
-    [overlay_dns]="n2 and n3 .* their $pods_fail"
-    [overlay_delete_pod]='n3 .*overlay'
-    [mtu_node]='to and from n3 .*MTU'
-    [mtu_all]='on all paths .*MTU'
-    [proxy_flushed]="$only_n3 .*kube-proxy"
-    [proxy_stale]="kube-proxy $failing $only_n3"
-    [nodeport]="NodePort [0-9]+ $failing all"
-    [dns_down]='from all 4 nodes .*CoreDNS'
-    [dns_half]='DNS pod .* on n2'
-    [dns_wrong]='kubernetes.default.* from all 4 nodes .*CoreDNS'
-    [deny_bots]='NetworkPolicy'
-    [conntrack_full]=$full_table
-    [conntrack_tight]='n3 .*conntrack'
-    [conntrack_real]=$full_table
-    [api_down]='API server .* from all 4 nodes'
-    [api_hangs]='API server .* from all 4 nodes'
-    [power_off]=$n4_unreachable
-    [cni_after_reboot]='n4 responds.*CNI plugin'
-    [cni_new_pod]='No bot has been running on n4 since'
-    [pod_security]='No bot has been running on n4 .*Pod Security'
-    [proxy_new_pod]="kube-proxy $failing $only_n3"
-    [services_dropped]="$only_n3 .*kube-proxy"
-    [nodeport_node]="NodePort [0-9]+ $failing $only_n3"
-    [no_forwarding]="n2 responds, but its pods don't"
-    [overlay_all]="their $pods_fail"
-    [overlay_zones]="zone.* their $pods_fail"
-    [routes_lost]="n3 responds, but its pods don't"
-    [no_masquerade]="API server .* $only_n3"
+    [overlay_pair]='blames("n3"; "n4") and mentions("overlay")'
+    [overlay_node]='unreachable("n3") and mentions("overlay")'
+    [overlay_dns]='blames("n2"; "n3") and mentions("overlay")'
+    [overlay_delete_pod]='blames("n3") and mentions("overlay")'
+    [mtu_node]='is("large_packets_lost") and blames("n3") and mentions("MTU")'
+    [mtu_all]='is("large_packets_lost") and mentions("all paths.*MTU")'
+    [proxy_flushed]='(fails("kube-proxy") or fails("service")) and from_only("n3") and mentions("kube-proxy")'
+    [proxy_stale]='fails("kube-proxy") and from_only("n3")'
+    [nodeport]='fails("node-port") and mentions("from all")'
+    [dns_down]='from_all and mentions("CoreDNS")'
+    [dns_half]='any(.services.checks[]?; test("^dns-pod:.*/n2$"))'
+    [dns_wrong]='fails("dns") and from_all and mentions("CoreDNS")'
+    [deny_bots]='mentions("NetworkPolicy")'
+    [conntrack_full]='blames("n3") and mentions("conntrack")'
+    [conntrack_tight]='blames("n3") and mentions("conntrack")'
+    [conntrack_real]='blames("n3") and mentions("conntrack")'
+    [api_down]='fails("api-server") and from_all'
+    [api_hangs]='fails("api-server") and from_all'
+    [power_off]='unreachable("n4")'
+    [cni_after_reboot]='blames("n4") and mentions("responds.*CNI plugin")'
+    [cni_new_pod]='lacks_bot("n4")'
+    [pod_security]='lacks_bot("n4") and mentions("Pod Security")'
+    [proxy_new_pod]='fails("kube-proxy") and from_only("n3")'
+    [services_dropped]='fails("service") and from_only("n3") and mentions("kube-proxy")'
+    [nodeport_node]='fails("node-port") and from_only("n3")'
+    [no_forwarding]='blames("n2") and mentions("overlay")'
+    [overlay_all]='mentions("overlay")'
+    [overlay_zones]='.culprit.type == "groups" and mentions("zone.*overlay")'
+    [routes_lost]='blames("n3") and mentions("overlay")'
+    [no_masquerade]='fails("api-server") and from_only("n3")'
 )
 # The seconds within which it must, if not 90.
 # shellcheck disable=SC2034
@@ -133,7 +126,7 @@ repair_power_off() { cluster on n4; }
 
 # n4 loses power. When it is back, it is Ready, but its CNI plugin fails, so that no pod starts there.
 cni() { sed -i "s|10.244.4.0/[0-9]*|10.244.4.0/$1|" "$KK_DIR/run/n4/cni/10-pods.conflist"; }
-fault_cni_after_reboot() { cluster off n4; says 60 n1 "$n4_unreachable"; cni 32; cluster on n4; }
+fault_cni_after_reboot() { cluster off n4; reports 60 n1 'incident(unreachable("n4"))'; cni 32; cluster on n4; }
 repair_cni_after_reboot() { cni 24; kubectl -n canary rollout status ds/canary-canary-bot --timeout 180s >/dev/null; }
 
 # The bot of n4 is replaced, as in an upgrade, while its CNI plugin fails. The pod stays Terminating: do not wait for it.
@@ -141,7 +134,7 @@ fault_cni_new_pod() { cni 32; sleep 2; kubectl -n canary delete pod --wait=false
 repair_cni_new_pod() { repair_cni_after_reboot; }
 
 # The overlay of n3 is broken, and somebody deletes the pod of its bot, as the runbook suggests.
-fault_overlay_delete_pod() { fault_overlay_node; says 60 n1 'n3 responds'; kubectl -n canary delete pod --field-selector spec.nodeName=n3; }
+fault_overlay_delete_pod() { fault_overlay_node; reports 60 n1 "incident(${expected[overlay_node]})"; kubectl -n canary delete pod --field-selector spec.nodeName=n3; }
 
 # Pod Security refuses the new pod of n4, here for its volume.
 fault_pod_security() {

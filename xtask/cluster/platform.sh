@@ -34,28 +34,27 @@ is_critical() {
     before=$(critical_alerts)
     echo "  $1"
     "fault_$1"
-    says "${limits[$1]:-90}" n1 "${expected[$1]}" && within 120 has_more_alerts "$before" || status=1
+    reports "${limits[$1]:-90}" n1 "incident(${expected[$1]})" && within 120 has_more_alerts "$before" || status=1
     no_rules
     if declare -F "repair_$1" >/dev/null; then "repair_$1"; fi
     is_green && return "$status"
 }
 
 # A rollout does not end while a node is stopped, so this waits for one bot.
-restart_bot() { kubectl -n canary delete pod --field-selector "spec.nodeName=$1" >/dev/null && within 120 verdict_is "$1" '^All'; }
-life_add_node() { cluster add n5 gpu=yes:NoSchedule && says 180 n1 '^All 5 nodes'; }
+restart_bot() { kubectl -n canary delete pod --field-selector "spec.nodeName=$1" >/dev/null && within 120 holds "$1" .green; }
+life_add_node() { cluster add n5 gpu=yes:NoSchedule && reports 180 n1 'green(5)'; }
 
 life_late_label() {
-    kubectl label node n5 topology.kubernetes.io/zone- >/dev/null && restart_bot n5 && says 120 n1 '^All 5 nodes' &&
+    kubectl label node n5 topology.kubernetes.io/zone- >/dev/null && restart_bot n5 && reports 120 n1 'green(5)' &&
         set_zone n5 late && set_zone n5 a
 }
 set_zone() { kubectl label --overwrite node "$1" "topology.kubernetes.io/zone=$2" >/dev/null && within 60 is_in_zone "$@"; }
-is_in_zone() { [[ $(bot n1 nodes | grep -w "$1") == *"zone=$2"* ]]; }
 
 life_roll_dns() {
     local pod
     for pod in $(kubectl -n kube-system get pods -l k8s-app=kube-dns -o name); do
         kubectl -n kube-system delete "$pod" >/dev/null && kubectl -n kube-system rollout status deployment/coredns >/dev/null &&
-            throughout 75 verdict_is n1 '^(All|No (open )?incidents)' || return
+            throughout 75 holds n1 quiet || return
     done
 }
 
@@ -82,7 +81,7 @@ life_rotate_ca() {
                 -addext basicConstraints=CA:FALSE -addext subjectAltName=IP:172.30.0.10,IP:10.96.0.1
     } 2>/dev/null && publish_ca "$pki/ca.crt" "$pki/next.crt" && restart_bot n3 && is_green && scene_helm_test &&
         cat "$pki/leaf.crt" "$pki/cross.crt" >"$pki/api.crt" && sleep 70 && publish_ca "$pki/next.crt" &&
-        throughout 60 verdict_is n1 "$green"
+        throughout 60 holds n1 "$green"
 }
 publish_ca() {
     cat "$@" >"$KK_DIR/run/pki/pods.crt" && cluster stop cp kube-controller-manager && cluster start cp kube-controller-manager &&
@@ -107,7 +106,7 @@ all_have_step() {
 }
 life_slow_node() {
     local node
-    cluster add n6 && says 600 n1 '^All 6 nodes' || return
+    cluster add n6 && reports 600 n1 'green(6)' || return
     for node in n5 n6; do kubectl drain "$node" --ignore-daemonsets >/dev/null 2>&1 && cluster off "$node" || return; done
     sleep 45
     kubectl delete node n5 n6 >/dev/null && is_green
@@ -117,7 +116,7 @@ life_slow_node() {
 life_crowd() {
     local status=0
     jq -nc 'range(2996) | {apiVersion: "v1", kind: "Node", metadata: {name: "fake-\(.)", labels: {fake: "yes", "kubernetes.io/os": "windows"}}}' |
-        kubectl create --validate=false -f - >/dev/null && throughout 100 verdict_is n1 '^(All|No (open )?incidents)' && life_roll_dns &&
+        kubectl create --validate=false -f - >/dev/null && throughout 100 holds n1 quiet && life_roll_dns &&
         upgrade --set-string podAnnotations.step=crowd || status=1
     # One request may time out before all are deleted.
     within 600 kubectl delete --raw '/api/v1/nodes?labelSelector=fake' >/dev/null 2>&1 || status=1
@@ -131,11 +130,11 @@ spot_node() {
     local status=0 condition='{"type": "Ready", "status": "False", "reason": "KubeletNotReady", "message": "node is shutting down"}'
     cluster stop n4 kubelet && kubectl patch node n4 --subresource status -p "{\"status\": {\"conditions\": [$condition]}}" >/dev/null &&
         on n4 kill "$(on n4 pgrep -o -f '^/canary-bot run')" && within 30 eval '! on n4 pgrep -f "^/canary-bot run" >/dev/null' || return
-    cluster off n4 && says 60 n1 "$excused" && kubectl wait --for=condition=Ready=Unknown node/n4 --timeout 180s >/dev/null &&
-        throughout 110 verdict_is n1 "$excused" || status=1
+    cluster off n4 && reports 60 n1 "$excused" && kubectl wait --for=condition=Ready=Unknown node/n4 --timeout 180s >/dev/null &&
+        throughout 110 holds n1 "$excused" || status=1
     cluster on n4 && is_green && return "$status"
 }
-excused='n4 is being added, drained or deleted'
+excused='.open_incidents == [] and mentions("n4 is being")'
 
 # A page needs no incident, so this looks at the attempts to send one. Nothing listens at the address of the pager.
 # The node that dies at the end shows that an attempt would be seen.

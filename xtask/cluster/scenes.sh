@@ -2,13 +2,13 @@
 # shellcheck disable=SC2317,SC2154 # The functions are called by name, and `play` sets the variables.
 # The scenes that are more than one fault. Each leaves the cluster as it found it.
 
-scene_helm_test() { helm test canary -n canary >/dev/null; }
+scene_pod_network() { broken_pod_network n1 n3 4; }
 
 # With rules, `helm test` is the acceptance test. It fails if a node is missing.
 scene_rules() {
     local rules='reach={n1<->*}' status=0
     release --set "$rules,test.wait=2m,test.nodes=4" && rolled_out && scene_helm_test &&
-        says 60 n1 '^All 6 required paths among 4 nodes' &&
+        reports 60 n1 'green(4) and .coverage.expected_pairs == 6' &&
         release --set "$rules,test.wait=5s,test.nodes=5" && ! scene_helm_test 2>/dev/null || status=1
     upgrade && return "$status"
 }
@@ -22,23 +22,23 @@ upgrades() {
 # A node with a CoreDNS pod is drained.
 scene_drain() { without_incident drain; }
 drain() {
-    kubectl drain n2 --ignore-daemonsets --force >/dev/null 2>&1 && throughout 60 verdict_is n1 "$green" && kubectl uncordon n2 >/dev/null &&
+    kubectl drain n2 --ignore-daemonsets --force >/dev/null 2>&1 && throughout 60 holds n1 "$green" && kubectl uncordon n2 >/dev/null &&
         kubectl -n kube-system rollout status deployment/coredns >/dev/null
 }
 
 # A node with a taint comes, is drained, loses power, and is deleted a little later.
 scene_scaling() { without_incident scaling; }
 scaling() {
-    local gone='n5 is being added, drained or deleted'
-    cluster add n5 gpu=yes:NoSchedule && says 180 n1 '^All 5 nodes' && kubectl drain n5 --ignore-daemonsets >/dev/null 2>&1 &&
-        cluster off n5 && says 90 n1 "$gone" && throughout 50 verdict_is n1 "$gone" && kubectl delete node n5 >/dev/null &&
-        is_green && throughout 70 verdict_is n1 "$green"
+    local gone='.open_incidents == [] and mentions("n5 is being")'
+    cluster add n5 gpu=yes:NoSchedule && reports 180 n1 'green(5)' && kubectl drain n5 --ignore-daemonsets >/dev/null 2>&1 &&
+        cluster off n5 && reports 90 n1 "$gone" && throughout 50 holds n1 "$gone" && kubectl delete node n5 >/dev/null &&
+        is_green && throughout 70 holds n1 "$green"
 }
 
 # All bots start again while cluster DNS is down. They find each other.
 scene_start_without_dns() {
     local status=0
-    fault_dns_down && kubectl -n canary delete pods --all >/dev/null && says 120 n1 "${expected[dns_down]}" || status=1
+    fault_dns_down && kubectl -n canary delete pods --all >/dev/null && reports 120 n1 "incident(${expected[dns_down]})" || status=1
     repair_dns_down && is_green && return "$status"
 }
 
@@ -48,22 +48,23 @@ scene_start_without_api() {
     since=$(now)
     fault_api_down && on n3 kill "$(on n3 pgrep -o -f '^/canary-bot run')" &&
         within 90 has_logged "$since" "cannot read the Kubernetes node's labels" n3 || status=1
-    repair_api_down && within 90 has_zone && is_green && return "$status"
+    repair_api_down && within 90 is_in_zone n3 a && is_green && return "$status"
 }
-has_zone() { [[ $(bot n1 nodes | grep -w n3) == *zone=a* ]]; }
+is_in_zone() { answers n1 nodes "any(.nodes[]; .name == \"$1\" and .labels.zone == \"$2\")"; }
 has_logged() { local node; for node in "${@:3}"; do [[ $(logged "$1" "$2" "$node") ]] || return 1; done; }
 
+may_not_list='mentions("allowed to list")'
 scene_no_permission() { without_incident no_permission; }
 no_permission() {
-    kubectl delete clusterrolebinding canary-canary-canary-bot >/dev/null && says 90 n1 "$green.*aren't allowed to list" &&
-        release && within 90 eval '! verdict_is n1 "allowed to list"'
+    kubectl delete clusterrolebinding canary-canary-canary-bot >/dev/null && reports 90 n1 "$green and $may_not_list" &&
+        release && reports 90 n1 "$may_not_list | not"
 }
 
 # A dead node fails `helm test`, and does not stop an upgrade. The new bots know that it is missing.
 scene_dead_node() {
     local status=0
     cluster off n4 && release --set-string podAnnotations.step=dead --set test.greenWithin=10 && within 240 are_upgraded 3 &&
-        says 120 n1 "$n4_unreachable|No bot has been running on n4" && ! scene_helm_test 2>/dev/null || status=1
+        reports 120 n1 'incident(unreachable("n4") or lacks_bot("n4"))' && ! scene_helm_test 2>/dev/null || status=1
     cluster on n4 && upgrade && return "$status"
 }
 are_upgraded() {
@@ -91,7 +92,7 @@ shared_tls() {
     old=$(kubectl -n canary get secret canary-mesh -o jsonpath='{.data.token}' | base64 -d) new=$(openssl rand -hex 24)
     plain_text send && plain_text accept && upgrade --set tls.shared=true &&
         set_tokens "$old" "$new" && set_tokens "$new" "$old" && set_tokens "$new" && scene_helm_test &&
-        throughout 20 verdict_is n1 "$green" && plain_text accept && plain_text send && upgrade
+        throughout 20 holds n1 "$green" && plain_text accept && plain_text send && upgrade
 }
 plain_text() { release --set "tls.shared=true,mesh.MESH_PLAIN_TEXT=$1" && rolled_out; }
 set_tokens() {
@@ -113,7 +114,7 @@ old_command() {
     helm upgrade -i "canary-$1" "$chart" -n canary-old --create-namespace --set "$image,auth.token=only-for-this-test" "${@:3}" \
         --set "mesh.MESH_NAME=canary-$1,mesh.MESH_TARGET=canary-$2-canary-bot-mesh:8081,mesh.MESH_JOIN_ADDRESS=canary-$1-canary-bot-mesh:8081" >/dev/null
 }
-are_two() { [[ $(kubectl -n canary-old exec deploy/canary-00-canary-bot -- /canary-bot status 2>&1) == *'nodes can reach each other'* ]]; }
+are_two() { kubectl -n canary-old exec deploy/canary-00-canary-bot -- /canary-bot status --nodes 2 --json 2>/dev/null | jq -e .green >/dev/null; }
 
 # Prints what the bots cost with 4 nodes and with 2,000. The further Nodes have no kubelet, and are as large as real ones.
 # Without the controllers they get no pods, which a small machine could not handle.
@@ -124,7 +125,7 @@ scene_many_nodes() {
         status: {conditions: [{type: "Ready", status: "True"}], images: [range(50) | {names: ["image-\(.)" + "x" * 180]}]}}' |
         kubectl create --validate=false -f - >/dev/null &&
         kubectl -n canary patch ds canary-canary-bot --subresource status -p '{"status": {"desiredNumberScheduled": 2000}}' >/dev/null &&
-        says 180 n1 '^No bot has been running on fake' && [[ $(bot n1 status) == *'4 of 2000 nodes have a bot'* ]] &&
+        reports 180 n1 'incident(is("bot_down") and any(.evidence[]; test("4 of 2000")))' &&
         costs || status=1
     kubectl delete --raw '/api/v1/nodes?labelSelector=fake' >/dev/null
     cluster start cp kube-controller-manager && is_green && return "$status"
@@ -139,17 +140,15 @@ costs() {
     done
 }
 
-pulse_says() { bot "$1" pulse | grep -E "$2"; }
-
 # n3 drops the packets of the open connections that lead through the Service. New ones work.
 scene_service_cut() {
     local status=0
-    within 120 pulse_says n3 'has open connections .*through the Service' || return
+    within 120 answers n3 pulse '.is_beating and mentions("through the Service")' || return
     rule n3 forward 'ct state new ct mark set 7'
     rule n3 forward 'ct original ip daddr 10.96.0.0/16 tcp dport 8081 ct mark != 7 drop'
-    within 60 pulse_says n1 'Established connections from n3 through a Service were dropped' || status=1
+    within 60 answers n1 pulse 'any(.breaks[]; .kind == "service_cut" and .location.nodes == ["n3"])' || status=1
     no_rules
-    within 120 pulse_says n1 'Idle connections through the Service survive' && return "$status"
+    within 120 answers n1 pulse 'any(.idle_tests[]; test("through the Service survive"))' && return "$status"
 }
 
 # The overlay fails everywhere. All bots open one and the same incident, also those that start meanwhile.
@@ -168,8 +167,8 @@ all_open_one() { has_logged "$1" 'incident: ' n{1..4} && (($(logged "$1" 'incide
 # Kubelet does not restart a bot whose API has TLS while its node drops new connections.
 scene_tls_liveness() {
     local status=0
-    with_certificates && rolled_out && is_green && fault_conntrack_full && says 90 n1 "${expected[conntrack_full]}" &&
-        throughout 110 verdict_is n1 n3 && no_rules && is_green && never_restarted || status=1
+    with_certificates && rolled_out && is_green && fault_conntrack_full && reports 90 n1 "incident(${expected[conntrack_full]})" &&
+        throughout 110 holds n1 'incident(blames("n3"))' && no_rules && is_green && never_restarted || status=1
     no_rules
     upgrade && return "$status"
 }
