@@ -30,7 +30,7 @@ jobs:
       # For network namespaces and firewall rules.
       NEEDS_ROOT: ${{ matrix.job == 'test' || matrix.job == 'system' }}
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           # The upgrade test builds the last release from its commit.
           fetch-depth: ${{ inputs.full && '0' || '1' }}
@@ -38,12 +38,15 @@ jobs:
       - uses: ./.github/actions/rust
         with:
           cache-key: ${{ matrix.job }}
+      # The chart supports two major versions of Helm, and .ci/tools finds both on the PATH.
       - if: matrix.job != 'simulator'
-        uses: azure/setup-helm@v4
+        uses: azure/setup-helm@v5
         with:
           version: v3.19.0
       - if: matrix.job != 'simulator'
-        uses: actions/setup-node@v4
+        uses: ./.github/actions/helm
+      - if: matrix.job != 'simulator'
+        uses: actions/setup-node@v7
         with:
           node-version: 22
       - if: matrix.job != 'simulator'
@@ -64,7 +67,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 30
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
       - uses: ./.github/actions/rust
         with:
           toolchain: 1.88.0
@@ -74,7 +77,7 @@ jobs:
     runs-on: macos-15
     timeout-minutes: 45
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
       - uses: ./.github/actions/rust
       - run: cargo test -p canary-core
       - run: cargo run -- demo --for 30s

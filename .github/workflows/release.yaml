@@ -9,13 +9,11 @@ permissions:
 env:
   CANARY_REGISTRY: ghcr.io/${{ github.repository_owner }}
 jobs:
-  # Nothing is built or published unless the tagged commit passes both of these.
+  # Nothing is built or published unless the tagged commit passes the full tier.
   full:
     uses: ./.github/workflows/full.yaml
-  upgrade:
-    uses: ./.github/workflows/upgrade.yaml
   build:
-    needs: [full, upgrade]
+    needs: full
     permissions:
       contents: read
       packages: write
@@ -27,10 +25,10 @@ jobs:
     runs-on: ${{ matrix.runner }}
     timeout-minutes: 90
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
       - uses: ./.github/actions/rust
         with: { cache: "false" }
-      - uses: azure/setup-helm@v4
+      - uses: ./.github/actions/helm
       - run: cargo install --locked cargo-deb@3.8.0 cargo-generate-rpm@0.21.1 cargo-cyclonedx@0.5.9
       - run: sudo apt-get update && sudo apt-get install --yes --no-install-recommends lintian rpm
       - run: deploy/release
@@ -45,7 +43,7 @@ jobs:
         env: { TOKEN: "${{ secrets.GITHUB_TOKEN }}" }
       - run: deploy/release push
       # The chart and the checksums are made once, for all architectures.
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: ${{ matrix.arch }}
           path: |
@@ -60,9 +58,9 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 30
     steps:
-      - uses: actions/checkout@v5
-      - uses: azure/setup-helm@v4
-      - uses: actions/download-artifact@v5
+      - uses: actions/checkout@v7
+      - uses: ./.github/actions/helm
+      - uses: actions/download-artifact@v8
         with: { path: target/release-files, merge-multiple: true }
       - run: |
           podman login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$TOKEN"
@@ -85,15 +83,15 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 15
     steps:
-      - uses: actions/checkout@v5
-      - uses: actions/setup-node@v4
+      - uses: actions/checkout@v7
+      - uses: actions/setup-node@v7
         with: { node-version: 22 }
       - uses: taiki-e/install-action@v2
         with: { tool: mdbook@0.5.2 }
       # The lint job has already checked this commit's links.
       - run: mdbook build
         env: { MDBOOK_PREPROCESSOR__REPOSITORY__REVISION: "${{ github.ref_name }}" }
-      - uses: actions/upload-pages-artifact@v4
+      - uses: actions/upload-pages-artifact@v5
         with: { path: target/docs }
       - id: deploy
-        uses: actions/deploy-pages@v4
+        uses: actions/deploy-pages@v5
