@@ -1,29 +1,25 @@
-//! `cargo xtask upgrade`: a rolling upgrade from older versions to this one, and back, with real
-//! processes. It builds the older programs; `crates/bot/tests/upgrade.rs` is the test.
+//! `cargo xtask upgrade`: a rolling upgrade from the last release to this version, and back, with
+//! real processes. It builds the released program; `crates/bot/tests/upgrade.rs` is the test.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-/// The versions that users run, so an upgrade can start from each. A release adds its commit.
-const RELEASED: &[&str] = &["f71052a", "ca1d42b", "df1bd405", "92cbf698", "79a596d5", "309c8fcd"];
-/// The full tier of CI upgrades only from this one.
-pub(crate) const LAST_RELEASE: &str = RELEASED[RELEASED.len() - 1];
+/// The commit of 0.5.0, the only release that this version has to share a mesh with.
+pub(crate) const LAST_RELEASE: &str = "0dc43224";
 
-/// Where older programs are built.
+/// Where the released program is built.
 const TARGET: &str = "target/upgrade/target";
 
-/// Names the older program. If it is set, nothing is built.
+/// Names the released program. If it is set, nothing is built.
 const PROGRAM: &str = "CANARY_BOT_RELEASED";
 
 pub(crate) fn run(root: &Path, commit: Option<&str>) -> bool {
     if let Some(program) = std::env::var_os(PROGRAM) {
         return upgrade_from(root, program.into());
     }
-    let commits = if commit.is_some() { commit.as_slice() } else { RELEASED };
-    commits.iter().all(|commit| {
-        println!("==> build {commit}");
-        build(root, commit).is_some_and(|program| upgrade_from(root, program))
-    })
+    let commit = commit.unwrap_or(LAST_RELEASE);
+    println!("==> build {commit}");
+    build(root, commit).is_some_and(|program| upgrade_from(root, program))
 }
 
 fn upgrade_from(root: &Path, program: PathBuf) -> bool {

@@ -1,5 +1,5 @@
-//! A rolling upgrade and its rollback, with real processes: bots of a released program and of this
-//! one in one mesh. `cargo xtask upgrade` builds each released program and runs this with it.
+//! A rolling upgrade and its rollback, with real processes: bots of the last release and of this
+//! version in one mesh. `cargo xtask upgrade` builds the released program and runs this with it.
 
 #![allow(clippy::unwrap_used, clippy::print_stderr)]
 
@@ -32,19 +32,19 @@ const ROUNDS: usize = 15;
 const MESSAGE: Duration = secs(150);
 /// After this time a restarted bot would have sent an alert again, or ended it as forgotten.
 const REPEATED_WITHIN: Duration = secs(100);
+/// Bots take turns of 15 s to send, so by then each of four would have sent a duplicate.
+const ALL_TURNS: Duration = secs(50);
 
 /// Events of an upgrade, and of a host that is short of time. All others are false alarms. A target
 /// that restarts refuses joins for a moment; later every target has to admit every bot.
 const EVENTS: [&str; 5] =
     ["node_joined", "node_left", "node_restarted", "join_refused", "bot_stalled"];
 /// Warnings that do not come from the upgrade: a mesh without a token, secrets in files that the
-/// test wrote, a host that is short of time. Released bots word the last two differently.
-const WARNINGS: [&str; 5] = [
+/// test wrote, a host that is short of time.
+const WARNINGS: [&str; 3] = [
     "the mesh port is open",
     "other users on this host can read it",
-    "others on this host may read it",
     "this bot's event loop stalled",
-    "this bot's own loop did not run",
 ];
 /// Refusals of `canary_mesh_refused_total` that show that two programs do not understand each
 /// other. `unreadable` is not included, because it counts parts of messages that only later
@@ -74,6 +74,13 @@ impl Program {
             Self::Current => Self::Released,
         }
     }
+
+    fn command(self) -> Command {
+        match self {
+            Self::Released => Command::new(released()),
+            Self::Current => bot_command(),
+        }
+    }
 }
 
 /// The path of the released program.
@@ -92,11 +99,13 @@ struct Member {
     bot: Bot,
     /// The last event that was checked.
     checked: u64,
-    /// Probes of a released bot that another released bot has ended by its stop.
-    abandoned: f64,
 }
 
 impl Member {
+    fn start(plan: &Plan, program: Program) -> Self {
+        Self { program, bot: plan.start_by(program.command()), checked: 0 }
+    }
+
     fn events(&self) -> Vec<Value> {
         let path = format!("/api/v2/events?after={}", self.checked);
         let answer = get_json(self.bot.api(), &path);
@@ -104,32 +113,20 @@ impl Member {
         answer["events"].as_array().unwrap().clone()
     }
 
-    /// Everything since the last check that should not happen during an upgrade. `released` is the
-    /// released bot that has stopped since then, if any.
-    fn false_alarms(&mut self, released: Option<&str>) -> Vec<String> {
+    /// Everything since the last check that should not happen during an upgrade.
+    fn false_alarms(&mut self) -> Vec<String> {
         let mut events = self.events();
         if let Some(last) = events.last().and_then(|event| event["sequence"].as_u64()) {
             self.checked = last;
         }
         events.retain(|event| !event["kind"].as_str().is_some_and(|kind| EVENTS.contains(&kind)));
         events.retain(|event| event["break"]["kind"] != "process_paused");
-        // Between two released bots, a probe that is under way at the goodbye fails.
-        if let Some(node) = released.filter(|_| self.program == Program::Released) {
-            let failed = json!({ "kind": "path_failed", "node": node });
-            let recovered = json!({ "kind": "path_recovered", "node": node });
-            self.abandoned += events.iter().filter(|event| includes(event, &failed)).count() as f64;
-            events.retain(|event| !includes(event, &failed) && !includes(event, &recovered));
-        }
-        // A released bot also counts the handshake of a peer that stops, even of a released one. It
-        // logs a warning for a handshake that it refuses, and that is a false alarm here.
-        let is_exact =
-            |reason: &&str| self.program == Program::Current || *reason != "mesh_handshakes_failed";
-        let refusals = REFUSALS.into_iter().filter(is_exact).map(|reason| {
+        let refusals = REFUSALS.into_iter().map(|reason| {
             let series = format!("canary_mesh_refused_total{{reason=\"{reason}\"}}");
             (counted(&self.bot, &series), series)
         });
         let incidents = (counted(&self.bot, "canary_incidents{"), "open incidents".to_owned());
-        let failures = (failures(&self.bot) - self.abandoned, "failed probes".to_owned());
+        let failures = (failures(&self.bot), "failed probes".to_owned());
         let counts = refusals.chain([incidents, failures]);
         let counts = counts.filter(|(count, _)| *count > 0.0);
         let events = events.into_iter().map(|event| event.to_string());
@@ -193,40 +190,23 @@ fn includes(answer: &Value, expected: &Value) -> bool {
 
 struct Mesh {
     name: &'static str,
-    released: PathBuf,
     /// For `canary-bot status`: the variables that name the token and the authority.
     secrets: Vec<(&'static str, String)>,
     members: Vec<Member>,
 }
 
 impl Mesh {
-    fn start(
-        name: &'static str,
-        released: PathBuf,
-        plans: &[Plan],
-        secrets: Vec<(&'static str, String)>,
-    ) -> Self {
-        let mut mesh = Self { name, released, secrets, members: Vec::new() };
+    fn start(name: &'static str, plans: &[Plan], secrets: Vec<(&'static str, String)>) -> Self {
         let started = Instant::now();
-        mesh.members = plans.iter().map(|plan| mesh.member(plan, Program::Released)).collect();
+        let members = plans.iter().map(|plan| Member::start(plan, Program::Released)).collect();
+        let mut mesh = Self { name, secrets, members };
         mesh.becomes_complete(started);
         // All bots start at the same time, so some call a target that does not listen yet. This is
         // not a false alarm.
         for member in &mut mesh.members {
-            member.false_alarms(None);
+            member.false_alarms();
         }
         mesh
-    }
-
-    fn command(&self, program: Program) -> Command {
-        Command::new(match program {
-            Program::Released => self.released.as_os_str(),
-            Program::Current => env!("CARGO_BIN_EXE_canary-bot").as_ref(),
-        })
-    }
-
-    fn member(&self, plan: &Plan, program: Program) -> Member {
-        Member { program, bot: plan.start_by(self.command(program)), checked: 0, abandoned: 0.0 }
     }
 
     /// Replaces a bot by one of the other program, and checks the mesh.
@@ -234,9 +214,9 @@ impl Mesh {
         let program = self.members[index].program.other();
         let plan = self.stop(index);
         let started = Instant::now();
-        self.members[index] = self.member(&plan, program);
+        self.members[index] = Member::start(&plan, program);
         self.becomes_complete(started);
-        self.has_no_false_alarms((program == Program::Current).then_some(&plan.name));
+        self.has_no_false_alarms();
         self.answers_status_of_the_other_program();
     }
 
@@ -280,9 +260,9 @@ impl Mesh {
         eprintln!("{step}: complete after {:.1?}", taken.unwrap());
     }
 
-    fn has_no_false_alarms(&mut self, released: Option<&str>) {
+    fn has_no_false_alarms(&mut self) {
         for member in &mut self.members {
-            let alarms = member.false_alarms(released);
+            let alarms = member.false_alarms();
             let (name, program) = (member.bot.name(), member.program);
             assert!(alarms.is_empty(), "false alarms of {name} ({program:?}): {alarms:#?}");
         }
@@ -295,13 +275,13 @@ impl Mesh {
         let goals: Vec<_> = self.members.iter().map(enough).collect();
         let done = || self.members.iter().zip(&goals).all(|(member, goal)| series(member) >= *goal);
         eventually!(patience(STEP * 2), done, "the bots no longer measure each other");
-        self.has_no_false_alarms(None);
+        self.has_no_false_alarms();
     }
 
     fn answers_status_of_the_other_program(&self) {
         let scheme = if self.secrets.len() > 1 { "https" } else { "http" };
         for Member { program, bot, .. } in &self.members {
-            let mut command = self.command(program.other());
+            let mut command = program.other().command();
             command.args(["status", "--server", &format!("{scheme}://{}", bot.api())]);
             let (is_healthy, text) = said(command.envs(self.secrets.iter().cloned()));
             // It prints a question mark for a number that it does not find.
@@ -318,7 +298,6 @@ impl Mesh {
 /// Replaces all bots one by one by the current program, and then by the released one again.
 fn upgrade_and_roll_back(name: &'static str, mut plans: Vec<Plan>, ca: Option<&str>) {
     let _turn = beside_others();
-    let released = released();
     let directory = Directory::new();
     let mut secrets = vec![("CANARY_TOKEN_FILE", directory.write("token", TOKEN))];
     secrets.extend(ca.map(|ca| ("CANARY_CA_CERT_PATH", directory.write("ca.pem", ca))));
@@ -327,7 +306,7 @@ fn upgrade_and_roll_back(name: &'static str, mut plans: Vec<Plan>, ca: Option<&s
         let often = ["--probe-interval", "1s", "--publish-interval", "1s"];
         plan.more.extend(often.map(str::to_owned));
     }
-    let mut mesh = Mesh::start(name, released, &plans, secrets);
+    let mut mesh = Mesh::start(name, &plans, secrets);
     for index in (0..BOTS).chain(0..BOTS) {
         mesh.replace(index);
         if index == BOTS / 2 {
@@ -337,13 +316,13 @@ fn upgrade_and_roll_back(name: &'static str, mut plans: Vec<Plan>, ca: Option<&s
 }
 
 #[test]
-#[ignore = "full tier: needs the binary of an earlier release"]
+#[ignore = "full tier: needs the binary of the last release"]
 fn an_open_mesh_is_upgraded_and_rolled_back() {
     upgrade_and_roll_back("open", plans(BOTS), None);
 }
 
 #[test]
-#[ignore = "full tier: needs the binary of an earlier release"]
+#[ignore = "full tier: needs the binary of the last release"]
 fn a_mesh_with_mutual_tls_is_upgraded_and_rolled_back() {
     let (directory, authority) = (Directory::new(), Authority::new("the authority"));
     let plans = mutual(&directory, &authority, BOTS);
@@ -351,7 +330,7 @@ fn a_mesh_with_mutual_tls_is_upgraded_and_rolled_back() {
 }
 
 #[test]
-#[ignore = "full tier: needs the binary of an earlier release"]
+#[ignore = "full tier: needs the binary of the last release"]
 fn a_mesh_with_a_token_is_upgraded_and_rolled_back() {
     let directory = Directory::new();
     let token = directory.write("mesh-token", "a-secret-of-the-mesh\n");
@@ -372,15 +351,6 @@ fn messages(receiver: &Webhook) -> Vec<[String; 2]> {
     messages
 }
 
-fn released_with_receivers() -> Option<PathBuf> {
-    let released = released();
-    if said(Command::new(&released).arg("--version")).1.starts_with("canary-bot 0.1.") {
-        eprintln!("left out: this case needs the receivers of version 0.2");
-        return None;
-    }
-    Some(released)
-}
-
 fn restart_as_current(bot: &mut Bot) {
     bot.signal("TERM");
     assert!(bot.ended(patience(STEP)).is_some(), "{} does not end", bot.name());
@@ -390,7 +360,6 @@ fn restart_as_current(bot: &mut Bot) {
 /// Replaces all living bots while the alert about a dead one is open, and then starts that one.
 fn upgrade_during_an_alert(receivers: usize, directory: Option<&Directory>) {
     let _turn = beside_others();
-    let Some(released) = released_with_receivers() else { return };
     let receivers: Vec<_> = (0..receivers).map(|_| Webhook::start()).collect();
     let mut plans = plans(4);
     for plan in &mut plans {
@@ -402,7 +371,7 @@ fn upgrade_during_an_alert(receivers: usize, directory: Option<&Directory>) {
         }
     }
     let mut bots: Vec<_> =
-        plans.iter().map(|plan| plan.start_by(Command::new(&released))).collect();
+        plans.iter().map(|plan| plan.start_by(Program::Released.command())).collect();
     settle(&bots);
     let mut dead = bots.pop().unwrap();
     dead.kill();
@@ -439,27 +408,64 @@ fn assert_messages(receivers: &[Webhook], expected: &[&[String; 2]]) {
 }
 
 #[test]
-#[ignore = "full tier: needs the binary of an earlier release"]
+#[ignore = "full tier: needs the binary of the last release"]
 fn an_open_alert_is_neither_repeated_nor_lost() {
     upgrade_during_an_alert(1, None);
 }
 
 #[test]
-#[ignore = "full tier: needs the binary of an earlier release"]
+#[ignore = "full tier: needs the binary of the last release"]
 fn an_open_alert_is_neither_repeated_nor_lost_with_a_data_directory() {
     upgrade_during_an_alert(1, Some(&Directory::new()));
 }
 
 #[test]
-#[ignore = "full tier: needs the binary of an earlier release"]
+#[ignore = "full tier: needs the binary of the last release"]
 fn an_open_alert_is_neither_repeated_nor_lost_for_two_receivers() {
     upgrade_during_an_alert(2, None);
 }
 
 #[test]
-#[ignore = "full tier: needs the binary of an earlier release"]
+#[ignore = "full tier: needs the binary of the last release"]
 fn an_open_alert_is_neither_repeated_nor_lost_for_two_receivers_with_a_data_directory() {
     upgrade_during_an_alert(2, Some(&Directory::new()));
+}
+
+/// Kills the last bot of a mixed mesh and starts it again. Returns the program that sent the alert.
+fn fault_in_a_mixed_mesh(plans: &[Plan], programs: [Program; 4], receivers: &[Webhook]) -> Program {
+    receivers[0].got.lock().unwrap().clear();
+    let start = |index: usize| plans[index].start_by(programs[index].command());
+    let mut bots: Vec<_> = (0..plans.len()).map(start).collect();
+    settle(&bots);
+
+    bots.pop().unwrap().kill();
+    wait_for_messages(receivers, 1);
+    let [_, id] = messages(&receivers[0]).remove(0);
+    let opened = ["incident_opened".to_owned(), id.clone()];
+    let closed = ["incident_closed".to_owned(), id.clone()];
+    throughout(ALL_TURNS, || assert_messages(receivers, &[&opened]));
+    let journal = get_json(bots[0].api(), "/api/v2/alerts").unwrap();
+    let sent = journal["messages"].as_array().unwrap().iter().find(|sent| sent["id"] == id);
+    let sender = plans.iter().position(|plan| sent.unwrap()["sender"] == plan.name).unwrap();
+
+    bots.push(start(bots.len()));
+    wait_for_messages(receivers, 2);
+    throughout(ALL_TURNS, || assert_messages(receivers, &[&opened, &closed]));
+    programs[sender]
+}
+
+#[test]
+#[ignore = "full tier: needs the binary of the last release"]
+fn a_mixed_mesh_sends_one_alert_and_one_resolution_whichever_version_is_the_sender() {
+    let _turn = beside_others();
+    let receivers = [Webhook::start()];
+    let plans = plans_with(4, &["--alert-url", &format!("http://{}/hook", receivers[0].address)]);
+    // The order of senders depends only on the names and the URL, so swapping the programs puts
+    // the other version first.
+    let programs = [Program::Released, Program::Current, Program::Released, Program::Current];
+    let first = fault_in_a_mixed_mesh(&plans, programs, &receivers);
+    let second = fault_in_a_mixed_mesh(&plans, programs.map(Program::other), &receivers);
+    assert_ne!(first, second, "the same version sent both alerts");
 }
 
 /// Silences a node or an incident for an hour, and returns what the command printed.
@@ -477,16 +483,15 @@ fn silences(bot: &Bot) -> Vec<Value> {
 }
 
 #[test]
-#[ignore = "full tier: needs the binary of an earlier release"]
+#[ignore = "full tier: needs the binary of the last release"]
 fn a_silence_and_an_open_alert_beside_it_survive_the_upgrade() {
     let _turn = beside_others();
-    let Some(released) = released_with_receivers() else { return };
     let (directory, receivers) = (Directory::new(), [Webhook::start()]);
     let operators = directory.write("operators", "a-token-of-an-operator\n");
     let url = format!("http://{}/hook", receivers[0].address);
     let plans = plans_with(5, &["--operator-token-file", &operators, "--alert-url", &url]);
     let mut bots: Vec<_> =
-        plans.iter().map(|plan| plan.start_by(Command::new(&released))).collect();
+        plans.iter().map(|plan| plan.start_by(Program::Released.command())).collect();
     settle(&bots);
 
     bots.pop().unwrap().kill();
@@ -507,14 +512,14 @@ fn a_silence_and_an_open_alert_beside_it_survive_the_upgrade() {
 }
 
 #[test]
-#[ignore = "full tier: needs the binary of an earlier release"]
+#[ignore = "full tier: needs the binary of the last release"]
 fn a_released_bot_relays_the_severity_of_a_silence() {
     let _turn = beside_others();
-    let Some(released) = released_with_receivers() else { return };
     let directory = Directory::new();
     let operators = directory.write("operators", "a-token-of-an-operator\n");
     let plans = plans_with(3, &["--operator-token-file", &operators]);
-    let mut bots = [plans[0].start(), plans[1].start_by(Command::new(&released)), plans[2].start()];
+    let mut bots =
+        [plans[0].start(), plans[1].start_by(Program::Released.command()), plans[2].start()];
     settle(&bots);
     let [current, relay, dead] = &mut bots;
     dead.kill();
@@ -528,5 +533,5 @@ fn a_released_bot_relays_the_severity_of_a_silence() {
     eventually!(patience(STEP), || !silences(current).is_empty());
     assert_eq!(silences(current)[0]["severity_limits"], json!({ dead.name(): "critical" }));
     let answer = get_json(current.api(), "/api/v2/silences").unwrap();
-    assert_eq!(answer["severity_ignored_by"], json!([relay.name()]));
+    assert_eq!(answer["severity_ignored_by"], json!([]));
 }
