@@ -8,8 +8,8 @@ use crate::support::kernel;
 use crate::support::lab::{Lab, inside};
 use crate::support::pki::Directory;
 use crate::support::{
-    Bot, Plan, beside_others, eventually, get_json, mesh, mesh_of, patience, plans, secs, settle,
-    wait,
+    Bot, Plan, beside_others, eventually, get, get_json, mesh, mesh_of, patience, plans, secs,
+    settle, wait,
 };
 use canary_history::{Minute, Record, Row, Sample, packed};
 use serde_json::Value;
@@ -320,6 +320,33 @@ fn the_oldest_files_are_removed_at_the_size_that_is_set() {
     bots[0].ended(patience(secs(10))).unwrap();
     let is_kept = [1, 2, 3].map(|hour| Path::new(&directory.path(&file(hour))).exists());
     assert_eq!(is_kept, [false, false, true]);
+}
+
+#[test]
+fn a_bot_that_stops_waits_for_a_slow_disk_and_finds_its_mesh_again() {
+    let _turn = beside_others();
+    // The history thread can't open this lock file until the test does, as if the disk stalled.
+    let directory = Directory::new();
+    let lock = directory.path("lock");
+    assert!(Command::new("mkfifo").arg(&lock).status().unwrap().success());
+    let mut plans = plans(3);
+    plans[2].seeds = vec![plans[0].target()];
+    plans[2].add(&["--data-dir", &directory.path("")]);
+    let mut bots = mesh_of(&plans);
+    let knows_members =
+        || get(bots[2].api(), "/readyz").is_ok_and(|answer| answer.body.contains("history"));
+    eventually!(secs(30), knows_members);
+
+    bots[2].signal("TERM");
+    assert_eq!(bots[2].ended(secs(3)), None, "it didn't wait for its disk");
+    let _released = std::fs::File::options().read(true).write(true).open(&lock).unwrap();
+    assert!(bots[2].ended(patience(secs(10))).unwrap().success());
+    std::fs::remove_file(&lock).unwrap();
+
+    // Its only join target is gone, and the other node doesn't know its new address.
+    bots[0].kill();
+    let moved = plans[2].on_free_ports().start();
+    eventually!(secs(60), || moved.has_sample(moved.name(), bots[1].name(), true));
 }
 
 #[test]

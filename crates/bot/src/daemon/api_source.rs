@@ -131,9 +131,9 @@ pub(crate) async fn serve(
         Some(_) = tasks.join_next() => {}
     }
     drop(tasks);
-    for archive in archives {
-        archive.close().await;
-    }
+    // They close together, so that a stalled disk doesn't cost one timeout for each network.
+    let closing: JoinSet<_> = archives.into_iter().map(Archive::close).collect();
+    closing.join_all().await;
     driver.stop().await;
 }
 

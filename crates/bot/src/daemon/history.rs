@@ -13,8 +13,9 @@ mod restore;
 
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
-use std::sync::mpsc::{SyncSender, sync_channel};
+use std::sync::mpsc::{SyncSender, TrySendError, sync_channel};
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
 use canary_api::{HistoryConfig, HistoryState};
 use canary_core::{MemberView, NodeName, Snapshot};
@@ -28,12 +29,17 @@ use tokio::sync::oneshot;
 use tokio::task::JoinSet;
 
 use self::answerer::{Answerer, REQUEST_MINUTES_MAX, ROW_MINUTES_MAX};
-use self::keeper::{Keeper, Order, RECORD_INTERVAL, Shared};
+use self::keeper::{Keeper, Order, Shared};
 use self::marks::Marks;
 use super::diagnosis::Explained;
 
 /// Most requests that wait for the thread.
 const WAITING_MAX: usize = 64;
+/// How long a bot that stops waits for its disk. The rest of the shutdown takes up to 3 s, and both
+/// the systemd unit and the chart allow 10 s.
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(5);
+/// A full queue usually has room again within milliseconds.
+const CLOSE_RETRY_INTERVAL: Duration = Duration::from_millis(10);
 /// The most events that wait for the thread.
 const EVENTS_MAX: usize = 4_096;
 /// If two clocks differ by more milliseconds, their minutes are not the same. A copy then shows the
@@ -89,9 +95,25 @@ impl Archive {
         Ok(Arc::new(Self { reader, explained, orders, shared, marks }))
     }
 
-    /// Writes what was recorded, and stops recording.
-    pub(crate) async fn close(&self) {
-        let _ = tokio::time::timeout(RECORD_INTERVAL, self.order(Order::Close)).await;
+    /// Writes what was recorded, and stops recording. That includes the members, which the next run
+    /// needs if its join targets are gone.
+    pub(crate) async fn close(self: Arc<Self>) {
+        let (done, closed) = oneshot::channel();
+        let closing = async {
+            let mut order = Order::Close(done);
+            while let Err(TrySendError::Full(refused)) = self.orders.try_send(order) {
+                order = refused;
+                tokio::time::sleep(CLOSE_RETRY_INTERVAL).await;
+            }
+            // An error means that the thread has already ended.
+            let _ = closed.await;
+        };
+        if tokio::time::timeout(CLOSE_TIMEOUT, closing).await.is_err() {
+            tracing::warn!(
+                "stopping without saving the latest history and members; check the disk of \
+                 --data-dir"
+            );
+        }
     }
 
     /// Where the records are, and whether they can be written.

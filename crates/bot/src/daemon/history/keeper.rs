@@ -160,6 +160,8 @@ impl Keeper {
                 }
                 Ok(Order::Close(done)) => {
                     self.finish();
+                    // After a change of address, the next run needs the directory's lock at once.
+                    drop(self);
                     let _ = done.send(());
                     return;
                 }
