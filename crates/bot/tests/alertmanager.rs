@@ -73,6 +73,7 @@ impl Alertmanager {
 }
 
 #[test]
+#[ignore = "full tier: another test covers the wiring"]
 fn the_silence_of_a_host_does_not_mute_a_database_that_fails_with_it() {
     let _turn = beside_others();
     let Some(alertmanager) = Alertmanager::start() else { return };

@@ -201,6 +201,7 @@ fn with_several_receivers_a_bot_that_never_saw_an_incident_ends_its_alert_by_the
 }
 
 #[test]
+#[ignore = "full tier: another test covers the wiring"]
 fn a_test_alert_tells_what_the_receiver_answers() {
     let webhook = Webhook::start();
     let test = |url: &str| {
@@ -233,6 +234,7 @@ fn a_test_alert_tells_what_the_receiver_answers() {
 }
 
 #[test]
+#[ignore = "full tier: another test covers the wiring"]
 fn an_alert_is_sent_with_a_token_and_only_to_a_receiver_that_is_trusted() {
     let (directory, authority, address) =
         (Directory::new(), Authority::new("alerts"), own_address());
@@ -287,6 +289,7 @@ fn an_alert_goes_through_the_proxy_or_directly_if_that_fails() {
 }
 
 #[test]
+#[ignore = "full tier: another test covers the wiring"]
 fn a_receiver_that_answers_after_the_turn_of_the_next_bot_gets_one_message() {
     let _turn = beside_others();
     let slow = Answer { delay: secs(25), ..Answer::OK };
@@ -307,6 +310,7 @@ fn a_receiver_that_answers_after_the_turn_of_the_next_bot_gets_one_message() {
 }
 
 #[test]
+#[ignore = "full tier: another test covers the wiring"]
 fn each_replica_and_each_receiver_gets_the_alert_while_dns_and_another_receiver_are_down() {
     let _turn = beside_others();
     let Some(lab) = Lab::build(1) else { return };
@@ -417,6 +421,7 @@ fn both_sides_of_a_partition_report_it_with_one_id_and_say_where_the_majority_is
 }
 
 #[test]
+#[ignore = "full tier: another test covers the wiring"]
 fn the_alert_about_a_host_that_one_node_still_reaches_ends_with_the_way_in() {
     let _turn = beside_others();
     if kernel::lacks(&[kernel::FIREWALL]) {
@@ -462,6 +467,7 @@ const SIDE_BY_SIDE: u64 = 6;
 
 /// `CANARY_ALERT_RUNS` sets the number of runs. The simulator has many more of them.
 #[test]
+#[ignore = "full tier: another test covers the wiring"]
 fn alertmanager_shows_one_alert_for_each_fault_while_senders_are_killed_and_the_mesh_is_cut() {
     let _turn = beside_others();
     if program("prometheus-alertmanager").is_none()

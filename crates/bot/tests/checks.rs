@@ -161,6 +161,7 @@ fn services_outside_the_mesh_are_measured_and_the_place_of_a_fault_is_named() {
 }
 
 #[test]
+#[ignore = "full tier: another test covers the wiring"]
 fn each_next_hop_is_checked_also_for_ipv6_and_still_expected_after_a_restart() {
     let _turn = beside_others();
     let Some(lab) = Lab::build(3) else { return };
@@ -355,6 +356,7 @@ fn devices_answer_ping_by_name_and_those_that_fail_together_are_one_incident() {
 }
 
 #[test]
+#[ignore = "full tier: another test covers the wiring"]
 fn the_script_of_the_debian_package_lets_the_service_measure_by_ping() {
     let _turn = beside_others();
     let Some(lab) = Lab::build(2) else { return };

@@ -66,6 +66,7 @@ fn buf_calls_the_api_by_reflection_over_all_protocols_and_only_with_the_token() 
 }
 
 #[test]
+#[ignore = "full tier: another test covers the wiring"]
 fn grpcio_calls_the_api_and_asks_for_its_health_over_tls() {
     let _turn = beside_others();
     if python().is_none() {
@@ -109,6 +110,7 @@ except grpc.RpcError as error:
 }
 
 #[test]
+#[ignore = "full tier: another test covers the wiring"]
 fn connect_for_node_calls_the_api_by_all_three_protocols() {
     let _turn = beside_others();
     let (Some(mut node), Some(mut buf)) = (node(), buf()) else { return };
@@ -163,6 +165,7 @@ process.exit(0);
 }
 
 #[test]
+#[ignore = "full tier: another test covers the wiring"]
 fn curl_reads_the_documentation_and_calls_connect_only_by_post() {
     let _turn = beside_others();
     if program("curl").is_none() {
@@ -279,6 +282,7 @@ impl Prometheus {
 }
 
 #[test]
+#[ignore = "full tier: another test covers the wiring"]
 fn prometheus_stores_native_histograms_and_the_buckets_of_old_bots_beside_them() {
     let _turn = beside_others();
     let bots = mesh(2);
@@ -299,6 +303,7 @@ fn prometheus_stores_native_histograms_and_the_buckets_of_old_bots_beside_them()
 }
 
 #[test]
+#[ignore = "full tier: another test covers the wiring"]
 fn prometheus_scrapes_with_the_token_and_answers_the_dashboard_of_old_bots() {
     let _turn = beside_others();
     let bots = mesh(3);
@@ -349,6 +354,7 @@ fn the_protocols_of_old_bots_are_unchanged() {
 }
 
 #[test]
+#[ignore = "full tier: another test covers the wiring"]
 fn the_mesh_port_has_reflection_and_a_health_service() {
     let _turn = beside_others();
     let (Some(mut list), Some(mut check), Some(mut rtt)) = (buf(), buf(), buf()) else { return };
@@ -387,6 +393,7 @@ fn the_documents_of_the_api_are_valid() {
 /// are rejected. It is therefore correct to reject some requests that the document allows, so the
 /// check `positive_data_acceptance` is off.
 #[test]
+#[ignore = "full tier: another test covers the wiring"]
 fn schemathesis_finds_no_fault_in_api_v2() {
     let _turn = beside_others();
     let Some(mut schemathesis) = schemathesis() else { return };

@@ -68,6 +68,7 @@ fn a_host_that_is_down_stays_an_incident_while_all_other_bots_are_restarted() {
 }
 
 #[test]
+#[ignore = "full tier: another test covers the wiring"]
 fn two_hosts_that_are_down_are_no_partition_for_a_newcomer() {
     let _turn = beside_others();
     let mut plans = plans(7);
@@ -88,6 +89,7 @@ fn two_hosts_that_are_down_are_no_partition_for_a_newcomer() {
 }
 
 #[test]
+#[ignore = "full tier: another test covers the wiring"]
 fn restarted_bots_learn_of_a_dead_host_from_a_single_bot() {
     let _turn = beside_others();
     let mut bots = mesh(4);
@@ -142,6 +144,7 @@ fn a_host_that_stays_down_after_a_power_failure_is_reported() {
 }
 
 #[test]
+#[ignore = "full tier: another test covers the wiring"]
 fn the_survivors_are_not_blamed_when_most_hosts_die() {
     let _turn = beside_others();
     let mut bots = mesh(8);
@@ -155,6 +158,7 @@ fn the_survivors_are_not_blamed_when_most_hosts_die() {
 }
 
 #[test]
+#[ignore = "full tier: another test covers the wiring"]
 fn a_container_that_is_created_again_under_another_name_replaces_the_former_one() {
     let _turn = beside_others();
     let mut bots = mesh(4);
@@ -184,6 +188,7 @@ fn state(bot: &Bot, node: &str) -> Option<String> {
 }
 
 #[test]
+#[ignore = "full tier: another test covers the wiring"]
 fn the_doctor_changes_nothing_that_the_mesh_knows_of_its_host() {
     let _turn = beside_others();
     let mut bots = mesh(4);
@@ -208,6 +213,7 @@ fn the_doctor_changes_nothing_that_the_mesh_knows_of_its_host() {
 }
 
 #[test]
+#[ignore = "full tier: another test covers the wiring"]
 fn a_crash_is_reported_although_the_doctor_runs_at_once() {
     let _turn = beside_others();
     let mut bots = mesh(2);

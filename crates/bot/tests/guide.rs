@@ -40,6 +40,7 @@ fn hosts_are_set_up_by_two_commands_each_as_the_installation_guide_and_the_readm
 }
 
 #[test]
+#[ignore = "full tier: another test covers the wiring"]
 fn one_command_on_each_host_sets_up_receivers_and_checks_in_any_order() {
     let _turn = beside_others();
     run("fleet", &[include_str!("guide/fleet.sh")], "the fleet is set up");
@@ -52,12 +53,14 @@ fn hosts_find_their_mesh_again_after_addresses_have_changed() {
 }
 
 #[test]
+#[ignore = "full tier: another test covers the wiring"]
 fn hosts_that_no_other_can_dial_join_by_the_command_that_init_prints() {
     let _turn = beside_others();
     run("rules", &[include_str!("guide/rules.sh")], "the rules hold");
 }
 
 #[test]
+#[ignore = "full tier: another test covers the wiring"]
 fn hosts_with_shared_tls_change_their_mesh_token_as_the_manual_says() {
     let _turn = beside_others();
     let install = "for host in canary-{1,2,3}.example.net; do ssh $host dpkg; done
@@ -69,6 +72,7 @@ fn hosts_with_shared_tls_change_their_mesh_token_as_the_manual_says() {
 }
 
 #[test]
+#[ignore = "full tier: another test covers the wiring"]
 fn hosts_with_certificates_are_installed_and_change_their_secrets_as_the_manual_says() {
     let install = |heading| blocks("guides/install-certificates.md", heading);
     let operate = |heading| blocks("guides/operate.md", heading);

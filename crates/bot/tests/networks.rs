@@ -146,6 +146,7 @@ fn a_lost_address_is_a_fault_of_its_network_even_after_a_restart() {
 }
 
 #[test]
+#[ignore = "full tier: another test covers the wiring"]
 fn counts_name_their_network_and_the_page_shows_the_one_with_the_fault() {
     let _turn = beside_others();
     let Some(lab) = Lab::build(4) else { return };
@@ -212,6 +213,7 @@ fn a_network_that_has_never_worked_fails_the_acceptance_test_and_is_one_incident
 }
 
 #[test]
+#[ignore = "full tier: another test covers the wiring"]
 fn with_rules_each_part_of_a_network_that_dies_is_one_incident_that_outlasts_a_restart() {
     let _turn = beside_others();
     let Some(lab) = Lab::build(6) else { return };
@@ -294,6 +296,7 @@ fn a_host_that_dies_on_all_networks_is_one_incident_and_one_alert() {
 }
 
 #[test]
+#[ignore = "full tier: another test covers the wiring"]
 fn a_second_address_in_one_subnet_is_an_address_of_the_host() {
     let _turn = beside_others();
     let Some(lab) = Lab::build(1) else { return };
@@ -311,6 +314,7 @@ fn a_second_address_in_one_subnet_is_an_address_of_the_host() {
 }
 
 #[test]
+#[ignore = "full tier: another test covers the wiring"]
 fn addresses_that_all_hosts_share_or_that_are_for_containers_are_not_measured() {
     let _turn = beside_others();
     let Some(lab) = Lab::build(4) else { return };
@@ -366,6 +370,7 @@ fn a_forbidden_pair_is_tested_from_its_network_even_if_no_required_pair_is_there
 }
 
 #[test]
+#[ignore = "full tier: another test covers the wiring"]
 fn a_network_or_check_that_measures_nothing_fails_the_acceptance_test() {
     let _turn = beside_others();
     let Some(lab) = Lab::build(2) else { return };

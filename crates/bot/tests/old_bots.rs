@@ -20,6 +20,7 @@ fn old_bot_instance(name: &str, target: &str, incarnation: u64) -> u64 {
 }
 
 #[test]
+#[ignore = "full tier: another test covers the wiring"]
 fn a_record_at_the_address_of_another_makes_no_probe_fail() {
     use crate::support::puppet::{Message, Puppet, heard, node};
     let _turn = beside_others();
@@ -62,6 +63,7 @@ fn a_record_at_the_address_of_another_makes_no_probe_fail() {
 /// Behind a Service, an old bot can announce another address than the one that the bots have for
 /// it. The bots must not answer that its name is taken, because the old bot would then exit.
 #[test]
+#[ignore = "full tier: another test covers the wiring"]
 fn an_old_bot_that_is_known_by_another_address_may_restart() {
     let _turn = beside_others();
     let plan = Plan { seeds: Vec::new(), ..plans_at("127.0.0.1".parse().unwrap(), 1).remove(0) };
@@ -84,6 +86,7 @@ fn an_old_bot_that_is_known_by_another_address_may_restart() {
 /// A new bot refutes a false incarnation by starting a new one. An old bot cannot do this, so
 /// the new bots do it for the old bot.
 #[test]
+#[ignore = "full tier: another test covers the wiring"]
 fn lies_about_an_old_bots_incarnation_are_overcome() {
     use crate::support::puppet::{Message, Puppet, frame, packed_roster, unknown};
     let _turn = beside_others();

@@ -44,6 +44,7 @@ fn stuck_at(bot: &Bot) -> Vec<(String, String)> {
 }
 
 #[test]
+#[ignore = "full tier: another test covers the wiring"]
 fn a_bot_reports_that_its_only_target_is_stuck() {
     let _turn = beside_others();
     let address = own_address();

@@ -46,6 +46,7 @@ fn a_bot_waits_until_its_certificate_is_valid() {
 }
 
 #[test]
+#[ignore = "full tier: another test covers the wiring"]
 fn a_waiting_bot_stops_on_request_and_does_not_wait_beside_a_real_mistake() {
     let directory = Directory::new();
     let plan = plan_with_early_clock(&directory, 3600);
@@ -60,6 +61,7 @@ fn a_waiting_bot_stops_on_request_and_does_not_wait_beside_a_real_mistake() {
 }
 
 #[test]
+#[ignore = "full tier: another test covers the wiring"]
 fn the_original_host_waits_for_its_name_and_a_clone_does_not() {
     let _turn = beside_others();
     let directory = Directory::new();
@@ -87,6 +89,7 @@ fn the_original_host_waits_for_its_name_and_a_clone_does_not() {
 }
 
 #[test]
+#[ignore = "full tier: another test covers the wiring"]
 fn a_dead_host_stays_dead_when_all_others_get_new_names_and_addresses() {
     let _turn = beside_others();
     let directory = Directory::new();
@@ -111,6 +114,7 @@ fn a_dead_host_stays_dead_when_all_others_get_new_names_and_addresses() {
 }
 
 #[test]
+#[ignore = "full tier: another test covers the wiring"]
 fn a_rolling_restart_without_files_keeps_the_start_of_an_incident() {
     let _turn = beside_others();
     let server = std::net::TcpListener::bind((crate::support::own_address(), 0)).unwrap();
@@ -134,6 +138,7 @@ fn a_rolling_restart_without_files_keeps_the_start_of_an_incident() {
 }
 
 #[test]
+#[ignore = "full tier: another test covers the wiring"]
 fn with_shared_tls_the_dashboard_takes_a_server_certificate_for_any_name() {
     let (directory, authority) = (Directory::new(), Authority::new("a public authority"));
     let own = authority.issue("canary", &["*.example.net"], Kind { client: false, ..GOOD });
@@ -159,6 +164,7 @@ fn with_shared_tls_the_dashboard_takes_a_server_certificate_for_any_name() {
 }
 
 #[test]
+#[ignore = "full tier: another test covers the wiring"]
 fn a_renewal_that_would_stop_the_next_start_shows_in_status_until_it_is_corrected() {
     let (directory, authority) = (Directory::new(), Authority::new("the authority"));
     let plan = mutual(&directory, &authority, 1).remove(0);
@@ -174,6 +180,7 @@ fn a_renewal_that_would_stop_the_next_start_shows_in_status_until_it_is_correcte
 }
 
 #[test]
+#[ignore = "full tier: another test covers the wiring"]
 fn lines_have_a_priority_only_if_they_go_to_the_journal() {
     for is_journal in [true, false] {
         let directory = Directory::new();

@@ -33,6 +33,7 @@ fn run_old_bot(given: &str) {
 }
 
 #[test]
+#[ignore = "full tier: another test covers the wiring"]
 fn a_mixed_mesh_heals_after_a_partition() {
     if let Ok(given) = std::env::var("CANARY_TEST_OLD_BOT") {
         return run_old_bot(&given);
@@ -43,7 +44,7 @@ fn a_mixed_mesh_heals_after_a_partition() {
     settle(&bots);
     let mut command = Command::new("ip");
     command.args(["netns", "exec", &lab.hosts[2]]).arg(std::env::current_exe().unwrap());
-    command.args(["packets::a_mixed_mesh_heals_after_a_partition", "--exact"]);
+    command.args(["packets::a_mixed_mesh_heals_after_a_partition", "--exact", "--ignored"]);
     let directory = Directory::new();
     let (own, seed, file) = (lab.address(3), lab.address(1), directory.path("has-dropped"));
     command.env("CANARY_TEST_OLD_BOT", format!("{own}:8081 {seed}:8081 {file}"));
@@ -90,6 +91,7 @@ fn one_broken_path_is_logged_by_kind_with_how_many_others_reach_the_node() {
 }
 
 #[test]
+#[ignore = "full tier: another test covers the wiring"]
 fn a_host_without_free_ports_is_named_as_that() {
     let _turn = beside_others();
     let Some(lab) = Lab::build(3) else { return };
@@ -109,6 +111,7 @@ fn a_host_without_free_ports_is_named_as_that() {
 }
 
 #[test]
+#[ignore = "full tier: another test covers the wiring"]
 fn a_bot_follows_its_hosts_address_and_waits_for_the_first_one() {
     let _turn = beside_others();
     let Some(lab) = Lab::build(3) else { return };
@@ -141,6 +144,7 @@ fn a_bot_follows_its_hosts_address_and_waits_for_the_first_one() {
 }
 
 #[test]
+#[ignore = "full tier: another test covers the wiring"]
 fn lost_packets_are_counted_where_no_probe_fails() {
     let _turn = beside_others();
     if kernel::lacks(&[kernel::STATISTIC_MATCH]) {
@@ -188,6 +192,7 @@ fn a_lost_packet_counts_for_the_direction_in_which_it_was_lost() {
 }
 
 #[test]
+#[ignore = "full tier: another test covers the wiring"]
 fn where_ipv6_is_off_a_pair_to_an_ipv6_address_fails_and_is_seen() {
     let _turn = beside_others();
     let Some(lab) = Lab::build(3) else { return };
@@ -217,6 +222,7 @@ fn where_ipv6_is_off_a_pair_to_an_ipv6_address_fails_and_is_seen() {
 }
 
 #[test]
+#[ignore = "full tier: another test covers the wiring"]
 fn a_name_server_that_falls_silent_stops_no_measuring() {
     let _turn = beside_others();
     let Some(lab) = Lab::build(3) else { return };
@@ -421,6 +427,7 @@ fn a_mesh_forms_and_shares_its_results_although_all_paths_lose_large_packets() {
 }
 
 #[test]
+#[ignore = "full tier: another test covers the wiring"]
 fn large_packets_that_are_lost_are_named_with_their_size_and_way() {
     let _turn = beside_others();
     if kernel::lacks(&[kernel::NETWORK_NAMESPACES, kernel::LENGTH_MATCH]) {
@@ -439,6 +446,7 @@ mod exclusive {
     /// A bot discards a probe during which it stalled for 100 ms, and then probes less often. Beside
     /// other tests, that can happen to every probe that waits for its timeout.
     #[test]
+    #[ignore = "full tier: needs the whole machine"]
     fn five_faults_are_named_with_their_culprit_by_a_bot_that_is_not_it() {
         let _turn = alone();
         if kernel::lacks(&[kernel::FIREWALL]) {

@@ -91,6 +91,7 @@ mod exclusive {
     }
 
     #[test]
+    #[ignore = "full tier: needs the whole machine"]
     fn the_link_of_an_alert_shows_its_incident_during_the_fault_and_after_a_restart() {
         let _turn = alone();
         if kernel::lacks(&[kernel::FIREWALL, kernel::STATISTIC_MATCH]) {

@@ -89,6 +89,7 @@ impl Company {
 }
 
 #[test]
+#[ignore = "full tier: another test covers the wiring"]
 fn the_survivor_of_three_hosts_pages_about_them_and_later_about_the_database() {
     let _turn = beside_others();
     let mut company = Company::start(3);
@@ -111,6 +112,7 @@ fn an_open_alert_about_one_port_hides_neither_another_nor_its_second_failure() {
 }
 
 #[test]
+#[ignore = "full tier: another test covers the wiring"]
 fn a_device_pages_if_it_fails_for_the_only_host_that_may_ping() {
     let _turn = beside_others();
     let Some(lab) = Lab::build(3) else { return };
@@ -134,6 +136,7 @@ fn a_device_pages_if_it_fails_for_the_only_host_that_may_ping() {
 }
 
 #[test]
+#[ignore = "full tier: another test covers the wiring"]
 fn every_bot_says_who_was_notified_and_exports_the_alert_of_a_cut() {
     let _turn = beside_others();
     let mut company = Company::start(3);

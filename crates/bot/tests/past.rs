@@ -67,6 +67,7 @@ fn a_bot_that_did_not_run_gets_the_marks_of_that_time() {
 }
 
 #[test]
+#[ignore = "full tier: another test covers the wiring"]
 fn a_bot_that_started_while_it_was_cut_off_gets_the_marks_later() {
     let _turn = beside_others();
     let mut bots = mesh(3);
@@ -86,6 +87,7 @@ fn a_bot_that_started_while_it_was_cut_off_gets_the_marks_later() {
 }
 
 #[test]
+#[ignore = "full tier: another test covers the wiring"]
 fn a_rolling_restart_without_files_keeps_the_history() {
     let _turn = beside_others();
     let (directory, mut plans) = (Directory::new(), plans(2));
@@ -221,6 +223,7 @@ fn a_new_bot_finds_the_past_of_a_node_that_is_gone() {
 }
 
 #[test]
+#[ignore = "full tier: another test covers the wiring"]
 fn a_killed_bot_loses_at_most_a_minute_and_every_bot_gets_the_marks() {
     let _turn = beside_others();
     let directory = Directory::new();
@@ -304,6 +307,7 @@ fn a_disk_that_fails_stops_the_storing_and_not_the_bot() {
 }
 
 #[test]
+#[ignore = "full tier: another test covers the wiring"]
 fn the_oldest_files_are_removed_at_the_size_that_is_set() {
     let _turn = beside_others();
     let directory = Directory::new();
@@ -350,6 +354,7 @@ fn a_bot_that_stops_waits_for_a_slow_disk_and_finds_its_mesh_again() {
 }
 
 #[test]
+#[ignore = "full tier: another test covers the wiring"]
 fn a_directory_that_cannot_be_used_is_reported_at_the_start() {
     let _turn = beside_others();
     let mut plans = plans(2);

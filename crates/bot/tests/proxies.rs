@@ -88,6 +88,7 @@ fn behind_nginx() {
 }
 
 #[test]
+#[ignore = "full tier: another test covers the wiring"]
 fn behind_haproxy() {
     let configure = |directory: &Directory, routes: &[(SocketAddr, SocketAddr)]| {
         let listens: String = routes
@@ -110,6 +111,7 @@ fn behind_haproxy() {
 }
 
 #[test]
+#[ignore = "full tier: another test covers the wiring"]
 fn behind_caddy() {
     let configure = |directory: &Directory, routes: &[(SocketAddr, SocketAddr)]| {
         let (certificate, key) = (directory.path("edge.pem"), directory.path("edge-key.pem"));
@@ -132,6 +134,7 @@ fn behind_caddy() {
 /// handshake for a client that is about to send.
 #[cfg(target_os = "linux")]
 #[test]
+#[ignore = "full tier: another test covers the wiring"]
 fn behind_a_syn_proxy() {
     let _turn = beside_others();
     if kernel::lacks(&[kernel::SYNPROXY]) {

@@ -111,6 +111,7 @@ fn breaks_pauses_and_cut_connections_are_distinguished_and_recorded() {
 }
 
 #[test]
+#[ignore = "full tier: another test covers the wiring"]
 fn a_bot_without_a_pulse_is_left_alone_and_a_stranger_is_refused() {
     let _turn = beside_others();
     let mut plans = plans_with(3, &FLAGS);

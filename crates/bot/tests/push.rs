@@ -98,6 +98,7 @@ fn prometheus_accepts_pushed_samples_waiting_ones_and_the_end_of_a_series() {
 }
 
 #[test]
+#[ignore = "full tier: another test covers the wiring"]
 fn bots_of_one_name_in_two_meshes_have_series_of_their_own() {
     let _turn = beside_others();
     let (directory, server) = (Directory::new(), free_port_at(own_address()));
@@ -138,6 +139,7 @@ int clock_gettime(clockid_t clock, struct timespec *now) {
 "#;
 
 #[test]
+#[ignore = "full tier: another test covers the wiring"]
 fn prometheus_takes_all_samples_after_the_clock_was_set_back() {
     let _turn = beside_others();
     let (directory, server) = (Directory::new(), free_port_at(own_address()));
@@ -165,6 +167,7 @@ fn prometheus_takes_all_samples_after_the_clock_was_set_back() {
 }
 
 #[test]
+#[ignore = "full tier: another test covers the wiring"]
 fn victoria_metrics_accepts_samples_with_its_password() {
     let _turn = beside_others();
     let Some(mut victoria) = program("victoria-metrics") else { return };
@@ -290,6 +293,7 @@ fn the_collector_of_opentelemetry_accepts_otlp_over_tls() {
 }
 
 #[test]
+#[ignore = "full tier: another test covers the wiring"]
 fn settings_that_cannot_work_are_refused_and_repeat_no_secret() {
     let directory = Directory::new();
     let token = directory.write("token", "a-secret\n");

@@ -81,6 +81,7 @@ fn a_host_that_restarts_with_an_old_mesh_token_is_reported_by_every_bot_and_by_i
 }
 
 #[test]
+#[ignore = "full tier: another test covers the wiring"]
 fn a_host_with_another_token_for_shared_tls_is_reported_with_that_reason() {
     let _turn = beside_others();
     let Some(lab) = Lab::build(2) else { return };
@@ -115,6 +116,7 @@ fn names(lab: &Lab, number: u8) -> (String, String) {
 }
 
 #[test]
+#[ignore = "full tier: another test covers the wiring"]
 fn a_certificate_that_expires_is_named_first_by_every_bot() {
     let _turn = beside_others();
     let Some(lab) = Lab::build(3) else { return };
@@ -148,6 +150,7 @@ fn a_certificate_that_expires_is_named_first_by_every_bot() {
 }
 
 #[test]
+#[ignore = "full tier: another test covers the wiring"]
 fn a_host_that_restarts_with_a_certificate_of_another_authority_is_reported() {
     let _turn = beside_others();
     let Some(lab) = Lab::build(3) else { return };

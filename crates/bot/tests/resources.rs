@@ -143,6 +143,7 @@ async fn unread(to: SocketAddr, connections: u8, streams: usize, path: &'static 
 }
 
 #[test]
+#[ignore = "full tier: another test covers the wiring"]
 fn compressed_requests_are_refused_on_the_mesh_port() {
     let _turn = beside_others();
     let victim = Victim::begin();
@@ -197,6 +198,7 @@ fn join_answer(port: SocketAddr, target: &str) -> String {
 }
 
 #[test]
+#[ignore = "full tier: another test covers the wiring"]
 fn the_answer_to_a_joiner_reveals_nothing_about_other_hosts() {
     let _turn = beside_others();
     let victim = Victim::begin();
@@ -217,6 +219,7 @@ fn the_answer_to_a_joiner_reveals_nothing_about_other_hosts() {
 }
 
 #[test]
+#[ignore = "full tier: another test covers the wiring"]
 fn a_bot_without_descriptors_tells_the_others_why_it_does_not_answer() {
     use rustix::process::{Pid, Resource, Rlimit, prlimit};
     let _turn = beside_others();

@@ -112,6 +112,7 @@ fn trace_faults(is_ipv6: bool) {
 }
 
 #[test]
+#[ignore = "full tier: another test covers the wiring"]
 fn a_lost_packet_of_a_trace_is_no_further_router() {
     let _turn = beside_others();
     if kernel::lacks(&[kernel::TTL_AND_LIMIT_MATCHES]) {
@@ -130,6 +131,7 @@ fn a_lost_packet_of_a_trace_is_no_further_router() {
 }
 
 #[test]
+#[ignore = "full tier: another test covers the wiring"]
 fn routers_that_share_an_address_are_a_loop_only_if_packets_expire() {
     let _turn = beside_others();
     if kernel::lacks(&[kernel::NFTABLES]) {
@@ -159,6 +161,7 @@ fn a_trace_names_the_router_behind_which_packets_end() {
 }
 
 #[test]
+#[ignore = "full tier: another test covers the wiring"]
 fn a_trace_names_the_router_behind_which_packets_end_with_ipv6() {
     let _turn = beside_others();
     trace_faults(true);

@@ -50,6 +50,7 @@ fn hosts_that_only_dial_out_are_never_dialled_and_their_death_is_named() {
 }
 
 #[test]
+#[ignore = "full tier: another test covers the wiring"]
 fn a_flushed_firewall_is_critical_until_it_is_back() {
     let _turn = beside_others();
     if kernel::lacks(&[kernel::FIREWALL]) {
@@ -71,6 +72,7 @@ fn a_flushed_firewall_is_critical_until_it_is_back() {
 }
 
 #[test]
+#[ignore = "full tier: another test covers the wiring"]
 fn a_firewall_that_only_answers_handshakes_is_no_breach() {
     let _turn = beside_others();
     if kernel::lacks(&[kernel::FIREWALL]) {
@@ -87,6 +89,7 @@ fn a_firewall_that_only_answers_handshakes_is_no_breach() {
 }
 
 #[test]
+#[ignore = "full tier: another test covers the wiring"]
 fn a_private_address_behind_another_nat_is_not_tested() {
     let _turn = beside_others();
     if kernel::lacks(&[kernel::NAT]) {

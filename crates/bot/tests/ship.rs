@@ -58,6 +58,7 @@ fn a_supervisor_is_notified_of_the_start_of_the_running_loop_and_of_the_stop() {
 }
 
 #[test]
+#[ignore = "full tier: another test covers the wiring"]
 fn the_unit_is_valid_and_exposes_little() {
     if program("systemd-analyze").is_none() {
         return;
@@ -112,6 +113,7 @@ fn drop_in(unit: &str) -> String {
 }
 
 #[test]
+#[ignore = "full tier: another test covers the wiring"]
 fn the_service_never_starts_without_a_secret_that_its_unit_names() {
     let folder = Directory::new();
     let unit = read("deploy/systemd/canary-bot.service");
@@ -171,6 +173,7 @@ fn the_service_never_starts_without_a_secret_that_its_unit_names() {
 }
 
 #[test]
+#[ignore = "full tier: another test covers the wiring"]
 fn the_static_program_loads_no_module_that_the_host_names_for_look_ups() {
     if kernel::lacks(&[kernel::USER_NAMESPACES]) {
         return;
@@ -241,6 +244,7 @@ printf '#!/bin/sh\n%s\n' "$action" >"$2" && chmod +x "$2"
 
 #[cfg(target_env = "gnu")]
 #[test]
+#[ignore = "full tier: another test covers the wiring"]
 fn the_build_hands_out_only_a_program_that_runs() {
     let _turn = beside_others();
     let folder = Directory::new();
@@ -426,6 +430,7 @@ fn dashboard_queries(jobs: impl Fn(&Value) -> String, mesh: &str) -> Vec<(String
 }
 
 #[test]
+#[ignore = "full tier: another test covers the wiring"]
 fn panels_have_data_at_one_scrape_a_minute_and_none_when_the_scrapes_stop() {
     for board in ["mesh", "pair", "node", "bots"] {
         let text = read(&format!("charts/canary-bot/files/dashboards/{board}.json"));
@@ -463,6 +468,7 @@ fn queries_of_the_manual() -> Vec<String> {
 }
 
 #[test]
+#[ignore = "full tier: another test covers the wiring"]
 fn every_query_of_every_dashboard_returns_data_of_bots_alone_with_classic_and_with_native_histograms()
  {
     let _turn = beside_others();
@@ -535,6 +541,7 @@ fn every_query_of_every_dashboard_returns_data_of_bots_alone_with_classic_and_wi
 }
 
 #[test]
+#[ignore = "full tier: another test covers the wiring"]
 fn a_killed_bot_makes_exactly_one_page() {
     let _turn = beside_others();
     if program("prometheus").is_none() || program("prometheus-alertmanager").is_none() {

@@ -54,6 +54,7 @@ fn a_service_whose_warning_was_silenced_by_its_id_pages_when_it_goes_down() {
 }
 
 #[test]
+#[ignore = "full tier: another test covers the wiring"]
 fn prometheus_still_sees_the_silence_of_a_host_that_was_shut_down() {
     let directory = Directory::new();
     let operators = directory.write("operators", "a-token-of-an-operator\n");

@@ -93,6 +93,7 @@ fn a_bot_stopped_for_a_minute_comes_back_without_a_false_latency() {
 }
 
 #[test]
+#[ignore = "full tier: another test covers the wiring"]
 fn all_but_one_killed_and_started_again_are_one_mesh() {
     let _turn = beside_others();
     let mut bots = mesh(6);
@@ -108,6 +109,7 @@ fn all_but_one_killed_and_started_again_are_one_mesh() {
 }
 
 #[test]
+#[ignore = "full tier: another test covers the wiring"]
 fn a_bot_restarted_at_another_port_is_in_and_its_old_address_is_forgotten() {
     let _turn = beside_others();
     let mut bots = mesh(4);
@@ -127,6 +129,7 @@ fn a_bot_restarted_at_another_port_is_in_and_its_old_address_is_forgotten() {
 }
 
 #[test]
+#[ignore = "full tier: another test covers the wiring"]
 fn a_second_bot_with_the_name_of_a_living_one_exits_with_code_four() {
     let _turn = beside_others();
     let bots = mesh(3);
@@ -142,6 +145,7 @@ fn a_second_bot_with_the_name_of_a_living_one_exits_with_code_four() {
 }
 
 #[test]
+#[ignore = "full tier: another test covers the wiring"]
 fn another_bot_at_a_dead_ones_address_does_not_keep_the_dead_alive() {
     let _turn = beside_others();
     let mut bots = mesh(4);
@@ -175,6 +179,7 @@ fn a_terminated_bot_leaves_within_three_seconds_without_a_suspicion() {
 }
 
 #[test]
+#[ignore = "full tier: another test covers the wiring"]
 fn the_own_address_among_the_targets_is_fine_and_names_are_looked_up() {
     // Old (Go) bots exited if their own address was in the list.
     let _turn = beside_others();
@@ -185,6 +190,7 @@ fn the_own_address_among_the_targets_is_fine_and_names_are_looked_up() {
 }
 
 #[test]
+#[ignore = "full tier: another test covers the wiring"]
 fn a_mesh_on_ipv6_is_a_mesh() {
     let _turn = beside_others();
     if kernel::lacks(&[kernel::IPV6_LOOPBACK]) {
@@ -195,6 +201,7 @@ fn a_mesh_on_ipv6_is_a_mesh() {
 }
 
 #[test]
+#[ignore = "full tier: another test covers the wiring"]
 fn as_the_first_process_of_a_container_a_bot_still_leaves_on_sigterm() {
     let _turn = beside_others();
     if kernel::lacks(&[kernel::USER_NAMESPACES]) {

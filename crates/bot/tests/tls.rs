@@ -37,6 +37,7 @@ fn call_tls(
 }
 
 #[test]
+#[ignore = "full tier: another test covers the wiring"]
 fn five_bots_form_a_mesh_in_mutual_mode() {
     let _turn = beside_others();
     let (directory, authority) = (Directory::new(), Authority::new("the authority"));
@@ -61,6 +62,7 @@ fn five_bots_form_a_mesh_in_mutual_mode() {
 }
 
 #[test]
+#[ignore = "full tier: another test covers the wiring"]
 fn five_bots_form_a_mesh_with_optional_client_certificates() {
     let _turn = beside_others();
     let (directory, authority) = (Directory::new(), Authority::new("the authority"));
@@ -75,6 +77,7 @@ fn five_bots_form_a_mesh_with_optional_client_certificates() {
 }
 
 #[test]
+#[ignore = "full tier: another test covers the wiring"]
 fn five_bots_share_one_certificate_that_signed_itself() {
     let _turn = beside_others();
     let directory = Directory::new();
@@ -88,6 +91,7 @@ fn five_bots_share_one_certificate_that_signed_itself() {
 }
 
 #[test]
+#[ignore = "full tier: another test covers the wiring"]
 fn a_bot_behind_a_name_with_many_addresses_needs_a_certificate_for_the_name() {
     let _turn = beside_others();
     let (directory, authority) = (Directory::new(), Authority::new("the authority"));
@@ -139,6 +143,7 @@ fn proxy(address: IpAddr, own: &(String, String), behind: SocketAddr) -> u16 {
 }
 
 #[test]
+#[ignore = "full tier: another test covers the wiring"]
 fn five_bots_form_a_mesh_behind_proxies_with_a_token() {
     let _turn = beside_others();
     let (directory, authority) = (Directory::new(), Authority::new("the authority"));
@@ -208,6 +213,7 @@ fn clients_without_a_valid_certificate_are_refused() {
 }
 
 #[test]
+#[ignore = "full tier: another test covers the wiring"]
 fn a_client_that_claims_another_name_than_its_certificate_is_refused() {
     let _turn = beside_others();
     let (directory, authority) = (Directory::new(), Authority::new("the authority"));
@@ -228,6 +234,7 @@ fn a_client_that_claims_another_name_than_its_certificate_is_refused() {
 }
 
 #[test]
+#[ignore = "full tier: another test covers the wiring"]
 fn a_bot_of_another_authority_stays_outside_and_says_why() {
     let _turn = beside_others();
     let (directory, authority) = (Directory::new(), Authority::new("the authority"));
@@ -245,6 +252,7 @@ fn a_bot_of_another_authority_stays_outside_and_says_why() {
 }
 
 #[test]
+#[ignore = "full tier: another test covers the wiring"]
 fn a_mesh_token_that_is_wrong_or_missing_keeps_a_bot_outside_and_is_rotated_without_restart() {
     let _turn = beside_others();
     let directory = Directory::new();
@@ -314,6 +322,7 @@ fn a_set_is_swapped_while_it_is_used_and_one_that_does_not_work_is_not() {
 }
 
 #[test]
+#[ignore = "full tier: another test covers the wiring"]
 fn a_set_that_does_not_work_yet_is_tried_again() {
     let _turn = beside_others();
     let (directory, authority) = (Directory::new(), Authority::new("the authority"));
@@ -339,6 +348,7 @@ fn a_set_that_does_not_work_yet_is_tried_again() {
 }
 
 #[test]
+#[ignore = "full tier: another test covers the wiring"]
 fn the_authorities_of_the_system_are_read_again_at_a_signal() {
     let _turn = beside_others();
     let (directory, authority) = (Directory::new(), Authority::new("the authority"));
@@ -358,6 +368,7 @@ fn the_authorities_of_the_system_are_read_again_at_a_signal() {
 }
 
 #[test]
+#[ignore = "full tier: another test covers the wiring"]
 fn a_file_that_hangs_delays_no_measurement() {
     let _turn = beside_others();
     let directory = Directory::new();
@@ -396,6 +407,7 @@ fn dry_run(more: &[String]) -> Output {
 }
 
 #[test]
+#[ignore = "full tier: another test covers the wiring"]
 fn each_mistake_in_the_certificates_stops_the_start_and_is_named() {
     let (directory, authority, other) =
         (Directory::new(), Authority::new("the authority"), Authority::new("another authority"));
@@ -479,6 +491,7 @@ fn each_mistake_in_the_certificates_stops_the_start_and_is_named() {
 }
 
 #[test]
+#[ignore = "full tier: another test covers the wiring"]
 fn a_development_authority_and_a_token_are_made_and_work() {
     let directory = Directory::new();
     let run = |arguments: &[&str]| bot_command().args(arguments).output().unwrap();
@@ -504,6 +517,7 @@ fn a_development_authority_and_a_token_are_made_and_work() {
 }
 
 #[test]
+#[ignore = "full tier: another test covers the wiring"]
 fn a_plain_http_request_to_an_api_with_tls_gets_a_hint() {
     let _turn = beside_others();
     let directory = Directory::new();
@@ -531,6 +545,7 @@ fn a_plain_http_request_to_an_api_with_tls_gets_a_hint() {
 }
 
 #[test]
+#[ignore = "full tier: another test covers the wiring"]
 fn check_expects_a_certificate_for_the_join_address_and_liveness_accepts_any() {
     let _turn = beside_others();
     let directory = Directory::new();

@@ -61,6 +61,7 @@ impl SecuredMesh {
 }
 
 #[test]
+#[ignore = "full tier: another test covers the wiring"]
 fn openssl_is_admitted_only_with_a_valid_certificate() {
     let _turn = beside_others();
     if program("openssl").is_none() {
@@ -122,6 +123,7 @@ fn openssl_is_admitted_only_with_a_valid_certificate() {
 }
 
 #[test]
+#[ignore = "full tier: another test covers the wiring"]
 fn curl_needs_the_token_and_the_authority_and_no_certificate_for_the_api() {
     let _turn = beside_others();
     if program("curl").is_none() {
@@ -151,6 +153,7 @@ fn curl_needs_the_token_and_the_authority_and_no_certificate_for_the_api() {
 }
 
 #[test]
+#[ignore = "full tier: another test covers the wiring"]
 fn grpcio_and_buf_call_the_mesh_only_with_a_valid_certificate() {
     let _turn = beside_others();
     if python().is_none() || buf().is_none() {

@@ -72,6 +72,7 @@ fn the_calls_stop_if_the_pager_refuses_a_page_for_five_minutes() {
 }
 
 #[test]
+#[ignore = "full tier: another test covers the wiring"]
 fn a_test_fails_if_the_watchdog_does_not_know_its_url() {
     for (status, body, is_accepted) in [
         ("200 OK", "OK", true),
