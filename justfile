@@ -19,8 +19,7 @@ quick:
 # Format, lints and the project's own bans.
 lint:
     cargo fmt --all --check
-    cargo clippy --workspace --all-targets -- -D warnings
-    cargo clippy --workspace --test '*' -- -D warnings
+    cargo clippy --workspace --exclude xtask-messages --lib --bins --examples --benches --test '*' -- -D warnings
     cargo xtask tidy
 
 # Build the manual as a website, and check its links.

@@ -1,7 +1,8 @@
 //! `cargo xtask ci`: the steps of each job, and which of them run at the same time.
 //!
 //! Tests with real bots have deadlines, but mostly wait. Everything that only computes runs beside
-//! them at idle priority, so both cores stay busy and the bots stay on time.
+//! them at idle priority, so both cores stay busy and the bots stay on time. Only the tests that
+//! need the whole machine wait for it to finish.
 
 mod plan;
 mod steps;
@@ -17,15 +18,19 @@ use self::test_programs::{LIST, TestProgram};
 use crate::cargo::{command as cargo, simulator};
 use crate::upgrade::LAST_RELEASE;
 
-/// How many system tests run at once. Each polls a few bots, so many more would fill two cores.
-const SYSTEM_TEST_THREADS: &str = "16";
+/// How many system tests run at once. With more, bots on two cores stall and discard their probes.
+const SYSTEM_TEST_THREADS: &str = "8";
 /// Selects the tests that need the whole machine.
 const EXCLUSIVE: &str = "::exclusive::";
 /// The package that generates the protobuf messages. It's built on its own, because it links the
 /// libraries behind macros, which makes Cargo recompile every macro and then the whole product.
 const GENERATOR: &str = "xtask-messages";
-/// `cargo xtask cluster` has the other scenes, which take hours.
-const CLUSTER_SCENES: [&str; 2] = ["helm_test", "overlay_node"];
+/// Every target. `--all-targets` would leave out the test programs that `cargo test` doesn't run.
+/// With `--benches`, Clippy also sees the unit tests.
+const ALL_TARGETS: [&str; 6] = ["--lib", "--bins", "--examples", "--benches", "--test", "*"];
+/// `cargo xtask cluster` has the other scenes, which take hours. The nightly workflow runs the
+/// first one on kind.
+const CLUSTER_SCENES: [&str; 2] = ["pod_network", "overlay_node"];
 
 /// Runs `[full] [JOB...]`. A failed step doesn't end the run, so one run reports every failure.
 pub(crate) fn run(root: &Path, arguments: &[String]) -> bool {
@@ -61,7 +66,7 @@ impl Ci {
         if self.plan.includes(Job::Lint) {
             self.quick_lints();
         }
-        thread::scope(|scope| {
+        let slow = thread::scope(|scope| {
             // It has its own build directory, so it doesn't hold up the other builds.
             if self.plan.includes(Job::Simulator) {
                 scope.spawn(|| self.simulator());
@@ -72,15 +77,22 @@ impl Ci {
             }
             // These lock the build directory, so they start once nothing urgent needs it.
             scope.spawn(|| self.background_checks());
-            if self.plan.includes(Job::System) && !programs.is_empty() {
-                self.system_tests(&programs);
+            if !self.plan.includes(Job::System) || programs.is_empty() {
+                return None;
             }
+            let slow = programs.into_iter().find(|program| program.name == "slow");
+            let slow = slow.expect("crates/bot/Cargo.toml declares this test program");
+            self.system_tests(&slow);
+            Some(slow)
         });
+        if let Some(slow) = slow {
+            self.exclusive_tests(&slow);
+        }
         if self.includes_upgrade_and_cluster() {
             self.upgrade();
             self.cluster();
         }
-        if self.plan.includes(Job::Test) {
+        if self.plan.includes(Job::Test) && self.plan.tier == Tier::Full {
             self.install();
         }
         self.steps.report()
@@ -136,24 +148,19 @@ impl Ci {
     }
 
     fn background_checks(&self) {
+        let is_full = self.plan.tier == Tier::Full;
         if self.plan.includes(Job::Lint) {
-            for targets in [
-                ["--workspace", "--exclude", GENERATOR, "--all-targets"].as_slice(),
-                // `--all-targets` leaves out the test programs that `cargo test` doesn't run.
-                &["--workspace", "--exclude", GENERATOR, "--test", "*"],
-                &["-p", GENERATOR, "--all-targets"],
-            ] {
-                let mut clippy = self.cargo(&["clippy"]);
-                clippy.args(targets).args(["--", "-D", "warnings"]);
-                self.steps
-                    .run_in_background(&format!("cargo clippy {}", targets.join(" ")), &clippy);
+            let product = ["--workspace", "--exclude", GENERATOR];
+            self.clippy("cargo clippy", &[product.as_slice(), &ALL_TARGETS].concat());
+            if is_full {
+                let name = format!("cargo clippy -p {GENERATOR}");
+                self.clippy(&name, &["-p", GENERATOR, "--all-targets"]);
             }
         }
         if self.plan.includes(Job::Test) {
-            for package in ["xtask", GENERATOR] {
-                let mut test = self.cargo(&["test", "-p", package, "--"]);
-                test.args(self.plan.tier.test_flags());
-                self.steps.run_in_background(&format!("cargo test -p {package}"), &test);
+            self.test_package("xtask");
+            if is_full {
+                self.test_package(GENERATOR);
             }
         }
         if self.includes_upgrade_and_cluster()
@@ -161,6 +168,18 @@ impl Ci {
         {
             self.steps.run_in_background("build the last release", &build);
         }
+    }
+
+    fn clippy(&self, name: &str, targets: &[&str]) {
+        let mut clippy = self.cargo(&["clippy"]);
+        clippy.args(targets).args(["--", "-D", "warnings"]);
+        self.steps.run_in_background(name, &clippy);
+    }
+
+    fn test_package(&self, package: &str) {
+        let mut test = self.cargo(&["test", "-p", package, "--"]);
+        test.args(self.plan.tier.test_flags());
+        self.steps.run_in_background(&format!("cargo test -p {package}"), &test);
     }
 
     fn simulator(&self) {
@@ -185,15 +204,14 @@ impl Ci {
         self.steps.run_in_background("cargo xtask figures --check", &figures);
     }
 
-    fn system_tests(&self, programs: &[TestProgram]) {
-        let slow = programs.iter().find(|program| program.name == "slow");
-        let slow = slow.expect("crates/bot/Cargo.toml declares this test program");
-
+    fn system_tests(&self, slow: &TestProgram) {
         let mut shared = slow.command();
         shared.args(self.plan.tier.test_flags());
         shared.args(["--test-threads", SYSTEM_TEST_THREADS, "--skip", EXCLUSIVE]);
         self.steps.run("system tests", &mut shared);
+    }
 
+    fn exclusive_tests(&self, slow: &TestProgram) {
         let mut exclusive = slow.command();
         exclusive.args(self.plan.tier.test_flags()).args(["--test-threads", "1", EXCLUSIVE]);
         self.steps.run("system tests that need the whole machine", &mut exclusive);

@@ -4,7 +4,8 @@
 pub(super) enum Tier {
     /// Every test that isn't marked `#[ignore = "full tier: …"]`.
     Short,
-    /// Every test, an upgrade from the last release, and a Kubernetes cluster.
+    /// Every test, the protobuf generator, `cargo install`, an upgrade from the last release, and a
+    /// Kubernetes cluster.
     Full,
 }
 
