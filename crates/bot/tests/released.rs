@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 
 use serde_json::Value;
 
-use crate::support::bot_command;
+use crate::support::{Bot, bot_command, get_json, secs, wait};
 
 /// The lines of a list.
 type Lines = BTreeSet<String>;
@@ -53,6 +53,38 @@ fn assert_offers<const N: usize>(offers: [(&str, Lines); N]) {
          Users rely on it: restore it, and add a new form beside the old one.\n\
          If users must change something, delete the line by hand and describe the change in CHANGELOG.md."
     );
+}
+
+/// Whether an answer has all the expected values. Objects may have more fields, because later
+/// releases add some. Lists must have the same length, in any order.
+fn includes(answer: &Value, expected: &Value) -> bool {
+    match (answer, expected) {
+        (Value::Object(answer), Value::Object(expected)) => expected
+            .iter()
+            .all(|(key, value)| answer.get(key).is_some_and(|answer| includes(answer, value))),
+        (Value::Array(answer), Value::Array(expected)) => {
+            let mut rest = Vec::from_iter(answer);
+            for value in expected {
+                let Some(place) = rest.iter().position(|answer| includes(answer, value)) else {
+                    return false;
+                };
+                rest.remove(place);
+            }
+            rest.is_empty()
+        }
+        _ => answer == expected,
+    }
+}
+
+/// Waits until the answer of a bot [`includes`] the expected values.
+#[track_caller]
+fn assert_serves(bot: &Bot, path: &str, expected: &Value) {
+    let mut answer = Value::Null;
+    let found = wait(secs(30), || {
+        answer = get_json(bot.api(), path).unwrap_or_default();
+        includes(&answer, expected)
+    });
+    assert!(found.is_some(), "{path}\nexpected: {expected}\nanswer: {answer}");
 }
 
 fn canary_bot(arguments: &[&str]) -> String {

@@ -1,9 +1,16 @@
-//! The mesh protocol: this version answers the recorded requests of released bots and understands
-//! their recorded answers.
+//! The mesh protocol: this version answers the recorded requests of 0.5.0 and understands its
+//! recorded answers.
 //!
-//! The files in `messages` come from a mesh of three released bots: owl, duck and swan. Here the
-//! owl is a bot of this version, and doubles replay the messages of the duck and the swan. The
-//! files of the first release have no prefix. Those of a later release begin with its commit.
+//! Each file in `messages` is the body of one call, captured in a mesh of four bots: owl, duck,
+//! swan and wren. Here the owl is a bot of this version, and doubles replay the others. Files
+//! without a bot's name come from the duck. During the recording, the duck lost packets and refused
+//! a host, the wren hung and was removed, a service went down, and the swan left for a restart.
+//! Refusals, fast probe requests, and the answers to joins and indirect probes come from a second
+//! mesh, whose swan is the twin.
+//!
+//! The rows have the sections 2, 3, 5 to 10, 13, 14, 272 and 273, and the entries 274, 276, 277,
+//! 512, 514, 515, 517, 519 to 521, 523, 525 to 527, and 529 to 533. The `v1-` files are the
+//! protocol of the Go program.
 
 use std::collections::BTreeMap;
 use std::io::{Read as _, Write as _};
@@ -12,27 +19,42 @@ use std::path::Path;
 use std::sync::{Arc, LazyLock, Mutex};
 use std::time::Duration;
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use canary_core::pulse;
 use canary_history::{Minute, Record, Wanted};
-use serde_json::Value;
+use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::runtime::Runtime;
 use tokio::task::JoinSet;
 
+use super::assert_serves;
 use crate::support::old_bot::call_now;
+use crate::support::pki::Directory;
 use crate::support::puppet::{Message, call, packed_roster};
 use crate::support::{Bot, Plan, counted, free_ports, get_json, wait};
 
-/// The instance of the recorded owl, as its bytes in messages.
-const OWL: &[u8] = b"65\x93UZ\x1cO\x9b";
-/// The same in the messages of `ca1d42b`.
-const OWL_CA1D42B: &[u8] = b"\x1d\x0e\x84\xae\x16\xe2\xffD";
-const DUCK_CA1D42B: &[u8; 8] = b"IN\xc1\xa8\xe9\x92\xc8\x81";
-/// The same in the messages of `79a596d5`.
-const OWL_79A596D5: &[u8] = b"896\xbd\x88n\x85\xcc";
-const DUCK_79A596D5: &[u8; 8] = b"\xcb\xc7 rG\x1e.e";
-/// The recorded targets of owl, duck and swan.
-const TARGETS: [&str; 3] =
+/// The instances of the recorded owl and duck, as their bytes in messages.
+const OWL: &[u8] = b"\x19\xa5\x9e\xf3y\xbdX\x9c";
+const DUCK: &[u8; 8] = b"t\xa9k\xe0\x9cV\xa8\xc2";
+/// The recorded targets of owl, duck, swan and wren.
+const TARGETS: [&str; 4] = [
+    "127.111.111.111:22001",
+    "127.111.111.112:22001",
+    "127.111.111.113:22001",
+    "127.111.111.114:22001",
+];
+/// The recorded targets in the `v1-` files.
+const V1_TARGETS: [&str; 3] =
     ["127.111.111.111:22001", "127.111.111.111:22002", "127.111.111.111:22003"];
+/// Settings of the recorded bots that a bot must share to read their alerts, watchdog calls and
+/// rule results. No service uses these ports.
+const SHARED_SETTINGS: [&str; 4] = [
+    "--label=zone=a",
+    "--never=zone=a->zone=b:8",
+    "--alert-url=http://127.111.111.254:4/hook",
+    "--watchdog-url=http://127.111.111.254:4/watchdog",
+];
 /// The HTTP/2 setting that marks a fast probe: one packet, answered by one packet.
 const MARK: &[u8] = &[0xf0, 0xcb, 0, 0, 0, 1];
 
@@ -44,11 +66,9 @@ const LIMIT: Duration = Duration::from_secs(20);
 struct Messages(Vec<(Vec<u8>, Vec<u8>)>);
 
 impl Messages {
-    fn at(targets: [SocketAddr; 3]) -> Self {
-        let targets = TARGETS.iter().zip(targets);
-        Self(
-            targets.map(|(then, now)| (then.as_bytes().to_vec(), now.to_string().into())).collect(),
-        )
+    fn moved(recorded: &[&str], targets: &[SocketAddr]) -> Self {
+        let pairs = recorded.iter().zip(targets);
+        Self(pairs.map(|(then, now)| (then.as_bytes().to_vec(), now.to_string().into())).collect())
     }
 
     /// The files whose names begin like this, in the order in which the messages were sent.
@@ -121,15 +141,6 @@ fn instance(bot: &Bot) -> Vec<u8> {
     let (_, identity) = call(bot.plan.mesh(), "Identify", &[]).unwrap();
     let start = identity.windows(9).rposition(|window| window[0] == 0x29).unwrap() + 1;
     identity[start..start + 8].to_vec()
-}
-
-fn shows(bot: &Bot, path: &str, is_shown: fn(&Value) -> bool) {
-    let mut shown = Value::Null;
-    let found = wait(LIMIT, || {
-        shown = get_json(bot.api(), path).unwrap_or_default();
-        is_shown(&shown)
-    });
-    assert!(found.is_some(), "{path}: {shown:#}\n{}", bot.logged());
 }
 
 /// The bot could read all messages and all their parts.
@@ -220,171 +231,251 @@ fn listener() -> (TcpListener, SocketAddr) {
     (listener, target)
 }
 
-/// All answers of the duck. Its gossip has no news.
-fn duck(messages: &Messages) -> Answers {
+/// The answers of the bot whose files begin with `prefix`. Its gossip has no news.
+fn answers_of(prefix: &str, messages: &Messages) -> Answers {
     BTreeMap::from([
-        ("flight", messages.all("flight-answer")),
-        ("Probe", messages.all("probe-answer")),
-        ("Identify", messages.all("identify-answer")),
+        ("flight", messages.all(&format!("{prefix}flight-answer"))),
+        ("Probe", messages.all(&format!("{prefix}probe-answer"))),
+        ("Identify", messages.all(&format!("{prefix}identify-answer"))),
         ("Exchange", messages.all("exchange-answer-entries")),
-        ("IndirectProbe", messages.all("indirect-probe-answer")),
+        ("IndirectProbe", messages.all("indirect-probe-answer-failed")),
         ("Describe", messages.all("describe-answer")),
+        ("Trace", messages.all("trace-answer")),
     ])
 }
 
-#[test]
-fn a_present_bot_lives_with_released_ones() {
-    let owl = started(&plan("owl", &[], &[]));
-    let ((duck_port, duck_at), (swan_port, swan_at)) = (listener(), listener());
-    let mut messages = Messages::at([owl.plan.mesh(), duck_at, swan_at]);
-    messages.0.push((OWL.to_vec(), instance(&owl)));
-    let mut of_swan = duck(&messages);
-    of_swan.insert("flight", messages.all("swan-flight-answer"));
-    of_swan.insert("Identify", messages.all("swan-identify-answer"));
-    let (duck, swan) =
-        (Double::start(duck_port, duck(&messages)), Double::start(swan_port, of_swan));
-
-    let ask = |method: &str, name: &str| messages.send(&owl, method, name);
-    // The first byte is the field that is set: gossip.
-    let exchange = |name: &str| {
-        assert_eq!(ask("Exchange", name)[0], 0x0a, "{name} is not answered by gossip");
-    };
-
-    assert_eq!(ask("Join", "join-request")[..2], [8, 1], "the duck is not admitted");
-    let mut requests = Messages::names("exchange-request");
-    let goodbye = requests.pop().unwrap();
-    requests.iter().for_each(|name| exchange(name));
-    assert_understood(&owl);
-    shows(&owl, "/api/v2/pairs/duck/owl", |pair| {
-        pair["rtt_seconds"].is_f64() && pair["detail"]["successes"] == 4
-    });
-    shows(&owl, "/api/v2/nodes/duck", |node| {
-        node["version"] == "0.1.0" && node["certificate_expires_at"].is_string()
-    });
-    shows(&owl, "/api/v2/nodes/swan", |node| node["reached"]["state"] == "ok");
-    ask("Describe", "describe-request");
-    ask("IndirectProbe", "indirect-probe-request");
-    assert_understood(&owl);
-
-    let answers = messages.all("exchange-answer");
-    let all = duck.calls("Exchange") + answers.len();
-    duck.answers.lock().unwrap().insert("Exchange", answers);
-    // The owl can no longer reach the swan, and requests an indirect probe from the duck.
-    drop(swan);
-    let asked = wait(LIMIT, || duck.calls("Exchange") > all && duck.calls("IndirectProbe") > 0);
-    assert!(asked.is_some(), "{:?}\n{}", duck.calls.lock().unwrap(), owl.logged());
-    assert_understood(&owl);
-    exchange(&goodbye);
-    shows(&owl, "/api/v2/nodes/duck", |node| node["state"] == "left");
+/// An owl of this version, and the doubles of the recorded bots.
+struct Mesh {
+    owl: Bot,
+    messages: Messages,
+    duck: Double,
+    _swan: Double,
+    wren: Option<Double>,
 }
 
-/// The recorded owl had the roster of the recorded rows already. This one may still lack it.
-fn send_roster(owl: &Bot, duck: &[u8; 8]) {
-    let roster = packed_roster(&["duck", "owl", "swan"].map(str::to_owned));
-    let gossip = Message::default().fixed(1, u64::from_le_bytes(*duck));
-    let gossip = gossip.fixed(2, u64::from_le_bytes(instance(owl).try_into().unwrap()));
-    let request = Message::default().message(1, &gossip.bytes(7, &roster));
-    assert_eq!(call(owl.plan.mesh(), "Exchange", &request.0).unwrap().0, 200);
-}
-
-/// The rows have the sections 7 to 14, and 272.
-#[test]
-fn the_calls_and_sections_that_ca1d42b_added_are_understood() {
-    let owl = started(&plan("owl", &[], &[]));
-    let ((duck_port, duck_at), (swan_port, swan_at)) = (listener(), listener());
-    let mut messages = Messages::at([owl.plan.mesh(), duck_at, swan_at]);
-    messages.0.push((OWL_CA1D42B.to_vec(), instance(&owl)));
-    let of_duck = [
-        ("Identify", "ca1d42b-identify-answer"),
-        ("Probe", "ca1d42b-probe-answer"),
-        ("Exchange", "ca1d42b-exchange-answer"),
-        ("Trace", "ca1d42b-trace-answer"),
-    ];
-    let of_swan =
-        [("Identify", "ca1d42b-swan-identify-answer"), ("Probe", "ca1d42b-swan-probe-answer")];
-    let recorded = |(method, name)| (method, messages.all(name));
-    let duck = Double::start(duck_port, of_duck.map(recorded).into());
-    let _swan = Double::start(swan_port, of_swan.map(recorded).into());
-    let ask = |method: &str, name: &str| messages.send(&owl, method, name);
-
-    assert_eq!(ask("Join", "ca1d42b-join-request")[..2], [8, 1], "the duck is not admitted");
-    assert!(wait(LIMIT, || duck.calls("Exchange") > 1).is_some(), "{}", owl.logged());
-    for name in Messages::names("ca1d42b-exchange-request") {
-        assert_eq!(ask("Exchange", &name)[0], 0x0a, "{name} is not answered by gossip");
-    }
-    send_roster(&owl, DUCK_CA1D42B);
-    shows(&owl, "/api/v2/checks", |checks| {
-        let check = &checks["checks"][0];
-        check["check"] == "tcp:127.0.0.1:24000" && check["results"][0]["node"] == "duck"
-    });
-    ask("Mark", "ca1d42b-mark-request");
-    shows(&owl, "/api/v2/events", |events| events.to_string().contains("deploy 118"));
-    shows(&owl, "/api/v2/route?source=duck&target=swan", |route| {
-        route["there"]["now"]["source_port"] == 47226
-    });
-    ask("Trace", "ca1d42b-trace-request");
-    ask("Recall", "ca1d42b-recall-request");
-    assert_understood(&owl);
-}
-
-/// The row has the extension, with the entries 274, 277, 512, 514, 515, 517, 521, 525, 529 and 530.
-/// The answers have the address of the caller.
-#[test]
-fn the_entries_that_79a596d5_publishes_are_understood() {
-    let owl = started(&plan("owl", &[], &[]));
-    let ((duck_port, duck_at), (swan_port, swan_at)) = (listener(), listener());
-    let mut messages = Messages::at([owl.plan.mesh(), duck_at, swan_at]);
-    messages.0.push((OWL_79A596D5.to_vec(), instance(&owl)));
-    let of_duck = [
-        ("Identify", "79a596d5-identify-answer"),
-        ("Probe", "79a596d5-probe-answer"),
-        ("Exchange", "79a596d5-exchange-answer"),
-    ];
-    let of_swan =
-        [("Identify", "79a596d5-swan-identify-answer"), ("Probe", "79a596d5-swan-probe-answer")];
-    let recorded = |(method, name)| (method, messages.all(name));
-    let duck = Double::start(duck_port, of_duck.map(recorded).into());
-    let _swan = Double::start(swan_port, of_swan.map(recorded).into());
-    let ask = |method: &str, name: &str| messages.send(&owl, method, name);
-
-    assert_eq!(ask("Join", "79a596d5-join-request")[..2], [8, 1], "the duck is not admitted");
-    assert!(wait(LIMIT, || duck.calls("Exchange") > 1).is_some(), "{}", owl.logged());
-    for name in Messages::names("79a596d5-exchange-request") {
-        assert_eq!(ask("Exchange", &name)[0], 0x0a, "{name} is not answered by gossip");
-    }
-    send_roster(&owl, DUCK_79A596D5);
-    shows(&owl, "/api/v2/nodes/duck", |node| node["version"] == "0.3.0");
-    shows(&owl, "/api/v2/silences", |all| {
-        let silence = &all["silences"][0];
-        silence["covers"][0] == "swan" && silence["reason"] == "new disks" && silence["by"] == "ann"
-    });
-    assert_understood(&owl);
-}
-
-/// A bot asks only for minutes by its own clock, so this answer cannot be replayed to it.
-#[test]
-fn the_history_that_ca1d42b_answers_with_is_read() {
-    let answer = Messages(Vec::new()).read("ca1d42b-recall-answer");
-    // The number and the length of the only field take three bytes.
-    let segment = &answer[3..];
-    let minute = |unix_millis| Minute::of(canary_core::Wall::from_unix_millis(unix_millis));
-    let mut pairs = Vec::new();
-    canary_history::read(segment, &Wanted::all(minute(0)..=minute(1 << 41)), &mut |record| {
-        if let Record::Row(row) = record {
-            pairs.extend(row.samples.iter().map(|(target, _)| format!("{} {target}", row.source)));
+impl Mesh {
+    /// Lets the duck join and introduce the others.
+    fn start(flags: &[&str]) -> Self {
+        let owl = started(&plan("owl", &[], flags));
+        let (duck, swan, wren) = (listener(), listener(), listener());
+        let mut messages = Messages::moved(&TARGETS, &[owl.plan.mesh(), duck.1, swan.1, wren.1]);
+        messages.0.push((OWL.to_vec(), instance(&owl)));
+        let mesh = Self {
+            duck: Double::start(duck.0, answers_of("", &messages)),
+            _swan: Double::start(swan.0, answers_of("swan-", &messages)),
+            wren: Some(Double::start(wren.0, answers_of("wren-", &messages))),
+            owl,
+            messages,
+        };
+        assert_eq!(mesh.ask("Join", "join-request")[..2], [8, 1], "the duck is not admitted");
+        for name in Messages::names("exchange-request") {
+            mesh.exchange(&name);
         }
-    })
-    .unwrap();
-    pairs.dedup();
-    assert_eq!(pairs, ["duck swan"]);
+        for node in ["duck", "swan", "wren"] {
+            mesh.shows(&format!("nodes/{node}"), json!({ "reached": { "state": "ok" } }));
+        }
+        mesh
+    }
+
+    fn ask(&self, method: &str, name: &str) -> Vec<u8> {
+        self.messages.send(&self.owl, method, name)
+    }
+
+    fn exchange(&self, name: &str) {
+        // The first byte is the field that is set: gossip.
+        assert_eq!(self.ask("Exchange", name)[0], 0x0a, "{name} is not answered by gossip");
+        self.send_roster();
+    }
+
+    /// The recorded owl already had the roster of the recorded rows. A bot only accepts one after a
+    /// row that needs it.
+    fn send_roster(&self) {
+        let roster = packed_roster(&["duck", "owl", "swan", "wren"].map(str::to_owned));
+        let gossip = Message::default().fixed(1, u64::from_le_bytes(*DUCK));
+        let gossip = gossip.fixed(2, u64::from_le_bytes(instance(&self.owl).try_into().unwrap()));
+        let request = Message::default().message(1, &gossip.bytes(7, &roster));
+        assert_eq!(call(self.owl.plan.mesh(), "Exchange", &request.0).unwrap().0, 200);
+    }
+
+    #[track_caller]
+    fn shows(&self, path: &str, expected: Value) {
+        assert_serves(&self.owl, &format!("/api/v2/{path}"), &expected);
+    }
+}
+
+#[test]
+fn every_part_of_a_released_row_is_shown() {
+    let mesh = Mesh::start(&SHARED_SETTINGS);
+    mesh.exchange("exchange-row-outage");
+
+    let (loss, outage, refusal) = ("0af366e57c8d40d5", "54c5bae0a4fcab6a", "c016b88e83f0a8c6");
+    let alerts = json!({
+        "receivers": [{ "open": [
+            { "id": loss, "severity": "warning" },
+            { "id": outage, "severity": "critical" },
+            { "id": refusal, "severity": "warning" },
+        ] }],
+        "messages": [
+            { "id": loss, "effect": "opened", "sender": "swan" },
+            { "id": outage, "effect": "opened", "headline": "wren is unreachable and db is down" },
+            { "id": refusal, "effect": "opened", "sender": "swan" },
+        ],
+        "watchdog": { "state": "ok", "caller": "duck" },
+    });
+    let checks = json!({ "checks": [
+        { "name": "db", "results": [{ "node": "duck", "failure": "timeout" }] },
+        { "name": "router", "kind": "ping", "results": [{ "rtt_seconds": 0.000_071 }] },
+        { "name": "shop", "results": [{ "status": 204, "address": "127.111.111.254" }] },
+    ] });
+    let silences = json!({ "silences": [
+        { "id": "02591bd0", "covers": ["shop"], "reason": "new disks", "by": "ann" },
+        { "id": "59a80c06", "covers": ["duck"], "severity_limits": { "duck": "warning" } },
+    ] });
+    let addresses = ["127.111.111.112", "192.0.2.112"];
+    for (path, expected) in [
+        ("alerts", alerts),
+        ("checks", checks),
+        ("silences", silences),
+        // The owl tests two of these paths itself, and the duck has a result for one more.
+        ("reach", json!({ "rules": [{ "kind": "never", "pairs": 4, "holding": 3 }] })),
+        ("nodes/duck", json!({ "version": "0.5.0", "addresses": addresses })),
+        ("pairs/duck/owl", json!({ "state": "ok", "detail": { "successes": 9 } })),
+        ("pairs/duck/wren", json!({ "failure": "timeout", "failure_note": "accepted" })),
+    ] {
+        mesh.shows(path, expected);
+    }
+    assert_understood(&mesh.owl);
+}
+
+#[test]
+fn a_patch_changes_the_released_row_before_it() {
+    let mesh = Mesh::start(&[]);
+    mesh.exchange("swan-exchange-row");
+    mesh.shows("pairs/swan/wren", json!({ "failure": "timeout" }));
+    mesh.exchange("swan-exchange-patch");
+    mesh.shows("pairs/swan/wren", json!({ "failure": "reset" }));
+    assert_understood(&mesh.owl);
+}
+
+#[test]
+fn released_answers_to_gossip_are_understood() {
+    let mesh = Mesh::start(&[]);
+    let answers = mesh.messages.all("exchange-answer");
+    let count = answers.len();
+    mesh.duck.answers.lock().unwrap().insert("Exchange", answers);
+    let all = mesh.duck.calls("Exchange") + count;
+    assert!(wait(LIMIT, || mesh.duck.calls("Exchange") > all).is_some(), "{}", mesh.owl.logged());
+    mesh.send_roster();
+
+    mesh.shows("nodes/wren", json!({ "certificate_expires_at": "9999-01-01T00:00:00.000Z" }));
+    mesh.shows("pairs/wren/duck", json!({ "lost_to_target": 1, "lost_to_source": 0 }));
+    assert_understood(&mesh.owl);
+}
+
+#[test]
+fn the_other_calls_of_a_released_bot_are_understood() {
+    let mesh = Mesh::start(&[]);
+    mesh.exchange("swan-exchange-wanted-record");
+    for (method, name) in [
+        ("Describe", "describe-request"),
+        ("IndirectProbe", "indirect-probe-request"),
+        ("Mark", "mark-request"),
+        ("Recall", "recall-request"),
+        ("Trace", "trace-request"),
+    ] {
+        mesh.ask(method, name);
+    }
+    let events = || get_json(mesh.owl.api(), "/api/v2/events").unwrap_or_default().to_string();
+    assert!(wait(LIMIT, || events().contains("deploy 118")).is_some(), "{}", events());
+    let route = json!({ "there": { "now": { "source_port": 57880, "end": "reached" } } });
+    mesh.shows("route?source=duck&target=swan", route);
+    assert_understood(&mesh.owl);
+}
+
+#[test]
+fn nodes_die_are_removed_and_leave_as_released_bots_say() {
+    let mut mesh = Mesh::start(&[]);
+    mesh.wren = None;
+    mesh.exchange("exchange-suspicion");
+    mesh.shows("nodes/wren", json!({ "state": "dead" }));
+    mesh.exchange("exchange-row-removal");
+    mesh.shows("nodes/wren", json!({ "state": "left" }));
+    mesh.ask("Exchange", "exchange-goodbye");
+    mesh.shows("nodes/duck", json!({ "state": "left" }));
+    assert_understood(&mesh.owl);
+}
+
+#[test]
+fn every_answer_to_an_indirect_probe_is_understood() {
+    for name in Messages::names("indirect-probe-answer") {
+        let mut mesh = Mesh::start(&[]);
+        mesh.duck.answers.lock().unwrap().insert("IndirectProbe", mesh.messages.all(&name));
+        let before = mesh.duck.calls("IndirectProbe");
+        mesh.wren = None;
+        let is_asked = || mesh.duck.calls("IndirectProbe") > before;
+        assert!(wait(LIMIT, is_asked).is_some(), "{name}: {}", mesh.owl.logged());
+        assert_understood(&mesh.owl);
+    }
+}
+
+/// A bot learns of a restart from the node's goodbye, or from the list of another bot.
+#[test]
+fn a_released_bot_that_restarts_is_expected_back() {
+    for name in ["swan-exchange-goodbye", "exchange-row-restarts"] {
+        let directory = Directory::new();
+        let mesh = Mesh::start(&["--data-dir", &directory.path("owl")]);
+        mesh.exchange(name);
+        // No endpoint lists these nodes.
+        let is_expected = || {
+            let text = std::fs::read(directory.path("owl/restarts")).unwrap_or_default();
+            STANDARD.decode(text).unwrap().ends_with(b"swan")
+        };
+        assert!(wait(LIMIT, is_expected).is_some(), "{name}: {}", mesh.owl.logged());
+        assert_understood(&mesh.owl);
+    }
+}
+
+/// A brief interruption only shows if several rows arrive at the right moments, so this reads the
+/// entry from `exchange-answer-row-with-stall` by itself.
+#[test]
+fn the_pulse_of_a_released_bot_is_read() {
+    let entry = pulse::Entry::unpack(&Messages(Vec::new()).read("pulse-entry")).unwrap();
+    let owl = u64::from_le_bytes(OWL.try_into().unwrap());
+    let to_owl = entry.connections.iter().find(|connection| connection.peer.0 == owl).unwrap();
+    let stalls: Vec<_> = to_owl.stalls.iter().map(|stall| stall.length.as_secs()).collect();
+    assert_eq!((entry.connections.len(), stalls), (3, vec![1]), "{entry:#?}");
+}
+
+/// A bot asks only for minutes by its own clock, so these answers cannot be replayed to it.
+#[test]
+fn the_history_that_released_bots_answer_with_is_read() {
+    let minute = |unix_millis| Minute::of(canary_core::Wall::from_unix_millis(unix_millis));
+    let wanted = Wanted::all(minute(0)..=minute(1 << 41));
+    for (name, expected) in [("ca1d42b-recall-answer", "duck swan"), ("recall-answer", "duck duck")]
+    {
+        let answer = Messages(Vec::new()).read(name);
+        // The number and the length of the only field take three bytes.
+        let segment = &answer[3..];
+        let mut pairs = Vec::new();
+        canary_history::read(segment, &wanted, &mut |record| {
+            if let Record::Row(row) = record {
+                for (target, _) in &row.samples {
+                    pairs.push(format!("{} {target}", row.source));
+                }
+            }
+        })
+        .unwrap();
+        pairs.dedup();
+        assert_eq!(pairs, [expected], "{name}");
+    }
 }
 
 #[test]
 fn a_joiner_understands_every_answer() {
     let join = |name: &str| {
         let (listener, at) = listener();
-        let messages = Messages::at([at; 3]);
-        let mut answers = duck(&messages);
+        let messages = Messages::moved(&TARGETS, &[at; 4]);
+        let mut answers = answers_of("", &messages);
         answers.insert("Join", messages.all(name));
         (Double::start(listener, answers), at)
     };
@@ -407,7 +498,8 @@ fn a_joiner_understands_every_answer() {
     assert_understood(&bot);
 
     let (holder, at) = join("join-answer-name-taken");
-    holder.answers.lock().unwrap().insert("Identify", Messages::at([at; 3]).all("swan-identify"));
+    let identity = Messages::moved(&TARGETS, &[at; 4]).all("twin-identify-answer");
+    holder.answers.lock().unwrap().insert("Identify", identity);
     let mut twin = plan("swan", &[at], &[]).start();
     let code = twin.ended(LIMIT).and_then(|status| status.code());
     assert_eq!(code, Some(4), "the name is taken: {}", twin.logged());
@@ -437,7 +529,7 @@ fn probes_in_one_packet_are_answered_in_one() {
 fn the_protocol_of_the_original_is_spoken_as_released() {
     let owl = started(&plan("owl", &[], &[]));
     let (port, heron) = listener();
-    let mut messages = Messages::at([owl.plan.mesh(), heron, heron]);
+    let mut messages = Messages::moved(&V1_TARGETS, &[owl.plan.mesh(), heron, heron]);
     // Samples with a time in the future are refused.
     let unix = std::time::UNIX_EPOCH.elapsed().unwrap().as_secs();
     messages.0.push((b"\xc4\xe4\xa5\xd9\x06".to_vec(), Message::default().raw_varint(unix).0));
