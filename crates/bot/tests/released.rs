@@ -6,6 +6,7 @@
 //! removes a line.
 
 mod messages;
+mod stored;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
