@@ -21,6 +21,7 @@ pub mod puppet;
 pub mod routers;
 pub mod skip;
 pub mod tools;
+mod waiting;
 pub mod web;
 pub mod webhook;
 pub mod zones;
@@ -31,11 +32,12 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener};
 use std::process::{Child, Command, ExitStatus, Output, Stdio};
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, Mutex, Once, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
-use std::time::{Duration, Instant, SystemTime};
+use std::time::{Duration, SystemTime};
 
 use serde_json::Value;
 
 pub use client::*;
+pub use waiting::*;
 
 pub const TOKEN: &str = "a-token-for-tests";
 
@@ -60,13 +62,6 @@ pub fn unix_now() -> Duration {
 pub fn runtime() -> tokio::runtime::Runtime {
     tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap()
 }
-
-/// How often a test checks the state that it waits for.
-const LOOK: Duration = Duration::from_millis(50);
-/// In a long wait, the pause grows to this part of the time so far, because the checks take more CPU
-/// time than the bots. It ends at the interval in which a bot publishes its state.
-const LOOKS_PER_WAIT: u32 = 40;
-const LOOK_MAX: Duration = Duration::from_millis(250);
 
 /// How many thousandths of the reference time this machine needs. See [`patience`].
 static SLOWNESS: AtomicU32 = AtomicU32::new(1000);
@@ -584,56 +579,6 @@ pub fn cpu_of(pid: u32) -> f64 {
     let fields: Vec<_> = stat.rsplit(')').next().unwrap().split_whitespace().collect();
     // Fields 14 and 15 in proc(5), in units of 10 ms.
     (fields[11].parse::<f64>().unwrap() + fields[12].parse::<f64>().unwrap()) / 100.0
-}
-
-/// Waits until `done` returns true, but at most `limit`. Returns how long it took.
-pub fn wait(limit: Duration, done: impl FnMut() -> bool) -> Option<Duration> {
-    wait_at_rest(limit, 0, done)
-}
-
-/// Like [`wait`], but scales the limit to the speed of this machine. Other tests and a compiler may
-/// have started since [`patience`] measured that speed, so it's measured again before giving up.
-pub fn wait_patiently(limit: Duration, mut done: impl FnMut() -> bool) -> Option<Duration> {
-    let begun = Instant::now();
-    if let Some(taken) = wait(patience(limit), &mut done) {
-        return Some(taken);
-    }
-    let rest = limit.mul_f64(pace::slowness()).checked_sub(begun.elapsed())?;
-    wait(rest, done).map(|_| begun.elapsed())
-}
-
-/// Like [`wait`], but pauses after each check for `rest` times its duration. This is for checks
-/// that load the machine.
-pub fn wait_at_rest(
-    limit: Duration,
-    rest: u32,
-    mut done: impl FnMut() -> bool,
-) -> Option<Duration> {
-    let begun = Instant::now();
-    loop {
-        let looked = Instant::now();
-        if done() {
-            return Some(begun.elapsed());
-        }
-        if begun.elapsed() >= limit {
-            return None;
-        }
-        let rest_of_limit = limit.saturating_sub(begun.elapsed());
-        let pause = (begun.elapsed() / LOOKS_PER_WAIT).min(rest_of_limit).clamp(LOOK, LOOK_MAX);
-        #[expect(
-            clippy::disallowed_methods,
-            reason = "the pause between two looks at a state that is waited for"
-        )]
-        std::thread::sleep(pause.max(looked.elapsed() * rest));
-    }
-}
-
-/// Repeats `check` for the whole of `duration`. This is for claims about a span of time.
-pub fn throughout(duration: Duration, mut check: impl FnMut()) {
-    wait(duration, || {
-        check();
-        false
-    });
 }
 
 pub fn names<'a>(bots: impl IntoIterator<Item = &'a Bot>) -> BTreeSet<String> {
