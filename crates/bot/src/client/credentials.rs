@@ -1,7 +1,7 @@
 //! Reads the credentials that a user gives to a command.
 
 use std::fs::File;
-use std::io::{self, Read as _};
+use std::io::Read as _;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -9,7 +9,7 @@ use canary_net::Token;
 use http::HeaderValue;
 
 use super::error::AskError;
-use crate::settings::tokens::{TOKEN_FILE_BYTES_MAX, TokenSource};
+use crate::settings::tokens::{NO_TOKEN, TOKEN_FILE_BYTES_MAX, TokenSource, token_lines};
 
 /// Reads the first token of a file, or of the pipe that a shell creates for `<(COMMAND)`.
 pub(crate) fn read_token(path: &str) -> Result<Token, AskError> {
@@ -21,9 +21,11 @@ pub(crate) fn read_token(path: &str) -> Result<Token, AskError> {
 }
 
 fn read_pipe(path: &str) -> Result<Token, Box<dyn std::error::Error>> {
-    let text = io::read_to_string(File::open(path)?.take(TOKEN_FILE_BYTES_MAX))?;
-    let line = text.lines().map(str::trim).find(|line| !line.is_empty());
-    Ok(Token::new(line.ok_or("no token found")?)?)
+    let mut bytes = Vec::new();
+    File::open(path)?.take(TOKEN_FILE_BYTES_MAX).read_to_end(&mut bytes)?;
+    let text = canary_net::files::text(&bytes)?;
+    let (line, _) = token_lines(&text).next().ok_or(NO_TOKEN)?;
+    Ok(Token::new(line)?)
 }
 
 /// User and password of a URL, encoded for HTTP Basic authentication (RFC 7617).

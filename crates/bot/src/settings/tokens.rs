@@ -16,6 +16,8 @@ pub(crate) const TOKEN_FILE_BYTES_MAX: u64 = 128 * 1024;
 /// shorter part of a text does not count as a token: a password may contain a comma.
 pub(crate) const TOKEN_LENGTH_MIN: usize = 16;
 
+pub(crate) const NO_TOKEN: &str = "the file contains no token; put one token on each line (a line \
+    that starts with # is a comment)";
 const NO_CREDENTIALS: &str =
     "; systemd didn't pass any credentials: in an LXC or Incus container, enable nesting";
 
@@ -75,15 +77,12 @@ impl TokenSource {
     pub(crate) fn first(path: &Path) -> Result<Token, String> {
         let source = Self { file: Some(path.to_owned()), ..Self::default() };
         let first = source.load().and_then(|tokens| {
-            tokens
-                .into_iter()
-                .next()
-                .ok_or_else(|| format!("{}: the file contains no token", path.display()))
+            tokens.into_iter().next().ok_or_else(|| format!("{}: {NO_TOKEN}", path.display()))
         });
         first.or_else(|why| {
             let text = source.contents().map_err(|_| why.clone())?;
-            let line = text.lines().map(trimmed).find(|line| !line.is_empty());
-            line.and_then(|line| Token::new(line).ok()).ok_or(why)
+            let line = token_lines(&text).next();
+            line.and_then(|(line, _)| Token::new(line).ok()).ok_or(why)
         })
     }
 
@@ -110,46 +109,19 @@ impl TokenSource {
                 .contents()
                 .map_err(|error| format!("{named} cannot be read: {error}{advice}"))?;
             let before = loaded.tokens.len();
-            let (mut commented, mut parts) = (Vec::new(), Vec::new());
-            let lines = || text.lines().map(trimmed).zip(1..).filter(|(text, _)| !text.is_empty());
-            let is_comment = |text: &str| text.starts_with('#') && self.interpret(text).is_err();
-            // Released bots refuse a file with such a comment, so no mesh uses the comment as a
-            // token.
-            let has_comments = lines().any(|(text, _)| is_comment(text));
-            for (text, line) in lines().filter(|(text, _)| !has_comments || !text.starts_with('#'))
-            {
+            let mut parts = Vec::new();
+            for (text, line) in token_lines(&text) {
                 let at = |what: String| format!("{}: line {line}: {what}", path.display());
-                match self.interpret(text) {
-                    Ok((token, ..)) if text.starts_with('#') => commented.push((line, token)),
-                    Ok((token, others, warning)) => {
-                        loaded.tokens.push(token);
-                        parts.extend(others);
-                        loaded.warnings.extend(warning.map(at));
-                    }
-                    Err(error) => {
-                        return Err(at(format!("{error}; put one token on each line")));
-                    }
-                }
-            }
-            // Released bots present the first line, even if it is a comment, and accept every line.
-            // So this bot accepts the comment, and presents another line: every bot that has that
-            // line accepts it, and a bot without the comment accepts nothing else.
-            let remedy = match loaded.tokens.len() == before {
-                true => "is the only token; if it's a comment, add the token below it",
-                false => "still counts as a token; delete the line if it's a comment",
-            };
-            for (line, token) in commented {
+                let (token, others, warning) = self
+                    .interpret(text)
+                    .map_err(|error| at(format!("{error}; put one token on each line")))?;
                 loaded.tokens.push(token);
-                let path = path.display();
-                loaded
-                    .warnings
-                    .push(format!("{path}: line {line}: the line starts with # but {remedy}"));
+                parts.extend(others);
+                loaded.warnings.extend(warning.map(at));
             }
+            // Without any token, the port that this file protects would be open.
             if loaded.tokens.len() == before {
-                let path = path.display();
-                return Err(format!(
-                    "{path}: the file contains no token; put one token on each line"
-                ));
+                return Err(format!("{}: {NO_TOKEN}", path.display()));
             }
             // A bot must still start with the maximum number of lines.
             let room = TOKENS_MAX.saturating_sub(loaded.tokens.len());
@@ -243,6 +215,12 @@ impl TokenSource {
     }
 }
 
+/// The lines of a token file that are neither empty nor comments, with their numbers.
+pub(crate) fn token_lines(text: &str) -> impl Iterator<Item = (&str, usize)> {
+    let lines = text.lines().map(trimmed).zip(1..);
+    lines.filter(|(line, _)| !line.is_empty() && !line.starts_with('#'))
+}
+
 /// The tokens in a text that is no bearer token itself: `"A"`, `["A"]`, `A,B`, `A;` and `token=A`.
 /// Empty if a part is short enough to be guessed: the text may be a password with a comma in it.
 fn tokens_in(text: &str) -> Vec<&str> {
@@ -271,14 +249,21 @@ mod tests {
     const A: &str = "first-token-of-mine-1";
     const B: &str = "second-token-of-mine-2";
 
-    /// The tokens in a file with this text, and the warnings about them.
-    fn read(purpose: Purpose, text: &str) -> Result<(Vec<String>, String), String> {
+    fn with_file<T>(text: &str, read: impl FnOnce(&Path) -> T) -> T {
         let name =
             format!("canary-tokens-{}-{:?}", std::process::id(), std::thread::current().id());
         let file = std::env::temp_dir().join(name);
         std::fs::write(&file, text).unwrap();
-        let loaded = TokenSource { file: Some(file.clone()), purpose, ..Default::default() }.read();
+        let result = read(&file);
         std::fs::remove_file(&file).unwrap();
+        result
+    }
+
+    /// The tokens in a file with this text, and the warnings about them.
+    fn read(purpose: Purpose, text: &str) -> Result<(Vec<String>, String), String> {
+        let loaded = with_file(text, |file| {
+            TokenSource { file: Some(file.into()), purpose, given: Vec::new() }.read()
+        });
         let text = |token: &Token| token.reveal().to_owned();
         loaded.map(|read| (read.tokens.iter().map(text).collect(), read.warnings.join("\n")))
     }
@@ -321,11 +306,30 @@ mod tests {
             assert_eq!(tokens, [text]);
             assert!(warnings.contains("line 1") && warnings.contains("rotate"), "{warnings}");
         }
-        // Bots that have only the second line accept no other token.
-        let (tokens, warnings) = read(Purpose::Mesh, &format!("#{B}\n{A}\n")).unwrap();
-        assert_eq!(tokens, [A.to_owned(), format!("#{B}")]);
-        assert!(warnings.contains("line 1: the line starts with #"), "{warnings}");
-        assert_eq!(read(Purpose::Mesh, &format!("#{B}\n")).unwrap().0, [format!("#{B}")]);
+    }
+
+    #[test]
+    fn a_comment_is_never_a_token() {
+        for purpose in [Purpose::Api, Purpose::Operator, Purpose::Mesh, Purpose::Receiver] {
+            for comment in [format!("#{B}"), format!("  #{B}"), "# user:note".into(), "#".into()] {
+                let loaded = read(purpose, &format!("{comment}\n{A}\n{comment}\n"));
+                assert_eq!(loaded, Ok((to_texts(&[A]), String::new())), "{purpose:?} {comment}");
+                let said = read(purpose, &format!("{comment}\n")).unwrap_err();
+                assert!(said.ends_with(NO_TOKEN) && !said.contains("mine"), "{said}");
+            }
+        }
+    }
+
+    #[test]
+    fn a_client_never_presents_a_comment() {
+        for (text, expected) in [
+            (format!("#{B}\n{A}\n"), Some(A)),
+            (format!("#{B}\n{A}\nfrom the vault\n"), Some(A)),
+            (format!("#{B}\n"), None),
+        ] {
+            let first = with_file(&text, TokenSource::first);
+            assert_eq!(first.as_ref().ok().map(Token::reveal), expected, "{text}");
+        }
     }
 
     #[test]
@@ -336,7 +340,6 @@ mod tests {
                 && !said.contains("mine"),
             "{said}"
         );
-        assert!(read(Purpose::Api, "# nothing yet\n").unwrap_err().contains("no token"));
     }
 
     fn to_texts(tokens: &[&str]) -> Vec<String> {
