@@ -1,11 +1,13 @@
 //! Reads whole files up to a size limit, and never blocks on a pipe or a device. Decodes text files
-//! independently of the editor that saved them.
+//! in UTF-8, or in UTF-16 with a byte-order mark.
 
 use std::borrow::Cow;
 use std::fs::{File, OpenOptions};
 use std::io::{self, Read as _};
 use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _};
 use std::path::Path;
+
+use encoding_rs::UTF_8;
 
 /// The variable that names the directory with the copies of files that a service may not read.
 pub const COPIES: &str = "CANARY_COPIES";
@@ -45,48 +47,44 @@ fn open_copy(path: &Path) -> Option<File> {
 
 /// Why bytes are not valid text.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("line {line} is not valid UTF-8; save the file as UTF-8")]
-pub struct NotText {
-    /// The first line that cannot be decoded, counted from 1.
-    pub line: usize,
+pub enum NotText {
+    /// The text has another encoding, or is damaged.
+    #[error("line {line} is not valid UTF-8; save the file as UTF-8")]
+    Malformed {
+        /// The first line that cannot be decoded, counted from 1.
+        line: usize,
+    },
+    /// UTF-16 without a byte-order mark can be valid UTF-8, but is full of zero bytes.
+    #[error(
+        "it contains zero bytes, so it's probably UTF-16 without a byte-order mark; save the file \
+         as UTF-8"
+    )]
+    ZeroBytes,
+    /// Such a text would be read as a single line, which may be a comment.
+    #[error("its lines end with CR alone; save the file with LF or CRLF line endings")]
+    CarriageReturns,
 }
 
-/// Decodes text in UTF-8 or UTF-16, and removes the byte-order mark. Editors and shells of Windows
-/// write both encodings. If a text has carriage returns and no line feeds, as old editors write it,
-/// they become line feeds.
+/// Decodes UTF-8, or UTF-16 with a byte-order mark as Windows writes it, and removes the mark.
 pub fn text(bytes: &[u8]) -> Result<Cow<'_, str>, NotText> {
-    let text = decoded(bytes)?;
-    let has_lines = text.contains('\n') || !text.contains('\r');
-    Ok(if has_lines { text } else { Cow::Owned(text.replace('\r', "\n")) })
+    let (text, _, is_malformed) = UTF_8.decode(bytes);
+    if text.contains('\0') {
+        return Err(NotText::ZeroBytes);
+    }
+    if is_malformed {
+        let valid = text.chars().take_while(|c| *c != char::REPLACEMENT_CHARACTER);
+        return Err(NotText::Malformed { line: 1 + valid.filter(|c| *c == '\n').count() });
+    }
+    if !text.contains('\n') && text.trim().contains('\r') {
+        return Err(NotText::CarriageReturns);
+    }
+    Ok(text)
 }
 
-fn decoded(bytes: &[u8]) -> Result<Cow<'_, str>, NotText> {
-    // Text without a byte-order mark begins with an ASCII character, so a zero byte there means
-    // UTF-16.
-    let units = match bytes {
-        [0xff, 0xfe, rest @ ..] => Some((rest, u16::from_le_bytes as fn([u8; 2]) -> u16)),
-        [0xfe, 0xff, rest @ ..] => Some((rest, u16::from_be_bytes as fn([u8; 2]) -> u16)),
-        [1..=0x7f, 0, ..] => Some((bytes, u16::from_le_bytes as fn([u8; 2]) -> u16)),
-        [0, 1..=0x7f, ..] => Some((bytes, u16::from_be_bytes as fn([u8; 2]) -> u16)),
-        _ => None,
-    };
-    let lines = |before: &[u8]| 1 + before.iter().filter(|byte| **byte == b'\n').count();
-    let Some((bytes, unit)) = units else {
-        let bytes = bytes.strip_prefix(b"\xef\xbb\xbf").unwrap_or(bytes);
-        return std::str::from_utf8(bytes)
-            .map(Cow::Borrowed)
-            .map_err(|error| NotText { line: lines(&bytes[..error.valid_up_to()]) });
-    };
-    let (pairs, rest) = bytes.as_chunks::<2>();
-    let mut text = String::with_capacity(pairs.len());
-    for decoded in char::decode_utf16(pairs.iter().map(|pair| unit(*pair))) {
-        text.push(decoded.map_err(|_| NotText { line: lines(text.as_bytes()) })?);
-    }
-    if rest.is_empty() {
-        Ok(Cow::Owned(text))
-    } else {
-        Err(NotText { line: lines(text.as_bytes()) })
-    }
+/// Like [`text`], but replaces what it can't decode. Use it to search for ASCII data, which a
+/// comment in another encoding must not hide.
+pub fn lossy_text(bytes: &[u8]) -> Cow<'_, str> {
+    UTF_8.decode(bytes).0
 }
 
 /// Describes the problem if other users of this host can change or read a secret file. `None` if
@@ -103,27 +101,37 @@ pub fn exposed(path: &Path) -> Option<&'static str> {
 mod tests {
     use super::*;
 
+    fn utf16(text: &str, bytes: fn(u16) -> [u8; 2]) -> Vec<u8> {
+        text.encode_utf16().flat_map(bytes).collect()
+    }
+
     #[test]
     fn a_text_is_the_same_however_an_editor_saved_it() {
-        let plain = "owl\nsüd\n🦉\n";
-        let wide = |mark: &str, bytes: fn(u16) -> [u8; 2]| -> Vec<u8> {
-            format!("{mark}{plain}").encode_utf16().flat_map(bytes).collect()
-        };
-        for saved in [
-            plain.as_bytes().to_vec(),
-            plain.replace('\n', "\r").into_bytes(),
-            format!("\u{feff}{plain}").into_bytes(),
-            wide("\u{feff}", u16::to_le_bytes),
-            wide("\u{feff}", u16::to_be_bytes),
-            wide("", u16::to_le_bytes),
-            wide("", u16::to_be_bytes),
-        ] {
-            assert_eq!(text(&saved).as_deref(), Ok(plain), "{saved:?}");
+        for plain in ["owl\nsüd\n🦉\n", "owl\r\nswan\r\n", "owl\r", ""] {
+            let marked = format!("\u{feff}{plain}");
+            for saved in [
+                plain.as_bytes(),
+                marked.as_bytes(),
+                &utf16(&marked, u16::to_le_bytes),
+                &utf16(&marked, u16::to_be_bytes),
+            ] {
+                assert_eq!(text(saved).as_deref(), Ok(plain), "{saved:?}");
+            }
         }
-        assert_eq!(text(b""), Ok("".into()));
-        // Windows-1252, and UTF-16 that is cut off.
-        assert_eq!(text(b"owl\ns\xfcd\n"), Err(NotText { line: 2 }));
-        assert_eq!(text(b"\xff\xfeo\0\n\0w"), Err(NotText { line: 2 }));
+    }
+
+    #[test]
+    fn a_text_that_could_be_misread_is_refused_with_the_cause() {
+        for (saved, error) in [
+            // Windows-1252, and UTF-16 that is cut off.
+            (&b"owl\ns\xfcd\n"[..], NotText::Malformed { line: 2 }),
+            (b"\xff\xfeo\0\n\0w", NotText::Malformed { line: 2 }),
+            (&utf16("owl\n", u16::to_le_bytes), NotText::ZeroBytes),
+            (&utf16("süd\n", u16::to_be_bytes), NotText::ZeroBytes),
+            (b"# A comment\rowl\r", NotText::CarriageReturns),
+        ] {
+            assert_eq!(text(saved), Err(error), "{saved:?}");
+        }
     }
 
     /// Installed systemd units contain these names.

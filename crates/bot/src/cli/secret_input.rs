@@ -2,6 +2,7 @@
 
 use std::io::{self, IsTerminal as _, Read, Write as _};
 
+use canary_net::files::{self, NotText};
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::termios::{LocalModes, OptionalActions, SpecialCodeIndex, tcgetattr, tcsetattr};
 
@@ -36,14 +37,16 @@ pub(super) fn read(mut source: impl Read, is_terminal: bool) -> io::Result<Strin
     loop {
         let count = source.read(&mut part)?;
         bytes.extend(&part[..count]);
-        let text =
-            canary_net::files::text(&bytes).unwrap_or_else(|_| String::from_utf8_lossy(&bytes));
+        let text = files::lossy_text(&bytes);
         if is_terminal && bytes.contains(&CTRL_C) {
             return Err(io::ErrorKind::Interrupted.into());
         }
         let has_ended =
             count == 0 || bytes.len() > INPUT_BYTES_MAX || Invitation::find(&text).is_ok();
         if has_ended || is_terminal && !text.trim().is_empty() && !has_input() {
+            if text.contains('\0') && Invitation::find(&text).is_err() {
+                return Err(io::Error::other(NotText::ZeroBytes));
+            }
             return Ok(text.into_owned());
         }
     }
