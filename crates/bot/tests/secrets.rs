@@ -33,7 +33,7 @@ fn dry_run_with(ca: &str, own: &str, key: &str) -> Output {
 }
 
 #[test]
-fn a_key_is_never_printed_and_one_that_lost_its_lines_works() {
+fn a_key_that_cannot_be_read_is_refused_with_the_cause_and_never_printed() {
     let directory = Directory::new();
     let authority = Authority::new("the authority");
     let (certificate, key) = authority.issue("owl", &["127.0.0.1"], GOOD);
@@ -41,26 +41,22 @@ fn a_key_is_never_printed_and_one_that_lost_its_lines_works() {
         (directory.write("ca.pem", &authority.pem()), directory.write("owl.pem", &certificate));
     let body: String = key.lines().filter(|line| !line.contains("-----")).collect();
     let run = |path: &str| dry_run_with(&ca, &own, path);
-    for (name, text) in [
-        ("one", key.replace('\n', "")),
-        ("escaped", key.replace('\n', "\\n")),
-        ("spaces", key.replace('\n', " ")),
-    ] {
-        let output = run(&directory.write(name, &text));
-        assert_eq!(output.status.code(), Some(0), "{name}: {}", stderr(&output));
-    }
     let cut = |text: &str| text.replace("-----END", "-----BAD");
-    let swapped: String = key.replace('M', "*");
-    for (name, text) in [
-        ("cut", cut(&key)),
-        ("cut-one", cut(&key.replace('\n', ""))),
-        ("cut-escaped", cut(&key.replace('\n', "\\n"))),
-        ("damaged", swapped),
+    for (name, text, cause) in [
+        ("one", key.replace('\n', ""), "real line breaks"),
+        ("escaped", key.replace('\n', "\\n"), "real line breaks"),
+        ("spaces", key.replace('\n', " "), "real line breaks"),
+        ("indented", key.replace('\n', "\n  "), "no indentation"),
+        ("wide", key.chars().flat_map(|c| [c, '\0']).collect(), "UTF-16 without a byte-order mark"),
+        ("cut", cut(&key), "END line is missing"),
+        ("cut-one", cut(&key.replace('\n', "")), "END line is missing"),
+        ("cut-escaped", cut(&key.replace('\n', "\\n")), "END line is missing"),
+        ("damaged", key.replace('M', "*"), "not valid base64"),
     ] {
         let output = run(&directory.write(name, &text));
         let said = stderr(&output);
-        assert_eq!(output.status.code(), Some(2), "{name}");
-        assert!(said.contains(name) && !said.contains(&body[8..24]), "{said}");
+        assert_exit(&output, 2, &[name, cause]);
+        assert!(!said.contains(&body[8..24]), "{said}");
         let decimals: Vec<_> = body.bytes().take(6).map(|byte| byte.to_string()).collect();
         assert!(!said.contains(&decimals.join(", ")), "{said}");
         // Passes the same content in a variable.

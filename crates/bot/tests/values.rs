@@ -276,10 +276,8 @@ fn every_authority_of_a_bundle_is_read_or_named() {
         format!("\u{feff}{text}").encode_utf16().flat_map(u16::to_le_bytes).collect()
     };
     for bundle in [
-        format!("{first}{}", second.replace('\n', "\n  ").replace("-----BEGIN", "  -----BEGIN"))
-            .into(),
-        format!("{first}{}", second.replace("CERTIFICATE", "X509 CERTIFICATE")).into(),
-        format!("{first}{}", second.replace("CERTIFICATE", "TRUSTED CERTIFICATE")).into(),
+        format!("\u{feff}{first}\u{feff}{second}").replace('\n', "\r\n").into(),
+        format!("subject=first\n{first}\nsubject=second\n{second}The end\n").into(),
         [b"# Z\xfcrich\n", first.trim_end().as_bytes(), second.as_bytes()].concat(),
         wide(&format!("{first}{second}")),
     ] {
@@ -287,6 +285,16 @@ fn every_authority_of_a_bundle_is_read_or_named() {
         let output = check(&bundle);
         assert_exit(&output, 0, &[]);
         assert!(!stderr(&output).contains("skipping a certificate"), "{}", stderr(&output));
+    }
+    for (unreadable, cause) in [
+        (second.replace('\n', "\n  "), "no indentation"),
+        (second.replace('\n', " "), "real line breaks"),
+        (second.replace('\n', "\\n"), "real line breaks"),
+        (second.replace("CERTIFICATE", "TRUSTED CERTIFICATE"), "openssl x509"),
+    ] {
+        let output = check(format!("{first}{unreadable}").as_bytes());
+        assert_exit(&output, 2, &["ca.pem", cause]);
+        assert!(!stderr(&output).contains(second.lines().nth(1).unwrap()), "{}", stderr(&output));
     }
     let foreign = first.replace("CERTIFICATE", "PKCS7");
     let said = stderr(&check(format!("{foreign}{second}").as_bytes()));

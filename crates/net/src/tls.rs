@@ -129,6 +129,10 @@ impl Material {
         }
         Ok(bytes)
     }
+
+    fn certificates(&self) -> Result<Certificates, TlsError> {
+        pem::certificates(&self.read()?).map_err(|problem| problem.in_file(self))
+    }
 }
 
 /// Why certificates or keys cannot be used. Each message names the file and the solution.
@@ -385,7 +389,7 @@ impl Materials {
         let mut trusted = Trusted::default();
         let mut first_problem = None;
         for material in &self.ca {
-            let Certificates { found, skipped } = pem::certificates(&material.read()?);
+            let Certificates { found, skipped } = material.certificates()?;
             trusted.left_out.extend(left_out(material, &skipped));
             match found.len() {
                 0 => return Err(TlsError::NoCertificate { file: material.to_string() }),
@@ -394,7 +398,7 @@ impl Materials {
             }
             for certificate in found {
                 let usable = certificate
-                    .map_err(|why| TlsError::Pem { file: material.to_string(), why })
+                    .map_err(|problem| problem.in_file(material))
                     .and_then(|certificate| trust(certificate, material, &mut roots));
                 match usable {
                     Ok((certificate, facts)) => {
@@ -524,14 +528,14 @@ struct Own {
 impl Own {
     fn read(certificate: &Material, key: &Material) -> Result<Self, TlsError> {
         let (file, key_file) = (certificate.to_string(), key.to_string());
-        let Certificates { found, skipped } = pem::certificates(&certificate.read()?);
+        let Certificates { found, skipped } = certificate.certificates()?;
         if found.len() > CERTIFICATES_MAX {
             return Err(TlsError::ManyCertificates { file });
         }
         let chain: Vec<_> = found
             .into_iter()
             .collect::<Result<_, _>>()
-            .map_err(|why| TlsError::Pem { file: file.clone(), why })?;
+            .map_err(|problem| problem.in_file(&file))?;
         let first = chain.first().ok_or_else(|| TlsError::NoCertificate { file: file.clone() })?;
         let facts = Facts::of(first).map_err(|_| TlsError::Certificate { file: file.clone() })?;
         let is_leaf = |certificate: &CertificateDer<'_>| {
@@ -541,7 +545,7 @@ impl Own {
             return Err(TlsError::Order { file, subject: facts.subject });
         }
         let key = pem::key(&key.read()?)
-            .map_err(|why| TlsError::Pem { file: key_file.clone(), why })?
+            .map_err(|problem| problem.in_file(&key_file))?
             .ok_or_else(|| TlsError::NoKey { file: key_file.clone() })?;
         in_time(&facts, certificate)?;
         let left_out = left_out(certificate, &skipped);

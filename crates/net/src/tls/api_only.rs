@@ -37,7 +37,7 @@ pub fn load_for_api(materials: &Materials) -> Result<Set, TlsError> {
 /// The hosts for which the first certificate of a chain is valid.
 pub fn certified_names(chain: &Material) -> Result<PeerNames, TlsError> {
     let file = chain.to_string();
-    let first = super::pem::certificates(&chain.read()?).found.into_iter().flatten().next();
+    let first = chain.certificates()?.found.into_iter().flatten().next();
     let facts = first.and_then(|certificate| super::Facts::of(&certificate).ok());
     facts.map(|facts| facts.names).ok_or(TlsError::NoCertificate { file })
 }

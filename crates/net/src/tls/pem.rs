@@ -1,153 +1,140 @@
-//! Reads PEM text from files, environment variables and secret stores. All error messages are our
-//! own, because the messages of a library may quote a key.
+//! Reads certificates and keys from PEM text. All error messages are our own, because the library's
+//! may quote a key.
 
-use base64::Engine as _;
-use base64::engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig};
+use rustls::pki_types::pem::{Error, PemObject};
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
-use x509_parser::asn1_rs::{Any, Class, FromDer as _};
+
+use super::TlsError;
 
 const BEGIN: &str = "-----BEGIN ";
-const END: &str = "-----END ";
-const DASHES: &str = "-----";
 /// Longest label of a section in bytes. A longer text is not a label, and may be a secret.
 const LABEL_BYTES_MAX: usize = 40;
-const BASE64: GeneralPurpose = GeneralPurpose::new(
-    &base64::alphabet::STANDARD,
-    GeneralPurposeConfig::new().with_decode_padding_mode(DecodePaddingMode::Indifferent),
-);
-/// The extended key usages of a host's certificate, as object identifiers in DER: serverAuth, or
-/// any.
-const FOR_HOSTS: [&[u8]; 2] = [&[0x2b, 6, 1, 5, 5, 7, 3, 1], &[0x55, 0x1d, 0x25, 0]];
+
+/// Why a text, or one of its sections, can't be read.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Problem {
+    Binary,
+    Layout,
+    OpensslLabel,
+    Encrypted,
+    Truncated,
+    Base64,
+}
+
+impl Problem {
+    pub(super) fn in_file(self, file: &impl ToString) -> TlsError {
+        let why = match self {
+            Self::Binary => {
+                "it's binary, such as DER or UTF-16 without a byte-order mark; save it as PEM text \
+                 in UTF-8"
+            }
+            Self::Layout => {
+                "a BEGIN or END line is malformed; put each on a line of its own, with five dashes \
+                 at each end, no indentation, and real line breaks instead of spaces or \\n"
+            }
+            Self::OpensslLabel => {
+                "it has a TRUSTED CERTIFICATE or X509 CERTIFICATE section; convert each one to a \
+                 plain CERTIFICATE with openssl x509 -in FILE"
+            }
+            Self::Encrypted => {
+                "the key is encrypted; remove the passphrase (openssl pkey -in FILE -out FILE)"
+            }
+            Self::Truncated => {
+                "an END line is missing or commented out; restore or delete that section"
+            }
+            Self::Base64 => "the text between BEGIN and END is not valid base64; copy it again",
+        };
+        TlsError::Pem { file: file.to_string(), why }
+    }
+}
 
 /// The certificates of a text.
 #[derive(Debug, Default)]
 pub(super) struct Certificates {
-    /// The certificates in their order, or the reason why one cannot be read.
-    pub(super) found: Vec<Result<CertificateDer<'static>, &'static str>>,
+    /// The certificates in their order, or the reason why one is damaged.
+    pub(super) found: Vec<Result<CertificateDer<'static>, Problem>>,
     /// The labels of all other sections, except keys and their parameters.
     pub(super) skipped: Vec<String>,
 }
 
-/// All certificates of a text.
-pub(super) fn certificates(bytes: &[u8]) -> Certificates {
+/// All certificates of a text. An intact certificate in a form that we can't read fails the whole
+/// text, because a bot that ran without it would refuse peers that its operator trusts.
+pub(super) fn certificates(bytes: &[u8]) -> Result<Certificates, Problem> {
+    let text = crate::files::lossy_text(bytes);
     let mut certificates = Certificates::default();
-    for Section { label, der } in sections(bytes) {
-        match label.as_str() {
-            "CERTIFICATE" | "X509 CERTIFICATE" => {
-                certificates.found.push(der.map(CertificateDer::from));
-            }
-            "TRUSTED CERTIFICATE" => match der.map(trusted) {
-                Ok(Some(der)) => certificates.found.push(Ok(der.into())),
-                Ok(None) => certificates.skipped.push(format!("{label} that is not for hosts")),
-                Err(why) => certificates.found.push(Err(why)),
+    for section in sections(&text)? {
+        match section.label() {
+            Some("TRUSTED CERTIFICATE" | "X509 CERTIFICATE") => return Err(Problem::OpensslLabel),
+            Some("CERTIFICATE") => match section.parse() {
+                Err(Problem::Layout) => return Err(Problem::Layout),
+                parsed => certificates.found.push(parsed),
             },
-            // The damaged label may be that of a certificate.
-            "" => certificates.found.push(der.map(CertificateDer::from)),
-            label if label.ends_with("PRIVATE KEY") || label.ends_with("PARAMETERS") => {}
-            _ => certificates.skipped.push(label),
+            Some(label) if label.ends_with("PRIVATE KEY") || label.ends_with("PARAMETERS") => {}
+            Some(label) => certificates.skipped.push(label.to_owned()),
+            None => certificates.found.push(Err(Problem::Layout)),
         }
     }
-    // A certificate in DER begins with a sequence in a sequence, each with a length of two bytes.
-    let binary = bytes.windows(6).filter(|head| matches!(head, [0x30, 0x82, _, _, 0x30, 0x82]));
-    certificates.skipped.extend(binary.map(|_| "DER".to_owned()));
-    certificates
+    if is_binary(&text) {
+        certificates.skipped.push("DER or UTF-16".to_owned());
+    }
+    Ok(certificates)
 }
 
 /// The first usable private key of a text. `None` if there is none.
-pub(super) fn key(bytes: &[u8]) -> Result<Option<PrivateKeyDer<'static>>, &'static str> {
-    let mut keys = sections(bytes);
-    keys.retain(|section| section.label.ends_with("PRIVATE KEY"));
-    let is_usable = |section: &Section| {
-        let kinds = ["PRIVATE KEY", "RSA PRIVATE KEY", "EC PRIVATE KEY"];
-        section.der.is_ok() && kinds.contains(&section.label.as_str())
-    };
-    let first = keys.iter().position(is_usable).unwrap_or(0);
-    let Some(Section { label, der }) = keys.into_iter().nth(first) else {
-        return Ok(None);
-    };
-    let der = der?;
-    Ok(match label.as_str() {
-        "PRIVATE KEY" => Some(PrivateKeyDer::Pkcs8(der.into())),
-        "RSA PRIVATE KEY" => Some(PrivateKeyDer::Pkcs1(der.into())),
-        "EC PRIVATE KEY" => Some(PrivateKeyDer::Sec1(der.into())),
-        _ => None,
-    })
-}
-
-/// The contents of a section.
-struct Section {
-    /// Empty if the label is damaged.
-    label: String,
-    der: Result<Vec<u8>, &'static str>,
-}
-
-/// Finds all sections, even if their markers are not at the start of a line. Environment variables,
-/// secret stores and other files often lose line breaks, indent lines, or contain `\n` as text.
-fn sections(bytes: &[u8]) -> Vec<Section> {
-    // A comment in another encoding must not hide the certificates.
-    let text =
-        crate::files::text(bytes).unwrap_or_else(|_| String::from_utf8_lossy(bytes)).into_owned();
-    let text = text.replace("\\r", "").replace("\\n", "\n");
-    let (mut sections, mut rest) = (Vec::new(), text.as_str());
-    while let Some((_, begun)) = rest.split_once(BEGIN) {
-        let is_label = |label: &str| {
-            let is_known = |c: u8| c.is_ascii_uppercase() || c.is_ascii_digit() || c == b' ';
-            label.len() <= LABEL_BYTES_MAX && label.bytes().all(is_known)
+pub(super) fn key(bytes: &[u8]) -> Result<Option<PrivateKeyDer<'static>>, Problem> {
+    let text = crate::files::lossy_text(bytes);
+    let mut problem = None;
+    for section in sections(&text)? {
+        let parsed = match section.label() {
+            Some("ENCRYPTED PRIVATE KEY") => Err(Problem::Encrypted),
+            Some("PRIVATE KEY" | "RSA PRIVATE KEY" | "EC PRIVATE KEY") => section.parse(),
+            Some(_) => continue,
+            None => Err(Problem::Layout),
         };
-        let Some((label, body)) =
-            begun.split_once(DASHES).filter(|(label, _)| is_label(label) && !label.is_empty())
-        else {
-            let why = "a BEGIN line is malformed; it needs five dashes at each end";
-            sections.push(Section { label: String::new(), der: Err(why) });
-            rest = begun;
-            continue;
-        };
-        let next = body.find(BEGIN).unwrap_or(body.len());
-        let (der, after) = match body[..next].find(END) {
-            Some(end) => (decode(label, &body[..end]), &body[end + END.len()..]),
-            None => (
-                Err("an END line is missing: the text is truncated, or has lost its line breaks"),
-                &body[next..],
-            ),
-        };
-        sections.push(Section { label: label.to_owned(), der });
-        rest = after;
-    }
-    sections
-}
-
-fn decode(label: &str, body: &str) -> Result<Vec<u8>, &'static str> {
-    if label.contains("ENCRYPTED") || body.contains("4,ENCRYPTED") {
-        return Err(
-            "the key is encrypted; remove the passphrase (openssl pkey -in FILE -out FILE)",
-        );
-    }
-    // Headers as in RFC 1421 contain a colon, which base64 does not use.
-    let lines = body.lines().filter(|line| !line.contains(':'));
-    let body: String = lines.flat_map(str::chars).filter(|c| !c.is_whitespace()).collect();
-    BASE64.decode(body).map_err(|_| "the text between BEGIN and END is not valid base64")
-}
-
-/// Returns the certificate without the data that OpenSSL appends to it (`X509_CERT_AUX`): the uses
-/// for which it is trusted or rejected. `None` if these rule out certificates of hosts.
-fn trusted(mut der: Vec<u8>) -> Option<Vec<u8>> {
-    // Damaged data is reported when the certificate is parsed.
-    let Ok((rest, _)) = Any::from_der(&der) else { return Some(der) };
-    let length = der.len() - rest.len();
-    let mut uses = Any::from_der(rest).map_or(&[][..], |(_, uses)| uses.data);
-    while let Ok((more, part)) = Any::from_der(uses) {
-        let is_for_hosts =
-            || FOR_HOSTS.iter().any(|oid| part.data.windows(oid.len()).any(|found| found == *oid));
-        match (part.header.class(), part.header.tag().0) {
-            // The uses for which it is trusted.
-            (Class::Universal, 16) if !is_for_hosts() => return None,
-            // The uses for which it is rejected.
-            (Class::ContextSpecific, 0) if is_for_hosts() => return None,
-            _ => uses = more,
+        match parsed {
+            Ok(key) => return Ok(Some(key)),
+            Err(why) => problem = problem.or(Some(why)),
         }
     }
-    der.truncate(length);
-    Some(der)
+    problem.map_or(Ok(None), Err)
+}
+
+/// The library skips whatever it doesn't recognise, without saying so. It therefore gets one
+/// section at a time, so that each one is either read or reported.
+fn sections(text: &str) -> Result<impl Iterator<Item = Section<'_>>, Problem> {
+    if is_binary(text) && !text.contains(BEGIN) {
+        return Err(Problem::Binary);
+    }
+    Ok(text.split(BEGIN).skip(1).map(Section))
+}
+
+/// Some programs end a text with a zero byte.
+fn is_binary(text: &str) -> bool {
+    text.trim_end_matches('\0').contains('\0')
+}
+
+/// The text between one [`BEGIN`] and the next.
+struct Section<'a>(&'a str);
+
+impl Section<'_> {
+    /// `None` if the label is damaged.
+    fn label(&self) -> Option<&str> {
+        let (label, _) = self.0.split_once("-----")?;
+        let is_known = |c: u8| c.is_ascii_uppercase() || c.is_ascii_digit() || c == b' ';
+        let is_label = (1..=LABEL_BYTES_MAX).contains(&label.len()) && label.bytes().all(is_known);
+        is_label.then_some(label)
+    }
+
+    fn parse<T: PemObject>(&self) -> Result<T, Problem> {
+        let parsed = T::from_pem_slice(format!("{BEGIN}{}", self.0).as_bytes());
+        let has_end = self.0.split_once("-----END ").is_some_and(|(body, _)| !body.contains('#'));
+        parsed.map_err(|error| match error {
+            _ if self.0.contains("4,ENCRYPTED") => Problem::Encrypted,
+            Error::Base64Decode(_) => Problem::Base64,
+            _ if has_end => Problem::Layout,
+            _ => Problem::Truncated,
+        })
+    }
 }
 
 #[cfg(test)]
@@ -159,70 +146,109 @@ mod tests {
     const PEM: &str = "-----BEGIN CERTIFICATE-----\nMAMC\nAQE=\n-----END CERTIFICATE-----\n";
     const DER: [u8; 5] = [0x30, 3, 2, 1, 1];
 
-    fn found(bytes: &[u8]) -> Vec<Result<Vec<u8>, &'static str>> {
-        certificates(bytes).found.into_iter().map(|found| found.map(|der| der.to_vec())).collect()
+    fn found(bytes: &[u8]) -> Vec<Result<Vec<u8>, Problem>> {
+        let found = certificates(bytes).unwrap().found;
+        found.into_iter().map(|found| found.map(|der| der.to_vec())).collect()
+    }
+
+    fn labelled(label: &str) -> String {
+        PEM.replace("CERTIFICATE", label)
+    }
+
+    fn utf16(text: &str) -> Vec<u8> {
+        text.encode_utf16().flat_map(u16::to_le_bytes).collect()
     }
 
     #[test]
-    fn certificates_are_found_however_the_text_was_handed_on() {
+    fn certificates_are_found_however_an_editor_saved_them() {
         for text in [
             PEM.to_owned(),
-            PEM.replace('\n', ""),
-            PEM.replace('\n', " "),
-            PEM.replace('\n', "\\n"),
-            PEM.replace('\n', "\\r\\n"),
+            PEM.trim_end().to_owned(),
             PEM.replace('\n', "\r\n"),
-            PEM.replace('\n', "\n    "),
+            PEM.replace('\n', "\r"),
+            PEM.replace('\n', " \n\n"),
             format!("\u{feff}{PEM}"),
             format!("\"{PEM}\""),
-            format!("subject=x{PEM}"),
-            PEM.replace("CERTIFICATE", "X509 CERTIFICATE"),
-            PEM.replace("CERTIFICATE", "TRUSTED CERTIFICATE"),
+            format!("subject=x\n{PEM}# The next one is new.\n"),
         ] {
-            assert_eq!(found(format!("{text}{PEM}").as_bytes()), [Ok(DER.into()), Ok(DER.into())]);
-            let wide: Vec<_> =
-                format!("\u{feff}{text}").encode_utf16().flat_map(u16::to_le_bytes).collect();
-            assert_eq!(found(&wide), [Ok(DER.into())], "{text}");
+            let both = [Ok(DER.into()), Ok(DER.into())];
+            assert_eq!(found(text.repeat(2).as_bytes()), both, "{text}");
+            assert_eq!(found(&utf16(&format!("\u{feff}{text}{text}"))), both, "{text}");
         }
-        let latin = [b"# Z\xfcrich".as_slice(), PEM.as_bytes()].concat();
+        let latin = [b"# Z\xfcrich\n".as_slice(), PEM.as_bytes()].concat();
         assert_eq!(found(&latin), [Ok(DER.into())]);
     }
 
     #[test]
-    fn a_damaged_section_hides_no_other() {
-        let cut = PEM.replace("-----END", "-----BAD");
-        let said = found(format!("{cut}{PEM}{}{PEM}", PEM.replace("MAMC", "****")).as_bytes());
-        assert!(
-            matches!(&said[..], [Err(end), Ok(_), Err(base64), Ok(_)] if end.contains("END") && base64.contains("base64")),
-            "{said:?}"
-        );
+    fn text_that_lost_its_layout_is_refused_wherever_it_is_in_a_bundle() {
+        for line_break in ["", " ", "\\n", "\\r\\n", "\n    "] {
+            let bad = PEM.replace('\n', line_break);
+            for text in [bad.clone(), format!("{PEM}{bad}"), format!("{bad}\n# Next\n{PEM}")] {
+                assert_eq!(certificates(text.as_bytes()).unwrap_err(), Problem::Layout, "{text}");
+            }
+            let text = labelled("PRIVATE KEY").replace('\n', line_break);
+            assert_eq!(key(text.as_bytes()), Err(Problem::Layout), "{text}");
+        }
+    }
+
+    #[test]
+    fn other_formats_are_refused_by_name() {
+        for (bytes, why) in [
+            (
+                format!("{PEM}{}", labelled("TRUSTED CERTIFICATE")).into_bytes(),
+                Problem::OpensslLabel,
+            ),
+            (format!("{}{PEM}", labelled("X509 CERTIFICATE")).into_bytes(), Problem::OpensslLabel),
+            (utf16(PEM), Problem::Binary),
+            (vec![0x30, 4, 3, 2, 0, 1], Problem::Binary),
+        ] {
+            assert_eq!(certificates(&bytes).unwrap_err(), why, "{bytes:?}");
+        }
+    }
+
+    #[test]
+    fn a_damaged_section_is_reported_and_hides_no_other() {
+        for (damaged, why) in [
+            (PEM.replace("-----END", "-----BAD"), Problem::Truncated),
+            (PEM.lines().flat_map(|line| ["# ", line, "\n"]).collect(), Problem::Truncated),
+            (PEM.replace("MAMC", "****"), Problem::Base64),
+            (PEM.replacen("-----\n", "----\n", 1), Problem::Layout),
+        ] {
+            let read = found(format!("{damaged}{PEM}").as_bytes());
+            assert_eq!(read, [Err(why), Ok(DER.into())], "{damaged}");
+        }
     }
 
     #[test]
     fn sections_that_are_neither_certificates_nor_keys_are_reported() {
-        let other = |label: &str| PEM.replace("CERTIFICATE", label);
-        let text = [other("PKCS7"), other("PRIVATE KEY"), other("EC PARAMETERS"), PEM.to_owned()];
-        let read = certificates(text.concat().as_bytes());
-        assert_eq!((read.found.len(), read.skipped), (1, vec!["PKCS7".to_owned()]));
-        assert!(key(text.concat().as_bytes()).unwrap().is_some());
-        assert!(key(PEM.as_bytes()).unwrap().is_none());
-        let other_first = [other("OPENSSH PRIVATE KEY"), other("EC PRIVATE KEY")].concat();
-        assert!(key(other_first.as_bytes()).unwrap().is_some());
-        assert!(key(other("ENCRYPTED PRIVATE KEY").as_bytes()).unwrap_err().contains("encrypted"));
+        for (other, skipped) in [
+            (labelled("PKCS7").into_bytes(), &["PKCS7"][..]),
+            (labelled("X509 CRL").into_bytes(), &["X509 CRL"]),
+            (utf16(&format!("\u{feff}{PEM}")), &["DER or UTF-16"]),
+            (labelled("PRIVATE KEY").into_bytes(), &[]),
+            (labelled("EC PARAMETERS").into_bytes(), &[]),
+            (vec![0], &[]),
+        ] {
+            let read = certificates(&[PEM.as_bytes(), &other].concat()).unwrap();
+            assert_eq!(read.found.len(), 1, "{other:?}");
+            assert_eq!(read.skipped, skipped, "{other:?}");
+        }
     }
 
     #[test]
-    fn an_authority_that_openssl_rejects_for_hosts_is_not_trusted() {
-        let hosts = [&[6, 8][..], FOR_HOSTS[0]].concat();
-        let mail = [&[6, 8][..], &[0x2b, 6, 1, 5, 5, 7, 3, 4]].concat();
-        let list = |tag: u8, uses: &[u8]| [&[tag, uses.len() as u8][..], uses].concat();
-        let read = |uses: &[Vec<u8>]| {
-            let der = [&DER[..], &list(0x30, &uses.concat())].concat();
-            trusted(der)
-        };
-        assert_eq!(read(&[]), Some(DER.into()));
-        assert_eq!(read(&[list(0x30, &hosts), list(0xa0, &mail)]), Some(DER.into()));
-        assert_eq!(read(&[list(0x30, &mail)]), None);
-        assert_eq!(read(&[list(0xa0, &hosts)]), None);
+    fn the_first_usable_key_is_read() {
+        let ec_key = labelled("EC PRIVATE KEY");
+        let headers = "-----\nProc-Type: 4,ENCRYPTED\nDEK-Info: AES-128-CBC,00\n\n";
+        for (text, expected) in [
+            (format!("{PEM}{}", labelled("PRIVATE KEY")), Ok(true)),
+            (format!("\u{feff}{}", labelled("RSA PRIVATE KEY")), Ok(true)),
+            (labelled("OPENSSH PRIVATE KEY") + &ec_key, Ok(true)),
+            (labelled("ENCRYPTED PRIVATE KEY") + &ec_key, Ok(true)),
+            (PEM.to_owned(), Ok(false)),
+            (labelled("ENCRYPTED PRIVATE KEY"), Err(Problem::Encrypted)),
+            (ec_key.replacen("-----\n", headers, 1), Err(Problem::Encrypted)),
+        ] {
+            assert_eq!(key(text.as_bytes()).map(|key| key.is_some()), expected, "{text}");
+        }
     }
 }
