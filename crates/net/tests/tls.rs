@@ -267,3 +267,15 @@ fn a_bundle_of_many_authorities_with_long_names_works() {
     let many = set(&bundle, &certificate, &key, Some("a.example")).unwrap();
     handshake(&many, &many, "a.example").unwrap();
 }
+
+/// The advice depends on our version of `webpki` being the one that rustls uses.
+#[test]
+fn a_bot_whose_own_certificate_is_a_ca_is_told_how_to_reissue_it() {
+    let authority = host("authority", IsCa::Ca(BasicConstraints::Unconstrained));
+    let mut own = host("owl", IsCa::Ca(BasicConstraints::Unconstrained));
+    let issuer = Issuer::from_params(&authority.params, &authority.key);
+    own.pem = own.params.signed_by(&own.key, &issuer).unwrap().pem();
+    let refused = set(&authority.pem, &own.pem, &own.key.serialize_pem(), Some("owl"));
+    let said = refused.map(drop).unwrap_err().to_string();
+    assert!(said.ends_with("a bot needs one with basicConstraints CA:FALSE"), "{said}");
+}
