@@ -52,8 +52,17 @@ pub enum TimeError {
     )]
     RangeAhead(String),
     /// The text is no length of time, or zero.
-    #[error("{0:?} is not a valid duration; try 30m, 1.5h or 2d")]
+    #[error(
+        "{0:?} is not a valid duration; give each part a number and a unit (s, m, h, d or w), as \
+         in 1h30m, 1.5h or 2d"
+    )]
     Length(String),
+    /// The text is an offset from now, with an invalid duration.
+    #[error(
+        "{0:?} is not a valid relative time; give each part a number and a unit (s, m, h, d or w), \
+         as in -1h30m, 90 min ago or +2h"
+    )]
+    Offset(String),
     /// The text is no month.
     #[error("{0:?} is not a valid month; try 2026-11, November 2026 or last month")]
     Month(String),
@@ -102,7 +111,10 @@ fn shown(text: &str) -> String {
 
 /// Reads a time, or a range of two.
 fn written(text: &str) -> Result<(Written, Option<Written>), TimeError> {
-    let (first, last) = read::read(text).ok_or_else(|| TimeError::Form(shown(text)))?;
+    let (first, last) = read::read(text).ok_or_else(|| match read::is_offset(text) {
+        true => TimeError::Offset(shown(text)),
+        false => TimeError::Form(shown(text)),
+    })?;
     match first.meanings.clone().or_else(|| last.as_ref()?.meanings.clone()) {
         Some(meanings) => Err(TimeError::Meanings(shown(text), meanings)),
         None => Ok((first, last)),

@@ -77,8 +77,10 @@ fn times_are_read_as_people_type_them() {
         ("12/20/2026 06:00CET", "2026-12-20 05:00:00"),
         ("-1.5h", "2026-12-22 07:30:00"),
         ("-1H30M", "2026-12-22 07:30:00"),
-        ("-1h30", "2026-12-22 07:30:00"),
-        ("an hour ago", "2026-12-22 08:00:00"),
+        ("90 min ago", "2026-12-22 07:30:00"),
+        ("1 hour 30 minutes ago", "2026-12-22 07:30:00"),
+        ("-1w", "2026-12-15 09:00:00"),
+        ("now-5m", "2026-12-22 08:55:00"),
         ("last 2 hours", "2026-12-22 07:00:00"),
         ("-5Min", "2026-12-22 08:55:00"),
         ("this week", "2026-12-21 00:00:00"),
@@ -107,11 +109,6 @@ fn other_texts_are_refused_with_examples() {
         "10",
         "25:00",
         "10:60",
-        "-",
-        "-2",
-        "-2x",
-        "-2h 1",
-        "-2h a b",
         "2026-12-20 0900-1000",
         "2026-02-29",
         "2100-02-29",
@@ -121,16 +118,45 @@ fn other_texts_are_refused_with_examples() {
         "10:42 Europe/Atlantis",
         "24:01",
         "13pm",
-        "-1.2.3h",
         "0000-01-01",
-        "--2h",
         "1é:00",
-        "+",
         "10:42+é",
         "10:42 +-01:00",
     ] {
         let error = parse(text, NOW).unwrap_err().to_string();
         assert!(error.contains("yesterday 10:42"), "{text}: {error}");
+    }
+}
+
+#[test]
+fn a_duration_needs_numbers_and_units_of_a_fixed_length() {
+    for length in [
+        "",
+        "2",
+        "2x",
+        "2h 1",
+        "2h a b",
+        "1.2.3h",
+        "-2h",
+        "an hour",
+        "1h30",
+        "PT2H",
+        "1y",
+        "1month2d",
+        "2d1month",
+        "18446744073709551615s 1000ms",
+    ] {
+        let mut errors = vec![when::period(length).unwrap_err()];
+        for text in [format!("-{length}"), format!("{length} ago"), format!("now+{length}")] {
+            errors.push(parse(&text, NOW).unwrap_err());
+        }
+        for error in errors {
+            assert!(error.to_string().contains("a number and a unit"), "{length}: {error}");
+        }
+    }
+    // The library would read each `M` as 30.44 days.
+    for text in ["now+1M", "now-1M2d"] {
+        assert!(parse(text, NOW).is_err(), "{text}");
     }
 }
 
@@ -254,8 +280,9 @@ fn a_plan_looks_forward_and_refuses_a_begin_with_two_meanings() {
         ("tonight 02:00", "2d", "or 2026-12-23 02:00:00 UTC"),
         ("tonight", "2d", "tomorrow 06:00"),
         ("tonight 11:00", "2h", "write 11pm, or tomorrow 11am"),
-        ("this Saturday 22:00", "PT2H", "2026-12-26 22:00:00"),
-        ("in an hour", "1h30", "2026-12-22 10:00:00"),
+        ("this Saturday 22:00", "2H", "2026-12-26 22:00:00"),
+        ("in 1 hour", "1h30m", "2026-12-22 10:00:00"),
+        ("in an hour", "2h", "a number and a unit"),
         ("-1.5M", "2h", "1.5min for minutes"),
         ("-1M2d", "2h", "1min for minutes"),
         ("in 1M", "2h", "1min for minutes"),

@@ -9,7 +9,7 @@ use jiff::Timestamp;
 
 pub(super) use self::clock::duration;
 use self::clock::{time_of_day, two_digits};
-pub(super) use self::relative::minutes_or_months;
+pub(super) use self::relative::{is_offset, minutes_or_months};
 use super::written::{Day, HOUR, MINUTE, Written};
 
 /// Reads a time, or a range of two.

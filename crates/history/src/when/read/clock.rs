@@ -2,34 +2,18 @@
 
 use crate::when::written::{DAY, HOUR, MINUTE, SECOND};
 
-/// A duration such as `2h`, `1h30m`, `1h30`, `1.5h`, `90 min`, `an hour` or `pt2h`.
+/// `humantime` panics on a sum of exactly 2^64 seconds, which this many digits can't reach.
+const DIGITS_MAX: usize = 13;
+
+/// A duration such as `2h`, `1h30m`, `1.5h` or `90 min`.
 pub(in crate::when) fn duration(text: &str) -> Option<i64> {
-    let text = text.trim().trim_start_matches("pt");
-    let text = match (text.split_once(' '), text.split_once('h')) {
-        (Some(("a" | "an", unit)), _) => format!("1{unit}"),
-        (_, Some((_, minutes))) if two_digits(minutes, 59).is_some() => format!("{text}m"),
-        _ => text.to_owned(),
-    };
-    let text: String = text.split_whitespace().collect();
-    let (mut rest, mut sum) = (text.as_str(), 0_i64);
-    while !rest.is_empty() {
-        let digits = rest.find(|c: char| !c.is_ascii_digit() && c != '.').filter(|len| *len > 0)?;
-        let (number, after) = rest.split_at(digits);
-        let letters = after.find(|c: char| c.is_ascii_digit()).unwrap_or(after.len());
-        let (unit, after) = after.split_at(letters);
-        let unit = match unit {
-            "s" | "sec" | "secs" | "second" | "seconds" => SECOND,
-            "m" | "min" | "mins" | "minute" | "minutes" => MINUTE,
-            "h" | "hr" | "hrs" | "hour" | "hours" => HOUR,
-            "d" | "day" | "days" => DAY,
-            "w" | "week" | "weeks" => 7 * DAY,
-            _ => return None,
-        };
-        let millis = number.parse::<f64>().ok()? * unit as f64;
-        sum = sum.checked_add((millis < i64::MAX as f64).then_some(millis.round() as i64)?)?;
-        rest = after;
+    // Months and years depend on the calendar, but the library gives them an average length.
+    let mut units = text.split(|c: char| !c.is_alphabetic());
+    let needs_calendar = units.any(|unit| unit.starts_with(['M', 'y']) || unit.starts_with("mo"));
+    if needs_calendar || text.bytes().filter(u8::is_ascii_digit).count() > DIGITS_MAX {
+        return None;
     }
-    (!text.is_empty()).then_some(sum)
+    humantime::parse_duration(text).ok()?.as_millis().try_into().ok()
 }
 
 /// A time such as `9:30` or `09:30:15.250`.

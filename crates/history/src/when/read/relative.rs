@@ -33,6 +33,13 @@ pub(super) fn parse(text: &str, meanings: &mut Option<String>) -> Option<Day> {
     grafana(text.get(3..).filter(|_| lower.starts_with("now"))?)
 }
 
+/// Whether a text is meant as an offset from now, even if its duration is invalid.
+pub(in crate::when) fn is_offset(text: &str) -> bool {
+    let lower = text.trim().to_ascii_lowercase();
+    let starts = ["-", "+", "in ", "now-", "now+"];
+    lower.ends_with("ago") || starts.iter().any(|start| lower.starts_with(start))
+}
+
 /// Parses what follows `now` in Grafana's syntax, such as `-1d/d`.
 fn grafana(text: &str) -> Option<Day> {
     let (offset, unit) = match text.split_once('/') {
