@@ -1,6 +1,7 @@
 //! Serves the state of a bot to clients that have a token. The API reads snapshots and stores no
 //! state of the mesh itself.
 
+mod accept;
 mod config;
 mod dashboard;
 mod etag;

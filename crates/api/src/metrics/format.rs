@@ -1,6 +1,8 @@
 //! The formats of metrics: chooses one by the `Accept` header.
 
-use http::{HeaderMap, header};
+use http::HeaderMap;
+
+use crate::accept::{self, MediaRange};
 
 /// A format of metrics.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -17,58 +19,40 @@ pub(crate) enum Form {
 impl Form {
     /// Returns the format that an `Accept` header prefers (RFC 9110 section 12.5.1).
     pub(crate) fn wanted(headers: &HeaderMap) -> Self {
+        let Some(ranges) = accept::ranges(headers) else { return Self::OpenMetrics };
         let mut best = (0.0, Self::Text);
-        let mut asked = false;
-        for accept in
-            headers.get_all(header::ACCEPT).iter().filter_map(|accept| accept.to_str().ok())
-        {
-            for range in accept.split(',') {
-                asked = true;
-                let mut parts = range.split(';').map(str::trim);
-                let kind = parts.next().unwrap_or_default().to_ascii_lowercase();
-                let parameters: Vec<_> = parts.filter_map(|part| part.split_once('=')).collect();
-                let parameter = |name: &str| {
-                    parameters
-                        .iter()
-                        .find(|(key, _)| key.eq_ignore_ascii_case(name))
-                        .map(|(_, value)| *value)
-                };
-                let weight: f64 = parameter("q").and_then(|q| q.parse().ok()).unwrap_or(1.0);
-                let form = match kind.as_str() {
-                    "application/openmetrics-text"
-                        if parameter("version")
-                            .is_none_or(|version| version == "1.0.0" || version == "0.0.1") =>
-                    {
-                        Self::OpenMetrics
-                    }
-                    "application/vnd.google.protobuf"
-                        if parameter("proto") == Some("io.prometheus.client.MetricFamily")
-                            && parameter("encoding") == Some("delimited") =>
-                    {
-                        Self::Protobuf
-                    }
-                    "text/plain" | "text/*" | "*/*" => Self::Text,
-                    _ => continue,
-                };
-                if weight > best.0 {
-                    best = (weight, form);
+        for MediaRange { mime, weight } in ranges {
+            let parameter = |name: &str| mime.get_param(name).map(|value| value.as_str());
+            let form = match mime.essence_str() {
+                "application/openmetrics-text"
+                    if matches!(parameter("version"), None | Some("1.0.0" | "0.0.1")) =>
+                {
+                    Self::OpenMetrics
                 }
+                "application/vnd.google.protobuf"
+                    if parameter("proto") == Some("io.prometheus.client.MetricFamily")
+                        && parameter("encoding") == Some("delimited") =>
+                {
+                    Self::Protobuf
+                }
+                "text/plain" | "text/*" | "*/*" => Self::Text,
+                _ => continue,
+            };
+            if weight > best.0 {
+                best = (weight, form);
             }
         }
-        if asked { best.1 } else { Self::OpenMetrics }
+        best.1
     }
 
     /// Returns the `Content-Type` of the response to a request with these headers. If the scraper
     /// names an escaping scheme, the response names `underscores`, because this bot replaces all
     /// characters other than ASCII letters and digits by underscores.
     pub(crate) fn content_type(self, asked: &HeaderMap) -> &'static str {
-        let mut accepted = asked.get_all(header::ACCEPT).iter();
+        let ranges = accept::ranges(asked).unwrap_or_default();
+        let names_escaping = ranges.iter().any(|range| range.mime.get_param("escaping").is_some());
         match self {
-            Self::OpenMetrics
-                if accepted.any(|accept| {
-                    accept.to_str().is_ok_and(|accept| accept.contains("escaping="))
-                }) =>
-            {
+            Self::OpenMetrics if names_escaping => {
                 "application/openmetrics-text; version=1.0.0; charset=utf-8; escaping=underscores"
             }
             Self::OpenMetrics => "application/openmetrics-text; version=1.0.0; charset=utf-8",
@@ -83,6 +67,8 @@ impl Form {
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used)]
+    use http::header;
+
     use super::*;
 
     #[test]

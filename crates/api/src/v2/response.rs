@@ -9,6 +9,7 @@ use canary_queries::json::Problem;
 use http::{HeaderMap, HeaderValue, StatusCode, header};
 use serde::Serialize;
 
+use crate::accept::{self, MediaRange};
 use crate::etag::{JSON, tagged};
 
 const PROBLEM: HeaderValue = HeaderValue::from_static("application/problem+json");
@@ -104,27 +105,14 @@ pub(crate) fn answer(headers: &HeaderMap, view: &impl Serialize) -> Response {
     tagged(headers, JSON, body)
 }
 
-/// The media ranges of the `Accept` headers (RFC 9110 section 12.5.1), in lower case and with their
-/// weights.
-fn accepted(headers: &HeaderMap) -> impl Iterator<Item = (String, f64)> {
-    let values = headers.get_all(header::ACCEPT).iter().filter_map(|value| value.to_str().ok());
-    values.flat_map(|value| value.split(',')).map(|range| {
-        let mut parts = range.split(';').map(str::trim);
-        let kind = parts.next().unwrap_or_default().to_ascii_lowercase();
-        let mut parameters = parts.filter_map(|part| part.split_once('='));
-        let weight = parameters.find(|(key, _)| key.eq_ignore_ascii_case("q"));
-        (kind, weight.and_then(|(_, weight)| weight.parse().ok()).unwrap_or(1.0))
-    })
-}
-
 /// The type that an `Accept` header prefers among JSON and `others`. The larger weight wins, and of
 /// equal weights the first one. A wildcard selects JSON. Generated clients list every type of the
 /// document.
 pub(crate) fn preferred(headers: &HeaderMap, others: &[&'static str]) -> &'static str {
     const USUAL: &str = "application/json";
     let (mut weight_max, mut best) = (0.0, USUAL);
-    for (kind, weight) in accepted(headers) {
-        let offered = others.iter().chain([&USUAL]).find(|offered| **offered == kind);
+    for MediaRange { mime, weight } in accept::ranges(headers).unwrap_or_default() {
+        let offered = others.iter().chain([&USUAL]).find(|offered| **offered == mime.essence_str());
         if let Some(offered) = offered.filter(|_| weight > weight_max) {
             (weight_max, best) = (weight, offered);
         }
@@ -143,11 +131,10 @@ pub(crate) fn is_acceptable(headers: &HeaderMap, types: &[&str]) -> bool {
         let is_of_family = |family| offered.starts_with(&format!("{family}/"));
         range == "*/*" || range == offered || range.strip_suffix("/*").is_some_and(is_of_family)
     };
-    let mut ranges = accepted(headers).peekable();
-    ranges.peek().is_none()
-        || ranges.any(|(range, weight)| {
-            weight != 0.0 && types.iter().any(|offered| allows(&range, offered))
-        })
+    let Some(ranges) = accept::ranges(headers) else { return true };
+    ranges.iter().any(|MediaRange { mime, weight }| {
+        *weight != 0.0 && types.iter().any(|offered| allows(mime.essence_str(), offered))
+    })
 }
 
 /// Refuses a request that accepts none of the types of its path.
