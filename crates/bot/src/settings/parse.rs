@@ -5,6 +5,7 @@ use std::borrow::Cow;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::time::Duration;
 
+use bytesize::ByteSize;
 use canary_core::{CheckKind, ServiceCheck, Target};
 use canary_net::IpNet;
 use canary_net::origin::OriginError;
@@ -47,23 +48,9 @@ pub(super) fn whole<T: TryFrom<u64>>(text: &str) -> Option<T> {
 
 /// Parses a size in bytes, such as `500MB`, `2 GiB` or `64Mi`.
 pub(super) fn size(text: &str) -> Option<u64> {
-    let text = trimmed(text);
-    let digits = text.find(|c: char| !c.is_ascii_digit() && c != '.').unwrap_or(text.len());
-    let (number, unit) = text.split_at(digits);
-    let factor: u64 = match unit.trim().to_ascii_lowercase().as_str() {
-        "" | "b" => 1,
-        "k" | "kb" => 1_000,
-        "m" | "mb" => 1_000_000,
-        "g" | "gb" => 1_000_000_000,
-        "t" | "tb" => 1_000_000_000_000,
-        "ki" | "kib" => 1 << 10,
-        "mi" | "mib" => 1 << 20,
-        "gi" | "gib" => 1 << 30,
-        "ti" | "tib" => 1 << 40,
-        _ => return None,
-    };
-    let bytes = number.parse::<f64>().ok()? * factor as f64;
-    (bytes < u64::MAX as f64).then_some(bytes.round() as u64)
+    let ByteSize(bytes) = trimmed(text).parse().ok()?;
+    // The library saturates on overflow.
+    (bytes < u64::MAX).then_some(bytes)
 }
 
 /// One of the few values of a setting, as the table spells it. YAML turns `off` into `false`.
@@ -361,6 +348,9 @@ mod tests {
             ("500MB", Some(500_000_000)),
             (" 2 GiB ", Some(2 << 30)),
             ("64Mi", Some(64 << 20)),
+            ("64M", Some(64_000_000)),
+            ("64m", Some(64_000_000)),
+            ("256mb", Some(256_000_000)),
             ("1000000", Some(1_000_000)),
             ("1.5GB", Some(1_500_000_000)),
             ("1TB", Some(1_000_000_000_000)),
