@@ -5,15 +5,15 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr, SocketAddrV6};
 use std::time::Duration;
 
 use canary_core::Target;
+use resolv_conf::{Config, ScopedIp};
 
 use super::address_policy::DNS_PORT;
 use crate::netlink::{self, Route};
 
 /// More name servers are not used by the system either (resolv.conf(5)).
 pub(super) const NAME_SERVERS_MAX: usize = 3;
-/// The seconds that the system waits for a name server, and how often it asks, without options.
+/// How long the system waits for a name server by default.
 const TIMEOUT_SECONDS: u64 = 5;
-const ATTEMPTS: u64 = 2;
 /// The longest wait for a name server. The next result must come before the last one is too old.
 const TIMEOUT_SECONDS_MAX: u64 = 10;
 
@@ -98,54 +98,63 @@ pub(super) struct ResolverConfig {
     /// The first domain in which the host searches for short names. Its name servers know it.
     pub(super) domain: Option<String>,
     pub(super) uses_tcp: bool,
-    timeout_seconds: Option<u64>,
-    attempts: Option<u64>,
+    timeout_seconds: u64,
+    attempts: u64,
 }
 
 impl ResolverConfig {
     pub(super) fn parse(text: &str) -> Self {
-        let mut config = Self::default();
-        for line in text.lines() {
-            let mut words = line.split(['#', ';']).next().unwrap_or_default().split_whitespace();
-            match words.next() {
-                Some("nameserver") => config.servers.extend(words.next().and_then(name_server)),
-                Some("search" | "domain") => {
-                    config.domain = words.next().filter(|name| is_name(name)).map(str::to_owned);
-                }
-                Some("options") => words.for_each(|word| match word.split_once(':') {
-                    Some(("timeout", seconds)) => config.timeout_seconds = seconds.parse().ok(),
-                    Some(("attempts", attempts)) => config.attempts = attempts.parse().ok(),
-                    _ => config.uses_tcp |= word == "use-vc",
-                }),
-                _ => {}
-            }
+        // Like the system, use the valid lines and ignore the others.
+        let (config, _) = Config::parse_with_errors(with_interface_indexes(text).as_bytes());
+        let mut servers: Vec<_> = config.nameservers.iter().map(name_server).collect();
+        let has_servers = !servers.is_empty();
+        if !has_servers {
+            servers.push((Ipv4Addr::LOCALHOST, DNS_PORT).into());
         }
-        config.has_servers = !config.servers.is_empty();
-        config.servers.extend(
-            (!config.has_servers).then_some(SocketAddr::from((Ipv4Addr::LOCALHOST, DNS_PORT))),
-        );
         // A server that is named twice takes two of the places.
-        config.servers.truncate(NAME_SERVERS_MAX);
-        config.servers.dedup();
-        config
+        servers.truncate(NAME_SERVERS_MAX);
+        servers.dedup();
+        Self {
+            servers,
+            has_servers,
+            domain: config.get_last_search_or_domain().next().filter(|name| is_name(name)).cloned(),
+            uses_tcp: config.use_vc,
+            timeout_seconds: config.timeout.into(),
+            attempts: config.attempts.into(),
+        }
     }
 
     /// How long to wait for one server: as long as the system, but for its later attempts only up to
     /// the usual timeout.
     pub(super) fn timeout(&self) -> Duration {
-        let once = self.timeout_seconds.unwrap_or(TIMEOUT_SECONDS).clamp(1, TIMEOUT_SECONDS_MAX);
-        let in_all = once.saturating_mul(self.attempts.unwrap_or(ATTEMPTS));
+        let once = self.timeout_seconds.clamp(1, TIMEOUT_SECONDS_MAX);
+        let in_all = once.saturating_mul(self.attempts);
         Duration::from_secs(in_all.min(TIMEOUT_SECONDS).max(once))
     }
 }
 
-/// Reads an address, perhaps with an interface as in `fe80::1%eth0`.
-fn name_server(text: &str) -> Option<SocketAddr> {
-    let (address, zone) = text.split_once('%').unwrap_or((text, "0"));
-    let interface = zone.parse().ok();
-    #[cfg(target_os = "linux")]
-    let interface = interface.or_else(|| nix::net::if_::if_nametoindex(zone).ok());
-    Some(on_link(address.parse().ok()?, DNS_PORT, interface.unwrap_or(0)))
+/// Replaces the interface in `fe80::1%br-lan` by its index. The library would drop a server whose
+/// interface has punctuation in its name, as VLANs and many bridges do.
+fn with_interface_indexes(text: &str) -> String {
+    let mut parts = text.split('%');
+    let mut replaced = parts.next().unwrap_or_default().to_owned();
+    for part in parts {
+        let end = part.find(|c: char| c.is_whitespace() || c == '#' || c == ';');
+        let (interface, rest) = part.split_at(end.unwrap_or(part.len()));
+        let index = interface.parse::<u32>().ok();
+        #[cfg(target_os = "linux")]
+        let index = index.or_else(|| nix::net::if_::if_nametoindex(interface).ok());
+        replaced += &format!("%{}{rest}", index.unwrap_or(0));
+    }
+    replaced
+}
+
+fn name_server(address: &ScopedIp) -> SocketAddr {
+    let interface = match address {
+        ScopedIp::V6(_, Some(index)) => index.parse().unwrap_or(0),
+        _ => 0,
+    };
+    on_link(address.into(), DNS_PORT, interface)
 }
 
 /// Whether a text is a domain name (RFC 1035 section 2.3.4).
@@ -175,6 +184,8 @@ mod tests {
                 "10.0.0.2:53 [fd00::2]:53",
             ),
             ("nameserver fe80::1%7", "[fe80::1%7]:53"),
+            ("nameserver fe80::1%no-such.7\r\nnameserver ::2\r\n", "[fe80::1]:53 [::2]:53"),
+            ("# 100%\nunknown\nnameserver fe80::1%7;old", "[fe80::1%7]:53"),
             ("nameserver ::1\nnameserver ::1\nnameserver ::2\nnameserver ::3", "[::1]:53 [::2]:53"),
             ("nameserver db.example\nnameserver 10.0.0.2;old", "10.0.0.2:53"),
             ("search example.net", "127.0.0.1:53"),
@@ -188,10 +199,11 @@ mod tests {
     fn the_first_domain_and_the_options_are_read() {
         let domain = |text| ResolverConfig::parse(text).domain;
         assert_eq!(domain("search canary.svc svc\n").as_deref(), Some("canary.svc"));
+        assert_eq!(domain("search old\ndomain new\n").as_deref(), Some("new"));
         assert_eq!(domain("search .\n"), None);
         for (options, uses_tcp, seconds) in [
             ("ndots:5", false, 5),
-            ("edns0 use-vc", true, 5),
+            ("edns0 unknown use-vc", true, 5),
             ("timeout:1", false, 2),
             ("timeout:1 attempts:1", false, 1),
             ("timeout:8", false, 8),
