@@ -8,39 +8,24 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use canary_net::IpNet;
+use netlink_packet_core::{
+    DecodeError, DefaultMessage, Emitable as _, NLM_F_DUMP, NLM_F_REQUEST, NetlinkMessage,
+    NetlinkPayload, Parseable,
+};
+use netlink_packet_route::address::{AddressAttribute, AddressHeaderFlags, AddressMessage};
+use netlink_packet_route::link::{InfoKind, LinkAttribute, LinkFlags, LinkInfo, LinkMessage};
+use netlink_packet_route::neighbour::{
+    NeighbourAddress, NeighbourAttribute, NeighbourMessage, NeighbourState,
+};
+use netlink_packet_route::route::{
+    RouteAddress, RouteAttribute, RouteHeader, RouteMessage, RouteNextHop, RouteNextHopAttribute,
+    RouteType, RouteVia,
+};
+use netlink_packet_route::{AddressFamily, AddressScope, RouteNetlinkMessage};
 use socket2::{Domain, Socket, Type};
 
-// The numbers of linux/netlink.h, linux/rtnetlink.h and linux/neighbour.h.
+/// `libc` only has this on Linux.
 const AF_NETLINK: i32 = 16;
-const AF_INET: u8 = 2;
-const AF_INET6: u8 = 10;
-const NLM_F_REQUEST_DUMP: u16 = 0x301;
-const NLMSG_ERROR: u16 = 2;
-const NLMSG_DONE: u16 = 3;
-const RTM_GETLINK: u16 = 18;
-const RTM_GETADDR: u16 = 22;
-const RTM_GETROUTE: u16 = 26;
-const RTM_GETNEIGH: u16 = 30;
-const RTM_GETQDISC: u16 = 38;
-const RT_TABLE_MAIN: u8 = 254;
-const RTN_UNICAST: u8 = 1;
-const RTA_OIF: u16 = 4;
-const RTA_GATEWAY: u16 = 5;
-const RTA_PRIORITY: u16 = 6;
-const RTA_MULTIPATH: u16 = 9;
-const RTA_VIA: u16 = 18;
-const RT_SCOPE_UNIVERSE: u8 = 0;
-const IFF_LOOPBACK: u32 = 8;
-const IFLA_MASTER: u16 = 10;
-const IFLA_LINKINFO: u16 = 18;
-const IFLA_INFO_KIND: u16 = 1;
-const IFA_ADDRESS: u16 = 1;
-const IFA_LOCAL: u16 = 2;
-const IFA_F_TEMPORARY_DADFAILED_DEPRECATED_TENTATIVE: u8 = 0x69;
-const NDA_DST: u16 = 1;
-const NUD_INCOMPLETE_FAILED: u16 = 0x21;
-const NUD_REACHABLE_STALE_DELAY_PROBE: u16 = 0x1e;
-
 /// The kernel answers at once, in parts of at most this size.
 const TIMEOUT: Duration = Duration::from_secs(1);
 const PART_BYTES_MAX: usize = 32 * 1024;
@@ -58,7 +43,7 @@ pub(crate) struct Route {
 
 /// This blocks while the kernel lists all its routes.
 pub(crate) fn default_routes() -> io::Result<Vec<Route>> {
-    dump(RTM_GETROUTE, route)
+    dump(RouteNetlinkMessage::GetRoute(RouteMessage::default()), default_route)
 }
 
 /// An address of this host.
@@ -90,14 +75,17 @@ pub enum InterfaceKind {
 ///
 /// As for [`own_addresses`].
 pub fn interface_kinds() -> io::Result<BTreeMap<u32, InterfaceKind>> {
-    let links = dump(RTM_GETLINK, Link::read)?;
-    let uplinks = links.iter().filter(|link| !matches!(&link.driver[..], b"veth\0" | b"tun\0"));
+    let links = dump(RouteNetlinkMessage::GetLink(LinkMessage::default()), Link::read)?;
+    let uplinks =
+        links.iter().filter(|link| !matches!(link.driver, Some(InfoKind::Veth | InfoKind::Tun)));
     let with_uplink: Vec<_> = uplinks.filter_map(|link| link.master).collect();
     let mut kinds = BTreeMap::new();
     for link in &links {
-        let kind = match &link.driver[..] {
-            b"bridge\0" if !with_uplink.contains(&link.index) => InterfaceKind::GuestBridge,
-            b"dummy\0" => InterfaceKind::Local,
+        let kind = match link.driver {
+            Some(InfoKind::Bridge) if !with_uplink.contains(&link.index) => {
+                InterfaceKind::GuestBridge
+            }
+            Some(InfoKind::Dummy) => InterfaceKind::Local,
             _ if link.is_loopback => InterfaceKind::Local,
             _ => InterfaceKind::External,
         };
@@ -111,21 +99,28 @@ struct Link {
     is_loopback: bool,
     /// The index of the bridge whose port it is.
     master: Option<u32>,
-    /// The name of the driver of a virtual interface, with a zero at its end.
-    driver: Vec<u8>,
+    /// Only virtual interfaces report one.
+    driver: Option<InfoKind>,
 }
 
 impl Link {
-    fn read(message: &[u8]) -> Option<Self> {
-        let attributes = message.get(16..)?;
-        let master = attribute(attributes, IFLA_MASTER).and_then(|master| bytes(master, 0));
-        let info = attribute(attributes, IFLA_LINKINFO).unwrap_or_default();
-        Some(Self {
-            index: u32::from_ne_bytes(bytes(message, 4)?),
-            is_loopback: u32::from_ne_bytes(bytes(message, 8)?) & IFF_LOOPBACK != 0,
-            master: master.map(u32::from_ne_bytes),
-            driver: attribute(info, IFLA_INFO_KIND).unwrap_or_default().to_vec(),
-        })
+    fn read(entry: &[u8]) -> Option<Self> {
+        let LinkMessage { header, attributes, .. } = parse(entry)?;
+        let is_loopback = header.flags.contains(LinkFlags::Loopback);
+        let mut link = Self { index: header.index, is_loopback, master: None, driver: None };
+        for attribute in attributes {
+            match attribute {
+                LinkAttribute::Controller(master) => link.master = Some(master),
+                LinkAttribute::LinkInfo(infos) => {
+                    link.driver = infos.into_iter().find_map(|info| match info {
+                        LinkInfo::Kind(driver) => Some(driver),
+                        _ => None,
+                    });
+                }
+                _ => {}
+            }
+        }
+        Some(link)
     }
 }
 
@@ -135,125 +130,179 @@ impl Link {
 ///
 /// If the system is not Linux, or if the process may not ask the kernel.
 pub fn own_addresses() -> io::Result<Vec<OwnAddress>> {
-    dump(RTM_GETADDR, |message| {
-        let [_, length, flags, RT_SCOPE_UNIVERSE] = bytes(message, 0)? else { return None };
-        let attributes = message.get(8..)?;
-        // On a point-to-point link, `IFA_ADDRESS` is that of the other end.
-        let address =
-            ip(attribute(attributes, IFA_LOCAL).or_else(|| attribute(attributes, IFA_ADDRESS))?)?;
-        let is_lasting = match address {
-            IpAddr::V4(address) => !address.is_link_local() && !address.is_loopback(),
-            IpAddr::V6(_) => flags & IFA_F_TEMPORARY_DADFAILED_DEPRECATED_TENTATIVE == 0,
-        };
-        let interface = u32::from_ne_bytes(bytes(message, 4)?);
-        Some(OwnAddress { network: IpNet::new(address, length).ok()?, is_lasting, interface })
-    })
+    dump(RouteNetlinkMessage::GetAddress(AddressMessage::default()), own_address)
+}
+
+fn own_address(entry: &[u8]) -> Option<OwnAddress> {
+    let AddressMessage { header, attributes, .. } = parse(entry)?;
+    if header.scope != AddressScope::Universe {
+        return None;
+    }
+    let mut address = None;
+    for attribute in attributes {
+        match attribute {
+            AddressAttribute::Local(local) => address = Some(local),
+            // On a point-to-point link, this is the address of the other end.
+            AddressAttribute::Address(other) => address = address.or(Some(other)),
+            _ => {}
+        }
+    }
+    // For IPv6, `Secondary` means temporary.
+    let passing = AddressHeaderFlags::Secondary
+        | AddressHeaderFlags::DadFailed
+        | AddressHeaderFlags::Deprecated
+        | AddressHeaderFlags::Tentative;
+    let is_lasting = match address? {
+        IpAddr::V4(address) => !address.is_link_local() && !address.is_loopback(),
+        IpAddr::V6(_) => !header.flags.intersects(passing),
+    };
+    let network = IpNet::new(address?, header.prefix_len).ok()?;
+    Some(OwnAddress { network, is_lasting, interface: header.index })
 }
 
 /// Whether a neighbour answers requests for its hardware address. `None` if the kernel does not ask
 /// it, as with a static entry or a tunnel.
 pub(crate) fn neighbour_answers(address: IpAddr, interface: u32) -> Option<bool> {
-    let answers = |message: &[u8]| {
-        let is_it = u32::from_ne_bytes(bytes(message, 4)?) == interface
-            && attribute(message.get(12..)?, NDA_DST).and_then(ip) == Some(address);
-        let state = u16::from_ne_bytes(bytes(message, 8)?);
-        let is_asked = state & (NUD_INCOMPLETE_FAILED | NUD_REACHABLE_STALE_DELAY_PROBE) != 0;
-        (is_it && is_asked).then_some(state & NUD_INCOMPLETE_FAILED == 0)
+    let destination = NeighbourAttribute::Destination(match address {
+        IpAddr::V4(address) => NeighbourAddress::Inet(address),
+        IpAddr::V6(address) => NeighbourAddress::Inet6(address),
+    });
+    let silent = NeighbourState::Incomplete | NeighbourState::Failed;
+    let heard = NeighbourState::Reachable
+        | NeighbourState::Stale
+        | NeighbourState::Delay
+        | NeighbourState::Probe;
+    let answers = |entry: &[u8]| {
+        let NeighbourMessage { header, attributes, .. } = parse(entry)?;
+        let is_it = header.ifindex == interface && attributes.contains(&destination);
+        let is_asked = header.state.intersects(silent | heard);
+        (is_it && is_asked).then_some(!header.state.intersects(silent))
     };
-    dump(RTM_GETNEIGH, answers).ok()?.pop()
+    dump(RouteNetlinkMessage::GetNeighbour(NeighbourMessage::default()), answers).ok()?.pop()
 }
 
 /// The index of each interface, and how many packets its send queue has dropped.
 #[cfg(target_os = "linux")]
 pub(crate) fn queue_drops() -> io::Result<Vec<(u32, u32)>> {
-    const TC_H_ROOT: u32 = u32::MAX;
-    const TCA_STATS: u16 = 3;
-    dump(RTM_GETQDISC, |message| {
-        let number = |of, at| bytes(of, at).map(u32::from_ne_bytes);
-        let drops = number(attribute(message.get(20..)?, TCA_STATS)?, 12)?;
-        (number(message, 12)? == TC_H_ROOT).then_some((number(message, 4)?, drops))
+    use netlink_packet_route::tc::{TcAttribute, TcHandle, TcMessage};
+
+    dump(RouteNetlinkMessage::GetQdisc(TcMessage::default()), |entry| {
+        let TcMessage { header, attributes, .. } = parse(entry)?;
+        let drops = attributes.iter().find_map(|attribute| match attribute {
+            TcAttribute::Stats(stats) => Some(stats.drops),
+            _ => None,
+        })?;
+        (header.parent == TcHandle::ROOT).then_some((header.index.try_into().ok()?, drops))
     })
 }
 
-fn route(message: &[u8]) -> Option<Route> {
-    let [family @ (AF_INET | AF_INET6), 0, 0, _, RT_TABLE_MAIN, _, _, kind] = bytes(message, 0)?
-    else {
+fn default_route(entry: &[u8]) -> Option<Route> {
+    // A router may have a million routes, so only the header is parsed for most of them.
+    let header = RouteHeader::parse(entry).ok()?;
+    let is_default = matches!(header.address_family, AddressFamily::Inet | AddressFamily::Inet6)
+        && header.destination_prefix_length == 0
+        && header.source_prefix_length == 0
+        && header.table == RouteHeader::RT_TABLE_MAIN;
+    if !is_default {
         return None;
-    };
-    let attributes = message.get(12..)?;
-    let number = |kind| Some(u32::from_ne_bytes(bytes(attribute(attributes, kind)?, 0)?));
-    // An IPv4 route may lead over an IPv6 address, which follows the number of its family.
-    let gateway = |attributes: &[u8]| {
-        ip(attribute(attributes, RTA_GATEWAY)
-            .or_else(|| attribute(attributes, RTA_VIA)?.get(2..))?)
-    };
-    let several = records(attribute(attributes, RTA_MULTIPATH).unwrap_or_default(), short_len);
-    let several = several
-        .filter_map(|hop| Some((gateway(hop.get(8..)?)?, u32::from_ne_bytes(bytes(hop, 4)?))));
+    }
+    let (mut metric, mut gateway, mut interface, mut next_hops) = (0, None, None, Vec::new());
+    for attribute in parse::<RouteMessage>(entry)?.attributes {
+        match attribute {
+            RouteAttribute::Priority(priority) => metric = priority,
+            RouteAttribute::Gateway(address) => gateway = gateway_address(&address),
+            RouteAttribute::Via(via) => gateway = via_address(&via),
+            RouteAttribute::Oif(index) => interface = Some(index),
+            RouteAttribute::MultiPath(hops) => next_hops.extend(hops.iter().filter_map(next_hop)),
+            _ => {}
+        }
+    }
+    next_hops.extend(gateway.zip(interface));
     Some(Route {
-        is_v6: family == AF_INET6,
-        metric: number(RTA_PRIORITY).unwrap_or(0),
-        delivers: kind == RTN_UNICAST,
-        next_hops: gateway(attributes).zip(number(RTA_OIF)).into_iter().chain(several).collect(),
+        is_v6: header.address_family == AddressFamily::Inet6,
+        metric,
+        delivers: header.kind == RouteType::Unicast,
+        next_hops,
     })
+}
+
+fn next_hop(hop: &RouteNextHop) -> Option<(IpAddr, u32)> {
+    let gateway = hop.attributes.iter().find_map(|attribute| match attribute {
+        RouteNextHopAttribute::Gateway(address) => gateway_address(address),
+        RouteNextHopAttribute::Via(via) => via_address(via),
+        _ => None,
+    })?;
+    Some((gateway, hop.interface_index))
+}
+
+fn gateway_address(address: &RouteAddress) -> Option<IpAddr> {
+    match *address {
+        RouteAddress::Inet(address) => Some(address.into()),
+        RouteAddress::Inet6(address) => Some(address.into()),
+        _ => None,
+    }
+}
+
+/// An IPv4 route may lead through an IPv6 gateway.
+fn via_address(via: &RouteVia) -> Option<IpAddr> {
+    match *via {
+        RouteVia::Inet(address) => Some(address.into()),
+        RouteVia::Inet6(address) => Some(address.into()),
+        _ => None,
+    }
+}
+
+/// Skips an entry that the library rejects, so that it doesn't hide the rest of its table.
+fn parse<T: Parseable<[u8]>>(entry: &[u8]) -> Option<T> {
+    let log = |error: &DecodeError| tracing::debug!(%error, "skipping an entry of a kernel table");
+    T::parse(entry).inspect_err(log).ok()
 }
 
 /// Requests a whole table, and keeps what `read` finds in its entries.
-fn dump<T>(request: u16, read: impl Fn(&[u8]) -> Option<T>) -> io::Result<Vec<T>> {
+fn dump<T>(request: RouteNetlinkMessage, read: impl Fn(&[u8]) -> Option<T>) -> io::Result<Vec<T>> {
     if !cfg!(target_os = "linux") {
         return Err(io::ErrorKind::Unsupported.into());
     }
     let mut socket = Socket::new(Domain::from(AF_NETLINK), Type::DGRAM, None)?;
     socket.set_read_timeout(Some(TIMEOUT))?;
-    let header = match request {
-        RTM_GETADDR => vec![0; 8],
-        RTM_GETLINK => vec![0; 16],
-        RTM_GETQDISC => vec![0; 20],
-        _ => vec![0; 12],
-    };
-    let (len, flags) = ((16 + header.len() as u32).to_ne_bytes(), NLM_F_REQUEST_DUMP.to_ne_bytes());
-    socket.send(&[&len[..], &request.to_ne_bytes(), &flags, &[0; 8], &header].concat())?;
+    let mut request = NetlinkMessage::from(request);
+    request.header.flags = NLM_F_REQUEST | NLM_F_DUMP;
+    let mut packed = Vec::new();
+    request.emit(&mut packed).map_err(io::Error::other)?;
+    socket.send(&packed)?;
     let (mut part, mut found) = (vec![0; PART_BYTES_MAX], Vec::new());
     loop {
         let len = socket.read(&mut part)?;
-        for message in
-            records(&part[..len], |rest| Some(u32::from_ne_bytes(bytes(rest, 0)?) as usize))
-        {
-            match bytes(message, 4).map(u16::from_ne_bytes) {
-                Some(NLMSG_DONE) => return Ok(found),
-                Some(NLMSG_ERROR) => {
-                    return Err(io::Error::other("the kernel rejected the request"));
-                }
-                _ => found.extend(message.get(16..).and_then(&read)),
+        let mut rest = &part[..len];
+        while !rest.is_empty() {
+            let message =
+                NetlinkMessage::<DefaultMessage>::deserialize(rest).map_err(io::Error::other)?;
+            let len = message.header.length.next_multiple_of(4) as usize;
+            rest = rest.get(len..).unwrap_or_default();
+            match message.payload {
+                NetlinkPayload::InnerMessage(entry) => found.extend(read(entry.payload())),
+                NetlinkPayload::Done(_) => return Ok(found),
+                NetlinkPayload::Error(error) => return Err(error.to_io()),
+                _ => {}
             }
         }
     }
 }
 
-/// Splits messages, attributes or next hops. Each begins with its length, at a multiple of four bytes.
-fn records(mut rest: &[u8], len: fn(&[u8]) -> Option<usize>) -> impl Iterator<Item = &[u8]> {
-    std::iter::from_fn(move || {
-        let record = rest.get(..len(rest).filter(|len| *len >= 4)?)?;
-        rest = rest.get(record.len().next_multiple_of(4)..).unwrap_or_default();
-        Some(record)
-    })
-}
+#[cfg(all(test, target_os = "linux"))]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+    use super::*;
 
-fn short_len(record: &[u8]) -> Option<usize> {
-    Some(u16::from_ne_bytes(bytes(record, 0)?).into())
-}
-
-fn attribute(attributes: &[u8], kind: u16) -> Option<&[u8]> {
-    records(attributes, short_len).find(|record| record[2..4] == kind.to_ne_bytes())?.get(4..)
-}
-
-fn bytes<const N: usize>(all: &[u8], at: usize) -> Option<[u8; N]> {
-    all.get(at..)?.first_chunk().copied()
-}
-
-fn ip(bytes: &[u8]) -> Option<IpAddr> {
-    <[u8; 4]>::try_from(bytes)
-        .map(IpAddr::from)
-        .or(<[u8; 16]>::try_from(bytes).map(IpAddr::from))
-        .ok()
+    #[test]
+    fn the_tables_of_this_host_can_be_read() {
+        const LOOPBACK: u32 = 1;
+        let kinds = interface_kinds().unwrap();
+        assert_eq!(kinds[&LOOPBACK], InterfaceKind::Local);
+        for address in own_addresses().unwrap() {
+            assert!(kinds.contains_key(&address.interface), "{address:?}");
+        }
+        default_routes().unwrap();
+        queue_drops().unwrap();
+    }
 }
