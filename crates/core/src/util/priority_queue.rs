@@ -73,6 +73,7 @@ mod tests {
     use std::collections::BTreeMap;
 
     use proptest::prelude::*;
+    use proptest::test_runner::RngSeed;
 
     use super::*;
 
@@ -95,6 +96,9 @@ mod tests {
     }
 
     proptest! {
+        // A fixed seed makes every run identical. `PROPTEST_RNG_SEED` selects another one.
+        #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
+
         #[test]
         fn it_is_a_map_that_knows_its_lowest_rank(
             steps in prop::collection::vec(step(), 0..400),
