@@ -4,6 +4,8 @@
 //! alert, the latest notification wins.
 
 pub(crate) mod alert;
+#[cfg(test)]
+mod convergence;
 pub(crate) mod cover;
 pub(crate) mod label_sets;
 pub(crate) mod labels;
@@ -156,6 +158,11 @@ impl Ledger {
             copy.raises.clone_from(&alert.raises);
         }
         if copy.version == alert.version && is_same_state && alert.summary.is_some() {
+            // Two bots can give their notifications the same version, for example in a partition.
+            if copy.severity > alert.severity && copy.summary.is_some() {
+                alert.severity = copy.severity;
+                alert.summary = copy.summary;
+            }
             alert.scope.add(&copy.scope);
             alert.until = alert.until.max(copy.until);
             alert.cover.merge(&copy.cover);
