@@ -4,6 +4,7 @@
 
 mod assessment;
 mod cluster;
+mod convergence;
 mod culprits;
 mod external;
 mod long_search;
