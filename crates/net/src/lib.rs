@@ -93,6 +93,9 @@ pub struct Guard {
     pub failures: Arc<Failures>,
     /// Results of reloading changed files.
     pub reloads: Arc<Reloads>,
+    /// Makes callers end a literal with `..Default::default()`, so that fields can be added.
+    #[doc(hidden)]
+    pub _non_exhaustive: (),
 }
 
 impl Guard {

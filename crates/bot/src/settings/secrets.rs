@@ -200,11 +200,11 @@ impl Secrets {
             }
         };
         let mesh = Guard {
-            failures: Arc::default(),
             tls,
             tokens,
             proxies: settings.proxies.clone().into(),
             reloads: Arc::clone(&secrets.reloads),
+            ..Guard::default()
         };
         let tokens = secrets.add_tokens("API tokens", &settings.api_tokens)?;
         let operators = secrets.add_tokens("operator tokens", &settings.operator_tokens)?;
