@@ -85,7 +85,7 @@ struct CopySummary {
     version: u64,
     is_open: bool,
     state: FaultState,
-    /// `None` if the copy lists no components. Bots up to 0.3 list none, and a row may be out of room.
+    /// `None` if the copy lists no components. A row may be out of room for them.
     components_digest: Option<u64>,
 }
 
@@ -179,7 +179,7 @@ impl Ledger {
             alert.advance(copy.is_open, copy.sent_at);
             alert.version = copy.version;
             alert.severity = alert.severity.max(copy.severity);
-            // A bot up to 0.2 may have named more components.
+            // The legacy list has no components, so the sender may have named more.
             alert.cover.is_complete = false;
             return;
         }

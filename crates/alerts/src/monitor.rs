@@ -220,7 +220,7 @@ impl Monitor {
 
     /// The row entries and files that have changed since the last call.
     pub fn take_outputs(&mut self, now: Now) -> Vec<Output> {
-        // A row with a legacy list but no entry for silences would look like an older release.
+        // A row with a legacy list but no entry for silences would look like 0.1 to a 0.5.0 bot.
         if self.latest.is_some() {
             self.alerts.write(now.time, &mut self.outputs);
         }

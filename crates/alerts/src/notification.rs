@@ -60,8 +60,7 @@ pub struct Notification {
     pub is_removal: bool,
     /// The hosts and checks that this notification adds to its alert.
     pub cover: Cover,
-    /// A number for each time the alert became critical, unique among alerts with this id. Empty
-    /// while any bot with this receiver runs release 0.3 or earlier.
+    /// A number for each time the alert became critical, unique among alerts with this id.
     pub raises: BTreeSet<u64>,
     /// The alerts that Alertmanager gets. If this is empty, it gets a single alert with `labels`.
     pub routed: Vec<RoutedAlert>,

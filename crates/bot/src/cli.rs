@@ -53,8 +53,7 @@ use crate::settings::{Settings, flags};
 use crate::text::escaped;
 use crate::url::query;
 
-/// The liveness probe of the chart for an API with TLS. Released programs cannot check such a bot.
-/// They print their help and succeed, so a pinned image starts.
+/// The liveness probe of the chart for an API with TLS. The 0.5.0 chart spells it this way.
 const LIVENESS: [&str; 3] = ["check", "--help", "--liveness"];
 
 /// Runs the command that this process was started with.
@@ -241,7 +240,7 @@ fn liveness() -> ExitCode {
 
 fn check(matches: &ArgMatches) -> Result<ExitCode, RunError> {
     let server = server(matches, Access::Open)?;
-    // `helm test` sets it. Released programs would refuse a flag.
+    // `helm test` sets it.
     let wait =
         std::env::var("CANARY_GREEN_WITHIN").ok().and_then(|seconds| seconds.parse::<u32>().ok());
     let answer = request(async {

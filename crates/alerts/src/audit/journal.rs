@@ -82,7 +82,7 @@ impl Journal {
         let mut open = BTreeSet::new();
         for Entry { number, notification } in &self.entries {
             let is_latest = alerts.insert((notification.receiver, notification.alert));
-            // Older bots resolve alerts without a record, so open alerts mustn't fill the journal.
+            // The record of a resolution may never arrive, so open alerts mustn't fill the journal.
             if is_latest && notification.effect.leaves_open() && open.len() < NOTIFICATIONS_MAX / 8
             {
                 open.insert(*number);

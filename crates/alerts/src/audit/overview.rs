@@ -47,9 +47,9 @@ pub struct ReceiverState {
 pub struct AlertState {
     /// The id by which the receiver knows the alert.
     pub id: Id,
-    /// `None` if a bot up to release 0.2 sent the alert, and no bot has seen its incident since.
+    /// `None` if only a legacy list or a 0.2 file has the alert, and no bot has seen its incident since.
     pub severity: Option<Severity>,
-    /// Empty if a bot up to release 0.2 sent the alert, and no bot has seen its incident since.
+    /// Empty if only a legacy list or a 0.2 file has the alert, and no bot has seen its incident since.
     pub headline: String,
     /// The checks that joined the alert after its notification.
     pub joined: BTreeSet<String>,
@@ -59,7 +59,7 @@ pub struct AlertState {
     pub until: Option<Wall>,
     /// When the latest notification was sent.
     pub sent_at: Wall,
-    /// Who sent the latest notification. Older bots don't record this.
+    /// Who sent the latest notification, if the journal has it.
     pub sender: Option<NodeName>,
 }
 

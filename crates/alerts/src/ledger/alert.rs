@@ -29,7 +29,7 @@ pub(crate) struct Alert {
     pub(crate) sent_at: Wall,
     /// False once the alert has resolved.
     pub(crate) is_open: bool,
-    /// `None` if a bot up to 0.2 sent the alert, and no bot has seen its incident since.
+    /// `None` if only a legacy list or a 0.2 file has the alert, and no bot has seen its incident since.
     pub(crate) severity: Option<Severity>,
     /// When the fault started.
     pub(crate) since: Wall,
@@ -38,7 +38,7 @@ pub(crate) struct Alert {
     /// Whether all connections failed at first.
     pub(crate) is_outage: bool,
     pub(crate) scope: Scope,
-    /// `None` if a bot up to 0.2 sent the alert, and no bot has seen its incident since.
+    /// `None` if only a legacy list or a 0.2 file has the alert, and no bot has seen its incident since.
     pub(crate) summary: Option<Summary>,
     pub(crate) cover: Cover,
     /// The versions at which the alert became critical. PagerDuty has an extra key for each.

@@ -18,7 +18,7 @@ pub(crate) const COMPONENTS_MAX: usize = 8_192;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Cover {
     pub(crate) components: ComponentList,
-    /// Whether this lists every component that the notifications named. Bots up to 0.3 list none.
+    /// Whether this lists every component that the notifications named. Alerts stored by 0.3 list none.
     pub(crate) is_complete: bool,
     /// When the most recently listed components started failing.
     pub(crate) began: Wall,

@@ -13,7 +13,7 @@ const LABEL_SETS_MAX: usize = 256;
 /// A label set with more components lasts until its alert resolves. Rows can't fit longer lists.
 const COMPONENTS_MAX: usize = 16;
 
-/// Empty if the alert only has the labels of its subject, as with bots up to 0.3.
+/// Empty if the alert only has the labels of its subject, like those stored by 0.3.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) struct LabelSets {
     pub(crate) all: BTreeMap<AlertLabels, LabelSet>,

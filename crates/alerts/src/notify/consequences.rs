@@ -34,7 +34,7 @@ pub(crate) fn is_reported(
     }
 }
 
-/// Whether an open alert has named a check's current outage. Bots up to 0.3 don't record this.
+/// Whether an open alert has named a check's current outage. Alerts stored by 0.3 don't record this.
 fn is_named(id: ComponentId, ledger: &Ledger, round: &Round<'_>) -> bool {
     ledger.alerts().filter(|alert| alert.is_open).any(|alert| {
         let may_be_named = alert.is_outage && !alert.cover.is_complete;

@@ -17,8 +17,7 @@ use tokio::sync::{Semaphore, broadcast};
 
 use super::pairs::pair_of;
 use super::response::ApiError;
-use super::views::state_code;
-use super::views::verdict_of;
+use super::views::{state_code, verdict_of};
 use crate::HistoryState;
 use crate::lost_packets::LostPackets;
 use crate::pair_matrix::PairMatrix;

@@ -16,8 +16,7 @@ use utoipa::{IntoParams, ToSchema};
 
 use super::paging::{self, Limit};
 use super::response::{ApiError, answer};
-use super::views::labels_of;
-use super::views::measured_of;
+use super::views::{labels_of, measured_of};
 use crate::pair_matrix::{self, PairMatrix};
 use crate::state::Api;
 

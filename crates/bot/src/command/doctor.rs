@@ -551,7 +551,6 @@ impl<W: Write> FindingWriter<'_, W> {
                 "set --target to another host, or make this node a join target on that host";
             self.warn("join", found, remedy)?;
         }
-        // A bot of an earlier release has no rules and no pulse.
         if let Ok(Reach { state, .. }) = server.get(reach::PATH).await {
             self.about_rules(&state)?;
         }

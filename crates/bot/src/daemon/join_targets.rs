@@ -20,7 +20,7 @@ pub(super) fn are_same(settings: &Settings) -> bool {
         Ok(text) => {
             text.lines().any(|line| line.parse().is_ok_and(|seed| settings.seeds.contains(&seed)))
         }
-        // Released bots store no targets. With shared TLS, another mesh has another token.
+        // A directory that 0.4 or earlier wrote may have no targets. With shared TLS, another mesh has another token.
         Err(_) => settings.shared.is_some(),
     }
 }

@@ -13,7 +13,7 @@ const CONNECTIONS_MAX: usize = 64;
 /// The pause if no file descriptor is free.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
-/// Whether the chart asks for it, by a variable that released bots ignore.
+/// Whether the chart asks for it.
 pub(super) fn is_wanted() -> bool {
     std::env::var("CANARY_API_ON_LOOPBACK").is_ok_and(|value| value == "true")
 }

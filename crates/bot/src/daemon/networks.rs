@@ -21,7 +21,7 @@ use crate::settings::Settings;
 use crate::settings::networks::Network;
 
 const FILE: &str = "network-addresses";
-/// Begins a line of the file with an address to which the bot returns. Released bots ignore it.
+/// Begins a line of the file with an address to which the bot returns.
 const FORMER: &str = "former:";
 const ADDRESS_INTERVAL: Duration = Duration::from_secs(5);
 const ROLL_INTERVAL: Duration = Duration::from_secs(1);

@@ -509,7 +509,7 @@ impl Flag {
     /// An example value in the syntax of the file.
     pub(crate) fn example(&self) -> String {
         match (self.takes, self.has_default_value()) {
-            // Most bots have one receiver, and released bots do not read a list there.
+            // Most bots have one receiver.
             (FlagValues::Many, _) if self.kind != ValueKind::Url => {
                 format!("[\"{}\"]", self.kind.placeholder())
             }

@@ -1,5 +1,5 @@
 //! One parser for each kind of value that a person writes. The types of the core crate parse the
-//! data of other bots, and accept everything that released bots accept.
+//! data of other bots, and accept everything that 0.5.0 accepts.
 
 use std::borrow::Cow;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};

@@ -5,7 +5,7 @@ use toml::de::DeValue;
 
 use super::flags::ValueKind;
 
-/// Where a text comes from. Released bots read some texts differently in a file.
+/// Where a text comes from. Some texts mean something else in a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum SourceKind {
     Flag,
@@ -37,14 +37,14 @@ pub(crate) fn unquoted(text: &str) -> &str {
 /// complete and another one begins: `zone=Frankfurt am Main` is one label.
 /// Rules are separated only by commas and line ends.
 pub(crate) fn entries(kind: ValueKind, text: &str, source: SourceKind) -> Vec<String> {
-    // Released bots also treat the brackets as a part of a token.
+    // As in 0.5.0, the brackets are a part of a token.
     if kind != ValueKind::Token
         && let Some(list) = list(text)
     {
         return list.iter().flat_map(|text| entries(kind, text, SourceKind::FileEntry)).collect();
     }
-    // Released bots treat the quotes as a part of a token, and all bots of a mesh may have such a
-    // token. But they did not start with quotes around a whole variable.
+    // 0.5.0 treats the quotes as a part of a token, and all bots of a mesh may have such a
+    // token. That doesn't apply to quotes around a whole variable.
     let without = if kind == ValueKind::Token { trimmed } else { unquoted };
     let text = if source == SourceKind::Variable { unquoted(text) } else { without(text) };
     let parts: Vec<&str> = match source {
@@ -235,7 +235,7 @@ mod tests {
             );
         }
         assert_eq!(entries(ValueKind::Token, "\"a,b\"", SourceKind::Variable), ["a", "b"]);
-        // In a file, released bots treat a comma as a part of these values.
+        // In a file, a comma is a part of these values.
         assert_eq!(
             entries(ValueKind::Label, "city=Bonn, Germany", SourceKind::File),
             ["city=Bonn, Germany"]

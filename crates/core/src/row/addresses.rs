@@ -38,7 +38,7 @@ pub(crate) fn of_nat(row: &Row) -> Option<IpAddr> {
 }
 
 /// The notes with the addresses of a service: the lowest one, and the next ones of its family. There
-/// is at least one note, and released bots read only the first.
+/// is at least one note.
 pub fn notes(mut found: Vec<IpAddr>) -> Vec<CheckNote> {
     found.sort_unstable();
     found.dedup();

@@ -105,7 +105,7 @@ pub struct Baselines {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct StoredBaselines(pub BTreeMap<CheckId, Baselines>);
 
-/// The path from one host to one service. Released bots publish only its first three fields.
+/// The path from one host to one service.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct CheckPath {
     /// The number of all attempts. It wraps around.
@@ -124,7 +124,7 @@ pub struct CheckPath {
     pub dead_address: Option<IpAddr>,
     /// The HTTP status of the latest failure.
     pub error_status: Option<u16>,
-    /// The number of recent attempts. Releases up to 0.4 leave out the repeats.
+    /// The number of recent attempts.
     pub requests: u8,
     /// Those of them that failed.
     pub errors: u8,

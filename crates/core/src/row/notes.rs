@@ -1,4 +1,4 @@
-//! Facts about certificates and checks for which the released results have no field.
+//! Facts about certificates and checks for which a result has no field on the wire.
 
 use std::net::IpAddr;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! The packets that checks have lost lately. Released bots publish only those of ping checks.
+//! The packets that checks have lost lately.
 
 use super::Row;
 use super::cell::{Reader, put_varint};

@@ -1,5 +1,5 @@
-//! Traces of routes, and source ports that fail, in a row. Both share one section, because released
-//! bots pass on only a few.
+//! Traces of routes, and source ports that fail, in a row. Both share one section, because 0.5.0
+//! passes on only a few.
 
 pub(crate) mod ecmp_ports;
 pub(crate) mod flow_counts;

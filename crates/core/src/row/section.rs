@@ -79,7 +79,7 @@ impl Carried {
         })
     }
 
-    /// Adds data as a section of its own if released bots read it and accept one more beside the
+    /// Adds data as a section of its own if 0.5.0 reads it and accepts one more beside the
     /// extension, and otherwise as an entry of the extension. So nothing is ever left out.
     pub(crate) fn and(self, more: Option<(u32, Box<[u8]>)>) -> Self {
         let Some((kind, packed)) = more else { return self };

@@ -1,6 +1,6 @@
 //! Invisible characters that belong to words and emoji. Marks and the reasons of silences keep them.
 //!
-//! Released bots refuse a text that has one. So each travels between bots as a narrow space, which
+//! 0.5.0 refuses a text that has one. So each travels between bots as a narrow space, which
 //! has as many bytes.
 
 use crate::identity::is_invisible;

@@ -29,7 +29,7 @@ pub struct SettingsEntry {
     pub would_not_start: bool,
     /// Whether it has other checks than `host`.
     pub has_named_checks: bool,
-    /// Whether it has no data directory. Released bots do not say that.
+    /// Whether it has no data directory.
     pub lacks_directory: bool,
     /// The tokens of the mesh that are in force. The bot presents the first one.
     pub mesh_tokens: Option<Fingerprints>,
@@ -56,7 +56,6 @@ impl Fingerprints {
         }
     }
 
-    /// Released bots publish none.
     fn read(reader: &mut Reader<'_>) -> Option<Self> {
         reader.byte().ok().filter(|is_known| *is_known == 1)?;
         let mut read = Self::default();
@@ -108,7 +107,7 @@ impl SettingsEntry {
 /// The published set-up of one running bot.
 struct BotSetup<'a> {
     name: &'a NodeName,
-    /// Identifies its receivers. Released bots publish this, too.
+    /// Identifies its receivers.
     receivers: Option<u64>,
     rules: Option<u32>,
     settings: Option<SettingsEntry>,
@@ -183,7 +182,7 @@ pub fn is_ledger_volatile(snapshot: &Snapshot, own: Option<bool>) -> bool {
     !directories.is_empty() && !directories.contains(&true)
 }
 
-/// The other expected nodes by their mesh tokens. Those of a dead node or a released bot are not
+/// The other expected nodes by their mesh tokens. Those of a dead node or a Go bot are not
 /// known. Neither are those of the nodes that this bot has yet to learn of.
 pub fn mesh_tokens(snapshot: &Snapshot) -> BTreeMap<Option<Fingerprints>, Vec<NodeName>> {
     let mut groups: BTreeMap<_, Vec<_>> = BTreeMap::new();

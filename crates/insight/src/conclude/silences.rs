@@ -323,7 +323,7 @@ impl Silences {
     }
 
     /// The text from which the next run of this bot restores the silences. The last lines have only
-    /// the id of an expired silence, and released bots skip them.
+    /// the id of an expired silence.
     pub fn stored(&self, now: Now) -> String {
         let lines: String = self.all().iter().map(|silence| silence.pack(now.time)).collect();
         let expired: String = self.expired.iter().map(|id| format!("\n{id:x}")).collect();

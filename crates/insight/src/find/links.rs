@@ -161,7 +161,7 @@ fn order(id: Id, pairs: &Pairs, snapshot: &Snapshot) -> Option<SearchOrder> {
     Some(SearchOrder { search: id.0, targets })
 }
 
-/// The bots that can measure flows, each with its packed counts. Released bots cannot.
+/// The bots that can measure flows, each with its packed counts.
 fn entries(snapshot: &Snapshot) -> impl Iterator<Item = (&Record, &[u8])> {
     let current = snapshot.present().filter(|member| !member.row_is_of_before);
     let others = current.map(|member| (&member.record, &member.row));

@@ -30,7 +30,7 @@ pub struct Participant {
     /// Whether it lists an incident of that network that it has found itself.
     pub(crate) has_incident: bool,
     pub(crate) contact: Contact,
-    /// How many of its forbidden pairs are closed or cannot be tested. Released bots do not say.
+    /// How many of its forbidden pairs are closed or cannot be tested.
     pub(crate) closed_pairs: Option<usize>,
 }
 

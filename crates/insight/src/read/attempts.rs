@@ -34,7 +34,7 @@ pub(crate) struct FlawedAttempt {
     pub(crate) target: u32,
     /// `None` if only its large packets were lost.
     pub(crate) flaw: Option<Flaw>,
-    /// Whether it was answered after over a second. Released bots do not publish this.
+    /// Whether it was answered after over a second.
     pub(crate) is_long: bool,
     /// The size of its harm, if it was slow.
     pub(crate) slowness: f32,

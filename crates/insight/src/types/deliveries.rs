@@ -22,7 +22,7 @@ pub struct DeliveryEntry {
     /// The incidents of its open alerts. With several receivers, the list of sent alerts lacks the
     /// last bits of their ids.
     pub incidents: BTreeSet<Id>,
-    /// The failure of each receiver, by its position. Released bots publish none.
+    /// The failure of each receiver, by its position.
     pub failures: BTreeMap<u8, DeliveryFailure>,
     /// Whether a receiver has lacked a critical message for so long that the watchdog must page.
     pub is_overdue: bool,

@@ -245,7 +245,7 @@ impl Headline<'_> {
             (_, Some(service)) => {
                 describe_service(service, is_of_nodes.then_some(&names.from), tense)
             }
-            // Released bots didn't store the symptom.
+            // Incidents stored before 0.5.0 have no symptom.
             (_, None) if is_of_nodes => format!("service checks {are} failing on {who}"),
             (_, None) => format!("{who} {is} failing"),
         }

@@ -10,8 +10,8 @@ use super::AlertMessage;
 pub struct Alerts {
     /// Those of the answering bot, and then those of other bots that have got a message.
     pub receivers: Vec<ReceiverAlerts>,
-    /// The latest 256 messages of all bots, oldest first. Repetitions for an Alertmanager, tests, and
-    /// messages of release 0.3 or earlier are left out.
+    /// The latest 256 messages of all bots, oldest first. Tests and repetitions for an Alertmanager
+    /// are left out.
     pub messages: Vec<AlertMessage>,
     /// Whether no bot with a receiver has a data directory, so that a restart of all loses the record.
     pub is_volatile: bool,

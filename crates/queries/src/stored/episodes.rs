@@ -151,7 +151,7 @@ impl Episode {
         self.since..self.until.unwrap_or(Wall::from_unix_millis(u64::MAX))
     }
 
-    /// How its services were bad, if they worked. Released bots store only the loss or the latency.
+    /// How its services were bad, if they worked. Incidents stored before 0.5.0 have only the loss or the latency.
     pub(crate) fn impairment(&self) -> Option<Impairment> {
         let parts = self.incident.summary_parts();
         let of_released =
@@ -318,7 +318,7 @@ impl AffectedChecks {
         if let Some(AffectedServices { checks, nodes }) = &incident.services {
             return Self { checks: parse_all(checks), hosts: Some(parse_all(nodes)) };
         }
-        // Released bots begin each line of the evidence with a check.
+        // In incidents stored before 0.5.0, each line of the evidence begins with a check.
         let words = incident.evidence.iter().filter_map(|line| line.split(' ').next());
         let blamed = Some(incident.blamed_nodes()).filter(|nodes| !nodes.is_empty());
         Self {

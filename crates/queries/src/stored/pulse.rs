@@ -94,7 +94,7 @@ impl PulseLocation {
 }
 
 impl Break {
-    /// Adds the field that released bots do not store.
+    /// Adds the field that breaks stored before 0.5.0 lack.
     pub(crate) fn completed(mut self) -> Self {
         if self.summary_without_count.is_none() {
             self.summary_without_count = sentences::break_without_count(&self.summary);

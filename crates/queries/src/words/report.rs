@@ -89,8 +89,7 @@ impl NetworkReport {
     pub fn sentences(&self) -> Vec<String> {
         let mut sentences = vec![self.availability()];
         sentences.extend(self.worst_loss());
-        // An older bot sends no note.
-        sentences.extend(self.note.as_deref().or(self.explain_availability()).map(str::to_owned));
+        sentences.extend(self.note.clone());
         sentences
     }
 
@@ -318,7 +317,7 @@ impl ReportZones {
             });
         }
         if ways.is_empty() {
-            // An older bot only sends the average of both directions.
+            // No direction stands out, so show the average of both.
             return self
                 .loss_ratio
                 .filter(|ratio| *ratio > 0.0)

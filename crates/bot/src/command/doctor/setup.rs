@@ -9,7 +9,6 @@ use crate::client::Client;
 use crate::settings::changes::UNREADABLE_REMEDY;
 
 impl<W: Write> FindingWriter<'_, W> {
-    /// A bot of an earlier release reports nothing of this.
     pub(super) async fn about_setup(&mut self, server: &Client) -> io::Result<()> {
         let Ok(setup) = server.get::<Setup>(Setup::PATH).await else { return Ok(()) };
         for error in &setup.errors {

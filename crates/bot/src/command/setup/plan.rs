@@ -35,7 +35,7 @@ const TOKEN_FILES: [(Key, &str); 3] = [
 /// The first line of the files that a later run may write again.
 const HEADER: &str = "# Written by canary-bot init or join.";
 /// The line of `config.auto.toml` that says that no address was found by the command itself.
-/// Released commands write the address of the moment, and not this line.
+/// Files written by an early release have the address of the moment, and not this line.
 const ONLY_GIVEN: &str = "# It has only the addresses that were given as flags.";
 /// The configuration file of the package, for a host without one.
 const SAMPLE: &str = include_str!("../../../../../deploy/systemd/config.toml");
@@ -218,7 +218,7 @@ pub(crate) fn edited(list: List, edit: Edit, given: Given) -> Result<Given, Setu
 struct Stored {
     /// Those of the user, which never change.
     config: Sources,
-    /// Those of `config.auto.toml`, and whether a released command wrote them.
+    /// Those of `config.auto.toml`, and whether an early release wrote them.
     written: Sources,
     is_released: bool,
     /// The text of the file of variables, and whether a flag belongs there.

@@ -6,7 +6,7 @@ use canary_core::Target;
 
 use crate::url::encoded;
 
-/// The DaemonSet of this bot. The chart describes it in variables that released bots ignore.
+/// The DaemonSet of this bot. The chart describes it in variables.
 #[derive(Clone, Debug)]
 pub(super) struct DaemonSet {
     pub(super) namespace: String,

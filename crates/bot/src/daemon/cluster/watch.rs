@@ -42,8 +42,7 @@ pub(super) struct Watch {
     api: Api,
     set: DaemonSet,
     reader: Reader,
-    /// A hash of the name of the DaemonSet and of the present CA. Released bots compute the same,
-    /// but only at their start.
+    /// A hash of the name of the DaemonSet and of the present CA. 0.5.0 computes the same.
     cluster: u64,
     started: Time,
     asked_at: Option<Time>,

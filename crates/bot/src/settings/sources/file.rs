@@ -156,7 +156,7 @@ fn given(flag: &Flag, value: &DeValue<'_>) -> Result<Vec<String>, &'static str> 
     }
 }
 
-/// A value as text. Released bots read `mesh-name = 2026.10` as 2026.1, and all bots of a mesh must
+/// A value as text. 0.5.0 reads `mesh-name = 2026.10` as 2026.1, and all bots of a mesh must
 /// use the same name.
 fn scalar(value: &DeValue<'_>) -> Option<String> {
     match value {

@@ -69,7 +69,7 @@ pub fn server_name(check: &ServiceCheck) -> NodeName {
     name_with("server:", check)
 }
 
-/// The name under which the history has its look-ups. Released bots take any other prefix for that of
+/// The name under which the history has its look-ups. 0.5.0 takes any other prefix for that of
 /// a node. `None` if it needs no look-up, or if its text is too long.
 pub fn look_up_name(check: &ServiceCheck) -> Option<NodeName> {
     if check.kind() == CheckKind::Dns || check.host().parse::<IpAddr>().is_ok() {

@@ -1,4 +1,4 @@
-//! The paths of a row as bytes. One entry has the part that released bots read, and a second one has
+//! The paths of a row as bytes. As 0.5.0 expects, one entry has the basic part, and a second one has
 //! the rest. Later releases may append to each part of a path.
 
 use std::collections::BTreeMap;
@@ -13,8 +13,8 @@ use crate::row::latency_code::LatencyCode;
 use crate::row::service_check::{CheckId, ServiceCheck};
 use crate::util::time::Time;
 
-/// Released bots read no more attempts of a path.
-const RELEASED_ATTEMPTS_MAX: usize = 5;
+/// The first entry holds no more attempts of a path.
+const BASIC_ATTEMPTS_MAX: usize = 5;
 /// The first byte of stored baselines.
 const STORED_FORMAT: u8 = 1;
 
@@ -23,17 +23,17 @@ const STORED_FORMAT: u8 = 1;
 pub fn entries(paths: &[(CheckId, CheckPath)], now: Time) -> Vec<RowEntry> {
     let mut depth = paths.iter().map(|(_, path)| path.attempts.len()).max().unwrap_or_default();
     loop {
-        let mut released = Vec::new();
+        let mut basic = Vec::new();
         let mut details = Vec::new();
         for (id, path) in paths.iter().filter(|(_, path)| !path.attempts.is_empty()) {
             let attempts = &path.attempts[path.attempts.len().saturating_sub(depth)..];
-            put_part(&mut released, *id, &path.pack(attempts, now));
+            put_part(&mut basic, *id, &path.pack(attempts, now));
             put_part(&mut details, *id, &path.pack_details(attempts, now));
         }
-        if depth <= 1 || released.len().max(details.len()) <= ENTRY_BYTES_MAX {
+        if depth <= 1 || basic.len().max(details.len()) <= ENTRY_BYTES_MAX {
             details.truncate(ENTRY_BYTES_MAX);
             let both = [
-                RowEntry::new(Topic::CheckPaths, released),
+                RowEntry::new(Topic::CheckPaths, basic),
                 RowEntry::new(Topic::CheckDetails, details),
             ];
             return both.into_iter().flatten().collect();
@@ -58,12 +58,12 @@ fn read_paths(
     now: Time,
     is_wanted: impl Fn(CheckId) -> bool,
 ) -> BTreeMap<CheckId, CheckPath> {
-    let (released, age) = row.entry(Topic::CheckPaths, now).unwrap_or_default();
+    let (basic, age) = row.entry(Topic::CheckPaths, now).unwrap_or_default();
     let (details, _) = row.entry(Topic::CheckDetails, now).unwrap_or_default();
     let given_at = now.back(age);
     let mut details = parts(details);
     let mut paths = BTreeMap::new();
-    for (id, part) in parts(released) {
+    for (id, part) in parts(basic) {
         let rest = details.next().filter(|(other, _)| *other == id);
         if is_wanted(id)
             && let Some(mut path) = CheckPath::unpack(part, given_at)
@@ -79,7 +79,7 @@ impl CheckPath {
     fn pack(&self, attempts: &[PathAttempt], now: Time) -> Vec<u8> {
         let mut packed = vec![self.count];
         put_code(&mut packed, self.usual);
-        let earlier = attempts.len().saturating_sub(RELEASED_ATTEMPTS_MAX);
+        let earlier = attempts.len().saturating_sub(BASIC_ATTEMPTS_MAX);
         put_attempts(&mut packed, &attempts[earlier..], now);
         packed
     }
@@ -87,13 +87,13 @@ impl CheckPath {
     fn unpack(mut reader: Reader<'_>, given_at: Time) -> Option<Self> {
         let count = reader.byte().ok()?;
         let usual = LatencyCode::from_raw(read_raw(&mut reader)?);
-        let attempts = read_attempts(&mut reader, RELEASED_ATTEMPTS_MAX, given_at)?;
+        let attempts = read_attempts(&mut reader, BASIC_ATTEMPTS_MAX, given_at)?;
         Some(Self { count, usual, attempts, ..Self::default() })
     }
 
     fn pack_details(&self, attempts: &[PathAttempt], now: Time) -> Vec<u8> {
         let mut packed = Vec::new();
-        let earlier = attempts.len().saturating_sub(RELEASED_ATTEMPTS_MAX);
+        let earlier = attempts.len().saturating_sub(BASIC_ATTEMPTS_MAX);
         put_attempts(&mut packed, &attempts[..earlier], now);
         for attempt in attempts {
             let flags = [attempt.is_accepted, attempt.may_hide_loss, attempt.has_dead_address];
@@ -350,7 +350,7 @@ mod tests {
         let path = path();
         let entries = entries(&[(id(1), path.clone())], now());
         assert_eq!(read(&entries), [(id(1), path.clone())].into());
-        assert_eq!(read(&entries[..1])[&id(1)].attempts.len(), RELEASED_ATTEMPTS_MAX);
+        assert_eq!(read(&entries[..1])[&id(1)].attempts.len(), BASIC_ATTEMPTS_MAX);
         let new = [None, Some(200), Some(255), Some(0)].map(|read| path.since(read).len());
         assert_eq!(new, [8, 8, 1, 0]);
         assert_eq!([247, 248].map(|read| path.has_gap_since(read)), [true, false]);

@@ -35,7 +35,7 @@ pub(crate) const ROUTES: u32 = 15;
 /// Results of checks of services outside the mesh. Only a source with such checks publishes this
 /// section.
 pub(crate) const SERVICE_CHECKS: u32 = 272;
-/// All data that released bots do not read, as entries with kinds of their own. Released bots pass
+/// All data without a section of its own, as entries with their own kinds. 0.5.0 passes
 /// on only a few sections, so it also takes the sections above if there are too many.
 pub(crate) const EXTENSION: u32 = 273;
 /// The attempts since the previous frame. This kind and all later ones are only entries.

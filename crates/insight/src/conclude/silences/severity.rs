@@ -1,8 +1,7 @@
 //! Silences that were created from an incident or an alert cover only its severity and below.
 //!
-//! [`Silence`] can't get a new field, and an older bot relays only the fields that it knows. So the
-//! limit is an entry of `covers`, such as `severity<=warning`, and applies to the entries after it.
-//! No node, label or check can have that name, so older bots pass it on and match nothing with it.
+//! On the wire and on disk, the limit is an entry of `covers`, such as `severity<=warning`, which
+//! applies to the entries after it. No node, label or check can have that name.
 
 use std::collections::BTreeMap;
 

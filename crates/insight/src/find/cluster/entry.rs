@@ -109,7 +109,7 @@ impl Missing {
 
     fn line(&self) -> String {
         let since_millis = self.since.unix_millis();
-        // Released bots skip a line with an unknown phase, so they get the closest one.
+        // On the wire, 0.5.0 expects the closest phase with a mark.
         let (phase, mark) = match self.phase {
             Phase::Delayed => (Phase::Excused, " delayed"),
             phase => (phase, ""),

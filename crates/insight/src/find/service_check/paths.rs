@@ -143,7 +143,7 @@ impl Paths {
     fn can_judge(&self, impairment: Impairment, path: &CheckPath) -> bool {
         match impairment {
             Impairment::Loss => true,
-            // Released bots count no requests.
+            // A path without recent requests says nothing about them.
             Impairment::Errors | Impairment::DeadAddress => path.requests > 0,
             _ => path.usual.is_some() || self.standard.has_limit(impairment),
         }

@@ -1,4 +1,4 @@
-//! Estimates the attempts of a source that does not count them: a released bot, or an old one.
+//! Estimates the attempts of a source that does not count them, such as a Go bot.
 //!
 //! Its row has only the latest state of each pair. The estimate assumes one attempt in each turn,
 //! and that all attempts since the previous frame had the published result.

@@ -1,6 +1,6 @@
 //! The keys that identify findings.
 //!
-//! The id of an incident is a hash of its key. Released bots compute the same ids, and receivers
+//! The id of an incident is a hash of its key. All releases compute the same ids, and receivers
 //! know alerts by them. So the texts in this file are a protocol, and must not change.
 
 use std::fmt::Display;
