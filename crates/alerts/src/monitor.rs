@@ -131,7 +131,7 @@ impl Monitor {
         self.outputs.extend(self.silences.store(now));
         self.outputs.extend(self.baselines.update(main));
         self.alerts.exchange(main, now, &mut self.outputs);
-        self.latest = Some(with_additional_findings(assessment, &observation.further));
+        self.latest = Some(with_additional_findings(assessment, &observation.additional));
         observation
     }
 

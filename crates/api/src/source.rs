@@ -59,7 +59,7 @@ pub trait Source: HistorySource + AlertSource {
     fn add_silence(&self, silence: Silence) {
         drop(silence);
     }
-    /// The further networks of the bot, by name.
+    /// The additional networks of the bot, by name.
     fn networks(&self) -> Vec<(String, NetworkSource)> {
         Vec::new()
     }
@@ -67,7 +67,7 @@ pub trait Source: HistorySource + AlertSource {
     fn test_idle_timeout(&self) {}
 }
 
-/// Where the data of a further network comes from.
+/// Where the data of an additional network comes from.
 #[derive(Clone)]
 pub enum NetworkSource {
     /// Its own bot.

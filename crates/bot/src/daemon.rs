@@ -74,7 +74,7 @@ enum Stop {
 /// The address that has changed.
 enum Destination {
     Main(IpAddr),
-    Further(Addresses),
+    Additional(Addresses),
 }
 
 struct Signals {
@@ -149,7 +149,7 @@ async fn run_at_each_address(
                         settings = settings.moved_to(address);
                         addresses = addresses.updated(&settings, &Peers::default()).await;
                     }
-                    Destination::Further(updated) => addresses = updated,
+                    Destination::Additional(updated) => addresses = updated,
                 }
                 former_members = Some(members);
             }
@@ -183,7 +183,7 @@ async fn run_at(
     let builder =
         builder.checks_worked(kept::worked(settings.content.history.directory.as_deref()));
     let builder = builder.checks(settings.checks.clone(), checks_trusted);
-    let (mut bot, mut bots, further) = networks::start(builder, &settings, addresses).await?;
+    let (mut bot, mut bots, additional) = networks::start(builder, &settings, addresses).await?;
     if let Some(members) = former_members.filter(|_| !is_stored) {
         let reader = bot.reader();
         tokio::task::spawn_blocking(move || reader.restore(members));
@@ -239,7 +239,7 @@ async fn run_at(
             port_forward: cluster::port_forward(),
         },
         Some(reviews),
-        further,
+        additional,
         stop.clone(),
     );
     let mut serving = run_apart("api", serving)?;
@@ -263,12 +263,12 @@ async fn run_at(
     let storing = async { tokio::join!(storing_targets, storing_name) };
     let storing = stop.clone().run_until_cancelled_owned(storing);
     run_apart("join targets", storing)?;
-    let moved_further = addresses.clone().changed(again.clone(), bot.reader());
+    let moved_additional = addresses.clone().changed(again.clone(), bot.reader());
     let moved = address::changed(again, bot.reader());
     let moving = stop.clone().run_until_cancelled_owned(async {
         tokio::select! {
             address = moved => Destination::Main(address),
-            updated = moved_further => Destination::Further(updated),
+            updated = moved_additional => Destination::Additional(updated),
         }
     });
     let mut moving = run_apart("address", moving)?;
@@ -332,12 +332,12 @@ async fn run_at(
 }
 
 /// Leaves the mesh on all networks. The others miss a bot that `will_return` if it does not.
-async fn say_goodbye(bot: Bot, further: Vec<Bot>, will_return: bool) -> End {
+async fn say_goodbye(bot: Bot, additional: Vec<Bot>, will_return: bool) -> End {
     if let Some(entry) = RowEntry::new(Topic::Returning, vec![1]).filter(|_| will_return) {
         bot.reader().publish_entry(entry, false);
     }
-    let further: tokio::task::JoinSet<_> = further.into_iter().map(Bot::leave).collect();
-    tokio::join!(bot.leave(), further.join_all()).0
+    let additional: tokio::task::JoinSet<_> = additional.into_iter().map(Bot::leave).collect();
+    tokio::join!(bot.leave(), additional.join_all()).0
 }
 
 /// A builder for the bot with these settings.

@@ -109,7 +109,7 @@ pub(crate) struct Settings {
     pub(crate) checks: Vec<CheckSetting>,
     /// Which nodes must reach each other, and which must not.
     pub(crate) rules: Rules,
-    /// The further networks that this bot measures.
+    /// The additional networks that this bot measures.
     pub(crate) networks: Vec<networks::Network>,
     /// The authorities to trust at all of these; the system's authorities if empty.
     pub(crate) push_trust: Materials,

@@ -1,4 +1,4 @@
-//! Tests further networks with real packets. Each host has a second address, and its firewall cuts
+//! Tests additional networks with real packets. Each host has a second address, and its firewall cuts
 //! that network alone.
 
 #![cfg(target_os = "linux")]
@@ -281,7 +281,7 @@ fn a_host_that_dies_on_all_networks_is_one_incident_and_one_alert() {
 
     lab.cut(3, true);
     wait_for_incident(&bots[..2], &format!("host-3 ({}) has been unreachable", lab.address(3)));
-    // A fault of only the further network takes longer, so the first one would show by then.
+    // A fault of only the additional network takes longer, so the first one would show by then.
     assert!(inside(&lab.hosts[1], "ip -6 route add prohibit fd00:5::1/128"));
     let of_ipv6 = |open: &Value| open["network"] == "ipv6";
     eventually!(LIMIT, || bots[0].incidents().iter().any(of_ipv6), "{}", bots[0].verdict());

@@ -113,7 +113,7 @@ fn trace_faults(is_ipv6: bool) {
 
 #[test]
 #[ignore = "full tier: another test covers the wiring"]
-fn a_lost_packet_of_a_trace_is_no_further_router() {
+fn a_lost_packet_of_a_trace_is_no_additional_router() {
     let _turn = beside_others();
     if kernel::lacks(&[kernel::TTL_AND_LIMIT_MATCHES]) {
         return;

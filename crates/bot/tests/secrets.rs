@@ -180,7 +180,7 @@ fn a_token_rotates_while_a_certificate_is_broken() {
 }
 
 #[test]
-fn a_development_authority_takes_further_hosts_and_a_wrong_name_leaves_nothing_behind() {
+fn a_development_authority_takes_additional_hosts_and_a_wrong_name_leaves_nothing_behind() {
     let directory = Directory::new();
     let place = directory.path("tls");
     let issue = |hosts: &[&str]| {

@@ -526,7 +526,7 @@ pub const SEARCH_HOSTS: usize = 8;
 pub const SEARCH_FLOWS: usize = 42;
 /// Traces of one flow if some routers do not answer. A lossy link also loses packets of traces.
 pub const FLOW_TRACES_MAX: u8 = 3;
-/// The same for a flow that loses packets. The further ones follow when all flows are traced.
+/// The same for a flow that loses packets. The additional ones follow when all flows are traced.
 pub const LOSSY_FLOW_TRACES_MAX: u8 = 12;
 /// How long the flows are measured. With a loss of 2%, nearly each one has lost a packet by then.
 pub const SEARCH_TIME: Duration = Duration::from_secs(240);
@@ -590,7 +590,7 @@ pub const CHECK_RESULT_MAX: Duration = Duration::from_secs(35);
 pub const RULES_MAX: usize = 128;
 /// Length of a rule: two names, and limits.
 pub const RULE_BYTES_MAX: usize = 2 * NAME_BYTES_MAX + 64;
-/// Targets that a row lists because they accept a forbidden connection. Further ones are counted.
+/// Targets that a row lists because they accept a forbidden connection. Additional ones are counted.
 pub const BREACHES_MAX: usize = 32;
 /// How often each target of a never rule is tested, if the rate allows it.
 pub const NEVER_INTERVAL: Duration = Duration::from_secs(10);

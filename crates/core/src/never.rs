@@ -3,7 +3,7 @@
 //! A connection that succeeds is a breach at once. One that fails shows a closed way only if the
 //! target was alive at that time. So it counts when there is later evidence of the target.
 //!
-//! In a further network, a target may have no chain of required pairs to this bot. Then it is no
+//! In an additional network, a target may have no chain of required pairs to this bot. Then it is no
 //! member, and only the roll of the main mesh shows that it exists and is alive.
 //!
 //! A private address behind another NAT may belong to any machine. It counts as not tested, unless this
@@ -135,7 +135,7 @@ impl NeverTests {
         }
     }
 
-    /// Notes the nodes of a further network that are alive in the main mesh.
+    /// Notes the nodes of an additional network that are alive in the main mesh.
     pub(crate) fn follow_roll(&mut self, nodes: &[Arc<Record>], now: Time) {
         self.roll.retain(|_, listed| now.since(listed.at) < ROLL_KEPT);
         for record in nodes {

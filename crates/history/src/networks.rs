@@ -2,7 +2,7 @@
 
 use crate::answer::Answer;
 
-/// The answer of one further network.
+/// The answer of one additional network.
 #[derive(Clone, Debug)]
 pub struct NetworkAnswer {
     /// The name of the network.
@@ -13,13 +13,13 @@ pub struct NetworkAnswer {
     pub sentence: String,
 }
 
-/// The worst answer of the main network and the `further` ones. Its sentence names the others.
+/// The worst answer of the main network and the `additional` ones. Its sentence names the others.
 pub fn weigh_networks(
     cause: Answer,
     sentence: String,
-    further: &[NetworkAnswer],
+    additional: &[NetworkAnswer],
 ) -> (Answer, String) {
-    let worst = further.iter().rev().max_by_key(|one| weight(one.cause));
+    let worst = additional.iter().rev().max_by_key(|one| weight(one.cause));
     let worst = worst.filter(|worst| weight(worst.cause) > weight(cause));
     let mut sentence = match worst {
         Some(NetworkAnswer { network, sentence, .. }) => {
@@ -30,7 +30,7 @@ pub fn weigh_networks(
         }
         None => sentence,
     };
-    for other in further.iter().filter(|one| worst.is_none_or(|of| of.network != one.network)) {
+    for other in additional.iter().filter(|one| worst.is_none_or(|of| of.network != one.network)) {
         sentence += &format!(" The {} network {}.", other.network, state(other.cause));
     }
     (worst.map_or(cause, |worst| worst.cause), sentence)

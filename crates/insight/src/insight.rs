@@ -55,10 +55,10 @@ pub(crate) struct Surroundings<'a> {
     pub(crate) silences: &'a [Silence],
     /// The open incidents that other bots list.
     pub(crate) published: &'a [PublishedIncident<'a>],
-    /// The names of the further networks of this bot.
+    /// The names of the additional networks of this bot.
     pub(crate) names: &'a [&'a str],
     /// Those in which this host takes part. They are assessed before the main network.
-    pub(crate) further: &'a [MeasuredNetwork<'a>],
+    pub(crate) additional: &'a [MeasuredNetwork<'a>],
 }
 
 impl Insight {
@@ -118,13 +118,13 @@ impl Insight {
         let mut findings = self.find(snapshot);
         self.refine(snapshot, &mut findings, None, around);
         let main = MainNetwork { snapshot, tracker: &self.tracker, present: findings.all() };
-        findings.carry_over(networks::findings(around.further, around.published, main));
+        findings.carry_over(networks::findings(around.additional, around.published, main));
         self.track(snapshot, findings);
         self.conclude_main(snapshot, around)
     }
 
-    /// Finds the problems of the further network with this name.
-    pub(crate) fn assess_further(
+    /// Finds the problems of the additional network with this name.
+    pub(crate) fn assess_additional(
         &mut self,
         network: &str,
         snapshot: &Snapshot,
@@ -135,7 +135,7 @@ impl Insight {
         let mut findings = self.find(snapshot);
         self.refine(snapshot, &mut findings, Some(network), around);
         self.track(snapshot, findings);
-        self.conclude_further(network, snapshot, main, around)
+        self.conclude_additional(network, snapshot, main, around)
     }
 
     /// Step 1: brings the evidence up to date. Returns the snapshot with the clock of most nodes.
@@ -189,7 +189,7 @@ impl Insight {
         self.clusters.refine(findings.all_mut(), snapshot);
         self.pulses.refine(findings.all_mut(), snapshot.now);
         self.links.refine(findings.all_mut(), &self.tracker, snapshot);
-        living_hosts::add_remarks(findings.all_mut(), around.further, snapshot.now);
+        living_hosts::add_remarks(findings.all_mut(), around.additional, snapshot.now);
         // Last, because these findings have their remarks already.
         let departed = departures::findings(findings.all(), &self.matrix, &self.tracker, snapshot);
         findings.carry_over(departed);
@@ -218,15 +218,15 @@ impl Insight {
         let Assessment { open, reach, .. } = &assessment;
         let mut verdict = verdict::decide(open, &tally, reach, &self.clusters, snapshot);
         if verdict.is_green() {
-            verdict = verdict::networks::problem(around.names, around.further, snapshot)
+            verdict = verdict::networks::problem(around.names, around.additional, snapshot)
                 .unwrap_or(verdict);
         }
         assessment.write_verdict(&verdict, &self.clusters.blind_spots(snapshot));
         assessment
     }
 
-    /// The same for the verdict about only one further network.
-    fn conclude_further(
+    /// The same for the verdict about only one additional network.
+    fn conclude_additional(
         &mut self,
         network: &str,
         snapshot: &Snapshot,

@@ -30,8 +30,8 @@ use crate::types::output::Output;
 pub struct Observation {
     /// The main network. Its assessment also has the incidents of the others.
     pub main: NetworkView,
-    /// Each further network in which this host takes part, by its name.
-    pub further: BTreeMap<String, NetworkView>,
+    /// Each additional network in which this host takes part, by its name.
+    pub additional: BTreeMap<String, NetworkView>,
 }
 
 /// The input of an observation that comes from the monitor.
@@ -97,12 +97,12 @@ impl Observer {
         }
     }
 
-    /// `further` has the snapshot of each further network in which this host takes part.
+    /// `additional` has the snapshot of each additional network in which this host takes part.
     pub fn observe(
         &mut self,
         ObserverInput { silences, restored }: ObserverInput,
         main: &Snapshot,
-        further: &BTreeMap<String, Arc<Snapshot>>,
+        additional: &BTreeMap<String, Arc<Snapshot>>,
     ) -> ObserverOutput {
         for state in restored {
             self.restore(state);
@@ -111,8 +111,9 @@ impl Observer {
         let around =
             Surroundings { silences: &silences, published: &published, ..Surroundings::default() };
         let before = MainNetwork { snapshot: main, tracker: self.insight.tracker(), present: &[] };
-        let measured = self.networks.assess(further, before, around);
-        let around = Surroundings { names: &self.networks.names(), further: &measured, ..around };
+        let measured = self.networks.assess(additional, before, around);
+        let around =
+            Surroundings { names: &self.networks.names(), additional: &measured, ..around };
         let mut assessment = self.insight.assess_main(main, around);
         assessment.networks = self.networks.states(&measured, main);
 
@@ -122,15 +123,15 @@ impl Observer {
         outputs.extend(self.publisher.update(Listing {
             own: &own,
             others: &published,
-            further: &measured,
+            additional: &measured,
             snapshot: main,
             now: assessment.now,
         }));
-        let further = self.networks.views(measured, &assessment.networks);
+        let additional = self.networks.views(measured, &assessment.networks);
         self.losses.write(self.insight.usual_loss(), main.now.time, &mut outputs);
         self.order_searches(&mut outputs);
         let main = NetworkView { assessment: Arc::new(assessment), pulse: self.insight.pulse() };
-        ObserverOutput { observation: Observation { main, further }, outputs }
+        ObserverOutput { observation: Observation { main, additional }, outputs }
     }
 
     fn restore(&mut self, Restored(state): Restored) {
@@ -145,8 +146,9 @@ impl Observer {
 
     /// Passes on the orders that have changed.
     fn order_searches(&mut self, outputs: &mut Vec<Output>) {
-        let further = self.networks.insights().map(|(name, insight)| (Some(name.clone()), insight));
-        for (network, insight) in further.chain([(None, &self.insight)]) {
+        let additional =
+            self.networks.insights().map(|(name, insight)| (Some(name.clone()), insight));
+        for (network, insight) in additional.chain([(None, &self.insight)]) {
             let order = insight.search_order().cloned();
             if self.searches.insert(network.clone(), order.clone()).flatten() != order {
                 outputs.push(Output::Search { network, order });

@@ -5,7 +5,7 @@
 //! A source that cannot see the subject of an incident gets its latest finding from
 //! [`Tracker::missing`], and repeats it.
 //!
-//! The tracker of the main network also lists the incidents of all further ones. They pass through it
+//! The tracker of the main network also lists the incidents of all additional ones. They pass through it
 //! unchanged. The sources of the main network do not see them.
 
 mod brief;
@@ -145,7 +145,7 @@ impl Tracker {
         seen.map(|tracked| &tracked.finding)
     }
 
-    /// The incident of a further network that had this key in the previous observation.
+    /// The incident of an additional network that had this key in the previous observation.
     pub(crate) fn previous_of_network(&self, key: &Key) -> Option<&NetworkIncident> {
         let tracked = self.tracked.get(key).filter(|tracked| tracked.seen_at == self.updated_at)?;
         tracked.finding.network_incident()
@@ -182,7 +182,7 @@ impl Tracker {
         open
     }
 
-    /// The same with those of further networks, which come last among those of one severity.
+    /// The same with those of additional networks, which come last among those of one severity.
     pub(crate) fn open_in_all_networks(&self) -> Vec<Arc<IncidentState>> {
         let mut open: Vec<_> =
             self.tracked.values().filter_map(|tracked| tracked.incident.clone()).collect();
@@ -400,11 +400,11 @@ impl Tracker {
     }
 
     /// If the limit is reached, drops a finding of lower severity, preferably one without an incident.
-    /// Returns false if there is none. The further networks together have a limit of their own.
+    /// Returns false if there is none. The additional networks together have a limit of their own.
     fn make_room(&mut self, new: &Finding, now: Now) -> bool {
-        let is_further = new.network().is_some();
+        let is_additional = new.network().is_some();
         let rivals =
-            self.tracked.values().filter(|one| one.finding.network().is_some() == is_further);
+            self.tracked.values().filter(|one| one.finding.network().is_some() == is_additional);
         if rivals.clone().count() < OPEN_MAX {
             return true;
         }

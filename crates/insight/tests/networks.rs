@@ -1,4 +1,4 @@
-//! Tests how a bot lists the incidents of further networks, and how bots agree on incidents.
+//! Tests how a bot lists the incidents of additional networks, and how bots agree on incidents.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -49,9 +49,10 @@ impl Host {
 
     fn second(&mut self) -> Observation {
         let main = self.main.second();
-        let further = self.storage.as_mut().map(|lab| (STORAGE.to_owned(), Arc::new(lab.second())));
+        let additional =
+            self.storage.as_mut().map(|lab| (STORAGE.to_owned(), Arc::new(lab.second())));
         let observation =
-            self.monitor.observe(&mut self.observer, &main, &BTreeMap::from_iter(further));
+            self.monitor.observe(&mut self.observer, &main, &BTreeMap::from_iter(additional));
         for output in self.monitor.take_outputs(main.now) {
             let Output::Entry { entry, .. } = output else { continue };
             if Some(&entry) == RowEntry::new(Topic::Incidents, Vec::new()).as_ref() {
@@ -111,8 +112,8 @@ fn an_outage_is_listed_unless_the_main_network_explains_all_of_it() {
         for second in 0..90 {
             lose_during(host.lab(true), &on_storage, second);
             lose_during(host.lab(false), &on_main, second);
-            let Observation { main, further } = host.second();
-            if !further[STORAGE].assessment.open.is_empty() {
+            let Observation { main, additional } = host.second();
+            if !additional[STORAGE].assessment.open.is_empty() {
                 own_at.get_or_insert(second);
             }
             if main.assessment.incidents().any(|incident| incident.network.is_some()) {
@@ -131,9 +132,9 @@ fn an_incident_has_the_same_id_and_times_in_its_own_network_and_in_the_main_one(
         lose_during(host.lab(true), &(0..30), second);
         host.second();
     }
-    let Observation { main, further } = host.second();
+    let Observation { main, additional } = host.second();
     let [listed] = &main.assessment.closed[..] else { panic!("{:?}", main.assessment.closed) };
-    let own = &further[STORAGE].assessment.closed[0];
+    let own = &additional[STORAGE].assessment.closed[0];
     assert_eq!((listed.id, listed.since, listed.closed), (own.id, own.since, own.closed));
     let events = main.assessment.events.iter().map(|event| (event.sequence, event.change));
     assert_eq!(Vec::from_iter(events), [(1, Change::Opened), (2, Change::Closed)]);
@@ -141,7 +142,7 @@ fn an_incident_has_the_same_id_and_times_in_its_own_network_and_in_the_main_one(
 }
 
 #[test]
-fn a_host_that_answers_on_a_further_network_is_not_called_down() {
+fn a_host_that_answers_on_an_additional_network_is_not_called_down() {
     let mut host = Host::new(true);
     host.main.lose(3, Failure::Timeout);
     let assessment = host.pass(30);
@@ -254,8 +255,8 @@ fn find_loss(is_storage: bool, others: &[u8]) -> (u64, Vec<u8>) {
     host.receive(others);
     host.lab(is_storage).lossy.extend([(1, 3), (3, 1)]);
     for second in 0..300 {
-        let Observation { main, further } = host.second();
-        let view = if is_storage { &further[STORAGE] } else { &main };
+        let Observation { main, additional } = host.second();
+        let view = if is_storage { &additional[STORAGE] } else { &main };
         if !view.assessment.open.is_empty() {
             host.pass(40);
             return (second, host.entry);

@@ -83,7 +83,7 @@ pub struct Limits {
     pub window_bytes: u32,
     /// How long open requests may continue after the port was closed.
     pub drain_time: Duration,
-    /// Most TLS handshakes under way. A further one ends the oldest.
+    /// Most TLS handshakes under way. An additional one ends the oldest.
     pub handshakes: usize,
     /// Most TLS handshakes of one address under way.
     pub handshakes_per_address: usize,
@@ -123,7 +123,7 @@ pub struct Stats {
     pub full: AtomicU64,
     /// Connections closed at once because their address had too many.
     pub address_full: AtomicU64,
-    /// Connections closed because no request came in time, the first or a further one.
+    /// Connections closed because no request came in time, the first or an additional one.
     pub idle: AtomicU64,
     /// Connections closed because a response was not read in time.
     pub unread: AtomicU64,

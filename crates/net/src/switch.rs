@@ -1,6 +1,6 @@
 //! Lets several meshes share one listening socket.
 //!
-//! A connection for a further mesh begins with a [`Preamble`]. The switch removes it, and passes the
+//! A connection for an additional mesh begins with a [`Preamble`]. The switch removes it, and passes the
 //! connection to the lane of that mesh. All other connections go to the main lane unchanged.
 
 use std::collections::BTreeMap;
@@ -31,7 +31,7 @@ const SILENT_TIME: Duration = Duration::from_secs(10);
 /// The pause if no file descriptor is free.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
-/// The first bytes of each connection to a further mesh.
+/// The first bytes of each connection to an additional mesh.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Preamble([u8; Self::BYTES]);
 

@@ -22,7 +22,7 @@ pub(crate) enum Command {
     Stored(MemberList),
     /// The same, if it had another name then.
     StoredBeforeRename(MemberList),
-    /// The nodes of a further network, as the main mesh lists them.
+    /// The nodes of an additional network, as the main mesh lists them.
     Roll(Vec<Arc<Record>>),
     /// An operator removes a dead node.
     Remove { name: NodeName, by: String, reply: oneshot::Sender<Result<(), NotRemoved>> },

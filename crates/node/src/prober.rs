@@ -220,7 +220,7 @@ impl Prober {
         Self { timeout, resolver, guard, stalls: None, http2_fallback, under_way: Arc::default() }
     }
 
-    /// Measures the further network of this name, in which this host has the address `source`.
+    /// Measures the additional network of this name, in which this host has the address `source`.
     #[must_use]
     pub fn in_network(mut self, name: &str, source: IpAddr) -> Self {
         self.resolver.via = Some(Via { source, preamble: Some(Preamble::new(name)) });

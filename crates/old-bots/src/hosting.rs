@@ -24,7 +24,7 @@ const PUBLISH_INTERVAL: Duration = Duration::from_secs(2);
 const DISCOVERY_INTERVAL: Duration = Duration::from_secs(30);
 /// How often an old bot gets all samples again, because it may have lost some.
 const SEND_ALL_INTERVAL: Duration = Duration::from_secs(300);
-/// Most nodes that old bots reported and that are not members yet. Further ones are ignored until
+/// Most nodes that old bots reported and that are not members yet. Additional ones are ignored until
 /// they are reported again.
 const CANDIDATES_MAX: usize = 1024;
 /// Most candidates that are checked at once, and most checks that begin at one call. This results

@@ -1,4 +1,4 @@
-//! Asks about a pair on the further networks that both of its nodes share.
+//! Asks about a pair on the additional networks that both of its nodes share.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -11,7 +11,7 @@ use crate::nodes::{node, row_of};
 use crate::reading::Reading;
 use crate::stored::episodes::Episode;
 
-/// A further network that may matter to a pair.
+/// An additional network that may matter to a pair.
 pub struct AdditionalNetwork {
     pub(crate) name: String,
     /// `None` if this bot takes no part in it.
@@ -21,7 +21,7 @@ pub struct AdditionalNetwork {
 }
 
 /// The incidents `elsewhere` show in which networks a node took part.
-pub(crate) fn further(
+pub(crate) fn additional(
     reading: &Reading,
     pair: [&NodeName; 2],
     elsewhere: &[Episode],

@@ -82,7 +82,7 @@ impl PairQuery {
         let pair = [&self.source, &self.target];
         let mut answers = Vec::new();
         for AdditionalNetwork { name, reading: own, is_shared } in
-            networks::further(reading, pair, &elsewhere)
+            networks::additional(reading, pair, &elsewhere)
         {
             let answered = match own {
                 Some(own) => self.answer(&own).await.ok(),

@@ -44,7 +44,7 @@ impl Reading {
         Self { source, permit: Arc::new(permit) }
     }
 
-    /// The same question on a further network. `None` if this bot takes no part in it.
+    /// The same question on an additional network. `None` if this bot takes no part in it.
     pub fn in_network(&self, name: &str) -> Option<Self> {
         let mut networks = self.source.network_histories().into_iter();
         let source = networks.find(|(own, _)| own == name)?.1?;

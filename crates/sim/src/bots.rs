@@ -1,10 +1,10 @@
 //! Makes whole bots of the cores of a world. Each gets the [`Monitor`] that the daemon has, a data
 //! directory if wanted, and connections to simulated pagers.
 
+mod additional;
 mod archive;
 mod bot;
 mod directory;
-mod further;
 mod inbox;
 mod pager;
 mod watchdog;
@@ -18,10 +18,10 @@ use canary_core::{Core, MemberList, RowEntry, Topic};
 use canary_insight::{Assessment, NetworkSetting, Observation, Observer};
 use canary_queries::HistorySource;
 
+pub use self::additional::AdditionalNetwork;
 use self::archive::Stores;
 use self::bot::Bot;
 use self::directory::DataDirectory;
-pub use self::further::FurtherNetwork;
 pub use self::inbox::{Behaviour, Message};
 pub use self::pager::{Condition, Pager};
 pub use self::watchdog::Watchdog;
@@ -39,7 +39,7 @@ pub struct Bots {
     /// `None` if the bots call none.
     pub watchdog: Option<Watchdog>,
     /// `None` if the hosts have only the main network.
-    pub further: Option<FurtherNetwork>,
+    pub additional: Option<AdditionalNetwork>,
     /// Whether the search of each bot that starts returns nothing.
     pub find_nothing: bool,
     stores: Option<[Stores; 2]>,
@@ -77,8 +77,8 @@ impl Bots {
     pub fn start(&mut self, world: &mut World, host: HostId, seeds: &[HostId]) {
         let directory = self.directories.get(&host);
         start_core(world, host, seeds, directory, None);
-        if let Some(further) = self.further.as_mut().filter(|of| of.hosts.contains(&host)) {
-            start_core(&mut further.world, host, &[], directory, Some(&further.name));
+        if let Some(additional) = self.additional.as_mut().filter(|of| of.hosts.contains(&host)) {
+            start_core(&mut additional.world, host, &[], directory, Some(&additional.name));
         }
         self.attach(world, host);
     }
@@ -89,8 +89,8 @@ impl Bots {
             return;
         }
         let Some(snapshot) = world.snapshot(host) else { return };
-        let networks = self.further.iter().map(|further| NetworkSetting {
-            name: further.name.clone(),
+        let networks = self.additional.iter().map(|additional| NetworkSetting {
+            name: additional.name.clone(),
             prefix: "10.200.0.0/16".to_owned(),
             is_main: false,
         });
@@ -108,13 +108,13 @@ impl Bots {
     /// Stops a bot for a restart. Its goodbye says that it will return, and may take some seconds.
     pub fn stop(&mut self, world: &mut World, host: HostId) {
         if let Some(mut bot) = self.running.remove(&host) {
-            bot.stop(world, self.further.as_ref(), self.directories.get_mut(&host));
+            bot.stop(world, self.additional.as_ref(), self.directories.get_mut(&host));
         }
         let entry = RowEntry::new(Topic::Returning, vec![1]).expect("the entry is short");
         world.tell(host, |core, now| core.handle_entry(entry, false, now));
         world.leave(host);
-        if let Some(further) = &mut self.further {
-            further.world.leave(host);
+        if let Some(additional) = &mut self.additional {
+            additional.world.leave(host);
         }
     }
 
@@ -122,8 +122,8 @@ impl Bots {
     pub fn kill(&mut self, world: &mut World, host: HostId) {
         self.running.remove(&host);
         world.crash(host);
-        if let Some(further) = &mut self.further {
-            further.world.crash(host);
+        if let Some(additional) = &mut self.additional {
+            additional.world.crash(host);
         }
     }
 
@@ -141,8 +141,8 @@ impl Bots {
     }
 
     fn work(&mut self, world: &mut World, is_due: impl Fn(HostId) -> bool) {
-        if let Some(further) = &mut self.further {
-            further.world.run(world.elapsed().saturating_sub(further.world.elapsed()));
+        if let Some(additional) = &mut self.additional {
+            additional.world.run(world.elapsed().saturating_sub(additional.world.elapsed()));
         }
         self.pagers.iter_mut().for_each(|pager| pager.forget(world.elapsed()));
         self.running.retain(|host, bot| bot.run == world.run_of(*host));
@@ -151,7 +151,7 @@ impl Bots {
                 watchdog.serve(*host, &mut bot.monitor, world);
             }
             let directory = self.directories.get_mut(host);
-            bot.work(world, self.further.as_mut(), &mut self.pagers, directory);
+            bot.work(world, self.additional.as_mut(), &mut self.pagers, directory);
         }
     }
 

@@ -197,7 +197,7 @@ fn a_service_that_fails_for_seconds_again_and_again_is_named() {
 }
 
 #[test]
-fn the_repair_of_an_outage_within_a_wider_loss_opens_no_further_incident() {
+fn the_repair_of_an_outage_within_a_wider_loss_opens_no_additional_incident() {
     for seed in [7_400_012, 7_400_075] {
         let (_, tally, lines) = replay(seed);
         assert!(tally.numbers("single").iter().all(|single| *single == 1), "{lines}");

@@ -26,7 +26,7 @@ pub(crate) struct Routers {
     /// That of the main network.
     pub(crate) source: Arc<dyn Source>,
     /// `None` if this host takes no part in the network.
-    pub(crate) further: BTreeMap<String, Option<Router>>,
+    pub(crate) additional: BTreeMap<String, Option<Router>>,
 }
 
 /// Why the network of a request cannot be shown. Only a client with a token learns this.
@@ -41,8 +41,8 @@ impl Routers {
             request.extensions_mut().insert(OneNetwork);
         }
         let sets_silence = request.method() == Method::POST && request.uri().path() == SILENCES;
-        let why = match self.further.get(&name) {
-            _ if name == MAIN && sets_silence && !self.further.is_empty() => {
+        let why = match self.additional.get(&name) {
+            _ if name == MAIN && sets_silence && !self.additional.is_empty() => {
                 "a silence on the main network covers all networks; omit --network".to_owned()
             }
             _ if name.is_empty() || name == MAIN => return self.main.clone(),
@@ -56,7 +56,7 @@ impl Routers {
                 )
             }
             None => {
-                let names = [MAIN].into_iter().chain(self.further.keys().map(String::as_str));
+                let names = [MAIN].into_iter().chain(self.additional.keys().map(String::as_str));
                 let (name, names) = (name.chars().take(NAME_SHOWN_MAX), Vec::from_iter(names));
                 let (name, names) = (String::from_iter(name), names.join(", "));
                 format!("this bot has no network {name:?}; its networks are {names}")

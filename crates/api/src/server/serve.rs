@@ -157,7 +157,7 @@ pub async fn serve(
         NetworkSource::Main => (name, Some(main.clone())),
         NetworkSource::Absent => (name, None),
     };
-    let routers = Routers { further: networks.into_iter().map(routes).collect(), main, source };
+    let routers = Routers { additional: networks.into_iter().map(routes).collect(), main, source };
     let service = move |mut request: Accepted| {
         let peer = request
             .extensions()

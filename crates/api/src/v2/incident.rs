@@ -146,7 +146,7 @@ fn bring_up_to_date(episode: &mut Episode, reading: &Reading) {
     }
 }
 
-/// The messages that have named an incident, and the further ones of their alerts.
+/// The messages that have named an incident, and the additional ones of their alerts.
 fn messages(records: &[Record], asked_id: &str, episode: &Episode) -> Vec<AlertMessage> {
     let events = stored_events::events(records);
     let mut all: Vec<_> = events.filter_map(|(at, event)| Some((at, *event.alert?))).collect();

@@ -6,7 +6,7 @@ use axum::extract::rejection::QueryRejection;
 use axum::extract::{Query, State};
 use axum::response::Response;
 use canary_core::Snapshot;
-use canary_queries::json::{FurtherRule, PairRules, Reach};
+use canary_queries::json::{AdditionalRule, PairRules, Reach};
 use canary_queries::nodes::node;
 use http::HeaderMap;
 use serde::Deserialize;
@@ -59,14 +59,14 @@ fn pair_rules(source: String, target: String, snapshot: &Snapshot) -> Option<Pai
     let (from, to) = (role(&source)?, role(&target).filter(|_| source != target)?);
     let deciding = rules.deciding(&from, &to);
     let matching = rules.matching(&from, &to).map(|position| &rules.all()[position]);
-    let further = matching.filter(|rule| Some(*rule) != deciding);
+    let additional = matching.filter(|rule| Some(*rule) != deciding);
     Some(PairRules {
         source,
         target,
         need: rules.need(&from, &to).as_str().to_owned(),
         decided_by: deciding.map(ToString::to_string),
-        further_rules: further
-            .map(|rule| FurtherRule {
+        further_rules: additional
+            .map(|rule| AdditionalRule {
                 kind: rule.kind().as_str().to_owned(),
                 rule: rule.to_string(),
             })

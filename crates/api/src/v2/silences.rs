@@ -74,8 +74,8 @@ pub(super) async fn set(
     let report = api.source.report();
     let exists = |entry: &str| {
         // A list shows the entry for one network with a suffix.
-        let mut further = report.networks.iter().filter(|_| report.network.is_none());
-        let bare = further.find_map(|of| entry.strip_suffix(&networks::only_in(&of.name, "")));
+        let mut additional = report.networks.iter().filter(|_| report.network.is_none());
+        let bare = additional.find_map(|of| entry.strip_suffix(&networks::only_in(&of.name, "")));
         let entry = bare.unwrap_or(entry);
         nodes(&snapshot).any(|node| covers_node(entry, node))
             || checks.keys().any(|check| check.is_called(entry))

@@ -25,7 +25,7 @@ fn network(matches: &ArgMatches) -> Option<String> {
     chosen(matches, "network").map(|name| name.trim().to_ascii_lowercase())
 }
 
-/// The address of this host in a further network. `None` if the main network stands for it.
+/// The address of this host in an additional network. `None` if the main network stands for it.
 async fn source_in(network: &str) -> Result<Option<IpAddr>, AskError> {
     let own = local_bot::client(Access::Read).verdict(None).await?.shape.node;
     let address_in = async |network| {
@@ -35,8 +35,8 @@ async fn source_in(network: &str) -> Result<Option<IpAddr>, AskError> {
         Ok::<_, AskError>(target.and_then(|(_, target)| target.parse::<SocketAddr>().ok()))
     };
     let main = address_in(None).await?;
-    let further = address_in(Some(network)).await?;
-    Ok(further.filter(|_| further != main).map(|address| address.ip()))
+    let additional = address_in(Some(network)).await?;
+    Ok(additional.filter(|_| additional != main).map(|address| address.ip()))
 }
 
 /// The certificates and the mesh tokens for `probe`: the given ones, or else those of the bot on

@@ -37,7 +37,7 @@ pub(crate) fn missing(status: &Status, nodes_min: usize) -> Vec<String> {
         }
         missing.extend(reach.problems.iter().map(|problem| format!("rules: {problem}")));
     }
-    // The verdict of one further network also lists the others.
+    // The verdict of one additional network also lists the others.
     let is_asked = |name: &String| verdict.network.as_ref().is_none_or(|asked| asked == name);
     for network in verdict.networks.iter().filter(|of| !of.green && is_asked(&of.name)) {
         missing.push(format!("network: {}", network.summary));

@@ -84,8 +84,8 @@ fn sentence(PairRules { source, target, need, decided_by, further_rules }: &Pair
         (_, None) => ": no reach rule matches it".to_owned(),
     };
     let mut text = format!("{source} → {target} is {}{why}.", need.replace('_', " "));
-    for further in further_rules {
-        text += &format!(" The {} rule '{}' also applies.", further.kind, further.rule);
+    for additional in further_rules {
+        text += &format!(" The {} rule '{}' also applies.", additional.kind, additional.rule);
     }
     text
 }

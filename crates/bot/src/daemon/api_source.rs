@@ -29,7 +29,7 @@ use tokio_util::sync::CancellationToken;
 use super::diagnosis::{Explained, explain};
 use super::history::Archive;
 use super::kept;
-use super::networks::{Further, call_roll};
+use super::networks::{Additional, call_roll};
 use super::setup::Reviews;
 
 /// Serves the API of the bot behind `reader` on `listener` until `stop`: REST, `/metrics` and the
@@ -46,13 +46,13 @@ pub async fn serve_api(
     serve_with_reviews(reader, listener, config, None, Vec::new(), stop).await;
 }
 
-/// Like [`serve_api`], for a bot that may have configuration files and further networks.
+/// Like [`serve_api`], for a bot that may have configuration files and additional networks.
 pub(crate) async fn serve_with_reviews(
     reader: Reader,
     listener: std::net::TcpListener,
     config: Config,
     reviews: Option<Reviews>,
-    further: Vec<Further>,
+    additional: Vec<Additional>,
     stop: CancellationToken,
 ) {
     // A listener belongs to the runtime that polls it. So it is registered here, no matter where it
@@ -66,7 +66,7 @@ pub(crate) async fn serve_with_reviews(
             }
         };
     let (explained, explaining) =
-        match explain(reader.clone(), further, &config.content, stop.clone()) {
+        match explain(reader.clone(), additional, &config.content, stop.clone()) {
             Ok(started) => started,
             Err(error) => return tracing::error!(%error, "cannot serve the API"),
         };
@@ -102,7 +102,7 @@ pub(crate) async fn serve(
     let mut source = ReaderSource::new(reader, explained, &content.history);
     source.reviews = reviews;
     let (mut archives, mut tasks) = (Vec::from_iter(source.archive.clone()), JoinSet::new());
-    for Further { network, is_main, reader } in driver.further.clone() {
+    for Additional { network, is_main, reader } in driver.additional.clone() {
         let Some(reader) = reader else {
             let of = if is_main { NetworkSource::Main } else { NetworkSource::Absent };
             source.networks.push((network.name, of));
@@ -137,7 +137,7 @@ pub(crate) async fn serve(
     driver.stop().await;
 }
 
-/// The history of a further network has a folder and a size of its own.
+/// The history of an additional network has a folder and a size of its own.
 fn history_of(network: &str, main: &HistoryConfig) -> HistoryConfig {
     HistoryConfig {
         directory: main.directory.as_ref().map(|path| path.join(format!("network-{network}"))),

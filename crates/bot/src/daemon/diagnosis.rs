@@ -21,7 +21,7 @@ use tracing::{info, warn};
 use self::driver::Driver;
 pub(crate) use self::reports::Explained;
 use self::reports::Latest;
-use crate::daemon::networks::Further;
+use crate::daemon::networks::Additional;
 use crate::daemon::{DaemonError, run_apart};
 
 /// A problem of the rules is logged once it has lasted this long. Shorter ones are usual while bots
@@ -38,11 +38,11 @@ const LEAD: Duration = Duration::from_millis(50);
 /// ends earlier, it has failed, and its latest report is outdated.
 pub(crate) fn explain(
     reader: Reader,
-    further: Vec<Further>,
+    additional: Vec<Additional>,
     content: &Content,
     stop: CancellationToken,
 ) -> Result<(Explained, oneshot::Receiver<()>), DaemonError> {
-    let driver = Arc::new(Driver::new(reader, further, content));
+    let driver = Arc::new(Driver::new(reader, additional, content));
     let mut observer = driver.new_observer();
     let first = Latest { observation: driver.observe(&mut observer), pause: Duration::ZERO };
     let (sender, latest) = watch::channel(first);

@@ -1,4 +1,4 @@
-//! Starts the bots of the further networks, and follows their addresses and their peers.
+//! Starts the bots of the additional networks, and follows their addresses and their peers.
 
 mod candidates;
 mod choice;
@@ -114,7 +114,7 @@ impl Addresses {
 
 /// One `--network` of a running bot.
 #[derive(Clone, Debug)]
-pub(crate) struct Further {
+pub(crate) struct Additional {
     pub(crate) network: Network,
     /// Whether the main network stands for it.
     pub(crate) is_main: bool,
@@ -127,18 +127,18 @@ pub(crate) async fn start(
     builder: Builder,
     settings: &Settings,
     addresses: &Addresses,
-) -> Result<(Bot, Vec<Bot>, Vec<Further>), StartError> {
+) -> Result<(Bot, Vec<Bot>, Vec<Additional>), StartError> {
     let with_address =
         settings.networks.iter().filter_map(|of| Some((&*of.name, addresses.of(of)?)));
     let (main, bots) = builder.start_with_networks(&Vec::from_iter(with_address)).await?;
     let mut readers = bots.iter().map(Bot::reader);
-    let further = settings.networks.iter().map(|network| Further {
+    let additional = settings.networks.iter().map(|network| Additional {
         network: network.clone(),
         is_main: network.is_main(&settings.join.host()),
         reader: addresses.of(network).and_then(|_| readers.next()),
     });
-    let further = further.collect();
-    Ok((main, bots, further))
+    let additional = additional.collect();
+    Ok((main, bots, additional))
 }
 
 /// Waits until one of these bots ends by itself.
@@ -152,7 +152,7 @@ pub(crate) async fn any_ended(bots: &mut [Bot]) {
     std::future::poll_fn(has_ended).await;
 }
 
-/// Lets the members of a further network follow those of the main mesh. Never returns.
+/// Lets the members of an additional network follow those of the main mesh. Never returns.
 pub(crate) async fn call_roll(name: String, main: Reader, own: Reader) {
     let mut alarm = Alarm::default();
     loop {

@@ -25,9 +25,9 @@ use canary_insight::{NetworkSetting, Observation, Observer, Output};
 /// The names and zones of the nodes, sorted by name. The first one is this bot.
 const NODES: [(&str, &str); 5] =
     [("crow", "c"), ("duck", "a"), ("hawk", "a"), ("owl", "b"), ("swan", "b")];
-const FURTHER_NETWORK: &str = "storage";
-/// A command with this bit in its argument is about the further network.
-const FURTHER_BIT: u8 = 0x80;
+const ADDITIONAL_NETWORK: &str = "storage";
+/// A command with this bit in its argument is about the additional network.
+const ADDITIONAL_BIT: u8 = 0x80;
 /// The kinds of sections, as in `mesh.proto`. All kinds after the extension are entries of it.
 const CELLS: u32 = 5;
 const EXTENSION: u32 = 273;
@@ -74,7 +74,7 @@ struct Driver {
     now: Now,
     main: Network,
     /// `None` until a command is about it.
-    further: Option<Network>,
+    additional: Option<Network>,
     /// The answer of the receivers to each request.
     answer: Answer,
     /// The files of the data directory.
@@ -96,9 +96,9 @@ fn receivers() -> [Receiver; 2] {
 }
 
 fn new_observer() -> Observer {
-    let name = FURTHER_NETWORK.to_owned();
-    let further = NetworkSetting { name, prefix: "10.0.0.0/24".to_owned(), is_main: false };
-    Observer::new(vec![further])
+    let name = ADDITIONAL_NETWORK.to_owned();
+    let additional = NetworkSetting { name, prefix: "10.0.0.0/24".to_owned(), is_main: false };
+    Observer::new(vec![additional])
 }
 
 impl Driver {
@@ -110,7 +110,7 @@ impl Driver {
             observer: new_observer(),
             now,
             main: Network::new(now),
-            further: None,
+            additional: None,
             answer: Ok(()),
             directory: BTreeMap::new(),
             effects: Effects::default(),
@@ -134,9 +134,9 @@ impl Driver {
 
     /// The peers whose bits are set.
     fn peers(&mut self, bits: u8) -> impl Iterator<Item = &mut Peer> {
-        let network = match bits & FURTHER_BIT {
+        let network = match bits & ADDITIONAL_BIT {
             0 => &mut self.main,
-            _ => self.further.get_or_insert_with(|| Network::new(self.now)),
+            _ => self.additional.get_or_insert_with(|| Network::new(self.now)),
         };
         let numbered = network.peers.iter_mut().zip(0..);
         numbered.filter(move |(_, bit)| bits >> bit & 1 == 1).map(|(peer, _)| peer)
@@ -170,17 +170,21 @@ impl Driver {
         self.now.wall =
             Wall::from_unix_millis(self.now.wall.unix_millis() + 1000 * u64::from(seconds));
         let main = self.main.publish(self.now);
-        let mut further = BTreeMap::new();
-        if let Some(network) = &mut self.further {
-            further.insert(FURTHER_NETWORK.to_owned(), Arc::new(network.publish(self.now)));
+        let mut additional = BTreeMap::new();
+        if let Some(network) = &mut self.additional {
+            additional.insert(ADDITIONAL_NETWORK.to_owned(), Arc::new(network.publish(self.now)));
         }
-        self.effects.observations.push(self.monitor.observe(&mut self.observer, &main, &further));
+        self.effects.observations.push(self.monitor.observe(
+            &mut self.observer,
+            &main,
+            &additional,
+        ));
         if self.monitor.is_watchdog_due(1, &main) {
             self.monitor.record_watchdog_call(self.answer.err().map(|of| of.failure), &main);
         }
         self.monitor.alert_overview(&main);
         for receiver in 0..receivers().len() {
-            while let Some(request) = self.monitor.next_request(receiver, &main, &further) {
+            while let Some(request) = self.monitor.next_request(receiver, &main, &additional) {
                 if let Request::Send(message) = request {
                     self.effects.messages.push(*message);
                 }

@@ -1,4 +1,4 @@
-//! The further networks of a host.
+//! The additional networks of a host.
 
 use std::fmt;
 use std::net::IpAddr;

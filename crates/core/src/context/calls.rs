@@ -24,7 +24,7 @@ pub(crate) enum Leg {
 }
 
 impl Leg {
-    /// The next message of the exchange. `None` if no further one may follow.
+    /// The next message of the exchange. `None` if no additional one may follow.
     pub(crate) fn next(self) -> Option<Self> {
         let number = match self {
             Self::Digest => 1,

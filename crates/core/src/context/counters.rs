@@ -48,7 +48,7 @@ refusals! {
     JoinUnreachable = "join_unreachable",
     /// A joiner whose name is held by a living node.
     NameTaken = "name_taken",
-    /// A check beyond the number of open checks, or a further one of a flapping node.
+    /// A check beyond the number of open checks, or an additional one of a flapping node.
     ChecksFull = "questions_full",
     /// A request for an indirect probe beyond the number in flight, or of an unknown node.
     IndirectProbesFull = "indirect_probes_full",

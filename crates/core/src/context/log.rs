@@ -25,7 +25,7 @@ const GATHER: (Duration, Duration) = (Duration::from_millis(1500), Duration::fro
 const LINES_MAX: usize = 3;
 /// How many names a line contains if it stands for many changes.
 const NAMES_MAX: usize = 8;
-/// How many changes of one kind are kept until they are logged. Further ones are counted.
+/// How many changes of one kind are kept until they are logged. Additional ones are counted.
 const GATHERED_MAX: usize = 64;
 /// How often this bot checks whether others reach it, and whether its clock agrees with theirs.
 const POLL_INTERVAL: Duration = Duration::from_secs(5);

@@ -1,4 +1,4 @@
-//! Nodes that belong to this mesh by the word of another mesh. The bots of a further network have no
+//! Nodes that belong to this mesh by the word of another mesh. The bots of an additional network have no
 //! join targets: they learn of each other on the main network.
 
 use std::collections::BTreeMap;

@@ -36,7 +36,7 @@ pub enum Topic {
     Addresses,
     /// The packets that ping checks have lost.
     PingLoss,
-    /// The further networks in which the source takes part.
+    /// The additional networks in which the source takes part.
     Networks,
     /// The source takes part in a large mesh that may be calm. The core reads this entry itself.
     Calm,

@@ -59,7 +59,7 @@ impl Row {
         self.check_notes(check).next()
     }
 
-    /// The note about a check, and further ones that have only another address of its service.
+    /// The note about a check, and additional ones that have only another address of its service.
     pub(super) fn check_notes(&self, check: &ServiceCheck) -> impl Iterator<Item = CheckNote> {
         let mut reader = Reader(self.entry(Topic::Checks, Time::ZERO).unwrap_or_default().0);
         let wanted = check.id().to_bytes();

@@ -67,14 +67,14 @@ fn of_rule(of: &RuleState) -> Declared {
     Declared { kind, name: of.rule.to_string(), state }
 }
 
-/// A node that takes part in a further network.
+/// A node that takes part in an additional network.
 struct Host<'a> {
     node: &'a Record,
     participant: Participant,
     is_present: bool,
 }
 
-/// The state of a further network, by the participants that the nodes of the `main` mesh publish.
+/// The state of an additional network, by the participants that the nodes of the `main` mesh publish.
 pub(crate) fn of_network(name: &str, prefix: &str, main: &Snapshot) -> State {
     let mut hosts = Vec::new();
     if let Some(participant) = Participant::own(main, name) {

@@ -1,4 +1,4 @@
-//! Gives the incidents of a further network their own ids and words.
+//! Gives the incidents of an additional network their own ids and words.
 
 use std::sync::Arc;
 
@@ -7,7 +7,7 @@ use crate::types::assessment::Assessment;
 use crate::types::incident::Kind;
 use crate::wording::networks as wording;
 
-/// Makes an assessment that of the further network with this name.
+/// Makes an assessment that of the additional network with this name.
 pub(crate) fn name_incidents(assessment: &mut Assessment, network: &str, main: MainNetwork<'_>) {
     assessment.network = Some(network.to_owned());
     let now = assessment.now.wall;

@@ -1,6 +1,6 @@
-//! The source of the incidents of further networks, such as one for storage.
+//! The source of the incidents of additional networks, such as one for storage.
 //!
-//! Each further network is a mesh of its own, with the same diagnosis as the main network. Its
+//! Each additional network is a mesh of its own, with the same diagnosis as the main network. Its
 //! incidents are findings of the main network, so one tracker lists and numbers all of them. A bot
 //! knows such an incident in one of three ways:
 //!
@@ -29,7 +29,7 @@ use crate::types::incident::{Course, Pairs};
 /// How long the main network may take to show the same outage.
 pub(crate) const OUTAGE_WAIT: Duration = Duration::from_secs(6);
 
-/// A further network in which this host takes part.
+/// An additional network in which this host takes part.
 #[derive(Debug)]
 pub(crate) struct MeasuredNetwork<'a> {
     pub(crate) name: &'a str,
@@ -54,14 +54,14 @@ struct Candidate<'a> {
     is_alone: bool,
 }
 
-/// The findings about all further networks.
+/// The findings about all additional networks.
 pub(crate) fn findings(
-    further: &[MeasuredNetwork<'_>],
+    additional: &[MeasuredNetwork<'_>],
     published: &[PublishedIncident<'_>],
     main: MainNetwork<'_>,
 ) -> Vec<Finding> {
     let mut candidates = Vec::new();
-    for network in further {
+    for network in additional {
         let island = shared::island(network, main);
         let mut own = measured::findings(network, island.is_some(), main);
         own.extend(island.and_then(|island| shared::finding(network, &island, main)));
@@ -69,7 +69,7 @@ pub(crate) fn findings(
         let is_alone = network.contact.is_alone();
         candidates.extend(own.into_iter().map(|finding| Candidate { finding, by, is_alone }));
     }
-    candidates.extend(taken::candidates(published, further, main));
+    candidates.extend(taken::candidates(published, additional, main));
     choose(candidates)
 }
 

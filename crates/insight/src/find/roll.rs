@@ -1,4 +1,4 @@
-//! Which nodes belong to a further network. Each bot publishes its networks in its row of the main
+//! Which nodes belong to an additional network. Each bot publishes its networks in its row of the main
 //! mesh, so a node is expected even if it has never been reached on a network.
 
 pub(crate) mod contact;
@@ -15,7 +15,7 @@ use canary_core::{
 use self::contact::Contact;
 use crate::read::removals::is_removed;
 
-/// The most further networks of a bot.
+/// The most additional networks of a bot.
 pub const NETWORKS_MAX: usize = 4;
 /// A bot that has run for so long has published its networks.
 const PUBLISHED_AFTER: Duration = Duration::from_secs(6);
@@ -111,7 +111,7 @@ impl Participant {
     }
 }
 
-/// The further networks in which a node takes part, by its row of the main mesh.
+/// The additional networks in which a node takes part, by its row of the main mesh.
 pub fn networks_in(row: &Row) -> Vec<String> {
     let packed = row.entry(Topic::Networks, Time::ZERO).map(|(packed, _)| packed);
     let text = packed.and_then(|packed| std::str::from_utf8(packed).ok()).unwrap_or_default();

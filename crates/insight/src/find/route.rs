@@ -241,8 +241,8 @@ impl DirectionTraces {
     fn onward(&self, router: IpAddr, ending: &[&FailedTrace]) -> Onward {
         let mut avoided = next_routers(ending.iter().filter_map(|one| one.before.as_ref()), router);
         // A trace also seems to end here if the answers of the later routers are lost.
-        let further = self.present().filter_map(|trace| NextHop::after(router, trace).router());
-        let is_enough = !(1..AVOIDING_MIN).contains(&further.count());
+        let additional = self.present().filter_map(|trace| NextHop::after(router, trace).router());
+        let is_enough = !(1..AVOIDING_MIN).contains(&additional.count());
         avoided.retain(|next| is_enough && !self.is_in_use(*next));
         if !avoided.is_empty() {
             return Onward::Avoided { routers: avoided, working: self.working.len() };

@@ -6,7 +6,7 @@ use std::time::Duration;
 /// seconds.
 pub const OBSERVE_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Findings tracked at once, open incidents included. Further ones are ignored, unless they can
+/// Findings tracked at once, open incidents included. Additional ones are ignored, unless they can
 /// replace a less severe one.
 pub const OPEN_MAX: usize = 64;
 /// Closed incidents that are kept, newest first.

@@ -1,4 +1,4 @@
-//! The further networks of a bot. Each has a diagnosis of its own, whose incidents are findings of
+//! The additional networks of a bot. Each has a diagnosis of its own, whose incidents are findings of
 //! the main one (`find/networks.rs`).
 
 use std::collections::BTreeMap;
@@ -17,7 +17,7 @@ use crate::types::incident::{Id, IncidentState};
 use crate::types::output::{Latest, Output};
 use crate::wording;
 
-/// One further network, as the settings of a bot have it.
+/// One additional network, as the settings of a bot have it.
 #[derive(Clone, Debug)]
 pub struct NetworkSetting {
     /// Its name.
@@ -28,7 +28,7 @@ pub struct NetworkSetting {
     pub is_main: bool,
 }
 
-/// The further networks of one bot.
+/// The additional networks of one bot.
 #[derive(Debug)]
 pub(super) struct Networks {
     settings: Vec<NetworkSetting>,
@@ -69,8 +69,12 @@ impl Networks {
         for (name, snapshot) in snapshots {
             let Some(insight) = self.insights.get_mut(name) else { continue };
             let silences = &silences_in(name, around.silences);
-            let assessment =
-                insight.assess_further(name, snapshot, main, Surroundings { silences, ..around });
+            let assessment = insight.assess_additional(
+                name,
+                snapshot,
+                main,
+                Surroundings { silences, ..around },
+            );
             let contact = Contact::of(snapshot);
             measured.push(MeasuredNetwork { name, snapshot, assessment, contact });
         }

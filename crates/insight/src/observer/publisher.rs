@@ -35,7 +35,7 @@ pub(super) struct Publisher {
     has_entry: bool,
 }
 
-/// The facts about an incident of a further network that others need at once. All other changes
+/// The facts about an incident of an additional network that others need at once. All other changes
 /// wait for the next regular frame.
 #[derive(Debug, PartialEq, Eq)]
 struct UrgentFacts {
@@ -51,7 +51,7 @@ pub(super) struct Listing<'a> {
     /// The open incidents that this bot has found itself, the most severe first.
     pub(super) own: &'a [&'a IncidentState],
     pub(super) others: &'a [PublishedIncident<'a>],
-    pub(super) further: &'a [MeasuredNetwork<'a>],
+    pub(super) additional: &'a [MeasuredNetwork<'a>],
     pub(super) snapshot: &'a Snapshot,
     pub(super) now: Now,
 }
@@ -120,7 +120,9 @@ impl Listing<'_> {
 
     fn is_alone(self, incident: &IncidentState) -> bool {
         let name = incident.network.as_deref();
-        self.further.iter().any(|network| Some(network.name) == name && network.contact.is_alone())
+        self.additional
+            .iter()
+            .any(|network| Some(network.name) == name && network.contact.is_alone())
     }
 
     /// How long this bot waits for those before it.

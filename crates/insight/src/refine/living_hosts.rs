@@ -1,4 +1,4 @@
-//! Hosts that the main network has lost, and that still answer on a further one.
+//! Hosts that the main network has lost, and that still answer on an additional one.
 
 use canary_core::{Now, Status};
 
@@ -9,9 +9,9 @@ use crate::types::finding::Finding;
 use crate::types::incident::{Culprit, Kind};
 
 /// Adds the remark that such a host is up.
-pub(crate) fn add_remarks(findings: &mut [Finding], further: &[MeasuredNetwork<'_>], now: Now) {
+pub(crate) fn add_remarks(findings: &mut [Finding], additional: &[MeasuredNetwork<'_>], now: Now) {
     for finding in findings {
-        if let Some(network) = further.iter().find(|network| answers(finding, network, now)) {
+        if let Some(network) = additional.iter().find(|network| answers(finding, network, now)) {
             finding.remarks.push(Remark::HostIsUp { network: network.name.to_owned() });
         }
     }

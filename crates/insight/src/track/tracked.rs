@@ -225,7 +225,7 @@ impl TrackedFinding {
     fn delays_change(&mut self, finding: &Finding, now: Time) -> bool {
         let Finding { kind, subkind, .. } = *finding;
         let pending = self.change.take();
-        // The tracker of a further network has waited already.
+        // The tracker of an additional network has waited already.
         let Some(incident) = self.incident.as_ref().filter(|one| one.network.is_none()) else {
             return false;
         };

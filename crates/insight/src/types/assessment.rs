@@ -45,9 +45,9 @@ pub struct Assessment {
     pub coverage: Coverage,
     /// The rules of this bot, and how far they are known to hold.
     pub reach: Arc<ReachState>,
-    /// The further network that it is about. `None` for the main network.
+    /// The additional network that it is about. `None` for the main network.
     pub network: Option<String>,
-    /// All further networks of this bot.
+    /// All additional networks of this bot.
     pub networks: Vec<NetworkState>,
 }
 
@@ -69,7 +69,7 @@ pub struct NetworkView {
     pub pulse: Arc<View>,
 }
 
-/// One further network in brief.
+/// One additional network in brief.
 #[derive(Clone, Debug)]
 pub struct NetworkState {
     /// Its name.
@@ -113,7 +113,7 @@ pub struct WaitingFinding {
     pub culprit: Culprit,
     /// The pairs that it would explain.
     pub pairs: Pairs,
-    /// The further network of these pairs, if it is listed among the findings of the main one.
+    /// The additional network of these pairs, if it is listed among the findings of the main one.
     pub network: Option<String>,
     /// When this bot found it.
     pub found_at: Wall,
@@ -124,7 +124,7 @@ pub struct WaitingFinding {
 }
 
 impl WaitingFinding {
-    /// Stands for an incident of a further network.
+    /// Stands for an incident of an additional network.
     pub fn of(incident: &IncidentState) -> Self {
         Self {
             id: incident.id,

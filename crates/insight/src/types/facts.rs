@@ -54,7 +54,7 @@ pub(crate) enum Statement {
     RepeatedBreaks(Arc<Break>),
     /// The pulse finds a fault that lasts.
     LastingPulse(LastingFault),
-    /// A further network has an incident.
+    /// An additional network has an incident.
     Network(Box<NetworkIncident>),
 }
 
@@ -68,7 +68,7 @@ pub(crate) enum Remark {
     LossSearch(LossSearch),
     /// The blamed node left the mesh before a repair was measured.
     NodeLeft(NodeName),
-    /// The blamed host answers on a further network.
+    /// The blamed host answers on an additional network.
     HostIsUp {
         network: String,
     },

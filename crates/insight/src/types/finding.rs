@@ -85,7 +85,7 @@ impl Finding {
         Self::new(kind, culprit, Statement::Reported(problem))
     }
 
-    /// The finding that lists an incident of a further network.
+    /// The finding that lists an incident of an additional network.
     pub(crate) fn of_network(state: IncidentState, origin: Origin) -> Self {
         let IncidentState { id, kind, subkind, severity, confidence, since, last_sign, .. } = state;
         let culprit = state.culprit.clone();
@@ -105,7 +105,7 @@ impl Finding {
         }
     }
 
-    /// The incident of a further network that it lists.
+    /// The incident of an additional network that it lists.
     pub(crate) fn network_incident(&self) -> Option<&NetworkIncident> {
         match &self.statement {
             Statement::Network(incident) => Some(incident),
@@ -113,7 +113,7 @@ impl Finding {
         }
     }
 
-    /// The further network that it is about.
+    /// The additional network that it is about.
     pub(crate) fn network(&self) -> Option<&str> {
         self.network_incident()?.state.network.as_deref()
     }

@@ -69,7 +69,7 @@ pub struct IncidentState {
     pub reopened: u32,
     /// The reason, the author and the end of the silence that covers it, if there is one.
     pub silence: Option<String>,
-    /// The further network that it is about, if it is listed among the incidents of the main one.
+    /// The additional network that it is about, if it is listed among the incidents of the main one.
     pub network: Option<String>,
     /// The incident in words.
     pub text: IncidentText,
@@ -162,7 +162,7 @@ pub struct SummaryParts {
     pub summary_without_silence: Option<String>,
     /// When the breaks began that the evidence describes.
     pub breaks: Vec<Wall>,
-    /// The further network that the headline names.
+    /// The additional network that the headline names.
     pub network: Option<String>,
     /// A sentence that names the link or router that loses the packets, or says why none is named.
     pub loss_search: Option<String>,
@@ -179,7 +179,7 @@ pub struct SummaryParts {
 pub struct Id(pub u64);
 
 impl Id {
-    /// Converts the id of an incident on the main network to that on a further one, and back.
+    /// Converts the id of an incident on the main network to that on an additional one, and back.
     pub(crate) fn translate(self, network: &str) -> Self {
         Self(self.0 ^ stable_hash(network.bytes()))
     }

@@ -10,7 +10,7 @@ impl Declared {
     }
 }
 
-/// The state of a further network with a gap.
+/// The state of an additional network with a gap.
 pub(crate) fn of_network(network: &str, gap: &Gap) -> String {
     format!("The {network} network isn't being tested: {}.", reason(gap))
 }

@@ -47,7 +47,7 @@ fn lead(problem: &str, network: &str, since: Wall, now: Wall) -> String {
 }
 
 impl IncidentState {
-    /// Prepares an incident of a further network for the list of the main one. Its headline then names
+    /// Prepares an incident of an additional network for the list of the main one. Its headline then names
     /// that network.
     pub fn set_network(&mut self, network: &str) {
         self.network = Some(network.to_owned());
@@ -55,7 +55,7 @@ impl IncidentState {
     }
 }
 
-/// The verdict of a further network in which all pairs work.
+/// The verdict of an additional network in which all pairs work.
 pub(super) fn green(NetworkPairs { network, coverage }: &NetworkPairs) -> String {
     let on = on(network);
     if coverage.pairs() == 0 {

@@ -82,7 +82,7 @@ impl Default for Limit {
     }
 }
 
-/// Limits the room to the sessions of so many peers of a mesh. Each further network is a mesh, too.
+/// Limits the room to the sessions of so many peers of a mesh. Each additional network is a mesh, too.
 pub fn expect_peers(set: &Set, mesh: &MeshName, peers: usize) {
     let mut meshes = crate::lock(&set.sessions.meshes);
     meshes.insert(mesh.clone(), peers);

@@ -1,4 +1,4 @@
-//! Starts a further bot for each further network of a host. All share the mesh port.
+//! Starts a further bot for each additional network of a host. All share the mesh port.
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;

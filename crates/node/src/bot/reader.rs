@@ -158,7 +158,7 @@ impl Reader {
         self.commands.try_send(Command::Search(order)).is_ok()
     }
 
-    /// Passes the nodes of a further network to its bot, and the labels that the main bot has now.
+    /// Passes the nodes of an additional network to its bot, and the labels that the main bot has now.
     /// Call it every few seconds.
     #[doc(hidden)]
     pub fn call_roll(&self, nodes: Vec<Arc<Record>>, labels: &Labels) {

@@ -19,7 +19,7 @@ use tokio::sync::{Semaphore, oneshot, watch};
 use super::meter::Meter;
 use super::via::Via;
 
-/// Most concurrent look-ups that are younger than [`SLOW`]. Further ones wait. None of them
+/// Most concurrent look-ups that are younger than [`SLOW`]. Additional ones wait. None of them
 /// occupies its place for longer than that.
 const QUICK_MAX: usize = 32;
 /// The same limit for names from untrusted sources, which may belong to a name server that never
@@ -126,7 +126,7 @@ struct Lane {
 pub(crate) struct Resolver {
     lane: Arc<Lane>,
     shared: Arc<Shared>,
-    /// Set for the bot of a further network. Every connection to a peer needs it.
+    /// Set for the bot of an additional network. Every connection to a peer needs it.
     pub(crate) via: Option<Via>,
     /// Counts the bytes of those connections.
     pub(crate) meter: Arc<Meter>,

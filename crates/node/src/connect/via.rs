@@ -1,4 +1,4 @@
-//! How the bot of a further network connects.
+//! How the bot of an additional network connects.
 
 use std::io;
 use std::net::{IpAddr, SocketAddr};

@@ -26,7 +26,7 @@ const JOIN_TIME: Duration = Duration::from_millis(1500);
 /// Most holders of names that are checked at once.
 const INCUMBENTS_ASKED_MAX: usize = 16;
 /// Most pushes that are under way or waiting, in total and per address. Each may have four
-/// megabytes. The senders of further ones have to repeat them later.
+/// megabytes. The senders of additional ones have to repeat them later.
 const PUSHES_MAX: (usize, usize) = (8, 2);
 
 /// Answers the calls of old bots.

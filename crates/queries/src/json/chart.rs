@@ -16,7 +16,7 @@ pub struct Chart {
     pub step_seconds: u64,
     /// The directions of a pair, or the zones of a service. Those without a record are left out.
     pub lines: Vec<ChartLine>,
-    /// How many further zones there are. `source` adds a host of any zone.
+    /// How many additional zones there are. `source` adds a host of any zone.
     pub zones_left_out: usize,
     pub incidents: Vec<ReportIncident>,
     /// The silences that covered either end.

@@ -26,7 +26,7 @@ pub struct PairHistory {
     pub cause: String,
     /// The same in words.
     pub answer: String,
-    /// The further networks that both nodes share. `cause` and `answer` include them, and all other
+    /// The additional networks that both nodes share. `cause` and `answer` include them, and all other
     /// fields do not. Absent if there are none, or if the request names a network.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub networks: Vec<PairOnNetwork>,
@@ -69,7 +69,7 @@ pub struct PairHistory {
     pub unanswered: Vec<Unanswered>,
 }
 
-/// The past of a pair on one further network.
+/// The past of a pair on one additional network.
 #[derive(Debug, Deserialize, Serialize, ToSchema)]
 pub struct PairOnNetwork {
     pub name: String,

@@ -86,7 +86,7 @@ pub struct Incident {
     /// not planned.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub planned: Option<String>,
-    /// The further network that the incident is about. Absent if it is about the network of the
+    /// The additional network that the incident is about. Absent if it is about the network of the
     /// request. Only a request for its own network lists its pairs.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub network: Option<String>,
@@ -144,7 +144,7 @@ pub struct RouteLoss {
 pub struct IncidentRecord {
     /// As it is now if it is open, and otherwise at its worst.
     pub incident: Incident,
-    /// The further network that it is about. Null for that of the request.
+    /// The additional network that it is about. Null for that of the request.
     pub network: Option<String>,
     /// Whether a silence covered it from its begin.
     pub began_silenced: bool,

@@ -54,13 +54,13 @@ pub struct PairRules {
     pub need: String,
     /// The text of the rule that decides it. Null if no rule does.
     pub decided_by: Option<String>,
-    /// Further rules that apply to it, such as a `never` rule for another port.
-    pub further_rules: Vec<FurtherRule>,
+    /// Additional rules that apply to it, such as a `never` rule for another port.
+    pub further_rules: Vec<AdditionalRule>,
 }
 
 /// A rule that applies to a pair, and does not decide it.
 #[derive(Debug, Deserialize, Serialize, ToSchema)]
-pub struct FurtherRule {
+pub struct AdditionalRule {
     /// `reach` or `never`.
     pub kind: String,
     /// Its text.

@@ -47,15 +47,15 @@ pub struct Verdict {
     /// neither `healthy` nor `green`. Absent if there are none.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub setup_problems: Option<Vec<SetupProblem>>,
-    /// The rules, further networks and checks that people have declared. Absent if there are none,
+    /// The rules, additional networks and checks that people have declared. Absent if there are none,
     /// and with `at`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub declared: Option<Declared>,
-    /// The further network that this verdict is about. Absent for the main network, whose sentence
+    /// The additional network that this verdict is about. Absent for the main network, whose sentence
     /// and incidents include all others.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub network: Option<String>,
-    /// The further networks of the answering bot. Absent if it has none, and with `at`.
+    /// The additional networks of the answering bot. Absent if it has none, and with `at`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub networks: Vec<Network>,
     /// The id of the incident that the sentence `verdict` describes. Absent if there is none.
@@ -66,7 +66,7 @@ pub struct Verdict {
     pub quoted_silence: Option<String>,
 }
 
-/// Rules, further networks and checks, by state.
+/// Rules, additional networks and checks, by state.
 #[derive(Debug, Default, Deserialize, Serialize, ToSchema)]
 pub struct Declared {
     /// How many are measured, and work.
@@ -84,7 +84,7 @@ impl Declared {
     }
 }
 
-/// One rule, further network or check.
+/// One rule, additional network or check.
 #[derive(Debug, Deserialize, Serialize, ToSchema)]
 pub struct Declaration {
     /// `reach rule`, `never rule`, `network`, `check`, or `checks of` for all checks of one node.
@@ -97,7 +97,7 @@ pub struct Declaration {
     pub is_by_design: bool,
 }
 
-/// A further network. The parameter `network=NAME` selects it on every path.
+/// An additional network. The parameter `network=NAME` selects it on every path.
 #[derive(Debug, Deserialize, Serialize, ToSchema)]
 pub struct Network {
     pub name: String,

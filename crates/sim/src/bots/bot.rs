@@ -10,9 +10,9 @@ use canary_history::Minute;
 use canary_insight::{Observation, Observer, Output, roll};
 use canary_queries::HistorySource;
 
+use super::additional::AdditionalNetwork;
 use super::archive::{Recording, Stores};
 use super::directory::DataDirectory;
-use super::further::FurtherNetwork;
 use super::pager::{Call, Pager};
 use crate::pace::pause_after;
 use crate::world::{HostId, World};
@@ -33,7 +33,7 @@ pub(super) struct Bot {
     minute: Minute,
     /// By the position of the receiver.
     calls: BTreeMap<usize, Call>,
-    /// Those of the main network and of the further one. `None` if no history is recorded.
+    /// Those of the main network and of the additional one. `None` if no history is recorded.
     pub(super) stores: Option<[Stores; 2]>,
     /// By the name of the network, which is `None` for the main one.
     recordings: BTreeMap<Option<String>, Recording>,
@@ -61,7 +61,7 @@ impl Bot {
     pub(super) fn work(
         &mut self,
         world: &mut World,
-        mut further: Option<&mut FurtherNetwork>,
+        mut additional: Option<&mut AdditionalNetwork>,
         pagers: &mut [Pager],
         mut directory: Option<&mut DataDirectory>,
     ) {
@@ -70,11 +70,11 @@ impl Bot {
         }
         let Some(main) = world.snapshot(self.host) else { return };
         let mut snapshots = BTreeMap::new();
-        if let Some(further) = &mut further
-            && let Some(own) = further.world.snapshot(self.host)
+        if let Some(additional) = &mut additional
+            && let Some(own) = additional.world.snapshot(self.host)
         {
-            self.call_roll(further, &main, &own);
-            snapshots.insert(further.name.clone(), Arc::new(own));
+            self.call_roll(additional, &main, &own);
+            snapshots.insert(additional.name.clone(), Arc::new(own));
         }
         if world.elapsed() >= self.observation_due {
             let observation = self.monitor.observe(&mut self.observer, &main, &snapshots);
@@ -92,17 +92,18 @@ impl Bot {
         if std::mem::replace(&mut self.minute, minute) != minute
             && let Some(directory) = directory
         {
-            self.record(world, further.as_deref(), directory);
+            self.record(world, additional.as_deref(), directory);
         }
         self.record_history(main, &snapshots);
     }
 
-    fn record_history(&mut self, main: Snapshot, further: &BTreeMap<String, Arc<Snapshot>>) {
+    fn record_history(&mut self, main: Snapshot, additional: &BTreeMap<String, Arc<Snapshot>>) {
         let (Some(stores), Some(observation)) = (&self.stores, &self.observation) else { return };
         let mut networks = vec![(None, Arc::new(main), &observation.main)];
-        for (name, view) in &observation.further {
-            networks
-                .extend(further.get(name).map(|own| (Some(name.clone()), Arc::clone(own), view)));
+        for (name, view) in &observation.additional {
+            networks.extend(
+                additional.get(name).map(|own| (Some(name.clone()), Arc::clone(own), view)),
+            );
         }
         for (name, snapshot, view) in networks {
             let stores = stores[usize::from(name.is_some())].clone();
@@ -127,7 +128,7 @@ impl Bot {
     pub(super) fn stop(
         &mut self,
         world: &mut World,
-        further: Option<&FurtherNetwork>,
+        additional: Option<&AdditionalNetwork>,
         mut directory: Option<&mut DataDirectory>,
     ) {
         let Some(main) = world.snapshot(self.host) else { return };
@@ -135,17 +136,17 @@ impl Bot {
         self.monitor.stop(&main);
         self.carry_out(world, main.now, directory.as_deref_mut());
         if let Some(directory) = directory {
-            self.record(world, further, directory);
+            self.record(world, additional, directory);
         }
     }
 
-    /// Lets the members of a further network follow those of the main mesh.
-    fn call_roll(&self, further: &mut FurtherNetwork, main: &Snapshot, own: &Snapshot) {
-        let present = roll::present(&further.name, main, own);
-        further.world.tell(self.host, |core, now| core.handle_roll(present, now));
-        for node in roll::gone(&further.name, main, own) {
+    /// Lets the members of an additional network follow those of the main mesh.
+    fn call_roll(&self, additional: &mut AdditionalNetwork, main: &Snapshot, own: &Snapshot) {
+        let present = roll::present(&additional.name, main, own);
+        additional.world.tell(self.host, |core, now| core.handle_roll(present, now));
+        for node in roll::gone(&additional.name, main, own) {
             // It may be back by now.
-            further.world.tell(self.host, |core, now| {
+            additional.world.tell(self.host, |core, now| {
                 _ = core.remove_node(&node, "the main mesh", now);
             });
         }
@@ -157,12 +158,12 @@ impl Bot {
         position: usize,
         pager: &mut Pager,
         main: &Snapshot,
-        further: &BTreeMap<String, Arc<Snapshot>>,
+        additional: &BTreeMap<String, Arc<Snapshot>>,
         world: &World,
     ) {
         loop {
             // While a call is under way, the monitor only notes that it still waits.
-            if let Some(request) = self.monitor.next_request(position, main, further) {
+            if let Some(request) = self.monitor.next_request(position, main, additional) {
                 self.calls.insert(position, Call::new(request, self.host, world));
             }
             let Some(call) = self.calls.get_mut(&position) else { return };
@@ -192,7 +193,7 @@ impl Bot {
                 Output::Baselines(stored) => {
                     world.tell(self.host, |core, _| core.handle_baselines(stored));
                 }
-                // Further networks have no routers here.
+                // Additional networks have no routers here.
                 Output::Search { network: Some(_), .. } => {}
                 Output::File { name, text } => {
                     if let Some(directory) = &mut directory {
@@ -206,7 +207,7 @@ impl Bot {
     fn record(
         &self,
         world: &World,
-        further: Option<&FurtherNetwork>,
+        additional: Option<&AdditionalNetwork>,
         directory: &mut DataDirectory,
     ) {
         let Some(observation) = &self.observation else { return };
@@ -214,11 +215,11 @@ impl Bot {
         if let Some(main) = world.snapshot(self.host) {
             directory.record(None, &main, &observation.main.assessment, uptime);
         }
-        if let Some(further) = further
-            && let Some(own) = further.world.snapshot(self.host)
-            && let Some(view) = observation.further.get(&further.name)
+        if let Some(additional) = additional
+            && let Some(own) = additional.world.snapshot(self.host)
+            && let Some(view) = observation.additional.get(&additional.name)
         {
-            directory.record(Some(&further.name), &own, &view.assessment, uptime);
+            directory.record(Some(&additional.name), &own, &view.assessment, uptime);
         }
     }
 }

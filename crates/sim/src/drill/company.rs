@@ -8,7 +8,7 @@ use canary_core::{Labels, NodeName, ServiceCheck};
 
 use crate::bots::Behaviour;
 
-/// The name of the further network.
+/// The name of the additional network.
 pub(super) const STORAGE: &str = "storage";
 
 /// One to twelve hosts in up to three sites. Hosts are numbered site by site, and are named `a1`,
@@ -23,7 +23,7 @@ pub(super) struct Company {
     pub(super) labelling: Labelling,
     /// The round trip of the uplink of each site.
     pub(super) uplink_millis: u64,
-    /// Whether the hosts of the first site have a further network.
+    /// Whether the hosts of the first site have an additional network.
     pub(super) has_storage: bool,
     /// The site of the devices that all bots check.
     pub(super) devices: Option<usize>,

@@ -68,7 +68,7 @@ pub(super) fn judge(
         if earlier.is_empty() {
             judge.check_first_page(alert, fault);
         } else {
-            judge.check_further_page(alert, fault, &earlier);
+            judge.check_additional_page(alert, fault, &earlier);
         }
         let named = judge.named_faults(alert, fault);
         judge.check_early_end(alert, &named);
@@ -206,7 +206,7 @@ impl Judge<'_> {
         }
     }
 
-    fn check_further_page(&mut self, alert: &Alert<'_>, number: usize, earlier: &[&Alert<'_>]) {
+    fn check_additional_page(&mut self, alert: &Alert<'_>, number: usize, earlier: &[&Alert<'_>]) {
         let fault = &self.record.faults[number];
         let known: Vec<_> = earlier.iter().filter(|other| self.knows_of(alert, other)).collect();
         let is_after_resize = fault.resized.is_some_and(|resized| resized < alert.sent());
@@ -220,7 +220,7 @@ impl Judge<'_> {
         } else if !known.is_empty() {
             Kind::PagedAgain
         } else if earlier.len() > 1 || fault.has_flapped {
-            Kind::FurtherId
+            Kind::AdditionalId
         } else {
             return;
         };

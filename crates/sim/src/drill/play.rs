@@ -16,7 +16,7 @@ use super::company::{Company, STORAGE, Service};
 use super::record::{Fault, HarmedPaths, Listing, Moment, Record, Stop};
 use super::step::{Damage, Part, Step};
 use super::wiring::{Broken, Path, Wiring};
-use crate::bots::{Bots, Condition, FurtherNetwork, Pager};
+use crate::bots::{AdditionalNetwork, Bots, Condition, Pager};
 use crate::trial::Detail;
 use crate::world::{Clock, Effect, HostId, Impairment, Line, Link, Starvation, World};
 
@@ -102,7 +102,7 @@ fn main_world(company: &Company, seed: u64) -> World {
     world
 }
 
-fn storage_network(company: &Company, seed: u64) -> FurtherNetwork {
+fn storage_network(company: &Company, seed: u64) -> AdditionalNetwork {
     let mesh_name = STORAGE.parse().expect("the name is valid");
     let mut world = empty_world(company, !seed, Config { mesh_name, ..Config::default() });
     for host in company.storage_hosts() {
@@ -110,7 +110,7 @@ fn storage_network(company: &Company, seed: u64) -> FurtherNetwork {
         world.move_to(HostId(host), target.expect("the address is valid"));
     }
     let hosts = company.storage_hosts().map(HostId).collect();
-    FurtherNetwork { name: STORAGE.to_owned(), world, hosts }
+    AdditionalNetwork { name: STORAGE.to_owned(), world, hosts }
 }
 
 /// The effect of a broken part on one network. `path` makes a path of that network from two hosts.
@@ -137,7 +137,7 @@ impl<'a> Player<'a> {
         let pagers = receivers.map(|(of, number)| Pager::new(seed << 8 | number, of.behaviour));
         let mut bots = Bots::new(pagers.collect());
         bots.find_nothing = is_undiagnosed;
-        bots.further = company.has_storage.then(|| storage_network(company, seed));
+        bots.additional = company.has_storage.then(|| storage_network(company, seed));
         Self {
             company,
             world: main_world(company, seed),
@@ -383,8 +383,8 @@ impl<'a> Player<'a> {
         let wiring = Wiring { company, broken: &self.broken };
         self.world.impair(self.impairments(Path::Main));
         let of_storage = self.impairments(Path::Storage);
-        if let Some(further) = &mut self.bots.further {
-            further.world.impair(of_storage);
+        if let Some(additional) = &mut self.bots.additional {
+            additional.world.impair(of_storage);
         }
         for host in company.hosts() {
             for service in company.services_of(host) {

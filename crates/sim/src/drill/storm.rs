@@ -1,4 +1,4 @@
-//! The one deliberate delay: while a receiver has three recent pages open, further ones are batched.
+//! The one deliberate delay: while a receiver has three recent pages open, additional ones are batched.
 
 use canary_insight::Severity;
 

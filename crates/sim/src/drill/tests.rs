@@ -127,7 +127,7 @@ fn each_planted_mistake_is_found_and_nothing_else() {
 }
 
 #[test]
-fn the_far_side_of_a_cut_may_open_one_further_id() {
+fn the_far_side_of_a_cut_may_open_one_additional_id() {
     let switch = Part::Switch(0);
     let steps = vec![Step::Break(switch, Damage::Total), Step::Wait(140), Step::Repair(switch)];
     let drill = Drill { steps, ..dead_host() };
@@ -135,13 +135,13 @@ fn the_far_side_of_a_cut_may_open_one_further_id() {
     let id = honest.messages[0][OPENING].alert.incident.id;
     honest.messages[0].retain(|message| message.alert.incident.id == id);
 
-    let one_further = planted(&honest, |messages| add_alert(messages, 1, 1, [150, 230]));
-    assert_eq!(kinds(&drill, &one_further), [].into());
-    let two_further = planted(&honest, |messages| {
+    let one_additional = planted(&honest, |messages| add_alert(messages, 1, 1, [150, 230]));
+    assert_eq!(kinds(&drill, &one_additional), [].into());
+    let two_additional = planted(&honest, |messages| {
         add_alert(messages, 1, 1, [150, 230]);
         add_alert(messages, 2, 2, [150, 230]);
     });
-    assert_eq!(kinds(&drill, &two_further), [Kind::FurtherId].into());
+    assert_eq!(kinds(&drill, &two_additional), [Kind::AdditionalId].into());
 }
 
 #[test]

@@ -40,7 +40,7 @@ pub enum Kind {
     /// The first page names healthy hosts, or only some of those with the fault.
     WrongHosts,
     /// A lasting cut got more than one further id, or one that flaps got any.
-    FurtherId,
+    AdditionalId,
     /// A fault got a further page after the end of its first one.
     PagedAgain,
     /// A fault got a further page after its repair.
@@ -81,7 +81,7 @@ pub(super) fn scores() -> Vec<Score> {
         (Kind::PageWithoutFault, "pages without a fault"),
         (Kind::PageInSilence, "pages about a silenced fault"),
         (Kind::WrongHosts, "first pages that name healthy hosts, or too few"),
-        (Kind::FurtherId, "partitions with over two alerts (over one if flapping)"),
+        (Kind::AdditionalId, "partitions with over two alerts (over one if flapping)"),
         (Kind::PagedAgain, "extra pages after the first was resolved"),
         (Kind::PageAfterRepair, "extra pages after the repair"),
         (Kind::CriticalWhenOver, "critical alerts for a fault that was already over"),

@@ -195,8 +195,8 @@ impl Target {
         if matches!(self.event, Event::SlowServer | Event::DeadAddress | Event::Loss) {
             mesh.restart();
         }
-        if let Some(further) = mesh.next_message(LASTING) {
-            return Err(format!("while it lasts: {}", further.describe()));
+        if let Some(additional) = mesh.next_message(LASTING) {
+            return Err(format!("while it lasts: {}", additional.describe()));
         }
         mesh.repair(self.habit);
         let end = mesh.next_message(PATIENCE).filter(|end| end.alert.kind == MessageKind::Ended);

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use canary_alerts::MessageKind;
 use canary_core::reach::{Rule, RuleKind, Rules};
 use canary_core::{Config, Failure, Labels, ServiceCheck, Target};
-use canary_sim::bots::{Behaviour, Bots, Condition, FurtherNetwork, Message, Pager};
+use canary_sim::bots::{AdditionalNetwork, Behaviour, Bots, Condition, Message, Pager};
 use canary_sim::{Effect, HostId, Impairment, Link, World};
 
 use super::{Mesh, check, database, headlines, pager, pages_about_database};
@@ -127,7 +127,7 @@ fn look_ups_that_fail_until_a_lost_dns_pod_is_replaced_get_no_page() {
 }
 
 /// A storage network, in which all these hosts take part.
-fn storage_network(names: &str) -> FurtherNetwork {
+fn storage_network(names: &str) -> AdditionalNetwork {
     let config = Config { mesh_name: "storage".parse().unwrap(), ..Config::default() };
     let mut world = World::new(2, config, Link::default());
     let mut hosts = BTreeSet::new();
@@ -136,20 +136,20 @@ fn storage_network(names: &str) -> FurtherNetwork {
         world.move_to(host, Target::new(&format!("10.200.0.{}", host.0 + 1), 8081).unwrap());
         hosts.insert(host);
     }
-    FurtherNetwork { name: "storage".to_owned(), world, hosts }
+    AdditionalNetwork { name: "storage".to_owned(), world, hosts }
 }
 
 #[test]
-fn a_dead_further_network_pages_whichever_host_is_silenced() {
+fn a_dead_additional_network_pages_whichever_host_is_silenced() {
     let names = "a1 a2 a3 a4";
     for find_nothing in [false, true] {
         for silenced in ["a1", "a4"] {
             let mut bots = pager(30);
-            bots.further = Some(storage_network(names));
+            bots.additional = Some(storage_network(names));
             bots.find_nothing = find_nothing;
             let mut mesh = Mesh::start(names, bots);
             mesh.silence(silenced);
-            let storage = &mut mesh.bots.further.as_mut().unwrap().world;
+            let storage = &mut mesh.bots.additional.as_mut().unwrap().world;
             for host in 0..4 {
                 storage.put_on_island(HostId(host), host as u32 + 1);
             }
@@ -373,14 +373,14 @@ fn a_check_that_fails_around_the_page_about_a_host_pages_once() {
 }
 
 #[test]
-fn a_dead_further_network_pages_whichever_host_cannot_reach_the_receiver() {
+fn a_dead_additional_network_pages_whichever_host_cannot_reach_the_receiver() {
     for unrouted in 0..3 {
         let mut bots = pager(30);
-        bots.further = Some(storage_network("a1 a2 a3"));
+        bots.additional = Some(storage_network("a1 a2 a3"));
         bots.find_nothing = true;
         let mut mesh = Mesh::start("a1 a2 a3", bots);
         mesh.bots.pagers[0].unrouted.insert(HostId(unrouted));
-        let storage = &mut mesh.bots.further.as_mut().unwrap().world;
+        let storage = &mut mesh.bots.additional.as_mut().unwrap().world;
         for host in 0..3 {
             storage.put_on_island(HostId(host), host as u32 + 1);
         }

@@ -28,7 +28,7 @@ fn storm(bots: Bots) -> (Mesh, Duration) {
 }
 
 #[test]
-fn further_failures_go_out_together_five_minutes_after_the_third_page() {
+fn additional_failures_go_out_together_five_minutes_after_the_third_page() {
     let (mut mesh, paged_at) = storm(pager(30));
     mesh.watchdog();
     mesh.kill("b4");

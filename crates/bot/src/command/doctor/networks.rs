@@ -1,4 +1,4 @@
-//! Checks the further networks of this host, and suggests those that several hosts share.
+//! Checks the additional networks of this host, and suggests those that several hosts share.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Write};
@@ -93,8 +93,8 @@ fn shared(own: &[IpNet], nodes: &[Node]) -> BTreeMap<IpNet, usize> {
         let within = owners.iter().filter(|(address, _)| prefix.contains(*address));
         (prefix, within.flat_map(|(_, names)| names).collect::<BTreeSet<_>>().len())
     };
-    let further = prefixes.filter(|prefix| main.is_none_or(|main| !prefix.contains(&main)));
-    further.map(hosts).filter(|(_, hosts)| *hosts > 1).collect()
+    let additional = prefixes.filter(|prefix| main.is_none_or(|main| !prefix.contains(&main)));
+    additional.map(hosts).filter(|(_, hosts)| *hosts > 1).collect()
 }
 
 /// This may wait for a name server.

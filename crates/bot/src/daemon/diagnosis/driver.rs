@@ -12,14 +12,14 @@ use canary_insight::{NetworkSetting, Observation, Observer, Output};
 use canary_net::clock;
 use canary_node::Reader;
 
-use crate::daemon::networks::Further;
+use crate::daemon::networks::Additional;
 use crate::daemon::small_files::SmallFiles;
 
 /// The monitor of one bot, which several tasks share.
 #[derive(Debug)]
 pub(crate) struct Driver {
     reader: Reader,
-    pub(crate) further: Vec<Further>,
+    pub(crate) additional: Vec<Additional>,
     pub(crate) files: SmallFiles,
     state: Mutex<State>,
 }
@@ -34,7 +34,7 @@ struct State {
 
 impl Driver {
     /// Continues with the files of the data directory. This blocks.
-    pub(super) fn new(reader: Reader, further: Vec<Further>, content: &Content) -> Self {
+    pub(super) fn new(reader: Reader, additional: Vec<Additional>, content: &Content) -> Self {
         let files = SmallFiles::new(content.history.directory.as_deref());
         let receivers = receiver_settings(content.alerts.as_ref());
         let mut monitor = Monitor::new(&receivers);
@@ -60,31 +60,31 @@ impl Driver {
             }
         }
         let state = Mutex::new(State { monitor, unpublished: Vec::new(), is_stopped: false });
-        Self { reader, further, files, state }
+        Self { reader, additional, files, state }
     }
 
     pub(super) fn new_observer(&self) -> Observer {
-        Observer::new(self.further.iter().map(setting).collect())
+        Observer::new(self.additional.iter().map(setting).collect())
     }
 
     /// This can take seconds. The monitor is not locked in that time.
     pub(super) fn observe(&self, observer: &mut Observer) -> Observation {
-        let further = self.further_snapshots();
+        let additional = self.additional_snapshots();
         let (input, main) =
             self.call(|monitor, main| (monitor.begin_observation(main), Arc::clone(main)));
-        let output = observer.observe(input, &main, &further);
+        let output = observer.observe(input, &main, &additional);
         self.call(|monitor, newer| monitor.end_observation(output, newer))
     }
 
     /// See [`Monitor::next_request`].
     pub(crate) fn next_request(&self, receiver: usize) -> Option<Request> {
-        let further = self.further_snapshots();
-        self.call(|monitor, main| monitor.next_request(receiver, main, &further))
+        let additional = self.additional_snapshots();
+        self.call(|monitor, main| monitor.next_request(receiver, main, &additional))
     }
 
-    fn further_snapshots(&self) -> BTreeMap<String, Arc<Snapshot>> {
+    fn additional_snapshots(&self) -> BTreeMap<String, Arc<Snapshot>> {
         let mut snapshots = BTreeMap::new();
-        for Further { network, reader, .. } in &self.further {
+        for Additional { network, reader, .. } in &self.additional {
             snapshots.extend(reader.as_ref().map(|own| (network.name.clone(), own.snapshot())));
         }
         snapshots
@@ -128,8 +128,9 @@ impl Driver {
             Output::SentAlerts(alerts) => self.reader.publish_sent_alerts(alerts),
             Output::Search { network: None, order } => self.reader.order_search(order),
             Output::Search { network: Some(name), order } => {
-                let further = self.further.iter().find(|further| further.network.name == name);
-                let reader = further.and_then(|further| further.reader.as_ref());
+                let additional =
+                    self.additional.iter().find(|additional| additional.network.name == name);
+                let reader = additional.and_then(|additional| additional.reader.as_ref());
                 reader.is_none_or(|reader| reader.order_search(order))
             }
             Output::Baselines(stored) => self.reader.resume_baselines(stored),
@@ -138,10 +139,10 @@ impl Driver {
     }
 }
 
-fn setting(further: &Further) -> NetworkSetting {
+fn setting(additional: &Additional) -> NetworkSetting {
     NetworkSetting {
-        name: further.network.name.clone(),
-        prefix: further.network.prefix.to_string(),
-        is_main: further.is_main,
+        name: additional.network.name.clone(),
+        prefix: additional.network.prefix.to_string(),
+        is_main: additional.is_main,
     }
 }

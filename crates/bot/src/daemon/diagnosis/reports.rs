@@ -33,8 +33,8 @@ pub(super) struct Latest {
 
 impl Latest {
     fn view(&self, network: Option<&str>) -> &NetworkView {
-        let further = network.and_then(|name| self.observation.further.get(name));
-        further.unwrap_or(&self.observation.main)
+        let additional = network.and_then(|name| self.observation.additional.get(name));
+        additional.unwrap_or(&self.observation.main)
     }
 
     /// The report about a network as it holds at a later time.
@@ -54,7 +54,7 @@ impl Explained {
         Self { driver, latest, network: None }
     }
 
-    /// The report about a further network in which this host takes part.
+    /// The report about an additional network in which this host takes part.
     pub(crate) fn of_network(&self, name: &str) -> Self {
         Self { network: Some(name.to_owned()), ..self.clone() }
     }
@@ -103,7 +103,7 @@ mod tests {
                 coverage: canary_insight::Coverage::default(),
             };
             let main = NetworkView { assessment: Arc::new(report), pulse: Arc::default() };
-            let observation = Observation { main, further: BTreeMap::new() };
+            let observation = Observation { main, additional: BTreeMap::new() };
             let report = Latest { observation, pause: secs(pause) }.at(None, now.time + secs(age));
             assert_eq!(report.is_green, is_green, "{age} s after a pause of {pause} s");
             assert_eq!(report.verdict.contains("This bot was paused"), !is_green);

@@ -1,4 +1,4 @@
-//! Collects the evidence about the addresses that this host has in the prefix of a further network.
+//! Collects the evidence about the addresses that this host has in the prefix of an additional network.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -81,7 +81,7 @@ pub(super) enum Answer {
 pub(super) struct Candidate {
     pub(super) address: IpAddr,
     pub(super) kind: InterfaceKind,
-    /// The subnet of the main network, if it is in there. A further network should be another one.
+    /// The subnet of the main network, if it is in there. An additional network should be another one.
     pub(super) main_subnet: Option<IpNet>,
     pub(super) is_of_default_route: bool,
     /// Whether the kernel sends from it to a peer in the prefix.

@@ -1,4 +1,4 @@
-//! Chooses the address of this host in a further network.
+//! Chooses the address of this host in an additional network.
 //!
 //! Of several addresses, it prefers one outside the subnet of the main network, and then one from
 //! which it can connect to its peers.

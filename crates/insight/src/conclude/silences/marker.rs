@@ -90,7 +90,7 @@ impl SilenceMarker {
         let now = assessment.now;
         self.remember(silences, now);
         let mut before = std::mem::take(&mut self.marks);
-        // An incident of a further network has its mark from there.
+        // An incident of an additional network has its mark from there.
         for incident in assessment.open.iter().filter(|incident| incident.network.is_none()) {
             let opening = Opening::new(incident);
             let was_planned = before.contains_key(&opening);

@@ -1,4 +1,4 @@
-//! Silences that hold only for one further network.
+//! Silences that hold only for one additional network.
 
 use super::Silence;
 
@@ -7,7 +7,7 @@ pub fn only_in(network: &str, entry: &str) -> String {
     format!("{entry}@{network}")
 }
 
-/// The silences of the main mesh as they hold for a further network.
+/// The silences of the main mesh as they hold for an additional network.
 pub fn silences_in(network: &str, silences: &[Silence]) -> Vec<Silence> {
     let mut silences = silences.to_vec();
     let suffix = only_in(network, "");

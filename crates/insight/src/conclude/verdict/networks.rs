@@ -1,4 +1,4 @@
-//! The verdicts about further networks.
+//! The verdicts about additional networks.
 
 use std::sync::Arc;
 
@@ -10,7 +10,7 @@ use crate::types::assessment::Assessment;
 use crate::types::facts::verdict::{NetworkPairs, OpenIncidents, Verdict, Worst};
 use crate::types::incident::IncidentState;
 
-/// The verdict of one further network. `snapshot` and `assessment` are its own.
+/// The verdict of one additional network. `snapshot` and `assessment` are its own.
 pub(crate) fn decide(
     network: &str,
     assessment: &Assessment,
@@ -35,12 +35,12 @@ pub(crate) fn decide(
 /// networks with these `names` work, too.
 pub(crate) fn problem(
     names: &[&str],
-    further: &[MeasuredNetwork<'_>],
+    additional: &[MeasuredNetwork<'_>],
     main: &Snapshot,
 ) -> Option<Verdict> {
-    let faulty = further.iter().find(|network| !network.assessment.is_green);
+    let faulty = additional.iter().find(|network| !network.assessment.is_green);
     if faulty.is_none_or(|network| network.contact.is_alone())
-        && let Some(reported) = names.iter().find_map(|name| reported(name, further, main))
+        && let Some(reported) = names.iter().find_map(|name| reported(name, additional, main))
     {
         return Some(reported);
     }
@@ -54,8 +54,8 @@ pub(crate) fn problem(
 
 /// Names a bot that has an incident in a network, and that this one does not see there. Bots of
 /// release 0.2 do not publish the incident itself.
-fn reported(network: &str, further: &[MeasuredNetwork<'_>], main: &Snapshot) -> Option<Verdict> {
-    let own = further.iter().find(|own| own.name == network);
+fn reported(network: &str, additional: &[MeasuredNetwork<'_>], main: &Snapshot) -> Option<Verdict> {
+    let own = additional.iter().find(|own| own.name == network);
     let mut unseen = main.present().filter(|one| own.is_none_or(|own| !own.sees(&one.record.name)));
     let reporter = unseen.find(|one| {
         Participant::of(one, network).is_some_and(|participant| participant.has_incident)

@@ -206,7 +206,7 @@ impl<'a> Fit<'a> {
     }
 
     /// The evidence that all of some other flows are lossy, and not only as many as this part explains.
-    fn further(&self, other: impl Iterator<Item = usize>, flows: &Flows<'_>) -> f64 {
+    fn additional(&self, other: impl Iterator<Item = usize>, flows: &Flows<'_>) -> f64 {
         let ratios = other.map(|position| {
             let flow = &flows.all[position];
             likelihood(flow, 1.0) / likelihood(flow, self.chances[position])
@@ -220,8 +220,8 @@ impl<'a> Fit<'a> {
         let silent = (0..flows.all.len()).filter(|at| flows.all[*at].count.hops.contains(&None));
         let mut others =
             candidates.iter().flat_map(|one| one.directions.iter().chain([&one.passing]));
-        self.further(silent, flows) > TWIN_EVIDENCE
-            || others.any(|other| self.further(other.flows.ones(), flows) > TWIN_EVIDENCE)
+        self.additional(silent, flows) > TWIN_EVIDENCE
+            || others.any(|other| self.additional(other.flows.ones(), flows) > TWIN_EVIDENCE)
     }
 
     /// The evidence that some bundles lose more or less than this part explains.

@@ -11,7 +11,7 @@ use canary_core::NodeName;
 
 use super::flows::Flows;
 
-/// Addresses that one pass has joined allow further ones in the next pass.
+/// Addresses that one pass has joined allow additional ones in the next pass.
 const PASSES: usize = 2;
 
 /// The routers in the traces. Each is known by its lowest address.

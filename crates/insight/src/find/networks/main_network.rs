@@ -1,4 +1,4 @@
-//! Decides whether the main network explains an incident of a further one. A host that dies fails on
+//! Decides whether the main network explains an incident of an additional one. A host that dies fails on
 //! all its networks, and must be one incident.
 
 use canary_core::{NodeName, Snapshot, Status};
@@ -17,7 +17,7 @@ pub(crate) struct MainNetwork<'a> {
 }
 
 impl<'a> MainNetwork<'a> {
-    /// Whether the pairs of an incident of this further network have no known problem here.
+    /// Whether the pairs of an incident of this additional network have no known problem here.
     pub(crate) fn works_for(self, incident: &IncidentState, network: &str) -> bool {
         !self.faults().any(|fault| fault.culprit == incident.culprit)
             && !self.explains(incident, network)

@@ -1,4 +1,4 @@
-//! The incidents that this bot has measured in a further network.
+//! The incidents that this bot has measured in an additional network.
 //!
 //! Each waits some seconds, because the main network may explain it. Once it is open there, it
 //! stays open until it ends in its own network.

@@ -1,4 +1,4 @@
-//! The outage of several bots that are alone in a further network.
+//! The outage of several bots that are alone in an additional network.
 //!
 //! A bot that is alone blames its own host, or its only peer. If several are, each would have another
 //! incident. So they leave the fault to the bots that see more, or share one incident if none does.
@@ -41,7 +41,7 @@ impl<'a> Former<'a> {
 }
 
 impl<'a> MainNetwork<'a> {
-    /// The open incident that this bot shares with others that are alone in a further network.
+    /// The open incident that this bot shares with others that are alone in an additional network.
     pub(crate) fn shared_outage(self, network: &str) -> Option<&'a IncidentState> {
         Former::find(network, self).filter(|former| former.is_open).map(|former| former.state)
     }

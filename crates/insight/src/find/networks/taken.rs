@@ -1,4 +1,4 @@
-//! The incidents of further networks that this bot takes over from other bots.
+//! The incidents of additional networks that this bot takes over from other bots.
 
 use std::collections::BTreeSet;
 
@@ -16,7 +16,7 @@ use crate::types::incident::{Culprit, IncidentState, Subkind};
 /// taken over already, until it has found them itself.
 pub(super) fn candidates<'a>(
     published: &[PublishedIncident<'a>],
-    further: &[MeasuredNetwork<'_>],
+    additional: &[MeasuredNetwork<'_>],
     main: MainNetwork<'a>,
 ) -> Vec<Candidate<'a>> {
     let mut all: Vec<_> = published.iter().filter(|one| one.network.is_some()).collect();
@@ -25,7 +25,8 @@ pub(super) fn candidates<'a>(
     let mut taken = BTreeSet::new();
     let mut candidates = Vec::new();
     for one in all {
-        let is_seen = further.iter().any(|own| Some(own.name) == one.network && own.sees(one.by));
+        let is_seen =
+            additional.iter().any(|own| Some(own.name) == one.network && own.sees(one.by));
         if (followed.contains(&one.id) || !is_seen)
             && taken.len() < OPEN_MAX
             && !taken.contains(&one.id)

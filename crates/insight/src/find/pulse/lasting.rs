@@ -267,7 +267,7 @@ fn causes(locator: &Locator<'_>, mut trials: Vec<Trials>, subject: Subject) -> V
         && let Some(cause) = locator.best(&trials, subject)
         && cause.is_even
     {
-        // A shared cause is the background of further ones. The connections of any other cause are
+        // A shared cause is the background of additional ones. The connections of any other cause are
         // left out, because they would hide such a background.
         let is_shared = matches!(cause.location, Location::Everywhere | Location::Between(_));
         for edge in &cause.edges {

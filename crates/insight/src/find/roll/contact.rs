@@ -1,4 +1,4 @@
-//! Whether the bots of a further network still reach any peer there. A bot that is alone blames its
+//! Whether the bots of an additional network still reach any peer there. A bot that is alone blames its
 //! own host, so only the main mesh can show that others are alone, too.
 
 use canary_core::reach::{Need, Role, Rules};

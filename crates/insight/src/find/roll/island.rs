@@ -1,4 +1,4 @@
-//! The part of a further network to which this bot belongs. Rules may split a network into several.
+//! The part of an additional network to which this bot belongs. Rules may split a network into several.
 
 use canary_core::reach::Role;
 use canary_core::{NodeName, Snapshot};

@@ -1,10 +1,10 @@
-//! Facts about the incidents of further networks.
+//! Facts about the incidents of additional networks.
 
 use canary_core::{NodeName, Wall};
 
 use crate::types::incident::IncidentState;
 
-/// An incident of a further network, as a finding of the main one.
+/// An incident of an additional network, as a finding of the main one.
 #[derive(Clone, Debug)]
 pub(crate) struct NetworkIncident {
     /// It names its network, and has its sentences already.

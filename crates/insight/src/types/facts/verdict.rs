@@ -46,15 +46,15 @@ pub(crate) enum Verdict {
     NodesWithoutBot(Census),
     /// The bots of a Kubernetes cluster do not know yet which nodes it has.
     NoCensus,
-    /// The verdict of a further network in which all pairs work.
+    /// The verdict of an additional network in which all pairs work.
     NetworkGreen(NetworkPairs),
-    /// The verdict of a further network in which some do not, or are not measured.
+    /// The verdict of an additional network in which some do not, or are not measured.
     NetworkUnexplained(NetworkPairs),
-    /// The main network works, and a further one is in that state.
+    /// The main network works, and an additional one is in that state.
     OnlyMainWorks(NetworkPairs),
-    /// A further network has this incident, which the main one does not list.
+    /// An additional network has this incident, which the main one does not list.
     NetworkIncident(Arc<IncidentState>),
-    /// This node has an incident in a further network, and this bot knows no more about it.
+    /// This node has an incident in an additional network, and this bot knows no more about it.
     ReportedBy { node: NodeName, network: String },
 }
 
@@ -72,7 +72,7 @@ impl Verdict {
     }
 }
 
-/// The pairs of one further network.
+/// The pairs of one additional network.
 #[derive(Clone, Debug)]
 pub(crate) struct NetworkPairs {
     pub(crate) network: String,

@@ -7,7 +7,7 @@
 //! Two sources leave out a symptom before it becomes a finding, because they join several symptoms
 //! to one finding: a check that crosses a fault of the network (`service_check/crossing.rs`), and a
 //! node without a bot that is part of an outage (`cluster/missing_bots.rs`). The source of
-//! further networks leaves out the incidents that the main one explains (`networks/main_network.rs`).
+//! additional networks leaves out the incidents that the main one explains (`networks/main_network.rs`).
 
 use std::collections::BTreeSet;
 

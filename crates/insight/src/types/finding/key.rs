@@ -39,7 +39,7 @@ impl Key {
         self.id
     }
 
-    /// An incident of a further network, which has its id already.
+    /// An incident of an additional network, which has its id already.
     pub(crate) fn of_network(id: Id) -> Self {
         Self { text: String::new(), id }
     }

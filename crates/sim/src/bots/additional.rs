@@ -1,13 +1,13 @@
-//! A further network of the hosts.
+//! An additional network of the hosts.
 
 use std::collections::BTreeSet;
 
 use crate::world::{HostId, World};
 
-/// A further network. It is a world of its own, in which each host has the same number as in the
+/// An additional network. It is a world of its own, in which each host has the same number as in the
 /// main one.
 #[derive(Debug)]
-pub struct FurtherNetwork {
+pub struct AdditionalNetwork {
     /// As in `--network`.
     pub name: String,
     /// Its hosts need addresses as their targets. [`Bots`](super::Bots) starts their cores, and lets time pass.
