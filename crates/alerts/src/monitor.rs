@@ -21,8 +21,8 @@ use canary_insight::clock::advanced;
 use canary_insight::setup::DeliveryFailure;
 use canary_insight::silences::Silence;
 use canary_insight::{
-    Assessment, Id, NetworkView, NotificationRecord, Observation, Observer, ObserverInput,
-    ObserverOutput, Output, Restored, USUAL_LOSS_FILE, WaitingFinding,
+    Assessment, BASELINE_LOSS_FILE, Id, NetworkView, NotificationRecord, Observation, Observer,
+    ObserverInput, ObserverOutput, Output, Restored, WaitingFinding,
 };
 
 use self::baselines::{BASELINES_FILE, BaselineFile};
@@ -70,7 +70,7 @@ impl Monitor {
     /// The names of the files that the monitor stores.
     pub fn files(&self) -> Vec<String> {
         let lists =
-            [SILENCES_FILE, RESTARTS_FILE, USUAL_LOSS_FILE, BASELINES_FILE].map(str::to_owned);
+            [SILENCES_FILE, RESTARTS_FILE, BASELINE_LOSS_FILE, BASELINES_FILE].map(str::to_owned);
         lists.into_iter().chain(self.alerts.files()).collect()
     }
 
@@ -80,9 +80,9 @@ impl Monitor {
         match name {
             SILENCES_FILE => self.silences.restore(text, now),
             RESTARTS_FILE => self.restarts.restore(text, now),
-            USUAL_LOSS_FILE => {
-                let Some(usual) = Restored::usual_loss(text) else { return false };
-                self.restored.push(usual);
+            BASELINE_LOSS_FILE => {
+                let Some(baseline) = Restored::baseline_loss(text) else { return false };
+                self.restored.push(baseline);
                 true
             }
             BASELINES_FILE => self.baselines.restore(text, &mut self.outputs),

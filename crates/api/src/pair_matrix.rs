@@ -98,8 +98,8 @@ pub(crate) struct Cell {
     /// Why the current state of the pair is unknown. `None` if it is known.
     pub(crate) unmeasured: Option<Unmeasured>,
     pub(crate) total: Option<MeasuredTime>,
-    /// The usual total latency, if the pair is slower now.
-    pub(crate) usual: Option<LatencyCode>,
+    /// The baseline total latency, if the pair is slower now.
+    pub(crate) baseline: Option<LatencyCode>,
     /// Whether `total` is slow, even if it is the only slow result of the pair.
     pub(crate) is_slow: bool,
     /// How much longer each way takes, if the pair is slower now and the direction is clear.
@@ -151,27 +151,27 @@ impl Cell {
 
     /// Whether the current result is slow, although the pair is not known to be slower than usual.
     pub(crate) fn is_spike(&self) -> bool {
-        self.is_slow && self.usual.is_none() && self.word() == "ok"
+        self.is_slow && self.baseline.is_none() && self.word() == "ok"
     }
 
     /// Whether there is a current result, and it is slow compared to this latency.
-    fn exceeds(&self, usual: LatencyCode) -> bool {
-        self.unmeasured.is_none() && self.total.is_some_and(|total| is_slow(total.code(), usual))
+    fn exceeds(&self, baseline: LatencyCode) -> bool {
+        self.unmeasured.is_none() && self.total.is_some_and(|total| is_slow(total.code(), baseline))
     }
 
-    /// Compares the result with the usual latency that its source has published.
-    fn compare(&mut self, Slower { usual, delay, suspicion, .. }: Slower) {
-        if !self.exceeds(usual) {
+    /// Compares the result with the baseline latency that its source has published.
+    fn compare(&mut self, Slower { baseline, delay, suspicion, .. }: Slower) {
+        if !self.exceeds(baseline) {
             return;
         }
         self.is_slow = true;
         if suspicion >= SLOWER_FROM {
-            (self.usual, self.delay) = (Some(usual), delay);
+            (self.baseline, self.delay) = (Some(baseline), delay);
         }
     }
 
     /// Whether the result includes the wait for a retransmission. A source compares no such probe
-    /// with the usual latency. Without a wait, a probe takes two round trips, or three with TLS.
+    /// with the baseline latency. Without a wait, a probe takes two round trips, or three with TLS.
     fn has_waited(&self) -> bool {
         let Some(total) = self.total.filter(|_| self.retransmissions > 0) else { return false };
         let total = total.duration();
@@ -191,7 +191,7 @@ impl Cell {
 }
 
 /// The latencies in the frame of a row, or nothing if it has no patches. A patch brings a jump of a
-/// latency at once, and only the next frame brings the usual latency.
+/// latency at once, and only the next frame brings the baseline latency.
 fn totals_before_patches(row: &Row) -> Vec<Option<LatencyCode>> {
     if row.patches().is_empty() {
         return Vec::new();
@@ -363,7 +363,7 @@ impl PairMatrix {
         pairs.into_iter().filter_map(|pair| Some((index(pair.place)? as usize, pair))).collect()
     }
 
-    /// Returns the latest result of a pair, without its usual latency.
+    /// Returns the latest result of a pair, without its baseline latency.
     fn result(&self, source: usize, target: usize) -> Cell {
         let Some(node) = self.nodes.get(source).filter(|_| source != target) else {
             return Cell::default();
@@ -411,14 +411,14 @@ impl PairMatrix {
         let timing = attempt.timing();
         let within = self.snapshot.success_valid_for(None, Some(member));
         let total = timing.map(|timing| LatencyCode::encode(timing.total()));
-        let compared = total.zip(member.pair.usual_total());
+        let compared = total.zip(member.pair.baseline_total());
         let mut cell = Cell {
             excluded: None,
             latest,
             detail: member.pair.note(),
             unmeasured: unmeasured(latest, age, within, member.status.is_present()),
             total: timing.map(|timing| MeasuredTime::Exact(timing.total())),
-            usual: None,
+            baseline: None,
             is_slow: false,
             delay: None,
             request: timing.and_then(|timing| timing.request).map(MeasuredTime::Exact),
@@ -430,7 +430,7 @@ impl PairMatrix {
             age: Some(age),
         };
         cell.is_slow = match compared {
-            Some((total, usual)) => is_slow(total, usual),
+            Some((total, baseline)) => is_slow(total, baseline),
             None => cell.has_waited(),
         };
         cell
@@ -467,7 +467,7 @@ impl PairMatrix {
             detail: view.note.filter(|_| matches!(latest, Outcome::Failed(_))),
             unmeasured: source.row.unmeasured().or_else(of_cell),
             total: total.map(MeasuredTime::Latency),
-            usual: None,
+            baseline: None,
             is_slow: false,
             delay: None,
             request: request.map(MeasuredTime::Latency),

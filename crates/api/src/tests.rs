@@ -196,7 +196,7 @@ fn snapshot(second: u64, duck_to_goose: State) -> Snapshot {
         let slower = |index| Slower {
             place: index,
             suspicion: 60,
-            usual: LatencyCode::encode(Duration::from_millis(2)),
+            baseline: LatencyCode::encode(Duration::from_millis(2)),
             delay: Some(canary_core::Delay { to_target_micros: 5000, to_source_micros: 0 }),
         };
         let frame =

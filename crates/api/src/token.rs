@@ -13,9 +13,9 @@ pub(crate) const OWN_HEADER: HeaderName = HeaderName::from_static("canary-author
 
 /// Checks both headers. One valid token is enough.
 pub(crate) fn authenticate(tokens: &Tokens, headers: &HeaderMap) -> Verdict {
-    let [own, usual] =
+    let [own, standard] =
         [OWN_HEADER, header::AUTHORIZATION].map(|name| tokens.judge(headers.get(name)));
-    if own == Verdict::Missing || usual == Verdict::Valid { usual } else { own }
+    if own == Verdict::Missing || standard == Verdict::Valid { standard } else { own }
 }
 
 /// Whether a request has a token that allows changes to the mesh.

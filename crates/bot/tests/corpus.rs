@@ -47,7 +47,7 @@ const EFFECTS: &[(&str, Effect)] = &[
     ("restarts-in-row", |effects| blames(effects, "heron")),
     ("silences-in-file", has_the_silence),
     ("silences-in-row", has_the_silence),
-    ("usual-loss-in-file", stores_the_usual_loss),
+    ("usual-loss-in-file", stores_the_baseline_loss),
 ];
 
 fn incidents(effects: &Effects) -> impl Iterator<Item = &IncidentState> {
@@ -77,7 +77,7 @@ fn ends_the_alert_about_swan(effects: &Effects) -> bool {
 }
 
 /// The record of the input has 100,000 beats.
-fn stores_the_usual_loss(effects: &Effects) -> bool {
+fn stores_the_baseline_loss(effects: &Effects) -> bool {
     let Some(text) = effects.files.get("usual-loss") else { return false };
     STANDARD.decode(text).unwrap().ends_with(&100_000_f32.to_le_bytes())
 }
@@ -93,6 +93,6 @@ fn the_corpus_of_the_monitor_reaches_the_parsers_of_rows_and_files() {
         assert!(effect(&effects_of(input)), "{input} has lost its effect");
         assert!(!effect(&of_healthy_mesh), "the effect of {input} needs no input");
     }
-    // These are the same beats, in rows that have no usual loss.
+    // These are the same beats, in rows that have no baseline loss.
     assert!(!has_lossy_group(&effects_of("pulse-loss")));
 }

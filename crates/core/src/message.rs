@@ -81,7 +81,7 @@ pub enum JoinAnswer {
     Deferred {
         /// Why, and what to do about it.
         why: &'static str,
-        /// The shortest pause before the next request. `None` if the usual one is enough.
+        /// The shortest pause before the next request. `None` if the baseline is enough.
         pause: Option<Duration>,
     },
     /// An answer that only a later release knows, by its number on the wire.

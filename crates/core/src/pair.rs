@@ -17,9 +17,9 @@ use crate::row::section::failure_detail::FailureDetail;
 use crate::row::section::lost::Lost;
 use crate::row::section::slower::Delay;
 use crate::util::time::{Moment, Now, Time, Wall};
-use baseline::Usual;
+use baseline::Baseline;
 use delay_direction::DelayTracker;
-use loss_direction::UsualTransit;
+use loss_direction::BaselineTransit;
 use packets::Packets;
 use series::{Attempt, Outcome, Series, Timing};
 
@@ -28,12 +28,12 @@ use series::{Attempt, Outcome, Series, Timing};
 pub struct Pair {
     main: Series,
     /// The longest recent total of the main series. It decays by a sixteenth with every success.
-    usual_max: Duration,
+    baseline_max: Duration,
     /// The latest total of the main series without lost packets. A total with lost packets contains
     /// the retransmission timeouts of the kernel, and does not show the latency of the path.
     lossless_total: Option<Duration>,
-    /// The usual latency of the main kind.
-    usual: Usual,
+    /// The baseline latency of the main kind.
+    baseline: Baseline,
     /// The latest failures of the main kind. `None` while the latest attempt was answered.
     failing: Option<FailuresInARow>,
     /// Send time of the latest answered probe, even if its result was not recorded.
@@ -43,7 +43,7 @@ pub struct Pair {
     /// `None` while large packets arrive, as far as they were tried.
     large_lost: Option<LargeLost>,
     /// Finds the direction of lost packets.
-    transit: UsualTransit,
+    transit: BaselineTransit,
     /// Lost packets whose direction is known, since the start.
     lost: Lost,
     /// The same since the latest frame.
@@ -139,7 +139,7 @@ impl Pair {
         let mut pair = Self::default();
         for (attempt, now) in attempts {
             let moment = Moment { time: now.time, wall: now.wall, ..Moment::default() };
-            let result = ProbeResult { attempt, detail: None, packets: Packets::Usual };
+            let result = ProbeResult { attempt, detail: None, packets: Packets::Normal };
             pair.record(result, now.time, now.time, moment);
         }
         pair
@@ -223,26 +223,26 @@ impl Pair {
         if is_lost { Cell { state: State::Failed(Failure::Timeout), ..cell } } else { cell }
     }
 
-    /// The usual latency of the main kind.
-    pub(crate) fn usual(&self) -> &Usual {
-        &self.usual
+    /// The baseline latency of the main kind.
+    pub(crate) fn baseline(&self) -> &Baseline {
+        &self.baseline
     }
 
-    /// The usual total latency. `None` while it is not known.
-    pub fn usual_total(&self) -> Option<LatencyCode> {
-        self.usual.latency()
+    /// The baseline total latency. `None` while it is not known.
+    pub fn baseline_total(&self) -> Option<LatencyCode> {
+        self.baseline.latency()
     }
 
-    /// Continues with the usual latency from before a restart of this bot.
-    pub(crate) fn resume_usual(&mut self, usual: LatencyCode) {
-        self.usual.resume(usual);
+    /// Continues with the baseline latency from before a restart of this bot.
+    pub(crate) fn resume_baseline(&mut self, baseline: LatencyCode) {
+        self.baseline.resume(baseline);
     }
 
-    /// Call this when the address of the node changed. The usual latencies of the old address are
+    /// Call this when the address of the node changed. The baseline latencies of the old address are
     /// then dropped.
     pub(crate) fn moved(&mut self) {
-        self.usual = Usual::default();
-        self.transit = UsualTransit::default();
+        self.baseline = Baseline::default();
+        self.transit = BaselineTransit::default();
         self.delay = DelayTracker::default();
     }
 
@@ -288,7 +288,7 @@ impl Pair {
         let before = self.summary();
         let is_jump = self.is_jump(&result.attempt);
         self.detail = result.detail;
-        let usual_before = self.usual.latency();
+        let baseline_before = self.baseline.latency();
         let mut attempt = result.attempt;
         match &mut attempt {
             Attempt::Ok(timing) if result.packets.are_large() => {
@@ -302,12 +302,12 @@ impl Pair {
             }
             Attempt::Ok(timing) => {
                 self.record_latency(timing, now.time);
-                self.record_directions(timing, ordered_at, usual_before);
+                self.record_directions(timing, ordered_at, baseline_before);
             }
             Attempt::Failed(_) => self.record_failure(begun),
         }
-        // The pair was slow for so long that its usual latency is learned again.
-        if usual_before.is_some() && !self.usual.is_known() {
+        // The pair was slow for so long that its baseline latency is learned again.
+        if baseline_before.is_some() && !self.baseline.is_known() {
             self.delay = DelayTracker::default();
         }
         self.main.record(attempt, ordered_at, now);
@@ -332,19 +332,24 @@ impl Pair {
 
     fn record_latency(&mut self, timing: &Timing, now: Time) {
         let total = timing.total();
-        self.usual_max = total.max(self.usual_max - self.usual_max / 16);
+        self.baseline_max = total.max(self.baseline_max - self.baseline_max / 16);
         if !timing.has_retransmissions() {
             self.lossless_total = Some(total);
-            self.usual.measured(total, now);
+            self.baseline.measured(total, now);
         }
     }
 
     /// Records in which direction a probe with small packets lost packets or was slow.
-    fn record_directions(&mut self, timing: &Timing, ordered_at: Time, usual: Option<LatencyCode>) {
+    fn record_directions(
+        &mut self,
+        timing: &Timing,
+        ordered_at: Time,
+        baseline: Option<LatencyCode>,
+    ) {
         let lost = self.transit.locate(timing);
         self.lost += lost;
         self.lost_lately += lost;
-        self.delay.measured(timing, ordered_at, usual);
+        self.delay.measured(timing, ordered_at, baseline);
     }
 
     fn record_failure(&mut self, begun: Time) {
@@ -363,16 +368,16 @@ impl Pair {
             // It may have waited for a tail loss probe, so its time is not that of the path.
             Attempt::Ok(timing) if timing.has_retransmissions() => None,
             Attempt::Ok(timing) => {
-                let usual = self.usual.exceeded(timing.total())?;
-                Some(Flaw::Slow { total: LatencyCode::encode(timing.total()), usual })
+                let baseline = self.baseline.exceeded(timing.total())?;
+                Some(Flaw::Slow { total: LatencyCode::encode(timing.total()), baseline })
             }
         }
     }
 
     /// Whether an attempt waited for a lost packet.
     fn has_stalled(&self, timing: &Timing) -> bool {
-        let usual = self.usual.latency().map_or(Duration::ZERO, LatencyCode::decode);
-        timing.has_retransmissions() && timing.total() >= usual + STALL_MIN
+        let baseline = self.baseline.latency().map_or(Duration::ZERO, LatencyCode::decode);
+        timing.has_retransmissions() && timing.total() >= baseline + STALL_MIN
     }
 
     /// Whether the latency jumped. An attempt with lost packets does not count.
@@ -415,6 +420,6 @@ impl Pair {
     /// How long a probe may be unanswered before the bot verifies the node. The time is longer for
     /// a pair that is usually slow.
     pub(crate) fn verify_after(&self, probe_timeout: Duration) -> Duration {
-        VERIFY_AFTER.max(self.usual_max + self.usual_max / 2).min(probe_timeout)
+        VERIFY_AFTER.max(self.baseline_max + self.baseline_max / 2).min(probe_timeout)
     }
 }

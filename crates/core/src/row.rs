@@ -181,14 +181,14 @@ impl Frame {
     }
 
     /// Adds all pairs that may be slower than usual, in the order of their indices. `None` while
-    /// the source does not know the usual latencies.
+    /// the source does not know the baseline latencies.
     #[must_use]
     pub fn with_slower(self, slower: Option<&[Slower]>) -> Self {
         let packed = slower.map(|pairs| (kind::SLOWER, Slower::pack(pairs)));
         self.and(packed)
     }
 
-    /// Pairs that may be slower than usual. `None` if the source does not know the usual latencies,
+    /// Pairs that may be slower than usual. `None` if the source does not know the baseline latencies,
     /// or does not publish this.
     pub fn slower(&self) -> Option<Vec<Slower>> {
         Slower::unpack(self.carried.get(kind::SLOWER)?, self.cells_len()).ok()

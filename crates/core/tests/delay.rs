@@ -7,7 +7,7 @@ use fastrand::Rng;
 
 use crate::support::at;
 
-/// Probes after which the usual latency is known.
+/// Probes after which the baseline latency is known.
 const WARM_UP: u64 = 20;
 /// Probes in a minute.
 const MINUTE: u64 = 20;
@@ -133,7 +133,7 @@ fn no_direction_is_named_if_it_is_not_clear() {
 }
 
 #[test]
-fn a_delay_that_has_become_usual_does_not_count_for_the_next_one() {
+fn a_delay_that_has_become_the_baseline_does_not_count_for_the_next_one() {
     let script = |probe| ways(10.0, if probe < 150 * MINUTE { 0.0 } else { 30.0 });
     assert_eq!(found(150 * MINUTE, 100, script), None);
     assert_eq!(found(151 * MINUTE, 100, script), Some((0, 30)));

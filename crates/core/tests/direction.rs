@@ -46,7 +46,7 @@ fn measured(results: &[Timing]) -> Core {
     let (mut core, _) = with_members(["owl"]);
     let mut results = results.iter();
     run(&mut core, 0, 60_000, |output, _| match output {
-        Output::Probe { peer, packets: Packets::Usual, .. } => {
+        Output::Probe { peer, packets: Packets::Normal, .. } => {
             Mock::Probe(answer_timed(peer, |own| *own = *results.next().unwrap_or(own)))
         }
         output => well(output),
@@ -62,34 +62,34 @@ fn lost(core: &Core) -> Lost {
 
 #[test]
 fn a_lost_packet_counts_for_the_direction_in_which_it_was_lost() {
-    let usual = Seen::default();
+    let baseline = Seen::default();
     let table = [
-        ("nothing", usual, (0, 0)),
-        ("the first packet", Seen { handshake: 1, ..usual }, (1, 0)),
-        ("the answer to the first packet", Seen { handshake: 1, peer: 1, ..usual }, (0, 1)),
-        ("the request", Seen { data: 1, request_late: 200, ..usual }, (1, 0)),
-        ("its answer", Seen { data: 1, answer_late: 200, ..usual }, (0, 1)),
-        ("both", Seen { data: 2, request_late: 200, answer_late: 200, ..usual }, (1, 1)),
+        ("nothing", baseline, (0, 0)),
+        ("the first packet", Seen { handshake: 1, ..baseline }, (1, 0)),
+        ("the answer to the first packet", Seen { handshake: 1, peer: 1, ..baseline }, (0, 1)),
+        ("the request", Seen { data: 1, request_late: 200, ..baseline }, (1, 0)),
+        ("its answer", Seen { data: 1, answer_late: 200, ..baseline }, (0, 1)),
+        ("both", Seen { data: 2, request_late: 200, answer_late: 200, ..baseline }, (1, 1)),
         (
             "the first packet and the answer",
-            Seen { handshake: 1, data: 1, answer_late: 200, ..usual },
+            Seen { handshake: 1, data: 1, answer_late: 200, ..baseline },
             (1, 1),
         ),
-        ("nothing, but the path is slow", Seen { request_late: 900, ..usual }, (0, 0)),
-        ("an acknowledgement: nothing was late", Seen { data: 1, ..usual }, (0, 0)),
+        ("nothing, but the path is slow", Seen { request_late: 900, ..baseline }, (0, 0)),
+        ("an acknowledgement: nothing was late", Seen { data: 1, ..baseline }, (0, 0)),
         (
             "the request, which also ends the handshake, so that both retransmit",
-            Seen { data: 1, peer: 1, request_late: 900, ..usual },
+            Seen { data: 1, peer: 1, request_late: 900, ..baseline },
             (1, 0),
         ),
         (
             "unknown, because a clock was changed",
-            Seen { data: 1, request_late: 400_000, answer_late: -400_000, ..usual },
+            Seen { data: 1, request_late: 400_000, answer_late: -400_000, ..baseline },
             (0, 0),
         ),
     ];
     for (packet, seen, (to_target, to_source)) in table {
-        let probes = [usual, usual, seen, usual].map(Seen::timing);
+        let probes = [baseline, baseline, seen, baseline].map(Seen::timing);
         assert_eq!(lost(&measured(&probes)), Lost { to_target, to_source }, "{packet}");
     }
 }

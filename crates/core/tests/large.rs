@@ -20,7 +20,7 @@ fn limited(output: &Output, owl: &Record, bytes_max: u16) -> Mock {
     let Output::Probe { peer, packets, .. } = output else { return well(output) };
     match packets {
         _ if peer.name != owl.name => Mock::Probe(answer_of(peer)),
-        Packets::Usual | Packets::Small => Mock::Probe(answer_of(peer)),
+        Packets::Normal | Packets::Small => Mock::Probe(answer_of(peer)),
         Packets::Full | Packets::Again => {
             Mock::Probe(answer_of(peer).with_detail(Some(FailureDetail::LargeLost(None))))
                 .after(700)

@@ -23,7 +23,7 @@ pub use self::check_record::CheckHistory;
 pub use self::counts::Noticeable;
 use self::record::Fault;
 pub use self::record::{
-    Answer, History, Incident, IncidentKind, Question, USUAL_MINUTES, first_record, state_at,
+    Answer, BASELINE_MINUTES, History, Incident, IncidentKind, Question, first_record, state_at,
 };
 use crate::minute::Minute;
 use crate::sample::{PACKETS, Sample};
@@ -59,9 +59,9 @@ pub struct Finding {
     pub median: Option<Duration>,
     /// The largest latency.
     pub worst: Option<Duration>,
-    /// The usual latency: the median of the day before. If that day was slow, too, it is the one
+    /// The baseline latency: the median of the day before. If that day was slow, too, it is the one
     /// that the source knew. `None` if it is not known.
-    pub usual: Option<Duration>,
+    pub baseline: Option<Duration>,
     /// The smallest fault that would have been noticed. `None` if nothing was measured.
     pub noticeable: Option<Noticeable>,
 }
@@ -78,8 +78,12 @@ pub fn answer(
     let Question { source, target, period, .. } = question;
     let minutes = &seconds::minutes(period);
     let measured = Finding::measured(question, there, PACKETS);
-    let turned =
-        Question { source: target, target: source, usual: back.usual(minutes), ..question.clone() };
+    let turned = Question {
+        source: target,
+        target: source,
+        baseline: back.baseline(minutes),
+        ..question.clone()
+    };
     let ways = [(question, there, back), (&turned, back, there)];
     let failures = ways.map(|(asked, own, other)| breaks::fault(asked, own, other, incidents));
     let counted =
@@ -129,16 +133,16 @@ pub fn answer(
 impl Finding {
     /// The numbers of one direction, without an answer. See [`Noticeable::of`] for the `packets`.
     fn measured(
-        Question { period, usual, .. }: &Question<'_>,
+        Question { period, baseline, .. }: &Question<'_>,
         there: &History,
         packets: f64,
     ) -> Self {
         let minutes = &seconds::minutes(period);
         let samples = there.samples.range(minutes.clone()).map(|(_, sample)| sample);
         let sum = |part: fn(&Sample) -> u16| samples.clone().map(|of| u64::from(part(of))).sum();
-        let recorded = samples.clone().filter_map(|sample| sample.usual).min();
-        let recorded =
-            recorded.filter(|recorded| usual.is_none_or(|usual| is_slow(usual, *recorded)));
+        let recorded = samples.clone().filter_map(|sample| sample.baseline).min();
+        let recorded = recorded
+            .filter(|recorded| baseline.is_none_or(|baseline| is_slow(baseline, *recorded)));
         Self {
             cause: Answer::Unknown,
             sentence: String::new(),
@@ -150,7 +154,7 @@ impl Finding {
             losses: sum(|sample| sample.losses),
             median: there.median(minutes).map(LatencyCode::decode),
             worst: there.worst(minutes).map(LatencyCode::decode),
-            usual: recorded.or(*usual).map(LatencyCode::decode),
+            baseline: recorded.or(*baseline).map(LatencyCode::decode),
             noticeable: Noticeable::of(minutes, there, packets),
         }
     }

@@ -227,7 +227,7 @@ impl Inquiry {
         let period = seconds::period(self.period.start, self.period.end);
         let question = Question {
             watched: self.watched.clone(),
-            usual: self.forward().usual(&self.minutes()),
+            baseline: self.forward().baseline(&self.minutes()),
             port: self.target.address.as_ref().map(Target::port),
             is_one_way: self.required == Required::OneWay,
             reached,

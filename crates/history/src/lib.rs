@@ -44,8 +44,8 @@ mod worst_pair;
 mod zones;
 
 pub use answer::{
-    Answer, CheckHistory, Finding, History, Incident, IncidentKind, Noticeable, Question,
-    USUAL_MINUTES, answer, first_record, state_at,
+    Answer, BASELINE_MINUTES, CheckHistory, Finding, History, Incident, IncidentKind, Noticeable,
+    Question, answer, first_record, state_at,
 };
 pub use chart::{Spread, Step, Steps};
 pub use gather::{Moving, add, lacking, missing, moved, packed, packed_latest};

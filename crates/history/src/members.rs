@@ -82,27 +82,27 @@ impl Members {
             let target = Target::new(host, port).map_err(|_| Malformed)?;
             let incarnation = Incarnation(reader.number()?);
             let (instance, silence) = (instance(&mut reader)?, seconds(&mut reader)?);
-            let usual = LatencyCode::from_raw(reader.number()?);
+            let baseline = LatencyCode::from_raw(reader.number()?);
             let mut labels = Vec::new();
             for _ in 0..reader.number::<u64>()? {
                 labels.push((reader.text()?.to_owned(), reader.text()?.to_owned()));
             }
             let labels = Labels::new(labels).map_err(|_| Malformed)?;
             let record = Node::new(mesh.clone(), name, target, labels, incarnation, instance);
-            list.expected.push(ExpectedNode { record: Arc::new(record), silence, usual });
+            list.expected.push(ExpectedNode { record: Arc::new(record), silence, baseline });
         }
         Ok(Self { at, by, list })
     }
 }
 
-fn put_node(out: &mut Vec<u8>, ExpectedNode { record: node, silence, usual }: &ExpectedNode) {
+fn put_node(out: &mut Vec<u8>, ExpectedNode { record: node, silence, baseline }: &ExpectedNode) {
     put_text(out, node.name.as_str());
     put_text(out, node.target.host());
     put(out, node.target.port().into());
     put(out, node.incarnation.0);
     out.extend(node.instance.0.to_le_bytes());
     put(out, silence.as_secs().max(u64::from(!silence.is_zero())));
-    put(out, usual.map_or(0, LatencyCode::get).into());
+    put(out, baseline.map_or(0, LatencyCode::get).into());
     put(out, node.labels.iter().count() as u64);
     for (key, value) in node.labels.iter() {
         put_text(out, key);

@@ -44,8 +44,8 @@ pub struct Sample {
     pub failure: Option<Failure>,
     /// Whether the host accepted connections then, although its bot did not answer.
     pub is_accepted: bool,
-    /// The usual latency that the source knew then, if the median is slower than that.
-    pub usual: Option<LatencyCode>,
+    /// The baseline latency that the source knew then, if the median is slower than that.
+    pub baseline: Option<LatencyCode>,
     /// The seconds in which the state of the pair was not known, because one of its bots did not run
     /// or stood still.
     pub unmeasured: Seconds,
@@ -95,8 +95,9 @@ impl Sample {
                 .map(|latency| latency.worst)
                 .fold(latency.worst, LatencyCode::max),
         });
-        let is_exceeded =
-            |usual: &LatencyCode| latency.is_some_and(|latency| is_slow(latency.median, *usual));
+        let is_exceeded = |baseline: &LatencyCode| {
+            latency.is_some_and(|latency| is_slow(latency.median, *baseline))
+        };
         Self {
             attempts: self.attempts.saturating_add(later.attempts),
             failures: self.failures.saturating_add(later.failures),
@@ -105,7 +106,7 @@ impl Sample {
             latency,
             failure: later.failure,
             is_accepted: later.is_accepted,
-            usual: later.usual.or(self.usual).filter(is_exceeded),
+            baseline: later.baseline.or(self.baseline).filter(is_exceeded),
             unmeasured: self.unmeasured & later.unmeasured,
         }
     }

@@ -40,9 +40,9 @@ mod kind {
     pub(super) const NODES: u8 = 4;
     pub(super) const EVENT: u8 = 5;
     pub(super) const MEMBERS: u8 = 6;
-    /// The usual latencies of the slow pairs in the row that is the next record.
-    pub(super) const USUAL: u8 = 7;
-    /// The seconds without a result of the pairs in the next row. It stands before [`USUAL`].
+    /// The baseline latencies of the slow pairs in the row that is the next record.
+    pub(super) const BASELINE: u8 = 7;
+    /// The seconds without a result of the pairs in the next row. It stands before [`BASELINE`].
     pub(super) const UNMEASURED: u8 = 8;
     /// The lost packets of the pairs in the next row, by direction. It stands before [`UNMEASURED`],
     /// because earlier releases expect that kind directly before the row.
@@ -279,7 +279,7 @@ impl Writer {
         self.put_values(kind::UNMEASURED, indices, |sample| {
             Some(sample.unmeasured.bits()).filter(|bits| *bits != 0)
         });
-        self.put_values(kind::USUAL, indices, |sample| Some(sample.usual?.get().into()));
+        self.put_values(kind::BASELINE, indices, |sample| Some(sample.baseline?.get().into()));
         let mut body = Vec::new();
         put(&mut body, source.into());
         put(&mut body, minute.0.into());
@@ -412,7 +412,7 @@ pub(crate) fn read_up_to_damage(
         // The length, the checksum and the kind stand before the body.
         rest -= 9 + body.len();
         extras = match kind {
-            kind::USUAL => Extras { usual: body, ..extras },
+            kind::BASELINE => Extras { baseline: body, ..extras },
             kind::UNMEASURED => Extras { unmeasured: body, ..extras },
             kind::LOST => Extras { lost: body, ..extras },
             _ => Extras::default(),
@@ -482,7 +482,7 @@ fn record<'a>(reader: &mut Reader<'a>, checksums: Checksums) -> Result<(u8, &'a 
 /// The bodies of the records that belong to the next row.
 #[derive(Clone, Copy, Default)]
 struct Extras<'a> {
-    usual: &'a [u8],
+    baseline: &'a [u8],
     unmeasured: &'a [u8],
     lost: &'a [u8],
 }
@@ -601,7 +601,8 @@ impl<'a> Decoder<'a> {
         // The row is read even if its minute is not wanted, because later rows refer to it.
         let is_in_time = self.wanted.minutes.contains(&minute);
         let extras = if is_in_time { extras } else { Extras::default() };
-        let usual = read_values(extras.usual, |code| LatencyCode::from_raw(code.try_into().ok()?))?;
+        let baseline =
+            read_values(extras.baseline, |code| LatencyCode::from_raw(code.try_into().ok()?))?;
         let seconds = read_values(extras.unmeasured, |bits| Some(Seconds::from_bits(bits)))?;
         let lost = read_values(extras.lost, |both| Some([both as u16, (both >> 16) as u16]))?;
         let is_of_minutes = self.wanted.target.as_ref() == Some(source);
@@ -633,7 +634,7 @@ impl<'a> Decoder<'a> {
                 if is_of_minutes {
                     idle = Some(idle.unwrap_or(Seconds::ALL) & sample.unmeasured);
                 } else if is_wanted(&self.wanted.target, &self.names[target]) {
-                    sample.usual = usual.get(&target).copied();
+                    sample.baseline = baseline.get(&target).copied();
                     sample.lost = lost.get(&target).copied().unwrap_or_default();
                     self.samples.push(stored);
                 }

@@ -214,7 +214,7 @@ pub fn parse_month(text: &str, now: Wall) -> Result<(Wall, Wall), TimeError> {
     }
 }
 
-/// Parses a period. `from` may be a range. Without it, the period has the length `usual`, or is the
+/// Parses a period. `from` may be a range. Without it, the period has the length `normal`, or is the
 /// day or month of `to`. Without `to`, it ends now. It never ends later.
 ///
 /// # Errors
@@ -223,7 +223,7 @@ pub fn parse_month(text: &str, now: Wall) -> Result<(Wall, Wall), TimeError> {
 pub fn parse_period(
     from: Option<&str>,
     to: Option<&str>,
-    usual: Duration,
+    normal: Duration,
     now: Wall,
 ) -> Result<(Wall, Wall), TimeError> {
     let refused =
@@ -241,7 +241,7 @@ pub fn parse_period(
         first.share_zone(last);
     }
     let now = millis(now);
-    let (begin, end) = ends(first.as_ref(), last.as_ref(), usual, now).ok_or_else(refused)?;
+    let (begin, end) = ends(first.as_ref(), last.as_ref(), normal, now).ok_or_else(refused)?;
     if let Some((first, text)) = first.as_ref().zip(from) {
         checked(text, first, begin, false)?;
     }
@@ -265,7 +265,7 @@ pub fn parse_period(
 fn ends(
     first: Option<&Written>,
     last: Option<&Written>,
-    usual: Duration,
+    normal: Duration,
     now: i64,
 ) -> Option<(i64, i64)> {
     let end = match last {
@@ -275,8 +275,8 @@ fn ends(
         None => now..now,
     };
     let Some(first) = first else {
-        let usual = i64::try_from(usual.as_millis()).ok()?;
-        return Some((if end.is_empty() { end.end.min(now) - usual } else { end.start }, end.end));
+        let normal = i64::try_from(normal.as_millis()).ok()?;
+        return Some((if end.is_empty() { end.end.min(now) - normal } else { end.start }, end.end));
     };
     let begin = first.span(now)?;
     let Some(last) = last else { return Some((begin.start, now)) };

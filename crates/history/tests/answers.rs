@@ -96,7 +96,7 @@ fn judge_period(
 ) -> Finding {
     let (source, target) = (&name("payments-7"), &name("db-1"));
     let question = Question {
-        usual: Some(code(300)),
+        baseline: Some(code(300)),
         port: Some(8081),
         ..Question::new(source, target, period)
     };
@@ -512,7 +512,7 @@ fn the_incidents_of_that_time_decide_what_the_probes_of_one_pair_cannot() {
 }
 
 #[test]
-fn the_usual_loss_of_a_long_line_is_no_fault() {
+fn the_baseline_loss_of_a_long_line_is_no_fault() {
     let mut random = fastrand::Rng::with_seed(9);
     for _ in 0..100 {
         let there = simulated(&mut random, 120, &mut |random, _| random.f64() < 0.02);

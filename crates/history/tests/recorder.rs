@@ -223,7 +223,7 @@ fn a_failure_between_two_snapshots_is_recorded_with_its_kind() {
 }
 
 #[test]
-fn a_pair_is_slow_by_what_its_source_knew_as_usual() {
+fn a_pair_is_slow_by_the_baseline_that_its_source_knew() {
     let mut lab = Lab::new(5, 0);
     lab.slow.insert((2, 3));
     let records = repacked(&record(&mut lab, &mut Recorder::default(), 300));
@@ -233,13 +233,13 @@ fn a_pair_is_slow_by_what_its_source_knew_as_usual() {
         // The pair was slow in all of its record.
         let history = of_pair(&records, 2, target);
         let minutes = last.plus(-2)..=last;
-        let usual = history.median(&minutes);
+        let baseline = history.median(&minutes);
         let period = minutes.start().start()..last.plus(1).start();
         let (source, target) = (&name(2), &name(target));
-        let question = Question { usual, ..Question::new(source, target, period) };
+        let question = Question { baseline, ..Question::new(source, target, period) };
         let finding = answer(&question, &history, &History::default(), &[]);
         assert_eq!(finding.cause, cause, "{}", finding.sentence);
-        assert!(finding.usual < Some(LatencyCode::encode(Duration::from_millis(3)).decode()));
+        assert!(finding.baseline < Some(LatencyCode::encode(Duration::from_millis(3)).decode()));
     }
 }
 

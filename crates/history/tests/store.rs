@@ -40,7 +40,7 @@ fn sample(random: &mut fastrand::Rng) -> Sample {
         latency: Some(Latency { median, worst: median }),
         failure: (failed && random.bool()).then_some(Failure::Timeout),
         is_accepted: false,
-        usual: failed.then(|| micros(100)),
+        baseline: failed.then(|| micros(100)),
         unmeasured: Seconds::of(BEGIN, &(at(0, 0)..at(0, if failed { 44 } else { 0 }))),
     }
 }
@@ -292,10 +292,10 @@ fn members(by: usize, at: Wall) -> Members {
             Instance(u64::MAX - number as u64),
         )
     };
-    let node = |number, seconds, usual| ExpectedNode {
+    let node = |number, seconds, baseline| ExpectedNode {
         record: Arc::new(node(number)),
         silence: Duration::from_secs(seconds),
-        usual,
+        baseline,
     };
     let expected = vec![node(2, 0, LatencyCode::from_raw(700)), node(7, 3600, None)];
     let ended = vec![(Instance(8), Duration::from_secs(86_400))];
@@ -521,12 +521,12 @@ fn files_of_every_version_are_read() {
 }
 
 #[test]
-fn usual_latencies_of_every_version_are_read() {
-    let row = |minute: i64, usual: [u16; 3]| {
+fn baseline_latencies_of_every_version_are_read() {
+    let row = |minute: i64, baseline: [u16; 3]| {
         let median = LatencyCode::from_raw(3_000).unwrap();
         let latency = Some(Latency { median, worst: median });
-        let sample = |usual| Sample { attempts: 20, latency, usual, ..Sample::default() };
-        let samples = usual.map(LatencyCode::from_raw).map(sample);
+        let sample = |baseline| Sample { attempts: 20, latency, baseline, ..Sample::default() };
+        let samples = baseline.map(LatencyCode::from_raw).map(sample);
         let samples = [0, 2, 7].map(name).into_iter().zip(samples).collect();
         Record::Row(Row { source: name(1), minute: BEGIN.plus(minute), samples })
     };
@@ -539,7 +539,7 @@ fn unmeasured_seconds_of_every_version_are_read() {
     let until = |second| Seconds::of(BEGIN, &(at(0, 0)..at(0, second)));
     let row = |samples| Record::Row(Row { source: name(1), minute: BEGIN, samples });
     let sample = |unmeasured| Sample { unmeasured, ..Sample::default() };
-    let slow = Sample { usual: LatencyCode::from_raw(40), ..sample(until(54)) };
+    let slow = Sample { baseline: LatencyCode::from_raw(40), ..sample(until(54)) };
     let written = [row(vec![(name(0), sample(until(20))), (name(7), slow)])];
     let bytes = released_file("1-unmeasured", &written);
     assert_eq!(records(&bytes, &all()), written);
@@ -599,8 +599,12 @@ fn any_minute_of_200_hosts_is_read_within_a_second() {
 
 #[test]
 fn lost_packets_of_every_version_are_read() {
-    let sample =
-        |lost| Sample { attempts: 20, lost, usual: LatencyCode::from_raw(40), ..Sample::default() };
+    let sample = |lost| Sample {
+        attempts: 20,
+        lost,
+        baseline: LatencyCode::from_raw(40),
+        ..Sample::default()
+    };
     let samples =
         vec![(name(0), sample([3, 0])), (name(2), sample([0, 0])), (name(7), sample([1, 700]))];
     let written = [Record::Row(Row { source: name(1), minute: BEGIN, samples })];

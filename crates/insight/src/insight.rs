@@ -16,7 +16,7 @@ use crate::find::links::Links;
 use crate::find::networks::{MainNetwork, MeasuredNetwork};
 use crate::find::published::PublishedIncident;
 use crate::find::pulse::Pulses;
-use crate::find::pulse::usual_loss::UsualLoss;
+use crate::find::pulse::baseline_loss::BaselineLoss;
 use crate::find::reach::Reach;
 use crate::find::reported::alone::Goodbyes;
 use crate::find::reported::clocks::Clocks;
@@ -98,9 +98,9 @@ impl Insight {
         &self.tracker
     }
 
-    /// The usual loss of the paths of this bot.
-    pub(crate) fn usual_loss(&mut self) -> &mut UsualLoss {
-        &mut self.pulses.usual_loss
+    /// The baseline loss of the paths of this bot.
+    pub(crate) fn baseline_loss(&mut self) -> &mut BaselineLoss {
+        &mut self.pulses.baseline_loss
     }
 
     /// The flows that this bot has to measure, to find a lossy link.

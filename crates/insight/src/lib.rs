@@ -65,7 +65,7 @@ pub use model::pace::pause_after;
 pub use model::{COUNTING_WINDOW, STARTED_TOGETHER, expiry, harm, limits, recorded};
 pub use observer::networks::{self, NetworkSetting};
 pub use observer::{
-    Observation, Observer, ObserverInput, ObserverOutput, Restored, USUAL_LOSS_FILE,
+    BASELINE_LOSS_FILE, Observation, Observer, ObserverInput, ObserverOutput, Restored,
 };
 pub use types::assessment::{
     Assessment, DependentCheck, NetworkState, NetworkView, WaitingFinding,

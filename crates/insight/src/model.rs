@@ -67,7 +67,7 @@ pub(crate) struct Model {
     pub(crate) lead_sure: f64,
     /// No fault follows the model exactly, so this share of its evidence is usually an error. A
     /// cause must lead by this share to replace another one.
-    pub(crate) misfit_usual: f64,
+    pub(crate) misfit_baseline: f64,
     /// The largest such share. A cause must lead by it for a high confidence.
     pub(crate) misfit_max: f64,
     /// After this time a cause is opened without that lead, and its rival is named.
@@ -144,7 +144,7 @@ pub(crate) const MODEL: Model = Model {
     forgotten_after: Duration::from_secs(60),
     lead: 4.6,
     lead_sure: 9.0,
-    misfit_usual: 0.01,
+    misfit_baseline: 0.01,
     misfit_max: 0.05,
     undecided_max: Duration::from_secs(90),
     lasts: Duration::from_secs(8),

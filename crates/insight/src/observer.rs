@@ -12,14 +12,14 @@ use std::sync::Arc;
 
 use canary_core::{Now, SearchOrder, Snapshot, Wall};
 
+pub use self::losses::BASELINE_LOSS_FILE;
 use self::losses::LossList;
-pub use self::losses::USUAL_LOSS_FILE;
 use self::networks::{NetworkSetting, Networks};
 use self::publisher::{Listing, Publisher};
 use crate::conclude::silences::Silence;
 use crate::find::networks::MainNetwork;
 use crate::find::published;
-use crate::find::pulse::usual_loss::UsualLoss;
+use crate::find::pulse::baseline_loss::BaselineLoss;
 use crate::insight::{Insight, Surroundings};
 use crate::types::assessment::NetworkView;
 use crate::types::incident::Id;
@@ -49,14 +49,14 @@ pub struct Restored(RestoredState);
 
 #[derive(Debug)]
 enum RestoredState {
-    UsualLoss(UsualLoss),
+    BaselineLoss(BaselineLoss),
     Incidents { network: Option<String>, open: BTreeMap<Id, Wall>, at: Now },
 }
 
 impl Restored {
-    /// Reads the text of [`USUAL_LOSS_FILE`]. `None` if it's damaged.
-    pub fn usual_loss(text: &str) -> Option<Self> {
-        LossList::read(text).map(|usual| Self(RestoredState::UsualLoss(usual)))
+    /// Reads the text of [`BASELINE_LOSS_FILE`]. `None` if it's damaged.
+    pub fn baseline_loss(text: &str) -> Option<Self> {
+        LossList::read(text).map(|baseline| Self(RestoredState::BaselineLoss(baseline)))
     }
 
     /// See [`Insight::resume`]. `network` is `None` for the main one.
@@ -128,7 +128,7 @@ impl Observer {
             now: assessment.now,
         }));
         let additional = self.networks.views(measured, &assessment.networks);
-        self.losses.write(self.insight.usual_loss(), main.now.time, &mut outputs);
+        self.losses.write(self.insight.baseline_loss(), main.now.time, &mut outputs);
         self.order_searches(&mut outputs);
         let main = NetworkView { assessment: Arc::new(assessment), pulse: self.insight.pulse() };
         ObserverOutput { observation: Observation { main, additional }, outputs }
@@ -136,7 +136,7 @@ impl Observer {
 
     fn restore(&mut self, Restored(state): Restored) {
         match state {
-            RestoredState::UsualLoss(usual) => *self.insight.usual_loss() = usual,
+            RestoredState::BaselineLoss(baseline) => *self.insight.baseline_loss() = baseline,
             RestoredState::Incidents { network: None, open, at } => self.insight.resume(open, at),
             RestoredState::Incidents { network: Some(name), open, at } => {
                 self.networks.resume(&name, open, at);

@@ -11,7 +11,7 @@ fn kinds(report: &Assessment) -> Vec<Kind> {
 }
 
 #[test]
-fn a_pair_is_slow_compared_to_its_own_usual_latency() {
+fn a_pair_is_slow_compared_to_its_own_baseline_latency() {
     let (mut lab, mut insight) = (Lab::new(6, 0), Insight::new());
     watch(&mut lab, &mut insight, 20);
     lab.slow.extend((0..6).filter(|other| *other != 4).flat_map(|other| [(other, 4), (4, other)]));
@@ -35,7 +35,7 @@ fn a_slow_pair_without_a_cause_does_not_hide_a_slow_node_in_a_mesh_with_long_int
 }
 
 #[test]
-fn a_restarted_bot_knows_the_usual_latencies_and_reopens_no_incident() {
+fn a_restarted_bot_knows_the_baseline_latencies_and_reopens_no_incident() {
     let mut lab = Lab::new(6, 0);
     lab.published_every = 5;
     watch(&mut lab, &mut Insight::new(), 20);
@@ -238,7 +238,7 @@ fn an_outage_that_ended_while_this_bot_was_paused_is_no_present_loss() {
 fn far_zones() -> (Lab, Insight) {
     let (mut lab, mut insight) = (Lab::new(100, 2), Insight::new());
     lab.published_every = 5;
-    lab.usual = Duration::from_millis(30);
+    lab.baseline = Duration::from_millis(30);
     watch(&mut lab, &mut insight, 20);
     (lab, insight)
 }

@@ -246,11 +246,11 @@ impl Prober {
     pub async fn measure(&self, target: &Target) -> Result<Once, Unmeasured> {
         let used_http2 = self.http2_fallback.needs_http2(target);
         let flow = LatestFlow::default();
-        let mut measured = self.attempt(target, None, Packets::Usual, &flow).await;
+        let mut measured = self.attempt(target, None, Packets::Normal, &flow).await;
         // Like a bot, try again by HTTP/2 if something on the way may drop fast probes.
         let may_be_dropped = !used_http2 && self.http2_fallback.needs_http2(target);
         if matches!(measured, Err(ProbeError::Late(_))) || measured.is_err() && may_be_dropped {
-            measured = self.attempt(target, None, Packets::Usual, &flow).await;
+            measured = self.attempt(target, None, Packets::Normal, &flow).await;
         }
         let (kind, failure_detail, detail) = match measured {
             Ok(ProbeAnswer { name, timing, secured, .. }) => {
@@ -362,7 +362,7 @@ impl Prober {
                 measured => return (measured, false),
             }
         };
-        let packets = if is_lost { Packets::Small } else { Packets::Usual };
+        let packets = if is_lost { Packets::Small } else { Packets::Normal };
         (self.attempt(target, None, packets, flow).await, is_lost)
     }
 

@@ -4,7 +4,7 @@ pub(crate) mod concern;
 pub mod search;
 
 use canary_core::{NodeName, Snapshot, Wall};
-use canary_history::{Minute, Record, Seconds, USUAL_MINUTES, Wanted};
+use canary_history::{BASELINE_MINUTES, Minute, Record, Seconds, Wanted};
 
 use crate::json::Gap;
 use crate::period::minutes;
@@ -69,7 +69,7 @@ pub async fn incidents_of(
     let mut records = events_of(reading, &snapshot.me.name, period, OPEN_BEFORE).await;
     let gaps = gaps(&records, period, now);
     for other in others.iter().filter(|other| ***other != snapshot.me.name) {
-        records.append(&mut events_of(reading, other, period, USUAL_MINUTES).await);
+        records.append(&mut events_of(reading, other, period, BASELINE_MINUTES).await);
     }
     let episodes =
         followed(reading, &mut records, period.1, View::Worst, |of| of.overlaps(period)).await;

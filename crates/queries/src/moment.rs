@@ -37,8 +37,8 @@ pub struct PastCell {
     pub loss: Option<f64>,
     /// The share of the packets of this direction that were lost in the minute.
     pub lost: Option<f64>,
-    /// The usual latency at that time, if the median is slower.
-    pub usual: Option<LatencyCode>,
+    /// The baseline latency at that time, if the median is slower.
+    pub baseline: Option<LatencyCode>,
     /// Whether so many probes waited for a retransmission that the median is one of them.
     pub has_waited: bool,
 }
@@ -224,7 +224,7 @@ impl Past {
                 state: state.map_or(Outcome::Ok, Outcome::Failed),
                 median: sample.latency.map(|latency| latency.median).filter(|_| state.is_none()),
                 loss: (sample.attempts > 0).then_some(share),
-                usual: sample.usual.filter(|_| state.is_none()),
+                baseline: sample.baseline.filter(|_| state.is_none()),
             }
         };
         let mut nodes: Vec<_> = all.into_iter().collect();

@@ -7,8 +7,8 @@ use std::time::Duration;
 use canary_core::check_path::packet_loss;
 use canary_core::{LatencyCode, NodeName, Outcome, ServiceCheck, Snapshot, Wall};
 use canary_history::{
-    Answer, Finding, History, Incident as Known, Inquiry, Minute, NetworkAnswer, Party, Record,
-    Sample, USUAL_MINUTES, Wanted, round_trip_loss, weigh_networks,
+    Answer, BASELINE_MINUTES, Finding, History, Incident as Known, Inquiry, Minute, NetworkAnswer,
+    Party, Record, Sample, Wanted, round_trip_loss, weigh_networks,
 };
 
 use crate::Recalled;
@@ -144,7 +144,7 @@ impl PairQuery {
         let (others, reverse_others) = others.unzip();
         let span = inquiry.minutes();
         let step = self.step.unwrap_or_else(|| count(&span).div_ceil(POINTS));
-        // Earlier records are only needed for the usual latency.
+        // Earlier records are only needed for the baseline latency.
         let unanswered = unanswered.into_iter().filter(|_| !finding.gaps.is_empty());
         let unanswered = unanswered.map(|(node, why)| Unanswered { node: node.to_string(), why });
         let check = inquiry.service.as_ref().map(|path| &path.check);
@@ -239,7 +239,7 @@ impl PairHistory {
             cause: finding.cause.as_str().to_owned(),
             answer: finding.sentence.clone(),
             measured: PastMeasured::of(finding),
-            usual_seconds: seconds(finding.usual),
+            usual_seconds: seconds(finding.baseline),
             noticeable: finding.noticeable.map(|noticeable| NoticeableFault {
                 break_seconds: noticeable.break_of.as_secs_f64(),
                 loss_ratio: noticeable.loss_ratio,
@@ -256,7 +256,7 @@ async fn recall(reading: &Reading, inquiry: &Inquiry, snapshot: &Snapshot) -> Re
     let now = Minute::of(snapshot.now.wall);
     let last = span.end().plus(FOLLOWED_FOR).min(now);
     let there = Wanted {
-        minutes: span.start().plus(-USUAL_MINUTES)..=last,
+        minutes: span.start().plus(-BASELINE_MINUTES)..=last,
         source: Some(inquiry.source.name.clone()),
         target: Some(inquiry.target.name.clone()),
         events: true,
@@ -272,7 +272,7 @@ async fn recall(reading: &Reading, inquiry: &Inquiry, snapshot: &Snapshot) -> Re
     all.records.extend(back.records);
     // Earlier releases record nothing while an incident stays as it is.
     if last < now {
-        let earlier = span.start().plus(-OPEN_BEFORE)..=span.start().plus(-USUAL_MINUTES - 1);
+        let earlier = span.start().plus(-OPEN_BEFORE)..=span.start().plus(-BASELINE_MINUTES - 1);
         let wanted = Wanted::events_of(&snapshot.me.name, earlier);
         all.records.extend(reading.recall(wanted).await.records);
     }

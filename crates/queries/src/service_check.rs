@@ -8,7 +8,7 @@ use std::time::Duration;
 use canary_core::check_path::{self, server_name, target_name};
 use canary_core::{CheckKind, NodeName, ServiceCheck, Site, Snapshot, Wall};
 use canary_history::{
-    CheckHistory, Minute, Record, SUMMARY_MINUTES, Source, Spans, Times, USUAL_MINUTES, Wanted,
+    BASELINE_MINUTES, CheckHistory, Minute, Record, SUMMARY_MINUTES, Source, Spans, Times, Wanted,
     zone,
 };
 
@@ -71,7 +71,7 @@ async fn recall(
     let mut records: Vec<Record> = Vec::new();
     for target in targets.into_iter().flatten() {
         let wanted = Wanted {
-            minutes: Minute::of(period.start).plus(-USUAL_MINUTES)..=last,
+            minutes: Minute::of(period.start).plus(-BASELINE_MINUTES)..=last,
             source: Some(source.clone()),
             target: Some(target),
             events: false,

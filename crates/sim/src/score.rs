@@ -335,7 +335,7 @@ fn play(mesh: &mut Mesh, fault: &Fault, config: &Config) -> Outcome {
     let mut expect = Expect::default();
     (fault.choose)(mesh, &mut expect);
     mesh.choose_observers(&expect.watched());
-    // The bots must learn the usual values before they can detect a change.
+    // The bots must learn the baseline values before they can detect a change.
     let published = mesh.world.publish_interval();
     mesh.run(if fault.needs_warmth { published * 10 } else { Duration::from_secs(12) });
     let begun = mesh.world.elapsed();

@@ -66,8 +66,8 @@ fn the_only_node_outside_a_large_zone_gets_no_more_gossip_than_others() {
     world.run(Duration::from_secs(25));
     let (within, between) = world.traffic_during(zone_of, |world| world.run(FULL_INTERVAL * 7));
     // Its calls and those to it are both between zones.
-    let usual = 2 * within.calls / (2 * HOSTS as u64);
-    assert!(between.calls < usual * 3 / 2, "{within:?} {between:?}");
+    let normal = 2 * within.calls / (2 * HOSTS as u64);
+    assert!(between.calls < normal * 3 / 2, "{within:?} {between:?}");
 }
 
 #[test]

@@ -12,7 +12,7 @@ use fastrand::Rng;
 const DELAY: OneWay = OneWay { delay: Duration::from_millis(10), loss: 0.0 };
 const LOSS: OneWay = OneWay { delay: Duration::ZERO, loss: 0.15 };
 const LOW_LOSS: OneWay = OneWay { delay: Duration::ZERO, loss: 0.03 };
-/// The bots learn the usual latencies in this time.
+/// The bots learn the baseline latencies in this time.
 const WARM_UP: Duration = Duration::from_secs(75);
 /// A quarter of the hosts is in zone `b`, all others are in zone `a`.
 const ZONE_PARTS: usize = 4;

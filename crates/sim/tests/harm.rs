@@ -212,10 +212,10 @@ fn working_lines_are_green_and_send_nothing() {
 
 #[test]
 fn a_longer_route_is_a_notice_with_the_figures_of_ping() {
-    for (usual, added, figures) in
+    for (baseline, added, figures) in
         [(7, 6, "15 ms instead of 10 ms"), (78, 30, "110 ms instead of 8")]
     {
-        let mut mesh = Mesh::settled(line(usual));
+        let mut mesh = Mesh::settled(line(baseline));
         mesh.pass(400, longer(added)).assert_told(&[]);
         assert_eq!(mesh.not_green, 0);
         assert!(mesh.notices.iter().any(|text| text.contains(figures)), "{:?}", mesh.notices);
@@ -224,10 +224,10 @@ fn a_longer_route_is_a_notice_with_the_figures_of_ping() {
 
 #[test]
 fn the_greater_a_delay_the_sooner_it_is_a_warning() {
-    for (usual, added, within) in
+    for (baseline, added, within) in
         [(8, 25, 180..250), (8, 50, 130..190), (8, 390, 60..110), (0, 20, 30..50)]
     {
-        let mut mesh = Mesh::settled(line(usual));
+        let mut mesh = Mesh::settled(line(baseline));
         mesh.pass(330, longer(added)).pass(400, None);
         mesh.assert_told(&[(Warning, within), (Resolved, 330..730)]);
         assert!(mesh.disagreed <= 30, "{} s", mesh.disagreed);
@@ -274,7 +274,7 @@ fn a_low_loss_is_placed_on_the_line_between_two_of_three_zones() {
 }
 
 #[test]
-fn the_usual_loss_of_a_line_outlasts_a_restart_of_all_bots() {
+fn the_baseline_loss_of_a_line_outlasts_a_restart_of_all_bots() {
     let mut clean = Mesh::settled(line(38));
     clean.pass(100, None).restart().pass(400, loss(0.01)).assert_told(&[(Warning, 280..450)]);
     let mut lossy = Mesh::new(line(38));

@@ -154,7 +154,7 @@ fn the_side_effects_of_a_fault_are_no_incidents() {
 }
 
 #[test]
-fn the_usual_loss_of_a_wan_is_not_blamed_on_an_unlucky_host() {
+fn the_baseline_loss_of_a_wan_is_not_blamed_on_an_unlucky_host() {
     let (missed, _, lines) = play(&Case::draw(91_082).healthy());
     assert!(missed.is_empty(), "{missed:?}\n{lines}");
 }

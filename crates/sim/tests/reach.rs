@@ -494,15 +494,15 @@ fn a_pattern_outlasts_the_outage_of_a_source_and_ends_when_few_pairs_are_left() 
 
 #[test]
 fn only_a_lasting_excess_of_a_limit_is_a_warning() {
-    let usual = Link::default();
-    let slow = Link { delay: Duration::from_micros(1200), ..usual };
-    let lossy = Link { loss: 0.008, ..usual };
+    let normal = Link::default();
+    let slow = Link { delay: Duration::from_micros(1200), ..normal };
+    let lossy = Link { loss: 0.008, ..normal };
     for (limit, link, words) in [("rtt=2ms", slow, "Round trips"), ("loss=0.1%", lossy, "packets")]
     {
         let mut mesh = Mesh::settled(HUBS, &format!("role=hub<->*#{limit}"));
         mesh.world.set_link(link);
         mesh.run(20);
-        mesh.world.set_link(usual);
+        mesh.world.set_link(normal);
         mesh.run(400);
         assert_eq!(mesh.opened("hub1"), 0, "{limit}");
 
@@ -511,7 +511,7 @@ fn only_a_lasting_excess_of_a_limit_is_a_warning() {
         mesh.assert_says("spoke1", words);
         mesh.assert_says("spoke1", &format!("#{limit}'"));
         assert_eq!(mesh.on("spoke1").open[0].severity, Severity::Warning);
-        mesh.world.set_link(usual);
+        mesh.world.set_link(normal);
         mesh.run(180);
         mesh.assert_green();
         assert_eq!(mesh.opened("spoke1"), 1, "{limit}");

@@ -39,10 +39,10 @@ impl HostResult<'_> {
     /// this assumes the shortest possible pause before the first success.
     fn failure_ended(&self) -> Option<Time> {
         let CheckResult { check, state, since, at, has_recovered, .. } = self.result;
-        let usual = if check.kind() == CheckKind::Ping { PING_INTERVAL } else { CHECK_INTERVAL };
+        let normal = if check.kind() == CheckKind::Ping { PING_INTERVAL } else { CHECK_INTERVAL };
         let pause = match check_path::interval(check) {
             Some(interval) => interval.min(RECOVERY_TIME),
-            None => usual.saturating_sub(TIME_ERROR),
+            None => normal.saturating_sub(TIME_ERROR),
         };
         if state.is_failed() { Some(*at) } else { has_recovered.then(|| since.back(pause)) }
     }

@@ -24,7 +24,7 @@ fn sample(failures: u16, failure: Option<Failure>) -> Sample {
     Sample { attempts: 20, failures, latency, failure, ..Sample::default() }
 }
 
-/// An incident with all the fields that released bots store. `fields` replace the usual values.
+/// An incident with all the fields that released bots store. `fields` replace the baseline values.
 pub(super) fn stored_incident(fields: Value) -> Value {
     let mut incident = serde_json::json!({
         "id": "00000000000000aa", "kind": "path_failing", "subkind": null, "severity": "warning",
@@ -126,7 +126,7 @@ async fn answers_about_the_past_have_the_reviewed_shape() {
 }
 
 #[tokio::test]
-async fn usual_is_what_was_usual_before_the_period() {
+async fn the_baseline_is_that_from_before_the_period() {
     let api = Api::new();
     let last = Minute::of(NOW);
     // The duck reached the owl in 0.4 ms, and needs 80 ms since half an hour.
@@ -142,8 +142,8 @@ async fn usual_is_what_was_usual_before_the_period() {
     for (period, cause) in [("from=-45m&to=-35m", "not_network"), ("from=-20m", "network")] {
         let path = format!("/api/v2/history?source=duck&target=owl&{period}");
         let history = api.get(&path).await;
-        let usual = history["usual_seconds"].as_f64().unwrap();
-        assert!((usual - 0.0004).abs() < 0.00001, "{period}: {usual}");
+        let baseline = history["usual_seconds"].as_f64().unwrap();
+        assert!((baseline - 0.0004).abs() < 0.00001, "{period}: {baseline}");
         assert_eq!(history["cause"], cause, "{period}: {}", history["answer"]);
     }
 }
@@ -457,19 +457,19 @@ async fn a_row_cannot_make_an_earlier_matrix_large_or_green() {
 }
 
 #[tokio::test]
-async fn an_earlier_matrix_has_the_pairs_that_were_slower_than_usual_then() {
+async fn an_earlier_matrix_has_the_pairs_that_were_slower_than_its_baseline_then() {
     let api = api();
-    let usual = LatencyCode::encode(Duration::from_micros(100));
+    let baseline = LatencyCode::encode(Duration::from_micros(100));
     for record in api.mesh.past.lock().unwrap().iter_mut() {
         if let Past::Row(row) = record
             && row.source == name("owl")
             && row.minute == Minute::of(ago(1_200))
         {
-            row.samples[1].1.usual = Some(usual);
+            row.samples[1].1.baseline = Some(baseline);
         }
     }
     let slower = serde_json::json!({
-        "target": "goose", "usual_seconds": usual.decode().as_secs_f64(),
+        "target": "goose", "usual_seconds": baseline.decode().as_secs_f64(),
     });
     for (at, expected) in [("-20m", vec![slower]), ("-19m", vec![])] {
         let matrix = api.get(&format!("/api/v2/matrix?at={at}")).await;

@@ -19,7 +19,7 @@ const WORKS: Sample = Sample {
     latency: None,
     failure: None,
     is_accepted: false,
-    usual: None,
+    baseline: None,
     unmeasured: canary_history::Seconds::NONE,
 };
 const FAILS: Sample = Sample { failures: 6, failure: Some(Failure::Timeout), ..WORKS };

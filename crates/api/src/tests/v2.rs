@@ -90,9 +90,9 @@ async fn the_packed_matrix_says_what_the_other_form_says() {
         // One pair is slower than usual.
         assert_eq!(json["rows"][1]["slower"][0]["target"], NAMES[3]);
         assert_eq!(json["rows"][1]["slower"].as_array().unwrap().len(), 1);
-        let usual = packed_latency(rows[8..].try_into().unwrap());
+        let baseline = packed_latency(rows[8..].try_into().unwrap());
         assert_eq!(rows[..8], [1, 0, 0, 0, 0, 0, 0, 0]);
-        assert!((usual - 0.002).abs() < 2e-5, "{usual}");
+        assert!((baseline - 0.002).abs() < 2e-5, "{baseline}");
     }
 }
 
@@ -113,8 +113,12 @@ async fn the_matrix_marks_each_slow_latency_also_if_it_is_a_single_one() {
         let roster = Roster::new(["owl".parse().unwrap()]);
         let state = State::Ok { total: code(total), request: Some(code(request)), jitter: None };
         let cell = Cell { state, retransmissions, ..Cell::default() };
-        let slower =
-            suspicion.map(|suspicion| Slower { place: 0, suspicion, usual: code(4), delay: None });
+        let slower = suspicion.map(|suspicion| Slower {
+            place: 0,
+            suspicion,
+            baseline: code(4),
+            delay: None,
+        });
         let frame = Frame::new(1, roster.id(), mesh.now.wall, &[cell]);
         let frame = frame.with_slower(Some(slower.as_slice()));
         let row = Row::new(Arc::new(frame), Some(roster), Duration::ZERO, mesh.now.time);

@@ -112,7 +112,7 @@ async fn a_token_has_a_header_of_its_own_beside_the_password_of_a_proxy() {
     const BASIC: &str = "Basic dXNlcjpwYXNzd29yZA==";
     let api = Api::new();
     let (valid, wrong) = (format!("Bearer {TOKEN}"), "Bearer wrong");
-    for (own, usual, status) in [
+    for (own, standard, status) in [
         (Some(&*valid), Some(BASIC), 200),
         (Some(&*valid), None, 200),
         // A proxy can add the token for all its users.
@@ -131,13 +131,13 @@ async fn a_token_has_a_header_of_its_own_beside_the_password_of_a_proxy() {
             if path.starts_with("/api.v1") {
                 request = Request::post(path).header(header::CONTENT_TYPE, "application/json");
             }
-            for (name, value) in [("canary-authorization", own), ("authorization", usual)] {
+            for (name, value) in [("canary-authorization", own), ("authorization", standard)] {
                 if let Some(value) = value {
                     request = request.header(name, value);
                 }
             }
             let response = api.ask(request.body(Body::from("{}")).unwrap()).await;
-            let what = format!("{path} with {own:?} and {usual:?}");
+            let what = format!("{path} with {own:?} and {standard:?}");
             assert_eq!(response.status().as_u16(), status, "{what}");
             let challenges = response.headers().contains_key(header::WWW_AUTHENTICATE);
             assert_eq!(challenges, status == 401, "{what}");

@@ -15,7 +15,7 @@ use serde::Deserialize;
 #[cfg(test)]
 use utoipa::IntoParams;
 
-use super::history::USUAL_PERIOD;
+use super::history::DEFAULT_PERIOD;
 use super::incident::search::find_in_own_network;
 use super::period::period_of;
 use super::questions::Questions;
@@ -61,7 +61,7 @@ pub(crate) async fn chart(
 ) -> Result<Response, ApiError> {
     let Query(Filter { target, source, from, to }) = filter?;
     let now = api.source.snapshot().now.wall;
-    let period = period_of(from.as_deref(), to.as_deref(), USUAL_PERIOD, now)?;
+    let period = period_of(from.as_deref(), to.as_deref(), DEFAULT_PERIOD, now)?;
     let source = source.map(|name| name.parse().map_err(|_| unknown(&name))).transpose()?;
     let work = |reading| async move {
         Ok(answer(&headers, &draw(reading, source, &target, period).await?))

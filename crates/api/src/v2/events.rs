@@ -52,7 +52,7 @@ pub(super) struct Filter {
 }
 
 /// The period of events if only its end is given.
-const USUAL_PERIOD: Duration = Duration::from_secs(24 * 3600);
+const DEFAULT_PERIOD: Duration = Duration::from_secs(24 * 3600);
 
 /// The largest integer that JavaScript represents exactly.
 const AFTER_MAX: u64 = (1 << 53) - 1;
@@ -77,7 +77,7 @@ pub(super) async fn events(
     }
     if from.is_some() || to.is_some() {
         let now = api.source.snapshot().now.wall;
-        let period = period_of(from.as_deref(), to.as_deref(), USUAL_PERIOD, now)?;
+        let period = period_of(from.as_deref(), to.as_deref(), DEFAULT_PERIOD, now)?;
         let work = |reading| async move {
             Ok(answer(&headers, &recorded(&reading, &live, period, after, &topics, limit).await))
         };

@@ -24,7 +24,7 @@ use super::response::{ApiError, answer};
 use crate::state::Api;
 
 /// The period if the request names none.
-pub(super) const USUAL_PERIOD: Duration = Duration::from_secs(3600);
+pub(super) const DEFAULT_PERIOD: Duration = Duration::from_secs(3600);
 /// The most points that a request may ask for.
 const POINTS_MAX: u32 = 10_000;
 
@@ -78,7 +78,7 @@ pub(super) async fn history(
 ) -> Result<Response, ApiError> {
     let Query(Filter { source, target, from, to, step }) = filter?;
     let now = api.source.snapshot().now.wall;
-    let period = period_of(from.as_deref(), to.as_deref(), USUAL_PERIOD, now)?;
+    let period = period_of(from.as_deref(), to.as_deref(), DEFAULT_PERIOD, now)?;
     let count = count(&minutes(period));
     let step = step.map(|text| step_of(&text, count)).transpose()?;
     let name = |text: &str| text.parse::<NodeName>().map_err(|_| unknown(text));

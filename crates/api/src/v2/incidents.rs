@@ -70,7 +70,7 @@ pub(super) struct Moment {
 }
 
 /// The period of incidents if only its end is given.
-const USUAL_PERIOD: Duration = Duration::from_secs(24 * 3600);
+const DEFAULT_PERIOD: Duration = Duration::from_secs(24 * 3600);
 
 /// The state of the mesh in one sentence, with the counts behind it.
 ///
@@ -139,7 +139,7 @@ pub(super) async fn incidents(
         return questions.ask(DAYS_MIN, work).await;
     }
     if from.is_some() || to.is_some() {
-        let period = period_of(from.as_deref(), to.as_deref(), USUAL_PERIOD, now)?;
+        let period = period_of(from.as_deref(), to.as_deref(), DEFAULT_PERIOD, now)?;
         let work = |reading| async move {
             let (mut incidents, gaps) = incidents_of(&reading, period, &[]).await;
             incidents.retain(|incident| match state {

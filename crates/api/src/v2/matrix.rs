@@ -189,7 +189,7 @@ impl Shown {
                 let cell = |of: &PastCell| Cell {
                     latest: of.state,
                     total: of.median.map(MeasuredTime::Latency),
-                    usual: of.usual,
+                    baseline: of.baseline,
                     is_slow: of.has_waited,
                     loss: if metric == Metric::Packets { of.lost } else { of.loss },
                     ..Cell::default()
@@ -217,7 +217,7 @@ impl Shown {
         // pairs also have a loss ratio.
         let value = |cell: &Cell| metric.of(cell).filter(|_| !cell.is_stale());
         let slower = cells.iter().zip(nodes).filter_map(|(cell, target)| {
-            let usual_seconds = cell.usual?.decode().as_secs_f64();
+            let usual_seconds = cell.baseline?.decode().as_secs_f64();
             Some(Slower { target: target.name.clone(), usual_seconds })
         });
         let spikes = cells.iter().zip(nodes).filter(|(cell, _)| cell.is_spike());
@@ -343,17 +343,17 @@ fn packed(shown: Shown, head: &Head, metric: Metric) -> impl Iterator<Item = Byt
 }
 
 fn is_listed(cell: &Cell) -> bool {
-    cell.usual.is_some() || cell.is_spike()
+    cell.baseline.is_some() || cell.is_spike()
 }
 
 fn packed_slower(source: usize, cells: &[Cell]) -> Bytes {
     let index = |index: usize| u32::try_from(index).unwrap_or(u32::MAX).to_le_bytes();
     let mut entries = Vec::new();
     for (target, cell) in cells.iter().enumerate().filter(|(_, cell)| is_listed(cell)) {
-        let usual = cell.usual.map_or(0, |usual| VALUES[usize::from(usual.get())]);
+        let baseline = cell.baseline.map_or(0, |baseline| VALUES[usize::from(baseline.get())]);
         entries.extend(index(source));
         entries.extend(index(target));
-        entries.extend(usual.to_le_bytes());
+        entries.extend(baseline.to_le_bytes());
     }
     entries.into()
 }

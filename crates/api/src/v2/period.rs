@@ -22,17 +22,17 @@ pub(crate) fn time_of(text: &str, now: Wall) -> Result<Wall, ApiError> {
     Ok(at.min(now))
 }
 
-/// A period from the query. Without a begin, it has the length `usual`. Without an end, it ends
+/// A period from the query. Without a begin, it has the length `default`. Without an end, it ends
 /// now.
 pub(crate) fn period_of(
     from: Option<&str>,
     to: Option<&str>,
-    usual: Duration,
+    default: Duration,
     now: Wall,
 ) -> Result<(Wall, Wall), ApiError> {
     let refused = |why: String| ApiError::bad_request(why);
     let (from, to) =
-        when::parse_period(from, to, usual, now).map_err(|error| refused(error.to_string()))?;
+        when::parse_period(from, to, default, now).map_err(|error| refused(error.to_string()))?;
     if to.back(PERIOD_MAX) > from {
         return Err(refused(
             "a period can be at most 31 days long; request a shorter one".to_owned(),

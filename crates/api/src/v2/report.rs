@@ -31,7 +31,7 @@ use super::response::{ApiError, CSV, EVENT_STREAM, answer, preferred};
 use crate::state::Api;
 
 /// The period if the request names none.
-const USUAL_PERIOD: Duration = Duration::from_secs(24 * 3600);
+const DEFAULT_PERIOD: Duration = Duration::from_secs(24 * 3600);
 /// The progress is sent at least so often.
 const REPEATED_AFTER: Duration = Duration::from_secs(2);
 
@@ -95,7 +95,7 @@ pub(crate) async fn report(
     let period = match month {
         Some(month) => when::parse_month(&month, now)
             .map_err(|error| ApiError::bad_request(error.to_string()))?,
-        None => period_of(from.as_deref(), to.as_deref(), USUAL_PERIOD, now)?,
+        None => period_of(from.as_deref(), to.as_deref(), DEFAULT_PERIOD, now)?,
     };
     if printable {
         return questions

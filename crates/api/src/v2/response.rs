@@ -109,10 +109,11 @@ pub(crate) fn answer(headers: &HeaderMap, view: &impl Serialize) -> Response {
 /// equal weights the first one. A wildcard selects JSON. Generated clients list every type of the
 /// document.
 pub(crate) fn preferred(headers: &HeaderMap, others: &[&'static str]) -> &'static str {
-    const USUAL: &str = "application/json";
-    let (mut weight_max, mut best) = (0.0, USUAL);
+    const DEFAULT: &str = "application/json";
+    let (mut weight_max, mut best) = (0.0, DEFAULT);
     for MediaRange { mime, weight } in accept::ranges(headers).unwrap_or_default() {
-        let offered = others.iter().chain([&USUAL]).find(|offered| **offered == mime.essence_str());
+        let offered =
+            others.iter().chain([&DEFAULT]).find(|offered| **offered == mime.essence_str());
         if let Some(offered) = offered.filter(|_| weight > weight_max) {
             (weight_max, best) = (weight, offered);
         }

@@ -217,7 +217,7 @@ pub(super) fn measured_of(cell: &Cell) -> Measured {
         failure_note: cell.detail.map(|detail| detail.as_str().to_owned()),
         packet_bytes_max: cell.detail.and_then(FailureDetail::packet_bytes_max),
         rtt_seconds: seconds(cell.total),
-        usual_rtt_seconds: cell.usual.map(|usual| usual.decode().as_secs_f64()),
+        usual_rtt_seconds: cell.baseline.map(|baseline| baseline.decode().as_secs_f64()),
         delay_to_target_seconds: cell.delay.map(|delay| delay.to_target().as_secs_f64()),
         delay_to_source_seconds: cell.delay.map(|delay| delay.to_source().as_secs_f64()),
         request_seconds: seconds(cell.request),

@@ -94,10 +94,11 @@ impl PairPast {
             let failing = format::length(failing);
             lines.push(format!("downtime    {failing} (a failing path may be probed less often)"));
         }
-        let usual = past.usual_seconds.map_or_else(|| "unknown".to_owned(), format::latency);
+        let baseline = past.usual_seconds.map_or_else(|| "unknown".to_owned(), format::latency);
         if let Some((median, worst)) = measured.median_seconds.zip(measured.worst_seconds) {
             let (median, worst) = (format::latency(median), format::latency(worst));
-            lines.push(format!("latency     {median} median, {worst} worst (baseline: {usual})"));
+            lines
+                .push(format!("latency     {median} median, {worst} worst (baseline: {baseline})"));
         }
         if let Some(NoticeableFault { break_seconds, loss_ratio }) = past.noticeable {
             lines.push(format!(

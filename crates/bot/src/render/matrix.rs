@@ -104,7 +104,7 @@ impl Grid {
             let targets = row.slower.iter().map(|pair| &pair.target).chain(&row.spikes);
             targets.filter_map(move |target| Some((source, index(target)?)))
         });
-        // The other metrics have no usual value.
+        // The other metrics have no baseline value.
         let slower = if head.metric == "total" { slower.collect() } else { BTreeSet::new() };
         let away =
             head.away.iter().map(|away| format!("; {}", printable(away))).collect::<String>();

@@ -69,7 +69,7 @@ impl Parser<'_> {
             || std::env::var("STATE_DIRECTORY").ok()?.split(':').next().map(Into::into);
         let directory =
             given.or_else(of_service).filter(|path: &PathBuf| !path.as_os_str().is_empty());
-        let usual = match directory {
+        let normal = match directory {
             Some(_) => HISTORY_DISK_BYTES,
             None => HistoryConfig::default().bytes_max,
         };
@@ -80,7 +80,7 @@ impl Parser<'_> {
         });
         HistoryConfig {
             directory,
-            bytes_max: bytes_max.unwrap_or(usual),
+            bytes_max: bytes_max.unwrap_or(normal),
             ..HistoryConfig::default()
         }
     }
@@ -95,7 +95,7 @@ impl Parser<'_> {
             Err(error) => Err(error),
         });
         let mut destinations = Vec::new();
-        for (protocol, url, file, usual) in [
+        for (protocol, url, file, normal) in [
             (
                 PushProtocol::RemoteWrite,
                 Key::RemoteWriteUrl,
@@ -110,7 +110,7 @@ impl Parser<'_> {
                 Ok(origin) => {
                     if origin.path().split('?').next() == Some("/") {
                         self.warnings.push(format!(
-                            "{}: the URL has no path; most receivers expect {usual}",
+                            "{}: the URL has no path; most receivers expect {normal}",
                             given.origin
                         ));
                     }

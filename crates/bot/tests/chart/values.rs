@@ -190,15 +190,15 @@ fn a_port_is_the_same_everywhere_however_it_is_written() {
     if !tools_are_there() {
         return;
     }
-    let usual = manifests("mesh: { MESH_LISTEN_PORT: 9081, MESH_API_PORT: 9080 }");
-    let ports = workload(&usual)["spec"]["template"]["spec"]["containers"][0]["ports"].to_string();
+    let normal = manifests("mesh: { MESH_LISTEN_PORT: 9081, MESH_API_PORT: 9080 }");
+    let ports = workload(&normal)["spec"]["template"]["spec"]["containers"][0]["ports"].to_string();
     assert!(ports.contains("9080") && ports.contains("9081"), "{ports}");
-    assert!(settings(&usual)["MESH_TARGET"].ends_with(":9081"), "{:?}", settings(&usual));
+    assert!(settings(&normal)["MESH_TARGET"].ends_with(":9081"), "{:?}", settings(&normal));
     for other in [
         "mesh: { MESH_LISTEN_PORT: \"09081\", MESH_API_PORT: \" 9080\" }",
         "mesh:\n  MESH_LISTEN_PORT: |\n    9081\n  MESH_API_PORT: >\n    9080\n",
     ] {
-        assert_eq!(manifests(other), usual, "{other}");
+        assert_eq!(manifests(other), normal, "{other}");
     }
 }
 
@@ -513,8 +513,8 @@ fn pods_opt_out_of_service_meshes_unless_the_values_opt_in() {
         ("labels", "istio.io/dataplane-mode", "none"),
         ("annotations", "linkerd.io/inject", "disabled"),
     ];
-    let usual = manifests("");
-    for pod in [&workload(&usual)["spec"]["template"], of_kind(&usual, "Pod")[0]] {
+    let normal = manifests("");
+    for pod in [&workload(&normal)["spec"]["template"], of_kind(&normal, "Pod")[0]] {
         for (place, key, value) in keys {
             assert_eq!(pod["metadata"][place][key], value);
         }

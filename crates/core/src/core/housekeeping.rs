@@ -35,7 +35,7 @@ impl Core {
         }
         cx.dial_limiter.expire(cx.now.time);
         membership.expect_stored(cx);
-        membership.resume_usual(cx);
+        membership.resume_baseline(cx);
         membership.end_replaced(cx);
         membership.end_unlisted(&rows, cx);
         membership.explain_ends(&rows, cx);

@@ -279,7 +279,7 @@ impl Snapshot {
         let expected_node = |member: &MemberView| ExpectedNode {
             record: Arc::clone(&member.record),
             silence: silence(member),
-            usual: member.pair.usual().to_store(),
+            baseline: member.pair.baseline().to_store(),
         };
         let expected = expected.into_iter().map(expected_node).collect();
         MemberList { expected, ended }

@@ -90,14 +90,14 @@ pub(crate) fn rows_for(peer: Slot, credit: f64, cx: &Context) -> f64 {
     if is_spoke && cx.members.me().is_crowded { credit.min(NEWS_RESERVE as f64) } else { credit }
 }
 
-/// The pause between two regular digests. It is shorter than `usual` if this bot must visit many
+/// The pause between two regular digests. It is shorter than `normal` if this bot must visit many
 /// mute nodes.
-pub(super) fn digest_pause(usual: Duration, cx: &Context) -> Duration {
+pub(super) fn digest_pause(normal: Duration, cx: &Context) -> Duration {
     if !dials_mute_nodes(cx) {
-        return usual;
+        return normal;
     }
     let needed = MUTE_VISIT_INTERVAL.div_f64(cx.members.shape().mute_per_caller());
-    usual.min(needed.max(Duration::from_secs_f64(1.0 / HUB_DIGESTS_PER_SECOND)))
+    normal.min(needed.max(Duration::from_secs_f64(1.0 / HUB_DIGESTS_PER_SECOND)))
 }
 
 pub(super) fn dials_mute_nodes(cx: &Context) -> bool {

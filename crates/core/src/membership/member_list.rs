@@ -23,6 +23,6 @@ pub struct ExpectedNode {
     pub record: Arc<Record>,
     /// How long it has been silent. Zero if it is alive.
     pub silence: Duration,
-    /// The usual latency from this bot to it, if it is known.
-    pub usual: Option<LatencyCode>,
+    /// The baseline latency from this bot to it, if it is known.
+    pub baseline: Option<LatencyCode>,
 }

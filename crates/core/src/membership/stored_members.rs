@@ -42,8 +42,8 @@ pub(crate) struct Stored {
     is_outdated: bool,
     /// When this bot was last alone, with join targets that are none of the stored nodes.
     lost_at: Option<Time>,
-    /// The usual latencies of nodes that have not returned.
-    usual: Vec<(Arc<Record>, LatencyCode)>,
+    /// The baseline latencies of nodes that have not returned.
+    baseline: Vec<(Arc<Record>, LatencyCode)>,
 }
 
 impl Stored {
@@ -89,26 +89,32 @@ impl Membership {
                 && node.record.incarnation.is_believable(false)
                 && node.silence <= retained
         };
-        let (mut nodes, mut usual) = (Vec::new(), Vec::new());
+        let (mut nodes, mut baseline) = (Vec::new(), Vec::new());
         for node in list.expected.iter().filter(is_usable).take(MEMBERS_MAX) {
             nodes.push((Arc::clone(&node.record), now.back(node.silence)));
-            usual.extend(node.usual.map(|latency| (Arc::clone(&node.record), latency)));
+            baseline.extend(node.baseline.map(|latency| (Arc::clone(&node.record), latency)));
         }
         // Members may have reported before the list was read.
         let is_outdated = nodes.iter().any(|(node, _)| self.expected.has_read(node.instance));
-        self.stored =
-            Stored { is_awaited: false, nodes, is_outdated, lost_at: None, usual, ..self.stored };
+        self.stored = Stored {
+            is_awaited: false,
+            nodes,
+            is_outdated,
+            lost_at: None,
+            baseline,
+            ..self.stored
+        };
         self.expect_stored(cx);
     }
 
-    /// Continues with the usual latencies of nodes that have returned to the same address. So a
+    /// Continues with the baseline latencies of nodes that have returned to the same address. So a
     /// path that is slow now does not pass for a usual one. Runs once a second.
-    pub(crate) fn resume_usual(&mut self, cx: &mut Context) {
+    pub(crate) fn resume_baseline(&mut self, cx: &mut Context) {
         // By then this bot has measured them itself.
         if cx.now.time.since(self.expected.started()) > YOUNG {
-            self.stored.usual.clear();
+            self.stored.baseline.clear();
         }
-        self.stored.usual.retain(|(record, usual)| {
+        self.stored.baseline.retain(|(record, baseline)| {
             let slot = cx.members.named(&record.name);
             let member = slot.and_then(|slot| cx.members.get_mut(slot));
             let Some(member) = member else { return true };
@@ -117,7 +123,7 @@ impl Membership {
                 return true;
             }
             if member.record.target == record.target {
-                Arc::make_mut(&mut member.pair).resume_usual(*usual);
+                Arc::make_mut(&mut member.pair).resume_baseline(*baseline);
             }
             false
         });

@@ -1,6 +1,6 @@
-//! The usual latency of a pair: a median over ten minutes, which ignores slow periods, and the tail
+//! The baseline latency of a pair: a median over ten minutes, which ignores slow periods, and the tail
 //! above it. The source computes it and publishes it with its row. So all bots agree on it, and a
-//! restarted bot at once knows the usual latencies of all other nodes. A return to a latency that was
+//! restarted bot at once knows the baseline latencies of all other nodes. A return to a latency that was
 //! usual within the last day is not slow.
 
 mod highest;
@@ -15,23 +15,23 @@ use crate::util::time::Time;
 /// Number of attempts of which the median is taken. A host that stalls for a moment spoils only one
 /// or two of them.
 const WINDOW: usize = 5;
-/// Number of medians that are kept. The usual latency is the median of them.
+/// Number of medians that are kept. The baseline latency is the median of them.
 const MEDIANS_KEPT: usize = 40;
-/// Number of medians after which the usual latency is known. That takes 45 s if pairs are measured
+/// Number of medians after which the baseline latency is known. That takes 45 s if pairs are measured
 /// every 3 s. A median that was measured during a fault does not count.
 const KNOWN_FROM: u8 = 3;
-/// Number of slow medians after which the usual latency is learned from the start. That takes two
+/// Number of slow medians after which the baseline latency is learned from the start. That takes two
 /// hours if pairs are measured every 3 s. Until then slow medians are ignored.
 const SLOW_MEDIANS_MAX: u16 = 480;
 /// One median that is not slow cancels this many slow ones.
 const CANCELLED_BY_FAST_MEDIAN: u16 = 8;
-/// A pair is slow if it takes more than this many times its usual latency, and at least
+/// A pair is slow if it takes more than this many times its baseline latency, and at least
 /// [`SLOW_MIN`] more.
 const SLOW_TIMES: f64 = 1.5;
-/// An unusual attempt exceeds the usual latency by more than this many times the spread of its
+/// An unusual attempt exceeds the baseline latency by more than this many times the spread of its
 /// pair. Jitter rarely does that.
 const UNUSUAL_SPREADS: f64 = 4.0;
-/// It also exceeds the usual latency by more than this share. The changes during a day stay below
+/// It also exceeds the baseline latency by more than this share. The changes during a day stay below
 /// that.
 const UNUSUAL_SHARE: f64 = 0.2;
 /// The number of attempts over which the spread is smoothed.
@@ -56,26 +56,26 @@ const CUSUM_FALL: u8 = 11;
 /// Upper limit of the sum. More would add no certainty, and would take longer to decay.
 const CUSUM_MAX: u8 = 240;
 
-/// Whether a latency is slow compared to the usual one.
-pub fn is_slow(now: LatencyCode, usual: LatencyCode) -> bool {
-    if now <= usual {
+/// Whether a latency is slow compared to the baseline.
+pub fn is_slow(now: LatencyCode, baseline: LatencyCode) -> bool {
+    if now <= baseline {
         return false;
     }
     let now = now.decode();
-    let usual = usual.decode();
-    now > usual.mul_f64(SLOW_TIMES) && now.saturating_sub(usual) > SLOW_MIN
+    let baseline = baseline.decode();
+    now > baseline.mul_f64(SLOW_TIMES) && now.saturating_sub(baseline) > SLOW_MIN
 }
 
-/// Whether a latency is above the usual one by more than its pair varies. `spread` is the mean
-/// distance of the pair's latencies from the usual one.
-pub fn is_unusual(total: Duration, usual: Duration, spread: Duration) -> bool {
-    let margin = SLOW_MIN.max(spread.mul_f64(UNUSUAL_SPREADS)).max(usual.mul_f64(UNUSUAL_SHARE));
-    total > usual + margin
+/// Whether a latency is above the baseline by more than its pair varies. `spread` is the mean
+/// distance of the pair's latencies from the baseline.
+pub fn is_unusual(total: Duration, baseline: Duration, spread: Duration) -> bool {
+    let margin = SLOW_MIN.max(spread.mul_f64(UNUSUAL_SPREADS)).max(baseline.mul_f64(UNUSUAL_SHARE));
+    total > baseline + margin
 }
 
-/// The usual latency of one pair, and the evidence that the pair is slower now.
+/// The baseline latency of one pair, and the evidence that the pair is slower now.
 #[derive(Clone, Debug)]
-pub(crate) struct Usual {
+pub(crate) struct Baseline {
     /// The latency codes of the latest attempts. The first `filled` are in use.
     window: [u16; WINDOW],
     filled: u8,
@@ -84,12 +84,12 @@ pub(crate) struct Usual {
     kept: u8,
     /// The index at which the next median is stored.
     next: u8,
-    usual: Option<LatencyCode>,
+    baseline: Option<LatencyCode>,
     /// The number of slow medians, reduced by those that were not slow.
     slow_medians: u16,
     /// The evidence that the pair is slow, in tenths of a nat.
     cusum: u8,
-    /// The mean distance of the latencies from the usual one, without the unusual ones.
+    /// The mean distance of the latencies from the baseline, without the unusual ones.
     spread: Duration,
     /// By how much the slowest attempt of a window usually exceeds its median.
     tail: Duration,
@@ -99,7 +99,7 @@ pub(crate) struct Usual {
     highest: Highest,
 }
 
-impl Default for Usual {
+impl Default for Baseline {
     fn default() -> Self {
         Self {
             window: [0; WINDOW],
@@ -107,7 +107,7 @@ impl Default for Usual {
             medians: [0; MEDIANS_KEPT],
             kept: 0,
             next: 0,
-            usual: None,
+            baseline: None,
             slow_medians: 0,
             cusum: 0,
             spread: Duration::ZERO,
@@ -124,7 +124,7 @@ impl Default for Usual {
 pub(crate) struct Slowness {
     /// In tenths of a nat.
     pub(crate) cusum: u8,
-    pub(crate) usual: LatencyCode,
+    pub(crate) baseline: LatencyCode,
 }
 
 /// Sorts `codes` and returns the middle one.
@@ -137,19 +137,19 @@ fn decode(code: u16) -> Duration {
     LatencyCode::from_raw(code).map_or(Duration::ZERO, LatencyCode::decode)
 }
 
-impl Usual {
+impl Baseline {
     /// Adds an answered attempt in which no packet was lost.
     pub(crate) fn measured(&mut self, total: Duration, now: Time) {
         let code = LatencyCode::encode(total);
-        if let Some(usual) = self.usual {
-            if !is_unusual(total, usual.decode(), self.spread) {
-                let distance = total.abs_diff(usual.decode());
+        if let Some(baseline) = self.baseline {
+            if !is_unusual(total, baseline.decode(), self.spread) {
+                let distance = total.abs_diff(baseline.decode());
                 self.spread = (self.spread * (SPREAD_ATTEMPTS - 1) + distance) / SPREAD_ATTEMPTS;
             }
             // A running sum of evidence that never falls below zero (CUSUM, Page 1954). Noise
             // cancels out, a change adds up. A high sum decays faster, because the slow period may
             // be over.
-            self.cusum = if is_slow(code, usual) && self.is_exceeded_lately(total) {
+            self.cusum = if is_slow(code, baseline) && self.is_exceeded_lately(total) {
                 self.cusum.saturating_add(CUSUM_RISE).min(CUSUM_MAX)
             } else {
                 self.cusum.saturating_sub(CUSUM_FALL.max(self.cusum / 4))
@@ -195,7 +195,7 @@ impl Usual {
 
     /// Whether a latency is above the median by more than the pair usually varies.
     fn is_exceeded(&self, total: Duration) -> bool {
-        self.usual.is_some_and(|usual| is_unusual(total, usual.decode(), self.spread))
+        self.baseline.is_some_and(|baseline| is_unusual(total, baseline.decode(), self.spread))
             && self.is_exceeded_lately(total)
     }
 
@@ -206,17 +206,17 @@ impl Usual {
             .is_none_or(|highest| is_unusual(total, highest.decode(), self.spread))
     }
 
-    /// The usual latency with its tail, if this one is unusual and above it.
+    /// The baseline latency with its tail, if this one is unusual and above it.
     pub(crate) fn exceeded(&self, total: Duration) -> Option<LatencyCode> {
         if !self.is_exceeded(total) {
             return None;
         }
-        self.with_tail().filter(|usual| total > usual.decode())
+        self.with_tail().filter(|baseline| total > baseline.decode())
     }
 
     /// The latency that applications are used to. On a radio link it is far above the median.
     fn with_tail(&self) -> Option<LatencyCode> {
-        Some(LatencyCode::encode(self.usual?.decode() + self.tail / TAIL_PART))
+        Some(LatencyCode::encode(self.baseline?.decode() + self.tail / TAIL_PART))
     }
 
     /// The latency to store for the next run. After a shorter route it is the former one, which the
@@ -229,7 +229,7 @@ impl Usual {
         if self.is_exceeded(decode(median_now)) {
             self.slow_medians += 1;
             if self.slow_medians >= SLOW_MEDIANS_MAX {
-                self.highest.bar_harmful(self.usual, now);
+                self.highest.bar_harmful(self.baseline, now);
                 *self = Self { highest: self.highest, ..Self::default() };
             }
             return;
@@ -240,35 +240,39 @@ impl Usual {
         self.kept = (self.kept + 1).min(MEDIANS_KEPT as u8);
         if self.kept >= KNOWN_FROM {
             let mut medians = self.medians;
-            self.usual = LatencyCode::from_raw(median(&mut medians[..usize::from(self.kept)]));
-            self.highest.update(self.usual, now);
+            self.baseline = LatencyCode::from_raw(median(&mut medians[..usize::from(self.kept)]));
+            self.highest.update(self.baseline, now);
         }
     }
 
-    /// Whether the usual latency is known.
+    /// Whether the baseline latency is known.
     pub(crate) fn is_known(&self) -> bool {
-        self.usual.is_some()
+        self.baseline.is_some()
     }
 
-    /// The median of the usual latencies.
+    /// The median of the baseline latencies.
     pub(crate) fn latency(&self) -> Option<LatencyCode> {
-        self.usual
+        self.baseline
     }
 
-    /// Continues with the usual latency from before a restart of this bot, unless a new one is
+    /// Continues with the baseline latency from before a restart of this bot, unless a new one is
     /// known already.
-    pub(crate) fn resume(&mut self, usual: LatencyCode) {
-        if self.usual.is_none() {
-            *self =
-                Self { kept: KNOWN_FROM, next: KNOWN_FROM, usual: Some(usual), ..Self::default() };
-            self.medians[..usize::from(KNOWN_FROM)].fill(usual.get());
+    pub(crate) fn resume(&mut self, baseline: LatencyCode) {
+        if self.baseline.is_none() {
+            *self = Self {
+                kept: KNOWN_FROM,
+                next: KNOWN_FROM,
+                baseline: Some(baseline),
+                ..Self::default()
+            };
+            self.medians[..usize::from(KNOWN_FROM)].fill(baseline.get());
         }
     }
 
     /// The evidence to publish. `None` while there is none that the pair is slow.
     pub(crate) fn slower(&self) -> Option<Slowness> {
-        let usual = self.usual?;
-        (self.cusum > 0).then_some(Slowness { cusum: self.cusum, usual })
+        let baseline = self.baseline?;
+        (self.cusum > 0).then_some(Slowness { cusum: self.cusum, baseline })
     }
 }
 
@@ -277,9 +281,9 @@ mod tests {
     #![allow(clippy::unwrap_used)]
     use super::*;
 
-    fn measure(usual: &mut Usual, millis: u64, minutes: u64) {
+    fn measure(baseline: &mut Baseline, millis: u64, minutes: u64) {
         // Each pair is measured every 3 s.
-        (0..minutes * 20).for_each(|_| usual.measured(Duration::from_millis(millis), tick()));
+        (0..minutes * 20).for_each(|_| baseline.measured(Duration::from_millis(millis), tick()));
     }
 
     /// The time of the next attempt of this test.
@@ -289,13 +293,13 @@ mod tests {
         NOW.get()
     }
 
-    fn known(usual: &Usual) -> Option<u128> {
-        usual.usual.map(|code| (code.decode().as_micros() + 500) / 1000)
+    fn known(baseline: &Baseline) -> Option<u128> {
+        baseline.baseline.map(|code| (code.decode().as_micros() + 500) / 1000)
     }
 
     #[test]
-    fn the_usual_latency_is_known_within_a_minute_and_ignores_slow_periods() {
-        let mut pair = Usual::default();
+    fn the_baseline_latency_is_known_within_a_minute_and_ignores_slow_periods() {
+        let mut pair = Baseline::default();
         pair.measured(Duration::from_millis(2), tick());
         assert!(!pair.is_known());
         measure(&mut pair, 2, 1);
@@ -304,7 +308,7 @@ mod tests {
         assert_eq!((known(&pair), pair.slower().unwrap().cusum), (Some(2), CUSUM_MAX));
         measure(&mut pair, 2, 1);
         assert_eq!((known(&pair), pair.slower()), (Some(2), None));
-        // A new latency that persists becomes the usual one after some hours.
+        // A new latency that persists becomes the baseline after some hours.
         measure(&mut pair, 80, 3 * 60);
         assert_eq!((known(&pair), pair.slower()), (Some(80), None));
     }
@@ -321,12 +325,12 @@ mod tests {
             (&[(50, 10), (160, 30 * 60), (50, 60)], false),
         ];
         for (periods, is_slow) in table {
-            let mut pair = Usual::default();
+            let mut pair = Baseline::default();
             for &(millis, minutes) in periods {
                 measure(&mut pair, millis, minutes);
             }
             assert_eq!(known(&pair), Some(50));
-            let mut restarted = Usual::default();
+            let mut restarted = Baseline::default();
             restarted.resume(pair.to_store().unwrap());
             measure(&mut restarted, 50, 10);
             for pair in [pair, restarted] {
@@ -341,21 +345,21 @@ mod tests {
     }
 
     /// Every fifth attempt takes `spike_millis`, and all others 6 ms.
-    fn measure_spikes(usual: &mut Usual, spike_millis: u64, minutes: u64) -> u128 {
+    fn measure_spikes(baseline: &mut Baseline, spike_millis: u64, minutes: u64) -> u128 {
         for attempt in 0..minutes * 20 {
-            usual.measured(
+            baseline.measured(
                 Duration::from_millis(if attempt % 5 == 0 { spike_millis } else { 6 }),
                 tick(),
             );
         }
-        (usual.with_tail().unwrap().decode().as_micros() + 500) / 1000
+        (baseline.with_tail().unwrap().decode().as_micros() + 500) / 1000
     }
 
     #[test]
-    fn a_tail_is_usual_if_the_pair_has_always_had_it_and_it_is_not_too_long() {
-        assert_eq!(measure_spikes(&mut Usual::default(), 106, 1), 31);
-        assert_eq!(measure_spikes(&mut Usual::default(), 2_000, 600), 56);
-        let mut steady = Usual::default();
+    fn a_tail_is_normal_if_the_pair_has_always_had_it_and_it_is_not_too_long() {
+        assert_eq!(measure_spikes(&mut Baseline::default(), 106, 1), 31);
+        assert_eq!(measure_spikes(&mut Baseline::default(), 2_000, 600), 56);
+        let mut steady = Baseline::default();
         measure(&mut steady, 6, 1);
         assert_eq!(measure_spikes(&mut steady, 106, 60), 6);
     }

@@ -11,7 +11,7 @@
 
 use std::time::Duration;
 
-use crate::pair::baseline::{Usual, is_slow};
+use crate::pair::baseline::{Baseline, is_slow};
 use crate::pair::series::Timing;
 use crate::row::latency_code::LatencyCode;
 use crate::row::section::slower::Delay;
@@ -157,7 +157,7 @@ impl SplitProbe {
         let arrival_change = MicrosRange { low: later - drift, high: later + drift };
         let longer = times.round_trip_micros - self.times.round_trip_micros;
         let change = arrival_change.within(MicrosRange::part_of(longer), noise)?;
-        // If the usual round trip has changed, the direction of that change is not known.
+        // If the baseline round trip has changed, the direction of that change is not known.
         let rebased = MicrosRange::part_of(excess - self.split.excess - longer);
         let mut to_target = self.split.to_target.plus(change).plus(rebased);
         if let Some(DelayLevel { split, .. }) = self.level {
@@ -182,8 +182,8 @@ impl SplitProbe {
 /// Follows the delay of both ways of one pair.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct DelayTracker {
-    /// The usual round trip of a request. It is learned while the pair is not slow.
-    usual: Usual,
+    /// The baseline round trip of a request. It is learned while the pair is not slow.
+    baseline: Baseline,
     /// Smoothed difference between successive round trips while the pair is not slow, in
     /// microseconds.
     jitter: i64,
@@ -208,7 +208,12 @@ impl DelayTracker {
     }
 
     /// Adds an answered probe with small packets that began `at`.
-    pub(crate) fn measured(&mut self, timing: &Timing, at: Time, usual_total: Option<LatencyCode>) {
+    pub(crate) fn measured(
+        &mut self,
+        timing: &Timing,
+        at: Time,
+        baseline_total: Option<LatencyCode>,
+    ) {
         let (Some(ends), Some(request)) = (timing.both_ends, timing.request) else {
             self.latest = None;
             self.confirmed = None;
@@ -223,11 +228,11 @@ impl DelayTracker {
             transit_micros: ends.transit_micros,
         };
         let total = timing.total();
-        let slower_by = usual_total
-            .filter(|usual| is_slow(LatencyCode::encode(total), *usual))
-            .map(|usual| micros(total.saturating_sub(usual.decode())));
+        let slower_by = baseline_total
+            .filter(|baseline| is_slow(LatencyCode::encode(total), *baseline))
+            .map(|baseline| micros(total.saturating_sub(baseline.decode())));
         if slower_by.is_none() {
-            self.usual.measured(request, at);
+            self.baseline.measured(request, at);
             if self.latest.is_none()
                 && let Some(previous) = self.newer
             {
@@ -251,8 +256,8 @@ impl DelayTracker {
 
     /// Returns the split of a probe, if it is clear.
     fn follow(&mut self, times: ProbeTimes) -> Option<Split> {
-        let excess = match self.usual.latency() {
-            Some(usual) => times.round_trip_micros - micros(usual.decode()),
+        let excess = match self.baseline.latency() {
+            Some(baseline) => times.round_trip_micros - micros(baseline.decode()),
             None => 0,
         };
         let mut earlier = self.newer.iter().chain(&self.older);

@@ -31,11 +31,11 @@ struct Lateness {
     answer_micros: i32,
 }
 
-/// The usual transit of a pair. `None` before the first probe without lost packets.
+/// The baseline transit of a pair. `None` before the first probe without lost packets.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct UsualTransit(Option<Transit>);
+pub(crate) struct BaselineTransit(Option<Transit>);
 
-impl UsualTransit {
+impl BaselineTransit {
     /// Returns the packets that were lost during a probe, as far as their direction is known. At
     /// most two for each direction: one of the handshake, and the request or its answer.
     pub(crate) fn locate(&mut self, timing: &Timing) -> Lost {
@@ -52,8 +52,8 @@ impl UsualTransit {
         let late = self.lateness(transit);
         if kernel.retransmissions == 0 && ends.peer_retransmissions == 0 {
             self.0 = Some(Transit {
-                request_micros: next_usual(transit.request_micros, late.request_micros),
-                answer_micros: next_usual(transit.answer_micros, late.answer_micros),
+                request_micros: next_baseline(transit.request_micros, late.request_micros),
+                answer_micros: next_baseline(transit.answer_micros, late.answer_micros),
             });
             return Lost::default();
         }
@@ -70,12 +70,13 @@ impl UsualTransit {
         }
     }
 
-    /// Compares a transit with the usual one. The result is zero if they cannot be compared.
+    /// Compares a transit with the baseline. The result is zero if they cannot be compared.
     fn lateness(&self, transit: Transit) -> Lateness {
-        let Some(usual) = self.0 else { return Lateness::default() };
+        let Some(baseline) = self.0 else { return Lateness::default() };
         let request_micros =
-            transit.request_micros.wrapping_sub(usual.request_micros).cast_signed();
-        let answer_micros = transit.answer_micros.wrapping_sub(usual.answer_micros).cast_signed();
+            transit.request_micros.wrapping_sub(baseline.request_micros).cast_signed();
+        let answer_micros =
+            transit.answer_micros.wrapping_sub(baseline.answer_micros).cast_signed();
         // If one of the clocks was changed, one way seems to take longer and the other one shorter.
         if request_micros <= -LATE_MICROS || answer_micros <= -LATE_MICROS {
             return Lateness::default();
@@ -84,8 +85,8 @@ impl UsualTransit {
     }
 }
 
-/// The usual transit of one way after another probe. It follows a shorter time at once, because the
+/// The baseline transit of one way after another probe. It follows a shorter time at once, because the
 /// shortest times contain the least noise. It follows a longer one by half, because clocks drift.
-fn next_usual(transit_micros: u32, late_micros: i32) -> u32 {
+fn next_baseline(transit_micros: u32, late_micros: i32) -> u32 {
     transit_micros.wrapping_sub(late_micros.max(0).unsigned_abs() / 2)
 }

@@ -46,7 +46,7 @@ impl MtuDiscovery {
             // that the large packets of the handshake are lost.
             Packets::Full
         } else {
-            Packets::Usual
+            Packets::Normal
         }
     }
 

@@ -5,7 +5,7 @@
 pub enum Packets {
     /// As large as their content, which is small.
     #[default]
-    Usual,
+    Normal,
     /// The request fills one packet. If large packets are lost, the answer to a small request is
     /// reported, with
     /// [`FailureDetail::LargeLost`](crate::FailureDetail::LargeLost).

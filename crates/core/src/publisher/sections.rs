@@ -36,21 +36,21 @@ impl Publisher {
         self.roster.names().iter().map(cell_of).collect()
     }
 
-    /// Pairs of the own row that may be slower than usual. `None` until the usual latency of at
+    /// Pairs of the own row that may be slower than usual. `None` until the baseline latency of at
     /// least half of the present members is known.
     pub(super) fn slower(&self, cx: &Context) -> Option<Vec<Slower>> {
         let is_measured = |member: &Member| member.is_present() && member.is_dialled;
         let present = || cx.members.others().filter(|(_, member)| is_measured(member));
-        let known = present().filter(|(_, member)| member.pair.usual().is_known()).count();
+        let known = present().filter(|(_, member)| member.pair.baseline().is_known()).count();
         if known == 0 || known * 2 < present().count() {
             return None;
         }
         let slower = |(slot, member): (Slot, &Member)| {
-            let slowness = member.pair.usual().slower()?;
+            let slowness = member.pair.baseline().slower()?;
             Some(Slower {
                 place: self.index_of(slot)?,
                 suspicion: slowness.cusum,
-                usual: slowness.usual,
+                baseline: slowness.baseline,
                 delay: member.pair.delay(),
             })
         };

@@ -262,8 +262,8 @@ fn order_burst(
 }
 
 fn patience(member: &Member) -> Duration {
-    let usual = member.pair.usual().latency().map(LatencyCode::decode);
-    usual.map_or(VERIFY_AFTER, |usual| PATIENCE_MIN.max(usual * 2))
+    let baseline = member.pair.baseline().latency().map(LatencyCode::decode);
+    baseline.map_or(VERIFY_AFTER, |baseline| PATIENCE_MIN.max(baseline * 2))
 }
 
 impl Suspect {

@@ -171,7 +171,7 @@ impl Tracer {
         self.always_failing.remove(&slot);
         let Some((flows, member)) = flows.zip(cx.members.get(slot)) else { return };
         self.always_failing.extend(flows.failing.first().map(|flow| (slot, *flow)));
-        let survey = Survey::new(slot, self.usual_in_zone(member), cx.now.time);
+        let survey = Survey::new(slot, self.baseline_in_zone(member), cx.now.time);
         self.begin_survey(survey.with_ports(&member.record.name, flows, cx.members.present()), cx);
     }
 
@@ -195,7 +195,7 @@ impl Tracer {
     }
 
     /// The latest trace that reached a node in the zone of this one.
-    fn usual_in_zone(&self, member: &Member) -> Option<Kept> {
+    fn baseline_in_zone(&self, member: &Member) -> Option<Kept> {
         self.zones.get(zone(member))?.reached.clone()
     }
 
@@ -404,13 +404,13 @@ impl Tracer {
             (Ok(trace), Some(member)) => {
                 let others_work = self.always_failing.get(&slot) == Some(&trace.flow);
                 // If the packets are seen to pass all routers, only the host is gone.
-                let ends_early = |usual: &Kept| {
-                    !trace.has_arrived() && trace.answered_hops() < usual.trace.hops.len()
+                let ends_early = |baseline: &Kept| {
+                    !trace.has_arrived() && trace.answered_hops() < baseline.trace.hops.len()
                 };
-                let usual = self.usual_in_zone(member).filter(ends_early);
+                let baseline = self.baseline_in_zone(member).filter(ends_early);
                 self.keep(slot, Trace { others_work, ..trace }, member, now);
-                if usual.is_some() {
-                    self.begin_survey(Survey::new(slot, usual, now), cx);
+                if baseline.is_some() {
+                    self.begin_survey(Survey::new(slot, baseline, now), cx);
                 }
                 self.route(slot, now).ok_or(NoTrace::UnknownTarget)
             }
@@ -429,10 +429,10 @@ impl Tracer {
         let pair = self.pairs.remove(&slot);
         let (failed, reached) = pair.map_or((None, None), |pair| (pair.failed, pair.reached));
         // The route to another node of the zone is better than no comparison.
-        let usual = reached.clone().or_else(|| self.usual_in_zone(member));
+        let baseline = reached.clone().or_else(|| self.baseline_in_zone(member));
         let (before, failed, reached) = match has_reached {
-            true => (failed.clone().or(usual), failed, Some(latest.clone())),
-            false => (usual, Some(latest.clone()), reached),
+            true => (failed.clone().or(baseline), failed, Some(latest.clone())),
+            false => (baseline, Some(latest.clone()), reached),
         };
         if has_reached && self.has_room(zone) {
             let reached = reached.clone();
@@ -534,8 +534,8 @@ fn is_current(at: Time, member: &Member, now: Time) -> bool {
 
 /// How long each router on the way to a node may take to answer.
 fn patience(member: &Member) -> Duration {
-    let usual = member.pair.usual().latency().map(LatencyCode::decode);
-    usual.unwrap_or_default().clamp(PATIENCE, PATIENCE * 2)
+    let baseline = member.pair.baseline().latency().map(LatencyCode::decode);
+    baseline.unwrap_or_default().clamp(PATIENCE, PATIENCE * 2)
 }
 
 /// The zone of a node. Nodes without one belong to one zone.

@@ -36,7 +36,7 @@ pub fn packet_loss(of_round_trips: f64) -> f64 {
 pub struct Timed {
     /// How long it took.
     pub took: LatencyCode,
-    /// The usual time, if this one exceeds it by more than the path varies.
+    /// The baseline time, if this one exceeds it by more than the path varies.
     pub exceeded: Option<LatencyCode>,
 }
 
@@ -72,9 +72,9 @@ impl PathAttempt {
     }
 }
 
-/// The usual values of one time.
+/// The baseline values of one time.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct UsualTimes {
+pub struct BaselineTimes {
     /// `None` until it is known.
     pub first: Option<LatencyCode>,
     /// A longer one that comes and goes, as that of a second site does.
@@ -92,11 +92,11 @@ pub fn times_like(time: LatencyCode) -> RangeInclusive<LatencyCode> {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Baselines {
     /// See [`PathAttempt`].
-    pub look_up: UsualTimes,
+    pub look_up: BaselineTimes,
     /// See [`PathAttempt`].
-    pub round_trip: UsualTimes,
+    pub round_trip: BaselineTimes,
     /// See [`PathAttempt`].
-    pub answer: UsualTimes,
+    pub answer: BaselineTimes,
     /// Whether the service has ever answered by IPv4, and by IPv6.
     pub families: [bool; 2],
 }
@@ -110,8 +110,8 @@ pub struct StoredBaselines(pub BTreeMap<CheckId, Baselines>);
 pub struct CheckPath {
     /// The number of all attempts. It wraps around.
     pub count: u8,
-    /// The usual round trip, or else the usual time until the answer. `None` until it is known.
-    pub usual: Option<LatencyCode>,
+    /// The baseline round trip, or else the baseline time until the answer. `None` until it is known.
+    pub baseline: Option<LatencyCode>,
     /// The latest attempts, the oldest first.
     pub attempts: Vec<PathAttempt>,
     /// Those of the latest measurement.
@@ -130,7 +130,7 @@ pub struct CheckPath {
     pub errors: u8,
     /// See [`Baselines`].
     pub baselines: Baselines,
-    /// Whether the path may have a second usual round trip that its host has not learned yet.
+    /// Whether the path may have a second baseline round trip that its host has not learned yet.
     pub is_young: bool,
 }
 

@@ -44,8 +44,8 @@ pub enum Topic {
     Alerts,
     /// The open incidents that the source has found.
     Incidents,
-    /// The usual loss of the paths on which the source sends beats.
-    UsualLoss,
+    /// The baseline loss of the paths on which the source sends beats.
+    BaselineLoss,
     /// The address from which peers get the connections of a source behind NAT.
     Nat,
     /// The flows that the source measures to find a lossy link.

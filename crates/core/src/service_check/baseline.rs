@@ -1,11 +1,11 @@
-//! The usual values of one time of a check. The first is that of a pair. A service may have a second
+//! The baseline values of one time of a check. The first is that of a pair. A service may have a second
 //! one, because its requests go to a near and to a far server.
 
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use crate::pair::baseline::Usual;
-use crate::row::check_path::{Timed, UsualTimes, times_like};
+use crate::pair::baseline::Baseline;
+use crate::row::check_path::{BaselineTimes, Timed, times_like};
 use crate::row::latency_code::LatencyCode;
 use crate::util::time::Time;
 
@@ -21,8 +21,8 @@ const RETURNS_MIN: usize = 2;
 const RUN_MAX: usize = 3;
 
 #[derive(Debug, Default)]
-pub(super) struct Baseline {
-    usual: Usual,
+pub(super) struct CheckBaseline {
+    baseline: Baseline,
     second: Option<LatencyCode>,
     /// Whether it continues that of the previous run.
     is_resumed: bool,
@@ -30,7 +30,7 @@ pub(super) struct Baseline {
     recent: VecDeque<LatencyCode>,
 }
 
-impl Baseline {
+impl CheckBaseline {
     /// Judges a time, and learns from it.
     pub(super) fn add(&mut self, time: Duration, at: Time) -> Timed {
         let took = LatencyCode::encode(time);
@@ -39,18 +39,18 @@ impl Baseline {
             self.second = self.second.max(Some(took));
         }
         let is_second = self.second.is_some_and(|second| times_like(second).contains(&took));
-        let exceeded = self.usual.exceeded(time).filter(|_| !is_second && !comes_and_goes);
+        let exceeded = self.baseline.exceeded(time).filter(|_| !is_second && !comes_and_goes);
         if self.recent.len() == RECENT_MAX {
             self.recent.pop_front();
         }
         self.recent.push_back(took);
-        if self.usual.is_known() {
-            self.usual.measured(time, at);
+        if self.baseline.is_known() {
+            self.baseline.measured(time, at);
         }
         // The very first measurement also fills caches, so it is left out.
-        while !self.usual.is_known() && self.recent.len() > FIRST_MEASUREMENTS {
+        while !self.baseline.is_known() && self.recent.len() > FIRST_MEASUREMENTS {
             for took in self.recent.range(self.recent.len() - FIRST_MEASUREMENTS..) {
-                self.usual.measured(took.decode(), at);
+                self.baseline.measured(took.decode(), at);
             }
         }
         Timed { took, exceeded }
@@ -80,7 +80,7 @@ impl Baseline {
 
     /// By how much a time is above the first usual one. Zero if the path varies that much.
     pub(super) fn excess(&self, time: Duration) -> Duration {
-        self.usual.exceeded(time).map_or(Duration::ZERO, |usual| time - usual.decode())
+        self.baseline.exceeded(time).map_or(Duration::ZERO, |baseline| time - baseline.decode())
     }
 
     pub(super) fn set_second(&mut self, time: Duration) {
@@ -88,17 +88,17 @@ impl Baseline {
     }
 
     pub(super) fn median(&self) -> Option<LatencyCode> {
-        self.usual.latency()
+        self.baseline.latency()
     }
 
-    pub(super) fn times(&self) -> UsualTimes {
-        UsualTimes { first: self.usual.to_store(), second: self.second }
+    pub(super) fn times(&self) -> BaselineTimes {
+        BaselineTimes { first: self.baseline.to_store(), second: self.second }
     }
 
     /// Continues with the times of the previous run.
-    pub(super) fn resume(&mut self, times: UsualTimes) {
+    pub(super) fn resume(&mut self, times: BaselineTimes) {
         if let Some(first) = times.first {
-            self.usual.resume(first);
+            self.baseline.resume(first);
             self.is_resumed = true;
         }
         self.second = self.second.or(times.second);

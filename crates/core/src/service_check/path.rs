@@ -13,7 +13,7 @@ use std::collections::VecDeque;
 use std::net::IpAddr;
 use std::time::Duration;
 
-use super::baseline::Baseline;
+use super::baseline::CheckBaseline;
 use crate::limits::{CHECK_ATTEMPTS_MAX, CHECK_LOSS_WINDOW, CHECK_RESULT_MAX, CHECK_STALL_MIN};
 use crate::row::check_path::{
     self, Baselines, CheckPath, CheckReport, Measurement, OUTAGE_FAILURES, PathAttempt, Phase,
@@ -45,9 +45,9 @@ pub(super) struct Path {
     error_status: Option<u16>,
     known: VecDeque<KnownAddress>,
     families: [bool; 2],
-    look_up: Baseline,
-    round_trip: Baseline,
-    answer: Baseline,
+    look_up: CheckBaseline,
+    round_trip: CheckBaseline,
+    answer: CheckBaseline,
 }
 
 #[derive(Debug)]
@@ -224,7 +224,7 @@ impl Path {
         let requests = self.recent(now);
         CheckPath {
             count: self.count,
-            usual: self.round_trip.median().or(self.answer.median()),
+            baseline: self.round_trip.median().or(self.answer.median()),
             attempts: attempts.copied().collect(),
             phases: self.phases,
             address: self.address,

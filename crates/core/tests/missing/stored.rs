@@ -13,7 +13,7 @@ use canary_core::{
 };
 
 fn stored(node: &Arc<Record>, silence: Duration) -> ExpectedNode {
-    ExpectedNode { record: Arc::clone(node), silence, usual: None }
+    ExpectedNode { record: Arc::clone(node), silence, baseline: None }
 }
 
 /// Returns a core that stored these nodes before it was restarted.
@@ -178,11 +178,11 @@ fn a_renamed_host_replaces_the_stored_one_and_a_host_that_moved_there_does_not()
 }
 
 #[test]
-fn a_path_that_is_slow_after_a_restart_is_slower_than_usual() {
+fn a_path_that_is_slow_after_a_restart_is_slower_than_its_baseline() {
     let owl = record("owl");
     let mut core = core(Config::default());
-    let usual = Some(LatencyCode::encode(Duration::from_millis(2)));
-    let expected = vec![ExpectedNode { usual, ..stored(&owl, Duration::ZERO) }];
+    let baseline = Some(LatencyCode::encode(Duration::from_millis(2)));
+    let expected = vec![ExpectedNode { baseline, ..stored(&owl, Duration::ZERO) }];
     core.handle_stored(MemberList { expected, ended: Vec::new() }, at(0));
     admit(&mut core, &next_run(&owl), at(10));
     let first_request = Duration::from_millis(80);
@@ -194,7 +194,7 @@ fn a_path_that_is_slow_after_a_restart_is_slower_than_usual() {
     });
     let row = core.snapshot(at(40_000)).own_row.unwrap();
     let slower = row.frame().slower().unwrap();
-    assert_eq!(slower.iter().map(|pair| Some(pair.usual)).collect::<Vec<_>>(), [usual]);
+    assert_eq!(slower.iter().map(|pair| Some(pair.baseline)).collect::<Vec<_>>(), [baseline]);
 }
 
 #[test]

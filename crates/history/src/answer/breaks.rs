@@ -167,7 +167,7 @@ struct Witnesses<'a> {
     paused: Spans,
     /// When the source, and when the target could not measure.
     lacking: [Spans; 2],
-    /// Whether the usual loss of the pair explains its timeouts.
+    /// Whether the baseline loss of the pair explains its timeouts.
     is_chance: bool,
 }
 

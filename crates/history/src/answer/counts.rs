@@ -48,8 +48,8 @@ impl Noticeable {
         // A pair may be measured less than once a minute.
         let known = history.samples.range(minutes.clone()).count() as f64;
         let interval = Duration::from_secs(60).div_f64(f64::from(fewest).min(attempts / known));
-        let usual = usual_loss(minutes, history);
-        let is_noticed = |lost: &f64| weigh(*lost, attempts, usual, 1.0) > Weight::Chance;
+        let baseline = baseline_loss(minutes, history);
+        let is_noticed = |lost: &f64| weigh(*lost, attempts, baseline, 1.0) > Weight::Chance;
         let fault = (1..attempts as u32).map(f64::from).find(is_noticed).unwrap_or(attempts);
         let loss_ratio = expected_for(fault) / (packets * attempts);
         Some(Self {
@@ -67,7 +67,7 @@ fn expected_for(count: f64) -> f64 {
 }
 
 /// The share of the probes that lost a packet on the day before, at most.
-fn usual_loss(minutes: &RangeInclusive<Minute>, history: &History) -> f64 {
+fn baseline_loss(minutes: &RangeInclusive<Minute>, history: &History) -> f64 {
     let (lost, all) = history.before(minutes).fold((0.0, 0.0), |(lost, all), sample| {
         (lost + f64::from(sample.losses), all + f64::from(sample.attempts))
     });
@@ -87,7 +87,7 @@ struct BadPeriod {
 fn worst(
     minutes: &RangeInclusive<Minute>,
     history: &History,
-    usual: f64,
+    baseline: f64,
     bad: impl Fn(&Sample) -> u16,
 ) -> Option<BadPeriod> {
     let samples: Vec<_> = history.samples.range(minutes.clone()).collect();
@@ -106,7 +106,7 @@ fn worst(
     for part in parts {
         let (before, after) = (sums[part.start], sums[part.end]);
         let (bad, all) = (after.0 - before.0, after.1 - before.1);
-        let weight = weigh(bad as f64, all as f64, usual, count as f64 / part.len() as f64);
+        let weight = weigh(bad as f64, all as f64, baseline, count as f64 / part.len() as f64);
         if weight > worst.as_ref().map_or(Weight::Chance, |worst| worst.weight) {
             let time = samples[part.start].0.start()..samples[part.end - 1].0.plus(1).start();
             worst = Some(BadPeriod { weight, time, bad, all });
@@ -126,10 +126,10 @@ pub(super) fn losses(question: &Question<'_>, history: &History) -> Option<Fault
     };
     let (first, last) = minutes(period).into_inner();
     let counted = first.plus(has_changed(first))..=last.plus(-has_changed(last));
-    let usual = usual_loss(&(first..=last), history);
+    let baseline = baseline_loss(&(first..=last), history);
     let counted = Some(counted).filter(|counted| !counted.is_empty())?;
     let BadPeriod { weight, time, bad, all } =
-        worst(&counted, history, usual, |sample| sample.losses)?;
+        worst(&counted, history, baseline, |sample| sample.losses)?;
     let time =
         if time == *period { String::new() } else { format!(" {}", question.between(&time)) };
     let words = format!(
@@ -144,25 +144,26 @@ pub(super) fn losses(question: &Question<'_>, history: &History) -> Option<Fault
     })
 }
 
-/// The usual latency of a pair, and the mean distance of its minutes from it.
+/// The baseline latency of a pair, and the mean distance of its minutes from it.
 fn normal(question: &Question<'_>, history: &History) -> Option<(LatencyCode, Duration)> {
     let minutes = &minutes(&question.period);
     // A new record has no day before. Its faster part is the next best.
-    let usual = question.usual.or_else(|| history.fast(minutes))?;
+    let baseline = question.baseline.or_else(|| history.fast(minutes))?;
     let medians = history.before(minutes).filter_map(|sample| sample.latency);
-    let medians = medians.map(|latency| latency.median).filter(|median| !is_slow(*median, usual));
+    let medians =
+        medians.map(|latency| latency.median).filter(|median| !is_slow(*median, baseline));
     let distances: Vec<_> =
-        medians.map(|median| median.decode().abs_diff(usual.decode())).collect();
-    Some((usual, distances.iter().sum::<Duration>() / distances.len().max(1) as u32))
+        medians.map(|median| median.decode().abs_diff(baseline.decode())).collect();
+    Some((baseline, distances.iter().sum::<Duration>() / distances.len().max(1) as u32))
 }
 
 /// Finds minutes that were slower than usual.
 pub(super) fn slowness(question: &Question<'_>, history: &History) -> Option<Fault> {
     let Question { source, target, period, .. } = question;
-    let (minutes, (usual, spread)) = (&minutes(period), normal(question, history)?);
-    let exceeds = |median: Duration| is_unusual(median, usual.decode(), spread);
+    let (minutes, (baseline, spread)) = (&minutes(period), normal(question, history)?);
+    let exceeds = |median: Duration| is_unusual(median, baseline.decode(), spread);
     let is_slower =
-        |sample: &Sample| sample.usual.is_some() || sample.median().is_some_and(exceeds);
+        |sample: &Sample| sample.baseline.is_some() || sample.median().is_some_and(exceeds);
     // At least half of the probes took as long as their median.
     let slow = |sample: &Sample| if is_slower(sample) { sample.attempts / 2 } else { 0 };
     let is_fault =
@@ -178,7 +179,7 @@ pub(super) fn slowness(question: &Question<'_>, history: &History) -> Option<Fau
     // If the source knew that it was slow, the diagnosis has judged these probes, and it also knew
     // whether a host was busy.
     let is_unjudged = |sample: &&&Sample| {
-        sample.usual.is_none() && sample.latency.is_some_and(|now| is_slow(now.median, usual))
+        sample.baseline.is_none() && sample.latency.is_some_and(|now| is_slow(now.median, baseline))
     };
     let unjudged = slower.iter().filter(is_unjudged).count();
     Some(match is_fault && unjudged > 1 && 2 * unjudged > slower.len() {
@@ -194,14 +195,14 @@ pub(super) fn slowness(question: &Question<'_>, history: &History) -> Option<Fau
 /// Whether any probe of the period lost a packet or was slow. Minutes with a break do not count,
 /// because the break has its own times and its own cause.
 pub(super) fn has_flaw(question: &Question<'_>, history: &History) -> bool {
-    let usual = normal(question, history).map(|(usual, _)| usual.decode());
+    let baseline = normal(question, history).map(|(baseline, _)| baseline.decode());
     let samples = history.samples.range(minutes(&question.period)).map(|(_, sample)| sample);
     samples.filter(|sample| sample.failures == 0).any(|sample| {
         let worst = sample.latency.map(|latency| latency.worst.decode());
         sample.losses > 0
-            || sample.usual.is_some()
+            || sample.baseline.is_some()
             || worst
-                .zip(usual)
-                .is_some_and(|(worst, usual)| is_unusual(worst, usual, Duration::ZERO))
+                .zip(baseline)
+                .is_some_and(|(worst, baseline)| is_unusual(worst, baseline, Duration::ZERO))
     })
 }

@@ -29,7 +29,7 @@ impl History {
             let mut part = Sample { unmeasured: !taken, ..*theirs };
             // Counts have no time within their minute.
             if excepted != Seconds::NONE {
-                part = Sample { failures: 0, losses: 0, lost: [0; 2], usual: None, ..part };
+                part = Sample { failures: 0, losses: 0, lost: [0; 2], baseline: None, ..part };
             }
             periods.extend(taken.periods(minute));
             part.failure = periods.last().and_then(|last| other.state(last.end.back(INSTANT)));

@@ -13,10 +13,10 @@ use crate::seconds::{self, Seconds};
 use crate::segment::{Change, Record};
 use crate::when;
 
-/// The usual latency is the median of this many minutes before the period.
-pub const USUAL_MINUTES: i64 = 24 * 60;
+/// The baseline latency is the median of this many minutes before the period.
+pub const BASELINE_MINUTES: i64 = 24 * 60;
 /// It is known after so many probes, as in the matrix of the present.
-const USUAL_ATTEMPTS_MIN: u64 = 15;
+const BASELINE_ATTEMPTS_MIN: u64 = 15;
 
 /// Everything that was recorded about one pair.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -73,19 +73,20 @@ impl History {
         history
     }
 
-    /// The usual latency for a period: the median of the day before it.
-    pub fn usual(&self, minutes: &RangeInclusive<Minute>) -> Option<LatencyCode> {
+    /// The baseline latency for a period: the median of the day before it.
+    pub fn baseline(&self, minutes: &RangeInclusive<Minute>) -> Option<LatencyCode> {
         let attempts: u64 = self.before(minutes).map(|sample| u64::from(sample.attempts)).sum();
-        let usual = |sample: &Sample| sample.usual.or(sample.latency.map(|latency| latency.median));
-        let mut medians: Vec<_> = self.before(minutes).filter_map(usual).collect();
+        let baseline =
+            |sample: &Sample| sample.baseline.or(sample.latency.map(|latency| latency.median));
+        let mut medians: Vec<_> = self.before(minutes).filter_map(baseline).collect();
         medians.sort_unstable();
-        medians.get(medians.len() / 2).copied().filter(|_| attempts >= USUAL_ATTEMPTS_MIN)
+        medians.get(medians.len() / 2).copied().filter(|_| attempts >= BASELINE_ATTEMPTS_MIN)
     }
 
     /// The samples of the day before a period.
     pub(super) fn before(&self, minutes: &RangeInclusive<Minute>) -> impl Iterator<Item = &Sample> {
         let first = *minutes.start();
-        self.samples.range(first.plus(-USUAL_MINUTES)..first).map(|(_, sample)| sample)
+        self.samples.range(first.plus(-BASELINE_MINUTES)..first).map(|(_, sample)| sample)
     }
 
     /// The parts of a period in which the pair was not measured.
@@ -273,8 +274,8 @@ pub struct Question<'a> {
     pub target: &'a NodeName,
     /// The time.
     pub period: Range<Wall>,
-    /// The usual latency. `None` if it is not known.
-    pub usual: Option<LatencyCode>,
+    /// The baseline latency. `None` if it is not known.
+    pub baseline: Option<LatencyCode>,
     /// The port at which the target is measured. `None` if it is not known.
     pub port: Option<u16>,
     /// Nodes of the pair that all other nodes reached at a time.
@@ -292,7 +293,7 @@ impl<'a> Question<'a> {
             source,
             target,
             period,
-            usual: None,
+            baseline: None,
             port: None,
             reached: Vec::new(),
             watched: Default::default(),

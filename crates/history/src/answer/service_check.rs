@@ -25,7 +25,7 @@ impl CheckHistory {
         if finding.median.is_none() {
             finding.median = self.server.median(&span).map(LatencyCode::decode);
             finding.worst = self.server.worst(&span).map(LatencyCode::decode);
-            finding.usual = self.server.usual(&span).map(LatencyCode::decode);
+            finding.baseline = self.server.baseline(&span).map(LatencyCode::decode);
         }
         let incidents: Vec<_> =
             incidents.iter().filter(|of| of.overlaps(&question.period)).collect();
@@ -220,9 +220,9 @@ impl CheckHistory {
         let counted = counts::slowness(question, &self.network).filter(|_| {
             self.check.kind() != CheckKind::Gateway && !self.has_two_round_trips(question)
         })?;
-        // Each node and each address has its own usual round trip.
+        // Each node and each address has its own baseline round trip.
         let mut samples = self.network.samples.range(minutes(&question.period));
-        if self.is_mixed() && samples.all(|(_, sample)| sample.usual.is_none()) {
+        if self.is_mixed() && samples.all(|(_, sample)| sample.baseline.is_none()) {
             return None;
         }
         if counted.cause != Answer::Network && !has(incidents, IncidentKind::SlowCheck) {
@@ -245,7 +245,7 @@ impl CheckHistory {
         let all = self.network.before(&span).chain(samples.clone()).filter_map(|of| of.latency);
         let fast = all.filter(|latency| is_slow(longest, latency.median));
         let (mixed, pure): (Vec<_>, Vec<_>) = fast.partition(|of| !is_slow(longest, of.worst));
-        mixed.len() > pure.len() && samples.into_iter().all(|sample| sample.usual.is_none())
+        mixed.len() > pure.len() && samples.into_iter().all(|sample| sample.baseline.is_none())
     }
 
     fn dead_address(&self, question: &Question<'_>) -> Option<Fault> {
@@ -319,6 +319,6 @@ fn slowness(question: &Question<'_>, history: &History) -> Option<String> {
 
 /// The median time of the answers of a minute, if people feel it.
 fn slow_answer(sample: &Sample) -> Option<Duration> {
-    let usual = sample.usual?.decode();
-    sample.median().filter(|took| is_slow_answer(*took, usual))
+    let baseline = sample.baseline?.decode();
+    sample.median().filter(|took| is_slow_answer(*took, baseline))
 }

@@ -70,7 +70,7 @@ impl Membership {
             expected.push(Expected {
                 instance: node.record.instance,
                 is_alive: node.silence.is_zero(),
-                has_baseline: node.usual.is_some(),
+                has_baseline: node.baseline.is_some(),
             });
         }
         let mut ended: Vec<_> = list.ended.iter().map(|(instance, _)| *instance).collect();

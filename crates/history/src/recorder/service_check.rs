@@ -81,7 +81,7 @@ impl Target {
         let PathAttempt { at, failure, is_accepted, .. } = *attempt;
         self.count(attempt);
         let sample = &mut self.track.sample;
-        sample.usual = timed.and_then(|timed| timed.exceeded).or(sample.usual);
+        sample.baseline = timed.and_then(|timed| timed.exceeded).or(sample.baseline);
         let latency = timed.map(|timed| timed.took);
         self.track.add(ProbeResult { failure, is_accepted, latency, at }, pace, clock)
     }

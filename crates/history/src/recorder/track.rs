@@ -194,7 +194,10 @@ impl Track {
             latency,
             failure: latest.failure,
             is_accepted: latest.is_accepted,
-            usual: self.sample.usual.filter(|usual| median.is_some_and(|now| is_slow(now, *usual))),
+            baseline: self
+                .sample
+                .baseline
+                .filter(|baseline| median.is_some_and(|now| is_slow(now, *baseline))),
             unmeasured: !measured,
             ..self.sample
         })
@@ -230,7 +233,7 @@ pub(super) fn read_baselines(row: &Published, tracks: &mut Tracks) {
     for pair in slower.into_iter().filter(|pair| pair.suspicion >= SLOWER_FROM) {
         let target = roster.names().get(pair.place as usize);
         if let Some(track) = target.and_then(|target| tracks.get_mut(target)) {
-            track.sample.usual = Some(pair.usual);
+            track.sample.baseline = Some(pair.baseline);
         }
     }
 }

@@ -248,6 +248,6 @@ fn unusual<T: Ord>(
     for value in bots.iter().filter_map(&value) {
         *counts.entry(value).or_default() += 1;
     }
-    let usual = counts.into_iter().max_by_key(|(_, count)| *count).map(|(usual, _)| usual);
-    names(bots, |bot| value(bot).is_some_and(|own| Some(own) != usual))
+    let common = counts.into_iter().max_by_key(|(_, count)| *count).map(|(common, _)| common);
+    names(bots, |bot| value(bot).is_some_and(|own| Some(own) != common))
 }

@@ -5,6 +5,7 @@
 //! once, when the entries of all bots about it have arrived. Probes see every pair, so their
 //! incidents take precedence.
 
+pub(crate) mod baseline_loss;
 mod breaks;
 mod counters;
 mod explanations;
@@ -15,7 +16,6 @@ mod idle;
 mod lasting;
 mod locate;
 mod sources;
-pub(crate) mod usual_loss;
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -23,13 +23,13 @@ use std::time::Duration;
 
 use canary_core::{Now, Snapshot, Time};
 
+use self::baseline_loss::BaselineLoss;
 use self::breaks::Breaks;
 use self::explanations::Explanations;
 use self::graph::ConnectionGraph;
 use self::lasting::LastingSearch;
 use self::locate::Locator;
 use self::sources::PulseSources;
-use self::usual_loss::UsualLoss;
 use crate::read::matrix::Matrix;
 use crate::track::Tracker;
 use crate::types::clock::wall;
@@ -47,7 +47,7 @@ pub(crate) struct Pulses {
     sources: PulseSources,
     breaks: Breaks,
     lasting: Vec<LastingFault>,
-    pub(crate) usual_loss: UsualLoss,
+    pub(crate) baseline_loss: BaselineLoss,
     explanations: Explanations,
     /// All earlier times are judged.
     judged: Option<Time>,
@@ -115,7 +115,7 @@ impl Pulses {
             matrix,
             snapshot,
         };
-        self.lasting = search.find(&mut self.usual_loss);
+        self.lasting = search.find(&mut self.baseline_loss);
         self.findings = findings::repeated_breaks(
             self.breaks.recent(),
             &self.explanations,

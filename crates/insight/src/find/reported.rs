@@ -153,18 +153,18 @@ fn version_skew(snapshot: &Snapshot) -> Option<Finding> {
     if by_release.len() < 2 {
         return None;
     }
-    let (&usual, _) = by_release.iter().max_by_key(|(_, nodes)| nodes.len())?;
+    let (&common, _) = by_release.iter().max_by_key(|(_, nodes)| nodes.len())?;
     let mut others = Vec::new();
     let mut nodes_by_release = BTreeMap::new();
     for (&release, nodes) in &by_release {
         nodes_by_release.insert(release.clone(), nodes.len());
-        if release != usual {
+        if release != common {
             others.extend(nodes.iter().copied().cloned());
         }
     }
     others.sort_unstable();
     let culprit = Culprit::from_nodes(others);
-    let problem = Reported::VersionSkew { usual: usual.clone(), nodes_by_release };
+    let problem = Reported::VersionSkew { common: common.clone(), nodes_by_release };
     Some(Finding {
         key: Key::version_skew(&culprit, by_release.into_keys()),
         lasts_min: SKEW_LASTS_MIN,

@@ -25,7 +25,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_short_lived_certificate_is_reported_late_and_a_usual_one_two_weeks_ahead() {
+    fn a_short_lived_certificate_is_reported_late_and_a_normal_one_two_weeks_ahead() {
         let hours = |hours: u64| Duration::from_secs(hours * 3600);
         for (days, expected) in [(None, (336, 24)), (Some(90), (336, 24)), (Some(6), (36, 9))] {
             let lifetime = days.map(|days| hours(days * 24));

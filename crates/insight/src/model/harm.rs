@@ -3,7 +3,7 @@
 //! The searches find out whether something has changed, and where. This file decides whether
 //! applications feel it: their new connections fail, wait for a lost packet, or take longer than
 //! usual. The *size* of a harm is 1 at the limit of what a working path may do. That limit follows
-//! from the record of the path: its usual round trip and its usual loss.
+//! from the record of the path: its baseline round trip and its baseline loss.
 //!
 //! | harm | result |
 //! |---|---|
@@ -26,7 +26,7 @@ use canary_core::limits::SLOW_MIN;
 
 use crate::model::{MODEL, nats};
 
-/// Up to this usual round trip, a path stays inside a data centre.
+/// Up to this baseline round trip, a path stays inside a data centre.
 const SHORT: Duration = Duration::from_millis(2);
 /// From this one on, it has queues or radio links that others share. Between the two, all limits
 /// change evenly.
@@ -43,8 +43,8 @@ const DELAY_SIZE_MAX: f64 = 16.0;
 pub(crate) const LOSS_MAX: f64 = 0.014;
 /// A path that loses none may begin to lose this share: TCP finds its rate in this way.
 const LOSS_OF_CLEAN_PATH: f64 = 0.005;
-/// Beyond that, a path may lose so many times its usual share.
-const USUAL_LOSS_TIMES: f64 = 2.0;
+/// Beyond that, a path may lose so many times its baseline share.
+const BASELINE_LOSS_TIMES: f64 = 2.0;
 /// No other host fills the cable of one host, so it should lose none.
 const LOSS_OF_CABLE: f64 = 0.001;
 /// A lower loss is not worth a notice, on a short path and on a long one.
@@ -52,7 +52,7 @@ const NOTICED_LOSS_SHORT: f64 = 0.002;
 const NOTICED_LOSS_LONG: f64 = 0.007;
 /// The bits of a full TCP segment, times the constant in the formula of Mathis and others (1997).
 const TRANSFER_BITS: f64 = 1448.0 * 8.0 * 1.22;
-/// The answer of a server must take so many usual times more, and this much more. People notice that.
+/// The answer of a server must take so many baseline times more, and this much more. People notice that.
 const ANSWER_DELAY_TIMES: u32 = 3;
 const ANSWER_DELAY_MIN: Duration = Duration::from_millis(200);
 /// How long that must last: the greatest delay, and the smallest. Busy servers have slow moments.
@@ -66,7 +66,7 @@ const HURT_CRITICAL: f64 = 0.2;
 const FAILS_ONE_IN: f64 = 4.0;
 /// So many breaks or short outages are a series. A failover and its way back are two.
 pub const REPEATS_MIN: usize = 3;
-/// The usual round trips of about so many paths of a fault are read. Each takes time for a whole row.
+/// The baseline round trips of about so many paths of a fault are read. Each takes time for a whole row.
 pub(crate) const SAMPLED_PATHS: usize = 24;
 /// So many connections in one direction may fail by chance, if only some first packets are lost.
 const ONE_WAY_CHANCE: f64 = 2.0;
@@ -80,7 +80,7 @@ const FADED: f64 = 0.9;
 /// The limits of a working path.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Tolerance {
-    /// Its usual round trip, if that is known.
+    /// Its baseline round trip, if that is known.
     round_trip: Option<Duration>,
     /// The share of the packets that it may lose.
     loss: f64,
@@ -94,7 +94,7 @@ impl Default for Tolerance {
 }
 
 impl Tolerance {
-    /// The tolerance of a fault from the usual round trips of some of its paths. It lies on all of
+    /// The tolerance of a fault from the baseline round trips of some of its paths. It lies on all of
     /// them, so the short ones decide.
     pub(crate) fn new(round_trips: impl Iterator<Item = Duration>) -> Self {
         let mut round_trips: Vec<_> = round_trips.collect();
@@ -105,8 +105,8 @@ impl Tolerance {
     /// The tolerance of the same paths, if they have `lost` so many of `all` packets in the past. One
     /// further packet counts as lost, because a short record proves little.
     pub(crate) fn with_record(self, lost: f64, all: f64) -> Self {
-        let usual = (lost + 1.0) / (all + 1.0 / LOSS_MAX);
-        Self { loss: LOSS_MAX.min(LOSS_OF_CLEAN_PATH + USUAL_LOSS_TIMES * usual), ..self }
+        let baseline = (lost + 1.0) / (all + 1.0 / LOSS_MAX);
+        Self { loss: LOSS_MAX.min(LOSS_OF_CLEAN_PATH + BASELINE_LOSS_TIMES * baseline), ..self }
     }
 
     /// The tolerance of a fault of one host that has neighbours. If they are near, only its cable
@@ -117,7 +117,7 @@ impl Tolerance {
 
     /// The tolerance of a host without CPU time. No line causes that, however long it is.
     pub(crate) fn of_starved_host(self) -> Self {
-        Self { round_trip: self.round_trip.map(|usual| usual.min(SHORT)), ..self }
+        Self { round_trip: self.round_trip.map(|baseline| baseline.min(SHORT)), ..self }
     }
 
     /// The position of the paths on the curve: 0 if they are short, and 1 if they are long.
@@ -149,19 +149,20 @@ impl Tolerance {
     }
 }
 
-/// The size of the harm of one round trip that `took` longer than `usual`.
-pub(crate) fn slowness(took: Duration, usual: Duration) -> f64 {
-    took.saturating_sub(usual).div_duration_f64(usual + HOST_NOISE)
+/// The size of the harm of one round trip that `took` longer than `baseline`.
+pub(crate) fn slowness(took: Duration, baseline: Duration) -> f64 {
+    took.saturating_sub(baseline).div_duration_f64(baseline + HOST_NOISE)
 }
 
-/// The size of the harm of a server that `took` longer than `usual` for its answer.
-pub(crate) fn answer_slowness(took: Duration, usual: Duration) -> f64 {
-    took.saturating_sub(usual).div_duration_f64(ANSWER_DELAY_MIN.max(usual * ANSWER_DELAY_TIMES))
+/// The size of the harm of a server that `took` longer than `baseline` for its answer.
+pub(crate) fn answer_slowness(took: Duration, baseline: Duration) -> f64 {
+    took.saturating_sub(baseline)
+        .div_duration_f64(ANSWER_DELAY_MIN.max(baseline * ANSWER_DELAY_TIMES))
 }
 
 /// How long most answers of a server must be so slow.
-pub(crate) fn answer_lasting(took: Duration, usual: Duration) -> Duration {
-    let lasting = ANSWER_LASTING.end.div_f64(answer_slowness(took, usual).max(1.0).sqrt());
+pub(crate) fn answer_lasting(took: Duration, baseline: Duration) -> Duration {
+    let lasting = ANSWER_LASTING.end.div_f64(answer_slowness(took, baseline).max(1.0).sqrt());
     lasting.max(ANSWER_LASTING.start)
 }
 

@@ -25,10 +25,10 @@ fn excess(bad: f64, all: f64, chance: f64) -> f64 {
     if share > chance { nats(bad.min(all), all, share, chance) } else { 0.0 }
 }
 
-/// Tests `bad` attempts among `all`. `usual` is the share that goes wrong at other times, and
+/// Tests `bad` attempts among `all`. `baseline` is the share that goes wrong at other times, and
 /// `tries` the number of periods from which the caller chooses the worst.
-pub fn weigh(bad: f64, all: f64, usual: f64, tries: f64) -> Weight {
-    let chance = usual.clamp(MODEL.healthy_min, MODEL.healthy_max);
+pub fn weigh(bad: f64, all: f64, baseline: f64, tries: f64) -> Weight {
+    let chance = baseline.clamp(MODEL.healthy_min, MODEL.healthy_max);
     let value = excess(bad, all, chance) - tries.ln();
     if value >= MODEL.opens && excess(bad, all, MODEL.healthy_max) >= MODEL.lead {
         Weight::Fault
@@ -39,9 +39,9 @@ pub fn weigh(bad: f64, all: f64, usual: f64, tries: f64) -> Weight {
     }
 }
 
-/// Whether people feel that a server `took` longer than `usual`.
-pub fn is_slow_answer(took: Duration, usual: Duration) -> bool {
-    harm::answer_slowness(took, usual) >= 1.0
+/// Whether people feel that a server `took` longer than `baseline`.
+pub fn is_slow_answer(took: Duration, baseline: Duration) -> bool {
+    harm::answer_slowness(took, baseline) >= 1.0
 }
 
 /// Whether chance explains that some attempts timed out, if the share `lossy` of the others lost a

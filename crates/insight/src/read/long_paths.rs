@@ -127,8 +127,9 @@ fn delays_by_path(matrix: &Matrix) -> BTreeMap<[Index; 2], Delays> {
     let since = matrix.now().back(RECENT.max(matrix.pair_interval() * ATTEMPTS_MIN as u32));
     for (source, node) in matrix.witnesses() {
         for flawed in node.row_data.attempts.flawed.iter().filter(|flawed| flawed.at > since) {
-            let Some(Flaw::Slow { total, usual }) = flawed.flaw else { continue };
-            let delay = total.decode().saturating_sub(usual.decode()) / node.row_data.round_trips();
+            let Some(Flaw::Slow { total, baseline }) = flawed.flaw else { continue };
+            let delay =
+                total.decode().saturating_sub(baseline.decode()) / node.row_data.round_trips();
             let target = flawed.target as Index;
             let path = delays.entry([source.min(target), source.max(target)]).or_default();
             if flawed.slowness >= 1.0 {

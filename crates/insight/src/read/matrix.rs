@@ -223,12 +223,12 @@ impl Matrix {
         let now = snapshot.now.time;
         let regular = self.regular_nodes(snapshot);
         let old_bot = snapshot.members.iter().find(|view| !view.takes_part);
-        let usual_timing = self.usual_timing(snapshot, old_bot);
+        let baseline_timing = self.baseline_timing(snapshot, old_bot);
         let old_bot_timing = SourceTiming {
             is_old_bot: old_bot.is_some(),
             valid_for: snapshot.success_valid_for(old_bot, None),
             to_old_bot_valid_for: snapshot.success_valid_for(old_bot, old_bot),
-            ..usual_timing
+            ..baseline_timing
         };
         let members = snapshot.nodes().map(|view| ObservedNode::member(view, snapshot));
         let all = std::iter::once(ObservedNode::this_bot(snapshot)).chain(members);
@@ -243,7 +243,7 @@ impl Matrix {
             if let Some(row) = observed.row
                 && let Some(positions) = &positions
             {
-                let timing = if observed.can_gossip { usual_timing } else { old_bot_timing };
+                let timing = if observed.can_gossip { baseline_timing } else { old_bot_timing };
                 node.row_data.read(&RowToRead {
                     row,
                     succession: observed.record.succession(),
@@ -264,7 +264,7 @@ impl Matrix {
     }
 
     /// The timing of a source that takes part in gossip. `old_bot` is any old bot of the mesh.
-    fn usual_timing(&self, snapshot: &Snapshot, old_bot: Option<&MemberView>) -> SourceTiming {
+    fn baseline_timing(&self, snapshot: &Snapshot, old_bot: Option<&MemberView>) -> SourceTiming {
         let valid_for = snapshot.success_valid_for(None, None);
         SourceTiming {
             pair_interval: snapshot.pair_interval,
@@ -431,13 +431,13 @@ impl Matrix {
         }
     }
 
-    /// The tolerance of a fault on these paths, by their usual round trips.
+    /// The tolerance of a fault on these paths, by their baseline round trips.
     pub(crate) fn tolerance<'a>(
         &self,
         paths: impl Iterator<Item = [&'a NodeName; 2]>,
         snapshot: &Snapshot,
     ) -> Tolerance {
-        Tolerance::new(paths.filter_map(|path| self.usual_round_trip(path, snapshot)))
+        Tolerance::new(paths.filter_map(|path| self.baseline_round_trip(path, snapshot)))
     }
 
     /// The latest round trip from a source to each node that has answered it.
@@ -459,9 +459,9 @@ impl Matrix {
         Some(round_trips)
     }
 
-    /// The usual round trip of a pair, if it is known. A source only publishes it with a slow
+    /// The baseline round trip of a pair, if it is known. A source only publishes it with a slow
     /// attempt. Without one, its latest attempt is as good.
-    fn usual_round_trip(
+    fn baseline_round_trip(
         &self,
         [source, target]: [&NodeName; 2],
         snapshot: &Snapshot,
@@ -469,8 +469,8 @@ impl Matrix {
         let data = &self.node(self.index(source)?)?.row_data;
         let index = self.index(target)? as u32;
         for flawed in data.attempts.flawed.iter().rev().filter(|flawed| flawed.target == index) {
-            if let Some(Flaw::Slow { usual, .. }) = flawed.flaw {
-                return Some(usual.decode() / data.round_trips());
+            if let Some(Flaw::Slow { baseline, .. }) = flawed.flaw {
+                return Some(baseline.decode() / data.round_trips());
             }
         }
         let State::Ok { total, request, .. } = row_of(source, snapshot)?.cell_of(target)?.state

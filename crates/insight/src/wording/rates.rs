@@ -20,10 +20,10 @@ const SPEED_STEPS: [f64; 10] = [0.1, 0.2, 0.5, 1.0, 2.0, 5.0, 10.0, 20.0, 50.0, 
 pub(super) const CHECK_FILTER: &str =
     "The other direction works. Check the firewall, and whether a NAT has run out of ports";
 
-/// The round trip and the usual one, such as `about 200 ms instead of 170 ms`.
+/// The round trip and the baseline, such as `about 200 ms instead of 170 ms`.
 pub(super) fn latency(facts: &BadPairs) -> String {
     let rates = facts.summary.rates;
-    format!("about {} instead of {}", rounded_latency(rates.slow), rounded_latency(rates.usual))
+    format!("about {} instead of {}", rounded_latency(rates.slow), rounded_latency(rates.baseline))
 }
 
 /// Says that round trips on a `way`, such as `to duck`, are slow.

@@ -55,8 +55,8 @@ pub(super) fn describe(problem: &Reported, culprit: &Culprit, now: Wall) -> Draf
             "Start a bot there, or remove the address from DNS",
         ),
         Reported::UnresolvedNames { reporting } => unresolved_names(culprit, *reporting),
-        Reported::VersionSkew { usual, nodes_by_release } => {
-            version_skew(culprit, usual, nodes_by_release)
+        Reported::VersionSkew { common, nodes_by_release } => {
+            version_skew(culprit, common, nodes_by_release)
         }
         Reported::Alone { why, problems } => {
             let mut draft =
@@ -129,11 +129,11 @@ fn unresolved_names(culprit: &Culprit, reporting: usize) -> Draft {
     )
 }
 
-fn version_skew(culprit: &Culprit, usual: &Release, counts: &BTreeMap<Release, usize>) -> Draft {
+fn version_skew(culprit: &Culprit, common: &Release, counts: &BTreeMap<Release, usize>) -> Draft {
     let all: usize = counts.values().sum();
     let others = culprit.nodes();
     let advice = format!(
-        "{} of {all} nodes run {usual}, but {} {}. Finish the upgrade, or roll it back",
+        "{} of {all} nodes run {common}, but {} {}. Finish the upgrade, or roll it back",
         all - others.len(),
         list(others),
         inflect(others.len(), "doesn't", "don't")

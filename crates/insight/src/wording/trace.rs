@@ -73,19 +73,20 @@ fn direction(
     let trace = &route.now.trace;
     // The route to another node of the zone may part from this one at any router.
     let before = route.before.as_ref().filter(|before| before.target == route.now.target);
-    let usual = before.map(|before| &before.trace).filter(|usual| usual.end == TraceEnd::Reached);
+    let baseline =
+        before.map(|before| &before.trace).filter(|baseline| baseline.end == TraceEnd::Reached);
     match (trace.end, trace.last_router()) {
         // A router that stops one direction also stops the answers to the other one.
         (TraceEnd::Silent, _) if opposite.is_some_and(is_stopped) => {
             Whole(format!("{source} gets no replies from {target}, probably for the same reason"))
         }
-        (TraceEnd::Silent, _) => silence(source, target, trace, usual),
+        (TraceEnd::Silent, _) => silence(source, target, trace, baseline),
         (TraceEnd::Reached, _) => Packets(match trace.hops.len() {
             0 => format!("from {source} reach {target} directly, with no router in between"),
             routers => format!("from {source} reach {target} through {}", count(routers, "router")),
         }),
         (TraceEnd::Refused, Some(last))
-            if usual.is_some_and(|usual| trace.hops.len() < usual.hops.len()) =>
+            if baseline.is_some_and(|baseline| trace.hops.len() < baseline.hops.len()) =>
         {
             Plain(format!("a firewall after {last} refuses connections from {source} to {target}"))
         }
@@ -108,18 +109,19 @@ fn direction(
     }
 }
 
-/// A trace without an answer. `usual` is an earlier one that arrived.
+/// A trace without an answer. `baseline` is an earlier one that arrived.
 fn silence(
     source: &NodeName,
     target: &NodeName,
     trace: &Trace,
-    usual: Option<&Trace>,
+    baseline: Option<&Trace>,
 ) -> TraceClause {
     use TraceClause::{Packets, Whole};
     let way = format!("from {source} to {target}");
     // An earlier trace with other ports took another link, so it does not show the next router.
     if trace.others_work {
-        let passes_all = usual.is_some_and(|usual| trace.answered_hops() >= usual.answered_hops());
+        let passes_all =
+            baseline.is_some_and(|baseline| trace.answered_hops() >= baseline.answered_hops());
         let detail = match trace.last_router() {
             Some(_) if passes_all => {
                 ": they pass all routers, so the replies seem to be lost".into()
@@ -132,14 +134,14 @@ fn silence(
         ));
     }
     let Some(last) = trace.last_router() else {
-        if usual.is_some_and(|usual| usual.hops.is_empty()) {
+        if baseline.is_some_and(|baseline| baseline.hops.is_empty()) {
             return Whole(format!(
                 "{target} doesn't respond to {source}, and there's no router between them"
             ));
         }
         return Packets(format!("{way} get no reply from any router"));
     };
-    Packets(match usual.map_or(NextHop::Unknown, |usual| NextHop::after(last, usual)) {
+    Packets(match baseline.map_or(NextHop::Unknown, |baseline| NextHop::after(last, baseline)) {
         NextHop::Target => format!(
             "from {source} get to {last}, the last router before {target}, but {target} doesn't respond"
         ),
@@ -161,7 +163,7 @@ mod tests {
 
     use super::*;
 
-    const USUAL: (&[&str], TraceEnd) = (&["10.4.0.1", "", "10.4.0.3"], TraceEnd::Reached);
+    const BASELINE: (&[&str], TraceEnd) = (&["10.4.0.1", "", "10.4.0.3"], TraceEnd::Reached);
 
     fn dated((routers, end): (&[&str], TraceEnd)) -> DatedTrace {
         let hop = |router: &&str| {
@@ -182,20 +184,20 @@ mod tests {
         let [router, target] = ["10.4.0.1", "10.4.9.9"].map(|address| address.parse().unwrap());
         #[rustfmt::skip]
         let table: [(_, _, _, &str); 13] = [
-            (USUAL.0, TraceEnd::Reached, None, "Packets from duck reach owl through 3 routers."),
+            (BASELINE.0, TraceEnd::Reached, None, "Packets from duck reach owl through 3 routers."),
             (&[], TraceEnd::Reached, None, "Packets from duck reach owl directly, with no router in between."),
             (&["10.4.0.1"], TraceEnd::Silent, None, "Packets from duck to owl stop after 10.4.0.1."),
-            (&["10.4.0.1"], TraceEnd::Silent, Some(USUAL), "Packets from duck to owl stop after 10.4.0.1."),
+            (&["10.4.0.1"], TraceEnd::Silent, Some(BASELINE), "Packets from duck to owl stop after 10.4.0.1."),
             (&["10.4.0.1"], TraceEnd::Silent, Some((&["10.4.0.1", "10.4.0.2"][..], TraceEnd::Reached)),
                 "Packets from duck to owl stop after 10.4.0.1, but previously went on to 10.4.0.2."),
-            (&["10.4.0.1", "", "10.4.0.3"], TraceEnd::Silent, Some(USUAL),
+            (&["10.4.0.1", "", "10.4.0.3"], TraceEnd::Silent, Some(BASELINE),
                 "Packets from duck get to 10.4.0.3, the last router before owl, but owl doesn't respond."),
             (&[], TraceEnd::Silent, None, "Packets from duck to owl get no reply from any router."),
             (&[], TraceEnd::Silent, Some((&[][..], TraceEnd::Reached)),
                 "owl doesn't respond to duck, and there's no router between them."),
             (&[], TraceEnd::Rejected(router), None, "10.4.0.1 rejects packets from duck to owl."),
             (&[], TraceEnd::Rejected(target), None, "The firewall on owl rejects packets from duck."),
-            (&["10.4.0.1"], TraceEnd::Refused, Some(USUAL),
+            (&["10.4.0.1"], TraceEnd::Refused, Some(BASELINE),
                 "A firewall after 10.4.0.1 refuses connections from duck to owl."),
             (&["10.4.0.1"], TraceEnd::Refused, None, "owl refuses connections from duck."),
             (&["10.4.0.1"], TraceEnd::Unreachable(router), None,
@@ -206,7 +208,7 @@ mod tests {
             let route = route((routers, end), before);
             assert_eq!(route_text(&duck, &owl, Some(&route), None), text);
         }
-        let (works, ends) = (route(USUAL, None), route((&["10.4.0.3"], TraceEnd::Silent), None));
+        let (works, ends) = (route(BASELINE, None), route((&["10.4.0.3"], TraceEnd::Silent), None));
         let text = |there, back| route_text(&duck, &owl, there, back);
         assert_eq!(
             text(Some(&works), Some(&works)),

@@ -61,8 +61,8 @@ pub struct Lab {
     /// Whether every pair has its own latency, from 0.2 to 80 ms, with 5% noise. The values never
     /// repeat.
     pub ragged: bool,
-    /// The usual latency of all pairs.
-    pub usual: Duration,
+    /// The baseline latency of all pairs.
+    pub baseline: Duration,
     labels: Vec<Labels>,
     rows: Vec<Option<Arc<Row>>>,
     /// The evidence that a pair is slow, in tenths of a nat.
@@ -138,7 +138,7 @@ impl Lab {
             entries: BTreeMap::new(),
             ends: Vec::new(),
             ragged: false,
-            usual: Duration::from_millis(2),
+            baseline: Duration::from_millis(2),
             labels: (0..nodes).map(|index| Labels::new(zone(index)).unwrap()).collect(),
             rows: vec![None; nodes],
             suspicions: BTreeMap::new(),
@@ -204,7 +204,7 @@ impl Lab {
             let retransmissions = attempts.filter(again).count() as u8;
             // Latencies differ between pairs, and vary a little over time.
             let noise = (source * 7 + target * 13 + self.seconds as usize) % 5;
-            let base = self.usual.as_micros() as u64 + 100 * noise as u64;
+            let base = self.baseline.as_micros() as u64 + 100 * noise as u64;
             let base = if self.ragged { ragged(source, target, self.seconds) } else { base };
             let micros = if self.slow.contains(&(source, target)) { base * 10 } else { base };
             let state = match failure {
@@ -322,13 +322,13 @@ impl Lab {
                 self.suspicions.remove(&pair);
             }
         }
-        let usual = LatencyCode::encode(self.usual);
+        let baseline = LatencyCode::encode(self.baseline);
         let pairs = self.suspicions.range((source, 0)..=(source, self.nodes));
         pairs
             .map(|((_, target), cusum)| Slower {
                 place: *target as u32,
                 suspicion: *cusum,
-                usual,
+                baseline,
                 delay: self.delays.get(&(source, *target)).copied(),
             })
             .collect()

@@ -53,7 +53,7 @@ fn peer(address: SocketAddr) -> Record {
 /// The report of a probe. Repeats the probe if this host was too slow for it.
 async fn reported(prober: &Prober, peer: &Record) -> ProbeReport {
     loop {
-        let report = prober.probe(peer, false, Packets::Usual).await.report;
+        let report = prober.probe(peer, false, Packets::Normal).await.report;
         if !matches!(report, ProbeReport::Discarded) {
             return report;
         }
@@ -325,7 +325,7 @@ async fn fast_probes_are_counted_as_probes() {
     let (before, peer) = (sent(), peer(bot.address()));
     let prober = prober(Guard::default(), TIMEOUT);
     for _ in 0..3 {
-        prober.probe(&peer, false, Packets::Usual).await;
+        prober.probe(&peer, false, Packets::Normal).await;
     }
     assert_eq!(sent() - before, 3);
 }
@@ -345,7 +345,7 @@ async fn http2_replaces_unsupported_fast_probes_at_once_and_for_a_while() {
     let (peer, prober) = (peer(address), prober(Guard::default(), TIMEOUT));
     assert!(!is_fast_probe_enough(&prober, &peer).await);
     assert!(connections.swap(0, Ordering::Relaxed) >= 2, "a fast probe, and HTTP/2 at once");
-    let report = prober.probe(&peer, false, Packets::Usual).await.report;
+    let report = prober.probe(&peer, false, Packets::Normal).await.report;
     assert!(matches!(report, ProbeReport::Answered { .. } | ProbeReport::Discarded), "{report:?}");
     assert_eq!(connections.load(Ordering::Relaxed), 1, "HTTP/2 alone");
     let left =
@@ -378,7 +378,7 @@ async fn a_damaged_answer_is_no_measurement() {
     while connections.load(Ordering::Relaxed) < 2 * count {
         canary_net::lock(&prober.http2_fallback.0).clear();
         let before = connections.load(Ordering::Relaxed);
-        let report = prober.probe(&peer, false, Packets::Usual).await.report;
+        let report = prober.probe(&peer, false, Packets::Normal).await.report;
         assert!(
             matches!(report, ProbeReport::Answered { .. } | ProbeReport::Discarded),
             "{report:?}"
@@ -395,7 +395,7 @@ async fn a_reset_is_a_failure_and_http2_asks_the_next_time_and_then_for_longer()
         before(bot.address(), |_, first| is_fast_probe(first).then(Vec::new)).await;
     let (peer, prober) = (peer(address), prober(Guard::default(), TIMEOUT));
     for asked_by_http2 in [1, 2, 4] {
-        let report = prober.probe(&peer, false, Packets::Usual).await.report;
+        let report = prober.probe(&peer, false, Packets::Normal).await.report;
         assert!(!matches!(report, ProbeReport::Answered { .. }), "{report:?}");
         assert_eq!(
             connections.swap(0, Ordering::Relaxed),
@@ -403,7 +403,7 @@ async fn a_reset_is_a_failure_and_http2_asks_the_next_time_and_then_for_longer()
             "it is not hidden by another attempt"
         );
         for _ in 0..asked_by_http2 {
-            let report = prober.probe(&peer, false, Packets::Usual).await.report;
+            let report = prober.probe(&peer, false, Packets::Normal).await.report;
             assert!(matches!(report, ProbeReport::Answered { .. } | ProbeReport::Discarded));
         }
         connections.store(0, Ordering::Relaxed);

@@ -30,7 +30,7 @@ const PAUSE_MIN: Duration = Duration::from_millis(30);
 /// If the first address of a name is silent, so many others are asked.
 const OTHER_ADDRESSES_MAX: usize = 7;
 /// The bytes of data that the program `ping` sends.
-const USUAL_BYTES: u16 = 56;
+const DEFAULT_BYTES: u16 = 56;
 const HEADER_BYTES: usize = 8;
 
 /// A check of a device by ping.
@@ -120,7 +120,7 @@ impl Ping {
     }
 
     fn too_large(&self) -> MeasureError {
-        let size = self.size.unwrap_or(USUAL_BYTES);
+        let size = self.size.unwrap_or(DEFAULT_BYTES);
         MeasureError::Explained(
             Failure::TooLarge,
             format!("{size} bytes of data exceed the path MTU"),
@@ -164,7 +164,7 @@ async fn exchange(
     pacer.turn().await;
     let socket = open(address, size.is_some())?;
     // The kernel fills in the identifier and the checksum, and passes on only our answers.
-    let mut request = vec![0; HEADER_BYTES + usize::from(size.unwrap_or(USUAL_BYTES))];
+    let mut request = vec![0; HEADER_BYTES + usize::from(size.unwrap_or(DEFAULT_BYTES))];
     request[0] = if address.is_ipv4() { 8 } else { 128 };
     let mut sent_at = Vec::new();
     let mut error = None;

@@ -79,7 +79,7 @@ pub(crate) async fn serve(
         service,
         old_bots,
         guard,
-        usual_probe: OnceLock::new(),
+        common_probe: OnceLock::new(),
     });
     let known = Arc::clone(&port);
     let serving = canary_net::accept::serve(
@@ -111,7 +111,7 @@ struct Port {
     guard: Guard,
     /// The first fast probe without a token. Nearly all others have the same bytes, and need not be
     /// decoded.
-    usual_probe: OnceLock<Vec<u8>>,
+    common_probe: OnceLock<Vec<u8>>,
 }
 
 impl Port {
@@ -126,12 +126,12 @@ impl Port {
     ) -> Option<Vec<u8>> {
         let tokens = self.guard.tokens.get();
         let is_admitted = is_token_proven || tokens.is_empty();
-        if is_admitted && self.usual_probe.get().is_some_and(|usual| usual == read) {
+        if is_admitted && self.common_probe.get().is_some_and(|common| common == read) {
             return self.service.probed(arrival, socket);
         }
         let request = ProbeRequest::read(read)?;
         if request.filling == 0 && request.token.is_none() {
-            self.usual_probe.get_or_init(|| read.to_vec());
+            self.common_probe.get_or_init(|| read.to_vec());
         }
         if !is_admitted {
             let token = http::HeaderValue::from_bytes(request.token?).ok()?;

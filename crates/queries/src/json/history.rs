@@ -31,7 +31,7 @@ pub struct PairHistory {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub networks: Vec<PairOnNetwork>,
     pub measured: PastMeasured,
-    /// The usual latency: the median of the day before the period. Null if there is no record.
+    /// The baseline latency: the median of the day before the period. Null if there is no record.
     pub usual_seconds: Option<f64>,
     /// The smallest fault that would have been noticed. Null if nothing was measured.
     pub noticeable: Option<NoticeableFault>,

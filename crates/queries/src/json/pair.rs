@@ -49,14 +49,14 @@ pub struct Measured {
     pub packet_bytes_max: Option<u16>,
     /// Duration of the latest probe: connect, TLS and first request. Null if the probe failed.
     pub rtt_seconds: Option<f64>,
-    /// The usual value of `rtt_seconds`, if the pair is slower now. Null if it is not slower than
-    /// usual, or if the usual value is not known yet.
+    /// The baseline value of `rtt_seconds`, if the pair is slower now. Null if it is not slower than
+    /// its baseline, or if the baseline value is not known yet.
     pub usual_rtt_seconds: Option<f64>,
-    /// How much longer than usual a packet takes from the source to the target. 0 if only the way
-    /// back takes longer. Null if the pair is not slower than usual, or if the direction is not
+    /// How much longer than its baseline a packet takes from the source to the target. 0 if only the way
+    /// back takes longer. Null if the pair is not slower than its baseline, or if the direction is not
     /// clear.
     pub delay_to_target_seconds: Option<f64>,
-    /// How much longer than usual a packet takes on the way back, from the target to the source.
+    /// How much longer than its baseline a packet takes on the way back, from the target to the source.
     /// Null if `delay_to_target_seconds` is null.
     pub delay_to_source_seconds: Option<f64>,
     /// Round-trip time of a request alone, without the processing time of the target. Null if it is

@@ -22,7 +22,7 @@ use crate::world::{Clock, Effect, HostId, Impairment, Line, Link, Starvation, Wo
 
 // All times are in seconds.
 
-/// The bots learn the usual latencies in this time.
+/// The bots learn the baseline latencies in this time.
 const WARM_UP: usize = 60;
 /// A page may come long after the repair, so a drill goes on until it has been calm for so long.
 const CALM_AT_END: usize = 100;

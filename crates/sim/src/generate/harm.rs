@@ -121,9 +121,9 @@ fn delay_need(case: &Case, fault: &Planted, delay: Duration, active: f64) -> Nee
     let mut hurt = 0;
     for from in 0..case.hosts() {
         for to in (0..sites).filter(|to| case.covers(fault.location, from, *to)) {
-            let usual = case.link.delay * 2 + case.lines.usual_round_trip(from, to);
+            let baseline = case.link.delay * 2 + case.lines.baseline_round_trip(from, to);
             pairs += 1;
-            if added >= usual {
+            if added >= baseline {
                 hurt += 1;
             }
         }

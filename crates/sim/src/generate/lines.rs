@@ -64,10 +64,11 @@ impl Lines {
     }
 
     /// The time that the uplinks usually add to a round trip between two sites.
-    pub(super) fn usual_round_trip(&self, one: usize, other: usize) -> Duration {
+    pub(super) fn baseline_round_trip(&self, one: usize, other: usize) -> Duration {
         match [self.of_site.get(one), self.of_site.get(other)] {
             [Some(one), Some(other)] if one != other => {
-                self.uplinks[*one].usual_round_trip() + self.uplinks[*other].usual_round_trip()
+                self.uplinks[*one].baseline_round_trip()
+                    + self.uplinks[*other].baseline_round_trip()
             }
             _ => Duration::ZERO,
         }

@@ -99,9 +99,10 @@ impl Past {
                 until: incident.closed,
                 summary: incident.text.summary.clone(),
             });
-            let usual = there.usual(&minutes(&period));
+            let baseline = there.baseline(&minutes(&period));
             let is_one_way = !case.requires(pair[1], pair[0]);
-            let question = Question { usual, is_one_way, ..Question::new(source, target, period) };
+            let question =
+                Question { baseline, is_one_way, ..Question::new(source, target, period) };
             let finding = answer(&question, &there, &back, &known.collect::<Vec<_>>());
             let is_noticeable = fault.is_some_and(|fault| is_noticeable(case, &fault, &finding));
             Asked { finding, is_noticeable }

@@ -9,7 +9,7 @@ use super::case::{Case, Labelled, Location, Planted};
 use super::truth::name;
 use crate::world::{Clock, Effect, HostId, Impairment, Router, Starvation, Wire, World};
 
-/// How long bots get to learn the usual latencies: this time, and so many probe intervals.
+/// How long bots get to learn the baseline latencies: this time, and so many probe intervals.
 const WARM_UP: (Duration, u32) = (Duration::from_secs(30), 20);
 /// How long the bots go on after the last repair: at least, and while an incident is open.
 const COOL_DOWN: (Duration, Duration) = (Duration::from_secs(120), Duration::from_secs(600));

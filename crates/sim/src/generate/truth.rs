@@ -120,7 +120,7 @@ impl Case {
                 let shown = 1.0 - (1.0 - lost(loss, 2 * ways)) * (1.0 - lost(self.link.loss, 4));
                 (shown, lost(HEALTHY_LOSS, 4))
             }
-            // A delay must exceed the jitter, and a fifth of the usual one.
+            // A delay must exceed the jitter, and a fifth of the baseline.
             Some(Effect::Delay(delay) | Effect::Spikes(delay))
                 if delay * ways as u32 <= (self.link.jitter * 2).max(self.link.delay * 2 / 5) =>
             {

@@ -77,7 +77,7 @@ pub struct Fault {
     pub nodes_max: usize,
     /// How many causes it has.
     pub causes: usize,
-    /// Whether the bots must first learn the usual latency and loss.
+    /// Whether the bots must first learn the baseline latency and loss.
     pub needs_warmth: bool,
     /// The number of turns after which each pair shows the fault.
     pub turns: u32,

@@ -614,7 +614,7 @@ pub const ALL: &[Fault] = &[
                 loss: 0.0005,
                 ..Link::default()
             });
-            // Wait, so that no bot considers the earlier latency to be the usual one.
+            // Wait, so that no bot considers the earlier latency to be the baseline.
             mesh.world.run(Duration::from_secs(40));
         },
         |mesh, _| {
@@ -631,7 +631,7 @@ pub const ALL: &[Fault] = &[
         "latency by day and night",
         |mesh, _| {
             mesh.world.set_link(Link { delay: Duration::from_millis(10), ..Link::default() });
-            // Wait, so that no bot considers the earlier latency to be the usual one.
+            // Wait, so that no bot considers the earlier latency to be the baseline.
             mesh.world.run(Duration::from_secs(40));
         },
         |mesh, _| {

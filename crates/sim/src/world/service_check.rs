@@ -51,7 +51,7 @@ impl World {
         set_or_remove(&mut self.services.faults, (id, check.clone()), how);
     }
 
-    /// A server takes this long for each answer, or its usual time again.
+    /// A server takes this long for each answer, or its baseline time again.
     pub fn slow_service(&mut self, check: &ServiceCheck, answer_time: Option<Duration>) {
         set_or_remove(&mut self.services.answer_times, check.clone(), answer_time);
     }

@@ -98,7 +98,7 @@ impl Line {
     }
 
     /// The median of its round trips.
-    pub fn usual_round_trip(&self) -> Duration {
+    pub fn baseline_round_trip(&self) -> Duration {
         self.round_trip + self.queueing(0.0)
     }
 

@@ -26,7 +26,7 @@ pub(crate) enum Fault {
 
 impl Fault {
     /// The time from the start to the fault: by then the matrix is complete. A path is only
-    /// reported as slow after every bot has learned its usual latency.
+    /// reported as slow after every bot has learned its baseline latency.
     pub(crate) const fn after(self) -> Duration {
         match self {
             Self::Kill | Self::Pause | Self::Cut => Duration::from_secs(8),

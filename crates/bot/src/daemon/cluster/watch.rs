@@ -222,9 +222,10 @@ impl Watch {
         self.size = self.size.max(desired);
         // Bots that start together are not ready yet. They get one pause to find each other.
         let starting = if self.listed_at.is_none() { desired.min(2 * visible) } else { 0 };
-        let (usual, pause) = (self.pause(), census::pause(self.size, visible, ready.max(starting)));
+        let (normal, pause) =
+            (self.pause(), census::pause(self.size, visible, ready.max(starting)));
         let is_due =
-            now.time.since(self.listed_at.unwrap_or(self.started.back(usual))) >= pause / haste;
+            now.time.since(self.listed_at.unwrap_or(self.started.back(normal))) >= pause / haste;
         if is_due {
             self.listed_at = Some(now.time);
             let pods = set.spec.template.as_deref().map(|template| &template.spec);

@@ -97,7 +97,7 @@ impl Schedule {
         // The connection was accepted, but no answer came. The timeout is published now. Another
         // probe finds out whether large packets are lost, before an incident names the cause.
         if detail == FailureDetail::Accepted
-            && probing.packets == Packets::Usual
+            && probing.packets == Packets::Normal
             && cx.load.keeps_up()
         {
             self.give_turn(probing.slot, TurnReason::AtOnce, cx);

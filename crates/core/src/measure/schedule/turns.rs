@@ -114,8 +114,8 @@ impl Schedule {
             // If this bot started during the outage, the address has only failed so far.
             cx.dial_limiter.end_pause(&member.record.target, now);
         }
-        let usual_turn = member.pair.main().answered_latest().map(|begun| begun + pair.interval);
-        let later_turn = match usual_turn {
+        let normal_turn = member.pair.main().answered_latest().map(|begun| begun + pair.interval);
+        let later_turn = match normal_turn {
             Some(turn) if turn > now => Some(turn),
             _ if flaps => Some(now + pair.interval.mul_f64(cx.rng.f64())),
             _ => None,

@@ -8,7 +8,7 @@ use crate::util::time::Time;
 
 /// Routes follow the load of a day.
 const REMEMBERED: Duration = Duration::from_secs(24 * 3600);
-/// A latency is still usual while the usual one is at least this share of it.
+/// A latency is still usual while the baseline is at least this share of it.
 const SAME_SHARE: f64 = 0.95;
 
 #[derive(Clone, Copy, Debug, Default)]
@@ -28,22 +28,23 @@ impl Highest {
     }
 
     /// Takes the latency that is usual now.
-    pub(super) fn update(&mut self, usual: Option<LatencyCode>, now: Time) {
+    pub(super) fn update(&mut self, baseline: Option<LatencyCode>, now: Time) {
         if now.since(self.seen_at) > REMEMBERED {
             self.latency = None;
         }
-        let is_barred = now < self.barred_until && usual > self.harmless_max;
-        let Some(usual) = usual.filter(|_| !is_barred) else { return };
-        let highest = self.latency.map_or(usual, |highest| highest.max(usual));
+        let is_barred = now < self.barred_until && baseline > self.harmless_max;
+        let Some(baseline) = baseline.filter(|_| !is_barred) else { return };
+        let highest = self.latency.map_or(baseline, |highest| highest.max(baseline));
         self.latency = Some(highest);
-        if usual.decode() >= highest.decode().mul_f64(SAME_SHARE) {
+        if baseline.decode() >= highest.decode().mul_f64(SAME_SHARE) {
             self.seen_at = now;
         }
     }
 
-    /// Call this when a pair has been slower than `usual` for so long that it learns its latency again.
-    pub(super) fn bar_harmful(&mut self, usual: Option<LatencyCode>, now: Time) {
-        self.harmless_max = usual.map(|usual| LatencyCode::encode(usual.decode() * 2 + SLOW_MIN));
+    /// Call this when a pair has been slower than `baseline` for so long that it learns its latency again.
+    pub(super) fn bar_harmful(&mut self, baseline: Option<LatencyCode>, now: Time) {
+        self.harmless_max =
+            baseline.map(|baseline| LatencyCode::encode(baseline.decode() * 2 + SLOW_MIN));
         self.barred_until = now + REMEMBERED;
     }
 }

@@ -41,15 +41,15 @@ pub(super) struct Survey {
 }
 
 impl Survey {
-    /// A survey for a pair that fails completely. `usual` reached a node of the same zone.
-    pub(super) fn new(slot: Slot, usual: Option<Kept>, now: Time) -> Self {
-        let repeat = |usual: Kept| Step {
-            target: usual.target.clone(),
-            flow: usual.trace.flow,
+    /// A survey for a pair that fails completely. `baseline` reached a node of the same zone.
+    pub(super) fn new(slot: Slot, baseline: Option<Kept>, now: Time) -> Self {
+        let repeat = |baseline: Kept| Step {
+            target: baseline.target.clone(),
+            flow: baseline.trace.flow,
             fails: false,
-            before: Some(usual),
+            before: Some(baseline),
         };
-        let waiting = usual.map(repeat).into_iter().collect();
+        let waiting = baseline.map(repeat).into_iter().collect();
         Self { slot, begun: now, is_of_ports: false, waiting, traces: Vec::new() }
     }
 

@@ -78,7 +78,7 @@ fn read_paths(
 impl CheckPath {
     fn pack(&self, attempts: &[PathAttempt], now: Time) -> Vec<u8> {
         let mut packed = vec![self.count];
-        put_code(&mut packed, self.usual);
+        put_code(&mut packed, self.baseline);
         let earlier = attempts.len().saturating_sub(BASIC_ATTEMPTS_MAX);
         put_attempts(&mut packed, &attempts[earlier..], now);
         packed
@@ -86,9 +86,9 @@ impl CheckPath {
 
     fn unpack(mut reader: Reader<'_>, given_at: Time) -> Option<Self> {
         let count = reader.byte().ok()?;
-        let usual = LatencyCode::from_raw(read_raw(&mut reader)?);
+        let baseline = LatencyCode::from_raw(read_raw(&mut reader)?);
         let attempts = read_attempts(&mut reader, BASIC_ATTEMPTS_MAX, given_at)?;
-        Some(Self { count, usual, attempts, ..Self::default() })
+        Some(Self { count, baseline, attempts, ..Self::default() })
     }
 
     fn pack_details(&self, attempts: &[PathAttempt], now: Time) -> Vec<u8> {
@@ -287,7 +287,7 @@ mod tests {
     use std::time::Duration;
 
     use super::*;
-    use crate::check_path::{Phases, UsualTimes};
+    use crate::check_path::{BaselineTimes, Phases};
     use crate::{Frame, Roster, Wall};
 
     fn now() -> Time {
@@ -301,13 +301,13 @@ mod tests {
     /// It has eight attempts, and a value in each field.
     fn path() -> CheckPath {
         let took = LatencyCode::encode(Duration::from_millis(80));
-        let usual = Some(LatencyCode::encode(Duration::from_millis(2)));
+        let baseline = Some(LatencyCode::encode(Duration::from_millis(2)));
         let slow = PathAttempt {
             at: now().back(Duration::from_secs(12)),
             failed_before: 3,
             has_dead_address: true,
-            look_up: Some(Timed { took, exceeded: usual }),
-            round_trip: Some(Timed { took, exceeded: usual }),
+            look_up: Some(Timed { took, exceeded: baseline }),
+            round_trip: Some(Timed { took, exceeded: baseline }),
             answer: Some(Timed { took, exceeded: None }),
             ..PathAttempt::default()
         };
@@ -322,10 +322,10 @@ mod tests {
         let mut phases = Phases::default();
         phases.add(Phase::Connection, took.decode());
         phases.failed = Some(Phase::Tls);
-        let answer = UsualTimes { first: usual, second: Some(took) };
+        let answer = BaselineTimes { first: baseline, second: Some(took) };
         CheckPath {
             count: 0,
-            usual,
+            baseline,
             attempts: [slow, failed].repeat(4),
             phases,
             address: "192.0.2.1".parse().ok(),

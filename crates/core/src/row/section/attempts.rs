@@ -27,7 +27,7 @@ pub enum Flaw {
         /// How long it took.
         total: LatencyCode,
         /// How long it usually takes.
-        usual: LatencyCode,
+        baseline: LatencyCode,
     },
 }
 
@@ -61,9 +61,10 @@ impl Attempts {
             match flaw {
                 Flaw::Retransmitted => packed.push(RETRANSMITTED),
                 Flaw::Failed(kind) => packed.push(FAILED + kind.code()),
-                Flaw::Slow { total, usual } => {
+                Flaw::Slow { total, baseline } => {
                     packed.push(SLOW);
-                    packed.extend([total, usual].iter().flat_map(|code| code.get().to_le_bytes()));
+                    packed
+                        .extend([total, baseline].iter().flat_map(|code| code.get().to_le_bytes()));
                 }
             }
         }
@@ -83,7 +84,7 @@ impl Attempts {
             let (index, age) = (number(reader)?, TICK * number(reader)?);
             let flaw = match reader.byte()? {
                 RETRANSMITTED => Flaw::Retransmitted,
-                SLOW => Flaw::Slow { total: code(reader)?, usual: code(reader)? },
+                SLOW => Flaw::Slow { total: code(reader)?, baseline: code(reader)? },
                 failed => Flaw::Failed(Failure::from_code((failed - FAILED).into())),
             };
             flaws.push((index, age, flaw));

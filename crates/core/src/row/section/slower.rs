@@ -39,13 +39,13 @@ pub struct Slower {
     pub place: u32,
     /// The evidence that it is slower, in tenths of a nat.
     pub suspicion: u8,
-    /// The usual total latency.
-    pub usual: LatencyCode,
+    /// The baseline total latency.
+    pub baseline: LatencyCode,
     /// How much longer each way takes. `None` if the direction is not clear.
     pub delay: Option<Delay>,
 }
 
-/// This bit of a packed usual latency is set if a delay follows. No latency code has this bit.
+/// This bit of a packed baseline latency is set if a delay follows. No latency code has this bit.
 const HAS_DELAY: u16 = 1 << 15;
 
 impl Slower {
@@ -57,7 +57,7 @@ impl Slower {
             put_varint(&mut packed, u64::from(pair.place - next));
             packed.push(pair.suspicion);
             let mark = if pair.delay.is_some() { HAS_DELAY } else { 0 };
-            packed.extend((pair.usual.get() | mark).to_le_bytes());
+            packed.extend((pair.baseline.get() | mark).to_le_bytes());
             if let Some(delay) = pair.delay {
                 put_varint(&mut packed, delay.to_target_micros.into());
                 put_varint(&mut packed, delay.to_source_micros.into());
@@ -80,9 +80,9 @@ impl Slower {
             next = index + 1;
             let cusum = reader.byte()?;
             let marked = reader.u16()?;
-            let usual = LatencyCode::from_raw(marked & !HAS_DELAY).ok_or(PackError::Range)?;
+            let baseline = LatencyCode::from_raw(marked & !HAS_DELAY).ok_or(PackError::Range)?;
             let delay = if marked & HAS_DELAY == 0 { None } else { Some(read_delay(&mut reader)?) };
-            pairs.push(Self { place: index as u32, suspicion: cusum, usual, delay });
+            pairs.push(Self { place: index as u32, suspicion: cusum, baseline, delay });
         }
         Ok(pairs)
     }
@@ -100,8 +100,9 @@ mod tests {
 
     #[test]
     fn pairs_travel_as_they_are_and_what_is_cut_or_beyond_the_roster_is_refused() {
-        let usual = LatencyCode::encode(Duration::from_millis(2));
-        let pair = |index| Slower { place: index, suspicion: index as u8 + 1, usual, delay: None };
+        let baseline = LatencyCode::encode(Duration::from_millis(2));
+        let pair =
+            |index| Slower { place: index, suspicion: index as u8 + 1, baseline, delay: None };
         let delay = Some(Delay { to_target_micros: 10_000, to_source_micros: 0 });
         let delayed = |index| Slower { delay, ..pair(index) };
         assert_eq!([pair(0), delayed(0)].map(|pair| Slower::pack(&[pair]).len()), [4, 7]);

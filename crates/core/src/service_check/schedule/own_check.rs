@@ -257,11 +257,11 @@ impl OwnCheck {
             let is_lossy = self.loss.lost > 0 && !fails_somewhere;
             return (self.ping_pause * if is_lossy { 2 } else { 1 }).min(PING_INTERVAL_MAX);
         }
-        let usual = CHECK_INTERVAL.max(self.pause_min());
+        let baseline = CHECK_INTERVAL.max(self.pause_min());
         if self.is_hurried {
-            CHECK_INTERVAL_LOSSY.max(self.pause_of_all()).min(usual)
+            CHECK_INTERVAL_LOSSY.max(self.pause_of_all()).min(baseline)
         } else {
-            usual
+            baseline
         }
     }
 

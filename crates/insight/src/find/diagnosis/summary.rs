@@ -107,8 +107,8 @@ struct CauseFlaws<'a> {
     packet_bytes_max: Option<u16>,
     /// The round trips of the slow ones.
     slow: Vec<Duration>,
-    /// Their usual round trips.
-    usual: Vec<Duration>,
+    /// Their baseline round trips.
+    baseline: Vec<Duration>,
 }
 
 impl<'a> CauseFlaws<'a> {
@@ -131,9 +131,9 @@ impl<'a> CauseFlaws<'a> {
             }
             self.attempts.push(attempt);
             flawed_targets.insert(attempt.target);
-            if let Some(Flaw::Slow { total, usual }) = attempt.flaw {
+            if let Some(Flaw::Slow { total, baseline }) = attempt.flaw {
                 self.slow.push(total.decode() / node.row_data.round_trips());
-                self.usual.push(usual.decode() / node.row_data.round_trips());
+                self.baseline.push(baseline.decode() / node.row_data.round_trips());
             }
             let position = bad_now.binary_search_by_key(&attempt.target, |pair| pair.target);
             let Ok(pair) = position.map(|position| &bad_now[position]) else { continue };
@@ -161,7 +161,7 @@ impl<'a> CauseFlaws<'a> {
             },
             latest: self.time_after(10),
             slow: median(&mut self.slow),
-            usual: median(&mut self.usual),
+            baseline: median(&mut self.baseline),
             same_ports: None,
         }
     }

@@ -10,11 +10,11 @@ use fixedbitset::FixedBitSet;
 use crate::types::incident::RouteLoss;
 
 /// The losses that all flows may have without any fault.
-const USUAL_LOSSES: [f64; 4] = [0.0003, 0.002, 0.007, 0.02];
+const BASELINE_LOSSES: [f64; 4] = [0.0003, 0.002, 0.007, 0.02];
 /// The losses of a part that are tried: the first one, and then each 1.5 times the one before.
 const LOSS_MIN: f64 = 0.007;
 const LOSS_STEPS: i32 = 12;
-/// A lossy flow loses at least so many times the usual share.
+/// A lossy flow loses at least so many times the baseline share.
 const LOSS_FACTOR_MIN: f64 = 4.0;
 /// With this probability, a flow is clearly lossy.
 const CLEAR: f64 = 0.99;
@@ -54,7 +54,7 @@ pub(super) struct Flows<'a> {
     pub(super) all: Vec<Flow<'a>>,
     pub(super) bundles: Vec<Bundle<'a>>,
     /// The share of attempts that flows lose without the fault.
-    pub(super) usual_loss: f64,
+    pub(super) baseline_loss: f64,
     /// Whether any flow leads from one site to another, with or without flows back.
     pub(super) has_routers: bool,
     sites: BTreeMap<&'a NodeName, Site<'a>>,
@@ -133,15 +133,15 @@ impl<'a> Flows<'a> {
     /// It does not look at the routes, so it favours no part.
     fn classify(&mut self) {
         let mut best = f64::NEG_INFINITY;
-        let cleans = USUAL_LOSSES.map(|usual| self.likelihoods(&[usual]));
+        let cleans = BASELINE_LOSSES.map(|baseline| self.likelihoods(&[baseline]));
         for loss in (0..LOSS_STEPS).map(|step| LOSS_MIN * 1.5_f64.powi(step)) {
             // A flow may pass the part twice, and its directions may lose different shares.
             let lossy = self.likelihoods(&[1, 2, 4].map(|times| 1.0 - (1.0 - loss).powi(times)));
-            for (usual, clean) in USUAL_LOSSES.into_iter().zip(&cleans) {
+            for (baseline, clean) in BASELINE_LOSSES.into_iter().zip(&cleans) {
                 let fit = mixture_fit(clean, &lossy);
-                if loss >= usual * LOSS_FACTOR_MIN && fit > best {
+                if loss >= baseline * LOSS_FACTOR_MIN && fit > best {
                     best = fit;
-                    self.usual_loss = usual;
+                    self.baseline_loss = baseline;
                     for (flow, (clean, lossy)) in self.all.iter_mut().zip(clean.iter().zip(&lossy))
                     {
                         flow.lossy = lossy / (clean + lossy);

@@ -241,7 +241,7 @@ impl<'a> Fit<'a> {
         for (flow, times) in flows.all.iter().zip(&self.passes).filter(|(_, times)| **times > 0.0) {
             let sent = f64::from(flow.count.sent);
             let answered = (sent - f64::from(flow.count.lost) + 0.5) / (sent + 0.5);
-            losses += sent * ((1.0 - flows.usual_loss) / answered).ln();
+            losses += sent * ((1.0 - flows.baseline_loss) / answered).ln();
             passes += sent * times;
         }
         1.0 - (-losses / passes.max(1.0)).exp()

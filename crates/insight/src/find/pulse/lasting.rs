@@ -10,12 +10,12 @@ use std::time::Duration;
 use canary_core::pulse::{BEAT, Bursts};
 use canary_core::{Snapshot, Time};
 
+use super::baseline_loss::{self, BaselineLoss, BeatSum};
 use super::explanations::Explanations;
 use super::findings::finding;
 use super::graph::{ConnectionGraph, Edge};
 use super::locate::{LocatedCause, Locator, RATE_MAX, Subject, Trials};
 use super::sources::{BeatCount, kept_since};
-use super::usual_loss::{self, BeatSum, UsualLoss};
 use crate::find::search::fit::{Fit, TimedCount};
 use crate::model::MODEL;
 use crate::model::harm::{Harm, SAMPLED_PATHS, Tolerance};
@@ -31,8 +31,8 @@ use crate::types::incident::Subkind;
 const LOSS_OF_PROBES: f64 = 0.02;
 /// A burst is slow if it takes so many times as long as usual.
 const SLOW_BURST_FACTOR: u32 = 10;
-/// The usual time of a burst counts as at least this long, so that small delays are never slow.
-const USUAL_BURST_MIN: Duration = Duration::from_micros(500);
+/// The baseline time of a burst counts as at least this long, so that small delays are never slow.
+const BASELINE_BURST_MIN: Duration = Duration::from_micros(500);
 /// The most causes of each symptom. Each line that always loses packets is one.
 const CAUSES_MAX: usize = 12;
 /// The probes say more about a fault that both can see, so they get this time to name it.
@@ -55,7 +55,7 @@ pub(super) struct LastingSearch<'a> {
 impl LastingSearch<'_> {
     /// The faults that no incident of the probes explains. The record learns the beats of this bot
     /// that no fault has harmed.
-    pub(super) fn find(&self, usual: &mut UsualLoss) -> Vec<LastingFault> {
+    pub(super) fn find(&self, baseline: &mut BaselineLoss) -> Vec<LastingFault> {
         let graph = self.locator.graph;
         let results = UnexplainedResults::new(graph, self.explanations, kept_since(self.snapshot));
         let mut faults = Vec::new();
@@ -75,7 +75,7 @@ impl LastingSearch<'_> {
         let now = self.snapshot.now.time;
         for (index, edge) in graph.direct.iter().enumerate() {
             if *graph.name(edge.from) == self.snapshot.me.name {
-                let record = usual.of_path(graph.name(edge.to), now);
+                let record = baseline.of_path(graph.name(edge.to), now);
                 if harmed.contains(&index) {
                     record.skip_until(now);
                 }
@@ -150,9 +150,9 @@ impl LastingSearch<'_> {
         for edge in suffer.iter().step_by(suffer.len() / SAMPLED_PATHS + 1) {
             paths.push(graph.direct[*edge].ends().map(|node| graph.name(node)));
         }
-        let usual = usual_loss::published(&paths, self.snapshot);
+        let baseline = baseline_loss::published(&paths, self.snapshot);
         let by_length = self.matrix.tolerance(paths.into_iter(), self.snapshot);
-        let tolerance = by_length.with_record(usual.lost, usual.beats);
+        let tolerance = by_length.with_record(baseline.lost, baseline.beats);
         if self.has_neighbours(cause) { tolerance.of_one_host() } else { tolerance }
     }
 
@@ -246,13 +246,13 @@ impl<'a> UnexplainedResults<'a> {
     }
 }
 
-/// A slow burst takes longer than this. The lower quartile of all connections is the usual time: it
+/// A slow burst takes longer than this. The lower quartile of all connections is the baseline time: it
 /// stays low even if most of them are slow.
 fn slow_burst_time(graph: &ConnectionGraph<'_>) -> Duration {
     let mut times: Vec<_> = graph.direct.iter().filter_map(burst_time).collect();
     times.sort_unstable();
     let quartile = times.get(times.len() / 4).copied().unwrap_or_default();
-    quartile.max(USUAL_BURST_MIN) * SLOW_BURST_FACTOR
+    quartile.max(BASELINE_BURST_MIN) * SLOW_BURST_FACTOR
 }
 
 fn burst_time(edge: &Edge<'_>) -> Option<Duration> {
@@ -304,11 +304,11 @@ fn present_loss(counts: &[&BeatCount]) -> Option<PresentLoss> {
     (has_lasted && !is_over).then_some(PresentLoss { since: first.start, latest: last.start, rate })
 }
 
-/// When more than `usual_loss` was lost, by the test of the probes. The beats of one second count as
+/// When more than `baseline_loss` was lost, by the test of the probes. The beats of one second count as
 /// one attempt, so that the rates are those of probes.
 fn fit_loss<'a>(
     counts: impl Iterator<Item = &'a BeatCount>,
-    usual_loss: f64,
+    baseline_loss: f64,
     snapshot: &Snapshot,
 ) -> Fit {
     let beat_seconds = BEAT.as_secs_f64();
@@ -317,7 +317,7 @@ fn fit_loss<'a>(
         bad: count.lost,
         all: count.beats * beat_seconds,
     });
-    let chance = MODEL.pulse_by_chance_max.min(usual_loss / beat_seconds);
+    let chance = MODEL.pulse_by_chance_max.min(baseline_loss / beat_seconds);
     Fit::from_counts(attempts, chance, snapshot.publish_interval, snapshot.now.time)
 }
 

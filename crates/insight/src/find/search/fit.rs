@@ -298,14 +298,14 @@ impl BlockCounts {
 
         // A cause begins and ends within a step, and may come in waves. So other causes must exceed
         // the rate of its own attempts in each step.
-        let mut usual = [0.0; STEPS];
+        let mut baseline = [0.0; STEPS];
         for episode in runs(fit.active) {
-            usual[episode].fill(fit.rate as f32);
+            baseline[episode].fill(fit.rate as f32);
         }
         fit.rates = vec![0.0; STEPS];
         for step in 0..STEPS {
             let seen = (bad[step] - expected[step]) / (all[step] - expected[step]).max(1.0);
-            fit.rates[step] = usual[step].max(seen).min(1.0);
+            fit.rates[step] = baseline[step].max(seen).min(1.0);
         }
         fit.is_recent = fit.quiet() <= turn + MODEL.step * 2;
         // On average, it began in the middle of its first step.

@@ -195,7 +195,7 @@ impl RateSearch<'_> {
     /// incident has any.
     fn bonus(&self, tested: &FittedCause) -> f64 {
         if self.incumbents.contains(&tested.cause) {
-            MODEL.lead + MODEL.misfit_usual * tested.fit.nats
+            MODEL.lead + MODEL.misfit_baseline * tested.fit.nats
         } else {
             0.0
         }

@@ -69,7 +69,7 @@ impl Standard {
             (Impairment::SlowLookUp, None) => result.slow = felt_delay(attempt.look_up?),
             (Impairment::SlowPath, Some(limit)) => {
                 let took = self.time_after_look_up(attempt)?;
-                result.slow = (took > limit).then_some(Delay { took, usual: limit });
+                result.slow = (took > limit).then_some(Delay { took, baseline: limit });
             }
             (Impairment::SlowAnswer, Some(_)) => return None,
             (Impairment::SlowLookUp, Some(limit)) => {
@@ -77,7 +77,7 @@ impl Standard {
                 let took = attempt.look_up?.took.decode();
                 let left = limit.checked_sub(self.time_after_look_up(attempt)?)?;
                 let is_slow = took > left && is_slow_answer(took, Duration::ZERO);
-                result.slow = is_slow.then_some(Delay { took, usual: left });
+                result.slow = is_slow.then_some(Delay { took, baseline: left });
             }
         }
         result.bad += f64::from(result.slow.is_some());
@@ -95,10 +95,10 @@ impl Standard {
 }
 
 fn delay(timed: Timed) -> Option<Delay> {
-    Some(Delay { took: timed.took.decode(), usual: timed.exceeded?.decode() })
+    Some(Delay { took: timed.took.decode(), baseline: timed.exceeded?.decode() })
 }
 
 /// Programs vary far more than networks do.
 fn felt_delay(timed: Timed) -> Option<Delay> {
-    delay(timed).filter(|delay| is_slow_answer(delay.took, delay.usual))
+    delay(timed).filter(|delay| is_slow_answer(delay.took, delay.baseline))
 }

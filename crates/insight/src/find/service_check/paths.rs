@@ -58,8 +58,8 @@ pub(super) struct Paths {
 struct Source {
     host: Arc<Record>,
     count: u8,
-    usual: Option<Duration>,
-    /// Its second usual round trip.
+    baseline: Option<Duration>,
+    /// Its second baseline round trip.
     second: Option<LatencyCode>,
     is_young: bool,
     signs: PathSigns,
@@ -116,7 +116,8 @@ impl Paths {
             self.has_round_trip |= attempt.round_trip.is_some();
             let mut attempt = *attempt;
             if let Some(timed) = attempt.round_trip.as_mut().filter(|_| path.is_young) {
-                timed.exceeded = timed.exceeded.filter(|_| !self.is_usual_nearby(host, timed.took));
+                timed.exceeded =
+                    timed.exceeded.filter(|_| !self.is_baseline_nearby(host, timed.took));
             }
             for impairment in Impairment::ALL {
                 if self.can_judge(impairment, path)
@@ -131,7 +132,7 @@ impl Paths {
         let source = Source {
             host: Arc::clone(host),
             count: path.count,
-            usual: path.usual.map(LatencyCode::decode),
+            baseline: path.baseline.map(LatencyCode::decode),
             second: path.baselines.round_trip.second,
             is_young: path.is_young,
             signs,
@@ -145,7 +146,7 @@ impl Paths {
             Impairment::Loss => true,
             // A path without recent requests says nothing about them.
             Impairment::Errors | Impairment::DeadAddress => path.requests > 0,
-            _ => path.usual.is_some() || self.standard.has_limit(impairment),
+            _ => path.baseline.is_some() || self.standard.has_limit(impairment),
         }
     }
 
@@ -157,7 +158,7 @@ impl Paths {
     }
 
     /// Whether a host of the same zone knows a round trip as its second usual one.
-    fn is_usual_nearby(&self, host: &Record, round_trip: LatencyCode) -> bool {
+    fn is_baseline_nearby(&self, host: &Record, round_trip: LatencyCode) -> bool {
         let zone = host.labels.value("zone");
         let near = self.sources.values().filter(|other| other.host.labels.value("zone") == zone);
         let mut seconds = near.filter_map(|other| other.second);
@@ -339,7 +340,7 @@ impl Paths {
         let has_limit = cause.facts.has_limit;
         if has_limit || !matches!(impairment, Impairment::Loss | Impairment::SlowPath) {
             let lasts_min = match cause.facts.delay.filter(|_| !has_limit) {
-                Some(Delay { took, usual }) => harm::answer_lasting(took, usual),
+                Some(Delay { took, baseline }) => harm::answer_lasting(took, baseline),
                 None => EXCESS_LASTS_MIN,
             };
             let lasted = search.length_of(fit.latest_episode().len());
@@ -349,13 +350,13 @@ impl Paths {
         let harm = Harm {
             attempts: fit.all,
             stalled: if impairment == Impairment::Loss { fit.bad } else { 0.0 },
-            slowness: delays.iter().map(|delay| harm::slowness(delay.took, delay.usual)).sum(),
+            slowness: delays.iter().map(|delay| harm::slowness(delay.took, delay.baseline)).sum(),
             packets: PACKETS.into(),
             activity: fit.activity(),
             ..Harm::default()
         };
         let blamed = self.sources.iter().filter(|(host, _)| search.blames(host));
-        let tolerance = Tolerance::new(blamed.filter_map(|(_, source)| source.usual));
+        let tolerance = Tolerance::new(blamed.filter_map(|(_, source)| source.baseline));
         cause.hold = Hold::for_harm(&harm, tolerance);
         cause.has_faded = harm.has_faded(tolerance);
     }

@@ -93,14 +93,19 @@ impl Estimate {
                 let slower =
                     self.slower.binary_search_by_key(&news.place, |pair| pair.place as usize);
                 let Ok(position) = slower else { return };
-                let usual = self.slower[position].usual;
-                if is_slow(total, usual) {
+                let baseline = self.slower[position].baseline;
+                if is_slow(total, baseline) {
                     let count = if is_regular && attempts > 0.0 {
                         self.whole_turns(target)
                     } else {
                         attempts
                     };
-                    self.add_flaws(target, Flaw::Slow { total, usual }, count, self.span.clone());
+                    self.add_flaws(
+                        target,
+                        Flaw::Slow { total, baseline },
+                        count,
+                        self.span.clone(),
+                    );
                 }
             }
         }

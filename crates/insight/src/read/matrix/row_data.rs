@@ -367,8 +367,8 @@ impl RowData {
         };
         let round_trips = self.round_trips();
         for flawed in &mut self.unframed {
-            if let Some(Flaw::Slow { total, usual }) = flawed.flaw {
-                let size = slowness(total.decode() / round_trips, usual.decode() / round_trips);
+            if let Some(Flaw::Slow { total, baseline }) = flawed.flaw {
+                let size = slowness(total.decode() / round_trips, baseline.decode() / round_trips);
                 flawed.slowness = size as f32;
             }
         }

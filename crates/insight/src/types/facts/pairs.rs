@@ -96,8 +96,8 @@ pub(crate) struct FlawRates {
     pub(crate) latest: Option<Time>,
     /// The median round trip of the slow attempts.
     pub(crate) slow: Duration,
-    /// The median of their usual round trips.
-    pub(crate) usual: Duration,
+    /// The median of their baseline round trips.
+    pub(crate) baseline: Duration,
     /// How many connections fail, if they are always the same ones.
     pub(crate) same_ports: Option<PortShare>,
 }

@@ -28,8 +28,8 @@ pub(crate) enum Reported {
     DnsListing { dns_name: String, left: Option<NodeName> },
     /// The nodes cannot resolve names. So many nodes report whether they can.
     UnresolvedNames { reporting: usize },
-    /// The nodes run another release than the `usual` one.
-    VersionSkew { usual: Release, nodes_by_release: BTreeMap<Release, usize> },
+    /// The nodes run another release than the `common` one.
+    VersionSkew { common: Release, nodes_by_release: BTreeMap<Release, usize> },
     /// This bot knows no other node, and no target admits it.
     Alone { why: WhyAlone, problems: Vec<JoinProblem> },
     /// The nodes left for a restart or a reboot, and are overdue.

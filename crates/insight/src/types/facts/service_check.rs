@@ -124,8 +124,8 @@ pub(crate) struct RequestError {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Delay {
     pub(crate) took: Duration,
-    /// The usual time, or the limit of the check.
-    pub(crate) usual: Duration,
+    /// The baseline time, or the limit of the check.
+    pub(crate) baseline: Duration,
 }
 
 /// How one check fails.

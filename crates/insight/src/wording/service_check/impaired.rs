@@ -83,9 +83,9 @@ pub(super) fn describe(ImpairedChecks { impairment, all }: &ImpairedChecks) -> D
     draft
 }
 
-fn latency(Delay { took, usual }: Delay, has_limit: bool) -> String {
+fn latency(Delay { took, baseline }: Delay, has_limit: bool) -> String {
     let at_most = if has_limit { "at most " } else { "" };
-    format!("about {} instead of {at_most}{}", rounded_latency(took), rounded_latency(usual))
+    format!("about {} instead of {at_most}{}", rounded_latency(took), rounded_latency(baseline))
 }
 
 fn dead_address(one: &ImpairedCheck) -> String {

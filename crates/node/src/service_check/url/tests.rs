@@ -75,7 +75,7 @@ async fn every_answer_that_curl_reads_is_read() {
 }
 
 #[tokio::test]
-async fn a_request_has_the_usual_headers_and_those_of_its_files() {
+async fn a_request_has_the_default_headers_and_those_of_its_files() {
     let path =
         |name: &str| std::env::temp_dir().join(format!("canary-{}-{name}", std::process::id()));
     let (token, headers) = (path("token"), path("headers"));

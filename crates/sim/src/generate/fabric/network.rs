@@ -82,7 +82,7 @@ pub struct Fabric {
     /// The routers that never answer.
     pub silent: BTreeSet<Switch>,
     /// The share of packets that each path loses without the fault.
-    pub usual_loss: f64,
+    pub baseline_loss: f64,
     /// The fault.
     pub lossy: Vec<Lossy>,
     /// The share of packets that it loses.
@@ -113,7 +113,7 @@ impl Fabric {
             answers: answers[rng.usize(..answers.len())],
             balancing: if rng.u8(..5) == 0 { Balancing::Symmetric } else { Balancing::ByFlow },
             silent: BTreeSet::new(),
-            usual_loss: if rng.bool() { 0.0 } else { 0.001 },
+            baseline_loss: if rng.bool() { 0.0 } else { 0.001 },
             lossy: Vec::new(),
             loss: 0.02 * 15_f64.powf(rng.f64()),
         };
@@ -203,7 +203,7 @@ impl Fabric {
             Lossy::Router(router) => way.contains(&router),
             Lossy::Cable(host) => hosts.contains(&host),
         });
-        met.all(|_| rng.f64() >= self.loss) && rng.f64() >= self.usual_loss
+        met.all(|_| rng.f64() >= self.loss) && rng.f64() >= self.baseline_loss
     }
 
     /// Whether an attempt to connect is answered.

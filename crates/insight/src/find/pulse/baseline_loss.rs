@@ -1,4 +1,4 @@
-//! The usual loss of the paths on which this bot sends beats.
+//! The baseline loss of the paths on which this bot sends beats.
 //!
 //! Each bot learns its own paths, stores them, and publishes them in its row. So all bots judge a
 //! path by the same record, even one that has just started.
@@ -73,11 +73,11 @@ impl PathRecord {
 
 /// The records of this bot, by the keys of its peers.
 #[derive(Debug, Default)]
-pub(crate) struct UsualLoss {
+pub(crate) struct BaselineLoss {
     paths: BTreeMap<u32, PathRecord>,
 }
 
-impl UsualLoss {
+impl BaselineLoss {
     /// Reads the packed form. It leaves out paths with impossible numbers.
     pub(crate) fn unpack(packed: &[u8]) -> Self {
         let mut paths = BTreeMap::new();
@@ -135,8 +135,8 @@ pub(super) fn published(paths: &[[&NodeName; 2]], snapshot: &Snapshot) -> BeatSu
     let mut sum = BeatSum::default();
     for [source, target] in paths {
         if let Some(row) = row_of(source, snapshot)
-            && let Some((packed, _)) = row.entry(Topic::UsualLoss, snapshot.now.time)
-            && let Some(record) = UsualLoss::unpack(packed).paths.get(&key(target))
+            && let Some((packed, _)) = row.entry(Topic::BaselineLoss, snapshot.now.time)
+            && let Some(record) = BaselineLoss::unpack(packed).paths.get(&key(target))
         {
             sum.add(record.sum);
         }
@@ -162,8 +162,8 @@ mod tests {
             let packed =
                 [7_u32.to_le_bytes(), lost.to_le_bytes(), f32::to_le_bytes(beats)].concat();
             let expected = if is_read { &packed[..] } else { &[] };
-            assert_eq!(UsualLoss::unpack(&packed).pack(), expected, "{lost} of {beats}");
-            assert!(UsualLoss::unpack(&packed[1..]).pack().is_empty());
+            assert_eq!(BaselineLoss::unpack(&packed).pack(), expected, "{lost} of {beats}");
+            assert!(BaselineLoss::unpack(&packed[1..]).pack().is_empty());
         }
     }
 }
