@@ -15,7 +15,7 @@ use std::time::Duration;
 
 use canary_core::limits::CHECK_INTERVAL;
 use canary_core::{NodeName, ServiceCheck, Snapshot, Time};
-use canary_insight::harm::REPEATS_MIN;
+use canary_insight::impact::REPEATS_MIN;
 use canary_insight::limits::{
     CHECKS_READ, RECOVERY_TIME, REOPENED_WITHIN, RESUMED_WITHIN, TIME_ERROR,
 };

@@ -19,7 +19,7 @@ const RESIDENT_MAX: u64 = 120_000;
 
 /// Checks that all bots run, have each other and every pair in their state, continue to measure,
 /// and are small.
-fn unharmed(bots: &mut [Bot]) {
+fn unaffected(bots: &mut [Bot]) {
     for bot in bots.iter_mut() {
         assert!(bot.running(), "{} died", bot.name());
     }
@@ -143,7 +143,7 @@ fn malformed_messages_are_refused_and_counted() {
         let _ = get(bots[0].api(), path);
     }
     let _ = get(bots[0].api(), &format!("/{}", "x".repeat(1 << 20)));
-    unharmed(&mut bots);
+    unaffected(&mut bots);
     assert!(all_know_all(&bots) && full_matrix(&bots));
 }
 
@@ -164,12 +164,12 @@ fn gossip_of_a_node_that_was_not_admitted_is_ignored() {
     let thief = Puppet::start(bots[1].name(), own_address(), 1 << 61);
     assert_eq!(thief.join(bot), Some(3), "the name is held by a living node");
     assert!(!bots.iter().any(|bot| bot.nodes().unwrap().contains("ghost")));
-    unharmed(&mut bots);
+    unaffected(&mut bots);
     assert!(all_know_all(&bots));
 }
 
 #[test]
-fn a_lying_member_harms_only_itself() {
+fn a_lying_member_affects_only_itself() {
     let _turn = beside_others();
     let mut bots = mesh(3);
     let bot = bots[0].plan.mesh();
@@ -225,7 +225,7 @@ fn a_lying_member_harms_only_itself() {
         let _ = liar.gossip(bot, &Message::default().message(6, &row(living, 5, &[9; 16])));
     }
     let dials = victim.dials.load(Ordering::Relaxed);
-    unharmed(&mut bots);
+    unaffected(&mut bots);
     let after = victim.dials.load(Ordering::Relaxed);
     eprintln!("the victim was dialled {dials} times during the lies, {after} by the end");
     assert!(after < 100, "the mesh amplifies traffic: {after} dials");
@@ -256,7 +256,7 @@ fn a_malformed_row_does_not_affect_other_rows() {
     let taken = || counted(&bots[0], "canary_mesh_row_age_seconds{source=\"puppet\"") > 0.0;
     eventually!(secs(5), taken, "the row beside it was not taken");
     assert_eq!(bots[0].refusals("unreadable"), 1.0);
-    unharmed(&mut bots);
+    unaffected(&mut bots);
 }
 
 #[test]
@@ -281,7 +281,7 @@ fn a_flood_of_names_is_held_back() {
         })
         .collect();
     floods.into_iter().for_each(|flood| flood.join().unwrap());
-    unharmed(&mut bots);
+    unaffected(&mut bots);
     assert!(all_know_all(&bots), "a node of the flood was admitted");
 }
 
@@ -330,7 +330,7 @@ fn an_instance_and_a_name_are_not_taken_by_gossip() {
         .find(|line| line.starts_with("canary_mesh_node_info") && line.contains(bots[1].name()))
         .unwrap();
     assert!(info.contains(&bots[1].plan.target()), "{info}");
-    unharmed(&mut bots);
+    unaffected(&mut bots);
     let newcomer = Plan { name: "newcomer".to_owned(), ..bots[0].plan.on_free_ports() }.start();
     eventually!(secs(20), || newcomer.lists(bots[1].name()));
 }

@@ -131,7 +131,7 @@ fn the_old_are_replaced_one_by_one_and_every_pair_stays_measured() {
 
 #[test]
 #[ignore = "full tier: another test covers the wiring"]
-fn hostile_messages_in_the_old_protocol_do_no_harm() {
+fn hostile_messages_in_the_old_protocol_have_no_impact() {
     use crate::support::old_bot::{call_now, node, sample};
     use crate::support::puppet::Message;
     let _turn = beside_others();

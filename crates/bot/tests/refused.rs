@@ -184,7 +184,7 @@ fn an_unknown_client_opens_at_most_one_incident_that_is_not_critical() {
     let bots = mesh_of(&plans);
     let port = plans[0].mesh();
     // Simulates port scans, health checks and browsers.
-    let harmless = || {
+    let low_impact = || {
         drop(TcpStream::connect(port));
         let asked = call(port, "Identify", &[]);
         assert!([401, 429].contains(&asked.unwrap().0));
@@ -192,7 +192,7 @@ fn an_unknown_client_opens_at_most_one_incident_that_is_not_critical() {
     };
     // A node that joined within the last minute might be the client, admitted at last. So this also
     // lets both nodes grow older than that.
-    assert!(wait(secs(60), harmless).is_none());
+    assert!(wait(secs(60), low_impact).is_none());
     for bot in &bots {
         assert_eq!(bot.incidents(), Vec::<Value>::new());
     }

@@ -42,7 +42,7 @@
 //! | `conclude` | step 5: applies the silences, and gives the verdict |
 //! | `observer` | runs the steps for every network of a bot |
 //! | `types` | the data that one step passes to the next |
-//! | `model` | the parameters, the limits and the measure of harm |
+//! | `model` | the parameters, the limits and the measure of impact |
 //! | `wording` | makes all sentences |
 //! | `format` | formats durations, percentages and lists, for all crates |
 
@@ -62,7 +62,7 @@ pub use conclude::{declared, setup, silences};
 pub use find::{cluster, links, pulse, reach, restarts, roll, service_check};
 pub use insight::Insight;
 pub use model::pace::pause_after;
-pub use model::{COUNTING_WINDOW, STARTED_TOGETHER, expiry, harm, limits, recorded};
+pub use model::{COUNTING_WINDOW, STARTED_TOGETHER, expiry, impact, limits, recorded};
 pub use observer::networks::{self, NetworkSetting};
 pub use observer::{
     BASELINE_LOSS_FILE, Observation, Observer, ObserverInput, ObserverOutput, Restored,

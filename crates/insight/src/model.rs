@@ -5,7 +5,7 @@
 //! It is the length of its description, and is subtracted from its evidence.
 
 pub mod expiry;
-pub mod harm;
+pub mod impact;
 pub mod limits;
 pub(crate) mod pace;
 pub mod recorded;

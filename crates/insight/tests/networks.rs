@@ -266,7 +266,7 @@ fn find_loss(is_storage: bool, others: &[u8]) -> (u64, Vec<u8>) {
 }
 
 #[test]
-fn a_bot_follows_another_one_that_has_seen_the_same_harm_for_longer() {
+fn a_bot_follows_another_one_that_has_seen_the_same_impact_for_longer() {
     for is_storage in [false, true] {
         let (alone, entry) = find_loss(is_storage, &[]);
         let (following, _) = find_loss(is_storage, &entry);

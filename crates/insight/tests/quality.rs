@@ -264,7 +264,7 @@ fn a_fault_lasts_even_if_a_bot_has_room_only_for_its_latest_attempts() {
 }
 
 #[test]
-fn the_pause_between_two_such_faults_is_no_harm_and_a_third_makes_a_series() {
+fn the_pause_between_two_such_faults_is_no_impact_and_a_third_makes_a_series() {
     let (mut lab, mut insight) = far_zones();
     for _ in 0..2 {
         slow_down_zones(&mut lab, &mut insight, 35);

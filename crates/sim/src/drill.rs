@@ -7,7 +7,7 @@
 //!    storm, the next batch does.
 //! 2. Each opening gets one end, with the same id and labels.
 //! 3. No end names a host or check that is down.
-//! 4. Lasting harm that is not silenced has an open alert.
+//! 4. Lasting impact that is not silenced has an open alert.
 //! 5. Each bot lists every accepted message whose sender it has heard since, and no other.
 //!
 //! They hold once a receiver answers, and while some bot or file keeps the record. [`Kind`] lists

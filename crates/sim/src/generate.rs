@@ -4,7 +4,7 @@
 pub mod brief;
 mod case;
 pub mod fabric;
-mod harm;
+mod impact;
 mod incidents;
 mod lines;
 mod messages;

@@ -245,7 +245,7 @@ fn a_slow_server_and_a_lossy_path_differ_in_incidents_and_in_the_history() {
 }
 
 #[test]
-fn harmless_changes_and_those_that_an_option_allows_are_no_incidents() {
+fn low_impact_changes_and_those_that_an_option_allows_are_no_incidents() {
     let mut mesh = Mesh::new(&[SHOP], Link::default());
     for _ in 0..4 {
         mesh.slow_server(Some(3_000));

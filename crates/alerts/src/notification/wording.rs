@@ -7,7 +7,7 @@ use canary_core::{CheckKind, NodeName, ServiceCheck, Wall};
 use canary_insight::format::{
     capitalized, clock, count, inflect, lasted_in_words, list, list_up_to,
 };
-use canary_insight::harm::Activity;
+use canary_insight::impact::Activity;
 use canary_insight::limits::{CHECKS_LISTED, NAMES_LISTED};
 use canary_insight::{
     Confidence, Course, Culprit, FailingService, IncidentState, IncidentText, Kind, ServiceSymptom,

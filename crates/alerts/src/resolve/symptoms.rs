@@ -317,7 +317,8 @@ fn weak_sign(symptom: &Scope, alert: &Alert, all: &[Impact], round: &Round<'_>) 
             signs.push(round.latest_sign(incident));
         }
     }
-    for finding in round.assessment.waiting.iter().filter(|finding| !is_harmless(finding, alert)) {
+    for finding in round.assessment.waiting.iter().filter(|finding| !is_low_impact(finding, alert))
+    {
         let scope = Scope::of_paths(&finding.culprit, &finding.pairs, finding.network.clone());
         if scope.resembles(symptom) {
             signs.push(finding.last_sign);
@@ -327,7 +328,7 @@ fn weak_sign(symptom: &Scope, alert: &Alert, all: &[Impact], round: &Round<'_>) 
 }
 
 /// A link may come back with packet loss, which at first looks like the tail of its outage.
-fn is_harmless(finding: &WaitingFinding, alert: &Alert) -> bool {
+fn is_low_impact(finding: &WaitingFinding, alert: &Alert) -> bool {
     finding.holds.iter().any(|hold| match hold {
         Hold::TooMild | Hold::HostsBusy => true,
         Hold::MayBeOver | Hold::MayBeRepaired => !alert.is_outage,

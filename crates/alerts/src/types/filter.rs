@@ -7,7 +7,7 @@ use std::ops::Range;
 use std::time::Duration;
 
 use canary_core::Wall;
-use canary_insight::harm::{Activity, Harm, REPEATS_MIN};
+use canary_insight::impact::{Activity, Impact, REPEATS_MIN};
 use canary_insight::limits::{CLOSE_AFTER_MAX, RECOVERY_TIME, REPAIR_KNOWN_WITHIN};
 use canary_insight::{Course, IncidentState, Severity};
 
@@ -72,7 +72,7 @@ impl AlertFilter {
     }
 
     pub(crate) fn flapping_severity(&self, incident: &IncidentState) -> Option<Severity> {
-        let is_critical = Harm::of_outages(self.flapping(incident)?).is_critical();
+        let is_critical = Impact::of_outages(self.flapping(incident)?).is_critical();
         Some(if is_critical { incident.severity } else { Severity::Warning })
     }
 

@@ -229,7 +229,7 @@ impl Baseline {
         if self.is_exceeded(decode(median_now)) {
             self.slow_medians += 1;
             if self.slow_medians >= SLOW_MEDIANS_MAX {
-                self.highest.bar_harmful(self.baseline, now);
+                self.highest.bar_high_impact(self.baseline, now);
                 *self = Self { highest: self.highest, ..Self::default() };
             }
             return;
@@ -314,7 +314,7 @@ mod tests {
     }
 
     #[test]
-    fn a_return_to_a_latency_of_the_last_day_is_not_slow_unless_that_did_harm() {
+    fn a_return_to_a_latency_of_the_last_day_is_not_slow_unless_that_had_impact() {
         // The latencies with their minutes, and whether 160 ms are slow after them.
         let table: [(&[(u64, u64)], bool); 6] = [
             (&[(160, 2), (50, 6)], false),

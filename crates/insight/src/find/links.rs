@@ -140,7 +140,7 @@ fn is_loss(finding: &Finding) -> bool {
     match &finding.statement {
         Statement::Pairs(facts) => {
             matches!(finding.subkind, None | Some(Subkind::SomeConnectionsFail))
-                && facts.harmed.is_none()
+                && facts.impacted.is_none()
                 && facts.summary.rates.same_ports.is_none()
         }
         _ => finding.subkind == Some(Subkind::BeatsLost),

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use crate::model::{MODEL, harm, nats};
+use crate::model::{MODEL, impact, nats};
 
 /// The largest share that is tested. The evidence is not defined for a share of 1.
 const SHARE_MAX: f64 = 0.99;
@@ -41,7 +41,7 @@ pub fn weigh(bad: f64, all: f64, baseline: f64, tries: f64) -> Weight {
 
 /// Whether people feel that a server `took` longer than `baseline`.
 pub fn is_slow_answer(took: Duration, baseline: Duration) -> bool {
-    harm::answer_slowness(took, baseline) >= 1.0
+    impact::answer_slowness(took, baseline) >= 1.0
 }
 
 /// Whether chance explains that some attempts timed out, if the share `lossy` of the others lost a

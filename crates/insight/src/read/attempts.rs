@@ -36,7 +36,7 @@ pub(crate) struct FlawedAttempt {
     pub(crate) flaw: Option<Flaw>,
     /// Whether it was answered after over a second.
     pub(crate) is_long: bool,
-    /// The size of its harm, if it was slow.
+    /// The size of its impact, if it was slow.
     pub(crate) slowness: f32,
 }
 

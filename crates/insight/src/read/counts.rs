@@ -57,7 +57,7 @@ impl Gap {
 pub(crate) enum SlowAttempts {
     /// Those that applications feel. The waves of a working line then hide no fault, and take no
     /// part in choosing its culprit.
-    Harmful,
+    HighImpact,
     All,
 }
 

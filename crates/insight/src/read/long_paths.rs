@@ -11,7 +11,7 @@ use canary_core::{Flaw, Snapshot};
 use fixedbitset::FixedBitSet;
 
 use crate::model::MODEL;
-use crate::model::harm::slowness;
+use crate::model::impact::slowness;
 use crate::read::block::Block;
 use crate::read::empty;
 use crate::read::matrix::{Index, Matrix};
@@ -21,7 +21,7 @@ use crate::read::matrix::{Index, Matrix};
 const RECENT: Duration = Duration::from_secs(90);
 /// A delay is suspected once a path has so many harmful attempts.
 const ATTEMPTS_MIN: usize = 4;
-/// The paths of so many nodes are read, those with the most harm. Each takes time for a whole row.
+/// The paths of so many nodes are read, those with the most impact. Each takes time for a whole row.
 const NODES_MAX: usize = 32;
 /// A delay of this share of a round trip is seen in spite of jitter.
 const SEEN_SHARE: f64 = 0.4;
@@ -49,14 +49,14 @@ struct PathsOfNode {
 /// By how much the slow attempts of one path, in both directions, took longer than usual.
 #[derive(Default)]
 struct Delays {
-    harmful: Vec<Duration>,
-    harmless: Vec<Duration>,
+    high_impact: Vec<Duration>,
+    low_impact: Vec<Duration>,
 }
 
 impl LongPaths {
     pub(crate) fn find(matrix: &Matrix, snapshot: &Snapshot) -> Self {
         let delays = delays_by_path(matrix);
-        let worst = delays.values().map(|path| &path.harmful).max_by_key(|all| all.len());
+        let worst = delays.values().map(|path| &path.high_impact).max_by_key(|all| all.len());
         let mut worst = worst.cloned().unwrap_or_default();
         if worst.len() < ATTEMPTS_MIN {
             return Self::default();
@@ -67,18 +67,18 @@ impl LongPaths {
         let same = delay / SAME_DELAY_FACTOR..=delay * SAME_DELAY_FACTOR;
         let no_delays = Delays::default();
         let mut nodes = Vec::new();
-        for node in most_harmed(&delays) {
+        for node in most_impacted(&delays) {
             let mut paths = PathsOfNode { node, changed: empty(matrix), unclear: empty(matrix) };
             for (peer, round_trip) in matrix.round_trips_from(node, snapshot).unwrap_or_default() {
                 let path = delays.get(&[node.min(peer), node.max(peer)]).unwrap_or(&no_delays);
-                let suffers = path.harmful.len() as f64 >= often;
+                let suffers = path.high_impact.len() as f64 >= often;
                 if peer >= matrix.len()
                     || suffers
                     || slowness(round_trip + delay, round_trip) >= 1.0
                 {
                     continue;
                 }
-                let changes = path.harmless.iter().filter(|one| same.contains(one)).count();
+                let changes = path.low_impact.iter().filter(|one| same.contains(one)).count();
                 if changes as f64 >= often {
                     paths.changed.insert(peer);
                 } else if delay < round_trip.mul_f64(SEEN_SHARE) {
@@ -133,20 +133,20 @@ fn delays_by_path(matrix: &Matrix) -> BTreeMap<[Index; 2], Delays> {
             let target = flawed.target as Index;
             let path = delays.entry([source.min(target), source.max(target)]).or_default();
             if flawed.slowness >= 1.0 {
-                path.harmful.push(delay);
+                path.high_impact.push(delay);
             } else {
-                path.harmless.push(delay);
+                path.low_impact.push(delay);
             }
         }
     }
     delays
 }
 
-fn most_harmed(delays: &BTreeMap<[Index; 2], Delays>) -> Vec<Index> {
+fn most_impacted(delays: &BTreeMap<[Index; 2], Delays>) -> Vec<Index> {
     let mut attempts: BTreeMap<Index, usize> = BTreeMap::new();
-    for (ends, path) in delays.iter().filter(|(_, path)| !path.harmful.is_empty()) {
+    for (ends, path) in delays.iter().filter(|(_, path)| !path.high_impact.is_empty()) {
         for end in ends {
-            *attempts.entry(*end).or_default() += path.harmful.len();
+            *attempts.entry(*end).or_default() += path.high_impact.len();
         }
     }
     let mut nodes: Vec<_> = attempts.keys().copied().collect();

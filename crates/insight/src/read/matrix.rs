@@ -15,7 +15,7 @@ use canary_core::{
 use fixedbitset::FixedBitSet;
 
 use crate::model::MODEL;
-use crate::model::harm::Tolerance;
+use crate::model::impact::Tolerance;
 use crate::model::limits::{ATTEMPT, PROPAGATION};
 use crate::read::NamedPair;
 use crate::read::attempts::FlawedAttempt;

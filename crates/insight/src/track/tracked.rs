@@ -8,7 +8,7 @@ use canary_core::{Now, Time, Wall};
 
 use super::same_fault::FaultFacts;
 use crate::model::Layer;
-use crate::model::harm::REPEATS_MIN;
+use crate::model::impact::REPEATS_MIN;
 use crate::model::limits::{
     CLOSE_AFTER, CLOSE_AFTER_MAX, GAP, LASTS_MIN, RECOVERY_TIME, REOPENED_WITHIN,
     REPAIR_KNOWN_WITHIN, UNSETTLED_FACTOR,

@@ -188,7 +188,7 @@ impl Finding {
     pub(crate) fn way(&self) -> Option<Way> {
         match &self.statement {
             Statement::Pairs(pairs) if self.subkind == Some(Subkind::SomeConnectionsFail) => {
-                pairs.harmed
+                pairs.impacted
             }
             // Connections fail whichever direction loses their packets.
             Statement::Pairs(_) if self.subkind.is_some() => None,

@@ -36,14 +36,14 @@ pub(super) fn describe(facts: &BadPairs, node: &NodeFacts, finding: &Finding) ->
         ),
         (_, Some(Subkind::SomeConnectionsFail)) => some_connections(
             facts,
-            &way(&who, facts.harmed),
-            match facts.harmed {
+            &way(&who, facts.impacted),
+            match facts.impacted {
                 Some(_) => CHECK_FILTER,
                 None => "Check for a flapping link, or a broken one among parallel paths to it",
             },
         ),
         (Kind::NodeLossy, _) => {
-            let advice = match facts.harmed {
+            let advice = match facts.impacted {
                 Some(_) => CHECK_FILTER,
                 None => "Check its network interface and uplink",
             };

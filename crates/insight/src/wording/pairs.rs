@@ -234,14 +234,14 @@ fn describe_groups(facts: &BadPairs, groups: &GroupsFacts, finding: &Finding) ->
             )
         }
         Kind::GroupLossy if finding.subkind == Some(Subkind::SomeConnectionsFail) => {
-            let advice = match facts.harmed {
+            let advice = match facts.impacted {
                 Some(_) => CHECK_FILTER,
                 None => "Check for a flapping link, or a broken one among parallel paths",
             };
             some_connections(facts, &ends.way(None), advice)
         }
         Kind::GroupLossy => {
-            let advice = if facts.harmed.is_some() { CHECK_FILTER } else { CHECK_LINK };
+            let advice = if facts.impacted.is_some() { CHECK_FILTER } else { CHECK_LINK };
             let short_way = Ends::of_groups(groups, short_side).way(facts.lost);
             packets_lost(facts, &ends.way(facts.lost), &short_way, advice)
         }

@@ -135,8 +135,8 @@ pub(super) fn describe_lasting(fault: &LastingFault) -> Draft {
     let mut draft = Draft::new(head, capitalized(lasting_advice(fault.symptom).to_owned()));
     if fault.symptom == PulseSymptom::Loss {
         draft.loss = Some(lost_packets(fault));
-        if let Some(harm) = transfer_speed(fault.share, fault.tolerance) {
-            draft.prepend(harm);
+        if let Some(impact) = transfer_speed(fault.share, fault.tolerance) {
+            draft.prepend(impact);
         }
     }
     draft.with_evidence(format!(

@@ -3,7 +3,7 @@
 
 use super::sentence::{Clause, Draft};
 use crate::format::{nearest, rate, rounded_latency, rounded_percent};
-use crate::model::harm::Tolerance;
+use crate::model::impact::Tolerance;
 use crate::types::facts::pairs::{BadPairs, CulpritFacts};
 use crate::types::incident::Way;
 
@@ -45,8 +45,8 @@ pub(super) fn slow(facts: &BadPairs, way: &str, advice: impl Into<Clause>) -> Dr
 
 /// Says that a share of the connections on a `way` fails.
 pub(super) fn some_connections(facts: &BadPairs, way: &str, advice: impl Into<Clause>) -> Draft {
-    let harm = facts.summary.harm;
-    let share = rate(harm.share(harm.failed).min(SHARE_MAX), harm.failed);
+    let impact = facts.summary.impact;
+    let share = rate(impact.share(impact.failed).min(SHARE_MAX), impact.failed);
     Draft::new(format!("About {share} of connections {way} have been failing"), advice)
 }
 
@@ -57,16 +57,16 @@ pub(super) fn packets_lost(
     short_way: &str,
     advice: impl Into<Clause>,
 ) -> Draft {
-    let harm = facts.summary.harm;
-    let loss = packet_loss(facts.summary.rates.bad_share, harm.packets);
-    let share = format!("{} of packets", rate(loss, harm.stalled + harm.failed));
+    let impact = facts.summary.impact;
+    let loss = packet_loss(facts.summary.rates.bad_share, impact.packets);
+    let share = format!("{} of packets", rate(loss, impact.stalled + impact.failed));
     let mut draft = Draft::new(format!("About {share} {way} have been lost"), advice);
     draft.loss = Some(format!("{share} {short_way}"));
-    if let Some(harm) = long_connections(facts) {
-        draft.prepend(harm);
+    if let Some(impact) = long_connections(facts) {
+        draft.prepend(impact);
     }
-    if let Some(harm) = transfer_speed(loss, facts.summary.tolerance) {
-        draft.prepend(harm);
+    if let Some(impact) = transfer_speed(loss, facts.summary.tolerance) {
+        draft.prepend(impact);
     }
     draft
 }
@@ -86,18 +86,18 @@ pub(super) fn packet_loss(bad_share: f64, packets: f64) -> f64 {
 
 /// Such as `One in 9 new connections from duck takes over a second`. `None` if none does.
 fn long_connections(facts: &BadPairs) -> Option<String> {
-    let harm = facts.summary.harm;
-    if harm.long == 0.0 {
+    let impact = facts.summary.impact;
+    if impact.long == 0.0 {
         return None;
     }
-    let one_in = (1.0 / harm.share(harm.long + harm.failed)).round().max(2.0);
+    let one_in = (1.0 / impact.share(impact.long + impact.failed)).round().max(2.0);
     let one_in = if one_in > 10.0 { (one_in / 5.0).round() * 5.0 } else { one_in };
-    let way = match (&facts.culprit, facts.harmed) {
+    let way = match (&facts.culprit, facts.impacted) {
         (CulpritFacts::Node(node), Some(Way::From)) => format!(" from {}", node.name),
         (CulpritFacts::Node(node), Some(Way::To)) => format!(" to {}", node.name),
         _ => String::new(),
     };
-    let or_fails = if harm.failed * 10.0 > harm.long { " or fails" } else { "" };
+    let or_fails = if impact.failed * 10.0 > impact.long { " or fails" } else { "" };
     Some(format!("One in {one_in} new connections{way} takes over a second{or_fails}"))
 }
 

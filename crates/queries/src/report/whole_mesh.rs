@@ -81,15 +81,15 @@ fn services_of(episodes: &[Episode], snapshot: &Snapshot) -> Vec<Service> {
         let is_by_name = check.name().is_some() && namesakes == 1;
         services.insert(target_name(check), Service { check: check.clone(), is_by_name });
     }
-    let harmed: Vec<_> = episodes.iter().flat_map(|of| &of.affected.checks).collect();
-    for check in harmed.iter().copied().filter(|check| has_path(check)) {
+    let impacted: Vec<_> = episodes.iter().flat_map(|of| &of.affected.checks).collect();
+    for check in impacted.iter().copied().filter(|check| has_path(check)) {
         if !services.values().any(|service| service.was(check)) {
             services
                 .insert(target_name(check), Service { check: check.clone(), is_by_name: false });
         }
     }
     let mut services = Vec::from_iter(services.into_values());
-    services.sort_by_cached_key(|service| !harmed.iter().any(|check| service.was(check)));
+    services.sort_by_cached_key(|service| !impacted.iter().any(|check| service.was(check)));
     services
 }
 

@@ -246,9 +246,9 @@ pub fn episodes(
             _ => {}
         }
         let extent = |of: &Episode| {
-            let harmed =
+            let impacted =
                 of.incident.pairs.explained + AffectedChecks::of(&of.incident).checks.len();
-            (includes(of), of.incident.is_critical(), of.incident.lossy_part.is_some(), harmed)
+            (includes(of), of.incident.is_critical(), of.incident.lossy_part.is_some(), impacted)
         };
         let replaces = match view {
             View::At(at) => seen <= at && later.until.is_none(),

@@ -163,8 +163,8 @@ impl Judge<'_> {
     /// Whether a fault does harm, or has done so too recently for the bots to know better.
     fn seems_to_last(&self, fault: usize, at: usize) -> bool {
         let recent = at.saturating_sub(REPAIR_KNOWN_WITHIN)..=at;
-        let mut harms = recent.filter_map(|second| self.record.moment(second).harm_of(fault));
-        harms.any(|harm| harm.damage != Damage::Pause)
+        let mut impacts = recent.filter_map(|second| self.record.moment(second).impact_of(fault));
+        impacts.any(|impact| impact.damage != Damage::Pause)
     }
 
     /// Whether one bot could learn by the second `until` what another one did in the second `from`.
@@ -188,7 +188,7 @@ impl Judge<'_> {
             return;
         }
         let moment = self.record.moment(alert.sent().min(fault.repaired - 1));
-        let Some(harm) = moment.harm_of(number) else { return };
+        let Some(impact) = moment.impact_of(number) else { return };
         let viewer = match moment.best_sender(self.receiver) {
             Some(best) if moment.side_size(alert.sender()) == 1 && moment.side_size(best) > 1 => {
                 best
@@ -196,10 +196,10 @@ impl Judge<'_> {
             _ => alert.sender(),
         };
         let blamed = blamed_paths(&alert.openings[0].alert, self.company);
-        let is_wrong = blamed.symmetric_difference(&harm.paths).any(|path| {
+        let is_wrong = blamed.symmetric_difference(&impact.paths).any(|path| {
             fault.counts(*path)
                 && moment.shows(*path, viewer)
-                && !moment.is_harmed_by_other(*path, number)
+                && !moment.is_impacted_by_other(*path, number)
         });
         if is_wrong {
             self.report_unless_forgotten(Kind::WrongHosts, alert.opened(), alert);
@@ -253,9 +253,9 @@ impl Judge<'_> {
         let at = alert.closed();
         let own =
             faults.iter().filter(|of| !alert.is_about_time_before(self.record.faults[**of].began));
-        let mut lasting = own.filter_map(|number| moment.harm_of(*number));
-        let are_covered = lasting.all(|harm| {
-            let mut others = self.covering(&harm.paths);
+        let mut lasting = own.filter_map(|number| moment.impact_of(*number));
+        let are_covered = lasting.all(|impact| {
+            let mut others = self.covering(&impact.paths);
             others.any(|other| other.opened() <= at + HANDOVER && at < other.closed())
         });
         if !are_covered {
@@ -282,7 +282,7 @@ impl Judge<'_> {
             let can_end = moment.senders[self.receiver].iter().any(|host| {
                 moment.are_together(*host, alert.sender()) && shows_repair(moment, fault, *host)
             });
-            let is_over = named.iter().all(|other| moment.harm_of(*other).is_none());
+            let is_over = named.iter().all(|other| moment.impact_of(*other).is_none());
             overdue = if can_end && is_over { overdue + 1 } else { 0 };
             if overdue > limit {
                 return self.report_unless_forgotten(Kind::Stuck, at, alert);
@@ -294,15 +294,15 @@ impl Judge<'_> {
     fn tellable(&self, number: usize, at: usize) -> Paths {
         let fault = &self.record.faults[number];
         let moment = self.record.moment(at);
-        let Some(harm) = moment.harm_of(number) else { return Paths::new() };
+        let Some(impact) = moment.impact_of(number) else { return Paths::new() };
         let takes_warnings =
             self.company.receivers[self.receiver].behaviour != Behaviour::CriticalOnly;
         let is_silenced = fault.warnings_silenced.contains(&at);
-        if (!takes_warnings || is_silenced) && harm.damage.loss() < 1.0 {
+        if (!takes_warnings || is_silenced) && impact.damage.loss() < 1.0 {
             return Paths::new();
         }
-        let mut own = harm.paths.clone();
-        own.retain(|path| fault.counts(*path) && !moment.is_harmed_by_other(*path, number));
+        let mut own = impact.paths.clone();
+        own.retain(|path| fault.counts(*path) && !moment.is_impacted_by_other(*path, number));
         let senders = &moment.senders[self.receiver];
         let is_seen = own.iter().any(|path| senders.iter().any(|host| moment.shows(*path, *host)));
         if !is_seen || at < fault.silenced_until || self.is_forgotten(number, at) {
@@ -354,14 +354,15 @@ fn is_duplicate(alert: &Alert<'_>, earlier: &Alert<'_>, is_after_resize: bool) -
         return alert.opened() < earlier.closed();
     }
     let shared = alert.paths.intersection(&earlier.paths).count();
-    let is_same_harm = 2 * shared > alert.paths.len().min(earlier.paths.len());
-    is_same_harm && alert.opened() + HANDOVER < earlier.closed()
+    let is_same_impact = 2 * shared > alert.paths.len().min(earlier.paths.len());
+    is_same_impact && alert.opened() + HANDOVER < earlier.closed()
 }
 
 /// Whether the side of a host can see that a path of a repaired fault works again.
 fn shows_repair(moment: &Moment, fault: &Fault, host: usize) -> bool {
     let mut paths = fault.paths.iter().filter(|path| fault.counts(**path));
     paths.any(|path| {
-        moment.shows(*path, host) && moment.harms.iter().all(|harm| !harm.paths.contains(path))
+        moment.shows(*path, host)
+            && moment.impacts.iter().all(|impact| !impact.paths.contains(path))
     })
 }

@@ -58,7 +58,7 @@ fn must_list(listing: &Listing, message: &Message, company: &Company, record: &R
     let has_heard = record.moments[listing.at - HEARD_WITHIN..listing.at].iter().all(|moment| {
         moment.are_together(listing.host, sender)
             && [listing.host, sender].iter().all(|host| moment.free_bots.contains(host))
-            && moment.harms.iter().all(|harm| !matches!(harm.damage, Damage::Loss(_)))
+            && moment.impacts.iter().all(|impact| !matches!(impact.damage, Damage::Loss(_)))
     });
     let stop = record
         .stops

@@ -226,10 +226,11 @@ impl Truth {
         let mut losses = Vec::new();
         for second in period {
             let mut loss: f64 = 0.0;
-            for harm in record.moment(second).harms.iter().filter(|of| of.paths.contains(&path)) {
-                match record.faults[harm.fault].part {
+            for impact in record.moment(second).impacts.iter().filter(|of| of.paths.contains(&path))
+            {
+                match record.faults[impact.fault].part {
                     Part::Process(_) => truth.is_partial = true,
-                    _ => loss = loss.max(harm.damage.loss()),
+                    _ => loss = loss.max(impact.damage.loss()),
                 }
             }
             losses.push(loss);

@@ -13,7 +13,7 @@ use fastrand::Rng;
 
 use super::Drill;
 use super::company::{Company, STORAGE, Service};
-use super::record::{Fault, HarmedPaths, Listing, Moment, Record, Stop};
+use super::record::{Fault, ImpactedPaths, Listing, Moment, Record, Stop};
 use super::step::{Damage, Part, Step};
 use super::wiring::{Broken, Path, Wiring};
 use crate::bots::{AdditionalNetwork, Bots, Condition, Pager};
@@ -295,11 +295,11 @@ impl<'a> Player<'a> {
     }
 
     fn truth(&self) -> Moment {
-        let mut harms = Vec::new();
+        let mut impacts = Vec::new();
         for broken in &self.broken {
             let mut paths = Path::all(self.company);
             paths.retain(|path| broken.carries(*path, self.company));
-            harms.push(HarmedPaths { fault: broken.fault, paths, damage: broken.damage });
+            impacts.push(ImpactedPaths { fault: broken.fault, paths, damage: broken.damage });
         }
         let mut free_bots = self.running();
         free_bots.retain(|host| self.world.runs_freely(HostId(*host)));
@@ -319,7 +319,7 @@ impl<'a> Player<'a> {
             });
             witnesses.push(hosts);
         }
-        Moment { harms, sides: self.wiring().sides(), senders, free_bots, witnesses }
+        Moment { impacts, sides: self.wiring().sides(), senders, free_bots, witnesses }
     }
 
     fn is_silenced(&self, host: usize) -> bool {

@@ -62,7 +62,7 @@ pub(super) struct Fault {
 #[derive(Clone, Debug)]
 pub(super) struct Moment {
     /// One for each fault that is not repaired.
-    pub(super) harms: Vec<HarmedPaths>,
+    pub(super) impacts: Vec<ImpactedPaths>,
     /// For each host, a number that all hosts of its side of a cut share.
     pub(super) sides: Vec<usize>,
     /// For each receiver, the running bots whose messages it would accept.
@@ -76,19 +76,19 @@ pub(super) struct Moment {
 
 /// The paths that one fault harms.
 #[derive(Clone, Debug)]
-pub(super) struct HarmedPaths {
+pub(super) struct ImpactedPaths {
     pub(super) fault: usize,
     pub(super) paths: Paths,
     pub(super) damage: Damage,
 }
 
 impl Moment {
-    pub(super) fn harm_of(&self, fault: usize) -> Option<&HarmedPaths> {
-        self.harms.iter().find(|harm| harm.fault == fault)
+    pub(super) fn impact_of(&self, fault: usize) -> Option<&ImpactedPaths> {
+        self.impacts.iter().find(|impact| impact.fault == fault)
     }
 
-    pub(super) fn is_harmed_by_other(&self, path: Path, fault: usize) -> bool {
-        self.harms.iter().any(|harm| harm.fault != fault && harm.paths.contains(&path))
+    pub(super) fn is_impacted_by_other(&self, path: Path, fault: usize) -> bool {
+        self.impacts.iter().any(|impact| impact.fault != fault && impact.paths.contains(&path))
     }
 
     pub(super) fn are_together(&self, one: usize, other: usize) -> bool {

@@ -246,16 +246,16 @@ impl Judge<'_> {
         let paths = victim.paths(viewer, moment, self.company);
         let mut broken = Paths::new();
         let mut latest = None;
-        for harm in moment.harms.iter().filter(|harm| !harm.paths.is_disjoint(&paths)) {
-            let fault = &self.record.faults[harm.fault];
+        for impact in moment.impacts.iter().filter(|impact| !impact.paths.is_disjoint(&paths)) {
+            let fault = &self.record.faults[impact.fault];
             // A check that fails because of a cut is a consequence of that cut.
             let is_consequence = matches!(victim, Victim::Check(_)) && !fault.part.is_service();
             if at < fault.silenced_until || is_consequence {
                 return None;
             }
-            if harm.damage.loss() == 1.0 {
-                broken.extend(harm.paths.intersection(&paths));
-                latest = latest.max(Some(harm.fault));
+            if impact.damage.loss() == 1.0 {
+                broken.extend(impact.paths.intersection(&paths));
+                latest = latest.max(Some(impact.fault));
             }
         }
         let fault = latest.filter(|_| broken == paths)?;
@@ -272,7 +272,9 @@ impl Judge<'_> {
 
     fn over_at(&self, outage: &Outage) -> usize {
         let mut seconds = outage.since..self.record.moments.len();
-        seconds.find(|at| !self.are_harmed(&outage.paths, *at)).unwrap_or(self.record.moments.len())
+        seconds
+            .find(|at| !self.are_impacted(&outage.paths, *at))
+            .unwrap_or(self.record.moments.len())
     }
 
     /// Whether an outage ended while its page waited for a batch, and a later message has its name. If
@@ -377,24 +379,24 @@ impl Judge<'_> {
         viewers.retain(|viewer| moment.side_size(*viewer) >= moment.side_size(outage.viewer));
         viewers.into_iter().any(|viewer| {
             let paths = outage.victim.paths(viewer, moment, self.company);
-            self.are_harmed(&paths, outage.since)
-                && self.are_harmed(&paths, at)
+            self.are_impacted(&paths, outage.since)
+                && self.are_impacted(&paths, at)
                 && paths.is_subset(&page.blamed)
         })
     }
 
     /// Whether there are paths, and each of them loses packets.
-    fn are_harmed(&self, paths: &Paths, at: usize) -> bool {
-        let harms = &self.record.moment(at).harms;
-        let lossy = harms.iter().filter(|harm| harm.damage.loss() > 0.0);
+    fn are_impacted(&self, paths: &Paths, at: usize) -> bool {
+        let impacts = &self.record.moment(at).impacts;
+        let lossy = impacts.iter().filter(|impact| impact.damage.loss() > 0.0);
         !paths.is_empty()
-            && paths.iter().all(|path| lossy.clone().any(|harm| harm.paths.contains(path)))
+            && paths.iter().all(|path| lossy.clone().any(|impact| impact.paths.contains(path)))
     }
 
     /// The times in which the paths of an outage were harmed, up to its begin. The last one is its own.
     fn failures(&self, outage: &Outage) -> Vec<Range<usize>> {
         let mut failures: Vec<Range<usize>> = Vec::new();
-        for at in (0..=outage.since).filter(|at| self.are_harmed(&outage.paths, *at)) {
+        for at in (0..=outage.since).filter(|at| self.are_impacted(&outage.paths, *at)) {
             match failures.last_mut() {
                 Some(latest) if latest.end == at => latest.end += 1,
                 _ => failures.push(at..at + 1),
@@ -454,8 +456,8 @@ impl Judge<'_> {
             let Some(number) = page.alert.fault else { continue };
             let severity = page.message.alert.severity;
             let sent = second(page.message.sent);
-            let harm = self.record.moment(sent).harm_of(number);
-            let is_starved = harm.is_some_and(|harm| harm.damage == Damage::Starved);
+            let impact = self.record.moment(sent).impact_of(number);
+            let is_starved = impact.is_some_and(|impact| impact.damage == Damage::Starved);
             let is_news = highest.get(&number) < Some(&severity);
             if sent < self.record.faults[number].silenced_until
                 || (is_starved && severity == Severity::Critical)

@@ -17,11 +17,11 @@ pub enum Kind {
     ExtraEnd,
     /// An opening got no end with its labels and the highest severity.
     OtherLabels,
-    /// Two open alerts of one side cover the same harm.
+    /// Two open alerts of one side cover the same impact.
     Duplicate,
     /// An end names a host or check that is down, or a check that never worked for long enough.
     ResolvedWhileDown,
-    /// Lasting harm that is not silenced has no open alert.
+    /// Lasting impact that is not silenced has no open alert.
     Untold,
     /// The last alert about a fault ended before the repair.
     EarlyEnd,

@@ -165,7 +165,7 @@ impl Case {
         Self { has_checks: true, fault_flag: Some("--services"), faults, ..self }
     }
 
-    /// The same hosts with one loss near the limits of harm, on the uplink of a zone or at a host.
+    /// The same hosts with one loss near the limits of impact, on the uplink of a zone or at a host.
     #[must_use]
     pub fn with_mild_loss(self) -> Self {
         let rng = &mut Rng::with_seed(self.seed ^ 0x6d69_6c64);

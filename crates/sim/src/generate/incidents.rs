@@ -7,7 +7,7 @@ use canary_history::Answer;
 use canary_insight::{Confidence, IncidentState};
 
 use super::case::{Case, Pattern};
-use super::harm;
+use super::impact;
 use super::observer::Life;
 use super::play::Played;
 use super::truth::{Expected, Truth};
@@ -46,7 +46,7 @@ pub(super) fn score(case: &Case, played: &Played, outcome: &mut Outcome) {
     }
     for (number, fault) in case.faults.iter().enumerate() {
         let expected = scorer.truth.expected[number];
-        if expected == Expected::Hidden || !harm::needs_incident(case, fault) {
+        if expected == Expected::Hidden || !impact::needs_incident(case, fault) {
             continue;
         }
         scorer.outcome.tally.add("faint", expected == Expected::Faint);

@@ -13,7 +13,7 @@ use canary_insight::{Culprit, IncidentState, Kind, Severity, Subkind, Way};
 
 use self::sides::{SentMessage, SideMessages};
 use super::case::{Case, Location, Planted};
-use super::harm::{Need, RightReaction};
+use super::impact::{Need, RightReaction};
 use super::play::Played;
 use super::truth::{Expected, Truth, host};
 use crate::trial::Form::{Count, Mean, Seconds, Share};
@@ -34,8 +34,8 @@ enum Miss {
     Severity,
     /// Another incident replaced its own, and its alert ended before the fault.
     Replaced,
-    /// Its fault does no harm.
-    Harmless,
+    /// Its fault does no impact.
+    LowImpact,
     /// No fault was planted there at that time.
     NoFault,
 }
@@ -115,11 +115,11 @@ fn score_side(case: &Case, side: &SideMessages, outcome: &mut Outcome) {
         match (RightReaction::new(case, fault).need, truth.expected[number]) {
             (_, Expected::Hidden) | (Need::Optional, _) => {}
             (Need::Nothing, _) => {
-                tally.add("harmless", own.iter().any(|one| one.miss == Some(Miss::Harmless)));
+                tally.add("harmless", own.iter().any(|one| one.miss == Some(Miss::LowImpact)));
             }
             (Need::Message, Expected::Faint) => tally.add("harm-faint", true),
             (Need::Message, Expected::Named) => {
-                score_harmful(fault, &own, tally);
+                score_high_impact(fault, &own, tally);
                 if own.len() != 1 {
                     misses.push(format!("messages: {} about {fault}", own.len()));
                 }
@@ -128,7 +128,7 @@ fn score_side(case: &Case, side: &SideMessages, outcome: &mut Outcome) {
     }
 }
 
-fn score_harmful(fault: &Planted, messages: &[&ScoredMessage<'_>], tally: &mut Tally) {
+fn score_high_impact(fault: &Planted, messages: &[&ScoredMessage<'_>], tally: &mut Tally) {
     let right = messages.first().filter(|first| first.miss.is_none());
     tally.add("harm-faint", false);
     tally.add("messages", messages.len() as u64);
@@ -178,14 +178,14 @@ fn score_incident<'a>(
     let Some(number) = fault else {
         return ScoredMessage { message, fault, miss: Some(Miss::NoFault) };
     };
-    let harm = RightReaction::new(case, &case.faults[number]);
+    let impact = RightReaction::new(case, &case.faults[number]);
     let miss = if !truth.named_by(incident).contains(&number) {
         Some(Miss::Culprit)
-    } else if harm.need == Need::Nothing {
-        Some(Miss::Harmless)
+    } else if impact.need == Need::Nothing {
+        Some(Miss::LowImpact)
     } else if !fits_direction(incident, &case.faults[number]) {
         Some(Miss::Direction)
-    } else if harm.severity.is_some_and(|severity| severity != incident.severity) {
+    } else if impact.severity.is_some_and(|severity| severity != incident.severity) {
         Some(Miss::Severity)
     } else if message.was_replaced && message.ended.is_some_and(|at| at < case.faults[number].ends)
     {

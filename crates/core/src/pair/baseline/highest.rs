@@ -17,7 +17,7 @@ pub(super) struct Highest {
     /// When it was last usual.
     seen_at: Time,
     /// A higher latency did harm before it became usual. It is not remembered until `barred_until`.
-    harmless_max: Option<LatencyCode>,
+    low_impact_max: Option<LatencyCode>,
     /// So such a latency is remembered only if it stays usual for a further day, or over a restart.
     barred_until: Time,
 }
@@ -32,7 +32,7 @@ impl Highest {
         if now.since(self.seen_at) > REMEMBERED {
             self.latency = None;
         }
-        let is_barred = now < self.barred_until && baseline > self.harmless_max;
+        let is_barred = now < self.barred_until && baseline > self.low_impact_max;
         let Some(baseline) = baseline.filter(|_| !is_barred) else { return };
         let highest = self.latency.map_or(baseline, |highest| highest.max(baseline));
         self.latency = Some(highest);
@@ -42,8 +42,8 @@ impl Highest {
     }
 
     /// Call this when a pair has been slower than `baseline` for so long that it learns its latency again.
-    pub(super) fn bar_harmful(&mut self, baseline: Option<LatencyCode>, now: Time) {
-        self.harmless_max =
+    pub(super) fn bar_high_impact(&mut self, baseline: Option<LatencyCode>, now: Time) {
+        self.low_impact_max =
             baseline.map(|baseline| LatencyCode::encode(baseline.decode() * 2 + SLOW_MIN));
         self.barred_until = now + REMEMBERED;
     }

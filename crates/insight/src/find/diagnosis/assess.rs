@@ -83,7 +83,7 @@ impl Scene<'_> {
             finding.subkind,
             Some(Subkind::SomeConnectionsFail | Subkind::AddressConflict)
         );
-        if some_fail && summary.harm.is_critical() && !matches!(cause, Cause::Path { .. }) {
+        if some_fail && summary.impact.is_critical() && !matches!(cause, Cause::Path { .. }) {
             finding.severity = Severity::Critical;
         }
         if cause.is_between_unnamed_groups() {

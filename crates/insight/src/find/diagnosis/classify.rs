@@ -196,7 +196,7 @@ pub(super) fn subkind(
     layer: Layer,
 ) -> Option<Subkind> {
     let failure = summary.main_failure();
-    let some_fail = summary.harm.fails_often() || summary.rates.same_ports.is_some();
+    let some_fail = summary.impact.fails_often() || summary.rates.same_ports.is_some();
     match (layer, cause) {
         (Layer::Failing, Cause::Node(_)) if kind == Kind::InboundBroken => {
             Some(Subkind::NoNewConnections)

@@ -9,7 +9,7 @@ use std::time::Duration;
 use canary_core::Time;
 
 use crate::find::search::rates::FittedCause;
-use crate::model::harm::Activity;
+use crate::model::impact::Activity;
 use crate::model::{MODEL, pace};
 use crate::read::block::Block;
 use crate::read::counts::AttemptCounts;

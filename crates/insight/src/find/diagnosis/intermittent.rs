@@ -127,7 +127,7 @@ impl IntermittentLayers {
             let evidence = &Evidence::without_pairs(matrix, layer);
             let counts = AttemptCounts::from_flaws(
                 evidence,
-                SlowAttempts::Harmful,
+                SlowAttempts::HighImpact,
                 state.since,
                 broken,
                 known,
@@ -218,8 +218,8 @@ impl IntermittentLayer {
         let mut summary = summarize_rates(found, counts);
         let recalled = self.faults.recall(found, counts);
         if let Some(episodes) = &recalled {
-            summary.harm.activity = episodes.activity();
-            summary.rates.lasted = summary.harm.activity.span;
+            summary.impact.activity = episodes.activity();
+            summary.rates.lasted = summary.impact.activity.span;
             summary.since = Some(episodes.start());
         }
         let mut lossy = LossyBlock {
@@ -234,7 +234,7 @@ impl IntermittentLayer {
             && let Some(mut finding) = scene.assess_intermittent(found, summary, is_open, counts)
         {
             if let Statement::Pairs(pairs) = &finding.statement
-                && pairs.summary.harm.stays_critical()
+                && pairs.summary.impact.stays_critical()
             {
                 finding.severity = finding.severity.max(open.unwrap_or(Severity::Warning));
             }

@@ -9,7 +9,7 @@ use fixedbitset::FixedBitSet;
 use super::ecmp;
 use crate::find::search::rates::FittedCause;
 use crate::model::Layer;
-use crate::model::harm::Harm;
+use crate::model::impact::Impact;
 use crate::model::limits::TIME_ERROR;
 use crate::read::attempts::FlawedAttempt;
 use crate::read::block::{Block, Direction};
@@ -90,7 +90,7 @@ pub(super) fn summarize_rates(found: &FittedCause, counts: &AttemptCounts<'_>) -
         packet_bytes_max: flaws.packet_bytes_max,
         since: flaws.time_after(0),
         pairs: flaws.pairs,
-        harm: Harm { activity: found.fit.activity(), ..Harm::default() },
+        impact: Impact { activity: found.fit.activity(), ..Impact::default() },
         rates,
         ..FailureSummary::default()
     }

@@ -71,7 +71,7 @@ impl<'a> MainNetwork<'a> {
 }
 
 fn is_as_bad(fault: &Finding, incident: &IncidentState) -> bool {
-    let is_same_harm = fault.course() == incident.course && fault.subkind == incident.subkind;
+    let is_same_impact = fault.course() == incident.course && fault.subkind == incident.subkind;
     let is_outage = fault.course() == Course::Outage && fault.subkind.is_none();
-    (is_same_harm || is_outage) && fault.severity >= incident.severity
+    (is_same_impact || is_outage) && fault.severity >= incident.severity
 }

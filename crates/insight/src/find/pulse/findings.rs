@@ -6,7 +6,7 @@ use std::sync::Arc;
 use canary_core::{NodeName, Snapshot, Time};
 
 use super::explanations::{Explanations, REPEATS_WITHIN};
-use crate::model::harm::{Activity, Harm, REPEATS_MIN};
+use crate::model::impact::{Activity, Impact, REPEATS_MIN};
 use crate::model::{Layer, MODEL};
 use crate::read::matrix::Matrix;
 use crate::types::facts::pulse::{Break, BreakKind, Location, PulseRemark};
@@ -149,7 +149,7 @@ fn series_finding(
         latest.time.since(one.time) <= REPEATS_WITHIN
             && explanations.incidents_of(one).all(|id| own.contains(&id))
     });
-    if !goes_on(&series, judged) || !does_harm(&series, matrix, snapshot) {
+    if !goes_on(&series, judged) || !has_impact(&series, matrix, snapshot) {
         return None;
     }
     if series.iter().flat_map(|one| explanations.incidents_of(one)).any(|id| id == outage.id()) {
@@ -162,8 +162,8 @@ fn series_finding(
     Some(finding)
 }
 
-/// Whether the latest breaks of a series do lasting harm. On a short path, any series does.
-fn does_harm(series: &[Arc<Break>], matrix: &Matrix, snapshot: &Snapshot) -> bool {
+/// Whether the latest breaks of a series do lasting impact. On a short path, any series does.
+fn has_impact(series: &[Arc<Break>], matrix: &Matrix, snapshot: &Snapshot) -> bool {
     let Some(latest) = series.last() else { return false };
     if latest.kind != BreakKind::Stalled {
         return true;
@@ -174,7 +174,7 @@ fn does_harm(series: &[Arc<Break>], matrix: &Matrix, snapshot: &Snapshot) -> boo
         activity.active += one.length;
         activity.span = (latest.time + latest.length).since(one.time);
         activity.episodes += 1;
-        Harm::of_breaks(activity).has_lasted(tolerance)
+        Impact::of_breaks(activity).has_lasted(tolerance)
     })
 }
 

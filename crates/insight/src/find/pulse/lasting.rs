@@ -18,7 +18,7 @@ use super::locate::{LocatedCause, Locator, RATE_MAX, Subject, Trials};
 use super::sources::{BeatCount, kept_since};
 use crate::find::search::fit::{Fit, TimedCount};
 use crate::model::MODEL;
-use crate::model::harm::{Harm, SAMPLED_PATHS, Tolerance};
+use crate::model::impact::{Impact, SAMPLED_PATHS, Tolerance};
 use crate::read::matrix::Matrix;
 use crate::types::clock::wall;
 use crate::types::facts::pulse::{FactKind, LastingFault, Location, PulseSymptom};
@@ -64,11 +64,11 @@ impl LastingSearch<'_> {
                 faults.extend(self.burst_fault(symptom, &cause));
             }
         }
-        let mut harmed = BTreeSet::new();
+        let mut impacted = BTreeSet::new();
         for cause in causes(self.locator, results.loss_trials(), Subject::Beats) {
             let Some(fault) = self.loss_fault(&cause, &results) else { continue };
-            if fault.does_harm {
-                harmed.extend(cause.edges);
+            if fault.has_impact {
+                impacted.extend(cause.edges);
             }
             faults.push(fault);
         }
@@ -76,7 +76,7 @@ impl LastingSearch<'_> {
         for (index, edge) in graph.direct.iter().enumerate() {
             if *graph.name(edge.from) == self.snapshot.me.name {
                 let record = baseline.of_path(graph.name(edge.to), now);
-                if harmed.contains(&index) {
+                if impacted.contains(&index) {
                     record.skip_until(now);
                 }
                 record.learn(results.all_counts(index), now);
@@ -97,7 +97,7 @@ impl LastingSearch<'_> {
         let time = times.max().unwrap_or_default().mul_f64(1.0 - fault.tolerance.length());
         let is_slow_host = self.has_neighbours(cause) && time > slow_burst_time(graph);
         Some(LastingFault {
-            does_harm: symptom == PulseSymptom::BurstsFail || is_slow_host,
+            has_impact: symptom == PulseSymptom::BurstsFail || is_slow_host,
             ..fault
         })
     }
@@ -112,9 +112,9 @@ impl LastingSearch<'_> {
         let mut lossy = cause.edges.clone();
         lossy.retain(|edge| results.counts(*edge).any(|count| count.lost > 0.0));
         let before = self.before.iter().find(|fault| fault.is_at(PulseSymptom::Loss, cause));
-        // A harm keeps its limits, because new connections have no record from before it.
+        // An impact keeps its limits, because new connections have no record from before it.
         let tolerance = match before {
-            Some(before) if before.does_harm && before.hold.is_none() => before.tolerance,
+            Some(before) if before.has_impact && before.hold.is_none() => before.tolerance,
             _ => self.tolerance(cause, &lossy),
         };
         let is_clear = loss.rate >= tolerance.noticed_loss()
@@ -125,20 +125,20 @@ impl LastingSearch<'_> {
         }
         let counts = cause.edges.iter().flat_map(|edge| results.all_counts(*edge));
         let fit = fit_loss(counts, cause.rate_elsewhere, self.snapshot);
-        let harm = Harm {
+        let impact = Impact {
             attempts: fit.all / BEAT.as_secs_f64(),
             stalled: fit.bad,
             activity: fit.activity(),
-            ..Harm::default()
+            ..Impact::default()
         };
-        let began = self.snapshot.now.time.back(fit.quiet() + harm.activity.span);
+        let began = self.snapshot.now.time.back(fit.quiet() + impact.activity.span);
         Some(LastingFault {
             share: loss.rate,
             lost: fit.bad,
             since: Some(loss.since.min(began)),
             latest: Some(loss.latest),
-            does_harm: !fit.is_over() && !harm.has_faded(tolerance),
-            hold: loss_hold(&cause.location, &fit, &harm, tolerance),
+            has_impact: !fit.is_over() && !impact.has_faded(tolerance),
+            hold: loss_hold(&cause.location, &fit, &impact, tolerance),
             ..LastingFault::new(PulseSymptom::Loss, cause, tolerance)
         })
     }
@@ -162,18 +162,23 @@ impl LastingSearch<'_> {
     }
 }
 
-fn loss_hold(location: &Location, fit: &Fit, harm: &Harm, tolerance: Tolerance) -> Option<Hold> {
-    let size = harm.size(tolerance);
+fn loss_hold(
+    location: &Location,
+    fit: &Fit,
+    impact: &Impact,
+    tolerance: Tolerance,
+) -> Option<Hold> {
+    let size = impact.size(tolerance);
     let lasts_min = match location {
         Location::Node(_) => tolerance.lasting_for(size),
         _ => tolerance.lasting_for(size.min(GROUP_SIZE_MAX)).max(GROUP_LASTS_MIN),
     };
-    if !harm.exceeds(tolerance) {
+    if !impact.exceeds(tolerance) {
         Some(Hold::TooMild)
     } else if fit.nats < MODEL.opens || !fit.goes_on() {
         Some(Hold::MayBeChance)
     } else {
-        (harm.activity.active < lasts_min).then_some(Hold::NotLasting)
+        (impact.activity.active < lasts_min).then_some(Hold::NotLasting)
     }
 }
 
@@ -335,7 +340,7 @@ impl LastingFault {
             latest: None,
             has_rival: cause.lead < MODEL.lead_sure,
             tolerance,
-            does_harm: false,
+            has_impact: false,
             hold: None,
         }
     }
@@ -362,7 +367,7 @@ impl LastingFault {
         {
             return None;
         }
-        if !self.does_harm {
+        if !self.has_impact {
             return None;
         }
         let (subkind, lasts_min) = match (self.symptom, &self.location) {

@@ -15,7 +15,7 @@ use std::time::Duration;
 use canary_core::Time;
 
 use self::episodes::{Episodes, end_of_run, runs, sum_of_steps};
-use crate::model::harm::Activity;
+use crate::model::impact::Activity;
 use crate::model::{MODEL, STEPS, nats};
 use crate::read::block::Block;
 use crate::read::counts::Steps;

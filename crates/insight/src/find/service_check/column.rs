@@ -12,7 +12,7 @@ use canary_core::{
 use super::search::{HostResult, HostSearch, Prior};
 use crate::find::search::fit::Fit;
 use crate::model::MODEL;
-use crate::model::harm::Harm;
+use crate::model::impact::Impact;
 use crate::model::limits::{
     CHECK_ATTEMPT, CHECKS_MISSING_MAX, CLOSE_AFTER_MAX, RECOVERY_TIME, TIME_ERROR,
 };
@@ -102,9 +102,14 @@ impl CheckColumn {
     }
 
     /// The effect of the cause on the requests of its hosts.
-    pub(super) fn harm(&self) -> Harm {
+    pub(super) fn impact(&self) -> Impact {
         let Fit { all, bad, .. } = self.search.fit;
-        Harm { attempts: all, failed: bad, activity: self.search.fit.activity(), ..Harm::default() }
+        Impact {
+            attempts: all,
+            failed: bad,
+            activity: self.search.fit.activity(),
+            ..Impact::default()
+        }
     }
 
     /// Whether the service fails for one host after the other.

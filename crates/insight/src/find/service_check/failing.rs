@@ -8,7 +8,7 @@ use canary_core::{
 use super::column::CheckColumn;
 use super::lasting::{note, row, works};
 use crate::model::MODEL;
-use crate::model::harm::Tolerance;
+use crate::model::impact::Tolerance;
 use crate::model::limits::{CHECKS_MISSING_MAX, TIME_ERROR};
 use crate::types::facts::Hold;
 use crate::types::facts::pairs::FailureCount;
@@ -36,7 +36,7 @@ pub(super) struct FailingCheck<'a> {
     pub(super) status: Option<u16>,
     /// Why it fails, if the kind of failure does not show that.
     pub(super) reason: Option<String>,
-    /// Why its harm is no reason for an incident. Only a check that fails at times has one.
+    /// Why its impact is no reason for an incident. Only a check that fails at times has one.
     pub(super) hold: Option<Hold>,
     /// Whether many of the requests of its hosts fail.
     pub(super) fails_often: bool,
@@ -81,14 +81,14 @@ impl<'a> FailingCheck<'a> {
         }
         let spared = spared(by, &hosts, since);
         let measured = hosts.len() + spared.len();
-        let harm = column.harm();
+        let impact = column.impact();
         let is_outage = !column.comes_and_goes || is_down(by);
         let tolerance = tolerance(check, by);
         // A working path causes no other failures, and a short one not even timeouts.
         let may_be_line = failure == Failure::Timeout && tolerance.length() > 0.0;
         Some(Self {
-            hold: Hold::for_harm(&harm, tolerance).filter(|_| !is_outage && may_be_line),
-            fails_often: !is_impaired && (is_outage || harm.is_critical()),
+            hold: Hold::for_impact(&impact, tolerance).filter(|_| !is_outage && may_be_line),
+            fails_often: !is_impaired && (is_outage || impact.is_critical()),
             is_of_site: is_of_site(check, by, |host| has_host(&hosts, host), snapshot),
             is_recovering: by
                 .results

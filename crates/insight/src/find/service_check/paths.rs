@@ -1,5 +1,5 @@
 //! The paths from hosts to a service that works. Their attempts get the same test and the same
-//! measure of harm as those of pairs, for each [`Impairment`].
+//! measure of impact as those of pairs, for each [`Impairment`].
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -12,7 +12,7 @@ use super::evidence::Standard;
 use super::failing::common_label;
 use super::search::{HostResult, HostSearch, Prior};
 use crate::model::MODEL;
-use crate::model::harm::{self, Harm, Tolerance};
+use crate::model::impact::{self, Impact, Tolerance};
 use crate::model::limits::{CHECKS_MISSING_MAX, EXCESS_LASTS_MIN};
 use crate::types::facts::Hold;
 use crate::types::facts::service_check::{
@@ -37,7 +37,7 @@ const ERRORS_STRETCH: u32 = 4;
 const ERRORS_BY_CHANCE: f64 = 0.005;
 /// The share that is a warning. A service that fails a tenth rarely shows less. With three hosts,
 /// that takes about four minutes to show.
-const ERRORS_HARMFUL: f64 = 0.06;
+const ERRORS_HIGH_IMPACT: f64 = 0.06;
 /// With more errors than this, they are outages that come and go.
 const ERRORS_MAX: f64 = 0.3;
 
@@ -328,7 +328,7 @@ impl Paths {
         let share = cause.facts.results.failed / cause.facts.results.all;
         let share_min = match impairment {
             Impairment::Loss => 0.0,
-            Impairment::Errors | Impairment::DeadAddress => ERRORS_HARMFUL,
+            Impairment::Errors | Impairment::DeadAddress => ERRORS_HIGH_IMPACT,
             // A service or a device that is slow now and then still works.
             Impairment::SlowPath | Impairment::SlowAnswer | Impairment::SlowLookUp => MODEL.most,
         };
@@ -340,25 +340,25 @@ impl Paths {
         let has_limit = cause.facts.has_limit;
         if has_limit || !matches!(impairment, Impairment::Loss | Impairment::SlowPath) {
             let lasts_min = match cause.facts.delay.filter(|_| !has_limit) {
-                Some(Delay { took, baseline }) => harm::answer_lasting(took, baseline),
+                Some(Delay { took, baseline }) => impact::answer_lasting(took, baseline),
                 None => EXCESS_LASTS_MIN,
             };
             let lasted = search.length_of(fit.latest_episode().len());
             cause.hold = (lasted < lasts_min).then_some(Hold::NotLasting);
             return;
         }
-        let harm = Harm {
+        let impact = Impact {
             attempts: fit.all,
             stalled: if impairment == Impairment::Loss { fit.bad } else { 0.0 },
-            slowness: delays.iter().map(|delay| harm::slowness(delay.took, delay.baseline)).sum(),
+            slowness: delays.iter().map(|delay| impact::slowness(delay.took, delay.baseline)).sum(),
             packets: PACKETS.into(),
             activity: fit.activity(),
-            ..Harm::default()
+            ..Impact::default()
         };
         let blamed = self.sources.iter().filter(|(host, _)| search.blames(host));
         let tolerance = Tolerance::new(blamed.filter_map(|(_, source)| source.baseline));
-        cause.hold = Hold::for_harm(&harm, tolerance);
-        cause.has_faded = harm.has_faded(tolerance);
+        cause.hold = Hold::for_impact(&impact, tolerance);
+        cause.has_faded = impact.has_faded(tolerance);
     }
 }
 

@@ -18,7 +18,7 @@ use super::pairs::{
     SamePorts, SlowPair, update_failing,
 };
 use super::{Index, UNKNOWN_NODE};
-use crate::model::harm::slowness;
+use crate::model::impact::slowness;
 use crate::model::limits::ENDED_KEPT;
 use crate::model::{Layer, MODEL};
 use crate::read::attempts::{FlawedAttempt, FrameAttempts, LostPackets, RecentAttempts, WakeUps};

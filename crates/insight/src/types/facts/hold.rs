@@ -1,6 +1,6 @@
 //! The reasons why a finding is no incident yet.
 
-use crate::model::harm::{Harm, Tolerance};
+use crate::model::impact::{Impact, Tolerance};
 
 /// A reason why a finding waits. A hold only delays the opening: it closes no incident.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -19,7 +19,7 @@ pub enum Hold {
     MayBeOutage,
     /// A healthy network loses or delays as much.
     TooMild,
-    /// Its harm has not lasted long enough for its size.
+    /// Its impact has not lasted long enough for its size.
     NotLasting,
     /// The latest measurements do not show it.
     MayBeOver,
@@ -38,12 +38,12 @@ pub enum Hold {
 }
 
 impl Hold {
-    /// Why a harm is no reason for an incident; `None` if it is one.
-    pub(crate) fn for_harm(harm: &Harm, tolerance: Tolerance) -> Option<Self> {
-        if !harm.exceeds(tolerance) {
+    /// Why an impact is no reason for an incident; `None` if it is one.
+    pub(crate) fn for_impact(impact: &Impact, tolerance: Tolerance) -> Option<Self> {
+        if !impact.exceeds(tolerance) {
             return Some(Self::TooMild);
         }
-        (!harm.is_outage() && !harm.has_lasted(tolerance)).then_some(Self::NotLasting)
+        (!impact.is_outage() && !impact.has_lasted(tolerance)).then_some(Self::NotLasting)
     }
 
     /// The lower-case name, as in the API.

@@ -7,7 +7,7 @@ use canary_core::{Failure, FailureDetail, NodeName, PortShare, Status, Time};
 use super::quorum::Quorum;
 use super::route::FaultyRoute;
 use crate::model::Layer;
-use crate::model::harm::{Harm, Tolerance};
+use crate::model::impact::{Impact, Tolerance};
 use crate::types::incident::{Culprit, Way};
 
 /// All that the sentence about a cause in the matrix needs.
@@ -21,7 +21,7 @@ pub(crate) struct BadPairs {
     /// The direction in which packets take longer. `None` if it is both, or not clear.
     pub(crate) delay: Option<OneWayDelay>,
     /// The direction of the connections that go wrong. `None` if it is both, or not clear.
-    pub(crate) harmed: Option<Way>,
+    pub(crate) impacted: Option<Way>,
 }
 
 /// A summary of the bad pairs of a cause.
@@ -45,11 +45,11 @@ pub(crate) struct FailureSummary {
     /// Only for attempts that go wrong now and then.
     pub(crate) rates: FlawRates,
     /// The effect of these attempts on applications.
-    pub(crate) harm: Harm,
+    pub(crate) impact: Impact,
     /// The limits of their paths.
     pub(crate) tolerance: Tolerance,
     /// The index of a source on the side whose attempts go wrong, if those of the other side do not.
-    pub(crate) harmed_source: Option<usize>,
+    pub(crate) impacted_source: Option<usize>,
 }
 
 impl FailureSummary {

@@ -8,7 +8,7 @@ use canary_core::pulse::{Counter, Rise};
 use canary_core::{NodeName, Time, Wall};
 
 use super::hold::Hold;
-use crate::model::harm::Tolerance;
+use crate::model::impact::Tolerance;
 
 /// The results at one time.
 #[derive(Clone, Debug, Default)]
@@ -237,7 +237,7 @@ pub(crate) struct LastingFault {
     /// The limits of its paths.
     pub(crate) tolerance: Tolerance,
     /// Whether it goes on, and is worse than a working path may be.
-    pub(crate) does_harm: bool,
+    pub(crate) has_impact: bool,
     /// Why it must not open an incident now.
     pub(crate) hold: Option<Hold>,
 }

@@ -60,7 +60,7 @@ impl Scene<'_> {
             layer: self.evidence.layer,
             summary: summary.clone(),
             culprit,
-            harmed: summary.harmed_source.map(|source| {
+            impacted: summary.impacted_source.map(|source| {
                 way(first, if block.from.contains(source) { &block.from } else { &block.to })
             }),
             lost: lost.map(|senders| way(first, senders)),

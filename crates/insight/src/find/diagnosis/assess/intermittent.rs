@@ -1,7 +1,7 @@
 //! The holds and the doubts of a cause whose attempts go wrong now and then: they lose packets,
 //! fail, or are slow.
 //!
-//! It is held unless it does lasting harm, goes on, has enough evidence, and leads its
+//! It is held unless it does lasting impact, goes on, has enough evidence, and leads its
 //! rivals. Hosts that wake up late are blamed before the network.
 
 use super::{PairCounts, Scene};
@@ -40,7 +40,7 @@ struct FlawedCause<'a> {
 }
 
 impl Scene<'_> {
-    /// The finding of a cause that is not over. `None` if its incident `is_open`, and it does no harm
+    /// The finding of a cause that is not over. `None` if its incident `is_open`, and it does no impact
     /// any more.
     pub(crate) fn assess_intermittent(
         self,
@@ -54,12 +54,12 @@ impl Scene<'_> {
         if matches!(lateness, Lateness::OneHost(_)) {
             effect.tolerance = effect.tolerance.of_starved_host();
         }
-        if is_open && !self.is_layer(Layer::Large) && effect.harm.has_faded(effect.tolerance) {
+        if is_open && !self.is_layer(Layer::Large) && effect.impact.has_faded(effect.tolerance) {
             return None;
         }
-        summary.harm = effect.harm;
+        summary.impact = effect.impact;
         summary.tolerance = effect.tolerance;
-        summary.harmed_source = effect.one_way.as_ref().and_then(|pairs| pairs.from.minimum());
+        summary.impacted_source = effect.one_way.as_ref().and_then(|pairs| pairs.from.minimum());
         let cause = FlawedCause { scene: self, found, summary, effect, counts };
         match (lateness, found.cause.node()) {
             (Lateness::None, _) => cause.blame_network(),
@@ -107,7 +107,7 @@ impl FlawedCause<'_> {
         let both_ways = self.scene.classify(&found.cause, &self.summary)?;
         let one_way = self.one_way_cause();
         let shown = self.scene.classify(one_way.as_ref().unwrap_or(&found.cause), &self.summary)?;
-        if !self.summary.harm.fails_often() {
+        if !self.summary.impact.fails_often() {
             self.summary.failures.clear();
         }
         let mut finding = self.finding(&shown)?;
@@ -164,7 +164,7 @@ impl FlawedCause<'_> {
         finding.last_sign = self.summary.rates.latest.map(|at| wall(at, self.scene.snapshot.now));
         // A connection that loses large packets hangs, however few there are.
         if !self.scene.is_layer(Layer::Large) {
-            finding.holds.extend(Hold::for_harm(&self.effect.harm, self.effect.tolerance));
+            finding.holds.extend(Hold::for_impact(&self.effect.impact, self.effect.tolerance));
         }
         self.hold_unless_going_on(&mut finding);
         Some(finding)

@@ -13,11 +13,11 @@ const FAILING_CRITICAL: f64 = 0.5;
 /// Below this share, it must not.
 const FAILING_WARNING: f64 = 0.05;
 /// From this loss of packets, a fault needs a message.
-const LOSS_HARMFUL: f64 = 0.02;
+const LOSS_HIGH_IMPACT: f64 = 0.02;
 /// Up to this loss, it must have none, unless its lines lose no packets by themselves.
-const LOSS_HARMLESS: f64 = 0.01;
+const LOSS_LOW_IMPACT: f64 = 0.01;
 /// The same on such clean lines.
-const LOSS_HARMLESS_IF_CLEAN: f64 = 0.005;
+const LOSS_LOW_IMPACT_IF_CLEAN: f64 = 0.005;
 /// Inside a data centre, a packet takes less than this.
 const LOCAL_DELAY_MAX: Duration = Duration::from_millis(1);
 /// How often a connection sends its first packet before the application gives up.
@@ -44,13 +44,13 @@ pub(super) struct RightReaction {
 impl RightReaction {
     pub(super) fn new(case: &Case, fault: &Planted) -> Self {
         let active = case.share(fault.location) * fault.duty();
-        let harmless = harmless_loss(case, fault);
-        let mut harm = match fault.effect {
+        let low_impact = low_impact_loss(case, fault);
+        let mut impact = match fault.effect {
             Some(Effect::Drop(loss)) => {
                 let lost = 1.0 - (1.0 - loss).powi(directions(fault));
-                Self::of_loss(loss * active, lost.powi(CONNECT_TRIES) * active, harmless)
+                Self::of_loss(loss * active, lost.powi(CONNECT_TRIES) * active, low_impact)
             }
-            Some(Effect::Block(_)) => Self::of_loss(active, active, harmless),
+            Some(Effect::Block(_)) => Self::of_loss(active, active, low_impact),
             Some(Effect::Delay(delay)) => Self::warning(delay_need(case, fault, delay, active)),
             // Spikes leave the median as it is.
             Some(Effect::Spikes(delay)) => Self::warning(delay_need(case, fault, delay, 0.0)),
@@ -58,15 +58,16 @@ impl RightReaction {
             None => Self::warning(Need::Message),
         };
         // One path has few connections, however many of them fail.
-        if matches!(fault.location, Location::Path(..)) && harm.severity == Some(Severity::Critical)
+        if matches!(fault.location, Location::Path(..))
+            && impact.severity == Some(Severity::Critical)
         {
-            harm.severity = None;
+            impact.severity = None;
         }
-        // Unless all connections fail, a minute or two is not yet lasting harm.
-        if fault.pattern == Pattern::Once && !case.is_total(fault) && harm.need == Need::Message {
-            harm.need = Need::Optional;
+        // Unless all connections fail, a minute or two is not yet lasting impact.
+        if fault.pattern == Pattern::Once && !case.is_total(fault) && impact.need == Need::Message {
+            impact.need = Need::Optional;
         }
-        harm
+        impact
     }
 
     fn warning(need: Need) -> Self {
@@ -74,10 +75,10 @@ impl RightReaction {
     }
 
     /// From the shares of the packets that are lost, and of the connections that fail.
-    fn of_loss(lost: f64, failing: f64, harmless: f64) -> Self {
+    fn of_loss(lost: f64, failing: f64, low_impact: f64) -> Self {
         let need = match lost {
-            LOSS_HARMFUL.. => Need::Message,
-            _ if lost <= harmless => Need::Nothing,
+            LOSS_HIGH_IMPACT.. => Need::Message,
+            _ if lost <= low_impact => Need::Nothing,
             _ => Need::Optional,
         };
         let severity = match failing {
@@ -89,22 +90,22 @@ impl RightReaction {
     }
 }
 
-/// Whether a fault must become an incident. On a LAN each one must, and on a WAN only lasting harm.
+/// Whether a fault must become an incident. On a LAN each one must, and on a WAN only lasting impact.
 pub(super) fn needs_incident(case: &Case, fault: &Planted) -> bool {
     let is_lan = case.link.delay < LOCAL_DELAY_MAX && case.lines.are_local();
     is_lan || RightReaction::new(case, fault).need == Need::Message
 }
 
 /// The loss that no application feels on the paths of a fault.
-fn harmless_loss(case: &Case, fault: &Planted) -> f64 {
+fn low_impact_loss(case: &Case, fault: &Planted) -> f64 {
     for from in 0..case.hosts() {
         for to in (0..case.hosts()).filter(|to| case.covers(fault.location, from, *to)) {
             if case.link.loss == 0.0 && case.lines.are_clean(from, to) {
-                return LOSS_HARMLESS_IF_CLEAN;
+                return LOSS_LOW_IMPACT_IF_CLEAN;
             }
         }
     }
-    LOSS_HARMLESS
+    LOSS_LOW_IMPACT
 }
 
 /// How many directions of a round trip a fault affects.

@@ -299,7 +299,7 @@ fn a_slow_host_is_the_culprit_even_if_only_its_neighbours_suffer() {
 }
 
 #[test]
-fn paths_that_change_without_harm_tell_an_uplink_from_the_line_between_two_zones() {
+fn paths_that_change_without_impact_tell_an_uplink_from_the_line_between_two_zones() {
     let uplink: fn(usize, usize) -> bool = |from, to| (from < 2) != (to < 2);
     let between: fn(usize, usize) -> bool = |from, to| from / 2 + to / 2 == 1;
     for (is_hit, words) in [(uplink, "and the other 4"), (between, "and zone=b")] {

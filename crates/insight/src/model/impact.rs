@@ -1,8 +1,8 @@
-//! The one measure of harm, for probes, pulse and checks.
+//! The one measure of impact, for probes, pulse and checks.
 //!
 //! The searches find out whether something has changed, and where. This file decides whether
 //! applications feel it: their new connections fail, wait for a lost packet, or take longer than
-//! usual. The *size* of a harm is 1 at the limit of what a working path may do. That limit follows
+//! usual. The *size* of an impact is 1 at the limit of what a working path may do. That limit follows
 //! from the record of the path: its baseline round trip and its baseline loss.
 //!
 //! | harm | result |
@@ -11,12 +11,12 @@
 //! | it has lasted. The greater it is, the shorter is that time | a warning |
 //! | many connections fail | critical |
 //!
-//! A harm of size 1 must last 8 s on a short path, and five minutes on a long one. Four times the
+//! An impact of size 1 must last 8 s on a short path, and five minutes on a long one. Four times the
 //! size takes half as long. Users wait longer: results need about 20 s to reach all bots, and on a
 //! short path it takes 20 to 60 s until there are enough of them.
 //!
 //! The cause is found first. All paths that have changed are evidence for it, those that suffer
-//! decide the harm, and the shortest of them decide the time. So a host that delays its packets by
+//! decide the impact, and the shortest of them decide the time. So a host that delays its packets by
 //! 8 ms is one incident, even if only its neighbours feel that.
 
 use std::ops::Range;
@@ -31,7 +31,7 @@ const SHORT: Duration = Duration::from_millis(2);
 /// From this one on, it has queues or radio links that others share. Between the two, all limits
 /// change evenly.
 const LONG: Duration = Duration::from_millis(7);
-/// How long a harm of size 1 must last on a long path. A download fills a line for a minute, and a
+/// How long an impact of size 1 must last on a long path. A download fills a line for a minute, and a
 /// radio link has short breaks.
 const LASTING_MAX: Duration = Duration::from_secs(300);
 /// A round trip must double beyond this noise of the hosts. A probe has two round trips.
@@ -72,9 +72,9 @@ pub(crate) const SAMPLED_PATHS: usize = 24;
 const ONE_WAY_CHANCE: f64 = 2.0;
 /// From this length on, a break outlasts the first retransmission of a new connection.
 const BREAK_FAILS_FROM: Duration = Duration::from_secs(1);
-/// The size of the harm of an outage. No fault is a warning sooner than one of this size.
+/// The size of the impact of an outage. No fault is a warning sooner than one of this size.
 const OUTAGE_SIZE: f64 = 1.0 / FAILING_MAX;
-/// An incident ends when its harm is below this size, so that one near the limit does not flap.
+/// An incident ends when its impact is below this size, so that one near the limit does not flap.
 const FADED: f64 = 0.9;
 
 /// The limits of a working path.
@@ -135,7 +135,7 @@ impl Tolerance {
         self.between(NOTICED_LOSS_SHORT, NOTICED_LOSS_LONG)
     }
 
-    /// How long a harm of this size must last. An outage needs a tenth of the time of size 1.
+    /// How long an impact of this size must last. An outage needs a tenth of the time of size 1.
     pub(crate) fn lasting_for(self, size: f64) -> Duration {
         let seconds = self.between(MODEL.lasts.as_secs_f64(), LASTING_MAX.as_secs_f64());
         Duration::from_secs_f64(seconds / size.clamp(1.0, OUTAGE_SIZE).sqrt())
@@ -149,12 +149,12 @@ impl Tolerance {
     }
 }
 
-/// The size of the harm of one round trip that `took` longer than `baseline`.
+/// The size of the impact of one round trip that `took` longer than `baseline`.
 pub(crate) fn slowness(took: Duration, baseline: Duration) -> f64 {
     took.saturating_sub(baseline).div_duration_f64(baseline + HOST_NOISE)
 }
 
-/// The size of the harm of a server that `took` longer than `baseline` for its answer.
+/// The size of the impact of a server that `took` longer than `baseline` for its answer.
 pub(crate) fn answer_slowness(took: Duration, baseline: Duration) -> f64 {
     took.saturating_sub(baseline)
         .div_duration_f64(ANSWER_DELAY_MIN.max(baseline * ANSWER_DELAY_TIMES))
@@ -190,7 +190,7 @@ impl Activity {
 
 /// The effect of a fault on the new connections while it was active.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Harm {
+pub struct Impact {
     /// All connections.
     pub(crate) attempts: f64,
     /// Those that failed.
@@ -208,7 +208,7 @@ pub struct Harm {
     pub(crate) is_one_way: bool,
 }
 
-impl Harm {
+impl Impact {
     /// All connections fail while the fault is active.
     pub fn of_outages(activity: Activity) -> Self {
         Self { attempts: 1.0, failed: 1.0, activity, ..Self::default() }
@@ -301,7 +301,7 @@ impl Harm {
             + DELAY_SIZE_MAX.min(self.slowness / self.attempts.max(1.0))
     }
 
-    /// Beyond [`LOSS_MAX`], twice the loss does 16 times the harm: retransmissions get lost as well, and
+    /// Beyond [`LOSS_MAX`], twice the loss does 16 times the impact: retransmissions get lost as well, and
     /// each wait is twice as long. Connections recover in a pause, so only the average counts for this.
     fn size_of_loss(&self, tolerance: Tolerance) -> f64 {
         let stalled = self.share(self.stalled);
