@@ -19,7 +19,7 @@ fn report_of(record: &Record) -> Exchange {
 /// Another run of a node, at the address of `host`.
 fn twin_of(node: &Record, host: &Record, incarnation: u64) -> Record {
     let (target, incarnation) = (host.target.clone(), Incarnation(incarnation));
-    edited(&node, |new| {
+    edited(node, |new| {
         new.target = target;
         new.incarnation = incarnation;
         new.instance = Instance(99);

@@ -369,7 +369,7 @@ fn no_false_incarnation_keeps_a_restarted_bot_outside() {
     let me = |core: &Core| Arc::clone(core.record());
     let nowhere = |claimed| {
         Arc::new(edited(&record("me", claimed), |new| {
-            new.target = Target::new("nowhere", 1).unwrap()
+            new.target = Target::new("nowhere", 1).unwrap();
         }))
     };
     let lie = |claimed| with_records([news_of(&nowhere(claimed), 9)]);

@@ -312,7 +312,7 @@ fn a_member_is_admitted_again_without_a_dial_unless_it_is_suspected() {
     assert!(outputs.iter().any(dials), "{outputs:?}");
     // The record in the new join request differs from the one that the node answered with earlier.
     let moved = Arc::new(edited(&nodes[2], |new| {
-        new.target = canary_core::Target::new("elsewhere", 8081).unwrap()
+        new.target = canary_core::Target::new("elsewhere", 8081).unwrap();
     }));
     core.handle_request(RequestId(8), Request::Join(moved), at(240));
     let outputs: Vec<_> = orders(&mut core).collect();

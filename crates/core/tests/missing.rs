@@ -62,7 +62,7 @@ fn events(core: &Core) -> Vec<EventKind> {
 fn next_run(node: &Record) -> Arc<Record> {
     let incarnation = Incarnation(2);
     let instance = Instance(node.instance.0 + 1);
-    Arc::new(edited(&node, |new| {
+    Arc::new(edited(node, |new| {
         new.incarnation = incarnation;
         new.instance = instance;
     }))

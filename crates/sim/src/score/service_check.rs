@@ -120,7 +120,7 @@ pub(super) const ALL: &[Fault] = &[
     }),
     fault("service silent", |mesh, expect| fail_for_all(mesh, expect, &[PAGE], Failure::Timeout)),
     fault("closed port open", |mesh, expect| {
-        fail_for_all(mesh, expect, &[CLOSED], Failure::PortOpen)
+        fail_for_all(mesh, expect, &[CLOSED], Failure::PortOpen);
     }),
     fault("name removed", |mesh, expect| fail_for_all(mesh, expect, &[NAME], Failure::Dns)),
     fault("one name server down", |mesh, expect| {
