@@ -23,7 +23,7 @@
 //!
 //! An incident opens when its cause has enough evidence against chance, and leads all its rivals.
 //! That lead is its confidence. It closes when the same test shows health. `model.rs` has the
-//! parameters. A cause that applications do not feel opens no incident: `harm.rs` measures that.
+//! parameters. A cause that applications do not feel opens no incident: `impact.rs` measures that.
 //!
 //! The kind of an incident also depends on the rows of the nodes concerned. A node that no other node
 //! reaches is down if its row is silent. If its row advances, only its incoming connections are

@@ -17,7 +17,7 @@ use Told::{Critical, Resolved, Warning};
 
 /// The first three are in zone a, with the receiver.
 const HOSTS: usize = 6;
-/// Seconds in which the bots learn what is usual.
+/// Seconds in which the bots learn the baseline.
 const WARM_UP: u64 = 90;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -100,7 +100,7 @@ impl Mesh {
         }
     }
 
-    /// A mesh that has learned what is usual.
+    /// A mesh that has learned the baseline.
     fn settled(line: Line) -> Self {
         let mut mesh = Self::new(line);
         mesh.pass(WARM_UP, None);

@@ -35,7 +35,7 @@ struct Mesh {
 }
 
 impl Mesh {
-    /// A mesh that has learned what is usual.
+    /// A mesh that has learned the baseline.
     fn new(checks: &[&str], link: Link) -> Self {
         Self::with(Config::default(), checks, link)
     }

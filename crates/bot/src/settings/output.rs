@@ -19,7 +19,7 @@ use crate::settings::tokens::{Purpose, TokenSource};
 use crate::{Content, HistoryConfig};
 use canary_core::NodeName;
 
-/// The usual size of a history on disk: weeks of 200 hosts.
+/// The default size of a history on disk: weeks of 200 hosts.
 const HISTORY_DISK_BYTES: u64 = 256_000_000;
 /// A smaller history would have only minutes of a large mesh.
 const HISTORY_BYTES_MIN: u64 = 1_000_000;

@@ -1,4 +1,4 @@
-//! The latest measurements of the paths from a host to its services, and what is usual for them.
+//! The latest measurements of the paths from a host to its services, and the baseline for them.
 //!
 //! A result only says whether a service works. These attempts show how well, like those of a pair.
 
@@ -40,7 +40,7 @@ pub struct Timed {
     pub exceeded: Option<LatencyCode>,
 }
 
-/// A [`Measurement`], compared with what is usual for its path.
+/// A [`Measurement`], compared with the baseline for its path.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct PathAttempt {
     /// When it began.

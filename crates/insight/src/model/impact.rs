@@ -5,7 +5,7 @@
 //! usual. The *size* of an impact is 1 at the limit of what a working path may do. That limit follows
 //! from the record of the path: its baseline round trip and its baseline loss.
 //!
-//! | harm | result |
+//! | impact | result |
 //! |---|---|
 //! | its size is below 1, or it is short | no incident. A change that stays is a notice |
 //! | it has lasted. The greater it is, the shorter is that time | a warning |

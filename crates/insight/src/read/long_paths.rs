@@ -1,6 +1,6 @@
 //! The paths that are too long to suffer from a delay.
 //!
-//! A fault adds the same time to all its paths. On a short path that is harm. On a long one it is
+//! A fault adds the same time to all its paths. On a short path that is an impact. On a long one it is
 //! only a change, or too small to be seen. So the good attempts of a long path do not contradict a
 //! cause, and a path that has changed supports it.
 

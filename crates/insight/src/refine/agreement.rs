@@ -38,7 +38,7 @@ pub(crate) fn follow_others(
     }
 }
 
-/// Whether a fault does harm and goes on, and only needs more time.
+/// Whether a fault has an impact and goes on, and only needs more time.
 fn is_near_limit(finding: &Finding) -> bool {
     let mut holds = finding.holds.iter();
     !finding.has_no_hold()

@@ -1914,7 +1914,7 @@ pub struct Section {
     /// 7: what is known of failures beyond their kind, for cells in the same frame or patch.
     /// 8, in a frame: which hosts the source refuses again and again, and why; absent where there are none.
     /// 9, in a frame: dead nodes that the source ended, each its instance in 8 little-endian bytes, the length of the reason as a varint, and the reason.
-    /// 10, in a frame: pairs that may be slower than usual; absent while the source does not know what is usual.
+    /// 10, in a frame: pairs that may be slower than usual; absent while the source does not know the baseline.
     /// 11, in a frame: for how many seconds the source has used old addresses because host names were not resolved, as a varint; absent if they are.
     /// 12, in a frame: instances of dead nodes that the names which decide who belongs to the mesh list no more, 8 little-endian bytes each; absent if
     /// the source asks no such name.

@@ -17,9 +17,9 @@ use crate::bots::Behaviour;
 
 // All times are in seconds.
 
-/// Harm that has lasted so long needs an open alert.
+/// An impact that has lasted so long needs an open alert.
 const TOLD_WITHIN: usize = 100;
-/// Harm that has lasted so long needs an alert, even if that comes only after the repair.
+/// An impact that has lasted so long needs an alert, even if that comes only after the repair.
 const WORTH_TELLING: usize = 60;
 /// An alert must end within this time after the repair. After loss or flaps it may also wait for as
 /// long as the fault has lasted, and for [`QUIET_MARGIN`].
@@ -160,7 +160,7 @@ impl Judge<'_> {
         self.record.has_memory_loss(self.record.faults[fault].began, at)
     }
 
-    /// Whether a fault does harm, or has done so too recently for the bots to know better.
+    /// Whether a fault has an impact, or has done so too recently for the bots to know better.
     fn seems_to_last(&self, fault: usize, at: usize) -> bool {
         let recent = at.saturating_sub(REPAIR_KNOWN_WITHIN)..=at;
         let mut impacts = recent.filter_map(|second| self.record.moment(second).impact_of(fault));

@@ -16,7 +16,7 @@ pub(super) struct Highest {
     latency: Option<LatencyCode>,
     /// When it was last usual.
     seen_at: Time,
-    /// A higher latency did harm before it became usual. It is not remembered until `barred_until`.
+    /// A higher latency had an impact before it became usual. It is not remembered until `barred_until`.
     low_impact_max: Option<LatencyCode>,
     /// So such a latency is remembered only if it stays usual for a further day, or over a restart.
     barred_until: Time,

@@ -31,7 +31,7 @@ pub(crate) fn decide(
     if is_green { Verdict::NetworkGreen(pairs) } else { Verdict::NetworkUnexplained(pairs) }
 }
 
-/// The verdict of a bot whose main network works, and which lists no incident. `None` if all further
+/// The verdict of a bot whose main network works, and which lists no incident. `None` if all additional
 /// networks with these `names` work, too.
 pub(crate) fn problem(
     names: &[&str],

@@ -1,4 +1,4 @@
-//! Remembers from one search to the next when each fault did harm.
+//! Remembers from one search to the next when each fault had an impact.
 //!
 //! A wide fault of a large mesh fills the room for flawed attempts within seconds. By the stored
 //! attempts alone it would never have lasted, and so never become an incident.

@@ -101,7 +101,7 @@ impl LatencyChanges {
     }
 }
 
-/// Whether the network is the certain cause, and the change is steady or does harm.
+/// Whether the network is the certain cause, and the change is steady or has an impact.
 fn is_new_change(FittedCause { fit, .. }: &FittedCause, finding: &Finding) -> bool {
     let is_steady =
         fit.rate >= MODEL.most && fit.activity().active >= LASTS_MIN && !fit.has_returned();

@@ -28,7 +28,7 @@ impl Standard {
         })
     }
 
-    /// Whether a limit of the check decides, and not what is usual.
+    /// Whether a limit of the check decides, and not the baseline.
     pub(super) fn has_limit(&self, impairment: Impairment) -> bool {
         match impairment {
             Impairment::Loss => self.limits.loss().is_some(),

@@ -92,7 +92,7 @@ pub(crate) struct ImpairedCheck {
     pub(crate) results: RecentResults,
     /// The median of the slow ones.
     pub(crate) delay: Option<Delay>,
-    /// Whether its own limit decides, and not what is usual.
+    /// Whether its own limit decides, and not the baseline.
     pub(crate) has_limit: bool,
     /// Whether its measurements show the time of the network apart from that of the server.
     pub(crate) has_round_trip: bool,
