@@ -147,17 +147,16 @@ fn a_report_begins_with_its_conclusion() {
         |url: String| stdout(&bot_command().args(["report", "--server", &url]).output().unwrap());
     assert_golden("screen-report.txt", &report(serve_with(|_, path| answer(path, &|_| {}))));
 
-    let older = report(serve_with(|_, path| {
+    let sparse = report(serve_with(|_, path| {
         answer(path, &|report| {
-            report.retain(|key, _| key != "worst_pair" && key != "note");
+            report.remove("worst_pair");
             report["availability_ratio"] = json!(1.0);
             report["measured_ratio"] = json!(0.0004);
         })
     }));
-    assert!(older.starts_with("The network ") && !older.contains("worst path"), "{older}");
+    assert!(sparse.starts_with("The network ") && !sparse.contains("worst path"), "{sparse}");
     let share = "100% of the measured time. There's data for 0.04% of the period.\n";
-    let why = "\nAvailability only counts measured outages";
-    assert!(older.contains(share) && older.contains(why), "{older}");
+    assert!(sparse.contains(share), "{sparse}");
 }
 
 #[test]

@@ -195,7 +195,7 @@ pub struct ReportProgress {
 
 impl NetworkReport {
     /// Says why the availability is 100% beside failed probes or incidents, if it is.
-    pub fn explain_availability(&self) -> Option<&'static str> {
+    pub(crate) fn explain_availability(&self) -> Option<&'static str> {
         let has_failures = self.directions.iter().any(|way| way.failures > 0);
         if self.availability_ratio? < 1.0 || (!has_failures && self.incidents.is_empty()) {
             return None;
