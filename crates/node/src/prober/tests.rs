@@ -197,6 +197,7 @@ async fn a_fast_probe_is_answered_and_what_deviates_is_left_to_http2() {
 }
 
 #[tokio::test]
+#[ignore = "full tier: measures time"]
 async fn what_the_other_host_takes_is_not_the_networks() {
     const BUSY: Duration = Duration::from_millis(200);
     // The bot has only one thread, which is busy with other work.
@@ -519,6 +520,7 @@ async fn far_away(bot: SocketAddr, delay: Duration) -> (SocketAddr, Arc<AtomicUs
 }
 
 #[tokio::test]
+#[ignore = "full tier: measures time"]
 async fn a_full_packet_costs_a_target_with_a_long_round_trip_no_probe() {
     // Two round trips fit into the timeout, and a third of it is shorter than one.
     let (delay, timeout) = (Duration::from_millis(225), Duration::from_millis(1300));
