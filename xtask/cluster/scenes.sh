@@ -50,7 +50,7 @@ scene_start_without_api() {
         within 90 has_logged "$since" "cannot read the Kubernetes node's labels" n3 || status=1
     repair_api_down && within 90 is_in_zone n3 a && is_green && return "$status"
 }
-is_in_zone() { answers n1 nodes "any(.nodes[]; .name == \"$1\" and .labels.zone == \"$2\")"; }
+is_in_zone() { answers n1 nodes "any(.[]; .name == \"$1\" and .labels.zone == \"$2\")"; }
 has_logged() { local node; for node in "${@:3}"; do [[ $(logged "$1" "$2" "$node") ]] || return 1; done; }
 
 may_not_list='mentions("allowed to list")'
