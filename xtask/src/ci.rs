@@ -1,8 +1,8 @@
 //! `cargo xtask ci`: the steps of each job, and which of them run at the same time.
 //!
 //! Tests with real bots have deadlines, but mostly wait. Everything that only computes runs beside
-//! them at idle priority, so both cores stay busy and the bots stay on time. Only the tests that
-//! need the whole machine wait for it to finish.
+//! them at idle priority, so both cores stay busy and the bots stay on time. In the full tier, the
+//! tests that need the whole machine wait for it to finish.
 
 mod plan;
 mod steps;
@@ -83,6 +83,11 @@ impl Ci {
             let slow = programs.into_iter().find(|program| program.name == "slow");
             let slow = slow.expect("crates/bot/Cargo.toml declares this test program");
             self.system_tests(&slow);
+            // The short tier's only exclusive test takes minutes, and idle work doesn't disturb it.
+            if self.plan.tier == Tier::Short {
+                self.exclusive_tests(&slow);
+                return None;
+            }
             Some(slow)
         });
         if let Some(slow) = slow {
