@@ -9,11 +9,13 @@ use std::time::Duration;
 
 use canary_net::IpNet;
 use netlink_packet_core::{
-    DecodeError, DefaultMessage, Emitable as _, NLM_F_DUMP, NLM_F_REQUEST, NetlinkMessage,
-    NetlinkPayload, Parseable,
+    DecodeError, DefaultMessage, Emitable, NLM_F_DUMP, NLM_F_REQUEST, NetlinkMessage,
+    NetlinkPayload, NlasIterator, Parseable, ParseableParametrized as _,
 };
-use netlink_packet_route::address::{AddressAttribute, AddressHeaderFlags, AddressMessage};
-use netlink_packet_route::link::{InfoKind, LinkAttribute, LinkFlags, LinkInfo, LinkMessage};
+use netlink_packet_route::address::{
+    AddressAttribute, AddressHeader, AddressHeaderFlags, AddressMessage,
+};
+use netlink_packet_route::link::{InfoKind, LinkAttribute, LinkFlags, LinkHeader, LinkMessage};
 use netlink_packet_route::neighbour::{
     NeighbourAddress, NeighbourAttribute, NeighbourMessage, NeighbourState,
 };
@@ -24,8 +26,9 @@ use netlink_packet_route::route::{
 use netlink_packet_route::{AddressFamily, AddressScope, RouteNetlinkMessage};
 use socket2::{Domain, Socket, Type};
 
-/// `libc` only has this on Linux.
+/// `libc` only has these on Linux.
 const AF_NETLINK: i32 = 16;
+const IFLA_LINKINFO: u16 = 18;
 /// The kernel answers at once, in parts of at most this size.
 const TIMEOUT: Duration = Duration::from_secs(1);
 const PART_BYTES_MAX: usize = 32 * 1024;
@@ -105,19 +108,16 @@ struct Link {
 
 impl Link {
     fn read(entry: &[u8]) -> Option<Self> {
-        let LinkMessage { header, attributes, .. } = parse(entry)?;
+        let header = LinkHeader::parse(entry).ok()?;
         let is_loopback = header.flags.contains(LinkFlags::Loopback);
         let mut link = Self { index: header.index, is_loopback, master: None, driver: None };
-        for attribute in attributes {
-            match attribute {
-                LinkAttribute::Controller(master) => link.master = Some(master),
-                LinkAttribute::LinkInfo(infos) => {
-                    link.driver = infos.into_iter().find_map(|info| match info {
-                        LinkInfo::Kind(driver) => Some(driver),
-                        _ => None,
-                    });
-                }
-                _ => {}
+        for attribute in attributes(entry, &header)? {
+            if attribute.kind_bare() == IFLA_LINKINFO {
+                link.driver = attribute.nlas().ok()?.find_map(|info| InfoKind::parse(&info).ok());
+            } else if let Ok(LinkAttribute::Controller(master)) =
+                LinkAttribute::parse_with_param(&attribute, header.interface_family)
+            {
+                link.master = Some(master);
             }
         }
         Some(link)
@@ -134,16 +134,16 @@ pub fn own_addresses() -> io::Result<Vec<OwnAddress>> {
 }
 
 fn own_address(entry: &[u8]) -> Option<OwnAddress> {
-    let AddressMessage { header, attributes, .. } = parse(entry)?;
+    let header = AddressHeader::parse(entry).ok()?;
     if header.scope != AddressScope::Universe {
         return None;
     }
     let mut address = None;
-    for attribute in attributes {
-        match attribute {
-            AddressAttribute::Local(local) => address = Some(local),
+    for attribute in attributes(entry, &header)? {
+        match AddressAttribute::parse_with_param(&attribute, header.family) {
+            Ok(AddressAttribute::Local(local)) => address = Some(local),
             // On a point-to-point link, this is the address of the other end.
-            AddressAttribute::Address(other) => address = address.or(Some(other)),
+            Ok(AddressAttribute::Address(other)) => address = address.or(Some(other)),
             _ => {}
         }
     }
@@ -184,14 +184,17 @@ pub(crate) fn neighbour_answers(address: IpAddr, interface: u32) -> Option<bool>
 /// The index of each interface, and how many packets its send queue has dropped.
 #[cfg(target_os = "linux")]
 pub(crate) fn queue_drops() -> io::Result<Vec<(u32, u32)>> {
-    use netlink_packet_route::tc::{TcAttribute, TcHandle, TcMessage};
+    use netlink_packet_route::tc::{TcAttribute, TcHandle, TcHeader, TcMessage};
 
     dump(RouteNetlinkMessage::GetQdisc(TcMessage::default()), |entry| {
-        let TcMessage { header, attributes, .. } = parse(entry)?;
-        let drops = attributes.iter().find_map(|attribute| match attribute {
-            TcAttribute::Stats(stats) => Some(stats.drops),
-            _ => None,
-        })?;
+        let header = TcHeader::parse(entry).ok()?;
+        let drops =
+            attributes(entry, &header)?.find_map(
+                |attribute| match TcAttribute::parse_with_param(&attribute, "") {
+                    Ok(TcAttribute::Stats(stats)) => Some(stats.drops),
+                    _ => None,
+                },
+            )?;
         (header.parent == TcHandle::ROOT).then_some((header.index.try_into().ok()?, drops))
     })
 }
@@ -252,6 +255,14 @@ fn via_address(via: &RouteVia) -> Option<IpAddr> {
     }
 }
 
+/// The attributes after an entry's header. The library rejects a whole entry if it can't parse one of
+/// them, such as a name that isn't UTF-8, so callers parse them one by one.
+fn attributes<'a>(entry: &'a [u8], header: &impl Emitable) -> Option<NlasIterator<'a>> {
+    let mut packed = Vec::new();
+    header.emit(&mut packed).ok()?;
+    NlasIterator::new(entry.get(packed.len()..)?).ok()
+}
+
 /// Skips an entry that the library rejects, so that it doesn't hide the rest of its table.
 fn parse<T: Parseable<[u8]>>(entry: &[u8]) -> Option<T> {
     let log = |error: &DecodeError| tracing::debug!(%error, "skipping an entry of a kernel table");
@@ -304,5 +315,24 @@ mod tests {
         }
         default_routes().unwrap();
         queue_drops().unwrap();
+    }
+
+    #[test]
+    fn an_attribute_that_cannot_be_parsed_does_not_hide_its_interface() {
+        use netlink_packet_core::DefaultNla;
+        use netlink_packet_route::link::LinkInfo;
+        const IFLA_IFALIAS: u16 = 20;
+
+        let mut message = LinkMessage::default();
+        message.header.index = 7;
+        message.attributes = vec![
+            LinkAttribute::Other(DefaultNla::new(IFLA_IFALIAS, b"Z\xfcrich\0".to_vec())),
+            LinkAttribute::Controller(3),
+            LinkAttribute::LinkInfo(vec![LinkInfo::Kind(InfoKind::Bridge)]),
+        ];
+        let mut entry = Vec::new();
+        message.emit(&mut entry).unwrap();
+        let Link { index, master, driver, .. } = Link::read(&entry).unwrap();
+        assert_eq!((index, master, driver), (7, Some(3), Some(InfoKind::Bridge)));
     }
 }
