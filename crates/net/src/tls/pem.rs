@@ -105,7 +105,11 @@ fn sections(text: &str) -> Result<impl Iterator<Item = Section<'_>>, Problem> {
     if is_binary(text) && !text.contains(BEGIN) {
         return Err(Problem::Binary);
     }
-    Ok(text.split(BEGIN).skip(1).map(Section))
+    let parts = text.split(BEGIN);
+    Ok(parts.clone().zip(parts.skip(1)).map(|(before, text)| {
+        let line = before.rsplit(['\n', '\r']).next().unwrap_or_default();
+        Section { text, is_comment: line.trim_start().starts_with('#') }
+    }))
 }
 
 /// Some programs end a text with a zero byte.
@@ -114,22 +118,32 @@ fn is_binary(text: &str) -> bool {
 }
 
 /// The text between one [`BEGIN`] and the next.
-struct Section<'a>(&'a str);
+struct Section<'a> {
+    text: &'a str,
+    /// Whether its BEGIN is on a line that starts with `#`.
+    is_comment: bool,
+}
 
 impl Section<'_> {
     /// `None` if the label is damaged.
     fn label(&self) -> Option<&str> {
-        let (label, _) = self.0.split_once("-----")?;
+        let (label, _) = self.text.split_once("-----")?;
         let is_known = |c: u8| c.is_ascii_uppercase() || c.is_ascii_digit() || c == b' ';
         let is_label = (1..=LABEL_BYTES_MAX).contains(&label.len()) && label.bytes().all(is_known);
         is_label.then_some(label)
     }
 
     fn parse<T: PemObject>(&self) -> Result<T, Problem> {
-        let parsed = T::from_pem_slice(format!("{BEGIN}{}", self.0).as_bytes());
-        let has_end = self.0.split_once("-----END ").is_some_and(|(body, _)| !body.contains('#'));
+        if self.is_comment {
+            return Err(Problem::Truncated);
+        }
+        // Text from a web page or a spreadsheet has tabs or no-break spaces at the ends of its lines.
+        let lines: Vec<_> = self.text.split(['\n', '\r']).map(str::trim_end).collect();
+        let parsed = T::from_pem_slice(format!("{BEGIN}{}", lines.join("\n")).as_bytes());
+        let has_end =
+            self.text.split_once("-----END ").is_some_and(|(body, _)| !body.contains('#'));
         parsed.map_err(|error| match error {
-            _ if self.0.contains("4,ENCRYPTED") => Problem::Encrypted,
+            _ if self.text.contains("4,ENCRYPTED") => Problem::Encrypted,
             Error::Base64Decode(_) => Problem::Base64,
             _ if has_end => Problem::Layout,
             _ => Problem::Truncated,
@@ -167,6 +181,8 @@ mod tests {
             PEM.replace('\n', "\r\n"),
             PEM.replace('\n', "\r"),
             PEM.replace('\n', " \n\n"),
+            PEM.replace('\n', "\t\n"),
+            PEM.replace('\n', "\u{a0}\r\n"),
             format!("\u{feff}{PEM}"),
             format!("\"{PEM}\""),
             format!("subject=x\n{PEM}# The next one is new.\n"),
@@ -211,6 +227,7 @@ mod tests {
         for (damaged, why) in [
             (PEM.replace("-----END", "-----BAD"), Problem::Truncated),
             (PEM.lines().flat_map(|line| ["# ", line, "\n"]).collect(), Problem::Truncated),
+            (format!("# {}\n", PEM.replace('\n', " ")), Problem::Truncated),
             (PEM.replace("MAMC", "****"), Problem::Base64),
             (PEM.replacen("-----\n", "----\n", 1), Problem::Layout),
         ] {
