@@ -20,7 +20,9 @@ pub(crate) fn ranges(headers: &HeaderMap) -> Option<Vec<MediaRange>> {
 impl MediaRange {
     fn parse(text: &str) -> Option<Self> {
         // HTTP allows white space before a semicolon, but the library doesn't.
-        let mime: Mime = text.replace([' ', '\t'], "").parse().ok()?;
+        let text = text.replace([' ', '\t'], "");
+        // It also rejects some valid parameters, such as empty ones. The type still counts.
+        let mime: Mime = text.parse().ok().or_else(|| text.split(';').next()?.parse().ok())?;
         let weight = mime.get_param("q").and_then(|weight| weight.as_str().parse().ok());
         Some(Self { mime, weight: weight.unwrap_or(1.0) })
     }
@@ -40,6 +42,7 @@ mod tests {
             (&["text/csv ;\tq=0 , text/*;"], &[("text/csv", 0.0), ("text/*", 1.0)]),
             (&["text/csv; charset=\"utf-8\"; q=0.1"], &[("text/csv", 0.1)]),
             (&["application/problem+json;q=x"], &[("application/problem+json", 1.0)]),
+            (&["text/csv;;q=1", "text/html;a=\"\""], &[("text/csv", 1.0), ("text/html", 1.0)]),
             // Java sends a lone asterisk by default.
             (&["text/html, *; q=.2, */*; q=.2"], &[("text/html", 1.0), ("*/*", 0.2)]),
             (&["", "json"], &[]),
