@@ -74,7 +74,7 @@ const ARROWS: &[(&str, &[&str])] = &[
 
 /// Crates that make decisions without I/O, and the third-party crates that each of them may use.
 const DECIDES: &[(&str, &[&str])] = &[
-    ("canary-core", &["fastrand", "thiserror", "tracing"]),
+    ("canary-core", &["fastrand", "humantime", "thiserror", "tracing"]),
     ("canary-old-bots", &["tokio"]),
     ("canary-insight", &["base64", "fixedbitset", "humantime"]),
     ("canary-alerts", &["base64"]),

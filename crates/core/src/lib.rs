@@ -121,6 +121,7 @@ pub use row::service_check::{
 pub use row::site::Site;
 pub use row::{CellNews, CellView, Frame, Merge, Patch, Row, Version};
 pub use service_check::schedule::PlannedCheck;
+pub use util::duration::parse_duration;
 pub use util::hash::{rendezvous, stable_hash};
 pub use util::histogram::{BUCKETS_SECONDS, Histogram, NATIVE_SCHEMA, Native, Summary};
 pub use util::joiners;

@@ -1,5 +1,6 @@
 //! Small types that know nothing about a mesh.
 
+pub(crate) mod duration;
 pub(crate) mod hash;
 pub(crate) mod histogram;
 pub mod joiners;

@@ -53,14 +53,14 @@ pub enum TimeError {
     RangeAhead(String),
     /// The text is no length of time, or zero.
     #[error(
-        "{0:?} is not a valid duration; give each part a number and a unit (s, m, h, d or w), as \
-         in 1h30m, 1.5h or 2d"
+        "{0:?} is not a valid duration; give each part a whole number and a unit \
+         (s, m, h, d or w), as in 1h30m, 1.5h or 2d"
     )]
     Length(String),
     /// The text is an offset from now, with an invalid duration.
     #[error(
-        "{0:?} is not a valid relative time; give each part a number and a unit (s, m, h, d or w), \
-         as in -1h30m, 90 min ago or +2h"
+        "{0:?} is not a valid relative time; give each part a whole number and a unit \
+         (s, m, h, d or w), as in -1h30m, 90 min ago or +2h"
     )]
     Offset(String),
     /// The text is no month.

@@ -24,9 +24,8 @@ pub(crate) fn time(text: &str) -> Result<Duration, String> {
         let unit = part.trim_end_matches(|c: char| !c.is_alphabetic());
         if unit == "M" { part.replace('M', "months") } else { part.to_lowercase() }
     });
-    // The library's error is about single characters of the text, so it is replaced.
-    humantime::parse_duration(&units.collect::<String>())
-        .map_err(|_| "not a duration; use a value such as 3s, 500ms or 24h".to_owned())
+    canary_core::parse_duration(&units.collect::<String>())
+        .ok_or_else(|| "not a duration; use a value such as 3s, 500ms or 24h".to_owned())
 }
 
 /// Advice about a duration whose unit may differ from the one that the user meant.

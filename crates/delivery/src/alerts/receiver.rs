@@ -217,10 +217,10 @@ impl AlertReceiver {
             filter.severity_min = severity;
         }
         if let Some(text) = url.option("wait") {
-            filter.wait = match humantime::parse_duration(text) {
-                Ok(wait) if wait <= WAIT_MAX => wait,
-                Ok(_) => return Err(format!("{url}: wait is too long; the maximum is 1h")),
-                Err(_) => {
+            filter.wait = match canary_core::parse_duration(text) {
+                Some(wait) if wait <= WAIT_MAX => wait,
+                Some(_) => return Err(format!("{url}: wait is too long; the maximum is 1h")),
+                None => {
                     return Err(format!(
                         "{url}: wait must be a duration with a unit; for example, wait=30s"
                     ));

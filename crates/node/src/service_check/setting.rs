@@ -257,7 +257,7 @@ impl CheckSetting {
                 self.name = Some(value.to_owned());
             }
             ("every", _) => {
-                let interval = humantime::parse_duration(value).ok();
+                let interval = canary_core::parse_duration(value);
                 let interval = interval.filter(|interval| CHECK_INTERVALS.contains(interval));
                 // All spellings of a time must give one check.
                 let seconds = interval.ok_or(CheckError::Option)?.as_secs_f64().ceil();

@@ -88,7 +88,7 @@ impl Request {
             )
         })?;
         statuses.extend(statuses.is_empty().then_some(200..=399));
-        let timeout = url.option("timeout").map_or(Ok(TIMEOUTS.0), humantime::parse_duration).ok();
+        let timeout = url.option("timeout").map_or(Some(TIMEOUTS.0), canary_core::parse_duration);
         let timeout = timeout.filter(|timeout| !timeout.is_zero() && *timeout <= TIMEOUTS.1);
         let timeout = timeout.ok_or_else(|| {
             format!("{url}: invalid timeout; use a duration of up to 20s, such as timeout=10s")

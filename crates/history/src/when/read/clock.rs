@@ -2,18 +2,15 @@
 
 use crate::when::written::{DAY, HOUR, MINUTE, SECOND};
 
-/// `humantime` panics on a sum of exactly 2^64 seconds, which this many digits can't reach.
-const DIGITS_MAX: usize = 13;
-
 /// A duration such as `2h`, `1h30m`, `1.5h` or `90 min`.
 pub(in crate::when) fn duration(text: &str) -> Option<i64> {
     // Months and years depend on the calendar, but the library gives them an average length.
     let mut units = text.split(|c: char| !c.is_alphabetic());
     let needs_calendar = units.any(|unit| unit.starts_with(['M', 'y']) || unit.starts_with("mo"));
-    if needs_calendar || text.bytes().filter(u8::is_ascii_digit).count() > DIGITS_MAX {
+    if needs_calendar {
         return None;
     }
-    humantime::parse_duration(text).ok()?.as_millis().try_into().ok()
+    canary_core::parse_duration(text)?.as_millis().try_into().ok()
 }
 
 /// A time such as `9:30` or `09:30:15.250`.
