@@ -54,7 +54,7 @@ pub enum TimeError {
     /// The text is no length of time, or zero.
     #[error(
         "{0:?} is not a valid duration; give each part a whole number and a unit \
-         (s, m, h, d or w), as in 1h30m, 1.5h or 2d"
+         (s, m, h, d or w), as in 1h30m or 2d"
     )]
     Length(String),
     /// The text is an offset from now, with an invalid duration.
@@ -214,7 +214,7 @@ pub fn parse_month(text: &str, now: Wall) -> Result<(Wall, Wall), TimeError> {
     }
 }
 
-/// Parses a period. `from` may be a range. Without it, the period has the length `normal`, or is the
+/// Parses a period. `from` may be a range. Without it, the period has the length `default_length`, or is the
 /// day or month of `to`. Without `to`, it ends now. It never ends later.
 ///
 /// # Errors
@@ -223,7 +223,7 @@ pub fn parse_month(text: &str, now: Wall) -> Result<(Wall, Wall), TimeError> {
 pub fn parse_period(
     from: Option<&str>,
     to: Option<&str>,
-    normal: Duration,
+    default_length: Duration,
     now: Wall,
 ) -> Result<(Wall, Wall), TimeError> {
     let refused =
@@ -241,7 +241,8 @@ pub fn parse_period(
         first.share_zone(last);
     }
     let now = millis(now);
-    let (begin, end) = ends(first.as_ref(), last.as_ref(), normal, now).ok_or_else(refused)?;
+    let (begin, end) =
+        ends(first.as_ref(), last.as_ref(), default_length, now).ok_or_else(refused)?;
     if let Some((first, text)) = first.as_ref().zip(from) {
         checked(text, first, begin, false)?;
     }
@@ -265,7 +266,7 @@ pub fn parse_period(
 fn ends(
     first: Option<&Written>,
     last: Option<&Written>,
-    normal: Duration,
+    default_length: Duration,
     now: i64,
 ) -> Option<(i64, i64)> {
     let end = match last {
@@ -275,8 +276,11 @@ fn ends(
         None => now..now,
     };
     let Some(first) = first else {
-        let normal = i64::try_from(normal.as_millis()).ok()?;
-        return Some((if end.is_empty() { end.end.min(now) - normal } else { end.start }, end.end));
+        let default_length = i64::try_from(default_length.as_millis()).ok()?;
+        return Some((
+            if end.is_empty() { end.end.min(now) - default_length } else { end.start },
+            end.end,
+        ));
     };
     let begin = first.span(now)?;
     let Some(last) = last else { return Some((begin.start, now)) };

@@ -83,7 +83,7 @@ struct Args {
     /// With --generate: plants a loss or a delay on the paths to the services instead
     #[arg(long, requires = "generate", conflicts_with_all = ["brief", "healthy", "pager", "fabrics"])]
     services: bool,
-    /// With --generate: plants a loss near the limits of impact instead
+    /// With --generate: plants a loss near the impact thresholds instead
     #[arg(long, requires = "generate", conflicts_with_all = ["brief", "healthy", "pager", "fabrics", "services"])]
     mild_loss: bool,
     /// With --generate: puts the hosts behind lines like real ones

@@ -24,7 +24,7 @@ fn sample(failures: u16, failure: Option<Failure>) -> Sample {
     Sample { attempts: 20, failures, latency, failure, ..Sample::default() }
 }
 
-/// An incident with all the fields that released bots store. `fields` replace the baseline values.
+/// An incident with all the fields that every release stores. `fields` replace the defaults.
 pub(super) fn stored_incident(fields: Value) -> Value {
     let mut incident = serde_json::json!({
         "id": "00000000000000aa", "kind": "path_failing", "subkind": null, "severity": "warning",

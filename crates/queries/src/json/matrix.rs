@@ -55,7 +55,7 @@ pub struct Row {
     /// One value for every node: the metric in its unit. Null if the state is not `ok`, but `loss`
     /// has a value for failed pairs, too.
     pub values: Vec<Option<f64>>,
-    /// The nodes that the source reaches more slowly than its baseline.
+    /// The nodes to which the latency is above its baseline.
     #[serde(default)]
     #[schema(required)]
     pub slower: Vec<Slower>,
@@ -65,7 +65,7 @@ pub struct Row {
     pub spikes: Vec<String>,
 }
 
-/// A node that is reached more slowly than its baseline.
+/// A node to which the latency is above its baseline.
 #[derive(Debug, Deserialize, Serialize, ToSchema)]
 pub struct Slower {
     pub target: String,

@@ -52,11 +52,11 @@ pub struct Measured {
     /// The baseline value of `rtt_seconds`, if the pair is slower now. Null if it is not slower than
     /// its baseline, or if the baseline value is not known yet.
     pub usual_rtt_seconds: Option<f64>,
-    /// How much longer than its baseline a packet takes from the source to the target. 0 if only the way
+    /// The delay above the baseline from the source to the target. 0 if only the way
     /// back takes longer. Null if the pair is not slower than its baseline, or if the direction is not
     /// clear.
     pub delay_to_target_seconds: Option<f64>,
-    /// How much longer than its baseline a packet takes on the way back, from the target to the source.
+    /// The delay above the baseline on the way back, from the target to the source.
     /// Null if `delay_to_target_seconds` is null.
     pub delay_to_source_seconds: Option<f64>,
     /// Round-trip time of a request alone, without the processing time of the target. Null if it is

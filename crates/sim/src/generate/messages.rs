@@ -34,7 +34,7 @@ enum Miss {
     Severity,
     /// Another incident replaced its own, and its alert ended before the fault.
     Replaced,
-    /// Its fault does no impact.
+    /// Its fault has no impact.
     LowImpact,
     /// No fault was planted there at that time.
     NoFault,

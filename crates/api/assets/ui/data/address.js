@@ -15,7 +15,7 @@ const DEFAULTS = {
   target: null,
   node: null,
   incident: null,
-  /** A time within the incident, or `latest`. It selects the page of that incident. */
+  /** A time within the incident. It selects the page of that incident. */
   time: null,
   /** A period. It selects the charts of the target. */
   chart: null,

@@ -40,7 +40,6 @@ const nothing = () => ({
   /** The active and the scheduled ones. */
   silences: [],
   isOperator: false,
-  /** The bots that treat a silence of warnings as a full silence. */
   /** `undefined` before the first answer, and `null` if the bot has none. */
   history: undefined,
   pulse: null,

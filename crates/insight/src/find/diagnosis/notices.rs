@@ -28,7 +28,7 @@ use crate::wording;
 
 /// The pause between two searches. Notices are not urgent, and the delay of some lines always varies.
 const PAUSE: Duration = Duration::from_secs(10);
-/// A shorter change that does no impact is a wave.
+/// A shorter change that has no impact is a wave.
 const LASTS_MIN: Duration = Duration::from_secs(60);
 
 /// The result of the latest search.

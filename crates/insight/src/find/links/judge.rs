@@ -34,7 +34,7 @@ const ANY_SHARES: [f64; 6] = [OUTLIERS, 0.1, 0.25, 0.5, 0.75, 1.0 - OUTLIERS];
 /// So many nats of a free fit to one bundle are chance.
 const FREE_FIT: f64 = 3.0;
 /// So many nats for a second part keep the first one from being named. That is less than a name
-/// needs, because waiting does no impact.
+/// needs, because waiting costs nothing.
 const TWIN_EVIDENCE: f64 = 6.0;
 /// The own share of a bundle counts like so many flows back, because routes are mostly symmetric.
 const OWN_WEIGHT: f64 = 3.0;

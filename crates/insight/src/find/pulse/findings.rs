@@ -162,7 +162,7 @@ fn series_finding(
     Some(finding)
 }
 
-/// Whether the latest breaks of a series do lasting impact. On a short path, any series does.
+/// Whether the latest breaks of a series have a lasting impact. On a short path, any series does.
 fn has_impact(series: &[Arc<Break>], matrix: &Matrix, snapshot: &Snapshot) -> bool {
     let Some(latest) = series.last() else { return false };
     if latest.kind != BreakKind::Stalled {

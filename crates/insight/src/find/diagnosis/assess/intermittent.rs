@@ -1,7 +1,7 @@
 //! The holds and the doubts of a cause whose attempts go wrong now and then: they lose packets,
 //! fail, or are slow.
 //!
-//! It is held unless it does lasting impact, goes on, has enough evidence, and leads its
+//! It is held unless it has a lasting impact, goes on, has enough evidence, and leads its
 //! rivals. Hosts that wake up late are blamed before the network.
 
 use super::{PairCounts, Scene};
@@ -40,7 +40,7 @@ struct FlawedCause<'a> {
 }
 
 impl Scene<'_> {
-    /// The finding of a cause that is not over. `None` if its incident `is_open`, and it does no impact
+    /// The finding of a cause that is not over. `None` if its incident `is_open`, and it has no impact
     /// any more.
     pub(crate) fn assess_intermittent(
         self,
