@@ -16,6 +16,24 @@ fn config(what: &str, arguments: &[&str], environment: &[(&str, &str)]) -> Outpu
     command.envs(environment.iter().copied()).output().unwrap()
 }
 
+#[test]
+fn a_password_in_a_url_is_refused_and_never_shown() {
+    let directory = Directory::new();
+    let urls = ["check", "alert-url", "watchdog-url", "remote-write-url", "target"];
+    for password in ["Quince#Harbour", "Quince?Harbour", "2031/Harbour", "2031#Harbour@Quince"] {
+        for setting in urls {
+            let url = format!("http://monitor:{password}@shop.example.net/health");
+            for what in ["check", "show"] {
+                for (place, output) in by_all(&directory, what, setting, &url) {
+                    let said = crate::support::stdout(&output) + &stderr(&output);
+                    assert!(!said.contains("Quince") && !said.contains("Harbour"), "{said}");
+                    assert_eq!(output.status.code(), Some(2), "{place} {password}: {said}");
+                }
+            }
+        }
+    }
+}
+
 /// Passes one value as a flag, as a variable and in the file. Returns the name of the setting in
 /// messages, and the output.
 fn by_all(directory: &Directory, what: &str, setting: &str, text: &str) -> [(String, Output); 3] {

@@ -2,7 +2,7 @@
 
 use std::fmt;
 use std::io;
-use std::net::SocketAddr;
+use std::net::{Ipv4Addr, SocketAddr};
 use std::str::FromStr;
 use std::sync::Arc;
 
@@ -43,7 +43,7 @@ pub enum OriginError {
     #[error("use http://HOST:PORT or https://HOST:PORT, with a path if needed")]
     Form,
     /// It contains a user or a password.
-    #[error("the URL must not contain a user name or password")]
+    #[error("the URL must not contain a user name or password; write any other @ as %40")]
     UserInfo,
 }
 
@@ -59,10 +59,41 @@ pub enum DialError {
     Http { origin: String, source: hyper::Error },
 }
 
+/// Whether a URL looks like `USER:PASSWORD@HOST`.
+///
+/// A password with an unescaped `/`, `?` or `#` ends the authority early, so a parser would take
+/// `http://me:2031/x@shop` for a path on the host `me`, and we would publish it.
+pub fn has_login(url: &str) -> bool {
+    let Some((_, rest)) = url.split_once("://") else { return false };
+    let (authority, tail) = rest.split_at(rest.find(['/', '?', '#']).unwrap_or(rest.len()));
+    let (host, port) = authority.rsplit_once(':').unwrap_or((authority, "80"));
+    if authority.contains('@') {
+        return true;
+    }
+    if authority.starts_with('[') || host.parse::<Ipv4Addr>().is_ok() {
+        // No user has such a name.
+        return false;
+    }
+    if port.parse::<u16>().is_err() {
+        return tail.contains('@');
+    }
+    tail.match_indices('@').any(|(at, _)| {
+        let (before, after) = (&tail[..at], &tail[at + 1..]);
+        let is_value = before.split_once(['?', '#']).is_some_and(|(_, keys)| keys.contains('='));
+        let next = after.split('/').next().unwrap_or_default();
+        // As in `/@scope/package`.
+        let is_handle = before.ends_with('/') && !next.contains(['.', ':']);
+        (authority.contains(':') || before.contains(':')) && !is_value && !is_handle
+    })
+}
+
 impl FromStr for Origin {
     type Err = OriginError;
 
     fn from_str(text: &str) -> Result<Self, OriginError> {
+        if has_login(text) {
+            return Err(OriginError::UserInfo);
+        }
         let (text, fragment) = text.split_once('#').unwrap_or((text, ""));
         let uri: Uri = match text.split_once('?') {
             // A request needs a path before its query.
@@ -73,9 +104,6 @@ impl FromStr for Origin {
         }
         .map_err(|_| OriginError::Form)?;
         let authority = uri.authority().ok_or(OriginError::Form)?;
-        if authority.as_str().contains('@') {
-            return Err(OriginError::UserInfo);
-        }
         let is_secure = match uri.scheme_str() {
             Some("http") => false,
             Some("https") => true,
@@ -236,6 +264,45 @@ mod tests {
     use super::*;
 
     #[test]
+    fn a_login_is_refused_whatever_its_password_contains() {
+        for login in [
+            "me",
+            "me:pw",
+            "me:p#w",
+            "me:p?w=1",
+            "me:p/w",
+            "me:/pw",
+            "me:2031/pw",
+            "me:2031#pw",
+            "me:2031?pw",
+            "me:2031/",
+            "me:20/pw==",
+            "me:20/p@w",
+            "a.b:20/pw",
+            "corp/me:pw",
+        ] {
+            let text = format!("https://{login}@shop.example.net/health");
+            assert_eq!(text.parse::<Origin>(), Err(OriginError::UserInfo), "{text}");
+        }
+    }
+
+    #[test]
+    fn an_at_sign_that_cannot_end_a_login_is_accepted() {
+        for text in [
+            "https://chat.example/webhookb2/one@two/IncomingWebhook",
+            "https://social.example/@owl@birds.example",
+            "http://registry:4873/@scope/package",
+            "http://shop:8080/users?mail=owl@example.net",
+            "http://shop:8080/users/owl%40example.net",
+            "http://10.0.0.1:8080/users/owl@example.net",
+            "http://[::1]:8080/users/owl@example.net",
+            "http://pager:9093/#token-file=/run/credentials/canary@a.service/key",
+        ] {
+            assert!(text.parse::<Origin>().is_ok(), "{text}");
+        }
+    }
+
+    #[test]
     fn only_urls_with_a_valid_host_and_port_are_accepted() {
         for (text, host, port, path) in [
             ("http://a", "a", 80, "/"),
@@ -264,7 +331,6 @@ mod tests {
         ] {
             assert_eq!(text.parse::<Origin>(), Err(OriginError::Form), "{text}");
         }
-        assert_eq!("http://user:secret@a".parse::<Origin>(), Err(OriginError::UserInfo));
         let hook: Origin = "https://chat.example/hooks/secret?x=1".parse().unwrap();
         assert_eq!(hook.with_secret_path().to_string(), "https://chat.example");
     }

@@ -4,6 +4,7 @@ use std::fmt::Write as _;
 
 use canary_delivery::alerts::AlertReceiver;
 use canary_delivery::alerts::receiver_label;
+use canary_net::origin::has_login;
 use serde_json::json;
 
 use super::list::List;
@@ -90,14 +91,15 @@ fn shown(flag: &Flag, given: &Given) -> String {
 /// text stays as it is.
 fn without_password(text: &str) -> String {
     let Some((scheme, rest)) = text.split_once("://") else { return text.to_owned() };
+    let (login, rest) = match rest.rsplit_once('@').filter(|_| has_login(text)) {
+        Some((_, host)) => (format!("{HIDDEN}@"), host),
+        None => (String::new(), rest),
+    };
     let (rest, more) = match rest.find(['?', '#']) {
         Some(end) => (&rest[..end], HIDDEN),
         None => (rest, ""),
     };
-    match rest.rsplit_once('@') {
-        Some((_, host)) => format!("{scheme}://{HIDDEN}@{host}{more}"),
-        None => format!("{scheme}://{rest}{more}"),
-    }
+    format!("{scheme}://{login}{rest}{more}")
 }
 
 #[cfg(test)]

@@ -8,7 +8,7 @@ use std::time::Duration;
 use bytesize::ByteSize;
 use canary_core::{CheckKind, ServiceCheck, Target};
 use canary_net::IpNet;
-use canary_net::origin::OriginError;
+use canary_net::origin::{OriginError, has_login};
 use canary_node::{CheckSetting, Seed};
 use dns_lookup::LookupErrorKind;
 
@@ -62,19 +62,16 @@ pub(super) fn choice(key: Key, text: &str) -> Option<&'static str> {
     key.choices().iter().copied().find(|choice| is_same(choice))
 }
 
-/// Whether a URL has a user, and maybe a password.
-fn has_login(text: &str) -> bool {
-    let authority = text.split_once("://").and_then(|(_, rest)| rest.split(['/', '?', '#']).next());
-    authority.is_some_and(|authority| authority.contains('@'))
-}
-
-/// The text of a value for a message. A password must not reach the log.
+/// The text of a value for a message. Anything before an `@` may be a password, which must not reach
+/// the log.
 pub(super) fn shown(value: &str) -> Cow<'_, str> {
-    match value.split_once("://").zip(value.rsplit_once('@')) {
-        Some(((scheme, _), (_, host))) if has_login(value) => {
-            Cow::Owned(format!("{scheme}://(hidden)@{host}"))
-        }
-        _ => Cow::Borrowed(value),
+    let Some((login, host)) = value.rsplit_once('@').filter(|(login, _)| login.contains(':'))
+    else {
+        return Cow::Borrowed(value);
+    };
+    match login.split_once("://").filter(|(scheme, _)| !scheme.contains(':')) {
+        Some((scheme, _)) => Cow::Owned(format!("{scheme}://(hidden)@{host}")),
+        None => Cow::Owned(format!("(hidden)@{host}")),
     }
 }
 
@@ -137,7 +134,7 @@ pub(super) fn check(text: &str) -> Result<CheckSetting, String> {
     if has_login(text) {
         return Err(
             "the URL contains a username or password; put the credentials in a file and add \
-             #token-file=PATH to the URL"
+             #token-file=PATH to the URL, or write an @ in its path as %40"
                 .to_owned(),
         );
     }
