@@ -46,6 +46,27 @@ fn a_bot_waits_until_its_certificate_is_valid() {
 }
 
 #[test]
+fn a_waiting_bot_does_not_hold_up_the_boot_and_feeds_the_watchdog() {
+    let directory = Directory::new();
+    let path = directory.path("socket");
+    let systemd = std::os::unix::net::UnixDatagram::bind(&path).unwrap();
+    systemd.set_read_timeout(Some(LIMIT)).unwrap();
+    let hear = || {
+        let mut message = [0; 1024];
+        let length = systemd.recv(&mut message).unwrap();
+        String::from_utf8_lossy(&message[..length]).into_owned()
+    };
+    let mut service = bot_command();
+    service.env("NOTIFY_SOCKET", &path).env("WATCHDOG_USEC", "300000");
+    let _bot = plan_with_early_clock(&directory, 3600).start_by(service);
+    let first = hear();
+    assert!(first.starts_with("READY=1\nSTATUS=waiting to start"), "{first}");
+    for _ in 0..3 {
+        assert_eq!(hear().trim(), "WATCHDOG=1");
+    }
+}
+
+#[test]
 #[ignore = "full tier: another test covers the wiring"]
 fn a_waiting_bot_stops_on_request_and_does_not_wait_beside_a_real_mistake() {
     let directory = Directory::new();

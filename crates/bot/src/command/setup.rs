@@ -131,6 +131,9 @@ pub(crate) async fn run(
         let Some(service) = &service else { return Ok(None) };
         is_started = true;
         service.start(is_outdated || !changes.files().is_empty()).map_err(SetupError::Service)?;
+        if let Some(why) = Service::waits_for() {
+            return Err(SetupError::Service(format!("the bot is {why}")));
+        }
         if let Some(address) = local_bot::other_address(&Api::of(&settings)) {
             settings = settings.clone().moved_to(address);
         }
@@ -406,7 +409,10 @@ async fn verdict(server: &Client, has_peer: bool) -> Result<Status, SetupError> 
             }
             Ok((verdict, status)) if is_late || verdict.pairs.unknown == 0 => return Ok(status),
             Ok(_) => String::new(),
-            Err(AskError::Nowhere { .. }) => "the bot exited after starting".to_owned(),
+            Err(AskError::Nowhere { .. }) => match Service::waits_for() {
+                Some(why) => format!("the bot is {why}"),
+                None => "the bot exited after starting".to_owned(),
+            },
             Err(error) => canary_net::with_causes(&error),
         };
         if is_late {

@@ -12,7 +12,7 @@ use tokio_util::sync::CancellationToken;
 /// A loop that has published no snapshot for this long hangs: it publishes one every second.
 const HANGS: Duration = Duration::from_secs(5);
 
-/// Whether the supervisor shows a status that must be cleared.
+/// Whether the bot is waiting to start, so that the supervisor shows a status that must be cleared.
 static IS_WAITING: AtomicBool = AtomicBool::new(false);
 
 /// Reports that the bot listens on both ports.
@@ -23,10 +23,23 @@ pub(crate) fn ready() {
     }
 }
 
-/// Shows in `systemctl status` what the bot is waiting for.
+/// Shows in `systemctl status` what the bot is waiting for. It reports that it's ready, because the
+/// boot would otherwise wait with it, and then feeds the watchdog that this starts.
 pub(crate) fn waiting(why: &str) {
-    IS_WAITING.store(true, Relaxed);
-    notify(&[NotifyState::Status(why)]);
+    notify(&[NotifyState::Ready, NotifyState::Status(why)]);
+    let was_waiting = IS_WAITING.swap(true, Relaxed);
+    let Some(interval) = feeding_interval().filter(|_| !was_waiting) else { return };
+    // An attempt to start can block on DNS for longer than the watchdog allows.
+    let feeding = std::thread::Builder::new().name("waiting".to_owned()).spawn(move || {
+        while IS_WAITING.load(Relaxed) {
+            notify(&[NotifyState::Watchdog]);
+            #[expect(clippy::disallowed_methods, reason = "the watchdog needs a regular beat")]
+            std::thread::sleep(interval);
+        }
+    });
+    if let Err(error) = feeding {
+        tracing::warn!(%error, "cannot feed the watchdog while waiting; systemd will restart the bot");
+    }
 }
 
 /// Reports that the bot is leaving the mesh.
@@ -44,11 +57,10 @@ pub(crate) fn will_return() -> bool {
 /// Notifies the watchdog, if there is one, while the loop of the bot runs. If the bot hangs, the
 /// notifications stop, and the supervisor restarts it.
 pub(crate) async fn feed(reader: Reader, stop: CancellationToken) {
-    let Some(limit) = sd_notify::watchdog_enabled() else {
+    let Some(interval) = feeding_interval() else {
         return stop.cancelled().await;
     };
-    // Notify three times within the limit.
-    let mut turn = tokio::time::interval((limit / 3).max(Duration::from_millis(10)));
+    let mut turn = tokio::time::interval(interval);
     loop {
         tokio::select! {
             () = stop.cancelled() => return,
@@ -58,6 +70,11 @@ pub(crate) async fn feed(reader: Reader, stop: CancellationToken) {
             notify(&[NotifyState::Watchdog]);
         }
     }
+}
+
+/// A third of the watchdog's limit, if there is a watchdog.
+fn feeding_interval() -> Option<Duration> {
+    Some((sd_notify::watchdog_enabled()? / 3).max(Duration::from_millis(10)))
 }
 
 fn notify(state: &[NotifyState<'_>]) {

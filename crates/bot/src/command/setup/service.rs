@@ -7,6 +7,8 @@ use std::process::{Command, Stdio};
 
 use canary_net::files::{COPIES, copy_name};
 
+use crate::text::printable;
+
 /// Where the unit goes if no package has installed one.
 pub(super) const UNIT: &str = "/etc/systemd/system/canary-bot.service";
 /// The drop-in that passes the secrets to the service, whose user cannot read their files. It also
@@ -84,13 +86,19 @@ impl Service {
         systemctl("enable canary-bot")?;
         // Systemd refuses to start a service that has failed too often.
         let _ = systemctl("reset-failed canary-bot");
-        systemctl(if has_changed { "restart canary-bot" } else { "start canary-bot" })
+        systemctl(if has_changed { "restart canary-bot" } else { "start canary-bot" }).map(drop)
+    }
+
+    /// What the bot is waiting for, if it is. Systemd counts such a bot as started.
+    pub(super) fn waits_for() -> Option<String> {
+        let status = systemctl("show --property=StatusText --value canary-bot").ok()?;
+        Some(printable(status.trim())).filter(|status| !status.is_empty())
     }
 
     /// Restarts a running service, so that it gets new copies of its secrets.
     pub(super) fn restart() -> Result<(), String> {
         let _ = systemctl("reset-failed canary-bot");
-        systemctl("restart canary-bot")
+        systemctl("restart canary-bot").map(drop)
     }
 
     /// Returns to the former state, and calls `undo` for the files at the right moment. It goes on
@@ -115,11 +123,14 @@ impl Service {
     }
 }
 
-fn systemctl(arguments: &str) -> Result<(), String> {
+/// Returns what it printed.
+fn systemctl(arguments: &str) -> Result<String, String> {
     let mut command = Command::new("systemctl");
     command.args(arguments.split(' ')).env_remove(super::VARIABLE).stdin(Stdio::null());
     let said = match command.output() {
-        Ok(output) if output.status.success() => return Ok(()),
+        Ok(output) if output.status.success() => {
+            return Ok(String::from_utf8_lossy(&output.stdout).into_owned());
+        }
         Ok(output) => String::from_utf8_lossy(&output.stderr).into_owned(),
         Err(error) => error.to_string(),
     };
