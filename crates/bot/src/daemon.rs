@@ -21,6 +21,7 @@ pub(crate) mod systemd;
 
 use std::io::{self, Write as _};
 use std::net::IpAddr;
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -201,6 +202,7 @@ async fn run_at(
         mesh_token = if has_mesh_token { "yes" } else { "no" },
         mesh = %bot.address(),
         api = %api_address,
+        data_dir = again.content.history.directory.as_deref().and_then(Path::to_str),
         version = crate::VERSION,
         "started"
     );

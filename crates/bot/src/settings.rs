@@ -34,7 +34,7 @@ use canary_net::tls::{Materials, PlainText, Set, TlsError};
 use canary_node::{Check, CheckSetting, Protocol, Seed};
 
 use crate::Content;
-use crate::settings::directory::test_directory;
+use crate::settings::directory::{create_private, default_directory, test_directory};
 use crate::settings::flags::Key;
 use crate::settings::sources::{Given, SettingError, Sources};
 use crate::settings::tokens::{Purpose, TokenSource};
@@ -153,6 +153,35 @@ impl Settings {
                  --data-dir is a directory it can write to"
             ));
         }
+        self
+    }
+
+    /// Gives a bot without `--data-dir` a directory in its user's home, and creates it. This is only
+    /// for a bot that starts, because a command may run as another user.
+    #[must_use]
+    pub(crate) fn with_default_directory(mut self, sources: &Sources) -> Self {
+        let history = &mut self.content.history;
+        if history.directory.is_some() {
+            return self;
+        }
+        let problem =
+            match default_directory(&self.name, &self.config.mesh_name, self.listen.port()) {
+                None => "neither XDG_STATE_HOME nor HOME is set".to_owned(),
+                Some(path) => match create_private(&path) {
+                    Err(error) => format!("{} is unusable ({error})", path.display()),
+                    Ok(()) => {
+                        history.directory = Some(path);
+                        if sources.get(Key::HistorySize).is_none() {
+                            history.bytes_max = output::HISTORY_DISK_BYTES;
+                        }
+                        return self;
+                    }
+                },
+            };
+        self.warnings.push(format!(
+            "open alerts, silences and history will be lost when the bot exits, because {problem}; \
+             set --data-dir"
+        ));
         self
     }
 

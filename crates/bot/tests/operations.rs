@@ -28,6 +28,44 @@ fn stored_plans(directory: &Directory, count: usize) -> Vec<Plan> {
     plans
 }
 
+#[test]
+fn a_bot_without_a_data_directory_keeps_its_state_in_its_home() {
+    let home = Directory::new();
+    let mut plan = plans(1).remove(0);
+    plan.add(&["--operator-token-file", &home.write("operator", "the-token-of-the-operator")]);
+    let start = || {
+        let mut command = bot_command();
+        command.env_remove("XDG_STATE_HOME").env("HOME", &home.0);
+        let bot = plan.start_by(command);
+        eventually!(LIMIT, || bot.ask(&["silence", "list"]).0);
+        bot
+    };
+    let mut bot = start();
+    let mut silence = bot_command();
+    silence.args(["silence", "--all", "--for", "1h", "disk swap"]);
+    silence.args(["--server", &bot.api().to_string(), "--token-file", &home.path("operator")]);
+    assert_exit(&silence.output().unwrap(), 0, &["Silenced"]);
+    stop(&mut bot);
+    let node = format!("{}_{}", plan.name, plan.mesh().port());
+    assert!(home.0.join(".local/state/canary-bot").join(node).join("lock").exists());
+
+    let bot = start();
+    eventually!(LIMIT, || bot.ask(&["silence", "list"]).1.contains("disk swap"));
+}
+
+#[test]
+fn a_bot_without_a_usable_home_runs_in_memory_and_says_so() {
+    let plan = plans(1).remove(0);
+    let mut homeless = bot_command();
+    homeless.env_remove("XDG_STATE_HOME").env_remove("HOME");
+    for (command, why) in [(homeless, "nor HOME is set"), (bot_command(), "is unusable")] {
+        let mut bot = plan.start_by(command);
+        bot.wait_for_log(LIMIT, why);
+        bot.wait_for_log(LIMIT, "started");
+        stop(&mut bot);
+    }
+}
+
 /// The plan of a bot whose certificate becomes valid in so many seconds.
 fn plan_with_early_clock(directory: &Directory, seconds: i64) -> Plan {
     let authority = Authority::new("the authority");

@@ -97,6 +97,7 @@ fn run_with(settings: Settings, sources: &Sources) -> Result<ExitCode, RunError>
     if settings.dry_run {
         return Ok(self_test::conclude_check(sources, settings.with_tested_directory(), false));
     }
+    let settings = settings.with_default_directory(sources);
     let is_json = settings.log.json;
     let ended = {
         let _logs = log::start(settings.log).map_err(DaemonError::Thread)?;

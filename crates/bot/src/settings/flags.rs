@@ -229,9 +229,9 @@ settings! {
     );
     Ui = one("ui", ValueKind::Other("on|off"), "on", "Serve the dashboard at / on the API port");
     DataDir = one(
-        "data-dir", ValueKind::Path, "the systemd state directory, or none",
+        "data-dir", ValueKind::Path, "the systemd state directory, or one in ~/.local/state/canary-bot",
         "Directory for measurement history, open alerts and silences. Each bot needs its own. \
-         Without one, they're kept in memory and lost when the bot exits",
+         The default follows XDG_STATE_HOME. If it's unusable, they're kept in memory",
     );
     HistorySize = one(
         "history-size", ValueKind::Other("SIZE"), "256MB in a directory, 8MB in memory",

@@ -20,7 +20,7 @@ use crate::{Content, HistoryConfig};
 use canary_core::NodeName;
 
 /// The default size of a history on disk: weeks of 200 hosts.
-const HISTORY_DISK_BYTES: u64 = 256_000_000;
+pub(super) const HISTORY_DISK_BYTES: u64 = 256_000_000;
 /// A smaller history would have only minutes of a large mesh.
 const HISTORY_BYTES_MIN: u64 = 1_000_000;
 

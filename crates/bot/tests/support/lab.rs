@@ -172,6 +172,7 @@ pub fn one_packet_in(count: u8) -> String {
 pub fn bot_inside(namespace: &str) -> Command {
     let mut command = Command::new("ip");
     command.args(["netns", "exec", namespace, env!("CARGO_BIN_EXE_canary-bot")]);
+    super::without_settings(&mut command);
     command
 }
 

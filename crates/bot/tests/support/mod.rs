@@ -155,8 +155,12 @@ pub fn bot_command() -> Command {
     command
 }
 
-/// Keeps the settings in the environment of the tests from a command.
+/// Keeps the settings in the environment of the tests from a command. Unless the test gives it a
+/// state directory, it gets an unusable one, so that bots of the same name share nothing.
 pub fn without_settings(command: &mut Command) {
+    if !command.get_envs().any(|(name, _)| name == "XDG_STATE_HOME") {
+        command.env("XDG_STATE_HOME", "/dev/null");
+    }
     for (name, _) in std::env::vars_os() {
         if ["MESH_", "CANARY_"].iter().any(|start| name.to_string_lossy().starts_with(start)) {
             command.env_remove(name);
