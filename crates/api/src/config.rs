@@ -6,7 +6,7 @@ use canary_core::NodeName;
 use canary_delivery::alerts::AlertReceiver;
 use canary_delivery::alerts::watchdog::Watchdog;
 use canary_delivery::push::Push;
-use canary_net::{Guard, Live, Tokens};
+use canary_net::{Guard, Live, Token, Tokens};
 
 use crate::metrics::config::Metrics;
 
@@ -83,11 +83,22 @@ pub struct Config {
     /// In Kubernetes, the arguments of `kubectl` that forward a port to the bots, such as
     /// `-n canary port-forward daemonset/canary-bot`.
     pub port_forward: Option<String>,
+    /// `None` if only operators can test alerts.
+    pub test_key: Option<TestKey>,
+}
+
+/// A secret that allows a test alert, and nothing else.
+#[derive(Clone, Debug)]
+pub struct TestKey {
+    /// The secret.
+    pub key: Token,
+    /// Where the bot's user can read it.
+    pub path: PathBuf,
 }
 
 impl Config {
     /// One without a watchdog.
     pub fn new(guard: Guard, content: Content, version: &'static str) -> Self {
-        Self { guard, content, watchdog: None, version, port_forward: None }
+        Self { guard, content, watchdog: None, version, port_forward: None, test_key: None }
     }
 }

@@ -22,7 +22,7 @@ mod token;
 mod v1;
 mod v2;
 
-pub use config::{Config, Content, HISTORY_MEMORY_BYTES, HistoryConfig};
+pub use config::{Config, Content, HISTORY_MEMORY_BYTES, HistoryConfig, TestKey};
 pub use metrics::config::{Metrics, MetricsLevel};
 pub use server::serve::serve;
 pub use source::{

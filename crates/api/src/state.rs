@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use canary_core::Histogram;
 use canary_net::{Guard, Stats};
 
-use crate::Source;
+use crate::{Source, TestKey};
 
 /// The bot publishes a snapshot every second. If the latest one is older than this, the main loop
 /// is stuck.
@@ -19,6 +19,7 @@ pub(crate) struct Api {
     pub(crate) guard: Guard,
     /// Tokens that also allow changes to the mesh.
     pub(crate) operators: canary_net::Live<canary_net::Tokens>,
+    pub(crate) test_key: Option<TestKey>,
     pub(crate) has_page: bool,
     /// See [`Config::port_forward`](crate::Config::port_forward).
     pub(crate) port_forward: Option<String>,

@@ -7,6 +7,7 @@ mod error;
 pub(crate) mod local_bot;
 mod requests;
 mod response;
+mod test_key;
 
 use std::sync::OnceLock;
 use std::time::Duration;

@@ -18,6 +18,7 @@ pub(crate) mod published;
 pub(crate) mod setup;
 pub(crate) mod small_files;
 pub(crate) mod systemd;
+pub(crate) mod test_key;
 
 use std::io::{self, Write as _};
 use std::net::IpAddr;
@@ -229,6 +230,9 @@ async fn run_at(
     let stop = CancellationToken::new();
     let (reviews, reviewing) = setup::follow(bot.reader(), &again, guards.clone(), files);
     run_apart("settings", stop.clone().run_until_cancelled_owned(reviewing))?;
+    let has_receiver = alerts.is_some() || watchdog.is_some();
+    let directory = settings.content.history.directory.as_deref().filter(|_| has_receiver);
+    let test_key = directory.and_then(|directory| test_key::create(directory, api_address.port()));
     let content = Content { pushes, alerts, operators: guards.operators, ..settings.content };
     let serving = api_source::serve_with_reviews(
         bot.reader(),
@@ -239,6 +243,7 @@ async fn run_at(
             watchdog,
             version: crate::VERSION,
             port_forward: cluster::port_forward(),
+            test_key,
         },
         Some(reviews),
         additional,

@@ -61,6 +61,7 @@ fn a_changed_file_fails_the_test_of_alerts_until_the_bot_is_restarted() {
     let (directory, webhook) = (Directory::new(), Webhook::start());
     let mut plans = plans(2);
     plans[0].add(&["--config", &directory.write("config.toml", "")]);
+    plans[0].add(&["--data-dir", &directory.path("data")]);
     let mut bots = mesh_of(&plans);
     wait_for(&bots[1], &["no_receiver"]);
 
@@ -104,12 +105,40 @@ fn the_running_bot_refuses_a_secret_file_that_only_the_command_can_read() {
 }
 
 #[test]
+fn only_an_operator_or_the_user_of_the_bot_can_send_a_test_alert() {
+    let (directory, webhook) = (Directory::new(), Webhook::start());
+    let operator = directory.write("operator", "the-token-of-the-operator");
+    let reader = directory.write("reader", TOKEN);
+    let mut plan = plans(1).remove(0);
+    plan.add(&["--alert-url", &format!("http://{}/hook", webhook.address)]);
+    plan.add(&["--operator-token-file", &operator, "--data-dir", &directory.path("data")]);
+    let bot = plan.start();
+    eventually!(LIMIT, || bot.ask(&["nodes"]).0);
+    let test = |token: &str| {
+        let server = ["--server", &bot.api().to_string(), "--token-file", token];
+        bot_command().args(["alert", "test"]).args(server).output().unwrap()
+    };
+    assert_exit(&test(&reader), 0, &["sent by the running bot"]);
+    let key = directory.path(&format!("data/alert-test-key-{}", bot.api().port()));
+    let mode = std::os::unix::fs::MetadataExt::mode(&std::fs::metadata(&key).unwrap());
+    assert_eq!(mode & 0o777, 0o600);
+
+    // The request still comes from the bot's own host, as it does through a proxy.
+    std::fs::write(&key, "a-guess-at-the-key").unwrap();
+    assert_exit(&test(&reader), 1, &["needs a token from --operator-token-file"]);
+    std::fs::remove_file(&key).unwrap();
+    assert_exit(&test(&reader), 1, &["needs a token from --operator-token-file"]);
+    assert_exit(&test(&operator), 0, &["sent by the running bot"]);
+}
+
+#[test]
 fn a_pending_restart_fails_the_test_of_a_receiver_whose_secret_may_have_changed() {
     let (directory, webhook) = (Directory::new(), Webhook::start());
     let key = directory.write("key", "the-key-of-the-pager");
     let config = format!("alert-url = 'http://{}/hook#token-file={key}'", webhook.address);
     let mut plan = plans(1).remove(0);
     plan.add(&["--config", &directory.write("config.toml", &config)]);
+    plan.add(&["--operator-token-file", &directory.write("operator", "the-token-of-the-operator")]);
     // Systemd gives the service copies of its secrets.
     let copies = Directory::new();
     copies.write("key", "the-key-of-the-pager");

@@ -28,7 +28,7 @@ impl Parts {
         live: Arc<Live>,
         port: Arc<Stats>,
     ) -> Self {
-        let Config { guard, content, watchdog, version, port_forward } = config;
+        let Config { guard, content, watchdog, version, port_forward, test_key } = config;
         let Content { metrics, operators, page: has_page, pins, pushes, alerts, .. } = content;
         let requests = Requests::default();
         let api = Arc::new(Api {
@@ -37,6 +37,7 @@ impl Parts {
             operators,
             has_page,
             port_forward,
+            test_key,
             version,
             requests,
             port,

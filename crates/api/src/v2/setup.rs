@@ -1,14 +1,15 @@
 //! Lets the running bot test its own set-up.
 
-use std::net::SocketAddr;
 use std::sync::Arc;
 
-use axum::extract::{ConnectInfo, State};
+use axum::body::Bytes;
+use axum::extract::State;
+use axum::extract::rejection::BytesRejection;
 use axum::{Extension, Json};
 use canary_delivery::alerts::receivers_digest;
 use canary_delivery::alerts::trial::Receivers;
 use canary_delivery::alerts::watchdog::Watchdog;
-use canary_queries::json::{AlertTest, Setup, TokenGroup};
+use canary_queries::json::{AlertTest, NewAlertTest, Setup, TokenGroup};
 use futures_util::future::OptionFuture;
 use http::{HeaderMap, StatusCode};
 
@@ -41,16 +42,18 @@ pub(super) async fn setup(
         config_file: files.path,
         needs_restart: files.needs_restart,
         errors: files.errors,
+        test_key_file: api.test_key.as_ref().map(|key| key.path.display().to_string()),
     })
 }
 
 /// Send a test alert and its resolution to each of this bot's receivers.
 ///
-/// The bot also pings its watchdog once. A request from another host needs a token from
-/// `--operator-token-file`. The response can take up to 100 seconds.
+/// The bot also pings its watchdog once. The request needs a token from `--operator-token-file`,
+/// unless its body has the bot's test key. The response can take up to 100 seconds.
 #[cfg_attr(test, utoipa::path(
     post,
     path = "/api/v2/alerts/test",
+    request_body = Option<NewAlertTest>,
     responses(
         (status = 200, body = AlertTest),
         (status = 403, body = canary_queries::json::Problem, content_type = "application/problem+json", description = "The token is read-only."),
@@ -61,12 +64,12 @@ pub(super) async fn setup(
 pub(super) async fn test_alert(
     State(api): State<Arc<Api>>,
     Extension(receivers): Extension<Arc<Receivers>>,
-    ConnectInfo(peer): ConnectInfo<SocketAddr>,
     headers: HeaderMap,
+    body: Result<Bytes, BytesRejection>,
 ) -> Result<Json<AlertTest>, ApiError> {
-    if !is_operator(&api, &headers) && !is_on_this_host(peer, &headers) {
-        let detail =
-            "running a test from a different host needs a token from --operator-token-file";
+    if !is_operator(&api, &headers) && !body.is_ok_and(|body| has_test_key(&api, &body)) {
+        let detail = "a test alert can page someone, so it needs a token from \
+            --operator-token-file; or run the command on the bot's host, with sudo or as its user";
         return Err(ApiError::new(StatusCode::FORBIDDEN, detail));
     }
     let Ok(_only_test) = receivers.tests.try_acquire() else {
@@ -82,24 +85,7 @@ pub(super) async fn test_alert(
     Ok(Json(AlertTest { receivers, watchdog }))
 }
 
-/// Whether the client has an address of this host, and does not say that it is a proxy.
-fn is_on_this_host(client: SocketAddr, headers: &HeaderMap) -> bool {
-    let is_proxy =
-        ["forwarded", "x-forwarded-for", "via"].iter().any(|name| headers.contains_key(*name));
-    // The kernel sends to an own address from that address.
-    let source = || {
-        let socket = std::net::UdpSocket::bind(SocketAddr::new(unspecified(client), 0))?;
-        socket.connect(client)?;
-        socket.local_addr()
-    };
-    let is_own = client.ip().to_canonical().is_loopback()
-        || source().is_ok_and(|source| source.ip() == client.ip());
-    is_own && !is_proxy
-}
-
-fn unspecified(like: SocketAddr) -> std::net::IpAddr {
-    match like {
-        SocketAddr::V4(_) => std::net::Ipv4Addr::UNSPECIFIED.into(),
-        SocketAddr::V6(_) => std::net::Ipv6Addr::UNSPECIFIED.into(),
-    }
+fn has_test_key(api: &Api, body: &[u8]) -> bool {
+    let Ok(NewAlertTest { key }) = serde_json::from_slice(body) else { return false };
+    api.test_key.as_ref().is_some_and(|own| own.key.is(key.trim()))
 }

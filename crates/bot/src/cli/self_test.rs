@@ -49,8 +49,7 @@ pub(super) fn alert(matches: &ArgMatches) -> Result<ExitCode, RunError> {
     if !uncopied.is_empty() {
         return Ok(refuse(&uncopied));
     }
-    let server =
-        settings.as_ref().map_or_else(|_| local_bot::client(Access::Read), local_bot::described);
+    let server = settings.as_ref().map_or_else(|_| local_bot::client(Access::Read), as_operator);
     match request(server.get(Setup::PATH)) {
         Ok(setup) if is_for_another_bot(&sources, settings.as_ref().ok(), &setup) => {
             test_here(settings, "the bot on this host is running with different settings")
@@ -63,6 +62,15 @@ pub(super) fn alert(matches: &ArgMatches) -> Result<ExitCode, RunError> {
             test_here(settings, &format!("the bot on this host couldn't be queried ({error})"))
         }
     }
+}
+
+/// The bot with these settings, with its operator token if it has one.
+fn as_operator(settings: &Settings) -> Client {
+    let mut settings = settings.clone();
+    if settings.operator_tokens.file.is_some() {
+        settings.api_tokens = settings.operator_tokens.clone();
+    }
+    local_bot::described(&settings)
 }
 
 /// Whether the user tries out another file, or receivers in a variable of the shell.
@@ -123,7 +131,8 @@ fn test_at(
         return Ok(ExitCode::from(FAILED));
     }
     let server = server.with_timeout(ANSWER_TIMEOUT);
-    let tests = request(server.post("/api/v2/alerts/test"))?;
+    let key = server.test_key(setup).map(|key| serde_json::json!(key));
+    let tests = request(server.post("/api/v2/alerts/test", key))?;
     let has_all_accepted = show(&tests)?;
     log::say(format!("canary-bot: the test was sent by the running bot on {node}"));
     if let Some(problem) = &problem {

@@ -48,8 +48,12 @@ impl Client {
     }
 
     /// Sends a POST request without a body, and parses the response as JSON.
-    pub(crate) async fn post<T: DeserializeOwned>(&self, path: &str) -> Result<T, AskError> {
-        let answer = self.request(Method::POST, path, None, StatusCode::OK).await?;
+    pub(crate) async fn post<T: DeserializeOwned>(
+        &self,
+        path: &str,
+        body: Option<Value>,
+    ) -> Result<T, AskError> {
+        let answer = self.request(Method::POST, path, body, StatusCode::OK).await?;
         serde_json::from_slice(&answer).map_err(|why| self.unreadable(why))
     }
 

@@ -33,6 +33,15 @@ pub struct Setup {
     /// The other expected nodes, by their mesh tokens.
     #[serde(default)]
     pub mesh_tokens: Vec<TokenGroup>,
+    /// The file on its host with the key for a test alert. Null if it has none.
+    pub test_key_file: Option<String>,
+}
+
+/// The proof that a test of the alerts comes from the user who runs the bot.
+#[derive(Debug, Deserialize, Serialize, ToSchema)]
+pub struct NewAlertTest {
+    /// The contents of the `test_key_file` that `/api/v2/setup` names.
+    pub key: String,
 }
 
 /// Nodes that have the same tokens.
