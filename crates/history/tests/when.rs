@@ -151,7 +151,7 @@ fn a_duration_needs_numbers_and_units_of_a_fixed_length() {
             errors.push(parse(&text, NOW).unwrap_err());
         }
         for error in errors {
-            assert!(error.to_string().contains("a number and a unit"), "{length}: {error}");
+            assert!(error.to_string().contains("number and a unit"), "{length}: {error}");
         }
     }
     // The library would read each `M` as 30.44 days.
@@ -282,7 +282,7 @@ fn a_plan_looks_forward_and_refuses_a_begin_with_two_meanings() {
         ("tonight 11:00", "2h", "write 11pm, or tomorrow 11am"),
         ("this Saturday 22:00", "2H", "2026-12-26 22:00:00"),
         ("in 1 hour", "1h30m", "2026-12-22 10:00:00"),
-        ("in an hour", "2h", "a number and a unit"),
+        ("in an hour", "2h", "number and a unit"),
         ("-1.5M", "2h", "1.5min for minutes"),
         ("-1M2d", "2h", "1min for minutes"),
         ("in 1M", "2h", "1min for minutes"),

@@ -94,7 +94,8 @@ impl TokenSource {
             let is_path = ["/", "./", "../", "~/", "$HOME/"]
                 .iter()
                 .any(|start| path.to_string_lossy().starts_with(start))
-                || path.parent().is_some_and(Path::is_dir);
+                || path.parent().is_some_and(Path::is_dir)
+                || path.exists();
             let (named, advice) = match std::path::absolute(path) {
                 Ok(path) if lacks_credentials(&path) => {
                     (path.display().to_string(), NO_CREDENTIALS)

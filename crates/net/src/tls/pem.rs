@@ -34,7 +34,8 @@ impl Problem {
             }
             Self::OpensslLabel => {
                 "it has a TRUSTED CERTIFICATE or X509 CERTIFICATE section; convert each one to a \
-                 plain CERTIFICATE with openssl x509 -in FILE"
+                 plain CERTIFICATE with openssl x509 -in FILE, which only reads the first, so split \
+                 a bundle before that"
             }
             Self::Encrypted => {
                 "the key is encrypted; remove the passphrase (openssl pkey -in FILE -out FILE)"
