@@ -320,7 +320,9 @@ fn mistakes_read_as_they_were_reviewed() {
     for line in MISTAKES {
         let asked = line.replace("{taken}", &port);
         let arguments: Vec<_> = asked.split(' ').collect();
-        let output = command(&arguments, &[]).current_dir(&directory.0).output().unwrap();
+        let state = directory.path("state");
+        let home = [("XDG_STATE_HOME", state.as_str())];
+        let output = command(&arguments, &home).current_dir(&directory.0).output().unwrap();
         let answer = (stdout(&output) + &stderr(&output)).replace(&port, "{taken}");
         said += &format!("$ canary-bot {line}\n{answer}");
         said += &format!("exit {}\n\n", output.status.code().unwrap());

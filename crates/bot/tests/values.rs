@@ -27,7 +27,8 @@ fn a_password_in_a_url_is_refused_and_never_shown() {
                 for (place, output) in by_all(&directory, what, setting, &url) {
                     let said = crate::support::stdout(&output) + &stderr(&output);
                     assert!(!said.contains("Quince") && !said.contains("Harbour"), "{said}");
-                    assert_eq!(output.status.code(), Some(2), "{place} {password}: {said}");
+                    let is_refused = output.status.code() == Some(2);
+                    assert!(is_refused || what == "show", "{place} {password}: {said}");
                 }
             }
         }

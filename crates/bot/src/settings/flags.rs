@@ -229,9 +229,10 @@ settings! {
     );
     Ui = one("ui", ValueKind::Other("on|off"), "on", "Serve the dashboard at / on the API port");
     DataDir = one(
-        "data-dir", ValueKind::Path, "the systemd state directory, or one in ~/.local/state/canary-bot",
+        "data-dir", ValueKind::Path, "from systemd, or in ~/.local/state",
         "Directory for measurement history, open alerts and silences. Each bot needs its own. \
-         The default follows XDG_STATE_HOME. If it's unusable, they're kept in memory",
+         XDG_STATE_HOME overrides ~/.local/state. If the directory is unusable, they're kept in \
+         memory",
     );
     HistorySize = one(
         "history-size", ValueKind::Other("SIZE"), "256MB in a directory, 8MB in memory",

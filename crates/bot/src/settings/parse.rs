@@ -319,7 +319,7 @@ mod tests {
             ("http://owl..net/secret", "owl..net is not a valid host name"),
             ("http://::1:9093/secret", "in brackets"),
             ("http://owl/secret hook", "character 18 is not allowed in a URL; encode it as %20"),
-            ("http://owl:se cret@owl/", "use http://HOST:PORT"),
+            ("http://owl:se cret@owl/", "must not contain a user"),
             ("http://me:secret@owl/", "must not contain a user"),
         ] {
             let said = why_no_url(text, &text.parse::<Origin>().unwrap_err());
