@@ -113,7 +113,7 @@ const BANS: &[(&str, &str, &str, &str)] = &[
     (
         "crates/insight/src",
         ".text.",
-        "/wording,/released",
+        "/wording",
         "decisions read the fields of an incident, and not its sentences",
     ),
     (

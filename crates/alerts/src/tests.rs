@@ -418,12 +418,9 @@ fn a_better_culprit_of_the_same_fault_needs_no_second_alert() {
     let better = |is_open| fault(2, &["duck", "owl"], is_open, false);
     let mut play = Play::new(1, false);
     let mut next = |open: &[_], closed: &[_]| -> Vec<_> {
-        let said = |notification: Notification| {
-            (
-                notification.incident.id.0,
-                notification.kind,
-                notification.incident.text.summary.clone(),
-            )
+        let said = |Notification { incident, kind, .. }| {
+            let IncidentState { id, text, .. } = &*incident;
+            (id.0, kind, text.summary.clone())
         };
         play.next(open, closed).into_iter().map(said).collect()
     };

@@ -6,9 +6,10 @@ use canary_core::NodeName;
 use canary_delivery::alerts::AlertReceiver;
 use canary_delivery::alerts::watchdog::Watchdog;
 use canary_delivery::push::Push;
-use canary_net::{Guard, Live, Token, Tokens};
+use canary_net::{Guard, Live, Tokens};
 
 use crate::metrics::config::Metrics;
+use crate::test_key::TestKey;
 
 /// The size of a history in memory: some days of a small mesh, and more than a day of 200 hosts.
 pub const HISTORY_MEMORY_BYTES: u64 = 8 << 20;
@@ -85,15 +86,6 @@ pub struct Config {
     pub port_forward: Option<String>,
     /// `None` if only operators can test alerts.
     pub test_key: Option<TestKey>,
-}
-
-/// A secret that allows a test alert, and nothing else.
-#[derive(Clone, Debug)]
-pub struct TestKey {
-    /// The secret.
-    pub key: Token,
-    /// Where the bot's user can read it.
-    pub path: PathBuf,
 }
 
 impl Config {

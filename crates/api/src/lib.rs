@@ -16,16 +16,18 @@ mod permit;
 mod server;
 mod source;
 mod state;
+mod test_key;
 #[cfg(test)]
 mod tests;
 mod token;
 mod v1;
 mod v2;
 
-pub use config::{Config, Content, HISTORY_MEMORY_BYTES, HistoryConfig, TestKey};
+pub use config::{Config, Content, HISTORY_MEMORY_BYTES, HistoryConfig};
 pub use metrics::config::{Metrics, MetricsLevel};
 pub use server::serve::serve;
 pub use source::{
     DetailFuture, FileReview, HistoryState, Messages, NetworkSource, Removing, Source, Transport,
 };
+pub use test_key::TestKey;
 pub use v2::OPENAPI;

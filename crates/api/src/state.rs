@@ -7,7 +7,8 @@ use std::time::{Duration, Instant};
 use canary_core::Histogram;
 use canary_net::{Guard, Stats};
 
-use crate::{Source, TestKey};
+use crate::Source;
+use crate::test_key::TestKey;
 
 /// The bot publishes a snapshot every second. If the latest one is older than this, the main loop
 /// is stuck.

@@ -18,7 +18,7 @@ pub(crate) mod published;
 pub(crate) mod setup;
 pub(crate) mod small_files;
 pub(crate) mod systemd;
-pub(crate) mod test_key;
+mod test_key;
 
 use std::io::{self, Write as _};
 use std::net::IpAddr;

@@ -20,6 +20,7 @@ pub mod reading;
 pub mod record;
 pub mod report;
 pub mod route;
+mod sentences;
 pub mod service_check;
 pub mod service_name;
 mod source;

@@ -4,5 +4,4 @@ pub mod episodes;
 pub mod events;
 pub mod layout;
 pub mod pulse;
-pub(crate) mod sentences;
 pub mod silences;

@@ -173,7 +173,9 @@ proptest! {
         (copies, reordered) in reordered(vec(copy(), 1..10))
     ) {
         let ledger = merged(&reordered);
-        let description = |alert: &Alert| (alert.severity, alert.summary.clone());
+        fn description(alert: &Alert) -> (Option<Severity>, Option<&Summary>) {
+            (alert.severity, alert.summary.as_ref())
+        }
         for id in (0..IDS).map(Id) {
             let own = copies.iter().filter(|copy| copy.id == id);
             let latest = own.max_by_key(|copy| (progress(copy), copy.severity));

@@ -4,11 +4,11 @@ use std::io;
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr, ToSocketAddrs as _, UdpSocket};
 use std::path::Path;
 
+use canary_api::TestKey;
 use canary_net::origin::Origin;
 use canary_queries::json::{NewAlertTest, Setup};
 
 use super::Client;
-use crate::daemon::test_key::file_name;
 
 /// Far more than a key needs.
 const FILE_BYTES_MAX: u64 = 1024;
@@ -27,7 +27,7 @@ impl Client {
             None => (origin.host(), origin.port()).to_socket_addrs().ok()?.collect(),
         };
         let is_here = addresses.into_iter().all(|address| is_own(address).unwrap_or(false));
-        if !is_here || !path.ends_with(file_name(origin.port())) {
+        if !is_here || !path.ends_with(TestKey::file_name(origin.port())) {
             return None;
         }
         let key = canary_net::files::read(path, FILE_BYTES_MAX).ok()?;

@@ -1,7 +1,6 @@
 //! The key with which the user who runs a bot can test its alerts without an operator token.
 //!
-//! The key lives as long as the run, in a file that only that user can read. The file's name has the
-//! API port, so that a server on another port can't make a command send it there.
+//! The key lives as long as the run, in a file that only that user can read.
 
 use std::fs::{self, OpenOptions};
 use std::io::{self, Write as _};
@@ -10,10 +9,6 @@ use std::path::{self, Path};
 
 use canary_api::TestKey;
 use canary_net::Token;
-
-pub(crate) fn file_name(api_port: u16) -> String {
-    format!("alert-test-key-{api_port}")
-}
 
 /// Returns `None` if the key can't be stored. The history already warns about such a directory.
 pub(super) fn create(directory: &Path, api_port: u16) -> Option<TestKey> {
@@ -25,7 +20,7 @@ pub(super) fn create(directory: &Path, api_port: u16) -> Option<TestKey> {
 
 fn write(directory: &Path, api_port: u16) -> io::Result<TestKey> {
     let key = Token::generate().map_err(io::Error::other)?;
-    let path = path::absolute(directory)?.join(file_name(api_port));
+    let path = path::absolute(directory)?.join(TestKey::file_name(api_port));
     fs::create_dir_all(directory)?;
     // An existing file would keep its mode and owner. If it can't be removed, the next step fails.
     let _ = fs::remove_file(&path);

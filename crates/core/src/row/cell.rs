@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use crate::row::latency_code::{JitterCode, LatencyCode};
-use crate::row::service_check::CheckKind;
 
 /// Why a probe or a check failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -101,16 +100,6 @@ impl Failure {
             8 => Self::Identity,
             9 => Self::Local,
             _ => Self::Other,
-        }
-    }
-
-    /// The failure with this code in a result of this kind of check.
-    pub(crate) const fn of_check(code: u32, kind: CheckKind) -> Self {
-        let is_shared = code == Self::Other.code() as u32;
-        match kind {
-            CheckKind::Closed if is_shared => Self::PortOpen,
-            CheckKind::Ping if is_shared => Self::TooLarge,
-            _ => Self::from_code(code),
         }
     }
 

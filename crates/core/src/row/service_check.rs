@@ -398,9 +398,7 @@ impl CheckResult {
                 state: match code {
                     0 => CheckState::Unmeasured,
                     1 => CheckState::Ok(micros.checked_sub(1).map(Duration::from_micros)),
-                    code => {
-                        CheckState::Failed(Failure::of_check((code - FAILED).into(), check.kind()))
-                    }
+                    code => CheckState::Failed(failure(code - FAILED, check.kind())),
                 },
                 check,
                 since: published.back(lasting),
@@ -412,6 +410,15 @@ impl CheckResult {
             }))
         };
         read(entry).ok().flatten()
+    }
+}
+
+/// The failure with this code in a result of this kind of check.
+fn failure(code: u8, kind: CheckKind) -> Failure {
+    match kind {
+        CheckKind::Closed if code == Failure::PortOpen.code() => Failure::PortOpen,
+        CheckKind::Ping if code == Failure::TooLarge.code() => Failure::TooLarge,
+        _ => Failure::from_code(code.into()),
     }
 }
 

@@ -7,7 +7,7 @@ use canary_insight::{
 };
 
 use crate::json::{Culprit, FailingService, Group, Incident, OrNewer, parse_time};
-use crate::stored::sentences;
+use crate::sentences;
 
 impl Incident {
     /// `None` if it has none, or one of a newer release.

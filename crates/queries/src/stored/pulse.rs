@@ -11,8 +11,8 @@ use serde::{Deserialize, Serialize};
 
 use super::episodes::events;
 use super::layout::Layout;
-use super::sentences;
 use crate::json::{Break, Event, PulseFact, PulseLocation, parse_time, time};
+use crate::sentences;
 
 /// Two bots give times to the same break that differ by at most this.
 const SAME_BREAK: Duration = Duration::from_millis(300);
