@@ -124,6 +124,8 @@ pub(crate) struct Context {
     pub(crate) now: Moment,
     /// The settings of the operator.
     pub(crate) config: Config,
+    /// See [`Core::restricted`](crate::Core::restricted).
+    pub(crate) is_restricted: bool,
     /// The only source of randomness.
     pub(crate) rng: Rng,
     /// All known nodes, including this bot.
@@ -162,6 +164,7 @@ impl Context {
         let calm_mesh = CalmMesh::new(&config, me.instance, now.time);
         Self {
             now: moment,
+            is_restricted: false,
             rng,
             members: Members::new(me, moment),
             local_health,

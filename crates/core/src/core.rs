@@ -172,6 +172,14 @@ impl Core {
         self
     }
 
+    /// Limits the bot to sharing members and measurements, for a mesh that anyone can join. It takes
+    /// no removals from peers, and gives them no routes.
+    #[must_use]
+    pub fn restricted(mut self) -> Self {
+        self.cx.is_restricted = true;
+        self
+    }
+
     /// Sets the release that this bot publishes to its peers.
     #[must_use]
     pub fn with_release(mut self, release: Release) -> Self {
@@ -505,9 +513,11 @@ impl Core {
     /// Publishes the own row, if it changed or is due.
     fn publish(&mut self) {
         let Self { cx, membership, publisher, gossip, tracer, ecmp, .. } = self;
-        publisher.set_routes(tracer.published(cx), ecmp.published());
-        if let Some(entry) = ecmp.entry(cx) {
-            publisher.publish_entry(entry, false, cx);
+        if !cx.is_restricted {
+            publisher.set_routes(tracer.published(cx), ecmp.published());
+            if let Some(entry) = ecmp.entry(cx) {
+                publisher.publish_entry(entry, false, cx);
+            }
         }
         let not_expected =
             NotExpected { ends: membership.recent_ends(cx), unlisted: membership.unlisted(cx) };

@@ -373,7 +373,7 @@ impl Core {
                 return;
             }
         } else if line.left {
-            cx.change_life(slot, |liveness, now| liveness.left(line.age, now));
+            membership.left_reported(slot, line.age, cx);
         } else {
             cx.heartbeat_reported(slot, line.heartbeat, line.changed, line.age);
         }

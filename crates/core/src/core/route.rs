@@ -104,6 +104,11 @@ impl Core {
     /// Handles the request of a peer for a route. It is passed on to the source at most once.
     pub(super) fn route_requested(&mut self, id: RequestId, source: Instance, target: NodeName) {
         let cx = &mut self.cx;
+        if cx.is_restricted {
+            let why = "bots don't share routes in a mesh without credentials; run the command on \
+                the source's host";
+            return cx.reply(id, Response::Route(Err(NoTrace::Failed(why.to_owned()))));
+        }
         if source == cx.record().instance {
             return self.tracer.requested(id, &target, cx);
         }

@@ -38,6 +38,8 @@ pub struct Snapshot {
     pub own_row: Option<Arc<Row>>,
     /// The reachability rules of this bot.
     pub rules: Arc<Rules>,
+    /// Whether this bot only shares members and measurements, because anyone can join its mesh.
+    pub is_restricted: bool,
     /// All other members, sorted by name. [`Snapshot::nodes`] leaves out those that never answered.
     pub members: Vec<MemberView>,
     /// Whether this bot holds its own name.
@@ -165,6 +167,7 @@ impl Snapshot {
             me,
             own_row: None,
             rules: Arc::default(),
+            is_restricted: false,
             members,
             standing: Standing::Member,
             isolated: false,
@@ -343,6 +346,7 @@ impl Core {
             me: Arc::clone(cx.record()),
             own_row: self.gossip.rows.row(ME).cloned(),
             rules: Arc::clone(cx.members.rules()),
+            is_restricted: cx.is_restricted,
             members,
             standing: membership.standing().clone(),
             isolated: cx.local_health.is_isolated(),

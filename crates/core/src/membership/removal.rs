@@ -48,6 +48,14 @@ impl Ends {
     }
 }
 
+/// A peer's report that a dead node has left. It's either a goodbye that this bot missed, or a
+/// removal. Only a removal comes with a published reason.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum DoubtedEnd {
+    AwaitsReason { since: Time, silent_for: Duration },
+    Removal,
+}
+
 /// Why a node cannot be removed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum NotRemoved {
@@ -93,6 +101,34 @@ impl Membership {
                 Ok(())
             }
         }
+    }
+
+    /// Handles a peer's report that a member left. The last evidence of it is `silent_for` old.
+    pub(crate) fn left_reported(&mut self, slot: Slot, silent_for: Duration, cx: &mut Context) {
+        let Some(member) = cx.members.get(slot) else { return };
+        if cx.is_restricted && member.known && member.liveness.status() == Status::Dead {
+            let doubted = DoubtedEnd::AwaitsReason { since: cx.now.time, silent_for };
+            self.doubted_ends.entry(member.record.instance).or_insert(doubted);
+            return;
+        }
+        cx.change_life(slot, |liveness, now| liveness.left(silent_for, now));
+    }
+
+    /// Accepts the doubted ends that turn out to be goodbyes. Runs once a second.
+    pub(crate) fn judge_doubted_ends(&mut self, rows: &PartnerRows, cx: &mut Context) {
+        self.doubted_ends.retain(|instance, doubted| {
+            let Some(slot) = cx.members.of_instance(*instance) else { return false };
+            if cx.members.get(slot).is_none_or(|member| member.liveness.status() != Status::Dead) {
+                return false;
+            }
+            let DoubtedEnd::AwaitsReason { since, silent_for } = *doubted else { return true };
+            if published_reason(*instance, rows).is_some() {
+                *doubted = DoubtedEnd::Removal;
+            } else if cx.now.time.since(since) >= REASON_WAIT {
+                cx.change_life(slot, |liveness, now| liveness.left(silent_for + REASON_WAIT, now));
+            }
+            true
+        });
     }
 
     /// Marks a dead node as gone for good, and publishes the reason.

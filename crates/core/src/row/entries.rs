@@ -58,6 +58,10 @@ pub enum Topic {
     Watchdog,
     /// The rest of [`Self::CheckPaths`].
     CheckDetails,
+    /// The mesh ID that the source puts into the keys of its pages.
+    MeshId,
+    /// The Kubernetes ConfigMap in which the source can store alerts and silences.
+    StateStore,
 }
 
 /// The packed data of one topic.

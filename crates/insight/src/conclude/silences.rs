@@ -163,6 +163,9 @@ struct PeerEntry<'a> {
 
 fn peer_entries(snapshot: &Snapshot) -> Vec<PeerEntry<'_>> {
     let mut entries = Vec::new();
+    if snapshot.is_restricted {
+        return entries;
+    }
     for member in snapshot.present() {
         if let Some(row) = &member.row
             && let Some((packed, age)) = row.entry(Topic::Silences, snapshot.now.time)
