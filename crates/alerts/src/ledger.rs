@@ -87,11 +87,13 @@ struct CopySummary {
     state: FaultState,
     /// `None` if the copy lists no components. A row may be out of room for them.
     components_digest: Option<u64>,
+    /// `None` if the copy has no key prefixes, as with 0.5.0.
+    keys_digest: Option<u64>,
 }
 
 impl CopySummary {
     fn new(state: FaultState, copy: &Alert) -> Self {
-        let Alert { id, version, is_open, ref cover, .. } = *copy;
+        let Alert { id, version, is_open, ref cover, ref key_prefixes, .. } = *copy;
         let is_listing = cover.is_complete || !cover.components.is_empty();
         Self {
             id,
@@ -99,6 +101,7 @@ impl CopySummary {
             is_open,
             state,
             components_digest: is_listing.then(|| components_digest(cover)),
+            keys_digest: (!key_prefixes.is_empty()).then(|| digest(key_prefixes)),
         }
     }
 }
@@ -156,6 +159,8 @@ impl Ledger {
         if copy.is_open && alert.is_open {
             alert.add_raises(&copy.raises);
             copy.raises.clone_from(&alert.raises);
+            alert.add_key_prefixes(&copy.key_prefixes);
+            copy.key_prefixes.clone_from(&alert.key_prefixes);
         }
         if copy.version == alert.version && is_same_state && alert.summary.is_some() {
             // Two bots can give their notifications the same version, for example in a partition.
@@ -336,7 +341,9 @@ impl Entry {
         let state = copy.state;
         let is_current = copy.version == self.alert.version && copy.is_open == self.alert.is_open;
         let has_components = copy.components_digest.is_none_or(|digest| digest == own_digest);
-        let is_equal = is_current && has_components && (state >= self.state || !copy.is_open);
+        let has_keys = copy.keys_digest.is_none_or(|of| of == digest(&self.alert.key_prefixes));
+        let has_state = state >= self.state || !copy.is_open;
+        let is_equal = is_current && has_components && has_keys && has_state;
         self.copies.has_older |= !is_current;
         if is_equal {
             let equal = if is_before_me { EqualCopy::BeforeMe } else { EqualCopy::AfterMe };

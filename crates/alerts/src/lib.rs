@@ -7,6 +7,7 @@ mod delivery;
 mod down;
 mod holds;
 mod ledger;
+mod mesh_id;
 mod monitor;
 mod notification;
 mod notify;

@@ -90,6 +90,23 @@ impl Monitor {
         }
     }
 
+    /// The files that are the same on every bot, and that a mesh needs after losing all its disks.
+    ///
+    /// The mesh ID isn't among them. If a stored ledger lacks the latest alert, a new ID keeps the
+    /// next one from reusing its key.
+    pub fn shared_files(&self) -> Vec<String> {
+        self.alerts.ledger_files().chain([SILENCES_FILE.to_owned()]).collect()
+    }
+
+    /// Adds the contents of one of [`Self::shared_files`] that another bot has written. This works
+    /// at any time.
+    pub fn merge(&mut self, name: &str, text: &str, now: Now) {
+        match name {
+            SILENCES_FILE => self.silences.silences.restore(text, now),
+            _ => self.alerts.merge(name, text, now),
+        }
+    }
+
     /// Restores the alerts that release 0.2 stored. They replace any from [`Self::restore`].
     pub fn restore_released(&mut self, receiver: usize, stored: ReleasedAlerts, now: Now) {
         self.alerts.restore_released(receiver, stored, now);

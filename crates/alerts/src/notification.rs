@@ -62,6 +62,9 @@ pub struct Notification {
     pub cover: Cover,
     /// A number for each time the alert became critical, unique among alerts with this id.
     pub raises: BTreeSet<u64>,
+    /// For a pager, what precedes the alert's id in its key. There are several if bots with different
+    /// mesh IDs have opened the alert, and none if 0.5.0 has, which only uses the mesh name.
+    pub key_prefixes: BTreeSet<String>,
     /// The alerts that Alertmanager gets. If this is empty, it gets a single alert with `labels`.
     pub routed: Vec<RoutedAlert>,
 }
@@ -151,6 +154,7 @@ impl Notification {
             is_removal: false,
             cover: Cover::default(),
             raises: BTreeSet::new(),
+            key_prefixes: BTreeSet::new(),
             routed: Vec::new(),
             incident: Arc::new(incident),
         }

@@ -13,7 +13,9 @@ use crate::holds::reason::Decision;
 use crate::ledger::alert::Alert;
 use crate::ledger::peers::FaultState;
 use crate::ledger::sent_alerts;
+use crate::mesh_id::{self, Agreement};
 use crate::published::Published;
+use crate::types::filter::ReceiverKind;
 use crate::types::slot::{RECEIVERS_MAX, Slot};
 
 /// Counts of this bot's notifications, summed over all receivers.
@@ -43,6 +45,7 @@ pub struct ReleasedAlerts {
 pub(crate) struct Alerts {
     pub(crate) outboxes: Vec<Outbox>,
     down: Down,
+    mesh_id: Agreement,
     pub(crate) journal: Journal,
     published: Latest<Option<Vec<(FaultState, Alert)>>>,
     sent_alerts: Option<SentAlerts>,
@@ -62,6 +65,7 @@ impl Alerts {
         Self {
             outboxes,
             down: Down::new(Slot::new(0, &ids).group),
+            mesh_id: Agreement::default(),
             journal: Journal::default(),
             published: Latest::default(),
             sent_alerts: None,
@@ -70,8 +74,11 @@ impl Alerts {
     }
 
     pub(crate) fn files(&self) -> impl Iterator<Item = String> {
-        let ledgers = self.outboxes.iter().map(|outbox| outbox.receiver.ledger_file());
-        ledgers.chain([journal::FILE.to_owned()])
+        self.ledger_files().chain([journal::FILE, mesh_id::FILE].map(str::to_owned))
+    }
+
+    pub(crate) fn ledger_files(&self) -> impl Iterator<Item = String> {
+        self.outboxes.iter().map(|outbox| outbox.receiver.ledger_file())
     }
 
     /// Returns false if the file is damaged.
@@ -79,11 +86,21 @@ impl Alerts {
         if name == journal::FILE {
             return self.journal.restore(text).is_some();
         }
+        if name == mesh_id::FILE {
+            return self.mesh_id.restore(text).is_some();
+        }
         let mut is_whole = true;
         for outbox in self.outboxes.iter_mut().filter(|of| of.receiver.ledger_file() == name) {
             is_whole &= outbox.restore(text, now).is_some();
         }
         is_whole
+    }
+
+    /// Adds the alerts in another bot's ledger file.
+    pub(crate) fn merge(&mut self, name: &str, text: &str, now: Now) {
+        for outbox in self.outboxes.iter_mut().filter(|of| of.receiver.ledger_file() == name) {
+            outbox.merge(text, now);
+        }
     }
 
     pub(crate) fn restore_released(&mut self, receiver: usize, stored: ReleasedAlerts, now: Now) {
@@ -96,7 +113,7 @@ impl Alerts {
     pub(crate) fn next_request(&mut self, receiver: usize, inputs: Inputs<'_>) -> Option<Request> {
         let outbox = self.outboxes.get_mut(receiver)?;
         self.down.update(inputs);
-        outbox.next_request(inputs, &self.down)
+        outbox.next_request(inputs, &self.down, &self.mesh_id)
     }
 
     pub(crate) fn decisions(&self, receiver: usize) -> impl Iterator<Item = &Decision> {
@@ -120,7 +137,8 @@ impl Alerts {
         self.outboxes.iter().any(Outbox::has_records)
     }
 
-    /// Exchanges recent notifications with the other bots. `now` uses the majority's clock.
+    /// Exchanges the mesh ID and recent notifications with the other bots. `now` uses the
+    /// majority's clock.
     pub(crate) fn exchange(&mut self, snapshot: &Snapshot, now: Now, outputs: &mut Vec<Output>) {
         for outbox in &mut self.outboxes {
             for record in outbox.take_records(&snapshot.me.name) {
@@ -128,6 +146,9 @@ impl Alerts {
             }
         }
         self.journal.exchange(snapshot, now, outputs);
+        if self.outboxes.iter().any(|outbox| outbox.receiver.kind == ReceiverKind::Pager) {
+            self.mesh_id.exchange(snapshot, outputs);
+        }
     }
 
     pub(crate) fn overview(&self, snapshot: &Snapshot, assessment: &Assessment) -> AlertOverview {

@@ -98,9 +98,15 @@ impl AlertScheduler {
         self.ledger = Ledger::new(self.slot);
         self.trackers.clear();
         self.now = now;
+        self.add_stored(alerts, now.time);
+    }
+
+    /// Adds alerts from a file to those that this bot already knows.
+    pub(crate) fn add_stored(&mut self, alerts: Vec<Alert>, now: Time) {
         for alert in alerts {
-            self.unlabelled.extend((alert.version == 0).then(|| self.slot.key(alert.id)));
-            self.trackers.insert(self.slot.key(alert.id), Tracker::restored(now.time));
+            let key = self.slot.key(alert.id);
+            self.unlabelled.extend((alert.version == 0).then_some(key));
+            self.trackers.entry(key).or_insert_with(|| Tracker::restored(now));
             self.ledger.merge(alert);
         }
     }
@@ -346,12 +352,18 @@ impl AlertScheduler {
             alert.advance(true, sent_at);
             notification.describe(&mut alert);
             alert.cover = notification.cover.clone();
+            alert.add_key_prefixes(&notification.key_prefixes);
             alert.until = notification.incident.closed.unwrap_or(sent_at);
             self.trackers.insert(key, Tracker::opened(notification, now));
             return self.ledger.record(alert);
         };
         if let Some(tracker) = self.trackers.get_mut(&key) {
             tracker.note_sent(now);
+        }
+        // Another bot may have opened the alert under its own key while this request was in flight.
+        if !notification.key_prefixes.is_subset(&alert.key_prefixes) {
+            alert.add_key_prefixes(&notification.key_prefixes);
+            self.ledger.merge(alert.clone());
         }
         if notification.kind == MessageKind::Ended || notification.severity_before.is_some() {
             alert.cover.components.extend(&notification.cover.components);

@@ -9,7 +9,7 @@ use canary_core::{
     Failure, Frame, Incarnation, Instance, Labels, MemberView, MeshName, NodeName, Now, Record,
     Roster, Row, RowEntry, Snapshot, Status, Target, Time, Topic, Wall,
 };
-use canary_insight::cluster::pod_network_id;
+use canary_insight::cluster::{self, pod_network_id};
 use canary_insight::silences::{SilenceMarker, Silences};
 use canary_insight::{
     Assessment, Confidence, Coverage, Culprit, Id, IncidentState, IncidentText, Kind, Pairs,
@@ -57,6 +57,8 @@ struct Play {
     bots: Vec<Bot>,
     /// The second, sender and kind of each notification.
     got: Vec<(u64, usize, MessageKind)>,
+    /// What every bot publishes if they run in a DaemonSet.
+    cluster: Option<cluster::Entry>,
 }
 
 fn name(bot: usize) -> NodeName {
@@ -134,6 +136,7 @@ impl Play {
             seconds: 100,
             bots: (0..bots).map(|_| bot()).collect(),
             got: Vec::new(),
+            cluster: None,
         };
         play.pass(20);
         play
@@ -213,7 +216,11 @@ impl Play {
                 let ledger = Published::of([&bot.sender]).pack(now.time).unwrap();
                 let entry = RowEntry::new(Topic::Silences, bot.silences.entry(now.time)).unwrap();
                 let frame = Frame::new(1, Roster::new([]).id(), now.wall, &[]).with_entry(entry);
-                let frame = frame.with_entry(ledger);
+                let mut frame = frame.with_entry(ledger);
+                if let Some(cluster) = &self.cluster {
+                    frame =
+                        frame.with_entry(RowEntry::new(Topic::Cluster, cluster.pack()).unwrap());
+                }
                 let frame = Arc::new(frame.with_sent_alerts(Some(&sent), now.time));
                 bot.row = Some(Arc::new(Row::new(frame, None, Duration::ZERO, now.time)));
             }

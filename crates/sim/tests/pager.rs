@@ -1,8 +1,10 @@
 //! The way from a fault to a person, with whole bots.
 
+mod keys;
 mod old_faults;
 mod quiet;
 mod resolutions;
+mod restricted;
 mod storms;
 mod stragglers;
 
@@ -11,7 +13,7 @@ use std::time::Duration;
 
 use canary_alerts::{AlertOverview, MessageKind};
 use canary_core::reach::{Rule, RuleKind, Rules};
-use canary_core::{Config, Failure, Labels, ServiceCheck};
+use canary_core::{Config, Core, Failure, Labels, ServiceCheck};
 use canary_insight::Effect;
 use canary_insight::silences::{EVERYTHING, Silence};
 use canary_sim::bots::{Behaviour, Bots, Condition, Message, Pager, Watchdog};
@@ -107,6 +109,18 @@ impl Mesh {
         }
         for host in hosts {
             self.bots.start(&mut self.world, host, &[HostId(0)]);
+        }
+    }
+
+    /// Restarts some bots one at a time, each with a changed core.
+    fn restart_with(&mut self, names: &str, change: impl Fn(Core) -> Core) {
+        for name in names.split(' ') {
+            let host = self.host(name);
+            self.bots.stop(&mut self.world, host);
+            self.pass(2);
+            self.world.start_with(host, &[HostId(0), HostId(1)], &change);
+            self.bots.attach(&self.world, host);
+            self.pass(15);
         }
     }
 

@@ -19,6 +19,7 @@ use crate::holds::turn::Outcome;
 use crate::ledger::alert::Alert;
 use crate::ledger::peers::{FaultState, PackedAlerts, read_alerts};
 use crate::ledger::revision;
+use crate::mesh_id::Agreement;
 use crate::notification::{MessageKind, Notification};
 use crate::scheduler::AlertScheduler;
 use crate::types::filter::{AlertFilter, ReceiverKind};
@@ -77,6 +78,27 @@ struct Finished {
     at: Time,
 }
 
+/// The contents of a ledger file.
+struct LedgerFile {
+    failure: Option<DeliveryFailure>,
+    alerts: Vec<Alert>,
+    is_whole: bool,
+}
+
+impl LedgerFile {
+    fn read(text: &str) -> Option<Self> {
+        let bytes = STANDARD.decode(text.trim()).ok()?;
+        let mut reader = Reader(bytes.strip_prefix(&[FORMAT])?);
+        let stored_at = Wall::from_unix_millis(reader.varint().ok()?);
+        let failure = DeliveryFailure::of_code(reader.varint().ok()?.try_into().ok()?);
+        let alerts = read_alerts(reader.0, 0, stored_at).into_iter().map(|(_, alert)| alert);
+        for _ in 0..alerts.len() {
+            packed::read_bytes(&mut reader)?;
+        }
+        Some(Self { failure, alerts: alerts.collect(), is_whole: reader.0.is_empty() })
+    }
+}
+
 impl Outbox {
     pub(crate) fn new(receiver: Receiver, key: u64, slot: Slot) -> Self {
         Self {
@@ -94,17 +116,18 @@ impl Outbox {
 
     /// Returns `None` if the file is damaged. Any intact alerts are still restored.
     pub(crate) fn restore(&mut self, text: &str, now: Now) -> Option<()> {
-        let bytes = STANDARD.decode(text.trim()).ok()?;
-        let mut reader = Reader(bytes.strip_prefix(&[FORMAT])?);
-        let stored_at = Wall::from_unix_millis(reader.varint().ok()?);
-        self.sender.failure = DeliveryFailure::of_code(reader.varint().ok()?.try_into().ok()?);
-        let alerts = read_alerts(reader.0, 0, stored_at).into_iter().map(|(_, alert)| alert);
-        for _ in 0..alerts.len() {
-            packed::read_bytes(&mut reader)?;
-        }
-        self.scheduler.restore(alerts.collect(), now);
+        let file = LedgerFile::read(text)?;
+        self.sender.failure = file.failure;
+        self.scheduler.restore(file.alerts, now);
         self.stored.replace(self.contents());
-        reader.0.is_empty().then_some(())
+        file.is_whole.then_some(())
+    }
+
+    /// Adds the alerts in another bot's file.
+    pub(crate) fn merge(&mut self, text: &str, now: Now) {
+        if let Some(file) = LedgerFile::read(text) {
+            self.scheduler.add_stored(file.alerts, now.time);
+        }
     }
 
     /// Restores release 0.2's alerts with the lowest version, so that any other bot's copy wins.
@@ -124,18 +147,29 @@ impl Outbox {
         self.scheduler.restore(alerts, now);
     }
 
-    pub(crate) fn next_request(&mut self, inputs: Inputs<'_>, down: &Down) -> Option<Request> {
+    pub(crate) fn next_request(
+        &mut self,
+        inputs: Inputs<'_>,
+        down: &Down,
+        mesh_id: &Agreement,
+    ) -> Option<Request> {
         let now = inputs.main.now.time;
         if self.sender.is_idle() && self.round_at.is_none_or(|at| now.since(at) >= ROUND_MIN) {
             self.round_at = Some(now);
-            self.begin_round(inputs.main, inputs.assessment, down);
+            self.begin_round(inputs.main, inputs.assessment, down, mesh_id);
         }
         let request = self.sender.next_request(now);
         self.record_outcomes(now);
         request
     }
 
-    fn begin_round(&mut self, snapshot: &Snapshot, assessment: &Assessment, down: &Down) {
+    fn begin_round(
+        &mut self,
+        snapshot: &Snapshot,
+        assessment: &Assessment,
+        down: &Down,
+        mesh_id: &Agreement,
+    ) {
         let now = snapshot.now.time;
         if let Some(step) = self.clock.read(assessment.now) {
             self.scheduler.follow_clock(step);
@@ -156,6 +190,15 @@ impl Outbox {
                 && notifications.iter().all(|notification| notification.incident.id != id)
         });
         notifications.extend(ends.extract_if(.., |(at, _)| *at <= now).map(|(_, end)| end));
+        if self.receiver.kind == ReceiverKind::Pager {
+            for notification in &mut notifications {
+                let alert = scheduler.ledger.alert(notification.incident.id);
+                notification.key_prefixes = match alert.filter(|alert| alert.is_open) {
+                    Some(open) => open.key_prefixes.clone(),
+                    None => [mesh_id.key_prefix(snapshot)].into(),
+                };
+            }
+        }
         sender.seed = snapshot.me.instance.0;
         sender.follow_partition(assessment.sight, scheduler.attempts, now);
         if self.receiver.kind == ReceiverKind::Alertmanager {

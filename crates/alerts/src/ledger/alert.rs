@@ -16,6 +16,10 @@ use crate::types::limits::PEER_TIME_ERROR;
 const NAMES_MAX: usize = 12;
 /// Each side of a partition may raise its own warning. More sides than this rarely reach a pager.
 const RAISES_MAX: usize = 8;
+/// Likewise, each side may have its own mesh ID.
+const KEY_PREFIXES_MAX: usize = 4;
+/// Fits a mesh name and a mesh ID. PagerDuty refuses a whole key above 255 bytes.
+const KEY_PREFIX_BYTES_MAX: usize = 128;
 
 /// An alert that a receiver has been notified of. Its times use this bot's clock.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -43,6 +47,8 @@ pub(crate) struct Alert {
     pub(crate) cover: Cover,
     /// The versions at which the alert became critical. PagerDuty has an extra key for each.
     pub(crate) raises: BTreeSet<u64>,
+    /// See [`Notification::key_prefixes`](crate::Notification::key_prefixes).
+    pub(crate) key_prefixes: BTreeSet<String>,
 }
 
 /// Lets a bot resolve an alert whose incident it hasn't seen.
@@ -72,6 +78,7 @@ impl Alert {
             summary: None,
             cover: Cover::default(),
             raises: BTreeSet::new(),
+            key_prefixes: BTreeSet::new(),
         }
     }
 
@@ -83,11 +90,17 @@ impl Alert {
         if !is_open {
             self.cover = Cover::default();
             self.raises.clear();
+            self.key_prefixes.clear();
         }
     }
 
     pub(crate) fn add_raises(&mut self, raises: &BTreeSet<u64>) {
         self.raises = self.raises.union(raises).take(RAISES_MAX).copied().collect();
+    }
+
+    pub(crate) fn add_key_prefixes(&mut self, prefixes: &BTreeSet<String>) {
+        let all = self.key_prefixes.union(prefixes);
+        self.key_prefixes = all.take(KEY_PREFIXES_MAX).cloned().collect();
     }
 
     /// Whether this copy records the same notification as `other`, or a later one.
@@ -133,6 +146,10 @@ impl Alert {
             put_varint(out, *version);
         }
         self.cover.label_sets.pack(out);
+        out.push(self.key_prefixes.len() as u8);
+        for prefix in &self.key_prefixes {
+            packed::put_text(out, prefix);
+        }
     }
 
     /// Reads an alert that was packed at `packed_at`. Returns `None` if it's malformed.
@@ -155,12 +172,17 @@ impl Alert {
             summary: Summary::read(reader),
             cover: Cover::read(reader, previous, packed_at).unwrap_or_default(),
             raises: BTreeSet::new(),
+            key_prefixes: BTreeSet::new(),
         };
         let lacks_severity = packed::read_flag(reader).unwrap_or_default();
         alert.severity.take_if(|_| lacks_severity);
         let raises = 0..reader.byte().unwrap_or_default();
         alert.add_raises(&raises.map_while(|_| reader.varint().ok()).collect());
         alert.cover.label_sets = LabelSets::read(reader).unwrap_or_default();
+        let prefixes = 0..reader.byte().unwrap_or_default();
+        let prefixes = prefixes.map_while(|_| packed::read_text(reader));
+        let prefixes = prefixes.filter(|prefix| prefix.len() <= KEY_PREFIX_BYTES_MAX);
+        alert.add_key_prefixes(&prefixes.map(str::to_owned).collect());
         Some(alert)
     }
 }

@@ -82,8 +82,9 @@ fn scope() -> impl Strategy<Value = Scope> {
 
 /// One bot's copy of a notification, with what that bot has learned since.
 fn copy_of(sent: Sent) -> impl Strategy<Value = Alert> {
-    let learned = (cover(), scope(), 0..9_u64, btree_set(0..3_u64, 0..2));
-    learned.prop_map(move |(cover, scope, until, raises)| {
+    let key_prefixes = btree_set(select(&["", "/1", "/2"]).prop_map(str::to_owned), 0..2);
+    let learned = (cover(), scope(), 0..9_u64, btree_set(0..3_u64, 0..2), key_prefixes);
+    learned.prop_map(move |(cover, scope, until, raises, key_prefixes)| {
         let summary = Summary {
             kind: Kind::NodeUnreachable,
             subkind: None,
@@ -102,7 +103,7 @@ fn copy_of(sent: Sent) -> impl Strategy<Value = Alert> {
             summary: Some(summary),
             ..Alert::new(sent.id, minute(sent.version))
         };
-        if sent.is_open { Alert { cover, raises, ..alert } } else { alert }
+        if sent.is_open { Alert { cover, raises, key_prefixes, ..alert } } else { alert }
     })
 }
 

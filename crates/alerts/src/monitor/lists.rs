@@ -43,7 +43,9 @@ impl SilenceList {
         self.exchanged_at = snapshot.now.time;
         // The first entry only says that this bot supports silences.
         let is_urgent = self.published.value().is_some();
-        if !self.published.replace(Some(self.silences.exchange(snapshot))) {
+        let has_changed = self.published.replace(Some(self.silences.exchange(snapshot)));
+        // A restricted bot ignores the others' silences, so it mustn't become their keeper.
+        if !has_changed || snapshot.is_restricted {
             return None;
         }
         let packed = self.silences.entry(snapshot.now.time);

@@ -6,6 +6,7 @@ use canary_core::limits::CHECK_INTERVAL;
 use canary_core::{NodeName, Time, Wall, check_path};
 use canary_insight::STARTED_TOGETHER;
 use canary_insight::clock::later;
+use canary_insight::cluster::Clusters;
 use canary_insight::limits::{CHECK_ATTEMPT, RECOVERY_TIME};
 
 use super::symptoms::Symptoms;
@@ -155,6 +156,13 @@ pub(crate) fn removed_hosts<'a>(alert: &'a Alert, round: &Round<'a>) -> BTreeSet
         node.is_none_or(|node| !node.expected && !node.status.is_present())
     });
     hosts
+}
+
+/// Whether a cluster still expects one of the alert's hosts that this bot has never met. Once all
+/// pods have been replaced, only the census knows of a node that was already down.
+pub(crate) fn has_node_without_bot(alert: &Alert, clusters: &Clusters, round: &Round<'_>) -> bool {
+    let mut unknown = clusters.lacking().filter(|name| round.snapshot.member(name).is_none());
+    unknown.any(|name| alert.cover.covers(ComponentId::of_host(name, None)))
 }
 
 /// Whether any of an alert's components is failing, or may soon fail again.

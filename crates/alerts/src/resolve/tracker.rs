@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use canary_core::{Time, check_path};
 use canary_insight::clock::ClockStep;
+use canary_insight::cluster::Clusters;
 use canary_insight::limits::{CLOSE_AFTER, RECOVERY_TIME, RESUMED_WITHIN};
 use canary_insight::{COUNTING_WINDOW, Course, IncidentState, Kind, Severity};
 
@@ -173,6 +174,20 @@ impl Tracker {
             Phase::Restored | Phase::Unseen | Phase::Blind => FaultState::Unknown,
         };
         if self.is_held() || entry.state_of_others == FaultState::Ongoing {
+            self.known_at = round.now.time;
+        } else if entry.state == FaultState::Unknown {
+            self.wait_for_census(&entry.alert, round);
+        }
+    }
+
+    /// Keeps the alert open until the census confirms that its hosts are down, or drops them.
+    fn wait_for_census(&mut self, alert: &Alert, round: &Round<'_>) {
+        let mut clusters = Clusters::default();
+        clusters.read(round.snapshot);
+        if recovery::has_node_without_bot(alert, &clusters, round) {
+            self.phase = Phase::Unseen;
+            self.known_at = round.now.time;
+        } else if self.phase == Phase::Restored && clusters.are_being_counted() {
             self.known_at = round.now.time;
         }
     }

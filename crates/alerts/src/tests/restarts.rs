@@ -1,6 +1,10 @@
 //! Tests alerts that outlast restarts in a simulated mesh.
 
+use canary_insight::cluster::{Census, Missing, Phase, State};
+
 use super::*;
+use crate::ledger::cover::Listing;
+use crate::types::component::ComponentId;
 
 #[test]
 fn an_alert_is_sent_once_and_resolves_whichever_bots_restart() {
@@ -76,4 +80,44 @@ fn a_bot_that_was_off_when_an_alert_resolved_does_not_resolve_it_again() {
     play.bots[0].side = Some(0);
     play.pass(600);
     assert_eq!(play.kinds(), [Opened, Ended]);
+}
+
+/// A DaemonSet's entry, with a census that lists these nodes as having no bot.
+fn census(lacking: &[&str]) -> cluster::Entry {
+    let mut census = Census::default();
+    for node in lacking {
+        let (node, state) = (node.parse().unwrap(), (State::NotReady, ""));
+        census.missing.push(Missing::new(node, Wall::default(), Phase::Waiting, state));
+    }
+    (census.expected, census.lacking) = (3 + lacking.len(), lacking.len());
+    let mut entry = cluster::Entry::default();
+    entry.census = Some(census);
+    entry
+}
+
+#[test]
+fn new_pods_keep_the_alert_about_a_dead_node_while_the_cluster_has_it() {
+    for (lacking, stays_open) in [(&["swan"][..], true), (&["other"], false), (&[], false)] {
+        let mut play = Play::new(3, false);
+        play.show(true);
+        play.pass(60);
+        assert_eq!(play.kinds(), [Opened]);
+        let mut file = play.file(0);
+        let swan = ComponentId::of_host(&"swan".parse().unwrap(), None);
+        file[0].cover.components.insert(swan, Listing::Covered);
+        (0..3).for_each(|bot| play.restart(bot, file.clone()));
+
+        // In a large cluster, the first census takes minutes.
+        play.cluster = Some(cluster::Entry::default());
+        play.pass(200);
+        assert_eq!(play.kinds(), [], "{lacking:?}");
+
+        play.cluster = Some(census(lacking));
+        play.pass(200);
+        assert_eq!(play.kinds().is_empty(), stays_open, "{lacking:?}");
+
+        play.cluster = Some(census(&[]));
+        play.pass(200);
+        assert_eq!(play.kinds() == [Ended], stays_open, "{lacking:?}");
+    }
 }

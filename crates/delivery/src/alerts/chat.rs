@@ -184,12 +184,13 @@ impl<'a> Notice<'a> {
         json!({ "type": "message", "attachments": [attachment] })
     }
 
-    /// The event for the key of the first raise, or else for that of the alert.
+    /// The event for the first key prefix, and the first raise if there is one.
     pub(super) fn for_pagerduty(&self, key: &str) -> Value {
         let Self { message, from, title, summary, links } = self;
         let incident = &message.incident;
         let link = |(text, url): &(_, _)| json!({ "href": url, "text": text });
-        let mut dedup_key = format!("canary-bot/{}/{}", from.mesh.as_str(), incident.id);
+        let prefix = message.key_prefixes.first().map_or(from.mesh.as_str(), String::as_str);
+        let mut dedup_key = format!("canary-bot/{prefix}/{}", incident.id);
         dedup_key.extend(message.raises.first().map(|raise| format!("/{raise}")));
         json!({
             "routing_key": key,

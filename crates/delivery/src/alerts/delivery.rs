@@ -124,11 +124,9 @@ impl AlertReceiver {
         version: &str,
         link: &mut Link,
     ) -> Result<Delivered, PostError> {
-        let mut rest = message.clone();
-        let mut delivered = self.post(&rest, from, version, link).await?;
-        rest.kind = MessageKind::Ended;
-        while rest.raises.pop_first().is_some() {
-            match self.post(&rest, from, version, link).await {
+        let mut delivered = self.post(message, from, version, link).await?;
+        for end in resolutions_of_other_keys(message) {
+            match self.post(&end, from, version, link).await {
                 Ok(answer) => delivered = answer,
                 Err(problem) if message.kind == MessageKind::Ended => return Err(problem),
                 // The page has arrived, so the record must get its key.
@@ -216,6 +214,27 @@ impl AlertReceiver {
         let scheme = if self.url.is_secure() { "https" } else { "http" };
         let url: Origin = format!("{scheme}://{}{path}", self.url.authority()).parse().ok()?;
         Some(url.with_secret_path())
+    }
+}
+
+/// A notification goes out under its first key prefix and its first raise. This returns a resolution
+/// for every other key that the alert may have at PagerDuty.
+fn resolutions_of_other_keys(message: &Notification) -> Vec<Notification> {
+    let mut ends = Vec::new();
+    if message.kind != MessageKind::Ended && message.raises.is_empty() {
+        return ends;
+    }
+    let mut end = Notification { kind: MessageKind::Ended, ..message.clone() };
+    loop {
+        while end.raises.pop_first().is_some() {
+            ends.push(end.clone());
+        }
+        end.key_prefixes.pop_first();
+        if end.key_prefixes.is_empty() {
+            return ends;
+        }
+        end.raises.clone_from(&message.raises);
+        ends.push(end.clone());
     }
 }
 

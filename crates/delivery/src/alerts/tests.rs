@@ -447,26 +447,37 @@ fn receivers_have_one_order_on_all_bots_and_keep_their_secrets() {
 }
 
 #[tokio::test]
-async fn pagerduty_gets_a_new_key_for_a_raise_and_an_end_for_both() {
-    let (mesh, node) = (MeshName::default(), "owl".parse().unwrap());
-    for (kind, raises, expected) in [
-        (MessageKind::Opened, None, &["trigger "][..]),
-        (MessageKind::Opened, Some(7), &["trigger /7", "resolve "]),
-        (MessageKind::Ended, Some(7), &["resolve /7", "resolve "]),
+async fn pagerduty_gets_a_new_key_for_a_raise_and_an_end_for_every_key() {
+    use MessageKind::{Ended, Opened};
+    let (mesh, node) = ("prod".parse().unwrap(), "owl".parse().unwrap());
+    for (kind, prefixes, raises, expected) in [
+        (Opened, &[][..], None, "trigger prod/ID"),
+        (Opened, &[], Some(7), "trigger prod/ID/7, resolve prod/ID"),
+        (Ended, &[], Some(7), "resolve prod/ID/7, resolve prod/ID"),
+        (Opened, &["prod/a"], None, "trigger prod/a/ID"),
+        (Opened, &["prod/a", "prod/b"], None, "trigger prod/a/ID"),
+        (Ended, &["renamed/a", "renamed/b"], None, "resolve renamed/a/ID, resolve renamed/b/ID"),
+        (
+            Ended,
+            &["prod", "prod/b"],
+            Some(7),
+            "resolve prod/ID/7, resolve prod/ID, resolve prod/b/ID/7, resolve prod/b/ID",
+        ),
     ] {
         let (address, got) = mock(|_| "202 Accepted".to_owned()).await;
         let mut message = message::test(kind, &node, Wall::default());
         message.raises.extend(raises);
+        message.key_prefixes.extend(prefixes.iter().map(ToString::to_string));
         let receiver = with_token(&format!("http://{address}/v2/enqueue#format=pagerduty"));
         let from = Reporter::new(&mesh, &node, None);
         receiver.send(&message, &from, "1", &mut Link::default()).await.unwrap();
         let mut events = Vec::new();
         for event in got.lock().unwrap().iter().map(Got::json) {
-            let key = event["dedup_key"].as_str().unwrap();
-            let suffix = key.strip_prefix("canary-bot//0000000000000000").unwrap();
-            events.push(format!("{} {suffix}", event["event_action"].as_str().unwrap()));
+            let key = event["dedup_key"].as_str().unwrap().strip_prefix("canary-bot/").unwrap();
+            let key = key.replace("0000000000000000", "ID");
+            events.push(format!("{} {key}", event["event_action"].as_str().unwrap()));
         }
-        assert_eq!(events, expected);
+        assert_eq!(events.join(", "), expected);
     }
 }
 

@@ -177,6 +177,21 @@ impl Clusters {
         spots
     }
 
+    /// The nodes that are known to have no bot.
+    pub fn lacking(&self) -> impl Iterator<Item = &NodeName> {
+        self.censuses().flat_map(|census| &census.missing).map(|missing| &missing.node)
+    }
+
+    /// Whether more nodes may soon turn out to have no bot. There's no census yet, or so many bots
+    /// are starting that it can't name them all.
+    pub fn are_being_counted(&self) -> bool {
+        let is_crowded = |census: &Census| {
+            census.lacking > census.missing.len()
+                && census.missing.last().is_some_and(|last| last.phase == Phase::Waiting)
+        };
+        !self.nodes.is_empty() && self.censuses.is_empty() || self.censuses().any(is_crowded)
+    }
+
     fn censuses(&self) -> impl Iterator<Item = &Census> {
         self.censuses.iter().map(|best| &best.census)
     }
