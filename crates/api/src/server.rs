@@ -1,6 +1,7 @@
 //! The API port: its start, routes, tokens and refusals.
 
 pub(crate) mod auth;
+mod https;
 mod networks;
 pub(crate) mod parts;
 pub(crate) mod refusals;

@@ -4,7 +4,6 @@
 //! in total and per address, bytes and number of headers, streams, the time to the first request,
 //! and the time for which a response may stay unread.
 
-use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::error::Error;
 use std::future::Future;
@@ -30,7 +29,6 @@ use rustls::ServerConfig;
 use rustls::pki_types::UnixTime;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
-use tokio::sync::oneshot;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 use tokio_rustls::TlsAcceptor;
@@ -41,6 +39,7 @@ use tracing::{debug, error, warn};
 use crate::Boxed;
 use crate::alarm::aligned;
 use crate::arrival::timestamp_arrivals;
+use crate::handshakes::Handshakes;
 use crate::http_stream::HttpStream;
 use crate::listener::{Door, Listener};
 use crate::live::Live;
@@ -180,13 +179,20 @@ impl PortTls {
         };
         let set = live.get();
         let config = if is_mesh { set.mesh.clone() } else { set.api.clone() }?;
-        Some(Tls { config, shared: set.is_shared().then(|| (live.clone(), set)) })
+        let accepts_plain_text =
+            if is_mesh { set.mesh_accepts_plain_text() } else { set.api_accepts_plain_text };
+        Some(Tls {
+            config,
+            accepts_plain_text,
+            shared: set.is_shared().then(|| (live.clone(), set)),
+        })
     }
 }
 
 /// The TLS settings of one connection.
 struct Tls {
     config: Arc<ServerConfig>,
+    accepts_plain_text: bool,
     /// With shared TLS: the current settings, and those that `config` belongs to.
     shared: Option<(Live<Set>, Arc<Set>)>,
 }
@@ -195,9 +201,14 @@ struct Tls {
 #[derive(Clone, Copy, Debug)]
 pub struct TokenProven;
 
-/// The identity that the handshake of a connection proved.
+/// In the extensions of a request that came to an API port with TLS in plain text, from another host.
+#[derive(Clone, Copy, Debug)]
+pub struct Unencrypted;
+
+/// What the handshake of a connection proved.
 enum Proof {
     None,
+    Unencrypted,
     Names(PeerNames),
     Token,
 }
@@ -269,7 +280,7 @@ pub fn serve(
     }
     let port = Arc::new(Port {
         builder: builder(&limits),
-        handshakes: Handshakes { most: limits.handshakes, open: Mutex::default() },
+        handshakes: Handshakes::new(limits.handshakes),
         refused: LogThrottle::default(),
         unread: Unread::new(),
         stop,
@@ -384,6 +395,12 @@ async fn accept(port: Arc<Port>, door: Door, port_tls: PortTls) {
     connections.shutdown().await;
 }
 
+/// A client that connects to one of its own host's addresses has that address as its source.
+fn is_on_this_host(peer: SocketAddr, stream: &TcpStream) -> bool {
+    peer.ip().to_canonical().is_loopback()
+        || stream.local_addr().is_ok_and(|local| local.ip() == peer.ip())
+}
+
 fn is_of_tls(error: &io::Error) -> bool {
     error.get_ref().is_some_and(<dyn Error + Send + Sync>::is::<rustls::Error>)
 }
@@ -457,17 +474,16 @@ impl Port {
         mut stream: WriteTimeout,
         peer: SocketAddr,
     ) -> Option<Channel> {
-        let (number, crowded_out) = self.handshakes.begin(&self.stats);
+        let (number, crowded_out) = self.handshakes.begin(&self.stats.handshakes_full);
         let shaking = async {
-            if self.has_browsers {
-                refuse_plain(&mut stream).await?;
-            }
-            if tls.shared.as_ref().is_some_and(|(_, set)| set.accepts_plain_text()) {
+            if tls.accepts_plain_text {
                 let mut first = [0];
                 stream.stream().peek(&mut first).await?;
                 if first != [HANDSHAKE_RECORD] {
                     return Ok(Either::Left(stream));
                 }
+            } else if self.has_browsers {
+                refuse_plain(&mut stream).await?;
             }
             stream.holds_writes = true;
             let mut stream = TlsAcceptor::from(Arc::clone(&tls.config)).accept(stream).await?;
@@ -540,6 +556,11 @@ impl Port {
     /// Serves a connection after its handshake. With shared TLS, it ends when its token is removed.
     async fn serve_shaken(&self, stream: Channel, peer: SocketAddr, tls: Tls) {
         let certificate = match &stream {
+            Either::Left(plain) if self.has_browsers && !is_on_this_host(peer, plain.stream()) => {
+                return self
+                    .serve_connection(stream, peer, Proof::Unencrypted, Seen::Nothing)
+                    .await;
+            }
             Either::Left(_) => None,
             Either::Right(stream) => stream.get_ref().1.peer_certificates().and_then(<[_]>::first),
         };
@@ -607,6 +628,7 @@ impl Port {
             request.extensions_mut().insert(Peer(peer));
             match &proof {
                 Proof::None => {}
+                Proof::Unencrypted => _ = request.extensions_mut().insert(Unencrypted),
                 Proof::Names(names) => _ = request.extensions_mut().insert(names.clone()),
                 Proof::Token => _ = request.extensions_mut().insert(TokenProven),
             }
@@ -665,33 +687,5 @@ impl Port {
                 }
             }
         }
-    }
-}
-
-/// The TLS handshakes under way. If there are too many, the oldest is ended. A normal client
-/// finishes within a moment, so a flood of idle handshakes does not block other clients.
-#[derive(Debug)]
-struct Handshakes {
-    most: usize,
-    /// Sorted by their start. Dropping a sender ends its handshake.
-    open: Mutex<(u64, BTreeMap<u64, oneshot::Sender<()>>)>,
-}
-
-impl Handshakes {
-    fn begin(&self, stats: &Stats) -> (u64, oneshot::Receiver<()>) {
-        let (ending, crowded_out) = oneshot::channel();
-        let mut open = crate::lock(&self.open);
-        if open.1.len() >= self.most {
-            open.1.pop_first();
-            stats.handshakes_full.fetch_add(1, Ordering::Relaxed);
-        }
-        open.0 += 1;
-        let number = open.0;
-        open.1.insert(number, ending);
-        (number, crowded_out)
-    }
-
-    fn end(&self, number: u64) {
-        crate::lock(&self.open).1.remove(&number);
     }
 }

@@ -20,6 +20,7 @@ pub mod clock;
 pub mod connect;
 mod failures;
 pub mod files;
+mod handshakes;
 mod http_stream;
 mod listener;
 mod live;
@@ -38,7 +39,9 @@ pub mod token;
 mod unread;
 mod write_timeout;
 
-pub use accept::{Accepted, Answered, Limits, Peer, PortTls, Service, Stats, TokenProven, service};
+pub use accept::{
+    Accepted, Answered, Limits, Peer, PortTls, Service, Stats, TokenProven, Unencrypted, service,
+};
 pub use alarm::Alarm;
 pub use calls::refused_call;
 pub use failures::Failures;

@@ -3,6 +3,7 @@
 //!
 //! Every problem with a file is an error that names the file. There is no fallback to plain text.
 
+mod api_authority;
 mod api_only;
 mod certificate;
 mod pem;
@@ -26,6 +27,7 @@ use rustls::server::danger::ClientCertVerifier;
 use rustls::server::{NoServerSessionStorage, WebPkiClientVerifier};
 use rustls::{CertificateError, ClientConfig, Error, RootCertStore, ServerConfig};
 
+pub use api_authority::ApiAuthority;
 pub use api_only::{certified_names, load_for_api, local_client};
 pub use certificate::{Facts, PeerNames, Validity};
 use pem::Certificates;
@@ -236,6 +238,8 @@ pub struct Set {
     pub mesh: Option<Arc<ServerConfig>>,
     /// The settings of the API port. `None` for plain text.
     pub api: Option<Arc<ServerConfig>>,
+    /// Whether the API port also accepts plain text, for clients on this host.
+    pub api_accepts_plain_text: bool,
     /// The settings of outgoing connections with a full handshake. `None` for plain text.
     pub client: Option<Arc<ClientConfig>>,
     sessions: Sessions,
@@ -485,6 +489,13 @@ fn provider() -> CryptoProvider {
     provider
 }
 
+fn serving(mut config: ServerConfig) -> ServerConfig {
+    config.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
+    config.session_storage = Arc::new(NoServerSessionStorage {});
+    config.send_tls13_tickets = 0;
+    config
+}
+
 fn dialling(mut config: ClientConfig) -> ClientConfig {
     config.resumption = Resumption::disabled();
     config.alpn_protocols = vec![b"h2".to_vec()];
@@ -567,13 +578,8 @@ impl Own {
             Some(verifier) => builder.with_client_cert_verifier(verifier),
             None => builder.with_no_client_auth(),
         };
-        let mut config = builder
-            .with_single_cert(self.chain.clone(), self.key.clone_key())
-            .map_err(|error| self.explain(error))?;
-        config.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
-        config.session_storage = Arc::new(NoServerSessionStorage {});
-        config.send_tls13_tickets = 0;
-        Ok(config)
+        let config = builder.with_single_cert(self.chain.clone(), self.key.clone_key());
+        config.map(serving).map_err(|error| self.explain(error))
     }
 
     /// Verifies the bot's own certificate as other bots will: as that of a client, and as that of a

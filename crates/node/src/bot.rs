@@ -92,6 +92,7 @@ pub struct Builder {
     waits_for_stored: bool,
     has_same_targets: bool,
     has_fixed_rate: bool,
+    is_restricted: bool,
     routes: bool,
     pulse: bool,
     config: Config,
@@ -183,6 +184,14 @@ impl Builder {
     #[must_use]
     pub fn fixed_rate(mut self, is_fixed: bool) -> Self {
         self.has_fixed_rate = is_fixed;
+        self
+    }
+
+    /// Whether the bot only shares members and measurements with its peers. Default: no.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn restricted(mut self, is_restricted: bool) -> Self {
+        self.is_restricted = is_restricted;
         self
     }
 
@@ -432,6 +441,7 @@ impl Builder {
         let core = if self.waits_for_stored { core.awaiting_stored() } else { core };
         let core = if self.has_same_targets { core.with_same_targets() } else { core };
         let core = if self.has_fixed_rate { core.with_fixed_rate() } else { core };
+        let core = if self.is_restricted { core.restricted() } else { core };
         let core = if self.can_trace() { core.with_routes() } else { core };
         Ok(match Release::new(env!("CARGO_PKG_VERSION")) {
             Some(release) => core.with_release(release),
@@ -506,6 +516,7 @@ impl Bot {
             waits_for_stored: false,
             has_same_targets: false,
             has_fixed_rate: false,
+            is_restricted: false,
             routes: true,
             pulse: true,
             config: Config::default(),

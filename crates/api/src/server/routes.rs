@@ -18,7 +18,7 @@ use crate::metrics::{self, Exporter, all_pairs};
 use crate::page::Listed;
 use crate::server::parts::Parts;
 use crate::server::refusals::{Dialect, Refusal};
-use crate::server::{auth, networks, request_counts, turns};
+use crate::server::{auth, https, networks, request_counts, turns};
 use crate::state::{Api, STUCK_AFTER};
 use crate::v1::{self, rpc};
 use crate::{page, v2};
@@ -125,6 +125,7 @@ pub(crate) fn router(parts: Parts) -> Router {
     let pages = pages.layer(Extension::<Arc<[Listed]>>(listed.into()));
     router
         .merge(pages.method_not_allowed_fallback(no_such_method(Dialect::Text)).layer(packed))
+        .layer(from_fn(https::require))
         .layer(from_fn_with_state(Arc::clone(&api), request_counts::count))
         .layer(map_response(harden))
         .with_state(api)

@@ -42,8 +42,8 @@ pub fn certified_names(chain: &Material) -> Result<PeerNames, TlsError> {
     facts.map(|facts| facts.names).ok_or(TlsError::NoCertificate { file })
 }
 
-/// Client settings that accept any certificate. They're only for a command that connects to an address
-/// of its own host, where it would use plain HTTP if the API port had no certificate.
+/// Client settings that accept any certificate. They're only for a command that sends nothing, or that
+/// connects to its own host, where it would use plain HTTP if the API port had no certificate.
 pub fn local_client() -> Result<Arc<ClientConfig>, TlsError> {
     let provider = Arc::new(provider());
     let verifier = AnyCertificate { algorithms: provider.signature_verification_algorithms };

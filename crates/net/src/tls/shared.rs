@@ -81,7 +81,7 @@ pub enum SharedError {
     Library(String),
 }
 
-fn failed(error: impl std::fmt::Display) -> SharedError {
+pub(super) fn failed(error: impl std::fmt::Display) -> SharedError {
     SharedError::Library(error.to_string())
 }
 
@@ -163,7 +163,7 @@ impl Set {
         self.is_shared() && self.client.is_some()
     }
 
-    pub(crate) fn accepts_plain_text(&self) -> bool {
+    pub(crate) fn mesh_accepts_plain_text(&self) -> bool {
         self.shared.as_ref().is_some_and(|shared| shared.plain_text != PlainText::Refuse)
     }
 }
@@ -187,16 +187,26 @@ pub(crate) async fn revoked(
 
 /// The authority of a token, and its key.
 fn authority(token: &Token) -> Result<(CertificateParams, KeyPair), SharedError> {
-    let secret = Salt::new(HKDF_SHA256, SALT).extract(token.reveal().as_bytes());
-    let mut seed = [0; 32];
-    secret.expand(&[LABEL], HKDF_SHA256).and_then(|key| key.fill(&mut seed)).map_err(failed)?;
+    let seed = derive(token, LABEL)?;
     // "Unchecked" means that there is no public key to compare with.
     let key = Ed25519KeyPair::from_seed_unchecked(&seed).map_err(failed)?;
     let key = KeyPair::try_from(key.to_pkcs8v1().map_err(failed)?.as_ref()).map_err(failed)?;
-    let mut params = timeless(AUTHORITY);
+    Ok((timeless_authority(AUTHORITY), key))
+}
+
+/// The bytes that follow from a token for the purpose that `label` names.
+pub(super) fn derive(token: &Token, label: &[u8]) -> Result<[u8; 32], SharedError> {
+    let secret = Salt::new(HKDF_SHA256, SALT).extract(token.reveal().as_bytes());
+    let mut bytes = [0; 32];
+    secret.expand(&[label], HKDF_SHA256).and_then(|key| key.fill(&mut bytes)).map_err(failed)?;
+    Ok(bytes)
+}
+
+pub(super) fn timeless_authority(subject: &str) -> CertificateParams {
+    let mut params = timeless(subject);
     params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
     params.key_usages = vec![KeyUsagePurpose::KeyCertSign];
-    Ok((params, key))
+    params
 }
 
 /// A new key, and its certificate from the authority of a token. It names no host and no node.
@@ -213,7 +223,7 @@ fn issue(token: &Token) -> Result<(CertificateDer<'static>, PrivateKeyDer<'stati
 }
 
 /// A certificate that is valid at every time that a clock can show.
-fn timeless(subject: &str) -> CertificateParams {
+pub(super) fn timeless(subject: &str) -> CertificateParams {
     let mut params = CertificateParams::default();
     params.distinguished_name.push(DnType::CommonName, subject);
     params.not_before = rcgen::date_time_ymd(1970, 1, 1);

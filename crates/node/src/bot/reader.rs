@@ -84,6 +84,9 @@ impl Reader {
         request: Recall,
     ) -> Result<Vec<u8>, RecallError> {
         let snapshot = self.snapshot();
+        if snapshot.is_restricted {
+            return Err(RecallError::Restricted(member.record.name.clone()));
+        }
         self.recaller.recall(snapshot.me.instance, snapshot.now.time, member, request).await
     }
 
@@ -94,8 +97,11 @@ impl Reader {
     /// If the bot has no history, or did not answer.
     #[doc(hidden)]
     pub async fn mark(&self, member: &MemberView, mark: Mark) -> Result<(), RecallError> {
-        let me = self.snapshot.borrow().me.instance;
-        self.recaller.mark(me, member, mark).await
+        let snapshot = self.snapshot();
+        if snapshot.is_restricted {
+            return Err(RecallError::Restricted(member.record.name.clone()));
+        }
+        self.recaller.mark(snapshot.me.instance, member, mark).await
     }
 
     /// Finds the route from one node to another. The source traces it, which takes some seconds at

@@ -24,9 +24,12 @@ const CUT_OFF_AFTER: Duration = Duration::from_secs(10);
 /// Why another bot did not answer.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum RecallError {
-    /// It has no history: it is an old bot, or of an earlier release.
-    #[error("{0} doesn't record history")]
+    /// It is an old bot, or has no credentials.
+    #[error("{0} doesn't share any history")]
     None(NodeName),
+    /// This bot has no credentials, so it didn't ask.
+    #[error("{0} wasn't asked, because bots don't share history in a mesh without credentials")]
+    Restricted(NodeName),
     /// It did not answer.
     #[error("could not query {0}: {1}")]
     Unanswered(NodeName, String),

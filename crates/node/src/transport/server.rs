@@ -162,11 +162,13 @@ impl MeshService {
         let _ = self.historian.set(historian);
     }
 
-    /// A bot without a history answers like a release that has none.
+    /// A bot that has no history, or keeps it to itself, answers like a release that has none.
     pub(super) fn historian(&self) -> Result<&Arc<dyn Historian>, ConnectError> {
-        let none =
-            || ConnectError::new(ErrorCode::Unimplemented, "this bot doesn't record history");
-        self.historian.get().ok_or_else(none)
+        let is_shared = !self.snapshot.borrow().is_restricted;
+        let historian = self.historian.get().filter(|_| is_shared);
+        historian.ok_or_else(|| {
+            ConnectError::new(ErrorCode::Unimplemented, "this bot doesn't share its history")
+        })
     }
 }
 

@@ -4,7 +4,7 @@ import { html, useEffect, useElement, usePage, useState } from "../shared/html.j
 
 const LINK_PREFIX = "#token=";
 const SECRET_COMMAND =
-  "kubectl -n canary get secret canary-api -o jsonpath='{.data.token}' | base64 -d";
+  "kubectl -n canary get secret canary-bot-tokens -o jsonpath='{.data.api-token}' | base64 -d";
 
 /**
  * Takes a token from the URL's fragment, which no server sees, and removes it from the address bar.
