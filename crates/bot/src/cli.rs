@@ -42,24 +42,31 @@ use crate::command::history::with_whole_times;
 use crate::command::list::{self, Form, List};
 use crate::command::route::PairRoute;
 use crate::command::setup::entries::Edit;
-use crate::command::setup::uncopied_files;
+use crate::command::setup::{uncopied_files, with_service_variables};
 use crate::command::status::Status;
 use crate::command::{assets, config, credentials, demo, top};
+use crate::daemon::cluster::hook;
 use crate::daemon::log;
 use crate::render::matrix::Grid;
 use crate::render::service_check::Services;
 use crate::render::short_names::folded;
+use crate::settings::sources::SettingError;
 use crate::settings::{Settings, flags};
 use crate::text::escaped;
 use crate::url::query;
 
 /// The liveness probe of the chart for an API with TLS. The 0.5.0 chart spells it this way.
 const LIVENESS: [&str; 3] = ["check", "--help", "--liveness"];
+/// The chart's Job. People never run it, so it isn't in the help.
+const HELM_HOOK: [&str; 1] = ["helm-hook"];
 
 /// Runs the command that this process was started with.
 pub fn main() -> ExitCode {
     if std::env::args_os().skip(1).eq(LIVENESS) {
         return liveness();
+    }
+    if std::env::args_os().skip(1).eq(HELM_HOOK) {
+        return helm_hook();
     }
     let command = help::grouped(command());
     let arguments = match flags::joined(&command, std::env::args_os()) {
@@ -103,7 +110,10 @@ pub fn main() -> ExitCode {
             _ => self_test::alert(only_subcommand(matches)),
         },
         Some(("config", matches)) => config(matches),
-        Some(("tls", matches)) => tls_dev(only_subcommand(matches)),
+        Some(("tls", matches)) => match matches.subcommand() {
+            Some(("ca", _)) => tls_ca(),
+            _ => tls_dev(only_subcommand(matches)),
+        },
         Some(("token", matches)) => tokens::run(matches),
         Some(("assets", matches)) => assets(matches),
         Some(("completion", matches)) => complete(matches),
@@ -119,6 +129,14 @@ pub fn main() -> ExitCode {
         }
         ExitCode::from(if error.is_usage() { USAGE } else { FAILED })
     })
+}
+
+fn helm_hook() -> ExitCode {
+    let outcome = drive(async { Ok(hook::run().await) });
+    let outcome = outcome.unwrap_or_else(|error| Err(error.to_string()));
+    let (Ok(text) | Err(text)) = &outcome;
+    log::say(format!("canary-bot: {text}"));
+    if outcome.is_ok() { ExitCode::SUCCESS } else { ExitCode::from(FAILED) }
 }
 
 /// The arguments of the only subcommand of a command.
@@ -313,7 +331,7 @@ fn config(matches: &ArgMatches) -> Result<ExitCode, RunError> {
 
 fn doctor(matches: &ArgMatches) -> Result<ExitCode, RunError> {
     let mut problems = Vec::new();
-    let sources = local_bot::sources(matches, &mut problems);
+    let sources = with_service_variables(local_bot::sources(matches, &mut problems));
     problems.extend(uncopied_files(&sources));
     let mut out = io::stdout().lock();
     let findings = FindingWriter::new(&mut out, matches.get_flag("json"), room());
@@ -367,6 +385,14 @@ fn route(matches: &ArgMatches) -> Result<ExitCode, RunError> {
         Some(false) => ExitCode::from(UNHEALTHY),
         None => ExitCode::from(UNKNOWN),
     })
+}
+
+fn tls_ca() -> Result<ExitCode, RunError> {
+    match local_bot::api_authority() {
+        Ok(authority) => print(|out| out.write_all(authority.pem().as_bytes()))?,
+        Err(why) => return Ok(refuse(&[SettingError(why)])),
+    }
+    Ok(ExitCode::SUCCESS)
 }
 
 fn tls_dev(matches: &ArgMatches) -> Result<ExitCode, RunError> {

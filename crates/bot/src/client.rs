@@ -37,6 +37,8 @@ pub(crate) struct Client {
     endpoints: Vec<Endpoint>,
     /// The index of that endpoint. All later requests go there, and no other endpoint gets the token.
     chosen: OnceLock<usize>,
+    /// Whether an endpoint that tries HTTPS has turned out to speak it.
+    speaks_https: OnceLock<bool>,
     token: Option<Token>,
     /// User and password for a proxy in front of the bot, as a value of `Authorization`.
     proxy_login: Option<HeaderValue>,
@@ -44,6 +46,8 @@ pub(crate) struct Client {
     advice: String,
     /// The authorities to trust with `https`; the system's authorities if empty.
     ca: Vec<Material>,
+    /// The CA of this host's mesh. It's trusted along with the system's authorities.
+    mesh_ca: Option<Material>,
     /// See [`Api::is_unverified`]. It applies only to endpoints on this host.
     is_unverified: bool,
     /// Other possible reasons why no bot was found.
@@ -60,10 +64,12 @@ impl Client {
         Self {
             endpoints,
             chosen: OnceLock::new(),
+            speaks_https: OnceLock::new(),
             token: None,
             proxy_login: None,
             advice: WANTS_TOKEN.to_owned(),
             ca: Vec::new(),
+            mesh_ca: None,
             is_unverified: false,
             warnings: Vec::new(),
             timeout: TIMEOUT,
@@ -114,6 +120,10 @@ impl Client {
         Self { ca, is_unverified: false, ..self }
     }
 
+    fn also_trusting(self, mesh_ca: Option<Material>) -> Self {
+        Self { mesh_ca, ..self }
+    }
+
     pub(crate) fn trusting_api(self, api: Api) -> Self {
         Self { ca: api.ca, is_unverified: api.is_unverified, ..self }
     }
@@ -146,7 +156,14 @@ impl Client {
     /// The URL in use, for messages.
     pub(crate) fn url(&self) -> String {
         let endpoint = self.endpoints.get(self.chosen.get().copied().unwrap_or(0));
-        endpoint.map(|endpoint| endpoint.url.clone()).unwrap_or_default()
+        endpoint.map(|endpoint| self.url_of(endpoint)).unwrap_or_default()
+    }
+
+    fn url_of(&self, endpoint: &Endpoint) -> String {
+        match self.speaks_https.get() {
+            Some(true) => endpoint.https_url(),
+            _ => endpoint.url.clone(),
+        }
     }
 }
 

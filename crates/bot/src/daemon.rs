@@ -28,7 +28,6 @@ use std::time::Duration;
 
 use canary_core::reach::{RuleKind, Rules};
 use canary_core::{MemberList, RowEntry, Topic};
-use canary_net::tls::{ClientAuth, Mode};
 use canary_node::End;
 
 use crate::Bot;
@@ -43,6 +42,7 @@ use self::error::DaemonError;
 use self::networks::{Addresses, Peers};
 use crate::Content;
 use crate::settings::changes::ConfigFiles;
+use crate::settings::exposure::MeshAccess;
 use crate::settings::secrets::{Receivers, Secrets, SecretsError};
 use crate::settings::{Join, Settings};
 
@@ -170,7 +170,6 @@ async fn run_at(
 ) -> Result<Stop, DaemonError> {
     // Install this handler first: a program that writes certificates may send the signal at once.
     let hangup = signal(SignalKind::hangup()).map_err(DaemonError::Signal)?;
-    let (mode, client_auth) = (settings.tls.mode, settings.tls.client_auth);
     let again = settings.clone();
     let (secrets, guards, Receivers { pushes, alerts, watchdog, checks_trusted }) =
         Secrets::load(&settings)?;
@@ -199,7 +198,7 @@ async fn run_at(
         mesh_name = me.mesh.as_str(),
         reach = listed(&settings.rules, RuleKind::Reach),
         never = listed(&settings.rules, RuleKind::Never),
-        tls = %if again.shared.is_some() { "shared" } else { mode.as_str() },
+        tls = %if again.shared.is_some() { "shared" } else { again.tls.mode.as_str() },
         mesh_token = if has_mesh_token { "yes" } else { "no" },
         mesh = %bot.address(),
         api = %api_address,
@@ -208,12 +207,16 @@ async fn run_at(
         "started"
     );
     addresses.log(&again);
-    let is_closed = has_mesh_token || (mode == Mode::Mutual && client_auth == ClientAuth::Required);
-    if !is_closed {
-        warn!(
+    match again.access {
+        MeshAccess::Closed => {}
+        MeshAccess::Restricted => warn!(
+            "the mesh port is open to anybody who can reach it, so this bot only shares members \
+             and measurements; set --mesh-token-file and --tls shared (see docs/security.md)"
+        ),
+        MeshAccess::Open => warn!(
             "the mesh port is open to anybody who can reach it; set --mesh-token-file and --tls \
              shared, or a CA, a certificate and a key (see docs/security.md)"
-        );
+        ),
     }
     if targets.is_empty() {
         info!(
@@ -247,6 +250,7 @@ async fn run_at(
         },
         Some(reviews),
         additional,
+        cluster.state_store(),
         stop.clone(),
     );
     let mut serving = run_apart("api", serving)?;
@@ -355,6 +359,7 @@ pub(crate) fn described(settings: &Settings, guard: canary_net::Guard) -> crate:
         .rules(settings.rules.clone())
         .config(settings.config.clone())
         .fixed_rate(settings.has_fixed_rate)
+        .restricted(settings.access == MeshAccess::Restricted)
         .remove_unlisted(settings.remove_unlisted)
         .protocol(settings.protocol)
         .routes(settings.routes)
@@ -380,6 +385,8 @@ fn run_apart<T: Send + 'static>(
     name: &str,
     task: impl Future<Output = T> + Send + 'static,
 ) -> Result<oneshot::Receiver<T>, DaemonError> {
+    // An unoptimised build copies a future on the stack at every call, until that overflows.
+    let task = Box::pin(task);
     let (done, ended) = oneshot::channel();
     let started = std::thread::Builder::new().name(name.to_owned()).spawn(move || {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();

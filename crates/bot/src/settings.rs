@@ -4,6 +4,7 @@ pub(crate) mod api_address;
 pub(crate) mod certificate_expiry;
 pub(crate) mod changes;
 pub(crate) mod directory;
+pub(crate) mod exposure;
 pub(crate) mod flags;
 mod lint;
 pub(crate) mod named_files;
@@ -28,13 +29,14 @@ use canary_core::reach::Rules;
 use canary_core::{Config, Kind, Labels, MeshName, NodeName, Setting, Target, Value};
 use canary_delivery::alerts::AlertReceiver;
 use canary_delivery::push::PushProtocol;
-use canary_net::IpNet;
 use canary_net::origin::Origin;
-use canary_net::tls::{Materials, PlainText, Set, TlsError};
+use canary_net::tls::{Materials, PlainText, Set, TlsError, load_for_api};
+use canary_net::{IpNet, Token};
 use canary_node::{Check, CheckSetting, Protocol, Seed};
 
 use crate::Content;
 use crate::settings::directory::{create_private, default_directory, test_directory};
+use crate::settings::exposure::{Exposure, MeshAccess};
 use crate::settings::flags::Key;
 use crate::settings::sources::{Given, SettingError, Sources};
 use crate::settings::tokens::{Purpose, TokenSource};
@@ -93,6 +95,9 @@ pub(crate) struct Settings {
     pub(crate) operator_tokens: TokenSource,
     /// If there is none, the mesh port is open to every peer that TLS admits.
     pub(crate) mesh_tokens: TokenSource,
+    pub(crate) access: MeshAccess,
+    /// With `--api-tls`, the secret of the CA for the API ports.
+    pub(crate) api_ca_secret: Option<Token>,
     /// With shared TLS, these certificates are only for the API port.
     pub(crate) tls: Materials,
     /// How the mesh uses plain text, if it has shared TLS.
@@ -187,7 +192,14 @@ impl Settings {
 
     /// How to read the certificates. With shared TLS, they only serve the API port.
     pub(crate) fn certificate_loader(&self) -> fn(&Materials) -> Result<Set, TlsError> {
-        security::certificate_loader(self.shared.is_some())
+        match self.api_ca_secret {
+            Some(_) => |materials| {
+                let mut set = load_for_api(materials)?;
+                set.api_accepts_plain_text = true;
+                Ok(set)
+            },
+            None => security::certificate_loader(self.shared.is_some()),
+        }
     }
 
     /// The settings for another address of this host. Configured addresses stay as they are.
@@ -217,6 +229,13 @@ struct Parser<'a> {
     warnings: Vec<String>,
 }
 
+/// Who needs the settings.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Reader {
+    Bot,
+    Command,
+}
+
 /// Everything that is wrong with some settings.
 #[derive(Debug)]
 pub(crate) struct Rejection {
@@ -236,6 +255,22 @@ impl Settings {
 
     /// The same for a bot, which can wait until a temporary problem has cleared.
     pub(crate) fn parse_for_start(
+        sources: &Sources,
+        problems: Vec<SettingError>,
+    ) -> Result<Self, Rejection> {
+        Self::parse_for(Reader::Bot, sources, problems)
+    }
+
+    /// The same for a command that never joins the mesh, and so can't expose it.
+    pub(crate) fn parse_for_command(
+        sources: &Sources,
+        problems: Vec<SettingError>,
+    ) -> Result<Self, Vec<SettingError>> {
+        Self::parse_for(Reader::Command, sources, problems).map_err(|rejection| rejection.problems)
+    }
+
+    fn parse_for(
+        reader: Reader,
         sources: &Sources,
         problems: Vec<SettingError>,
     ) -> Result<Self, Rejection> {
@@ -278,6 +313,7 @@ impl Settings {
         let operator_tokens = parser.operator_tokens(&api_tokens);
         let mesh_tokens = parser.tokens(Key::MeshToken, Key::MeshTokenFile, Purpose::Mesh);
         let shared = parser.shared(&mesh_tokens);
+        let api_ca_secret = parser.api_ca_secret(&mesh_tokens);
         let proxies = parser.each(
             Key::ProxyAddress,
             "use an IP address, or a network such as 10.0.0.0/8",
@@ -307,11 +343,30 @@ impl Settings {
             parser.switch(accepted);
         }
         let dry_run = parser.switch(Key::DryRun);
+        let is_open_mesh = parser.switch(Key::OpenMesh);
         parser.repeated_flags();
         parser.exposed_files();
         parser.lint_values();
         parser.lint_join_address(listen_port);
-        parser.lint_empty_variables(&mesh_tokens, &tls);
+        // An address that isn't configured follows the routes, so it may leave loopback later.
+        let is_on_loopback = listen_ip.is_some_and(|ip| ip.is_loopback())
+            && own_address::is_loopback(&join.host())
+            && networks.is_empty();
+        let exposure = Exposure {
+            sources,
+            mode,
+            client_auth: tls.client_auth,
+            is_open_mesh,
+            is_on_loopback,
+            has_remote_targets: !own_address::all_on_loopback(&seeds),
+            has_own_checks: checks.iter().any(|check| *check.check() != Check::Host),
+        };
+        let access = exposure.access();
+        // Until the listen address resolves, nobody knows whether it's on loopback.
+        if reader == Reader::Bot && parser.temporary == 0 {
+            parser.problems.extend(exposure.refusal());
+        }
+        parser.lint_empty_variables(access);
         let listen = SocketAddr::new(listen_ip.unwrap_or(outbound), listen_port);
         let api_listen = SocketAddr::new(api_ip.unwrap_or(outbound), api_port);
         if listen == api_listen && listen.port() != 0 {
@@ -338,6 +393,8 @@ impl Settings {
                 api_tokens,
                 operator_tokens,
                 mesh_tokens,
+                access,
+                api_ca_secret,
                 tls,
                 shared,
                 proxies,

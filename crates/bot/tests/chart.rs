@@ -3,6 +3,7 @@
 
 #![cfg(target_os = "linux")]
 
+mod security;
 mod values;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -302,17 +303,21 @@ fn values_that_cannot_work_are_refused_with_what_to_do() {
     for (set, words) in [
         ("kind=DaemonSet,mesh.MESH_NAME=owl", "remove it (each bot is named after its node)"),
         ("replicaCount=2,mesh.MESH_NAME=owl", "remove the name"),
-        ("tls.existingSecret=x", "use meshToken"),
-        ("kind=Deployment,replicaCount=3,tls.existingSecret=x", "use meshToken"),
+        ("tls.existingSecret=x", "remove them to use shared TLS"),
+        ("kind=Deployment,replicaCount=3,tls.existingSecret=x", "remove them to use shared TLS"),
         ("kind=Deployment,tls.existingSecret=x,mesh.MESH_TLS=edge", "remove one of them"),
-        ("tls.shared=true", "set meshToken.existingSecret.name"),
+        ("tls.shared=false", "set mesh.MESH_OPEN_MESH=true"),
+        ("tls.shared=false,meshToken.existingSecret.name=x", "set mesh.MESH_TLS=none"),
+        ("mesh.MESH_TLS=edge,mesh.MESH_ALERT_URL=http://pager", "anyone could join"),
+        ("mesh.MESH_TLS=none,checks={host,tcp:db:5432}", "anyone could join"),
+        ("rbac.create=false,auth.token=x", "set meshToken.existingSecret.name"),
         ("tls.shared=true,mesh.MESH_TLS=edge", "remove one of them"),
         ("ingress.api.enabled=true", "add a host"),
         ("gateway.mesh.enabled=true", "set mesh.MESH_TLS=edge"),
         ("serviceMonitor.create=true,serviceMonitor.token=x", "set auth.existingSecret.name"),
         ("mesh.MESH_PROBE_INTERVALL=1s", "MESH_PROBE_INTERVALL"),
         ("externalPeers={other.example}", "externalPeers"),
-        ("podMonitor.create=true", "set auth.existingSecret.name, auth.token or mesh.MESH_TOKEN"),
+        ("podMonitor.create=true,mesh.MESH_CONFIG=/config.toml", "doesn't know the API token"),
         ("podMonitor.create=true,serviceMonitor.create=true,auth.token=x", "choose one"),
         ("kind=Deployment,tls.certManager.enabled=true", "issuerRef"),
         ("mesh.PROBE_INTERVAL=1s", "PROBE_INTERVAL"),
@@ -372,7 +377,8 @@ fn manifests_for_those_without_helm_are_what_the_chart_makes() {
         return;
     }
     let file = concat!(env!("CARGO_MANIFEST_DIR"), "/../../deploy/kubernetes/canary-bot.yaml");
-    let secrets = "auth.existingSecret.name=canary-api,meshToken.existingSecret.name=canary-mesh";
+    let secrets = "auth.existingSecret.name=canary-api,meshToken.existingSecret.name=canary-mesh,\
+        operatorToken.create=false,tls.shared=true";
     let mut command = helm().unwrap();
     command.args(["template", "canary", CHART, "--namespace", "canary", "--skip-tests"]);
     let (done, manifests) = said(command.args(["--set", secrets]));
@@ -392,7 +398,7 @@ fn manifests_for_those_without_helm_are_what_the_chart_makes() {
 
 /// Starts the container of a pod on a host of the lab, with the same arguments, variables, user and
 /// mounts.
-fn start_pod(lab: &Lab, number: u8, manifests: &[Value], secrets: &BTreeMap<&str, &str>) -> Bot {
+fn start_pod(lab: &Lab, number: u8, manifests: &[Value]) -> Bot {
     let pod = &workload(manifests)["spec"]["template"]["spec"];
     let container = &pod["containers"][0];
     let node = format!("node-{number}");
@@ -424,10 +430,12 @@ fn start_pod(lab: &Lab, number: u8, manifests: &[Value], secrets: &BTreeMap<&str
         if volume["emptyDir"].is_object() {
             continue;
         }
-        let (path, secret) = (
-            mount["mountPath"].as_str().unwrap(),
-            secrets[volume["secret"]["secretName"].as_str().unwrap()],
-        );
+        let path = mount["mountPath"].as_str().unwrap();
+        // These stand for the tokens that the hook creates.
+        let secret = match volume["secret"]["items"][0]["key"].as_str().unwrap() {
+            "api-token" => TOKEN.to_owned(),
+            key => format!("the-{key}-of-the-bots-in-this-test"),
+        };
         let file = volume["secret"]["items"][0]["path"].as_str().unwrap();
         let mode = format!("{:o}", volume["secret"]["defaultMode"].as_u64().unwrap());
         mounts.push_str(&format!(
@@ -499,11 +507,7 @@ mod exclusive {
             return;
         }
         let Some(lab) = Lab::build(3) else { return };
-        let values = [
-            "--set",
-            "auth.existingSecret.name=api,meshToken.existingSecret.name=mesh,tls.shared=true",
-        ];
-        let (done, manifests) = render(&values);
+        let (done, manifests) = render(&[]);
         assert!(done, "{manifests}");
         let manifests = parsed(&manifests);
         let headless = of_kind(&manifests, "Service")
@@ -528,10 +532,7 @@ mod exclusive {
         let _files: Vec<_> =
             lab.hosts.iter().map(|host| ResolverFile::write(&lab, host, search)).collect();
         let made = std::fs::create_dir("/etc/canary-bot").is_ok();
-        let secrets =
-            BTreeMap::from([("api", TOKEN), ("mesh", "a-token-between-the-bots-of-this-test")]);
-        let mut bots: Vec<_> =
-            (1..=3).map(|number| start_pod(&lab, number, &manifests, &secrets)).collect();
+        let mut bots: Vec<_> = (1..=3).map(|number| start_pod(&lab, number, &manifests)).collect();
         let whole = wait_patiently(secs(30), || {
             bots.iter().all(|bot| {
                 let verdict = get_json(bot.api(), "/api/v2/verdict").unwrap_or_default();
@@ -567,10 +568,10 @@ mod exclusive {
             return;
         }
         let Some(lab) = Lab::build(1) else { return };
-        let (done, manifests) = render(&["--set", "auth.existingSecret.name=api,hostNetwork=true"]);
+        let (done, manifests) = render(&["--set", "hostNetwork=true"]);
         assert!(done, "{manifests}");
         let made = std::fs::create_dir("/etc/canary-bot").is_ok();
-        let bot = start_pod(&lab, 1, &parsed(&manifests), &BTreeMap::from([("api", TOKEN)]));
+        let bot = start_pod(&lab, 1, &parsed(&manifests));
         let answers = wait_patiently(secs(30), || {
             said(lab.command(1).args(["check", "--server", "http://127.0.0.1:8080"])).0
         });

@@ -536,7 +536,7 @@ fn settings_in_an_unusual_form_are_read_as_meant_or_refused_with_the_cause() {
     let many_keys: String = (0..40_000).map(|number| format!("k{number} = 1\n")).collect();
     for (text, code, said) in [
         ("history-size = '1.5GB'", 0, "is valid"),
-        ("alert-url = 'http://localhost/hook/${SECRET}'", 0, "are not expanded"),
+        ("open-mesh = true\nalert-url = 'http://localhost/hook/${SECRET}'", 0, "are not expanded"),
         ("data-dir = false", 2, "use a directory path"),
         ("[label]\ntopology.kubernetes.io/zone = 'a'", 2, "put the key in quotes"),
         ("check = 'tcp://localhost:5432'", 2, "remove the //"),

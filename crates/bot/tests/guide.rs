@@ -47,6 +47,18 @@ fn one_command_on_each_host_sets_up_receivers_and_checks_in_any_order() {
 }
 
 #[test]
+fn a_new_mesh_serves_https_with_a_ca_that_outlasts_the_mesh_token() {
+    let _turn = beside_others();
+    run("https", &[include_str!("guide/https.sh")], "the API has HTTPS");
+}
+
+#[test]
+fn an_upgrade_of_the_package_stops_before_a_bot_that_could_not_start_again() {
+    let _turn = beside_others();
+    run("upgrade", &[include_str!("guide/upgrade.sh")], "the package checks first");
+}
+
+#[test]
 fn hosts_find_their_mesh_again_after_addresses_have_changed() {
     let _turn = beside_others();
     run("addresses", &[include_str!("guide/addresses.sh")], "all hosts are found");

@@ -7,6 +7,7 @@ mod api;
 mod chart;
 mod cli;
 mod corpus;
+mod exposure;
 mod hostile;
 mod reach;
 mod released;

@@ -160,7 +160,7 @@ fn the_first_look_of_the_manual_runs() {
     let directory = Directory::new();
     let mut command = Command::new("bash");
     command.args(["-c", &script]).current_dir(&directory.0);
-    command.env("BOT", env!("CARGO_BIN_EXE_canary-bot"));
+    command.env("BOT", env!("CARGO_BIN_EXE_canary-bot")).env("XDG_STATE_HOME", &directory.0);
     let output = command.output().unwrap();
     let printed = String::from_utf8(output.stdout).unwrap();
     let log = String::from_utf8_lossy(&output.stderr);

@@ -174,12 +174,13 @@ fn config() -> Command {
 fn certificates() -> Command {
     let names = "A host's names and addresses. Its files are named after the first one";
     let hosts = Arg::new("host").required(true).num_args(1..).value_name("NAME[,NAME]").help(names);
-    group("tls", "Create certificates for trying out TLS").subcommand(
-        Command::new("dev")
-            .about("Create a development CA and a certificate for each host")
-            .arg(hosts)
-            .arg(option("directory", "PATH", "Output directory").default_value("tls")),
-    )
+    let dev = Command::new("dev")
+        .about("Create a development CA and a certificate for each host")
+        .arg(hosts)
+        .arg(option("directory", "PATH", "Output directory").default_value("tls"));
+    let ca = Command::new("ca")
+        .about("Print the CA certificate that clients need for an API with --api-tls");
+    group("tls", "Create certificates, or print the API's CA").subcommands([dev, ca])
 }
 
 fn files() -> Command {

@@ -11,14 +11,16 @@ use canary_net::tls::{Material, Materials, Mode, PlainText, Set};
 use canary_node::Prober;
 use clap::ArgMatches;
 
-use crate::cli::invocation::{FAILED, chosen, drive, request};
+use crate::cli::invocation::{FAILED, chosen, drive, refuse, request};
 use crate::client::local_bot::{self, Access};
 use crate::client::{AskError, read_token};
 use crate::command::error::RunError;
 use crate::command::list;
 use crate::command::probe::Ping;
 use crate::daemon::log;
+use crate::settings::own_address;
 use crate::settings::secrets::SecretsError;
+use crate::settings::sources::SettingError;
 use crate::settings::tokens::{Purpose, TokenSource};
 
 fn network(matches: &ArgMatches) -> Option<String> {
@@ -142,6 +144,13 @@ pub(super) fn run(matches: &ArgMatches) -> Result<ExitCode, RunError> {
         false if chosen(matches, "tls").is_some() => Set::default(),
         false => materials.load().map_err(AskError::from)?,
     };
+    let is_unasked = tls.client.is_none() && chosen(matches, "tls").is_none();
+    let is_remote = targets.iter().any(|target| !own_address::is_loopback(target.host()));
+    if is_unasked && is_remote && chosen(matches, "mesh-token-file").is_some() {
+        let why = "the mesh token would cross the network in plain text; add --tls shared, or --tls \
+            none if the mesh uses plain text (see \"Choose a TLS mode\" in the changelog)";
+        return Ok(refuse(&[SettingError(why.to_owned())]));
+    }
     let guard = canary_net::Guard {
         tls: canary_net::Live::new(tls),
         tokens: canary_net::Live::new(canary_net::Tokens::new(tokens)),

@@ -34,7 +34,7 @@ const ANSWER_TIMEOUT: Duration = TEST_TIMEOUT.saturating_add(Duration::from_secs
 pub(super) fn alert(matches: &ArgMatches) -> Result<ExitCode, RunError> {
     let mut problems = Vec::new();
     let sources = local_bot::sources(matches, &mut problems);
-    let settings = Settings::parse(&sources, problems);
+    let settings = Settings::parse_for_command(&sources, problems);
     for key in RECEIVER_SETTINGS {
         if let Some(Given { origin: flag @ Origin::Flag(_), .. }) = sources.get(key) {
             return test_here(settings, &format!("you passed {flag}"));
@@ -217,6 +217,11 @@ fn show(AlertTest { receivers: tests, watchdog }: &AlertTest) -> Result<bool, Ru
     Ok(tests.iter().chain(watchdog).all(|test| test.problem.is_none()))
 }
 
+fn runs_this_version(settings: &Settings) -> bool {
+    let answer = request(local_bot::described(settings).get::<serde_json::Value>("/version"));
+    answer.is_ok_and(|answer| answer["version"] == crate::VERSION)
+}
+
 /// Ends the check of valid settings. If it `asks` the running bot, that one may still refuse them.
 pub(super) fn conclude_check(sources: &Sources, mut settings: Settings, asks: bool) -> ExitCode {
     let uncopied = if asks { uncopied_files(sources) } else { Vec::new() };
@@ -233,7 +238,8 @@ pub(super) fn conclude_check(sources: &Sources, mut settings: Settings, asks: bo
                 "the running bot would fail to restart: {error}; {UNREADABLE_REMEDY}"
             ))
         };
-        if !setup.errors.is_empty() {
+        // During an upgrade, the old bot objects to settings that only the new one knows.
+        if !setup.errors.is_empty() && runs_this_version(&settings) {
             return refuse(&Vec::from_iter(setup.errors.iter().map(refusal)));
         }
         if setup.needs_restart {

@@ -11,7 +11,7 @@ use clap::{Arg, ArgGroup, ArgMatches, Command};
 use crate::cli::invocation::{chosen, drive, print, room};
 use crate::cli::secret_input::{from_stdin, has_input, read};
 use crate::cli::shared_args::{option, switch};
-use crate::client::local_bot::{CONFIG, TOKEN};
+use crate::client::local_bot::{API_CA, CONFIG, TOKEN};
 use crate::command::error::RunError;
 use crate::command::inspect::own_target;
 use crate::command::setup::entries::{Edit, List};
@@ -24,7 +24,7 @@ use crate::text::{rule_flag, shell_quoted};
 
 /// The settings that differ between hosts, that a host needs in order to join, or that all hosts
 /// should share.
-const SETTINGS: [Key; 20] = [
+const SETTINGS: [Key; 21] = [
     Key::AlertUrl,
     Key::AlertTokenFile,
     Key::WatchdogUrl,
@@ -45,6 +45,7 @@ const SETTINGS: [Key; 20] = [
     Key::JoinAddress,
     Key::ApiAddress,
     Key::ApiPort,
+    Key::ApiTls,
 ];
 const AFTER_HELP: &str = "Writes tokens and settings to /etc/canary-bot, gives the systemd \
     service copies of any files that the settings refer to, and starts the service. Without \
@@ -67,7 +68,8 @@ pub(super) fn commands() -> [Command; 2] {
             "prefer the environment variable or the configuration file",
             "it's stored where only root can read it",
         );
-        flag.arg().help(format!("{help} [default: {}]", flag.default))
+        let default = if flag.key == Key::ApiTls { "on in a new mesh" } else { flag.default };
+        flag.arg().help(format!("{help} [default: {default}]"))
     };
     let command = |name, about| {
         Command::new(name).about(about).args(settings().map(arg)).after_help(AFTER_HELP)
@@ -315,18 +317,27 @@ fn report(Done { settings, written, entries, has_started, status, .. }: &Done) -
              sudo {run}\n"
         );
     };
-    let page =
+    let mut page =
         crate::settings::api_address::Api::of(settings).url(match settings.api_listen.ip() {
             any if any.is_unspecified() => crate::settings::own_address::address(&settings.seeds),
             address => address,
         });
+    let mut about_ca = String::new();
+    if settings.api_ca_secret.is_some() && settings.tls.certificate.is_none() {
+        page = page.replacen("http://", "https://", 1);
+        about_ca = format!(
+            "Browsers will warn about its certificate until you install your own.\n\
+             Prometheus and other clients need the CA in {API_CA}.\n"
+        );
+    }
     let mut verdict = Vec::new();
     let _ = status.write(room(), &mut verdict);
     let _ = write!(
         text,
         "\n\
          {} is running at {} with TLS.\n\
-         The dashboard is at {page}. To see its token, run: sudo tail -n 1 {TOKEN}\n\n\
+         The dashboard is at {page}. To see its token, run: sudo tail -n 1 {TOKEN}\n\
+         {about_ca}\n\
          {}",
         settings.name,
         own_target(settings),

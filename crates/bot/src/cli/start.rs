@@ -11,6 +11,7 @@ use super::invocation::{FAILED, NAME_TAKEN, USAGE, drive, refuse};
 use super::self_test;
 use crate::client::local_bot;
 use crate::command::error::RunError;
+use crate::command::setup::with_service_variables;
 use crate::daemon::error::DaemonError;
 use crate::daemon::{self, Ended, log, systemd};
 use crate::settings::changes::ConfigFiles;
@@ -24,7 +25,7 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(2);
 /// `config check`.
 pub(super) fn check(matches: &ArgMatches) -> ExitCode {
     let mut problems = Vec::new();
-    let sources = local_bot::sources(matches, &mut problems);
+    let sources = with_service_variables(local_bot::sources(matches, &mut problems));
     match Settings::parse(&sources, problems) {
         Ok(settings) => self_test::conclude_check(&sources, settings.with_tested_directory(), true),
         Err(problems) => refuse(&problems),

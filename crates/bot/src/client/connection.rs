@@ -1,8 +1,10 @@
 //! Finds the endpoint that accepts a connection, and sends a request there.
 
+use std::io::{self, Write as _};
+
 use bytes::Bytes;
 use canary_net::origin::{DialError, Origin};
-use canary_net::tls::{Materials, Mode, local_client};
+use canary_net::tls::{Materials, Mode, Set, TlsError, local_client};
 use http::{HeaderName, HeaderValue, Method, Request, Response, header};
 use http_body_util::Full;
 use hyper::body::Incoming;
@@ -30,7 +32,9 @@ impl Client {
             if chosen.is_some_and(|chosen| chosen != index) {
                 continue;
             }
-            match self.send_to(endpoint, method.clone(), path, body.clone(), accept).await {
+            // Boxed, or the state of a TLS handshake becomes part of every caller's future.
+            let sending = self.send_to(endpoint, method.clone(), path, body.clone(), accept);
+            match Box::pin(sending).await {
                 Err(AskError::Connect { why, .. })
                     if chosen.is_none() && endpoint.address.is_some() =>
                 {
@@ -47,6 +51,36 @@ impl Client {
         Err(AskError::Nowhere { tried })
     }
 
+    /// Finds out whether a server speaks TLS, before a token goes there. Whether its certificate can
+    /// be trusted is a question for the request itself, which then never falls back to plain text.
+    async fn try_https(&self, endpoint: &Endpoint) -> Result<(), AskError> {
+        let url = &endpoint.url;
+        let origin: Origin =
+            endpoint.https_url().parse().map_err(|_| AskError::Url(url.clone()))?;
+        let speaks_https = match origin.dial(Some(local_client()?)).await {
+            Err(DialError::Connect { source, .. }) => {
+                return Err(AskError::Connect { url: url.clone(), why: source });
+            }
+            Err(DialError::Tls { source, .. }) => is_tls_alert(&source),
+            Err(DialError::Http { .. }) | Ok(_) => true,
+        };
+        if self.speaks_https.set(speaks_https).is_ok() && !speaks_https && self.mesh_ca.is_some() {
+            let warning = "doesn't speak HTTPS, so the token goes there in plain text";
+            let _ = writeln!(io::stderr(), "canary-bot: warning: {url} {warning}");
+        }
+        Ok(())
+    }
+
+    fn trusted(&self) -> Result<Set, TlsError> {
+        let mut materials =
+            Materials { mode: Mode::Edge, ca: self.ca.clone(), ..Materials::default() };
+        if !self.ca.is_empty() {
+            return materials.load();
+        }
+        materials.ca.extend(self.mesh_ca.clone());
+        materials.load_with_system()
+    }
+
     async fn send_to(
         &self,
         endpoint: &Endpoint,
@@ -55,16 +89,18 @@ impl Client {
         body: Bytes,
         accept: Option<&str>,
     ) -> Result<Response<Incoming>, AskError> {
-        let url = &endpoint.url;
+        if endpoint.tries_https && self.token.is_some() && self.speaks_https.get().is_none() {
+            self.try_https(endpoint).await?;
+        }
+        let url = &self.url_of(endpoint);
         let mut origin: Origin = url.parse().map_err(|_| AskError::Url(url.clone()))?;
         if let Some(address) = endpoint.address {
             origin = origin.at(address);
         }
-        let materials = Materials { mode: Mode::Edge, ca: self.ca.clone(), ..Materials::default() };
         let tls = match origin.is_secure() {
             false => None,
             true if self.is_unverified && endpoint.address.is_some() => Some(local_client()?),
-            true => materials.load()?.client,
+            true => self.trusted()?.client,
         };
         let mut connection = origin.dial(tls).await.map_err(|error| match error {
             DialError::Connect { source, .. } => {
@@ -98,4 +134,10 @@ impl Client {
             connection.send_request(request).await.map_err(|error| AskError::broken(url, error))?;
         check_port(response, url, origin.is_secure()).await
     }
+}
+
+/// Whether a handshake failed because a server that does speak TLS refused it.
+fn is_tls_alert(error: &io::Error) -> bool {
+    let inner = error.get_ref().and_then(|inner| inner.downcast_ref());
+    matches!(inner, Some(rustls::Error::AlertReceived(_)))
 }

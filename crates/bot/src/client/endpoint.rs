@@ -7,6 +7,7 @@ use canary_net::origin::Origin;
 
 use super::error::AskError;
 use crate::settings::flags::Key;
+use crate::settings::own_address;
 
 /// An address at which a bot may listen.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -19,6 +20,8 @@ pub(super) struct Endpoint {
     pub(super) address: Option<SocketAddr>,
     /// Whether the token is sent there.
     pub(super) gets_token: bool,
+    /// Whether `url` only has `http` because the user gave no scheme, and leads to another host.
+    pub(super) tries_https: bool,
 }
 
 impl Endpoint {
@@ -36,10 +39,18 @@ impl Endpoint {
         let rest = rest.split(['?', '#']).next().unwrap_or_default();
         let url = if scheme.is_empty() { with_scheme(rest) } else { format!("{scheme}://{rest}") };
         let url = url.trim_end_matches('/').to_owned();
-        if url.parse::<Origin>().is_err() {
+        let Ok(origin) = url.parse::<Origin>() else {
             return Err(AskError::Url(if scheme.is_empty() { rest.to_owned() } else { url }));
-        }
-        Ok((Self { url, address: None, gets_token: true }, login))
+        };
+        // Without a port, HTTPS would be a different server.
+        let has_port = origin.authority().ends_with(&format!(":{}", origin.port()));
+        let tries_https = scheme.is_empty() && has_port && !own_address::is_loopback(origin.host());
+        Ok((Self { url, address: None, gets_token: true, tries_https }, login))
+    }
+
+    /// The same address with `https`.
+    pub(super) fn https_url(&self) -> String {
+        self.url.replacen("http://", "https://", 1)
     }
 }
 

@@ -28,7 +28,8 @@ pub(crate) enum AskError {
     Nowhere { tried: String },
     #[error(
         "cannot establish a TLS connection to {url}: {why}; check that the API uses TLS, that its \
-         certificate is valid for this name, and that --ca-cert-path points to its CA"
+         certificate is valid for this name, and that --ca-cert-path points to its CA (api-ca.pem, \
+         if init created the mesh)"
     )]
     Tls { url: String, why: io::Error },
     #[error(transparent)]

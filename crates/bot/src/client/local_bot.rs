@@ -8,6 +8,7 @@ use std::io::{BufRead as _, BufReader, ErrorKind, Read as _};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::path::Path;
 
+use canary_net::tls::{ApiAuthority, Material};
 use clap::{Arg, ArgMatches, Command};
 
 use crate::client::endpoint::Endpoint;
@@ -22,6 +23,8 @@ use crate::settings::tokens::TokenSource;
 pub(crate) const CONFIG: &str = "/etc/canary-bot/config.toml";
 /// The token of the bot's API, as installed by the package.
 pub(crate) const TOKEN: &str = "/etc/canary-bot/api-token";
+/// The certificate of the CA for `--api-tls`, as `init` and `join` write it. Everyone can read it.
+pub(crate) const API_CA: &str = "/etc/canary-bot/api-ca.pem";
 /// The most addresses that are tried besides the usual ones.
 const OTHERS_MAX: usize = 4;
 /// How many bytes of the kernel's table of sockets are read. Listening sockets come first.
@@ -69,10 +72,26 @@ pub(crate) fn dials_shared() -> bool {
 pub(crate) fn settings() -> Result<Settings, String> {
     let mut problems = Vec::new();
     let sources = sources(&no_flags(), &mut problems);
-    Settings::parse(&sources, problems).map_err(|problems| {
+    Settings::parse_for_command(&sources, problems).map_err(|problems| {
         let problems: Vec<_> = problems.iter().map(ToString::to_string).collect();
         problems.join("; ")
     })
+}
+
+/// The CA for the API ports of this host's mesh. An error says why there is none.
+pub(crate) fn api_authority() -> Result<ApiAuthority, String> {
+    let secret = settings()?.api_ca_secret.ok_or("the bot on this host doesn't use --api-tls")?;
+    ApiAuthority::new(&secret).map_err(|error| error.to_string())
+}
+
+/// The same as a certificate. The file also works for users who can't read the secret.
+fn api_ca() -> Option<Material> {
+    if Path::new(API_CA).exists() {
+        return Some(Material::File(API_CA.into()));
+    }
+    sources(&no_flags(), &mut Vec::new()).chooses(Key::ApiTls, "on").then_some(())?;
+    let pem = api_authority().ok()?.pem().into();
+    Some(Material::Inline { name: "the mesh's CA".to_owned(), pem })
 }
 
 /// The bot on this host.
@@ -111,7 +130,7 @@ pub(crate) fn client(access: Access) -> Client {
 
 /// The bot that a user names. If this is the bot on this host, its token is found.
 pub(crate) fn named(text: &str, access: Access) -> Result<Client, AskError> {
-    let named = Client::named(text)?;
+    let named = Client::named(text)?.also_trusting(api_ca());
     Ok(match access {
         Access::Open => named,
         _ if named.has_proxy() => named,
@@ -208,6 +227,7 @@ fn endpoints(api: &Api, listeners: impl FnOnce() -> Vec<IpAddr>) -> Vec<Endpoint
             url: api.url(address),
             address: Some(SocketAddr::new(address, api.listen.port())),
             gets_token: expected.contains(&address),
+            tries_https: false,
         };
         if !endpoints.contains(&endpoint) {
             endpoints.push(endpoint);

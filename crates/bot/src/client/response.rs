@@ -91,6 +91,9 @@ pub(super) async fn check_port(
     match response.status() {
         // A TLS port answers plain HTTP with text. The API itself refuses requests with JSON.
         StatusCode::BAD_REQUEST if is_text && !is_https => Err(AskError::Plain(url)),
+        StatusCode::TEMPORARY_REDIRECT if !is_https && is_to_https(response.headers()) => {
+            Err(AskError::Plain(url))
+        }
         // A mesh port that requires a token sends an empty response.
         StatusCode::UNAUTHORIZED if content_type.is_none() && !has_challenge => {
             Err(AskError::MeshPort(url))
@@ -105,6 +108,10 @@ pub(super) async fn check_port(
         }
         _ => Ok(response),
     }
+}
+
+fn is_to_https(headers: &HeaderMap) -> bool {
+    headers.get(header::LOCATION).is_some_and(|url| url.as_bytes().starts_with(b"https://"))
 }
 
 async fn read_json<T: DeserializeOwned>(response: Response<Incoming>) -> Option<T> {

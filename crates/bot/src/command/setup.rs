@@ -3,6 +3,7 @@
 //! They plan all files, check the plan against the network, write the files, and start the service.
 //! If a step fails, the earlier ones are undone.
 
+mod api_ca;
 mod changes;
 pub(crate) mod entries;
 mod error;
@@ -31,7 +32,7 @@ use self::invitation::Invitation;
 use self::plan::Plan;
 pub(crate) use self::plan::{MESH_TOKEN, edited, is_set_up, uncopied_files};
 use self::service::Service;
-pub(crate) use self::service::is_service_down;
+pub(crate) use self::service::{is_service_down, with_service_variables};
 use crate::client::local_bot::{self, Access};
 use crate::client::{AskError, Client};
 use crate::command::inspect::{is_own_target, local, own_target, remedy, resolved};
@@ -82,7 +83,8 @@ pub(crate) fn current_invitation() -> Option<Invitation> {
     settings.shared?;
     let api_tokens = TokenSource { purpose: Purpose::Mesh, ..settings.api_tokens };
     let mesh_token = settings.mesh_tokens.load().ok()?.into_iter().next()?;
-    Some(Invitation { mesh_token, api_token: api_tokens.load().ok()?.pop()? })
+    let api_token = api_tokens.load().ok()?.pop()?;
+    Some(Invitation { mesh_token, api_token, api_ca_secret: settings.api_ca_secret })
 }
 
 /// Sets up this host. Without `hosts` it is the first one of its mesh, or keeps its join targets.

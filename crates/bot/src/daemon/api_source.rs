@@ -26,6 +26,7 @@ use tokio::net::TcpListener;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
+use super::cluster::state::StateStore;
 use super::diagnosis::{Explained, explain};
 use super::history::Archive;
 use super::kept;
@@ -43,16 +44,18 @@ pub async fn serve_api(
     stop: CancellationToken,
 ) {
     let config = Config::new(guard, content, crate::VERSION);
-    serve_with_reviews(reader, listener, config, None, Vec::new(), stop).await;
+    serve_with_reviews(reader, listener, config, None, Vec::new(), None, stop).await;
 }
 
-/// Like [`serve_api`], for a bot that may have configuration files and additional networks.
+/// Like [`serve_api`], for a bot that may have configuration files, additional networks and a
+/// Kubernetes cluster.
 pub(crate) async fn serve_with_reviews(
     reader: Reader,
     listener: std::net::TcpListener,
     config: Config,
     reviews: Option<Reviews>,
     additional: Vec<Additional>,
+    store: Option<StateStore>,
     stop: CancellationToken,
 ) {
     // A listener belongs to the runtime that polls it. So it is registered here, no matter where it
@@ -70,6 +73,11 @@ pub(crate) async fn serve_with_reviews(
             Ok(started) => started,
             Err(error) => return tracing::error!(%error, "cannot serve the API"),
         };
+    if let Some(store) = store {
+        let keeping = store.keep(explained.clone(), reader.clone());
+        let keeping = stop.clone().run_until_cancelled_owned(keeping);
+        canary_net::spawn(async { _ = keeping.await });
+    }
     let serving = serve(reader, explained, listener, config, reviews, stop.clone());
     tokio::pin!(serving);
     tokio::select! {

@@ -4,7 +4,9 @@ mod api;
 mod census;
 mod daemon_set;
 mod dns;
+pub(crate) mod hook;
 mod objects;
+pub(crate) mod state;
 #[cfg(test)]
 mod tests;
 mod watch;
@@ -24,6 +26,7 @@ use self::api::{Api, Failed, PAUSE};
 use self::daemon_set::DaemonSet;
 use self::dns::DnsPods;
 use self::objects::Object;
+use self::state::StateStore;
 use self::watch::Watch;
 use crate::url::encoded;
 
@@ -97,6 +100,11 @@ impl Kubernetes {
     /// The facts about the cluster, for the bot.
     pub(crate) fn platform(&self) -> Receiver<Platform> {
         self.platform.subscribe()
+    }
+
+    /// The ConfigMap for alerts and silences, if the chart has created one.
+    pub(crate) fn state_store(&self) -> Option<StateStore> {
+        StateStore::of_pod(self.api.clone()?)
     }
 
     /// Whether there is anything to [follow](Self::follow).

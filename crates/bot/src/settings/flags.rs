@@ -198,6 +198,17 @@ settings! {
         "api-port", ValueKind::Other("PORT"), "8080",
         "Port to listen on for the API; 0 picks a free one",
     ).short('p');
+    ApiTls = one(
+        "api-tls", ValueKind::Other("on|off"), "off",
+        "Serve the API over HTTPS, with a certificate that the bot issues itself unless you supply \
+         one. Plain HTTP still works on the same host. Requires --tls shared. init turns it on for \
+         a new mesh",
+    );
+    ApiCaKeyFile = one(
+        "api-ca-key-file", ValueKind::Path, "derived from the mesh token",
+        "File with the secret of the CA for --api-tls, which must be the same on every host. With \
+         it, rotating the mesh token doesn't change the CA. init and join create it",
+    );
     Token = many(
         "token", ValueKind::Token, "generated, printed on stdout",
         "Bearer token for the API. Prefer --token-file, because other users on the host can see \
@@ -307,10 +318,11 @@ settings! {
     );
     Tls = one(
         "tls", ValueKind::Other("MODE"), "depends on the certificates given",
-        "TLS mode. none: no TLS. edge: listen in plain text behind a TLS-terminating proxy, and \
-         connect to other nodes over TLS. mutual: TLS with certificates on both sides. shared: \
-         mutual TLS between bots, derived from the mesh token, with no certificate files. By \
-         default, a CA alone selects edge, and a CA with a certificate and key selects mutual",
+        "TLS mode. none: plain text, even for the mesh token. edge: listen in plain text behind a \
+         TLS-terminating proxy, and connect to other nodes over TLS. mutual: TLS with certificates \
+         on both sides. shared: mutual TLS between bots, derived from the mesh token, with no \
+         certificate files. By default, a CA alone selects edge, and a CA with a certificate and \
+         key selects mutual",
     );
     PlainText = one(
         "plain-text", ValueKind::Other("USE"), "refuse",
@@ -357,6 +369,12 @@ settings! {
     MeshTokenFile = one(
         "mesh-token-file", ValueKind::Path, "none",
         "File with mesh tokens, one per line",
+    );
+    OpenMesh = switch(
+        "open-mesh",
+        "Trust every bot that can reach the mesh port, even to silence alerts. Without a mesh \
+         token or required client certificates, a bot otherwise only shares members and \
+         measurements",
     );
     ProxyAddress = many(
         "proxy-address", ValueKind::Other("ADDRESS[/BITS]"), "none",
@@ -449,7 +467,9 @@ impl Key {
             Self::PlainText => &["refuse", "accept", "send"],
             Self::ClientAuth => &["required", "optional", "off"],
             Self::MetricsLevel => &["minimal", "off", "pairs", "histograms"],
-            Self::Ui | Self::MetricsLegacy | Self::Routes | Self::Pulse => &["on", "off"],
+            Self::Ui | Self::ApiTls | Self::MetricsLegacy | Self::Routes | Self::Pulse => {
+                &["on", "off"]
+            }
             Self::LogLevel => &["error", "warn", "info", "debug", "trace"],
             Self::LogFormat => &["text", "json"],
             Self::MeshProtocol => &["auto", "v1", "v2"],

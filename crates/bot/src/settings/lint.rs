@@ -4,15 +4,13 @@ use std::fmt::Display;
 use std::net::Ipv6Addr;
 use std::path::Path;
 
-use canary_net::tls::{ClientAuth, Materials, Mode};
-
 use super::Parser;
 use super::parse::unit_to_check;
+use crate::settings::exposure::MeshAccess;
 use crate::settings::flags::{FLAGS, Flag, Key, ValueKind};
 use crate::settings::named_files::counted;
-use crate::settings::sources::{Given, Origin};
+use crate::settings::sources::{Given, Origin, SettingError};
 use crate::settings::text::{is_unreplaced, variable};
-use crate::settings::tokens::TokenSource;
 
 /// If none of these is set, the mesh port is open.
 const ACCESS_CONTROLS: [Key; 8] = [
@@ -139,18 +137,19 @@ impl Parser<'_> {
 
     /// Warns if an empty variable opens the mesh port: a script may have left the variable unset by
     /// mistake.
-    pub(super) fn lint_empty_variables(&mut self, tokens: &TokenSource, tls: &Materials) {
-        let has_token = !tokens.given.is_empty() || tokens.file.is_some();
-        let wants_certificates =
-            tls.mode == Mode::Mutual && tls.client_auth == ClientAuth::Required;
+    pub(super) fn lint_empty_variables(&mut self, access: MeshAccess) {
         let empty = self.sources.empty_variables(&ACCESS_CONTROLS);
-        if !has_token && !wants_certificates && !empty.is_empty() {
+        if access != MeshAccess::Closed && !empty.is_empty() {
             let words = format!(
                 "{}: an empty variable counts as unset, so the mesh port is open to anyone who \
                  can reach it; set a mesh token or certificates",
                 empty.join(", ")
             );
-            self.warnings.push(words);
+            // A bot that does not start shows no warnings.
+            match self.problems.is_empty() {
+                true => self.warnings.push(words),
+                false => self.problems.push(SettingError(words)),
+            }
         }
     }
 }

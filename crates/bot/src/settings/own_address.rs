@@ -64,10 +64,17 @@ pub(crate) fn numeric(targets: &[Seed]) -> impl Iterator<Item = IpAddr> {
 
 /// Whether a target has a loopback address. Then the whole mesh is meant to be on this host.
 pub(crate) fn any_on_loopback(targets: &[Seed]) -> bool {
-    targets.iter().any(|seed| {
-        host(seed) == "localhost"
-            || host(seed).parse::<IpAddr>().is_ok_and(|address| address.is_loopback())
-    })
+    targets.iter().map(host).any(is_loopback)
+}
+
+pub(crate) fn all_on_loopback(targets: &[Seed]) -> bool {
+    targets.iter().map(host).all(is_loopback)
+}
+
+/// Names other than `localhost` aren't resolved, because their addresses can change.
+pub(crate) fn is_loopback(host: &str) -> bool {
+    host.eq_ignore_ascii_case("localhost")
+        || host.trim_matches(['[', ']']).parse::<IpAddr>().is_ok_and(|ip| ip.is_loopback())
 }
 
 fn host(seed: &Seed) -> &str {

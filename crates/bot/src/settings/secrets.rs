@@ -4,6 +4,8 @@
 //! not block changes of the others. Each read has its own thread. So a file that hangs, as on a
 //! lost mount, is treated like an invalid file.
 
+use std::collections::BTreeSet;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::mpsc::{Receiver, TryRecvError, sync_channel};
@@ -12,8 +14,8 @@ use std::time::{Duration, Instant, SystemTime};
 use canary_delivery::alerts::AlertReceiver;
 use canary_delivery::alerts::watchdog::Watchdog;
 use canary_delivery::push::Push;
-use canary_net::tls::{Materials, PlainText, Set, TlsError};
-use canary_net::{Alarm, Guard, Live, Reloads, Tokens};
+use canary_net::tls::{ApiAuthority, Materials, PlainText, Set, TlsError};
+use canary_net::{Alarm, Guard, Live, Reloads, Token, Tokens};
 use canary_node::{Check, CheckSetting};
 use tokio::signal::unix::Signal;
 use tokio::time::MissedTickBehavior;
@@ -178,6 +180,19 @@ impl Watched {
     }
 }
 
+/// HTTPS for the API port, with a certificate for every address of this host.
+fn self_issued(secret: &Token, settings: &Settings) -> Result<Set, SecretsError> {
+    let mut addresses = BTreeSet::from([Ipv4Addr::LOCALHOST.into(), Ipv6Addr::LOCALHOST.into()]);
+    let own = canary_node::own_addresses().unwrap_or_default();
+    addresses.extend(own.iter().map(|own| own.network.addr()));
+    addresses.extend(Some(settings.api_listen.ip()).filter(|ip| !ip.is_unspecified()));
+    addresses.extend(settings.join.host().parse::<IpAddr>());
+    let set = ApiAuthority::new(secret).and_then(|ca| ca.serve(&Vec::from_iter(addresses)));
+    let mut set = set.map_err(|error| SecretsError(error.to_string()))?;
+    set.api_accepts_plain_text = true;
+    Ok(set)
+}
+
 /// All secrets that are read again when they change.
 #[derive(Default)]
 pub(crate) struct Secrets {
@@ -208,7 +223,11 @@ impl Secrets {
         };
         let tokens = secrets.add_tokens("API tokens", &settings.api_tokens)?;
         let operators = secrets.add_tokens("operator tokens", &settings.operator_tokens)?;
-        let api = Guard { tokens, tls: secrets.in_force.clone(), ..mesh.clone() };
+        let tls = match (&settings.api_ca_secret, &settings.tls.certificate) {
+            (Some(secret), None) => Live::new(self_issued(secret, settings)?),
+            _ => secrets.in_force.clone(),
+        };
+        let api = Guard { tokens, tls, ..mesh.clone() };
         let guards = Guards { api, mesh, operators };
 
         let what = "CAs for metrics and alert receivers";

@@ -3,7 +3,8 @@
 use base64::Engine as _;
 use canary_net::Token;
 use canary_net::tls::{
-    ClientAuth, Material, Materials, Mode, PlainText, Set, TlsError, load_for_api,
+    ApiAuthority, ClientAuth, Material, Materials, Mode, PlainText, SHARED_TOKEN_LENGTH_MIN, Set,
+    TlsError, load_for_api,
 };
 use canary_node::Seed;
 
@@ -184,6 +185,37 @@ impl Parser<'_> {
         Some(plain_text)
     }
 
+    /// The secret of the CA for the API ports, if `--api-tls` is on.
+    pub(super) fn api_ca_secret(&mut self, mesh_tokens: &TokenSource) -> Option<Token> {
+        let is_on = self.choice(Key::ApiTls, |value| match value {
+            "on" => Some(true),
+            "off" => Some(false),
+            _ => None,
+        });
+        if !is_on {
+            return None;
+        }
+        if !self.sources.chooses(Key::Tls, "shared") {
+            let advice = "this only applies with --tls shared; add that or remove this setting";
+            self.problem_of(Key::ApiTls, advice);
+            return None;
+        }
+        let Some((given, path)) = self.given(Key::ApiCaKeyFile) else {
+            // Mesh tokens that cannot be read are already reported.
+            return ApiAuthority::secret_for(mesh_tokens.load().ok()?.first()?).ok();
+        };
+        let secret = TokenSource::first(path.as_ref());
+        let secret = secret.inspect_err(|error| self.problem(&given, error)).ok()?;
+        if secret.reveal().len() < SHARED_TOKEN_LENGTH_MIN {
+            let advice = format!(
+                "a secret shorter than {SHARED_TOKEN_LENGTH_MIN} characters can be guessed; create \
+                 one with canary-bot token new"
+            );
+            self.problem(&given, advice);
+        }
+        Some(secret)
+    }
+
     /// The TLS mode that the user sets; `None` if it follows from the certificates. With shared
     /// TLS it does, and applies to the API port.
     fn pinned(&mut self) -> Option<Mode> {
@@ -219,6 +251,7 @@ impl Parser<'_> {
             Key::TokenFile,
             Key::MeshTokenFile,
             Key::OperatorTokenFile,
+            Key::ApiCaKeyFile,
             Key::RemoteWriteTokenFile,
             Key::OtlpTokenFile,
             Key::AlertTokenFile,

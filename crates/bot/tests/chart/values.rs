@@ -109,7 +109,7 @@ fn rules_reach_the_bot_and_helm_test_can_be_the_acceptance_test() {
     let all = manifests("reach: []");
     assert!(!settings(&all).contains_key("MESH_REACH") && arguments(&all).contains("check"));
     for (values, advice) in [
-        ("test: {nodes: 3}", "need the API token"),
+        ("{test: {nodes: 3}, mesh: {MESH_TOKEN: x}}", "need the API token"),
         ("{never: [a->b], mesh: {MESH_NEVER: a->c}}", "remove one of them"),
     ] {
         let (done, why) = render_values(values);
@@ -385,7 +385,7 @@ fn a_switch_without_a_value_is_off() {
         return;
     }
     for (values, kind) in [
-        ("rbac: { create: null }", "ClusterRole"),
+        ("{rbac: {create: null}, auth: {token: x}, mesh: {MESH_MESH_TOKEN: x}}", "ClusterRole"),
         ("serviceAccount: { create: null }", "ServiceAccount"),
         ("zoneFromNode: null", "ClusterRole"),
     ] {

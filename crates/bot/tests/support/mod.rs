@@ -282,7 +282,10 @@ impl Plan {
     }
 
     fn start_as(&self, mut command: Command, stderr: Stdio) -> Bot {
-        command.args(self.flags()).args(["--token", TOKEN]).args(&self.more).stderr(stderr);
+        // The hosts of a lab trust each other, as bots on loopback do. `more` can override this.
+        let trust = (!self.address.is_loopback()).then_some("--open-mesh");
+        command.args(self.flags()).args(trust).args(["--token", TOKEN]).args(&self.more);
+        command.stderr(stderr);
         without_settings(&mut command);
         self.start_bare(command)
     }

@@ -4,6 +4,7 @@ use aws_lc_rs::digest::{SHA256, digest};
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use canary_net::Token;
+use canary_net::tls::ApiAuthority;
 
 /// The start of every invitation, with the version of its format.
 pub(crate) const PREFIX: &str = "canary1_";
@@ -16,6 +17,8 @@ pub(crate) struct Invitation {
     pub(crate) mesh_token: Token,
     /// One token that reads the API of every bot, for people and Prometheus.
     pub(crate) api_token: Token,
+    /// The secret of the CA for the API ports, if the mesh serves HTTPS.
+    pub(crate) api_ca_secret: Option<Token>,
 }
 
 /// Why a text is no invitation. No message contains a part of it.
@@ -40,12 +43,15 @@ impl Invitation {
     /// The invitation of a new mesh. An error says why the system gives no random numbers.
     pub(crate) fn generate() -> Result<Self, String> {
         let token = || Token::generate().map_err(|error| error.to_string());
-        Ok(Self { mesh_token: token()?, api_token: token()? })
+        let mesh_token = token()?;
+        let secret = ApiAuthority::secret_for(&mesh_token).map_err(|error| error.to_string())?;
+        Ok(Self { mesh_token, api_token: token()?, api_ca_secret: Some(secret) })
     }
 
     /// The invitation as text. It is a secret.
     pub(crate) fn reveal(&self) -> String {
-        let tokens = format!("{} {}", self.mesh_token.reveal(), self.api_token.reveal());
+        let tokens = [&self.mesh_token, &self.api_token].into_iter().chain(&self.api_ca_secret);
+        let tokens = tokens.map(Token::reveal).collect::<Vec<_>>().join(" ");
         let check = digest(&SHA256, tokens.as_bytes());
         let bytes = [tokens.as_bytes(), &check.as_ref()[..CHECK_BYTES]].concat();
         format!("{PREFIX}{}", URL_SAFE_NO_PAD.encode(bytes))
@@ -73,8 +79,12 @@ impl Invitation {
         let bytes = URL_SAFE_NO_PAD.decode(word).ok()?;
         let (tokens, check) = bytes.split_last_chunk::<CHECK_BYTES>()?;
         digest(&SHA256, tokens).as_ref().starts_with(check).then_some(())?;
-        let (mesh, api) = str::from_utf8(tokens).ok()?.split_once(' ')?;
-        Some(Self { mesh_token: Token::new(mesh).ok()?, api_token: Token::new(api).ok()? })
+        let mut tokens = str::from_utf8(tokens).ok()?.split(' ').map(Token::new);
+        Some(Self {
+            mesh_token: tokens.next()?.ok()?,
+            api_token: tokens.next()?.ok()?,
+            api_ca_secret: tokens.next().transpose().ok()?,
+        })
     }
 }
 
@@ -85,8 +95,7 @@ mod tests {
 
     #[test]
     fn an_invitation_is_found_however_it_was_copied_and_refused_if_it_is_damaged() {
-        let [mesh_token, api_token] = [(); 2].map(|()| Token::generate().unwrap());
-        let word = Invitation { mesh_token, api_token }.reveal();
+        let word = Invitation::generate().unwrap().reveal();
         let (start, end) = word.split_at(80);
         for copied in [
             format!("{word}\r\n"),

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 
 use canary_net::Token;
 
+use super::api_ca::{self, API_CA_KEY};
 use super::changes::{PRIVATE, PUBLIC};
 use super::entries::{Edit, List, difference};
 use super::error::SetupError;
@@ -98,12 +99,20 @@ impl Plan {
         has_systemd: bool,
     ) -> Result<Self, SetupError> {
         let (mut files, mut problems) = (Vec::new(), Vec::new());
-        let invitation = plan_tokens(invitation, &mut files)?;
+        let is_https_mesh = match &invitation {
+            Some(invitation) => invitation.api_ca_secret.is_some(),
+            // Only a new mesh gets HTTPS by default, because an existing one has clients.
+            None => !Path::new(MESH_TOKEN).exists(),
+        };
+        let mut invitation = plan_tokens(invitation, &mut files)?;
         if !Path::new(CONFIG).exists() {
             files.push((CONFIG.into(), SAMPLE.into(), PUBLIC));
         }
         let mut stored = Stored::read(&mut problems)?;
         stored.review_config(&mut problems);
+        if is_https_mesh && !is_set_up() {
+            stored.written.set(Key::ApiTls, fixed(Key::ApiTls, "on"));
+        }
         let before = stored.sources();
         let removed_secrets = receiver_secrets::follow(&mut flags, &before, &stored.written)
             .map_err(|problem| SetupError::Settings(vec![problem]))?;
@@ -129,7 +138,20 @@ impl Plan {
         }
         sources.set(Key::MeshToken, mesh_tokens);
         sources.set(Key::Token, fixed(Key::Token, invitation.api_token.reveal()));
-        let named = copied_files(&sources, &mut problems);
+        let uses_https = sources.chooses(Key::ApiTls, "on");
+        // A host that doesn't use the mesh's CA yet must still get the same one later.
+        let has_ca = uses_https || invitation.api_ca_secret.is_some();
+        let secret = has_ca.then(|| api_ca::plan(&invitation, &mut files)).transpose()?;
+        invitation.api_ca_secret = secret.filter(|_| uses_https);
+        stored.written.forget(Key::ApiCaKeyFile);
+        sources.forget(Key::ApiCaKeyFile);
+        let mut named = copied_files(&sources, &mut problems);
+        if uses_https {
+            let key_file = fixed(Key::ApiCaKeyFile, API_CA_KEY);
+            problems.extend(contradiction(&stored.config, Key::ApiCaKeyFile, &key_file).err());
+            stored.written.set(Key::ApiCaKeyFile, key_file);
+            named.insert(API_CA_KEY.into());
+        }
         let mut settings = Settings::parse(&sources, problems).map_err(SetupError::Settings)?;
         let is_written = sources.get(Key::ListenAddress) == stored.written.get(Key::ListenAddress);
         if may_be_frozen && is_written && !settings.derived.listen && is_frozen(&settings) {
@@ -387,6 +409,7 @@ fn plan_tokens(
         None => Invitation {
             mesh_token: mesh.first().cloned().map_or_else(new, Ok)?,
             api_token: api.last().cloned().map_or_else(new, Ok)?,
+            api_ca_secret: None,
         },
     };
     let has = |all: &[Token], one: &Token| all.iter().any(|token| token.reveal() == one.reveal());

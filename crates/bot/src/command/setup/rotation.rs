@@ -12,10 +12,11 @@ use canary_net::{Token, Tokens, with_causes};
 use canary_node::Prober;
 use canary_queries::json::{Node, Setup, TokenGroup};
 
+use super::api_ca::API_CA_KEY;
 use super::changes::{Changes, PUBLIC};
 use super::error::{RotationError, SetupError};
 use super::invitation::PREFIX;
-use super::plan::{MESH_TOKEN, text_of};
+use super::plan::{MESH_TOKEN, is_set_up, text_of};
 use super::service::Service;
 use super::{ANSWER_TIMEOUT, interruption, needs_restart, undone, verdict};
 use crate::client::local_bot::{self, Access, TOKEN};
@@ -77,6 +78,11 @@ pub(crate) async fn rotate(kind: Kind, step: Step, input: &str) -> Result<Rotate
     let place = tokens.iter().position(|known| known.reveal() == token.reveal());
     let text = text_after(kind, step, &text_of(&path)?, token.reveal(), place)?;
 
+    // Until its secret is stored, the API's CA would change along with the mesh token.
+    let has_derived_ca = settings.api_ca_secret.is_some() && !Path::new(API_CA_KEY).exists();
+    if kind == Kind::Mesh && has_derived_ca && is_set_up() {
+        super::run(Vec::new(), &[], None).await?;
+    }
     let service = Service::find().filter(|service| service.was_active);
     let before = local_bot::client(Access::Read).verdict(None).await;
     let has_peer = before.as_ref().is_ok_and(|reply| reply.shape.pairs.ok > 0);

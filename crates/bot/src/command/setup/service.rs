@@ -7,6 +7,10 @@ use std::process::{Command, Stdio};
 
 use canary_net::files::{COPIES, copy_name};
 
+use crate::client::local_bot::CONFIG;
+use crate::settings::flags::Key;
+use crate::settings::sources::environment::with_variable;
+use crate::settings::sources::{Sources, file, variables_beside};
 use crate::text::printable;
 
 /// Where the unit goes if no package has installed one.
@@ -63,6 +67,38 @@ pub(super) fn drop_in(files: &BTreeSet<PathBuf>) -> String {
         let _ = writeln!(text, "SetCredential={name}:\\n\nLoadCredential={name}:{path}");
     }
     text
+}
+
+/// Adds the variables that systemd gives the service, on a host that was set up by hand. Without them,
+/// a check of the settings would miss a mesh token or a receiver that only the service has.
+pub(crate) fn with_service_variables(mut sources: Sources) -> Sources {
+    let is_of_service = match sources.get(Key::Config) {
+        Some(given) => given.values == [CONFIG],
+        None => Path::new(CONFIG).exists(),
+    };
+    if !is_of_service || sources.is_set_up || !rustix::process::geteuid().is_root() {
+        return sources;
+    }
+    let environment = variables_beside(Path::new(CONFIG));
+    sources.add_variables(&environment, &file::read(&environment).unwrap_or_default());
+    let shown = systemctl("show --property=Environment --value canary-bot").unwrap_or_default();
+    for assignment in shlex::split(&shown).unwrap_or_default() {
+        let Some((name, value)) = assignment.split_once('=') else { continue };
+        let Some(value) = original_of(value) else { continue };
+        let line = with_variable("", name, Some(&value)).unwrap_or_default();
+        sources.add_variables(Path::new("canary-bot.service"), &line);
+    }
+    sources
+}
+
+/// If a value is the path of a credential, returns that of the file that it's copied from at the next
+/// start, or of the running service's copy. `None` if neither exists.
+fn original_of(value: &str) -> Option<String> {
+    let Some(name) = value.strip_prefix("/run/credentials/canary-bot.service/") else {
+        return Some(value.to_owned());
+    };
+    let paths = [format!("/etc/canary-bot/{name}"), value.to_owned()];
+    paths.into_iter().find(|path| Path::new(path).exists())
 }
 
 /// Whether the service should run, and does not.

@@ -1,4 +1,4 @@
-//! Reads objects from the API server, with the service account of the pod.
+//! Reads and writes objects at the API server, with the service account of the pod.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -6,9 +6,10 @@ use std::time::Duration;
 use canary_insight::cluster::Problem;
 use canary_net::Token;
 use canary_net::tls::Material;
-use http::StatusCode;
+use http::{Method, StatusCode};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
+use serde_json::Value;
 
 use super::objects::{Metadata, Object};
 use crate::client::{AskError, Client};
@@ -116,6 +117,24 @@ impl Api {
                 _ => return Err(failed(Problem::Unavailable, why)),
             }
             tokio::time::sleep(retry_after.unwrap_or_default().clamp(PAUSE, PAUSE_MAX)).await;
+        }
+    }
+
+    /// Sends one request. Returns the object in the response, or else the status that the API server
+    /// refused the request with.
+    pub(super) async fn send(
+        &self,
+        method: Method,
+        path: &str,
+        body: Option<Value>,
+    ) -> Result<Result<Value, StatusCode>, String> {
+        let expected = if method == Method::POST { StatusCode::CREATED } else { StatusCode::OK };
+        match self.server()?.request(method, path, body, expected).await {
+            Ok(object) => serde_json::from_slice(&object)
+                .map(Ok)
+                .map_err(|error| format!("cannot parse the API server's response: {error}")),
+            Err(AskError::Status { status, .. }) => Ok(Err(status)),
+            Err(error) => Err(reason(error)),
         }
     }
 

@@ -29,6 +29,8 @@ struct State {
     monitor: Monitor,
     /// The outputs that the bot was too busy to take, the oldest first.
     unpublished: Vec<Output>,
+    /// The latest text of each of [`Monitor::shared_files`] that exists.
+    shared_files: BTreeMap<String, String>,
     is_stopped: bool,
 }
 
@@ -39,10 +41,14 @@ impl Driver {
         let receivers = receiver_settings(content.alerts.as_ref());
         let mut monitor = Monitor::new(&receivers);
         let now = clock::now();
+        let mut shared_files = BTreeMap::new();
         for name in monitor.files() {
-            if let Some(text) = files.read_existing(&name)
-                && !monitor.restore(&name, &text, now)
-            {
+            let Some(text) = files.read_existing(&name) else { continue };
+            if monitor.restore(&name, &text, now) {
+                if monitor.shared_files().contains(&name) {
+                    shared_files.insert(name, text);
+                }
+            } else {
                 tracing::warn!(
                     file = name,
                     "a file in the data directory is corrupt; check the disk, and check that \
@@ -59,8 +65,8 @@ impl Driver {
                 files.supersede(name, &receiver.ledger_file());
             }
         }
-        let state = Mutex::new(State { monitor, unpublished: Vec::new(), is_stopped: false });
-        Self { reader, additional, files, state }
+        let state = State { monitor, unpublished: Vec::new(), shared_files, is_stopped: false };
+        Self { reader, additional, files, state: Mutex::new(state) }
     }
 
     pub(super) fn new_observer(&self) -> Observer {
@@ -90,6 +96,11 @@ impl Driver {
         snapshots
     }
 
+    /// The current text of each of [`Monitor::shared_files`] that exists.
+    pub(crate) fn shared_files(&self) -> BTreeMap<String, String> {
+        canary_net::lock(&self.state).shared_files.clone()
+    }
+
     /// Asks the monitor without changing it.
     pub(crate) fn read<T>(&self, question: impl FnOnce(&Monitor) -> T) -> T {
         question(&canary_net::lock(&self.state).monitor)
@@ -97,14 +108,20 @@ impl Driver {
 
     /// Calls the monitor with the snapshot of the main network, and carries out its outputs.
     pub(crate) fn call<T>(&self, input: impl FnOnce(&mut Monitor, &Arc<Snapshot>) -> T) -> T {
-        let State { monitor, unpublished, is_stopped } = &mut *canary_net::lock(&self.state);
+        let State { monitor, unpublished, shared_files, is_stopped } =
+            &mut *canary_net::lock(&self.state);
         let result = input(monitor, &self.reader.snapshot());
         if *is_stopped {
             return result;
         }
         for output in monitor.take_outputs(clock::now()) {
             match output {
-                Output::File { name, text } => self.files.write(&name, text),
+                Output::File { name, text } => {
+                    if monitor.shared_files().contains(&name) {
+                        shared_files.insert(name.clone(), text.clone());
+                    }
+                    self.files.write(&name, text);
+                }
                 output => unpublished.push(output),
             }
         }

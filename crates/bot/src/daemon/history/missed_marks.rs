@@ -142,8 +142,9 @@ impl Archive {
             for member in returned.into_iter().take(ASKED_MAX) {
                 match self.fetch_marks(member, minutes.clone()).await {
                     Ok(()) => answers += 1,
-                    // An earlier release has no marks.
-                    Err(RecallError::None(_)) => seen.skip(&member.record.name),
+                    Err(RecallError::None(name) | RecallError::Restricted(name)) => {
+                        seen.skip(&name);
+                    }
                     // The next look asks it again.
                     Err(RecallError::Unanswered(..)) => {}
                 }
