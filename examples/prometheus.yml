@@ -10,6 +10,9 @@ scrape_configs:
   - job_name: canary-bot
     authorization:
       credentials_file: api-token
+    # If the bots serve HTTPS, as they do after `canary-bot init`:
+    # scheme: https
+    # tls_config: { ca_file: api-ca.pem }
     static_configs:
       - targets: ["canary-1.example.net:8080", "canary-2.example.net:8080", "canary-3.example.net:8080"]
 
@@ -18,5 +21,8 @@ scrape_configs:
     metrics_path: /metrics/mesh
     authorization:
       credentials_file: api-token
+    # If the bots serve HTTPS, as they do after `canary-bot init`:
+    # scheme: https
+    # tls_config: { ca_file: api-ca.pem }
     static_configs:
       - targets: ["canary-1.example.net:8080"]

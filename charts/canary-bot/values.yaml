@@ -44,8 +44,8 @@ dualStack: false
 # Address family to listen on: IPv4 or IPv6. IPv6 listens on both families if the node does. With hostNetwork, IPv4
 # means the node's primary address, whichever family it is.
 ipFamily: IPv4
-# Label each bot with its node's zone and region. Requires permission to read nodes. If you turn this off, the bots read
-# nothing from the API server and expectNodes has no effect.
+# Label each bot with its node's zone and region. Requires permission to read nodes. If you turn this off, the bots don't
+# use the API server at all, so expectNodes has no effect, and open alerts and silences aren't kept in a ConfigMap.
 zoneFromNode: true
 # Use the Node objects to decide which of a DaemonSet's bots should be running. Requires permission to list nodes, and
 # to read the DaemonSet, its pods and their events.
@@ -58,27 +58,31 @@ auth:
   # Bearer token for the API. Prefer existingSecret, because Helm stores values in the release.
   token: ""
   existingSecret:
-    # Secret that holds the API token.
+    # Secret that holds the API token. Defaults to a random token in the Secret canary-bot-tokens.
     name: ""
     # Key in that Secret. Its value must be a single line.
     key: token
 meshToken:
   existingSecret:
-    # Secret that holds the mesh token, which bots use to authenticate to each other.
+    # Secret that holds the mesh token, which bots use to authenticate to each other. With shared TLS, it defaults to a
+    # random token in the Secret canary-bot-tokens.
     name: ""
     # Key in that Secret. Its value has one token per line, and bots present the first one.
     key: token
 operatorToken:
+  # Use a random operator token from the Secret canary-bot-tokens, unless existingSecret names one. Without an operator
+  # token, nobody can create silences or remove dead nodes.
+  create: true
   existingSecret:
-    # Secret that holds the operator token. Without it, nobody can create silences or remove dead nodes.
+    # Secret that holds the operator token.
     name: ""
     # Key in that Secret. Its value has one token per line.
     key: token
 
 tls:
-  # Use mutual TLS between bots, derived from the mesh token (meshToken). This needs no certificates, and also works for
-  # a DaemonSet. The token must be at least 32 characters long.
-  shared: false
+  # Use mutual TLS between bots, derived from the mesh token, which must be at least 32 characters long. With null, it's
+  # on unless you configure other TLS or set mesh.MESH_OPEN_MESH. To switch a running mesh, set it to true.
+  shared: null
   # Secret with tls.crt, tls.key and ca.crt, for mutual TLS on both ports. This is for a Deployment, and the certificate
   # must be for the host in MESH_JOIN_ADDRESS.
   existingSecret: ""
@@ -122,7 +126,8 @@ serviceAccount:
   # Service account name. If empty, the chart names the account after the release.
   name: ""
 rbac:
-  # Create the roles that zoneFromNode, expectNodes and clusterDns need.
+  # Create the roles for zoneFromNode, expectNodes and clusterDns, for creating tokens, and for keeping open alerts and
+  # silences in a ConfigMap.
   create: true
   # Don't create anything outside the release's namespace. The bots then can't see nodes, their zones or the cluster DNS
   # pods.
@@ -280,7 +285,7 @@ test:
   # Seconds that `helm test` waits for the mesh to be healthy. With 0, it only checks that a bot responds.
   greenWithin: 60
   # Set a duration, such as 2m, to have `helm test` run `canary-bot status --wait` instead, which reports what's
-  # missing. Requires auth.token or auth.existingSecret.
+  # missing.
   wait: ""
   # Minimum number of nodes for that test to pass. If you set this without test.wait, the test waits for greenWithin
   # seconds.

@@ -8,6 +8,10 @@ x-bot: &bot
   restart: unless-stopped
   stop_grace_period: 5s
   secrets: [api-token]
+  environment:
+    MESH_TLS: shared
+    # deploy/image/build writes a random one to the .env file beside this one.
+    MESH_MESH_TOKEN: ${CANARY_MESH_TOKEN:?run-deploy/image/build-to-create-it}
 services:
   owl:
     <<: *bot

@@ -31,12 +31,28 @@ data:
   CANARY_DAEMON_SET: "canary/canary-canary-bot"
   CANARY_DNS_SERVICE: "kube-system/kube-dns"
   CANARY_SERVICE: "canary-canary-bot-mesh.canary.svc:8081"
+  CANARY_STATE: "canary/canary-canary-bot-state"
   CANARY_WORKLOAD: "canary/daemonset/canary-canary-bot"
   MESH_CHECK: "host"
   MESH_LISTEN_ADDRESS: "0.0.0.0"
   MESH_REMOVE_UNLISTED: "true"
   MESH_TARGET: "dns:canary-canary-bot-peers.canary.svc:8081"
+  MESH_TLS: "shared"
 
+---
+# Source: canary-bot/templates/state.yaml
+# The bots store their open alerts and silences here, so that these survive the deletion of all pods.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  labels:
+    app.kubernetes.io/instance: canary
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: canary-bot
+    app.kubernetes.io/version: 0.6.0
+    helm.sh/chart: canary-bot-0.6.0
+  name: canary-canary-bot-state
+  namespace: canary
 ---
 # Source: canary-bot/templates/serviceaccount.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -109,6 +125,21 @@ rules:
     verbs:
     - get
 ---
+# Source: canary-bot/templates/state.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  labels:
+    app.kubernetes.io/instance: canary
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: canary-bot
+    app.kubernetes.io/version: 0.6.0
+    helm.sh/chart: canary-bot-0.6.0
+  name: canary-canary-bot-state
+  namespace: canary
+rules:
+  - { apiGroups: [""], resources: [configmaps], resourceNames: ["canary-canary-bot-state"], verbs: [get, update] }
+---
 # Source: canary-bot/templates/serviceaccount.yaml
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
@@ -125,6 +156,28 @@ roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
   name: canary-canary-bot
+subjects:
+  - kind: ServiceAccount
+    name: canary-canary-bot
+    namespace: canary
+
+---
+# Source: canary-bot/templates/state.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  labels:
+    app.kubernetes.io/instance: canary
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: canary-bot
+    app.kubernetes.io/version: 0.6.0
+    helm.sh/chart: canary-bot-0.6.0
+  name: canary-canary-bot-state
+  namespace: canary
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: Role
+  name: canary-canary-bot-state
 subjects:
   - kind: ServiceAccount
     name: canary-canary-bot
@@ -180,7 +233,6 @@ spec:
       port: 8081
       targetPort: meshport
       protocol: TCP
-      appProtocol: kubernetes.io/h2c
   selector:
     app.kubernetes.io/name: canary-bot
     app.kubernetes.io/instance: canary
@@ -242,7 +294,7 @@ spec:
         sidecar.istio.io/inject: "false"
       annotations:
         # These checksums restart the pods when the settings change, and only then.
-        checksum/config: 8fe69c8f26aa16f08d312cf62609e63f2c6d426aae5fb3688aeacb5b786afd29
+        checksum/config: 193e26ffab8f5da4c6de73a1443326ed483a14bd062179b3ac97b671faa624df
         checksum/secret: 01ba4719c80b6fe911b091a7c05124b64eeece964e09c058ef8f9805daca546b
         linkerd.io/inject: disabled
     spec:

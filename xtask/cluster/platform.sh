@@ -160,7 +160,7 @@ scene_restricted() {
     local id=$((1000000000 + RANDOM * 10000)) tenant=(-n tenant --kube-as-user tenant) status=0
     kubectl create namespace tenant >/dev/null && kubectl label namespace tenant pod-security.kubernetes.io/enforce=restricted >/dev/null &&
         kubectl -n tenant create rolebinding tenant --clusterrole admin --user tenant >/dev/null &&
-        helm install canary "$chart" "${tenant[@]}" --wait --set "$image,auth.token=only-for-this-test,rbac.namespaced=true" \
+        helm install canary "$chart" "${tenant[@]}" --wait --set "$image,rbac.namespaced=true" \
             --set "podSecurityContext.runAsUser=$id,podSecurityContext.runAsGroup=null,podSecurityContext.fsGroup=$id" >/dev/null &&
         helm test canary "${tenant[@]}" >/dev/null && says_once status 'allowed to list' && says_once status 'Cluster DNS pods' &&
         says_once doctor 'nodes cannot be listed' && helm uninstall canary "${tenant[@]}" >/dev/null || status=1

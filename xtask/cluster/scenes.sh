@@ -85,20 +85,21 @@ are_restarted() {
         jq -e "[.items[] | select(.metadata.annotations[\"kubectl.kubernetes.io/restartedAt\"] and .status.containerStatuses[0].ready)] | length == $1" >/dev/null
 }
 
-# The mesh switches from plain text to shared TLS, gets a new token, and switches back.
+# The mesh switches to plain text and back to shared TLS, and then gets a new token.
 scene_shared_tls() { without_incident shared_tls; }
 shared_tls() {
     local old new
-    old=$(kubectl -n canary get secret canary-mesh -o jsonpath='{.data.token}' | base64 -d) new=$(openssl rand -hex 24)
-    plain_text send && plain_text accept && upgrade --set tls.shared=true &&
+    old=$(token canary mesh-token) new=$(openssl rand -hex 24)
+    plain_text accept && plain_text send && ! release 2>/dev/null && plain_text accept && upgrade &&
         set_tokens "$old" "$new" && set_tokens "$new" "$old" && set_tokens "$new" && scene_helm_test &&
-        throughout 20 holds n1 "$green" && plain_text accept && plain_text send && upgrade
+        throughout 20 holds n1 "$green"
 }
 plain_text() { release --set "tls.shared=true,mesh.MESH_PLAIN_TEXT=$1" && rolled_out; }
 set_tokens() {
     local since; since=$(now)
-    kubectl -n canary create secret generic canary-mesh --dry-run=client -o yaml --from-literal=token="$(printf '%s\n' "$@")" |
-        kubectl replace -f - >/dev/null && within 180 has_logged "$since" 'reloaded secret files' n{1..4} && is_green
+    jq -n --arg tokens "$(printf '%s\n' "$@")" '{stringData: {"mesh-token": $tokens}}' |
+        kubectl -n canary patch secret canary-bot-tokens --patch-file /dev/stdin >/dev/null &&
+        within 180 has_logged "$since" 'reloaded secret files' n{1..4} && is_green
 }
 
 # The two commands of the old program. Cluster DNS remembers for 30 s that the second Service did not exist.
@@ -111,7 +112,7 @@ old_commands() {
     old_command 00 01 --wait && old_command 01 00 --wait && within 120 are_two && throughout 30 are_two
 }
 old_command() {
-    helm upgrade -i "canary-$1" "$chart" -n canary-old --create-namespace --set "$image,auth.token=only-for-this-test" "${@:3}" \
+    helm upgrade -i "canary-$1" "$chart" -n canary-old --create-namespace --set "$image" "${@:3}" \
         --set "mesh.MESH_NAME=canary-$1,mesh.MESH_TARGET=canary-$2-canary-bot-mesh:8081,mesh.MESH_JOIN_ADDRESS=canary-$1-canary-bot-mesh:8081" >/dev/null
 }
 are_two() { kubectl -n canary-old exec deploy/canary-00-canary-bot -- /canary-bot status --nodes 2 --json 2>/dev/null | jq -e .green >/dev/null; }
@@ -170,7 +171,7 @@ scene_tls_liveness() {
     with_certificates && rolled_out && is_green && fault_conntrack_full && reports 90 n1 "incident(${expected[conntrack_full]})" &&
         throughout 110 holds n1 'incident(blames("n3"))' && no_rules && is_green && never_restarted || status=1
     no_rules
-    upgrade && return "$status"
+    upgrade --set tls.shared=true && return "$status"
 }
 with_certificates() {
     local keys=$KK_DIR/run/bot-keys

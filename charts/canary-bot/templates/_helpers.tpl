@@ -54,14 +54,9 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{- fail "mesh.MESH_NAME names a single bot, but replicaCount is greater than 1: remove the name (each bot is named after its pod), or set replicaCount: 1" }}
 {{- end }}
 {{- if and (include "canary-bot.tlsSecret" .) (or (eq $kind "DaemonSet") (gt (int .Values.replicaCount) 1)) }}
-{{- fail "tls.existingSecret and tls.certManager provide a single certificate, but this release runs several bots, each at its own address: use meshToken with tls.shared, or mount a per-node certificate with extraVolumes and point mesh.MESH_SERVER_CERT_PATH at it" }}
+{{- fail "tls.existingSecret and tls.certManager provide a single certificate, but this release runs several bots, each at its own address: remove them to use shared TLS, or mount a per-node certificate with extraVolumes and point mesh.MESH_SERVER_CERT_PATH at it" }}
 {{- end }}
 {{- $mode := get .Values.mesh "MESH_TLS" }}
-{{- $hasMeshToken := or .Values.meshToken.existingSecret.name (hasKey .Values.mesh "MESH_MESH_TOKEN") (hasKey .Values.mesh "MESH_MESH_TOKEN_FILE") (hasKey .Values.mesh "MESH_CONFIG") }}
-{{- range .Values.addEnv }}{{ if regexMatch "^MESH_(MESH_TOKEN|CONFIG)" (toString .name) }}{{ $hasMeshToken = true }}{{ end }}{{ end }}
-{{- if and (eq $mode "shared") (not $hasMeshToken) }}
-{{- fail "tls.shared derives certificates from the mesh token, but no mesh token is configured: set meshToken.existingSecret.name" }}
-{{- end }}
 {{- if and (include "canary-bot.tlsSecret" .) (not (has $mode (list "" "mutual" "shared"))) }}
 {{- fail (printf "tls.existingSecret or tls.certManager turns on TLS for both ports, but mesh.MESH_TLS is %s: remove one of them" $mode) }}
 {{- end }}
@@ -80,6 +75,8 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{- range .Values.externalPeers }}
 {{- if and $isKnown (hasPrefix "https://" .) (not $dialsTls) }}
 {{- fail (printf "externalPeers contains %s, but the bots would connect to it in plain text: set mesh.MESH_TLS=edge, or remove https://" .) }}
+{{- else if and (hasPrefix "https://" .) $.Values.security.isTlsImplied }}
+{{- fail (printf "externalPeers contains %s, but the bots use shared TLS, which can't pass a proxy that terminates TLS: set mesh.MESH_TLS=edge, or remove https://" .) }}
 {{- else if and $isKnown (hasPrefix "http://" .) $dialsTls }}
 {{- fail (printf "externalPeers contains %s, but the bots only connect over TLS: remove http://" .) }}
 {{- else if and (regexMatch "^([^/]*//)?([a-zA-Z]+:)?[0-9.]+:" .) (not (regexMatch "(^|[/:])((25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])[.:]){4}[0-9]+/*$" .)) }}
@@ -165,6 +162,11 @@ exec:
 {{- if and .Values.zoneFromNode .Values.expectNodes (eq (include "canary-bot.kind" .) "DaemonSet") }}yes{{ end }}
 {{- end }}
 
+{{/* The ConfigMap for open alerts and silences, if the bots may use the API server. */}}
+{{- define "canary-bot.state" -}}
+{{- if and .Values.zoneFromNode .Values.rbac.create }}{{ include "canary-bot.fullname" . }}-state{{ end }}
+{{- end }}
+
 {{/* The Service whose NodePort is measured, if there is one. A NetworkPolicy does not let pass what other nodes forward. */}}
 {{- define "canary-bot.nodePortService" -}}
 {{- $full := include "canary-bot.fullname" . }}
@@ -201,7 +203,7 @@ exec:
 {{- join "," $targets }}
 {{- end }}
 
-{{/* The Secret and the key of the API's token; nothing if each bot makes its own. */}}
+{{/* The Secret and the key of the API's token; nothing if a setting of the bots has it. */}}
 {{- define "canary-bot.tokenSecret" -}}
 {{- if .Values.auth.existingSecret.name }}
 {{- .Values.auth.existingSecret.name }}
@@ -228,7 +230,7 @@ exec:
 {{/* How a Prometheus presents itself. */}}
 {{- define "canary-bot.authorization" -}}
 {{- if not (or (include "canary-bot.tokenSecret" .) (get .Values.mesh "MESH_TOKEN")) }}
-{{- fail "Prometheus can't authenticate, because each bot would generate its own API token: set auth.existingSecret.name, auth.token or mesh.MESH_TOKEN" }}
+{{- fail "Prometheus can't authenticate, because the chart doesn't know the API token: set auth.existingSecret.name, auth.token or mesh.MESH_TOKEN" }}
 {{- end }}
 authorization:
   credentials:

@@ -14,13 +14,8 @@ for numbers and booleans, as it was typed.
 {{- $_ := set $.Values "unquotedName" (printf "mesh.%s is %s" $name $text) }}
 {{- end }}
 {{- end }}
-{{- if .Values.tls.shared }}
-{{- if ne (default "shared" (get $mesh "MESH_TLS")) "shared" }}
-{{- fail (printf "tls.shared is set, but mesh.MESH_TLS is %s: remove one of them" (get $mesh "MESH_TLS")) }}
-{{- end }}
-{{- $_ := set $mesh "MESH_TLS" "shared" }}
-{{- end }}
 {{- $_ := set .Values "mesh" $mesh }}
+{{- if not (hasKey .Values "security") }}{{ include "canary-bot.secure" . }}{{ end }}
 {{- end }}
 
 {{/*
@@ -45,9 +40,9 @@ without a value is off.
 {{- define "canary-bot.setting" -}}
 {{- $path := printf "mesh.%s" .name }}
 {{- if kindIs "invalid" .value }}
-{{- else if and (has (toString .value) (list "true" "false")) (has .name (list "MESH_UI" "MESH_ROUTES" "MESH_PULSE" "MESH_METRICS_LEVEL" "MESH_METRICS_LEGACY" "MESH_CLIENT_AUTH")) }}
+{{- else if and (has (toString .value) (list "true" "false")) (has .name (list "MESH_UI" "MESH_API_TLS" "MESH_ROUTES" "MESH_PULSE" "MESH_METRICS_LEVEL" "MESH_METRICS_LEGACY" "MESH_CLIENT_AUTH")) }}
 {{- ternary "on" "off" (eq (toString .value) "true") }}
-{{- else if and (kindIs "bool" .value) (regexMatch "^MESH_(DEBUG|DRY_RUN|REMOVE_UNLISTED|CLEANUP)" .name) }}
+{{- else if and (kindIs "bool" .value) (regexMatch "^MESH_(DEBUG|DRY_RUN|REMOVE_UNLISTED|OPEN_MESH|CLEANUP)" .name) }}
 {{- .value }}
 {{- else if and (kindIs "float64" .value) (regexMatch "(_MAX|_FANOUT)$" .name) }}
 {{- toJson .value }}

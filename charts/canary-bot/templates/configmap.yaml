@@ -25,6 +25,7 @@
 {{- end }}
 {{- /* A bot refuses MESH_ variables that aren't settings, so these have another prefix. */}}
 {{- $_ := set $public "CANARY_WORKLOAD" (printf "%s/%s/%s" .Release.Namespace (include "canary-bot.kind" . | lower) (include "canary-bot.fullname" .)) }}
+{{- with include "canary-bot.state" . }}{{ $_ := set $public "CANARY_STATE" (printf "%s/%s" $.Release.Namespace .) }}{{ end }}
 {{- if include "canary-bot.expectsNodes" . }}
 {{- $_ := set $public "CANARY_DAEMON_SET" (printf "%s/%s" .Release.Namespace (include "canary-bot.fullname" .)) }}
 {{- $_ := set $public "CANARY_SERVICE" (printf "%s-mesh.%s.svc:%d" (include "canary-bot.fullname" .) .Release.Namespace (int .Values.service.mesh.port)) }}

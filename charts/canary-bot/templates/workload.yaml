@@ -15,7 +15,7 @@ spec:
   {{- $running := lookup "apps/v1" "DaemonSet" $.Release.Namespace (include "canary-bot.fullname" $) }}
   {{- $nodes := int (dig "status" "desiredNumberScheduled" 0 $running) }}
   {{- /* A first installation has no DaemonSet yet. Its user may list nodes, or couldn't grant that right. */}}
-  {{- if and (not $running) $.Values.rbac.create (include "canary-bot.expectsNodes" $) }}
+  {{- if and (not $running) $.Values.rbac.create (not $.Values.rbac.namespaced) (include "canary-bot.expectsNodes" $) }}
   {{- $nodes = len (dig "items" list (lookup "v1" "Node" "" "")) }}
   {{- end }}
   {{- $down := int (dig "status" "numberUnavailable" 0 $running) }}
