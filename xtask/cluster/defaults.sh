@@ -13,7 +13,7 @@ scene_closed_by_default() {
     (($(sort -u <<<"$before" | grep -c '.\{32\}') == 3)) && has_logged '' 'tls=shared' n{1..4} &&
         helm uninstall canary -n canary --wait >/dev/null && upgrade && [[ $(tokens) == "$before" ]] &&
         ! grep -rqF "$before" "$KK_DIR"/run/n?/log/pods && ! kubectl -n canary get configmaps -o json | grep -qF "$before" &&
-        [[ -z $(kubectl -n canary get jobs,roles,serviceaccounts -o name | grep hook) ]]
+        [[ $(kubectl -n canary get jobs,roles,serviceaccounts -o name) != *hook* ]]
 }
 
 # All pods are deleted during an open alert and a silence. The fault doesn't page again, and its alert resolves by its key.

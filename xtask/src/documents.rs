@@ -14,7 +14,8 @@ const FOLDERS: &[&str] =
 /// iptables, rpm and Prometheus.
 const FOREIGN_FLAGS: &str = "--bench --bins --example --include-ignored --lib --locked --nocapture --profile --release \
                              --show --test --workspace --from-literal --reuse-values --set --wait --now --web \
-                             --api-versions --field-selector --dport --length --patch-file --nosignature --path";
+                             --api-versions --field-selector --dport --length --patch-file --nosignature --path \
+                             --cacert --create-namespace --from-file";
 
 /// Pages that are generated from the code.
 const GENERATED: [&str; 4] = [

@@ -30,7 +30,7 @@ ssh canary-3 "$curl -w '%{redirect_url}' 'http://$NETWORK.1:8080/?incident=7'" |
 # The CA outlasts the mesh token, also for a host that joins later.
 canary-bot token new new-token
 for step in add use prune; do
-    for host in canary-{1,2}; do ssh $host canary-bot token $step mesh <new-token; done
+    for host in canary-{1,2}; do ssh "$host" canary-bot token $step mesh <new-token; done
 done
 ssh canary-2 canary-bot init --print-invitation >invitation
 ssh canary-3 canary-bot join canary-1.example.net <invitation
@@ -49,7 +49,7 @@ verifies canary-3 "$NETWORK.1" && verifies canary-3 "$NETWORK.2"
 ssh canary-2 canary-bot nodes --server "$NETWORK.1:8080" --token-file token
 ssh canary-1 "canary-bot nodes --server $NETWORK.3:8080 --token-file token 2>&1" | grep 'in plain text'
 # canary-2 has only derived the CA from the mesh token so far.
-ssh canary-2 canary-bot token add mesh <token
+ssh canary-2 'canary-bot token add mesh' <token
 ssh canary-2 cat /etc/canary-bot/api-ca-key | cmp - <(ssh canary-1 cat /etc/canary-bot/api-ca-key)
 check_mesh
 echo "the API has HTTPS"

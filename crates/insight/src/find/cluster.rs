@@ -185,11 +185,10 @@ impl Clusters {
     /// Whether more nodes may soon turn out to have no bot. There's no census yet, or so many bots
     /// are starting that it can't name them all.
     pub fn are_being_counted(&self) -> bool {
-        let is_crowded = |census: &Census| {
-            census.lacking > census.missing.len()
-                && census.missing.last().is_some_and(|last| last.phase == Phase::Waiting)
-        };
-        !self.nodes.is_empty() && self.censuses.is_empty() || self.censuses().any(is_crowded)
+        let cut_short = self.censuses().filter(|census| census.lacking > census.missing.len());
+        let mut last_named = cut_short.filter_map(|census| census.missing.last());
+        let is_unasked = !self.nodes.is_empty() && self.censuses.is_empty();
+        is_unasked || last_named.any(|missing| missing.phase == Phase::Waiting)
     }
 
     fn censuses(&self) -> impl Iterator<Item = &Census> {
