@@ -384,11 +384,14 @@ fn a_switch_without_a_value_is_off() {
     if !tools_are_there() {
         return;
     }
+    // Without roles, there's no hook Job to create tokens, and no service account for it.
+    let tokens = "auth: {token: x}\nmesh: {MESH_MESH_TOKEN: x}";
     for (values, kind) in [
-        ("{rbac: {create: null}, auth: {token: x}, mesh: {MESH_MESH_TOKEN: x}}", "ClusterRole"),
-        ("serviceAccount: { create: null }", "ServiceAccount"),
+        ("rbac: {create: null}", "ClusterRole"),
+        ("rbac: {create: false}\nserviceAccount: {create: null}", "ServiceAccount"),
         ("zoneFromNode: null", "ClusterRole"),
     ] {
+        let values = &format!("{values}\n{tokens}");
         assert!(of_kind(&manifests(values), kind).is_empty(), "{values}");
     }
 }
