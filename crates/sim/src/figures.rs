@@ -36,6 +36,15 @@ pub enum Depth {
     Quick,
 }
 
+impl Depth {
+    fn cases_of(self, suite: &Suite) -> usize {
+        match self {
+            Self::Normal => suite.checked,
+            Self::Quick => suite.checked.div_ceil(4),
+        }
+    }
+}
+
 /// One run of some suites in a checkout.
 pub struct Figures<'a> {
     /// The root of the checkout.
@@ -112,10 +121,7 @@ impl Figures<'_> {
                 writeln!(out, "{}: {FRESH} lacks cases; play the suite with --fresh", suite.name)?;
                 differences += 1;
             }
-            sample.trials.truncate(match depth {
-                Depth::Normal => suite.checked,
-                Depth::Quick => suite.checked.div_ceil(4),
-            });
+            sample.trials.truncate(depth.cases_of(suite));
             let scores = sample.scores.clone();
             let played = self.play(suite, sample)?;
             writeln!(out, "{}: played {} of {} cases", suite.name, played.len(), committed.len())?;
@@ -126,6 +132,30 @@ impl Figures<'_> {
             writeln!(out, "With `--suite NAME` it plays only one suite.")?;
         }
         Ok(differences == 0)
+    }
+
+    /// Plays the cases that a check plays, and stores their outcomes. The other cases keep theirs.
+    ///
+    /// # Errors
+    ///
+    /// If a file cannot be read or written.
+    pub fn accept(&self, depth: Depth, out: &mut impl Write) -> Result<(), Box<dyn Error>> {
+        let mut fixed = Results::read(&self.root.join(FIXED))?;
+        let fresh = Results::read(&self.root.join(FRESH))?;
+        for suite in &self.suites {
+            let mut sample = suite.sample(suite.seed);
+            sample.trials.truncate(depth.cases_of(suite));
+            let scores = sample.scores.clone();
+            let mut played = self.play(suite, sample)?;
+            comparison::print_changes(&scores, fixed.of(suite.name), &played, out)?;
+            played.extend(fixed.of(suite.name).iter().skip(played.len()).cloned());
+            fixed.replace(suite.name, played);
+            fixed.write(&self.root.join(FIXED))?;
+            for (path, text) in documents::outdated(self.root, &fixed, &fresh)? {
+                std::fs::write(path, text)?;
+            }
+        }
+        Ok(())
     }
 
     fn play(&self, suite: &Suite, sample: Sample) -> io::Result<Vec<CaseResult>> {

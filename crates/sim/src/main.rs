@@ -141,6 +141,9 @@ struct Args {
     /// With --check: plays only a quarter of those cases, as the short tier of CI does
     #[arg(long, requires = "check")]
     quick: bool,
+    /// With --check: stores the outcomes of those cases instead of failing
+    #[arg(long, requires = "check")]
+    accept: bool,
     /// With --insight: nodes have no labels
     #[arg(long)]
     unlabelled: bool,
@@ -264,7 +267,11 @@ fn figures(
     let suites = if args.suite.is_empty() { SUITES.to_vec() } else { args.suite.clone() };
     let figures = Figures { root, suites, clock };
     if args.check {
-        return figures.check(if args.quick { Depth::Quick } else { Depth::Normal }, out);
+        let depth = if args.quick { Depth::Quick } else { Depth::Normal };
+        if args.accept {
+            return figures.accept(depth, out).map(|()| true);
+        }
+        return figures.check(depth, out);
     }
     let fresh = args.fresh.map(|seed| seed.map_or_else(new_seed, u64::from));
     if let Some(seed) = fresh {
