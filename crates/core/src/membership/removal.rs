@@ -49,7 +49,7 @@ impl Ends {
 }
 
 /// A peer's report that a dead node has left. It's either a goodbye that this bot missed, or a
-/// removal. Only a removal comes with a published reason.
+/// removal. A removal is reported at once, and comes with a published reason.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum DoubtedEnd {
     AwaitsReason { since: Time, silent_for: Duration },
@@ -107,7 +107,11 @@ impl Membership {
     pub(crate) fn left_reported(&mut self, slot: Slot, silent_for: Duration, cx: &mut Context) {
         let Some(member) = cx.members.get(slot) else { return };
         if cx.is_restricted && member.known && member.liveness.status() == Status::Dead {
-            let doubted = DoubtedEnd::AwaitsReason { since: cx.now.time, silent_for };
+            let doubted = if silent_for < REASON_WAIT {
+                DoubtedEnd::Removal
+            } else {
+                DoubtedEnd::AwaitsReason { since: cx.now.time, silent_for }
+            };
             self.doubted_ends.entry(member.record.instance).or_insert(doubted);
             return;
         }

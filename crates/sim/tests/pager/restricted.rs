@@ -58,3 +58,20 @@ fn a_goodbye_also_reaches_a_bot_that_was_cut_off_at_the_time() {
     mesh.pass(90);
     assert_eq!(mesh.status_at("a2", "a4"), Status::Left);
 }
+
+#[test]
+fn a_stranger_that_disappears_after_a_removal_has_removed_nothing() {
+    for seconds in [1, 2, 4] {
+        let mut mesh = restricted_mesh();
+        mesh.kill("a4");
+        mesh.pass(60);
+        mesh.world.tell(mesh.host("a1"), |core, now| {
+            core.remove_node(&"a4".parse().unwrap(), "a stranger", now).unwrap();
+        });
+        mesh.pass(seconds);
+        mesh.world.leave(mesh.host("a1"));
+        mesh.pass(120);
+        let statuses = ["a2", "a3"].map(|observer| mesh.status_at(observer, "a4"));
+        assert_eq!(statuses, [Status::Dead; 2], "{seconds}");
+    }
+}
