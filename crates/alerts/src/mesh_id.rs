@@ -27,16 +27,19 @@ impl MeshId {
         Self { created_at: snapshot.me.incarnation.0, number: snapshot.me.instance.0 }
     }
 
-    fn published_by(member: &MemberView) -> Option<Self> {
+    /// A member's ID, and whether its keys have it.
+    fn published_by(member: &MemberView) -> Option<(Self, bool)> {
         let (packed, _) = member.row.as_ref()?.entry(Topic::MeshId, Time::ZERO)?;
         let mut reader = Reader(packed);
-        Some(Self { created_at: reader.varint().ok()?, number: reader.varint().ok()? })
+        let id = Self { created_at: reader.varint().ok()?, number: reader.varint().ok()? };
+        Some((id, reader.varint().ok()? != 0))
     }
 
-    fn entry(self) -> Option<RowEntry> {
+    fn entry(self, is_used: bool) -> Option<RowEntry> {
         let mut packed = Vec::new();
         put_varint(&mut packed, self.created_at);
         put_varint(&mut packed, self.number);
+        put_varint(&mut packed, is_used.into());
         RowEntry::new(Topic::MeshId, packed)
     }
 }
@@ -47,7 +50,7 @@ pub(crate) struct Agreement {
     id: Option<MeshId>,
     /// False while a member may run 0.5.0, which would resolve alerts by keys without the ID.
     is_used: bool,
-    published: Latest<Option<MeshId>>,
+    published: Latest<Option<(MeshId, bool)>>,
     stored: Latest<String>,
 }
 
@@ -67,21 +70,26 @@ impl Agreement {
     pub(crate) fn exchange(&mut self, snapshot: &Snapshot, outputs: &mut Vec<Output>) {
         let own = self.id.unwrap_or_else(|| MeshId::new(snapshot));
         let mut votes = BTreeMap::from([(own, 1_usize)]);
-        for id in snapshot.present().filter_map(MeshId::published_by) {
+        let mut users = 0;
+        for (id, is_used) in snapshot.present().filter_map(MeshId::published_by) {
             *votes.entry(id).or_default() += 1;
+            users += usize::from(is_used);
         }
+        let voters: usize = votes.values().sum();
         let winner = votes.into_iter().max_by_key(|(id, count)| (*count, *id));
         let id = winner.map_or(own, |(id, _)| id);
         self.id = Some(id);
 
         if snapshot.nodes().any(needs_keys_without_id) {
             self.is_used = false;
-        } else if snapshot.settled && !snapshot.nodes().any(has_unknown_release) {
-            self.is_used = true;
+        } else if snapshot.settled {
+            // Most of the others may still know the release of a node that's dead by now.
+            let do_most_use_it = 2 * users >= voters;
+            self.is_used |= do_most_use_it || !snapshot.nodes().any(has_unknown_release);
         }
 
-        if self.published.replace(self.id) {
-            outputs.extend(Output::entry(id.entry(), false));
+        if self.published.replace(Some((id, self.is_used))) {
+            outputs.extend(Output::entry(id.entry(self.is_used), false));
         }
         let text = format!("{:016x} {} {}\n", id.number, id.created_at, self.is_used);
         if self.stored.replace(text.clone()) {

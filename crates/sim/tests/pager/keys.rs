@@ -112,3 +112,15 @@ fn a_dead_bot_that_has_not_been_upgraded_still_counts_after_a_restart() {
     mesh.kill("a4");
     assert_eq!(mesh.next_keys(MessageKind::Opened), without_id);
 }
+
+#[test]
+fn a_new_bot_uses_the_id_although_nobody_has_the_row_of_a_dead_node() {
+    let mut mesh = Mesh::start("a1 a2 a3 a4", pager(30));
+    mesh.kill("a4");
+    assert_ne!(mesh.next_keys(MessageKind::Opened), BTreeSet::from([String::new()]));
+    mesh.erase_disks("a3");
+    mesh.restart();
+    mesh.pass(90);
+    mesh.kill("a1 a2");
+    assert_ne!(mesh.next_keys(MessageKind::Opened), BTreeSet::from([String::new()]));
+}
