@@ -11,7 +11,9 @@ out at the Secret that the hook creates, and records what it has done in .Values
 {{- $hasFile := has "MESH_CONFIG" $names }}
 {{- $hasMeshToken := or .Values.meshToken.existingSecret.name (regexMatch " MESH_MESH_TOKEN(_FILE)? " $given) }}
 {{- $hasOwnTls := or $hasFile (include "canary-bot.tlsSecret" .) (regexMatch " MESH_(TLS|(CA|SERVER)_CERT(_PATH)?) " $given) }}
-{{- $isOpen := and (has "MESH_OPEN_MESH" $names) (not (has (lower (get $mesh "MESH_OPEN_MESH")) (list "false" "f" "0" "off" "no"))) }}
+{{- $openMesh := get $mesh "MESH_OPEN_MESH" }}
+{{- range .Values.addEnv }}{{ if eq (toString .name) "MESH_OPEN_MESH" }}{{ $openMesh = toString .value }}{{ end }}{{ end }}
+{{- $isOpen := has (lower $openMesh) (list "true" "t" "1" "on" "yes") }}
 {{- $isForOldBots := eq (lower (get $mesh "MESH_MESH_PROTOCOL")) "v1" }}
 {{- $security := dict "hasOwnMeshToken" $hasMeshToken }}
 {{- $_ := set .Values "security" $security }}
@@ -26,8 +28,14 @@ out at the Secret that the hook creates, and records what it has done in .Values
 {{- if kindIs "bool" .Values.tls.shared }}
 {{- fail (printf "tls.shared is false, but the values don't say what to use instead. %s" (include "canary-bot.plainTextChoices" .)) }}
 {{- end }}
+{{- if not .Values.rbac.create }}
+{{- fail (printf "with rbac.create=false, the chart can't tell whether this release runs in plain text. For a new one, set tls.shared=true. %s" (include "canary-bot.plainTextChoices" .)) }}
+{{- end }}
 {{- $_ := set $mesh "MESH_TLS" "shared" }}
 {{- $_ := set $security "isTlsImplied" true }}
+{{- end }}
+{{- if and (eq (get $mesh "MESH_API_TLS") "on") (not (include "canary-bot.servesTls" .)) }}
+{{- fail "the chart's ServiceMonitor and tests can't verify the bots' own certificates: remove mesh.MESH_API_TLS, and serve HTTPS with an Ingress or tls.existingSecret" }}
 {{- end }}
 
 {{- $isShared := eq (get $mesh "MESH_TLS") "shared" }}

@@ -94,7 +94,8 @@ spec:
       serviceAccountName: {{ $full }}-hook
       nodeSelector:
         {{- merge (dict "kubernetes.io/os" "linux") .Values.nodeSelector | toYaml | nindent 8 }}
-      {{- with .Values.tolerations }}
+      {{- /* Like the bots, the Job may run on a tainted node, but not on one that's down. */}}
+      {{- with ternary .Values.tolerations (list (dict "operator" "Exists" "effect" "NoSchedule")) (kindIs "slice" .Values.tolerations) }}
       tolerations:
         {{- toYaml . | nindent 8 }}
       {{- end }}

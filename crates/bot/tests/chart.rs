@@ -310,7 +310,7 @@ fn values_that_cannot_work_are_refused_with_what_to_do() {
         ("tls.shared=false,meshToken.existingSecret.name=x", "set mesh.MESH_TLS=none"),
         ("mesh.MESH_TLS=edge,mesh.MESH_ALERT_URL=http://pager", "anyone could join"),
         ("mesh.MESH_TLS=none,checks={host,tcp:db:5432}", "anyone could join"),
-        ("rbac.create=false,auth.token=x", "set meshToken.existingSecret.name"),
+        ("rbac.create=false,auth.token=x,tls.shared=true", "set meshToken.existingSecret.name"),
         ("tls.shared=true,mesh.MESH_TLS=edge", "remove one of them"),
         ("ingress.api.enabled=true", "add a host"),
         ("gateway.mesh.enabled=true", "set mesh.MESH_TLS=edge"),

@@ -34,6 +34,10 @@ fn the_chart_adds_the_tls_and_the_tokens_that_the_values_leave_out() {
         (&format!("{own_token},auth.token=x,operatorToken.create=false,tls.shared=true"), "shared"),
         ("mesh.MESH_OPEN_MESH=true", "api-token operator-token"),
         ("mesh.MESH_OPEN_MESH=false,mesh.MESH_TOKEN=x", "shared mesh-token operator-token guard"),
+        (
+            "addEnv[0].name=MESH_OPEN_MESH,addEnv[0].value=no",
+            "shared api-token mesh-token operator-token guard",
+        ),
         // A bot without credentials would refuse to start with an operator token.
         ("mesh.MESH_TLS=edge", "edge api-token"),
         ("mesh.MESH_MESH_PROTOCOL=v1", "api-token"),
@@ -67,4 +71,18 @@ fn no_role_can_read_a_secret_or_change_more_than_the_state() {
         r#"["get","update"] ["configmaps"] ["canary-canary-bot-state"]"#,
     ];
     assert_eq!(risky, expected);
+}
+
+#[test]
+fn values_that_could_break_a_running_release_are_refused() {
+    if !tools_are_there() {
+        return;
+    }
+    for (set, advice) in [
+        ("rbac.create=false,meshToken.existingSecret.name=m,auth.token=x", "tls.shared=true"),
+        ("mesh.MESH_API_TLS=on", "remove mesh.MESH_API_TLS"),
+    ] {
+        let (done, error) = render(&["--set", set]);
+        assert!(!done && error.contains(advice), "{set}: {error}");
+    }
 }

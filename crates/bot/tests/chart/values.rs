@@ -385,7 +385,7 @@ fn a_switch_without_a_value_is_off() {
         return;
     }
     // Without roles, there's no hook Job to create tokens, and no service account for it.
-    let tokens = "auth: {token: x}\nmesh: {MESH_MESH_TOKEN: x}";
+    let tokens = "auth: {token: x}\nmesh: {MESH_MESH_TOKEN: x, MESH_TLS: none}";
     for (values, kind) in [
         ("rbac: {create: null}", "ClusterRole"),
         ("rbac: {create: false}\nserviceAccount: {create: null}", "ServiceAccount"),
