@@ -234,8 +234,8 @@ async fn run_at(
     let (reviews, reviewing) = setup::follow(bot.reader(), &again, guards.clone(), files);
     run_apart("settings", stop.clone().run_until_cancelled_owned(reviewing))?;
     let has_receiver = alerts.is_some() || watchdog.is_some();
-    let directory = settings.content.history.directory.as_deref().filter(|_| has_receiver);
-    let test_key = directory.and_then(|directory| test_key::create(directory, api_address.port()));
+    let directory = settings.content.history.directory.clone().unwrap_or_else(std::env::temp_dir);
+    let test_key = has_receiver.then(|| test_key::create(&directory, api_address.port())).flatten();
     let content = Content { pushes, alerts, operators: guards.operators, ..settings.content };
     let serving = api_source::serve_with_reviews(
         bot.reader(),

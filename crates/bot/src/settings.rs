@@ -40,7 +40,7 @@ use crate::settings::exposure::{Exposure, MeshAccess};
 use crate::settings::flags::Key;
 use crate::settings::sources::{Given, SettingError, Sources};
 use crate::settings::tokens::{Purpose, TokenSource};
-pub(crate) use parse::{check_host, target, time};
+pub(crate) use parse::{check_host, shown, target, time};
 
 /// The level and the format of the log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -365,6 +365,7 @@ impl Settings {
         // Until the listen address resolves, nobody knows whether it's on loopback.
         if reader == Reader::Bot && parser.temporary == 0 {
             parser.problems.extend(exposure.refusal());
+            parser.warnings.extend(exposure.warning());
         }
         parser.lint_empty_variables(access);
         let listen = SocketAddr::new(listen_ip.unwrap_or(outbound), listen_port);
@@ -460,6 +461,7 @@ impl Parser<'_> {
         match parse(&value) {
             Ok(parsed) => Some(parsed),
             Err(error) => {
+                let value = shown(&value);
                 self.problem(&given, format!("{value:?} is invalid: {error}"));
                 None
             }
@@ -499,7 +501,7 @@ impl Parser<'_> {
                         error if error.contains(';') => error,
                         error => format!("{error}; {remedy}"),
                     };
-                    let value = parse::shown(value);
+                    let value = shown(value);
                     self.problem(given, format!("{value:?} is invalid: {advice}"));
                 }
             }

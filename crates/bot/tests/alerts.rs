@@ -142,17 +142,17 @@ fn a_webhook_gets_one_message_when_an_incident_opens_and_one_when_it_ends() {
     let texts = || {
         let mut texts = webhook.texts();
         // The restarted bot may send the end. If it can't confirm the recovery, it repeats the
-        // headline of the incident.
+        // headline of the incident. A page without a wait may come before the cause is confirmed.
         texts.retain(|text| {
-            text.contains("The bot on bot-02 is down. bot-02 ")
+            text.contains("bot on bot-02 is down. bot-02 ")
                 || text.contains("bot-02 is reachable again")
-                || text.contains("The bot on bot-02 was down")
+                || text.contains("bot on bot-02 was down")
         });
         texts
     };
     let is_shown =
         |start: &str, at: usize| texts().get(at).is_some_and(|text| text.starts_with(start));
-    let opened = wait(patience(MINUTE), || is_shown("Critical: The bot on bot-02", 0));
+    let opened = wait(patience(MINUTE), || is_shown("Critical: ", 0));
     assert!(opened.is_some(), "{:?}\n{}", webhook.texts(), bots[0].logged());
     // The turn of the second bot passes.
     let repeated = wait(secs(20), || texts().len() > 1);

@@ -1,5 +1,8 @@
 //! A bot refuses to start with settings that would expose its mesh by accident.
 
+use std::io::{Read as _, Write as _};
+use std::net::TcpListener;
+
 use crate::support::pki::{Authority, Directory, GOOD};
 use crate::support::{assert_exit, bot_command};
 
@@ -102,4 +105,44 @@ fn probe_does_not_send_a_mesh_token_in_plain_text_by_default() {
 fn https_for_the_api_needs_shared_tls() {
     assert_checked(&[LOCAL, "--api-tls on"], (2, &["only applies with --tls shared"]));
     assert_checked(&[LOCAL, "--api-tls on --tls shared", MESH_TOKEN], VALID);
+}
+
+#[test]
+fn no_error_quotes_the_password_in_a_url() {
+    for arguments in [
+        &["config", "check", "--join-address", "https://me:hush@owl"][..],
+        &["config", "check", "--target", "https://me:hush,hush hush@owl"],
+        &["probe", "https://me:hush@owl:1"],
+        &["status", "https://me:hush@owl"],
+    ] {
+        let output = bot_command().args(arguments).output().unwrap();
+        assert_exit(&output, 2, &["(hidden)@owl"]);
+        assert!(!String::from_utf8_lossy(&output.stderr).contains("hush"), "{output:?}");
+    }
+}
+
+#[test]
+fn a_command_only_falls_back_to_plain_http_for_a_server_that_speaks_it() {
+    let directory = Directory::new();
+    let token = directory.write("token", "a-token-for-the-api");
+    for (response, gets_token) in [("", false), ("HTTP/1.1 400 Bad Request\r\n\r\n", true)] {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        // This address leads to loopback, but the command doesn't know that.
+        let server = format!("0.0.0.0:{}", listener.local_addr().unwrap().port());
+        let receiving = std::thread::spawn(move || {
+            let mut received = String::new();
+            for mut stream in listener.incoming().take(2).map(Result::unwrap) {
+                let mut bytes = [0; 4096];
+                let length = stream.read(&mut bytes).unwrap();
+                received += &String::from_utf8_lossy(&bytes[..length]);
+                stream.write_all(response.as_bytes()).unwrap();
+            }
+            received
+        });
+        bot_command()
+            .args(["nodes", "--server", &server, "--token-file", &token])
+            .output()
+            .unwrap();
+        assert_eq!(receiving.join().unwrap().contains("a-token-for-the-api"), gets_token);
+    }
 }

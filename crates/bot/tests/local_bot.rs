@@ -11,6 +11,7 @@ const SCRIPT: &str = r#"
 mount -t tmpfs none /etc && mkdir /etc/canary-bot && cd /etc/canary-bot || exit 1
 umask 077; "$0" token new api-token; "$0" token new mesh-token
 umask 022; echo 'label = ["zone=a"]' > config.toml
+echo 'tls = "none"' >> config.toml
 echo 'mesh-token-file = "/etc/canary-bot/mesh-token"' >> config.toml
 MESH_TOKEN_FILE=/etc/canary-bot/api-token "$0" run --config config.toml --name owl 2> log &
 until "$0" check > check 2>&1; do kill -0 $! || exit 1; done

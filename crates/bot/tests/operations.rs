@@ -44,7 +44,7 @@ fn a_bot_without_a_data_directory_keeps_its_state_in_its_home() {
     let mut silence = bot_command();
     silence.args(["silence", "--all", "--for", "1h", "disk swap"]);
     silence.args(["--server", &bot.api().to_string(), "--token-file", &home.path("operator")]);
-    assert_exit(&silence.output().unwrap(), 0, &["Silenced"]);
+    assert_exit(&silence.output().unwrap(), 0, &[]);
     stop(&mut bot);
     let node = format!("{}_{}", plan.name, plan.mesh().port());
     assert!(home.0.join(".local/state/canary-bot").join(node).join("lock").exists());

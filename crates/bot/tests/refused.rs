@@ -46,7 +46,7 @@ fn ids(bots: &[Bot], kind: &str) -> Vec<String> {
 fn a_host_that_restarts_with_an_old_mesh_token_is_reported_by_every_bot_and_by_itself() {
     let _turn = beside_others();
     let Some(lab) = Lab::build(4) else { return };
-    let token = |token| words(&["--mesh-token", token]);
+    let token = |token| words(&["--tls", "none", "--mesh-token", token]);
     let mut bots: Vec<_> =
         (1..=4).map(|number| lab.start_with(number, &token("new-token"))).collect();
     settle(&bots);

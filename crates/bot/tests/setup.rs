@@ -125,9 +125,9 @@ fn only_an_operator_or_the_user_of_the_bot_can_send_a_test_alert() {
 
     // The request still comes from the bot's own host, as it does through a proxy.
     std::fs::write(&key, "a-guess-at-the-key").unwrap();
-    assert_exit(&test(&reader), 1, &["needs a token from --operator-token-file"]);
+    assert_exit(&test(&reader), 1, &["needs an operator token"]);
     std::fs::remove_file(&key).unwrap();
-    assert_exit(&test(&reader), 1, &["needs a token from --operator-token-file"]);
+    assert_exit(&test(&reader), 1, &["needs an operator token"]);
     assert_exit(&test(&operator), 0, &["sent by the running bot"]);
 }
 

@@ -59,7 +59,7 @@ fn a_flushed_firewall_is_critical_until_it_is_back() {
     let Some(lab) = Lab::build(3) else { return };
     let wall = format!("-A INPUT -s {} -p tcp --syn -j DROP", lab.address(1));
     lab.iptables(3, &wall);
-    let flags = [MESH_TOKEN, "--never=host-1->host-3"];
+    let flags = [MESH_TOKEN, "--tls=none", "--never=host-1->host-3"];
     let bots: Vec<_> = (1..=3).map(|number| start(&lab, number, &flags)).collect();
     let closed = "All 5 required paths among 3 nodes work, and 1 forbidden path is blocked";
     all_say(&bots, closed, 60);
@@ -83,7 +83,7 @@ fn a_firewall_that_only_answers_handshakes_is_no_breach() {
     let wall =
         format!("-A INPUT -s {} -p tcp --dport 8081 --tcp-flags PSH PSH -j DROP", lab.address(1));
     lab.iptables(3, &wall);
-    let flags = [MESH_TOKEN, "--never=host-1->host-3"];
+    let flags = [MESH_TOKEN, "--tls=none", "--never=host-1->host-3"];
     let bots: Vec<_> = (1..=3).map(|number| start(&lab, number, &flags)).collect();
     all_say(&bots, "and 1 forbidden path is blocked", 60);
 }
@@ -103,7 +103,7 @@ fn a_private_address_behind_another_nat_is_not_tested() {
     lab.iptables(1, &format!("-t nat -A INPUT -s {} -j SNAT --to-source {public}", lab.address(3)));
     // host-2 is a join target, and should not be the one that admits host-3.
     lab.iptables(2, &format!("-A INPUT -s {} -j DROP", lab.address(3)));
-    let common = [MESH_TOKEN, "--reach=*->host-1", "--never=host-2->host-3:22"];
+    let common = [MESH_TOKEN, "--tls=none", "--reach=*->host-1", "--never=host-2->host-3:22"];
     let own: [&[&str]; 3] = [&[], &[], &["--join-address=192.168.1.23:8081"]];
     let bots: Vec<_> =
         (1..).zip(own).map(|(number, own)| start(&lab, number, &[&common, own].concat())).collect();

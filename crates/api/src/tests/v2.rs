@@ -299,8 +299,8 @@ async fn only_an_operator_removes_a_node() {
     let open = Api::showing(Content { operators, ..Content::default() });
     #[rustfmt::skip]
     let table = [
-        (&closed, TOKEN, "goose?by=ops", StatusCode::FORBIDDEN, "start it with --operator-token-file"),
-        (&open, TOKEN, "goose?by=ops", StatusCode::FORBIDDEN, "use one from --operator-token-file"),
+        (&closed, TOKEN, "goose?by=ops", StatusCode::FORBIDDEN, "--operator-token-file"),
+        (&open, TOKEN, "goose?by=ops", StatusCode::FORBIDDEN, "pass an operator token"),
         (&open, "a-token-of-nobody", "goose?by=ops", StatusCode::UNAUTHORIZED, ""),
         (&open, OPERATOR, "goose?by=ops", StatusCode::NO_CONTENT, ""),
         (&open, OPERATOR, "goose?by=", StatusCode::BAD_REQUEST, "1 to 80 visible"),

@@ -83,10 +83,10 @@ pub(super) fn operator(
     }
     let detail = if api.operators.get().is_empty() {
         format!(
-            "this bot does not allow {change}; start it with --operator-token-file, or set operatorToken.existingSecret.name in the Helm chart"
+            "this bot does not allow {change}; give it a mesh token and --operator-token-file, or set operatorToken.existingSecret.name in the Helm chart"
         )
     } else {
-        "this token is read-only; use one from --operator-token-file".to_owned()
+        "this token is read-only; pass an operator token instead, with --token-file".to_owned()
     };
     Err(ApiError::new(StatusCode::FORBIDDEN, detail))
 }

@@ -68,8 +68,8 @@ pub(super) async fn test_alert(
     body: Result<Bytes, BytesRejection>,
 ) -> Result<Json<AlertTest>, ApiError> {
     if !is_operator(&api, &headers) && !body.is_ok_and(|body| has_test_key(&api, &body)) {
-        let detail = "a test alert can page someone, so it needs a token from \
-            --operator-token-file; or run the command on the bot's host, with sudo or as its user";
+        let detail = "a test alert can page someone, so it needs an operator token; pass one with \
+            --token-file, or run the command on the bot's host, with sudo or as its user";
         return Err(ApiError::new(StatusCode::FORBIDDEN, detail));
     }
     let Ok(_only_test) = receivers.tests.try_acquire() else {

@@ -135,7 +135,10 @@ fn alerting() -> Command {
         .arg(option("server", "URL", server).env("CANARY_SERVER"))
         .args(settings())
         .after_help(
-            "If you pass --alert-url or --watchdog-url, or no bot is running on this host, the \
+            "Run this on the bot's host, with sudo or as its user. From anywhere else, pass an \
+             operator token with --token-file.\n\
+             \n\
+             If you pass --alert-url or --watchdog-url, or no bot is running on this host, the \
              command sends the test itself. It reads the same flags, environment variables and \
              files as the bot.\n\
              Exit codes: 0 every receiver accepted the alert, 1 a receiver didn't or the bot \

@@ -22,6 +22,12 @@ pub(crate) fn answer(error: &clap::Error, is_json: bool, usage: u8) -> ExitCode 
     if let Some(index) = unnamed_server(error, &text) {
         text = text.replacen("\nUsage: ", &format!("\n  tip: use --server {index}\n\nUsage: "), 1);
     }
+    for kind in [ContextKind::InvalidArg, ContextKind::InvalidValue, ContextKind::InvalidSubcommand]
+    {
+        if let Some(ContextValue::String(given)) = error.get(kind).filter(|_| text.contains('@')) {
+            text = text.replace(given, &crate::settings::shown(given));
+        }
+    }
     let _ = match text.strip_prefix("error: ").map(in_one_line) {
         Some(mistake) if is_json => {
             writeln!(io::stderr(), "{}", log::as_json(tracing::Level::ERROR, &mistake))

@@ -118,7 +118,8 @@ fn targets(matches: &ArgMatches) -> Result<(Vec<Target>, bool), RunError> {
                  which node responded"
             ));
         }
-        crate::settings::target(address).map_err(|why| RunError::Target(text.clone(), why))
+        crate::settings::target(address)
+            .map_err(|why| RunError::Target(crate::settings::shown(text).into_owned(), why))
     };
     let given = matches.get_many("target").into_iter().flatten();
     let targets: Vec<Target> = given.map(target).collect::<Result<_, _>>()?;

@@ -61,10 +61,14 @@ impl Client {
             Err(DialError::Connect { source, .. }) => {
                 return Err(AskError::Connect { url: url.clone(), why: source });
             }
-            Err(DialError::Tls { source, .. }) => is_tls_alert(&source),
+            // Someone who names a CA expects HTTPS.
+            Err(DialError::Tls { source, .. }) => {
+                !self.ca.is_empty() || !is_plain_response(&source)
+            }
             Err(DialError::Http { .. }) | Ok(_) => true,
         };
-        if self.speaks_https.set(speaks_https).is_ok() && !speaks_https && self.mesh_ca.is_some() {
+        let is_downgrade = !speaks_https && self.mesh_ca.is_some() && self.token.is_some();
+        if self.speaks_https.set(speaks_https).is_ok() && is_downgrade {
             let warning = "doesn't speak HTTPS, so the token goes there in plain text";
             let _ = writeln!(io::stderr(), "canary-bot: warning: {url} {warning}");
         }
@@ -89,7 +93,7 @@ impl Client {
         body: Bytes,
         accept: Option<&str>,
     ) -> Result<Response<Incoming>, AskError> {
-        if endpoint.tries_https && self.token.is_some() && self.speaks_https.get().is_none() {
+        if endpoint.tries_https && self.speaks_https.get().is_none() {
             self.try_https(endpoint).await?;
         }
         let url = &self.url_of(endpoint);
@@ -136,8 +140,9 @@ impl Client {
     }
 }
 
-/// Whether a handshake failed because a server that does speak TLS refused it.
-fn is_tls_alert(error: &io::Error) -> bool {
+/// Whether a handshake failed because the server responded with something other than TLS. A connection
+/// that merely breaks proves nothing, so it mustn't make the token travel in plain text.
+fn is_plain_response(error: &io::Error) -> bool {
     let inner = error.get_ref().and_then(|inner| inner.downcast_ref());
-    matches!(inner, Some(rustls::Error::AlertReceived(_)))
+    matches!(inner, Some(rustls::Error::InvalidMessage(_)))
 }

@@ -80,7 +80,9 @@ pub(crate) fn settings() -> Result<Settings, String> {
 
 /// The CA for the API ports of this host's mesh. An error says why there is none.
 pub(crate) fn api_authority() -> Result<ApiAuthority, String> {
-    let secret = settings()?.api_ca_secret.ok_or("the bot on this host doesn't use --api-tls")?;
+    let secret = settings()?
+        .api_ca_secret
+        .ok_or("the bot on this host doesn't serve HTTPS; set --api-tls on")?;
     ApiAuthority::new(&secret).map_err(|error| error.to_string())
 }
 

@@ -50,15 +50,25 @@ impl Exposure<'_> {
         }
     }
 
-    fn plain_token(&self) -> Option<SettingError> {
-        let is_plain = self.mode == Mode::None && !self.has(Key::Tls);
+    /// The reminder for a bot that was told to send its token in plain text.
+    pub(super) fn warning(&self) -> Option<String> {
+        let reminder = "--tls none: the mesh token crosses the network in plain text; switch the \
+            mesh to --tls shared";
+        (self.exposes_token() && self.has(Key::Tls)).then(|| reminder.to_owned())
+    }
+
+    fn exposes_token(&self) -> bool {
         let leaves_host = !self.is_on_loopback || self.has_remote_targets;
-        (is_plain && leaves_host).then(|| {
+        self.has_token() && self.mode == Mode::None && leaves_host
+    }
+
+    fn plain_token(&self) -> Option<SettingError> {
+        (self.exposes_token() && !self.has(Key::Tls)).then(|| {
             SettingError(
                 "the mesh token would cross the network in plain text. For a new mesh, add --tls \
                  shared. For a running one, add --tls none, then take all bots through each of \
-                 these steps: 1. --tls shared --plain-text send, 2. --plain-text accept, 3. remove \
-                 --plain-text (see \"Choose a TLS mode\" in the changelog)"
+                 these steps: 1. replace it with --tls shared --plain-text send, 2. change that to \
+                 --plain-text accept, 3. remove --plain-text (see \"Choose a TLS mode\" in the changelog)"
                     .to_owned(),
             )
         })

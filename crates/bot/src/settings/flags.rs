@@ -221,7 +221,7 @@ settings! {
     OperatorTokenFile = one(
         "operator-token-file", ValueKind::Path, "none",
         "File with operator tokens, one per line. These are API tokens that also allow \
-         canary-bot silence and canary-bot forget",
+         canary-bot silence, canary-bot forget and canary-bot alert test",
     );
     MetricsLevel = one(
         "metrics-level", ValueKind::Other("LEVEL"), "histograms",

@@ -64,7 +64,7 @@ pub(super) fn choice(key: Key, text: &str) -> Option<&'static str> {
 
 /// The text of a value for a message. Anything before an `@` may be a password, which must not reach
 /// the log.
-pub(super) fn shown(value: &str) -> Cow<'_, str> {
+pub(crate) fn shown(value: &str) -> Cow<'_, str> {
     let Some((login, host)) = value.rsplit_once('@').filter(|(login, _)| login.contains(':'))
     else {
         return Cow::Borrowed(value);

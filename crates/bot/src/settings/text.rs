@@ -1,6 +1,7 @@
 //! Removes characters around a value, and splits a text with several values. The rules are the same
 //! for flags, variables and files.
 
+use canary_net::origin::has_login;
 use toml::de::DeValue;
 
 use super::flags::ValueKind;
@@ -47,6 +48,10 @@ pub(crate) fn entries(kind: ValueKind, text: &str, source: SourceKind) -> Vec<St
     // token. That doesn't apply to quotes around a whole variable.
     let without = if kind == ValueKind::Token { trimmed } else { unquoted };
     let text = if source == SourceKind::Variable { unquoted(text) } else { without(text) };
+    // The parts of a split password would be quoted in errors.
+    if matches!(kind, ValueKind::Other(_)) && has_login(text) {
+        return vec![text.to_owned()];
+    }
     let parts: Vec<&str> = match source {
         SourceKind::Flag | SourceKind::Variable
             if !matches!(kind, ValueKind::Url | ValueKind::Check) =>

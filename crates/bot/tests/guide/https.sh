@@ -37,6 +37,12 @@ ssh canary-3 canary-bot join canary-1.example.net <invitation
 check_mesh
 for number in 1 2 3; do verifies canary-3 "$NETWORK.$number"; done
 
+# A host that had a mesh of its own gives up its CA when it joins.
+ssh canary-3 'systemctl stop canary-bot && rm /etc/canary-bot/mesh-token && canary-bot init'
+ssh canary-3 'systemctl stop canary-bot && rm /etc/canary-bot/mesh-token'
+ssh canary-3 canary-bot join canary-1.example.net <invitation
+verifies canary-1 "$NETWORK.3"
+
 # A mesh without HTTPS stays that way, until one setting switches it.
 on_all "canary-bot init --api-tls '' && rm /etc/canary-bot/api-ca*"
 ssh canary-1 canary-bot init | grep 'The dashboard is at http://'

@@ -8,6 +8,7 @@ use canary_net::tls::ApiAuthority;
 use super::changes::{PRIVATE, PUBLIC};
 use super::error::SetupError;
 use super::invitation::Invitation;
+use super::plan::MESH_TOKEN;
 use crate::client::local_bot::API_CA;
 use crate::settings::sources::SettingError;
 use crate::settings::tokens::TokenSource;
@@ -15,13 +16,14 @@ use crate::settings::tokens::TokenSource;
 /// The CA's secret has its own file, so that rotating the mesh token doesn't change it.
 pub(super) const API_CA_KEY: &str = "/etc/canary-bot/api-ca-key";
 
-/// Adds the files that are missing, and returns the CA's secret. A host keeps the secret that it
-/// has. If the invitation has none either, every host derives the same one from the mesh token.
+/// Adds the files that are missing, and returns the CA's secret. A host keeps its secret for as
+/// long as it stays in its mesh. If the invitation has none either, every host derives the same one
+/// from the mesh token.
 pub(super) fn plan(
     invitation: &Invitation,
     files: &mut Vec<(PathBuf, Vec<u8>, u32)>,
 ) -> Result<Token, SetupError> {
-    let is_stored = Path::new(API_CA_KEY).exists();
+    let is_stored = Path::new(API_CA_KEY).exists() && Path::new(MESH_TOKEN).exists();
     let secret = match &invitation.api_ca_secret {
         _ if is_stored => TokenSource::first(API_CA_KEY.as_ref()).map_err(failed)?,
         Some(secret) => secret.clone(),

@@ -79,8 +79,14 @@ pub(crate) fn with_service_variables(mut sources: Sources) -> Sources {
     if !is_of_service || sources.is_set_up || !rustix::process::geteuid().is_root() {
         return sources;
     }
-    let environment = variables_beside(Path::new(CONFIG));
-    sources.add_variables(&environment, &file::read(&environment).unwrap_or_default());
+    // Each line is `PATH (ignore_errors=yes)`, and a later file overrides an earlier one.
+    let listed =
+        systemctl("show --property=EnvironmentFiles --value canary-bot").unwrap_or_default();
+    let paths =
+        listed.lines().rev().filter_map(|line| line.rsplit_once(" (")).map(|of| of.0.into());
+    for path in paths.chain([variables_beside(Path::new(CONFIG))]) {
+        sources.add_variables(&path, &file::read(&path).unwrap_or_default());
+    }
     let shown = systemctl("show --property=Environment --value canary-bot").unwrap_or_default();
     for assignment in shlex::split(&shown).unwrap_or_default() {
         let Some((name, value)) = assignment.split_once('=') else { continue };

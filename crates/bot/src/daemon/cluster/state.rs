@@ -2,10 +2,10 @@
 //! pods.
 //!
 //! Every bot reads the ConfigMap once, and one bot writes it. In a partition, each side has such a
-//! writer, so the smaller sides use keys of their own. The bots never read it again, because a side
+//! writer, so the smaller sides share a second set of keys. The bots never read it again, because a side
 //! that learned of another's alerts would resolve them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
 use std::time::{Duration, Instant};
 
@@ -42,15 +42,17 @@ enum Side {
 
 impl Side {
     fn of(snapshot: &Snapshot) -> Self {
-        let present = snapshot.present().count();
-        let dead = snapshot.nodes().filter(|member| member.status == Status::Dead).count();
-        // A bot that has started in a partition knows no other node.
-        if present == 0 || present < dead {
-            Self::Minority
-        } else if dead > 0 {
-            Self::Majority
-        } else {
-            Self::Whole
+        let present = snapshot.present().map(|member| &member.record.name);
+        let own = BTreeSet::from_iter(present.chain([&snapshot.me.name]));
+        let dead = snapshot.nodes().filter(|member| member.status == Status::Dead);
+        let lost = BTreeSet::from_iter(dead.map(|member| &member.record.name));
+        match lost.len() {
+            // A bot that has started in a partition knows no other node.
+            0 if own.len() == 1 => Self::Minority,
+            0 => Self::Whole,
+            // The first name decides between two halves.
+            lost_count if (lost_count, own.first()) < (own.len(), lost.first()) => Self::Majority,
+            _ => Self::Minority,
         }
     }
 }
