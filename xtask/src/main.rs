@@ -39,6 +39,8 @@ usage: cargo xtask TASK
   figures --suite NAME    only this suite; may be repeated
   figures --fresh [SEED]  the same with new seeds, for the figures of the README
   figures --check         play a part of each suite, and fail if an outcome differs; add --quick for fewer cases
+  figures --check --accept
+                          store the outcomes of those cases instead of failing
   upgrade [COMMIT]        a rolling upgrade from the last release, or from COMMIT, and back
   cluster [SCENE...]      the chart and faults on a real Kubernetes cluster; it needs root and cgroup v1
   soak [TIME [PATH]]      real bots under faults for an hour or TIME, built or from PATH; it needs root

@@ -8,7 +8,6 @@ use canary_net::tls::ApiAuthority;
 use super::changes::{PRIVATE, PUBLIC};
 use super::error::SetupError;
 use super::invitation::Invitation;
-use super::plan::MESH_TOKEN;
 use crate::client::local_bot::API_CA;
 use crate::settings::sources::SettingError;
 use crate::settings::tokens::TokenSource;
@@ -21,9 +20,10 @@ pub(super) const API_CA_KEY: &str = "/etc/canary-bot/api-ca-key";
 /// from the mesh token.
 pub(super) fn plan(
     invitation: &Invitation,
+    stays_in_mesh: bool,
     files: &mut Vec<(PathBuf, Vec<u8>, u32)>,
 ) -> Result<Token, SetupError> {
-    let is_stored = Path::new(API_CA_KEY).exists() && Path::new(MESH_TOKEN).exists();
+    let is_stored = stays_in_mesh && Path::new(API_CA_KEY).exists();
     let secret = match &invitation.api_ca_secret {
         _ if is_stored => TokenSource::first(API_CA_KEY.as_ref()).map_err(failed)?,
         Some(secret) => secret.clone(),

@@ -141,7 +141,8 @@ impl Plan {
         let uses_https = sources.chooses(Key::ApiTls, "on");
         // A host that doesn't use the mesh's CA yet must still get the same one later.
         let has_ca = uses_https || invitation.api_ca_secret.is_some();
-        let secret = has_ca.then(|| api_ca::plan(&invitation, &mut files)).transpose()?;
+        let secret =
+            has_ca.then(|| api_ca::plan(&invitation, !kept.is_empty(), &mut files)).transpose()?;
         invitation.api_ca_secret = secret.filter(|_| uses_https);
         stored.written.forget(Key::ApiCaKeyFile);
         sources.forget(Key::ApiCaKeyFile);
