@@ -23,7 +23,7 @@ use std::sync::Arc;
 use self::dns_listings::Listings;
 use self::missing::Expected;
 use self::name_conflicts::Naming;
-use self::removal::{DoubtedEnd, Ends};
+use self::removal::Ends;
 use self::seeds::Seeds;
 use self::stored_members::Stored;
 use crate::context::members::{ME, Slot};
@@ -54,8 +54,6 @@ pub(crate) struct Membership {
     listings: Listings,
     /// Dead nodes that this bot removed from the mesh.
     ends: Ends,
-    /// The dead nodes that peers report as left, if this bot takes no removals from them.
-    doubted_ends: BTreeMap<Instance, DoubtedEnd>,
     /// Members from before the last restart of this bot.
     stored: Stored,
     /// Nodes that another mesh lists for this one.
@@ -73,7 +71,6 @@ impl Membership {
             expected: Expected::new(now),
             listings: Listings::default(),
             ends: Ends::default(),
-            doubted_ends: BTreeMap::new(),
             stored: Stored::default(),
             roll: roll::Roll::default(),
             are_credentials_required: false,

@@ -18,6 +18,7 @@ use crate::limits::{
     RECORDS_PER_EXCHANGE_MAX, SUSPICIONS_MAX, UNPROVEN_FORGET_AFTER, WANTS_MAX,
 };
 use crate::measure::schedule::TurnReason;
+use crate::membership::Membership;
 use crate::membership::RecordSource;
 use crate::message::digest::{Entry, Line, Lines};
 use crate::message::{Exchange, Heard, InstanceRange, Response, RowNews};
@@ -373,7 +374,7 @@ impl Core {
                 return;
             }
         } else if line.left {
-            membership.left_reported(slot, line.age, cx);
+            Membership::left_reported(slot, line.age, cx);
         } else {
             cx.heartbeat_reported(slot, line.heartbeat, line.changed, line.age);
         }

@@ -38,7 +38,6 @@ impl Core {
         membership.resume_baseline(cx);
         membership.end_replaced(cx);
         membership.end_unlisted(&rows, cx);
-        membership.judge_doubted_ends(&rows, cx);
         membership.explain_ends(&rows, cx);
         membership.expire_ends(cx);
         membership.report_targets(cx);

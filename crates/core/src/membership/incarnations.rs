@@ -176,7 +176,7 @@ impl Membership {
         }
         cx.heartbeat_reported(slot, heard.heartbeat, heard.changed, heard.age);
         if heard.left {
-            self.left_reported(slot, heard.age, cx);
+            Self::left_reported(slot, heard.age, cx);
         } else if heard.age > SILENCE_MAX + cx.members.heartbeat_delay()
             && cx.members.get(slot)?.liveness.status() == Status::Alive
         {

@@ -22,6 +22,8 @@ use crate::util::time::Time;
 
 /// How long this bot waits for the reason of an end.
 const REASON_WAIT: Duration = Duration::from_secs(10);
+/// A heartbeat can seem this much newer than it is, because its age leaves out the time in transit.
+const AGE_ERROR: Duration = Duration::from_secs(2);
 /// The reason that is used if none arrives.
 const UNEXPLAINED: &str = "another bot reported that it left, without giving a reason";
 
@@ -46,14 +48,6 @@ impl Ends {
     fn reason_of(&self, instance: Instance) -> Option<Arc<str>> {
         self.0.iter().rev().find(|(of, ..)| *of == instance).map(|(_, why, _)| Arc::clone(why))
     }
-}
-
-/// A peer's report that a dead node has left. It's either a goodbye that this bot missed, or a
-/// removal. A removal is reported at once, and comes with a published reason.
-#[derive(Clone, Copy, Debug)]
-pub(crate) enum DoubtedEnd {
-    AwaitsReason { since: Time, silent_for: Duration },
-    Removal,
 }
 
 /// Why a node cannot be removed.
@@ -103,36 +97,17 @@ impl Membership {
         }
     }
 
-    /// Handles a peer's report that a member left. The last evidence of it is `silent_for` old.
-    pub(crate) fn left_reported(&mut self, slot: Slot, silent_for: Duration, cx: &mut Context) {
+    /// Handles a peer's report that a member left. Its last heartbeat is `silent_for` old.
+    pub(crate) fn left_reported(slot: Slot, silent_for: Duration, cx: &mut Context) {
         let Some(member) = cx.members.get(slot) else { return };
-        if cx.is_restricted && member.known && member.liveness.status() == Status::Dead {
-            let doubted = if silent_for < REASON_WAIT {
-                DoubtedEnd::Removal
-            } else {
-                DoubtedEnd::AwaitsReason { since: cx.now.time, silent_for }
-            };
-            self.doubted_ends.entry(member.record.instance).or_insert(doubted);
-            return;
+        let is_dead = member.known && member.liveness.status() == Status::Dead;
+        // A node that said goodbye while this bot was cut off must have run after this bot lost it.
+        let lost_at = member.liveness.failed_attempts().map(|attempts| attempts.first_failure);
+        let has_run_since = lost_at.is_some_and(|at| cx.now.time.back(silent_for) > at + AGE_ERROR);
+        let is_removal = is_dead && !has_run_since;
+        if !(cx.is_restricted && is_removal) {
+            cx.change_life(slot, |liveness, now| liveness.left(silent_for, now));
         }
-        cx.change_life(slot, |liveness, now| liveness.left(silent_for, now));
-    }
-
-    /// Accepts the doubted ends that turn out to be goodbyes. Runs once a second.
-    pub(crate) fn judge_doubted_ends(&mut self, rows: &PartnerRows, cx: &mut Context) {
-        self.doubted_ends.retain(|instance, doubted| {
-            let Some(slot) = cx.members.of_instance(*instance) else { return false };
-            if cx.members.get(slot).is_none_or(|member| member.liveness.status() != Status::Dead) {
-                return false;
-            }
-            let DoubtedEnd::AwaitsReason { since, silent_for } = *doubted else { return true };
-            if published_reason(*instance, rows).is_some() {
-                *doubted = DoubtedEnd::Removal;
-            } else if cx.now.time.since(since) >= REASON_WAIT {
-                cx.change_life(slot, |liveness, now| liveness.left(silent_for + REASON_WAIT, now));
-            }
-            true
-        });
     }
 
     /// Marks a dead node as gone for good, and publishes the reason.
