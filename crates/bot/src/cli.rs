@@ -21,6 +21,7 @@ mod shared_args;
 mod silences;
 mod start;
 mod tokens;
+mod trial;
 
 use std::io::{self, Write as _};
 use std::process::ExitCode;

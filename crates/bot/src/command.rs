@@ -20,3 +20,4 @@ pub(crate) mod route;
 pub(crate) mod setup;
 pub(crate) mod status;
 pub(crate) mod top;
+pub(crate) mod trial;

@@ -16,7 +16,7 @@ use canary_net::{Token, Tokens};
 use canary_node::Seed;
 
 pub use canary_api::fuzz::accept;
-pub use canary_node::fuzz::{fast_probe, mesh_message};
+pub use canary_node::fuzz::{check_response, fast_probe, mesh_message};
 
 use crate::settings::Settings;
 use crate::settings::flags::Key;
@@ -34,6 +34,7 @@ pub const TARGETS: &[(&str, Take)] = &[
     ("authorization", authorization),
     ("accept", accept),
     ("fast_probe", fast_probe),
+    ("check_response", check_response),
     ("history", history),
     ("monitor", monitor),
 ];

@@ -30,9 +30,9 @@ use canary_core::{Config, Kind, Labels, MeshName, NodeName, Setting, Target, Val
 use canary_delivery::alerts::AlertReceiver;
 use canary_delivery::push::PushProtocol;
 use canary_net::origin::Origin;
-use canary_net::tls::{Materials, PlainText, Set, TlsError, load_for_api};
+use canary_net::tls::{Materials, Mode, PlainText, Set, TlsError, load_for_api};
 use canary_net::{IpNet, Token};
-use canary_node::{Check, CheckSetting, Protocol, Seed};
+use canary_node::{CheckSetting, Protocol, Seed, TlsUse};
 
 use crate::Content;
 use crate::settings::directory::{create_private, default_directory, test_directory};
@@ -40,7 +40,10 @@ use crate::settings::exposure::{Exposure, MeshAccess};
 use crate::settings::flags::Key;
 use crate::settings::sources::{Given, SettingError, Sources};
 use crate::settings::tokens::{Purpose, TokenSource};
-pub(crate) use parse::{check_host, shown, target, time};
+pub(crate) use parse::{check, check_host, shown, target, time};
+
+/// One mistake often repeats throughout a long list.
+const PROBLEMS_LISTED: usize = 5;
 
 /// The level and the format of the log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -326,7 +329,7 @@ impl Settings {
         let networks = parser.networks();
         let checks = parser.checks();
         let is_secure = destinations.iter().any(|receiver| receiver.origin.is_secure())
-            || checks.iter().map(CheckSetting::check).any(Check::is_secure)
+            || parser.need_trust(&checks)
             || watchdog.as_ref().is_some_and(|watchdog| watchdog.url.is_secure())
             || alerts.iter().flat_map(|(first, _)| first.all()).any(|one| one.url().is_secure());
         let push_trust = parser.push_trust(is_secure);
@@ -359,7 +362,7 @@ impl Settings {
             is_open_mesh,
             is_on_loopback,
             has_remote_targets: !own_address::all_on_loopback(&seeds),
-            has_own_checks: checks.iter().any(|check| *check.check() != Check::Host),
+            has_own_checks: checks.iter().any(|check| !check.is_host()),
         };
         let access = exposure.access();
         // Until the listen address resolves, nobody knows whether it's on loopback.
@@ -442,7 +445,13 @@ impl Parser<'_> {
     }
 
     fn problem(&mut self, given: &Given, what: impl Display) {
-        self.problems.push(SettingError(format!("{}: {what}", given.origin)));
+        let origin = format!("{}: ", given.origin);
+        let what = match self.problems.iter().filter(|of| of.0.starts_with(&origin)).count() {
+            ..PROBLEMS_LISTED => what.to_string(),
+            PROBLEMS_LISTED => "it has more errors; correct those above first".to_owned(),
+            _ => return,
+        };
+        self.problems.push(SettingError(origin + &what));
     }
 
     /// Reports a problem of a setting, if it is given.
@@ -582,14 +591,13 @@ impl Parser<'_> {
         let mut all = Vec::new();
         for given in self.sources.all(Key::Check) {
             let mut checks =
-                self.each_of(given, "use host, dns:NAME, ping:HOST or tcp:HOST:PORT", parse::check);
+                self.each_of(given, "use host, dns:NAME, ping:HOST or tcp:HOST:PORT", check);
             checks.retain(|check| !all.contains(check));
             all.extend(checks.iter().cloned());
             if let Err(error) = CheckSetting::verify_all(&all) {
                 self.problem(given, error);
             }
-            self.warnings.extend(checks.iter().filter_map(CheckSetting::ignored_limit));
-            for check in checks.iter().map(CheckSetting::check) {
+            for check in &checks {
                 match check.review() {
                     Ok(warnings) => self.warnings.extend(warnings),
                     Err(why) => self.problem(given, why),
@@ -597,6 +605,18 @@ impl Parser<'_> {
             }
         }
         all
+    }
+
+    /// A host without CAs can still check plain URLs, as long as they don't redirect to HTTPS.
+    fn need_trust(&self, checks: &[CheckSetting]) -> bool {
+        match checks.iter().map(CheckSetting::tls).max() {
+            Some(TlsUse::Always) => true,
+            Some(TlsUse::Possible) => {
+                let system = Materials { mode: Mode::Edge, ..Materials::default() };
+                self.sources.get(Key::PushCaCertPath).is_some() || system.load().is_ok()
+            }
+            Some(TlsUse::Never) | None => false,
+        }
     }
 
     fn labels(&mut self) -> Labels {

@@ -408,11 +408,11 @@ fn a_slow_service_has_one_state_in_all_views_and_shows_its_phases() {
     let check = || get_json(bot.api(), "/api/v2/checks").unwrap_or_default()["checks"][0].clone();
     let is_slow = || check()["impairment"] == "slow";
     eventually!(MINUTE * 3, is_slow, "{}", check());
-    assert_eq!(check()["state"], "ok");
+    assert_eq!(check()["state"], "degraded");
     assert_eq!(check()["results"][0]["address"], lab.address(254).to_string());
     for (command, words) in [
         (&["checks"][..], " slow "),
-        (&["checks", "--plain"], "\tok\t"),
+        (&["checks", "--plain"], "\tdegraded\t"),
         (&["status"], "checks     1 slow\n"),
     ] {
         let said = bot.ask(command).1;

@@ -11,6 +11,7 @@ mod expected;
 mod flood;
 mod guide;
 mod https;
+mod kinds;
 mod local_bot;
 mod logs;
 mod mixed;

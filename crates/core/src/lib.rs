@@ -94,6 +94,7 @@ pub use route::ecmp::flows::{FlowTable, TraceTurn};
 pub use route::ecmp::search::SearchOrder;
 pub use row::addresses;
 pub use row::cell::{Cell, Failure, PackError, Reader, State, put_varint};
+pub use row::check_kind::{CheckKind, CheckProfile, CheckTarget};
 pub use row::check_path::{self, CheckReport};
 pub use row::entries::{RowEntry, Topic};
 pub use row::latency_code::{JitterCode, LatencyCode};
@@ -116,7 +117,7 @@ pub use row::section::slower::Delay;
 pub use row::section::slower::Slower;
 pub use row::section::tls::Secured;
 pub use row::service_check::{
-    CheckId, CheckKind, CheckResult, CheckState, CheckTextError, HostChecks, ServiceCheck,
+    CheckId, CheckResult, CheckState, CheckTextError, HostChecks, ServiceCheck,
 };
 pub use row::site::Site;
 pub use row::{CellNews, CellView, Frame, Merge, Patch, Row, Version};

@@ -3,6 +3,7 @@
 pub mod addresses;
 mod alerts;
 pub(crate) mod cell;
+pub(crate) mod check_kind;
 pub mod check_path;
 pub(crate) mod columns;
 pub(crate) mod entries;

@@ -11,7 +11,7 @@ use std::net::IpAddr;
 use std::ops::{Range, RangeInclusive};
 
 use canary_core::check_path::target_name;
-use canary_core::{CheckKind, NodeName, ServiceCheck, Target, Wall};
+use canary_core::{CheckTarget, NodeName, ServiceCheck, Target, Wall};
 use canary_insight::{Impairment, Kind, Subkind};
 
 use crate::answer::{Answer, CheckHistory, Finding, History, Incident, IncidentKind, Question};
@@ -203,7 +203,7 @@ impl Inquiry {
 
     fn meaning_of_checks(&self, concern: &Concern) -> Option<IncidentKind> {
         for check in &concern.checks {
-            let is_service = matches!(check.kind(), CheckKind::Tcp | CheckKind::Http);
+            let is_service = check.kind().target() == CheckTarget::Port;
             let is_at_pair = self.source.serves(check) || self.target.serves(check);
             // Nothing here knows the address behind a name.
             let may_be_at_pair = is_at_pair || check.host().parse::<IpAddr>().is_err();

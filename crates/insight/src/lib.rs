@@ -82,4 +82,5 @@ pub use types::incident::{
 };
 pub use types::notifications::{Effect, HEADLINE_CHARS_MAX, INCIDENTS_MAX, NotificationRecord};
 pub use types::output::{Latest, Output};
+pub use wording::service_check::failure_text;
 pub use wording::{Headline, Tense, on_network, route_text};

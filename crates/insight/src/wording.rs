@@ -19,7 +19,7 @@ pub(crate) mod reach;
 mod reported;
 mod route;
 mod sentence;
-mod service_check;
+pub(crate) mod service_check;
 mod setup;
 pub(crate) mod silences;
 mod trace;

@@ -26,6 +26,7 @@ mod listener;
 mod live;
 mod lock;
 mod log_throttle;
+pub mod options;
 pub mod origin;
 pub mod outbound;
 mod quota;

@@ -10,10 +10,9 @@ use percent_encoding::percent_decode_str;
 use tokio::io::{
     AsyncBufReadExt as _, AsyncRead, AsyncReadExt as _, AsyncWriteExt as _, BufReader,
 };
-use tokio::net::TcpStream;
 
 use crate::origin::Origin;
-use crate::{Token, Tokens, files};
+use crate::{Stream, Token, Tokens, files};
 
 /// The longest head of a response, as in curl.
 const HEAD_BYTES_MAX: u64 = 300 * 1024;
@@ -71,7 +70,7 @@ impl Proxy {
     /// # Errors
     ///
     /// If the proxy refuses, or does not reach the server.
-    pub async fn tunnel(&self, stream: &mut TcpStream, to: &Origin) -> io::Result<()> {
+    pub async fn tunnel(&self, stream: &mut impl Stream, to: &Origin) -> io::Result<()> {
         if !to.is_secure() {
             return Ok(());
         }
@@ -118,11 +117,7 @@ pub fn request_target(url: &Origin, proxy: Option<&Proxy>) -> (String, Option<He
 
 /// Reads the head of a response, and returns its final status. It ignores the headers, so it accepts
 /// all that any client accepts.
-///
-/// # Errors
-///
-/// If the connection ends first, or if the answer is no HTTP.
-pub async fn read_status(stream: impl AsyncRead + Unpin) -> io::Result<u16> {
+async fn read_status(stream: impl AsyncRead + Unpin) -> io::Result<u16> {
     let mut reader = BufReader::new(stream.take(HEAD_BYTES_MAX));
     let mut status = None;
     loop {
@@ -182,22 +177,28 @@ pub fn token(url: &Origin) -> Result<Option<Token>, String> {
     token.transpose().map_err(|error| format!("{url}: cannot use the token-file: {error}"))
 }
 
-/// Warnings about a URL that may have the `known` options.
-pub fn warnings(url: &Origin, known: &[&str]) -> Vec<String> {
-    let mut warnings = Vec::new();
-    if url.options().any(|(name, _)| !known.contains(&name)) {
-        warnings.push(format!(
-            "{url}: ignoring an unknown option after #; valid options are {}",
-            known.join(", ")
-        ));
+/// Verifies that a URL only has `known` options, and returns warnings. A fragment without a value,
+/// such as `#/login`, is no option.
+///
+/// # Errors
+///
+/// If it has another one.
+pub fn review(url: &Origin, known: &[&str]) -> Result<Vec<String>, String> {
+    let mut options = url.options().filter(|(_, value)| !value.is_empty());
+    if let Some((name, _)) = options.find(|(name, _)| !known.contains(name)) {
+        return Err(format!("{url}: {}", crate::options::unknown(name, known)));
     }
-    if url.option("token-file").is_some() && !url.is_secure() {
-        warnings.push(format!("token-file: the secret is sent to {url} in plain text; use https"));
-    }
+    let mut warnings = Vec::from_iter(exposed_token(url));
     if let Err(name) = Proxy::chosen(url, |name| std::env::var(name).ok()) {
         warnings.push(format!("{name} is ignored for {url}; set it to http://HOST:PORT"));
     }
-    warnings
+    Ok(warnings)
+}
+
+/// The warning about a URL whose credentials travel in plain text.
+pub fn exposed_token(url: &Origin) -> Option<String> {
+    let is_exposed = url.option("token-file").is_some() && !url.is_secure();
+    is_exposed.then(|| format!("token-file: the secret is sent to {url} in plain text; use https"))
 }
 
 #[cfg(test)]

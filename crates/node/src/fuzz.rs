@@ -11,3 +11,8 @@ pub fn mesh_message(bytes: &[u8]) {
 pub fn fast_probe(bytes: &[u8]) {
     crate::transport::probe_codec::foreign(bytes);
 }
+
+/// Reads bytes as the response of a checked service, in each protocol that has a parser here.
+pub fn check_response(bytes: &[u8]) {
+    crate::service_check::fuzz::response(bytes);
+}

@@ -6,40 +6,60 @@
 
 pub(crate) mod address_policy;
 mod blocking;
+mod certificates;
 pub(crate) mod closed;
 mod cluster;
 mod connection;
 mod dns;
+pub(crate) mod fuzz;
 mod gateway;
+mod grpc;
+mod handshake;
 mod host;
+mod http;
+mod link;
 mod measure;
+mod mysql;
 mod notes;
+mod ntp;
+mod options;
+mod pacer;
 mod ping;
 mod plan;
+pub(crate) mod probe;
 mod problem;
+mod record;
 mod route;
 mod service;
 pub(crate) mod setting;
 mod spares;
+mod starttls;
+mod tcp;
+mod tls;
+pub(crate) mod trial;
 mod url;
 mod warnings;
 
+use std::collections::BTreeMap;
+use std::net::IpAddr;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-use canary_core::check_path::Measurement;
-use canary_core::{CheckReport, PlannedCheck, ServiceCheck};
+use canary_core::{CheckKind, CheckReport, PlannedCheck, ServiceCheck};
 use canary_net::Live;
 use canary_net::tls::Set;
 use tokio::sync::{mpsc, watch};
 
 use crate::channels::Command;
 use crate::cluster::Platform;
+use certificates::Certificates;
 use host::HostConfig;
 use measure::Measurer;
 use notes::Notes;
 use plan::Plan;
+use probe::{Attempt, Details, Outcome};
 use problem::{MeasureError, fails};
+use service::Service;
 use setting::CheckSetting;
 use spares::Spares;
 use warnings::Warnings;
@@ -53,6 +73,8 @@ const LOOK_UP_TIMEOUT: Duration = Duration::from_secs(4);
 const HOST_INTERVAL: Duration = Duration::from_secs(30);
 /// If something is missing in it, it is read again after this time. Another program may be writing it.
 const HOST_REPEAT: Duration = Duration::from_secs(1);
+/// A service can't keep a check away for longer, or it could hide its own outage.
+const RETRY_AFTER_MAX: Duration = Duration::from_secs(5 * 60);
 
 /// Keeps the plan up to date, runs the checks that the core asks for, and reports on them.
 #[derive(Debug)]
@@ -62,21 +84,20 @@ pub(crate) struct Checker {
     worked: Vec<ServiceCheck>,
     plan: Mutex<Arc<Plan>>,
     measurer: Measurer,
-    spares: Spares,
+    memories: Mutex<BTreeMap<ServiceCheck, Memory>>,
     notes: Notes,
     warnings: Warnings,
     /// When the latest route was traced.
     traced_at: Mutex<Option<Instant>>,
 }
 
-/// What a measurement found out besides its result.
+/// What a check remembers of its earlier attempts.
 #[derive(Debug, Default)]
-struct Details {
-    /// See [`canary_core::CheckNote`].
-    lifetime: Option<Duration>,
-    measurement: Measurement,
-    /// Whether the port sent MySQL's greeting.
-    is_mysql: bool,
+struct Memory {
+    spares: Spares,
+    certificates: Certificates,
+    /// The service has asked not to be contacted before this.
+    paused_until: Option<Instant>,
 }
 
 impl Checker {
@@ -86,7 +107,7 @@ impl Checker {
             worked: Vec::new(),
             plan: Mutex::default(),
             measurer: Measurer::new(trust),
-            spares: Spares::default(),
+            memories: Mutex::default(),
             notes: Notes::default(),
             warnings: Warnings::default(),
             traced_at: Mutex::default(),
@@ -140,6 +161,7 @@ impl Checker {
         self.warnings.retain(&plan);
         self.notes.retain(&plan);
         self.measurer.retain(&plan);
+        canary_net::lock(&self.memories).retain(|check, _| plan.services.contains_key(check));
         *canary_net::lock(&self.plan) = Arc::new(plan);
         checks
     }
@@ -148,39 +170,84 @@ impl Checker {
     pub(crate) async fn measure(&self, check: &ServiceCheck) -> Option<CheckReport> {
         let plan = self.current_plan();
         let service = plan.services.get(check)?;
-        let mut details = Details::default();
-        let result = self.measurer.measure(check, service, &plan, &mut details).await;
-        if details.is_mysql {
-            self.warnings.mysql(check);
+        if self.with_memory(check, |memory| memory.paused_until > Some(Instant::now())) {
+            return None;
         }
-        let reason = result.as_ref().err().and_then(|error| notes::public_reason(error, service));
-        self.notes.update(check, reason, &details);
-        let report = result.map_or_else(|error| self.report_error(check, error), Some)?;
-        let mut measurement = details.measurement;
-        if report.outcome.is_ok() {
-            measurement.phases.failed = None;
-            if let Some(port) = service.port() {
-                self.spares.test(check, port, &mut measurement).await;
+        let mut attempt = self.measurer.attempt(check, &plan);
+        let outcome = self.measurer.measure(service, &plan, &mut attempt).await;
+        self.remember(check, &attempt.details, &attempt.details.measurement.found);
+        if outcome.as_ref().is_ok_and(|report| report.outcome.is_ok()) {
+            attempt.details.measurement.phases.failed = None;
+            self.test_spare(service, &mut attempt).await;
+        }
+        let mut details = attempt.details;
+        if details.certificate.is_some() {
+            details.certificate = self.with_memory(check, |memory| memory.certificates.first());
+        }
+        self.notes.update(check, public_reason(check, &outcome), &details);
+        let report = outcome.map_or_else(|error| self.report_error(check, &error), Some)?;
+        let expires = details.certificate.map(|first| first.at);
+        Some(CheckReport { measurement: details.measurement, expires, ..report })
+    }
+
+    fn with_memory<T>(&self, check: &ServiceCheck, work: impl FnOnce(&mut Memory) -> T) -> T {
+        work(canary_net::lock(&self.memories).entry(check.clone()).or_default())
+    }
+
+    fn remember(&self, check: &ServiceCheck, details: &Details, found: &[IpAddr]) {
+        self.with_memory(check, |memory| {
+            let pause = details.retry_after.map(|pause| pause.min(RETRY_AFTER_MAX));
+            memory.paused_until = pause.map(|pause| Instant::now() + pause);
+            if let Some(expiry) = details.certificate {
+                let now = canary_net::clock::wall();
+                memory.certificates.see(expiry, details.measurement.address, found, now);
             }
+        });
+    }
+
+    /// Now and then, repeats a successful attempt at another address of the name.
+    async fn test_spare(&self, service: &Service, attempt: &mut Attempt<'_>) {
+        let check = attempt.check;
+        let Some(probe) = service.of_every_address() else { return };
+        let chosen = self.with_memory(check, |of| of.spares.choose(&attempt.details.measurement));
+        let Some(address) = chosen else { return };
+        let tested = spares::test(probe, address, attempt).await;
+        let measurement = &mut attempt.details.measurement;
+        self.remember(check, &tested.details, &measurement.found);
+        let counts = self.with_memory(check, |memory| {
+            memory.spares.record(&tested, measurement);
+            memory.spares.has_family(address)
+        });
+        if let Some(failure) = tested.failure.filter(|_| counts) {
+            let why =
+                format!("{address}: {}", tested.reason.as_deref().unwrap_or(failure.as_str()));
+            self.warnings.warn(check, "a check is failing at one of its addresses", &why);
         }
-        Some(CheckReport { measurement, ..report })
     }
 
     /// Logs an error that needs an explanation. `None` if the error isn't the service's fault.
-    fn report_error(&self, check: &ServiceCheck, error: MeasureError) -> Option<CheckReport> {
+    fn report_error(&self, check: &ServiceCheck, error: &MeasureError) -> Option<CheckReport> {
         match error {
-            MeasureError::Failed(failure) => return Some(fails(failure)),
-            MeasureError::Explained(failure, why) => {
-                self.warnings.warn(check, "a check is failing", &why);
-                return Some(fails(failure));
+            MeasureError::Explained(_, why) => self.warnings.warn(check, "a check is failing", why),
+            MeasureError::Tls { reason, cause, .. } => {
+                self.warnings.warn(check, "a check is failing", &format!("{reason} ({cause})"));
             }
-            MeasureError::NotTried => {}
             MeasureError::PingForbidden => warnings::ping_forbidden(),
             MeasureError::Misconfigured(why) => {
-                self.warnings.warn(check, "a check can't run; fix its --check setting", &why);
+                self.warnings.warn(check, "a check can't run; fix its --check setting", why);
             }
+            MeasureError::Failed(_) | MeasureError::NotTried | MeasureError::RateLimited => {}
         }
-        None
+        error.failure().map(fails)
+    }
+}
+
+/// Why a check has failed or has no result, for the other bots.
+fn public_reason<'a>(check: &ServiceCheck, outcome: &'a Outcome) -> Option<&'a str> {
+    match (outcome.as_ref().err()?, check.kind()) {
+        (MeasureError::NotTried, CheckKind::Closed) => Some("name not resolved, or no route"),
+        (MeasureError::RateLimited, CheckKind::Http) => Some("the server responds with status 429"),
+        (error, _) => error.public_reason(),
     }
 }
 

@@ -3,17 +3,21 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use canary_core::{NodeName, ServiceCheck, Time};
-use canary_insight::service_check::culprit_of;
+use canary_core::{CheckState, NodeName, ServiceCheck, Snapshot, Time};
+use canary_insight::format::list;
+use canary_insight::service_check::{culprit_of, reason};
 use canary_insight::{
     Confidence, Course, Culprit, Id, IncidentState, Kind, Pairs, Severity, Subkind,
-    check_outage_id, outage_id,
+    check_outage_id, failure_text, outage_id,
 };
 
 use super::wording::{add_no_cause, describe_failing_checks, describe_lost_hosts};
 use crate::down::isolation::side;
 use crate::round::Round;
 use crate::types::component::{Component, ComponentId};
+
+/// More errors would bury the rest of a notification.
+const ERRORS_LISTED: usize = 3;
 
 /// Hosts on one network, or checks.
 struct Group<T> {
@@ -97,8 +101,27 @@ fn of_checks(checks: Group<ServiceCheck>, round: &Round<'_>) -> Option<IncidentS
         checks: Vec::from_iter(checks.members),
         ..outage(id, culprit, checks.since, round)
     };
-    describe_failing_checks(&mut incident, round.now.wall);
+    let how = errors(&incident.checks, round.snapshot);
+    describe_failing_checks(&mut incident, &how, round.now.wall);
     Some(incident)
+}
+
+/// The errors that the nodes have now, such as ` (from a1 and a2: HTTP 502)`.
+fn errors(checks: &[ServiceCheck], snapshot: &Snapshot) -> String {
+    let all = snapshot.checks();
+    let mut nodes_by_error: BTreeMap<String, BTreeSet<&NodeName>> = BTreeMap::new();
+    for (node, result) in
+        checks.iter().filter_map(|check| all.get(check)).flat_map(|by| &by.results)
+    {
+        let CheckState::Failed(failure) = result.state else { continue };
+        let error = failure_text(result, failure, reason(node, &result.check, failure, snapshot));
+        nodes_by_error.entry(error).or_default().insert(&node.name);
+    }
+    let mut texts = Vec::new();
+    for (error, nodes) in nodes_by_error.iter().take(ERRORS_LISTED) {
+        texts.push(format!("from {}: {error}", list(nodes)));
+    }
+    if texts.is_empty() { String::new() } else { format!(" ({})", texts.join("; ")) }
 }
 
 fn outage(id: Id, culprit: Culprit, since: Time, round: &Round<'_>) -> IncidentState {

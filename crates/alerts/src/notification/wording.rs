@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use canary_core::{CheckKind, NodeName, ServiceCheck, Wall};
+use canary_core::{CheckKind, CheckTarget, NodeName, ServiceCheck, Wall};
 use canary_insight::format::{
     capitalized, clock, count, inflect, lasted_in_words, list, list_up_to,
 };
@@ -227,7 +227,7 @@ pub(crate) fn recovery_headline(components: &[&Component]) -> Option<String> {
 
 /// Whether a check is about something that can be up or down.
 fn is_of_service(check: &ServiceCheck) -> bool {
-    !matches!(check.kind(), CheckKind::Closed | CheckKind::Dns)
+    !matches!(check.kind().target(), CheckTarget::Firewall | CheckTarget::Name)
 }
 
 /// Describes dead hosts that no incident explains.
@@ -240,11 +240,11 @@ pub(crate) fn describe_lost_hosts(incident: &mut IncidentState, now: Wall) {
     incident.text.parts.lead.clone_from(&incident.text.summary);
 }
 
-/// Describes failing checks that have no incident of their own.
-pub(crate) fn describe_failing_checks(incident: &mut IncidentState, now: Wall) {
+/// Describes failing checks that have no incident of their own. `how` has the nodes and their error.
+pub(crate) fn describe_failing_checks(incident: &mut IncidentState, how: &str, now: Wall) {
     let have = inflect(incident.checks.len(), "has", "have");
     let since = clock(incident.since, now);
-    incident.text.summary = format!("{} {have} been failing since {since}.", incident.culprit);
+    incident.text.summary = format!("{} {have} been failing since {since}{how}.", incident.culprit);
     incident.text.parts.lead.clone_from(&incident.text.summary);
     let service = FailingService::new(&incident.checks, ServiceSymptom::Failing);
     incident.text.parts.service = Some(service);

@@ -259,6 +259,7 @@ export interface Check {
   check: string;
   name?: string;
   kind: string;
+  has_history: boolean;
   state: string;
   impairment?: string;
   not_measured_reason?: string;

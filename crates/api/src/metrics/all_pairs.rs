@@ -170,6 +170,21 @@ impl Mesh {
         gauges(out, "canary_mesh_check_nodes", help, None, series);
     }
 
+    fn write_check_expiries(&self, out: &mut Exposition) {
+        let series = self.checks.iter().filter_map(|(check, by)| {
+            let first = by.results.iter().filter_map(|(_, result)| result.expires).min()?;
+            Some((check_labels(check), (first.unix_millis() / 1000) as f64))
+        });
+        let help = "Unix time at which the first certificate of a checked service expires.";
+        gauges(
+            out,
+            "canary_mesh_check_certificate_expiry_timestamp",
+            help,
+            Some("seconds"),
+            series,
+        );
+    }
+
     fn write_check_results(&self, out: &mut Exposition) {
         let all = || self.checks.values().flat_map(|by| &by.results);
         let failed = all().filter(|(_, result)| result.state.is_failed());
@@ -198,12 +213,19 @@ enum Family {
     LeftOut,
     CheckNodes,
     CheckUp,
+    CheckExpiry,
 }
 
 const OF_PAIRS: [Family; 5] =
     [Family::Up, Family::Total, Family::Request, Family::Loss, Family::Age];
-const WHOLE: [Family; 5] =
-    [Family::ZonePairs, Family::ZoneTotal, Family::LeftOut, Family::CheckNodes, Family::CheckUp];
+const WHOLE: [Family; 6] = [
+    Family::ZonePairs,
+    Family::ZoneTotal,
+    Family::LeftOut,
+    Family::CheckNodes,
+    Family::CheckUp,
+    Family::CheckExpiry,
+];
 
 #[derive(Debug)]
 struct Piece(Arc<Mesh>, Family, std::ops::Range<usize>);
@@ -331,6 +353,7 @@ impl Piece {
             }
             Family::CheckNodes => mesh.write_check_nodes(out),
             Family::CheckUp => mesh.write_check_results(out),
+            Family::CheckExpiry => mesh.write_check_expiries(out),
             Family::LeftOut => {
                 let help = "Paths omitted because there are more than --metrics-pairs-max; the \
                     worst paths are kept.";

@@ -7,10 +7,9 @@ use axum::extract::State;
 use axum::response::Response;
 use canary_core::check_path::{self, Phase};
 use canary_core::limits::CHECK_LOSS_WINDOW;
-use canary_core::{
-    CheckResult, CheckState, CheckedBy, Failure, Record, ServiceCheck, Snapshot, ping_loss,
-};
+use canary_core::{CheckResult, CheckState, CheckedBy, Record, ServiceCheck, Snapshot, ping_loss};
 use canary_insight::Assessment;
+use canary_insight::service_check::reason;
 use canary_queries::json::{Check, CheckOnNode, Checks, time};
 use canary_queries::nodes::row_of;
 use http::HeaderMap;
@@ -25,13 +24,12 @@ const REASONS_READ_MAX: usize = 8;
 fn check_on_node(record: &Record, result: &CheckResult, snapshot: &Snapshot) -> CheckOnNode {
     let now = snapshot.now;
     let failure = match result.state {
-        CheckState::Failed(failure) => Some(failure.as_str().to_owned()),
+        CheckState::Failed(failure) => Some(failure),
         CheckState::Ok(_) | CheckState::Unmeasured => None,
     };
     let row = row_of(record, snapshot);
     let loss_ratio = row.and_then(|row| ping_loss::ratio(row, &result.check));
-    let is_impaired = loss_ratio.is_some() && result.state == CheckState::Failed(Failure::TooLarge);
-    let note = row.filter(|_| is_impaired).and_then(|row| row.check_note(&result.check));
+    let unexplained = failure.filter(|_| result.status.is_none());
     let path = row.and_then(|row| check_path::of_check(row, &result.check, now.time));
     let path = path.unwrap_or_default();
     let phases = Phase::ALL.into_iter().filter_map(|phase| {
@@ -45,10 +43,10 @@ fn check_on_node(record: &Record, result: &CheckResult, snapshot: &Snapshot) -> 
         dead_address: path.dead_address.map(|address| address.to_string()),
         error_ratio: path.error_ratio(),
         loss_ratio,
-        reason: note.and_then(|note| note.reason),
+        reason: unexplained.and_then(|failure| reason(record, &result.check, failure, snapshot)),
         node: record.name.to_string(),
         state: if failure.is_some() { "failed" } else { "ok" }.to_owned(),
-        failure,
+        failure: failure.map(|failure| failure.as_str().to_owned()),
         status: result.status,
         rtt_seconds: rtt(result).map(|rtt| rtt.as_secs_f64()),
         since: time(now.wall.back(now.time.since(result.since))),
@@ -93,6 +91,7 @@ fn check_of(
     let loss_ratio = mean(results.iter().filter_map(|result| result.loss_ratio));
     let error_ratio = mean(results.iter().filter_map(|result| result.error_ratio));
     let window = CHECK_LOSS_WINDOW * check_path::stretch(check);
+    let impairment = impairment(check, by, report);
     Check {
         not_measured_reason: by.others.iter().take(REASONS_READ_MAX).find_map(reason),
         check: check.without_name().to_owned(),
@@ -101,10 +100,12 @@ fn check_of(
         error_ratio,
         packet_loss_ratio: loss_ratio.map(check_path::packet_loss),
         window_seconds: loss_ratio.or(error_ratio).and(Some(window.as_secs())),
-        impairment: impairment(check, by, report).map(str::to_owned),
-        kind: check.kind().as_str().to_owned(),
+        impairment: impairment.map(str::to_owned),
+        kind: check.kind().profile().name.to_owned(),
+        has_history: check_path::has_path(check),
         state: match (failed, ok) {
             (0, 0) => "not_measured",
+            (0, _) if impairment.is_some() => "degraded",
             (0, _) => "ok",
             _ => "failed",
         }

@@ -304,9 +304,10 @@ fn probing() -> Command {
     let targets = Arg::new("target").required(true).num_args(1..).value_name("NODE|HOST:PORT");
     let count = option("count", "NUMBER", "Stop after this many probes [default: none]");
     Command::new("probe")
-        .about("Measure the round-trip time to other bots, like ping, without joining the mesh")
+        .about("Measure the round-trip time to other bots, like ping, or run a service check once")
         .arg(targets.help(
-            "Names of nodes that the bot on this host knows, or any bot's address and mesh port",
+            "Names of nodes that the bot on this host knows, any bot's address and mesh port, or \
+             service checks as in --check",
         ))
         .arg(count.short('c').value_parser(value_parser!(u64).range(1..)))
         .arg(switch(
@@ -349,6 +350,9 @@ fn probing() -> Command {
             "If you pass neither certificates nor --mesh-token-file, the command uses the local \
              bot's, provided it can read them. Without mutual TLS, it only sends that mesh token \
              to known nodes.\n\n\
+             A service check runs once at each of its addresses, and shows how long each phase \
+             took. Only --ca-cert-path and --json apply to it, and exit code 1 means that it \
+             failed.\n\n\
              Exit codes: 0 every target responded at least once, 1 a target never responded, 2 \
              usage error. With --size, 1 means that large packets don't reach a target. Ctrl-C \
              stops the command and prints a summary.",

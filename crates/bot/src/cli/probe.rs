@@ -12,6 +12,7 @@ use canary_node::Prober;
 use clap::ArgMatches;
 
 use crate::cli::invocation::{FAILED, chosen, drive, refuse, request};
+use crate::cli::trial;
 use crate::client::local_bot::{self, Access};
 use crate::client::{AskError, read_token};
 use crate::command::error::RunError;
@@ -128,6 +129,10 @@ fn targets(matches: &ArgMatches) -> Result<(Vec<Target>, bool), RunError> {
 }
 
 pub(super) fn run(matches: &ArgMatches) -> Result<ExitCode, RunError> {
+    if matches.get_many::<String>("target").into_iter().flatten().any(|text| trial::is_check(text))
+    {
+        return trial::run(matches);
+    }
     let is_shared = match chosen(matches, "tls") {
         Some(mode) => mode == "shared",
         None => chosen(matches, "ca-cert-path").is_none() && local_bot::dials_shared(),

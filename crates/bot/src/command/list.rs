@@ -171,6 +171,12 @@ impl List {
             if form == Form::Table {
                 state = check.impairment.clone().unwrap_or(state);
                 total = check.total_seconds.or(total);
+                if let Some((day, _)) =
+                    check.certificate_expires_at.as_ref().and_then(|at| at.split_once('T'))
+                {
+                    let separator = if what.is_empty() { "" } else { "; " };
+                    what += &format!("{separator}certificate expires {day}");
+                }
             } else if let Some(word) = &check.impairment {
                 what = if what.is_empty() { word.clone() } else { format!("{what}; {word}") };
             }
@@ -388,7 +394,7 @@ fn flaws(check: &Check) -> Vec<String> {
         flaws.push(format!("{failed} of requests failed in the last {minutes} min"));
     }
     let dead = check.results.iter().find_map(|result| result.dead_address.as_ref());
-    flaws.extend(dead.map(|address| format!("{address} is unreachable")));
+    flaws.extend(dead.map(|address| format!("{address} is failing")));
     let look_ups = check.results.iter().filter_map(|result| result.phase_seconds.get("look_up"));
     let slow = look_ups.copied().reduce(f64::min).filter(|seconds| *seconds >= LOOK_UP_SHOWN_FROM);
     flaws.extend(slow.map(|seconds| format!("the DNS lookup takes {}", format::latency(seconds))));

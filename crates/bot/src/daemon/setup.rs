@@ -8,7 +8,7 @@ use canary_api::FileReview;
 use canary_insight::setup::{Fingerprints, SettingsEntry};
 use canary_net::token::fingerprints;
 use canary_net::{Alarm, Tokens};
-use canary_node::{Check, Reader};
+use canary_node::Reader;
 use tokio::sync::{Notify, watch};
 use tracing::warn;
 
@@ -56,7 +56,7 @@ pub(crate) fn follow(
     let reviews = Reviews { wanted: Arc::default(), latest };
     let wanted = Arc::clone(&reviews.wanted);
     let checks = settings.checks_digest();
-    let has_named_checks = settings.checks.iter().any(|of| *of.check() != Check::Host);
+    let has_named_checks = settings.checks.iter().any(|check| !check.is_host());
     let receivers =
         canary_delivery::alerts::receivers_digest(settings.alerts.as_ref().map(|(all, _)| all));
     let lacks_directory = settings.content.history.directory.is_none();

@@ -56,7 +56,9 @@ impl Services {
                         (true, _) => Cell::Ok(result.total_seconds.or(result.rtt_seconds)),
                         (false, Some(status)) => Cell::Failed(format!("HTTP{status}")),
                         _ if check.kind == "closed" => Cell::Failed("open".to_owned()),
-                        _ if result.reason.is_some() => Cell::Failed("loss".to_owned()),
+                        _ if check.kind == "ping" && result.reason.is_some() => {
+                            Cell::Failed("loss".to_owned())
+                        }
                         _ => Cell::Failed(or_unknown(result.failure.as_deref())),
                     };
             }

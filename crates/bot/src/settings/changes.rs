@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use canary_api::FileReview;
 use canary_core::stable_hash;
 use canary_net::files::{self, copy_name};
-use canary_node::{Check, CheckSetting};
+use canary_node::CheckSetting;
 
 use super::flags::{FLAGS, Key};
 use super::named_files::NamedFiles;
@@ -126,18 +126,12 @@ impl Settings {
 }
 
 fn checks_digest(checks: &[CheckSetting]) -> u32 {
-    let texts: BTreeSet<_> = checks.iter().map(digested_text).collect();
+    let texts: BTreeSet<_> = checks.iter().map(CheckSetting::compared_text).collect();
     // 0 sorts first, so a tie between bots with checks and bots without names the latter.
     match texts.is_empty() {
         true => 0,
         false => stable_hash(Vec::from_iter(texts).join("\n").bytes()) as u32,
     }
-}
-
-fn digested_text(setting: &CheckSetting) -> String {
-    let Check::Http(url) = setting.check() else { return setting.to_string() };
-    let options = url.options().filter(|(name, _)| !name.ends_with("-file"));
-    format!("{setting} {:?}", BTreeMap::from_iter(options))
 }
 
 #[cfg(test)]

@@ -267,12 +267,11 @@ settings! {
     );
     Check = many(
         "check", ValueKind::Check, "none",
-        "Service to check: host (this host's DNS servers and default gateways, plus the API \
-         server in Kubernetes), dns:NAME, ping:HOST, tcp:HOST:PORT, an http or https URL, or \
-         closed:HOST:PORT for a port that must not accept connections. Add options after a #: \
-         #name=printer-2 and #every=30s (except for host), #rtt=50ms&loss=10% for custom limits, \
-         #judge=up to report only outages, #size=1472 for a ping, and \
-         #status=401&timeout=10s&token-file=PATH&header-file=PATH for a URL",
+        "Service to check: an http or https URL, tcp:HOST:PORT, tls:HOST:PORT, grpc:HOST:PORT, \
+         dns:NAME, ntp:HOST, ping:HOST, closed:HOST:PORT for a port that must not accept \
+         connections, or host (this host's DNS servers and default gateways, plus the API server \
+         in Kubernetes). Add options after a #, such as #name=shop&contains=Welcome&every=30s. Try \
+         a check first with canary-bot probe CHECK",
     );
     RemoteWriteUrl = one(
         "remote-write-url", ValueKind::Url, "none",

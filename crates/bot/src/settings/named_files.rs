@@ -35,7 +35,12 @@ fn paths_in(flag: &Flag, value: &str) -> Vec<String> {
     if flag.kind == ValueKind::Path {
         return vec![value.to_owned()];
     }
-    let Ok(url) = value.parse::<Url>() else { return Vec::new() };
-    let paths = ["token-file", "header-file"].into_iter().filter_map(|name| url.option(name));
+    // Only the options matter here, and a check may have an address that no receiver could.
+    let Some((_, options)) = value.split_once('#').filter(|_| value.contains("://")) else {
+        return Vec::new();
+    };
+    let Ok(url) = format!("http://host/#{options}").parse::<Url>() else { return Vec::new() };
+    let names = ["token-file", "header-file", "body-file"];
+    let paths = names.into_iter().filter_map(|name| url.option(name));
     paths.map(str::to_owned).collect()
 }

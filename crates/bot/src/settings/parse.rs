@@ -6,7 +6,7 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::time::Duration;
 
 use bytesize::ByteSize;
-use canary_core::{CheckKind, ServiceCheck, Target};
+use canary_core::{CheckTarget, Target};
 use canary_net::IpNet;
 use canary_net::origin::{OriginError, has_login};
 use canary_node::{CheckSetting, Seed};
@@ -130,7 +130,7 @@ pub(super) fn seed(text: &str) -> Result<Seed, String> {
 }
 
 /// Parses a check of a service outside the mesh.
-pub(super) fn check(text: &str) -> Result<CheckSetting, String> {
+pub(crate) fn check(text: &str) -> Result<CheckSetting, String> {
     if has_login(text) {
         return Err(
             "the URL contains a username or password; put the credentials in a file and add \
@@ -141,10 +141,13 @@ pub(super) fn check(text: &str) -> Result<CheckSetting, String> {
     let (scheme, rest) = text.split_once(':').unwrap_or_default();
     let host = rest.split('#').next().unwrap_or(rest);
     match scheme.to_ascii_lowercase().as_str() {
-        "tcp" | "closed" | "dns" | "ping" if rest.starts_with("//") => {
+        "http" | "https" => {}
+        _ if CheckSetting::has_scheme(text) && rest.starts_with("//") => {
             return Err("remove the //".to_owned());
         }
-        "dns" if rest.contains(':') => return Err("remove the port and use dns:NAME".to_owned()),
+        "dns" if host.contains(':') => {
+            return Err("remove the port and use dns:NAME, or dns:NAME#server=HOST:PORT".to_owned());
+        }
         "ping" if host.parse::<IpNet>().is_ok() => {
             return Err(format!("{host} is a network; list each address separately"));
         }
@@ -157,10 +160,8 @@ pub(super) fn check(text: &str) -> Result<CheckSetting, String> {
         _ => {}
     }
     let check = text.parse::<CheckSetting>().map_err(|error| error.to_string())?;
-    if let Ok(published) = check.to_string().parse::<ServiceCheck>()
-        && published.kind() != CheckKind::Dns
-    {
-        check_host(published.host())?;
+    if check.check().kind().target() != CheckTarget::Name {
+        check_host(check.check().host())?;
     }
     Ok(check)
 }

@@ -16,7 +16,7 @@ use canary_delivery::alerts::watchdog::Watchdog;
 use canary_delivery::push::Push;
 use canary_net::tls::{ApiAuthority, Materials, PlainText, Set, TlsError};
 use canary_net::{Alarm, Guard, Live, Reloads, Token, Tokens};
-use canary_node::{Check, CheckSetting};
+use canary_node::TlsUse;
 use tokio::signal::unix::Signal;
 use tokio::time::MissedTickBehavior;
 use tokio_util::sync::CancellationToken;
@@ -232,11 +232,10 @@ impl Secrets {
 
         let what = "CAs for metrics and alert receivers";
         let trusted = secrets.add_set(what, &settings.push_trust, Materials::load)?;
-        let checks_trust =
-            match settings.checks.iter().map(CheckSetting::check).any(Check::is_secure) {
-                true => &settings.push_trust,
-                false => &Materials::default(),
-            };
+        let checks_trust = match settings.checks.iter().any(|check| check.tls() != TlsUse::Never) {
+            true => &settings.push_trust,
+            false => &Materials::default(),
+        };
         // Checked URLs may be public, even if the receivers have an authority of their own.
         let what = "CAs for service checks";
         let checks_trusted = secrets.add_set(what, checks_trust, Materials::load_with_system)?;

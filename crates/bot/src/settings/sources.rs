@@ -309,12 +309,8 @@ fn values(flag: &Flag, text: &str, source: SourceKind) -> Vec<String> {
     }
 }
 
-/// Suggests the known name that is most similar to `name`, if at most three letters differ, and
-/// less than half of them.
+/// Suggests the known setting that is most similar to `name`.
 fn did_you_mean(name: &str, known: impl Iterator<Item = String>) -> String {
     let letters = name.strip_prefix(PREFIX).unwrap_or(name).len();
-    let nearest = known.map(|known| (strsim::osa_distance(&known, name), known)).min();
-    nearest
-        .filter(|(wrong, _)| *wrong <= 3 && wrong * 2 < letters)
-        .map_or_else(String::new, |(_, known)| format!("; did you mean {known}?"))
+    canary_net::options::did_you_mean(name, letters, known)
 }

@@ -2,6 +2,7 @@
 //! for flags, variables and files.
 
 use canary_net::origin::has_login;
+use canary_node::CheckSetting;
 use toml::de::DeValue;
 
 use super::flags::ValueKind;
@@ -119,12 +120,11 @@ fn is_next(kind: ValueKind, written: &str, rest: &str) -> bool {
         ValueKind::Label => has_key(entry) && has_key(rest),
         ValueKind::Network => !entry.ends_with('=') && !rest.starts_with('='),
         ValueKind::Pair => entry.contains('/') && next.contains('/'),
-        // A URL may contain commas and semicolons.
-        ValueKind::Url | ValueKind::Check if entry.contains("://") => {
+        // A URL or an option may contain commas and semicolons.
+        ValueKind::Url | ValueKind::Check if entry.contains("://") || entry.contains('#') => {
             let next = next.trim_matches(['"', '\'']).to_ascii_lowercase();
-            let starts = ["http://", "https://", "dns:", "ping:", "tcp:", "closed:"];
             let is_in_query = || !written.ends_with(char::is_whitespace) && entry.contains('?');
-            next == "host" && !is_in_query() || starts.iter().any(|start| next.starts_with(start))
+            next == "host" && !is_in_query() || CheckSetting::has_scheme(&next)
         }
         // A path may contain white space and commas.
         ValueKind::Path => {

@@ -9,7 +9,8 @@ const works = (node) => ({ node, state: "ok", rtt_seconds: 0.0008 });
 const fails = (node) => ({ node, state: "failed", failure: "protocol", status: 503 });
 
 /** Opens the Services view, and collects the query of each report that it requests. */
-async function withChecks(checks) {
+async function withChecks(given) {
+  const checks = given.map((check) => ({ has_history: true, ...check }));
   const mesh = await fetch(`${home.url}/api/v2/mesh`, { headers }).then((of) => of.json());
   mesh.verdict.checks = { ok: checks.length, failed: 0, not_measured: 0 };
   const reports = [];

@@ -8,9 +8,10 @@ use crate::context::PartnerRows;
 use crate::context::members::ME;
 use crate::identity::Record;
 use crate::limits::SERVICE_CHECKS_LISTED_MAX;
+use crate::row::check_kind::CheckKind;
 use crate::row::check_path::{CheckReport, StoredBaselines};
 use crate::row::service_check::{
-    CheckId, CheckKind, CheckResult, CheckState, PackedCheck, ServiceCheck, entries,
+    CheckId, CheckResult, CheckState, PackedCheck, ServiceCheck, entries,
 };
 use crate::service_check::schedule::PlannedCheck;
 use crate::util::time::Now;

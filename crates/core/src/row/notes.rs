@@ -32,11 +32,14 @@ impl RowEntry {
     ) -> Option<Self> {
         let mut packed = Vec::new();
         for (check, note) in notes.into_iter().filter(|(_, note)| **note != CheckNote::default()) {
-            let reason = note.reason.as_deref().unwrap_or_default();
+            let mut reason = note.reason.clone().unwrap_or_default();
+            while reason.len() > REASON_BYTES_MAX {
+                reason.pop();
+            }
             packed.extend(check.id().to_bytes());
             put_varint(&mut packed, note.lifetime.unwrap_or_default().as_secs());
             let address = note.address.map(|address| address.to_string()).unwrap_or_default();
-            for text in [reason, &address] {
+            for text in [reason, address] {
                 put_varint(&mut packed, text.len() as u64);
                 packed.extend(text.bytes());
             }

@@ -5,7 +5,8 @@ use super::cell::{Reader, put_varint};
 use super::check_path::round_trips;
 use super::entries::{RowEntry, Topic};
 use crate::limits::SERVICE_CHECKS_MAX;
-use crate::row::service_check::{CheckId, CheckKind, ServiceCheck};
+use crate::row::check_kind::CheckKind;
+use crate::row::service_check::{CheckId, ServiceCheck};
 use crate::util::time::Time;
 
 /// How many requests got no answer.

@@ -10,83 +10,10 @@ use std::time::Duration;
 use crate::identity::{NodeName, is_invisible};
 use crate::limits::{SERVICE_CHECK_BYTES_MAX, SERVICE_CHECKS_MAX};
 use crate::row::cell::{Failure, PackError, Reader, TICK, put_varint};
+use crate::row::check_kind::CheckKind;
 use crate::row::{Frame, Row};
 use crate::util::hash::stable_hash;
 use crate::util::time::{Time, Wall};
-
-/// The kind of a service check.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-#[non_exhaustive]
-pub enum CheckKind {
-    /// The default gateway of a host.
-    Gateway,
-    /// A name server of a host.
-    NameServer,
-    /// The API server of Kubernetes.
-    ApiServer,
-    /// A name that the name servers must know.
-    Dns,
-    /// A TCP port that must accept connections.
-    Tcp,
-    /// A TCP port that must not accept connections.
-    Closed,
-    /// A URL that must be answered.
-    Http,
-    /// The Kubernetes Service of the bots, by its cluster address.
-    Service,
-    /// The NodePort of that Service on one node.
-    NodePort,
-    /// The kube-proxy on the node of each bot.
-    KubeProxy,
-    /// One endpoint of cluster DNS.
-    DnsPod,
-    /// The own address of a Kubernetes node whose bot is not reached.
-    Node,
-    /// A kind of a later release.
-    Other,
-    /// A device that must answer ping.
-    Ping,
-}
-
-/// The schemes of all kinds. The text of a check begins with one of them.
-const SCHEMES: [(&str, CheckKind); 14] = [
-    ("ping:", CheckKind::Ping),
-    ("service:", CheckKind::Service),
-    ("node-port:", CheckKind::NodePort),
-    ("kube-proxy:", CheckKind::KubeProxy),
-    ("dns-pod:", CheckKind::DnsPod),
-    ("node:", CheckKind::Node),
-    ("gateway:", CheckKind::Gateway),
-    ("name-server:", CheckKind::NameServer),
-    ("api-server:", CheckKind::ApiServer),
-    ("dns:", CheckKind::Dns),
-    ("tcp:", CheckKind::Tcp),
-    ("closed:", CheckKind::Closed),
-    ("http://", CheckKind::Http),
-    ("https://", CheckKind::Http),
-];
-
-impl CheckKind {
-    /// The lower-case name, as in APIs.
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Gateway => "gateway",
-            Self::NameServer => "name_server",
-            Self::ApiServer => "api_server",
-            Self::Dns => "dns",
-            Self::Tcp => "tcp",
-            Self::Closed => "closed",
-            Self::Http => "http",
-            Self::Service => "service",
-            Self::NodePort => "node_port",
-            Self::KubeProxy => "kube_proxy",
-            Self::DnsPod => "dns_pod",
-            Self::Node => "node",
-            Self::Other => "other",
-            Self::Ping => "ping",
-        }
-    }
-}
 
 /// A check of a service outside the mesh, such as `tcp:db.example:5432`. Bots with the same text
 /// have the same check. Options that belong to it follow a `#`, its name last.
@@ -122,8 +49,7 @@ impl ServiceCheck {
 
     /// Its kind.
     pub fn kind(&self) -> CheckKind {
-        let scheme = SCHEMES.iter().find(|(scheme, _)| self.0.starts_with(scheme));
-        scheme.map_or(CheckKind::Other, |(_, kind)| *kind)
+        CheckKind::of(&self.0)
     }
 
     /// The service: its address or name, or the whole URL.
@@ -498,7 +424,9 @@ mod tests {
             ("closed:db:23", CheckKind::Closed, "db:23", false),
             ("http://127.0.0.1/x:1", CheckKind::Http, "http://127.0.0.1/x:1", true),
             ("https://a.example:8443/x", CheckKind::Http, "https://a.example:8443/x", false),
-            ("ntp:a.example", CheckKind::Other, "ntp:a.example", false),
+            ("dns:a.example#server=10.0.0.2", CheckKind::DnsAtServer, "a.example", false),
+            ("ntp:a.example", CheckKind::Ntp, "a.example", false),
+            ("udp:a.example", CheckKind::Other, "udp:a.example", false),
         ] {
             let check: ServiceCheck = text.parse().unwrap();
             let read = (check.kind(), check.service(), check.is_of_one_host());

@@ -127,7 +127,7 @@ impl Path {
     /// Returns whether a good measurement has given up an address. A family that has never worked
     /// does not count: many hosts have no route for IPv6. Neither does a proxy.
     fn note_dead_address(&mut self, measurement: &Measurement) -> bool {
-        if let Some(address) = measurement.address {
+        for address in measurement.address.into_iter().chain(measurement.also_reached) {
             self.families[usize::from(address.is_ipv6())] = true;
         }
         let mut given_up = measurement

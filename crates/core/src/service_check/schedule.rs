@@ -23,10 +23,11 @@ use crate::limits::{
 };
 use crate::row::Row;
 use crate::row::cell::Failure;
+use crate::row::check_kind::CheckKind;
 use crate::row::check_path::{self, CheckReport, Measurement, StoredBaselines};
 use crate::row::entries::RowEntry;
 use crate::row::ping_loss::{self, PingLoss};
-use crate::row::service_check::{CheckId, CheckKind, HostChecks, ServiceCheck, entries};
+use crate::row::service_check::{CheckId, HostChecks, ServiceCheck, entries};
 use crate::row::site::Site;
 use crate::util::hash::stable_hash;
 use crate::util::time::Time;

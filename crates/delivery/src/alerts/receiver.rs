@@ -177,7 +177,7 @@ impl AlertReceiver {
         let mut warnings = Vec::new();
         for (index, receiver) in self.all().enumerate() {
             let url = &receiver.url;
-            warnings.extend(outbound::warnings(url, OPTIONS));
+            warnings.extend(outbound::review(url, OPTIONS)?);
             if url.option("format").is_some_and(|name| AlertProtocol::named(name).is_none()) {
                 let names = FORMATS.map(|(name, _)| name).join(", ");
                 return Err(format!("{url}: unknown format; use one of {names}"));

@@ -139,7 +139,7 @@ fn the_url_or_its_option_selects_the_format() {
 }
 
 #[test]
-fn options_that_cannot_work_are_refused_and_unknown_ones_are_warned_of() {
+fn options_that_cannot_work_or_are_unknown_are_refused() {
     let review = |url: &str| AlertReceiver::new(url).unwrap().review(false);
     for (url, why) in [
         ("https://a/secret#format=irc", "use one of alertmanager, json, slack"),
@@ -147,6 +147,7 @@ fn options_that_cannot_work_are_refused_and_unknown_ones_are_warned_of() {
         ("https://a/secret#token-file=/no/secret", "cannot use the token-file"),
         ("https://a/secret#token-file=/dev/zero", "not a regular file"),
         ("https://a/secret#severity=high", "use warning or critical"),
+        ("https://a/secret#fromat=slack", "did you mean format?"),
         ("https://a/secret#wait=30", "for example, wait=30s"),
         ("https://a/secret#wait=30h", "the maximum is 1h"),
         ("https://a/secret#format=pagerduty", "needs the integration key"),
@@ -157,7 +158,7 @@ fn options_that_cannot_work_are_refused_and_unknown_ones_are_warned_of() {
     for options in ["severity=Critical&wait=0", "wait=1m30s", "severity=warning&wait=0s"] {
         assert_eq!(review(&format!("https://a/b#{options}")), Ok(Vec::new()), "{options}");
     }
-    assert!(review("https://a/b#fromat=slack").unwrap()[0].contains("options are format"));
+    assert_eq!(review("https://a/b#/room"), Ok(Vec::new()));
 }
 
 /// A request that a mock has got.

@@ -47,7 +47,7 @@ impl Watchdog {
     /// If the token file cannot be read.
     pub fn review(&self) -> Result<Vec<String>, String> {
         outbound::token(&self.url)?;
-        Ok(outbound::warnings(&self.url, &["token-file"]))
+        outbound::review(&self.url, &["token-file"])
     }
 
     /// Identifies the URL without showing it.

@@ -117,11 +117,9 @@ impl CheckHistory {
     fn tested(&self) -> String {
         let service = self.check.service();
         match self.check.kind() {
-            CheckKind::Ping | CheckKind::Gateway => format!("pings to {service}"),
-            CheckKind::Dns => format!("DNS lookups of {service}"),
-            CheckKind::NameServer => format!("queries to {service}"),
+            CheckKind::Gateway => format!("pings to {service}"),
             CheckKind::Tcp => format!("new TCP connections to {service}"),
-            _ => format!("requests to {service}"),
+            kind => format!("{} {service}", kind.profile().attempts),
         }
     }
 
@@ -203,7 +201,10 @@ impl CheckHistory {
         }
         let rival = match self.check.kind() {
             CheckKind::Ping => "ping rate limiting",
-            CheckKind::Dns | CheckKind::NameServer => "a DNS server that drops queries",
+            CheckKind::Ntp => "rate limiting",
+            CheckKind::Dns | CheckKind::DnsAtServer | CheckKind::NameServer => {
+                "a DNS server that drops queries"
+            }
             _ => "a full accept queue",
         };
         let mut words = format!(

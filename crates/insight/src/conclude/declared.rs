@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use canary_core::reach::{Need, Role, RuleKind, Rules};
-use canary_core::{CheckKind, CheckedBy, Record, Row, ServiceCheck, Snapshot, Status};
+use canary_core::{CheckTarget, CheckedBy, Record, Row, ServiceCheck, Snapshot, Status};
 
 use super::setup::SettingsEntry;
 use crate::find::roll::Participant;
@@ -13,9 +13,6 @@ use crate::types::assessment::Assessment;
 pub use crate::types::facts::declared::{Declared, Gap, State};
 use crate::types::facts::reach::RuleState;
 
-/// The kinds of checks that people name. The bots find the others, and list them once they work.
-const NAMED_CHECKS: [CheckKind; 5] =
-    [CheckKind::Dns, CheckKind::Tcp, CheckKind::Closed, CheckKind::Http, CheckKind::Ping];
 /// In a large mesh, nearly all nodes leave a check to others. So many are asked for a reason.
 const REASONS_READ_MAX: usize = 8;
 /// After this time, the row of a new node lists its checks.
@@ -33,7 +30,9 @@ pub fn all(
         let state = network.state.clone();
         all.push(Declared { kind: "network", name: network.name.clone(), state });
     }
-    for (check, by) in checks.iter().filter(|(check, _)| NAMED_CHECKS.contains(&check.kind())) {
+    for (check, by) in
+        checks.iter().filter(|(check, _)| check.kind().target() != CheckTarget::Discovered)
+    {
         all.push(Declared {
             kind: "check",
             name: check.to_string(),

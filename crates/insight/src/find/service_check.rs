@@ -35,7 +35,7 @@ pub use self::crossing::{Successes, grown_at, loss_times};
 use self::failing::FailingCheck;
 use self::impaired::ImpairedPaths;
 use self::lasting::{LastingProblems, works};
-pub use self::lasting::{culprit_of, leave_out_unable_hosts};
+pub use self::lasting::{culprit_of, leave_out_unable_hosts, reason};
 pub(crate) use self::location::is_called;
 pub use self::location::node_of;
 use self::needs::LackingHosts;

@@ -2,11 +2,11 @@
 
 mod impaired;
 
-use canary_core::{CheckKind, Failure, NodeName, ServiceCheck};
+use canary_core::{CheckKind, CheckResult, CheckTarget, Failure, NodeName, ServiceCheck};
 
 use super::reported::certificate_expires;
 use super::sentence::{Clause, Draft};
-use crate::format::{count, inflect, list, list_up_to, no_ping_reply};
+use crate::format::{capitalized, count, inflect, list, list_up_to, no_ping_reply};
 use crate::model::limits::CHECKS_LISTED;
 use crate::types::facts::service_check::{
     CheckFailure, CheckLocation, CheckProblem, CheckRemark, ClusterPart, FailingChecks,
@@ -141,7 +141,7 @@ fn is_plain_timeout(one: &CheckFailure) -> bool {
 
 fn is_unresponsive(one: &CheckFailure) -> bool {
     use Failure::{Refused, Reset, Timeout, Unreachable};
-    one.check.kind() != CheckKind::Dns
+    one.check.kind().target() != CheckTarget::Name
         && matches!(one.error.failure, Timeout | Refused | Unreachable | Reset)
 }
 
@@ -149,20 +149,10 @@ fn is_unresponsive(one: &CheckFailure) -> bool {
 fn subject(all: &[CheckFailure]) -> String {
     let first = &all[0].check;
     if all.len() == 1 {
-        match first.kind() {
-            CheckKind::Dns => format!("DNS lookups of {}", first.service()),
-            CheckKind::NameServer | CheckKind::DnsPod => format!("Queries to {}", service(first)),
-            CheckKind::Ping => format!("Pings to {}", service(first)),
-            CheckKind::Tcp | CheckKind::Closed | CheckKind::Service | CheckKind::NodePort => {
-                format!("Connections to {}", service(first))
-            }
-            CheckKind::Http | CheckKind::ApiServer | CheckKind::KubeProxy => {
-                format!("Requests to {}", service(first))
-            }
-            _ => {
-                format!("Probes to {}", service(first))
-            }
-        }
+        let kind = first.kind();
+        let is_lookup = kind.target() == CheckTarget::Name;
+        let service = if is_lookup { first.service().to_owned() } else { service(first) };
+        capitalized(format!("{} {service}", kind.profile().attempts))
     } else if all.iter().all(|one| one.check.kind() == CheckKind::NameServer) {
         let servers = list_up_to(all.len(), all.iter().map(|one| one.check.service()));
         format!("Queries to the DNS servers {servers}")
@@ -184,7 +174,7 @@ fn are_devices(all: &[CheckFailure]) -> bool {
 fn service(check: &ServiceCheck) -> String {
     match check.name() {
         Some(name) => format!("{name} ({})", check.service()),
-        None if check.kind() == CheckKind::Dns => check.service().to_owned(),
+        None if check.kind().target() == CheckTarget::Name => check.service().to_owned(),
         None => unnamed(check),
     }
 }
@@ -196,7 +186,7 @@ fn unnamed(check: &ServiceCheck) -> String {
         (CheckKind::Gateway, _) => format!("the gateway {service}"),
         (CheckKind::NameServer, _) => format!("the DNS server {service}"),
         (CheckKind::ApiServer, _) => format!("the API server {service}"),
-        (CheckKind::Dns, _) => format!("the DNS lookup of {service}"),
+        (CheckKind::Dns | CheckKind::DnsAtServer, _) => format!("the DNS lookup of {service}"),
         (CheckKind::Service, _) => format!("the Service {service}"),
         (CheckKind::NodePort, _) => format!("the NodePort {service}"),
         (CheckKind::KubeProxy, _) => "kube-proxy".to_owned(),
@@ -234,6 +224,12 @@ fn detail(one: &CheckFailure) -> String {
         Some(address) => format!("{detail}, at its new address {address}"),
         None => detail,
     }
+}
+
+/// How a check fails on one node, in a few words.
+pub fn failure_text(result: &CheckResult, failure: Failure, reason: Option<String>) -> String {
+    let error = RequestError { failure, status: result.status, is_accepted: false };
+    reason.filter(|_| error.status.is_none()).unwrap_or_else(|| error_text(&result.check, error))
 }
 
 fn error_text(check: &ServiceCheck, error: RequestError) -> String {
@@ -302,8 +298,9 @@ fn service_advice(one: &CheckFailure) -> &'static str {
         (_, Failure::Dns) => "Check its DNS record",
         (_, Failure::Tls) => "Check its certificate",
         (_, Failure::TooLarge) => "The device is up, so check the links to it",
-        _ if one.reason.is_some() => "Check its TLS settings",
-        (_, Failure::Protocol) => "The server is up, but returns errors. Check its logs",
+        (_, Failure::Protocol) if one.is_in_handshake => "Check its TLS settings",
+        (kind, Failure::Protocol) => kind.profile().advice,
+        (_, Failure::Unreachable) if one.reason.is_some() => "Check the proxy",
         _ if one.measured == 1 => "Either it's down, or that node has lost its network",
         (CheckKind::Ping | CheckKind::Gateway, _) => "Check that the device is up",
         (_, Failure::Refused) => {

@@ -28,7 +28,7 @@ pub(crate) enum Purpose<'a> {
 
 /// Why an address is refused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum Forbidden {
+pub(crate) enum Forbidden {
     /// It is link-local, or a server with credentials of the host.
     #[error("it is a link-local or metadata address, which checks never connect to")]
     Metadata,

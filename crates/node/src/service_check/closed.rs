@@ -2,9 +2,12 @@
 
 use std::io;
 use std::net::{SocketAddr, UdpSocket};
+use std::sync::Arc;
 
 use canary_core::{CheckReport, Failure, Record, Target};
+use futures_util::future::BoxFuture;
 
+use super::probe::{self, Attempt, Destination, Kind, Outcome, Probe};
 use super::problem::{MeasureError, addresses, allowed, works};
 use super::{LOOK_UP_TIMEOUT, TIMEOUT};
 use crate::connect::failure::{ErrorSource, connect_error_source};
@@ -12,6 +15,34 @@ use crate::connect::resolve::Resolver;
 use crate::connect::via::Via;
 use crate::connect::{LatestFlow, connect_with};
 use crate::prober::Prober;
+
+pub(super) const KIND: Kind = Kind {
+    schemes: &["closed:"],
+    form: "closed:HOST:PORT",
+    options: &[],
+    parse: |text, _| Ok(Arc::new(ClosedPort(probe::host_and_port(text)?))),
+};
+
+#[derive(Debug)]
+struct ClosedPort(Target);
+
+impl Probe for ClosedPort {
+    fn identity(&self) -> String {
+        format!("closed:{}", self.0)
+    }
+
+    fn destination(&self) -> Destination {
+        Destination::Nowhere
+    }
+
+    fn measure<'a>(&'a self, attempt: &'a mut Attempt<'_>) -> BoxFuture<'a, Outcome> {
+        Box::pin(async {
+            // Without an address, no connection is tried.
+            let found = addresses(&attempt.tools.resolver, &self.0, LOOK_UP_TIMEOUT).await;
+            is_closed(&found.map_err(|_| MeasureError::NotTried)?, self.0.host()).await
+        })
+    }
+}
 
 /// Checks that a port accepts no connection. Most firewalls do not answer.
 pub(super) async fn is_closed(

@@ -6,16 +6,15 @@ use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
 use canary_core::{CheckReport, Failure, Target};
-use canary_net::origin::Origin;
-use canary_net::tls::Set;
 use futures_util::future::select_ok;
 use tokio::net::TcpStream;
 use tokio::time::{sleep, timeout};
 
 use super::dns;
 use super::host::ResolverConfig;
+use super::probe::Attempt;
 use super::problem::{MeasureError, addresses, allowed, works};
-use super::url::Request;
+use super::url::Page;
 use crate::cluster::Part;
 use crate::connect::resolve::Resolver;
 
@@ -62,21 +61,20 @@ impl Cluster {
     pub(super) async fn measure(
         &self,
         part: &Part,
-        resolver: &Resolver,
-        config: &ResolverConfig,
+        attempt: &Attempt<'_>,
     ) -> Result<CheckReport, MeasureError> {
+        let config = attempt.name_servers;
         match part {
-            Part::Service(name) => self.service(name, resolver).await,
+            Part::Service(name) => self.service(name, &attempt.tools.resolver).await,
             Part::NodePort(_, address) => any_connects(*address).await,
             Part::KubeProxy(address) => {
                 let address = SocketAddr::new(*address, KUBE_PROXY_PORT);
-                let ask = async |path| {
-                    get(&format!("http://{address}/{path}"), resolver, &Set::default()).await
-                };
                 // `healthz` also fails on a node that is being deleted. Kubernetes has had `livez`
                 // since 1.28.
-                match ask("livez").await? {
-                    CheckReport { status: Some(NOT_FOUND), .. } => ask("healthz").await,
+                match get(address, "livez", attempt).await? {
+                    CheckReport { status: Some(NOT_FOUND), .. } => {
+                        get(address, "healthz", attempt).await
+                    }
                     report => Ok(report),
                 }
             }
@@ -108,15 +106,17 @@ impl Cluster {
 }
 
 /// The URL that shows whether the API server is ready. One that refuses the token answers, too.
-pub(super) fn readiness(address: &Target, token: &Path) -> Result<Origin, MeasureError> {
+pub(super) fn readiness(address: &Target, token: &Path) -> Result<Page, MeasureError> {
     let options = format!("status=200&status=401-403&token-file={}", token.display());
-    format!("https://{address}/readyz#{options}").parse().map_err(|_| MeasureError::NotTried)
+    Page::internal(&format!("https://{address}/readyz#{options}"))
 }
 
-async fn get(url: &str, resolver: &Resolver, trust: &Set) -> Result<CheckReport, MeasureError> {
-    let url: Origin = url.parse().map_err(|_| MeasureError::NotTried)?;
-    let request = Request::of(&url).map_err(MeasureError::Misconfigured)?;
-    request.measure(None, resolver, trust).await.result
+async fn get(
+    address: SocketAddr,
+    path: &str,
+    attempt: &Attempt<'_>,
+) -> Result<CheckReport, MeasureError> {
+    Page::internal(&format!("http://{address}/{path}"))?.request(&mut attempt.fork(None)).await
 }
 
 async fn connect(address: SocketAddr) -> Result<CheckReport, MeasureError> {

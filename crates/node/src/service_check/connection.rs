@@ -4,6 +4,7 @@
 //! further round trip of the same connection shows which: after a loss, that one is a second shorter.
 
 use std::net::{IpAddr, Shutdown, SocketAddr};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use canary_core::check_path::{Measurement, Phase};
@@ -11,7 +12,7 @@ use futures_util::future::join_all;
 use tokio::net::TcpStream;
 use tokio::time::{sleep, timeout};
 
-use super::problem::{MeasureError, timed, until};
+use super::problem::{MeasureError, timed};
 use crate::connect::tcp_info::{self, Progress};
 use crate::connect::{Attempt, LatestFlow, Winner, race};
 
@@ -28,7 +29,7 @@ const CLOSE_POLL: Duration = Duration::from_millis(20);
 
 /// An open connection.
 pub(super) struct Connection {
-    pub(super) stream: TcpStream,
+    pub(super) stream: Arc<TcpStream>,
     /// The time of its own handshake.
     pub(super) took: Duration,
     /// The counters after that.
@@ -66,6 +67,10 @@ pub(super) async fn open(
 }
 
 impl Overtaken {
+    pub(super) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
     pub(super) async fn wait(self) -> LateAnswers {
         let ends = self.0.into_iter().map(|Attempt { address, connecting }| async move {
             let Ok(Ok((stream, took))) = timeout(OVERTAKEN_TIMEOUT, connecting).await else {
@@ -100,16 +105,9 @@ impl LateAnswers {
     }
 }
 
-/// Whether an address refuses a connection, or does not answer.
-pub(super) async fn is_dead(address: SocketAddr) -> bool {
-    let deadline = Instant::now() + OVERTAKEN_TIMEOUT;
-    let opened = until(deadline, open(&[address], &mut Measurement::default())).await;
-    matches!(opened, Err(MeasureError::Failed(_)))
-}
-
 impl Connection {
     fn new(stream: TcpStream, took: Duration) -> Self {
-        Self { opened: tcp_info::progress(&stream), stream, took }
+        Self { opened: tcp_info::progress(&stream), stream: Arc::new(stream), took }
     }
 
     /// Adds its handshake to a measurement.
@@ -139,7 +137,7 @@ impl Connection {
             return progress.round_trip;
         }
         let begun = Instant::now();
-        socket2::SockRef::from(&self.stream).shutdown(Shutdown::Write).ok()?;
+        socket2::SockRef::from(&*self.stream).shutdown(Shutdown::Write).ok()?;
         while !tcp_info::segments(&self.stream)?.have_arrived {
             if begun.elapsed() > CLOSE_TIMEOUT {
                 return None;

@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 
 use canary_core::check_path::{Measurement, Phase};
 use canary_core::{CheckReport, Failure};
+use futures_util::future::select_ok;
 use futures_util::stream::FuturesOrdered;
 use futures_util::{StreamExt as _, TryFutureExt as _};
 use simple_dns::{CLASS, Name, Packet, PacketFlag, Question, RCODE, TYPE, header_buffer};
@@ -17,6 +18,7 @@ use tokio::time::{timeout, timeout_at};
 use super::address_policy::{Purpose, allow};
 use super::host::ResolverConfig;
 use super::problem::{MeasureError, until, works};
+use crate::connect::by_turns;
 
 /// A question is sent again after this time, and at most this often. One packet may be lost.
 const REPEAT: Duration = Duration::from_secs(1);
@@ -34,7 +36,7 @@ const SPARE_DOMAIN: &str = "example.com";
 
 /// The answer of a name server about a name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Answer {
+pub(super) enum Answer {
     /// There is a record of the type in question, perhaps behind an alias.
     Found,
     /// The name exists, but has no such record.
@@ -49,9 +51,10 @@ enum Answer {
 }
 
 /// The first answer to a question or to its repeats.
-#[derive(Clone, Copy, Debug)]
-struct Reply {
-    answer: Answer,
+#[derive(Clone, Debug)]
+pub(super) struct Reply {
+    pub(super) answer: Answer,
+    pub(super) packet: Vec<u8>,
     server: SocketAddr,
     at: Instant,
     /// How many questions were sent before the first one that got an answer.
@@ -60,17 +63,46 @@ struct Reply {
 
 impl Reply {
     /// Its time cannot be divided between the network and the server.
-    fn report(self, begun: Instant, measurement: &mut Measurement) -> CheckReport {
+    pub(super) fn report(&self, begun: Instant, measurement: &mut Measurement) -> CheckReport {
         let took = self.at - begun;
         measurement.address = Some(self.server.ip());
         measurement.phases.add(Phase::Answer, took);
         measurement.lost = self.lost;
         works(Some(took))
     }
+}
 
-    /// Fails if the name has no address.
-    fn found(self) -> Result<Self, MeasureError> {
-        (self.answer == Answer::Found).then_some(self).ok_or(MeasureError::Failed(Failure::Dns))
+/// What to ask for. Without a type, that's an address of either family.
+#[derive(Clone, Copy)]
+pub(super) struct Query<'a> {
+    pub(super) name: &'a str,
+    pub(super) kind: Option<TYPE>,
+    pub(super) config: &'a ResolverConfig,
+}
+
+impl Query<'_> {
+    /// The caller has applied the address policy.
+    async fn send(self, server: SocketAddr) -> Result<Reply, MeasureError> {
+        match ask(server, self.name, self.kind.unwrap_or(TYPE::A), self.config).await? {
+            Reply { answer: Answer::Empty, lost, .. } if self.kind.is_none() => {
+                let reply = ask(server, self.name, TYPE::AAAA, self.config).await?;
+                Ok(Reply { lost: reply.lost.max(lost), ..reply })
+            }
+            reply => Ok(reply),
+        }
+    }
+
+    /// Asks a DNS server that this host itself uses.
+    async fn send_to_own(self, server: SocketAddr) -> Result<Reply, MeasureError> {
+        let servers: Vec<_> = self.config.servers.iter().map(SocketAddr::ip).collect();
+        allow(server, Purpose::Dns { servers: &servers })?;
+        self.send(server).await
+    }
+
+    /// Asks the first addresses of one server at once. There must be at least one.
+    pub(super) async fn first_reply(self, addresses: &[SocketAddr]) -> Result<Reply, MeasureError> {
+        let asking = by_turns(addresses).into_iter().take(2).map(|of| Box::pin(self.send(of)));
+        select_ok(asking).await.map(|(reply, _)| reply)
     }
 }
 
@@ -85,30 +117,31 @@ pub(super) async fn serves(
     let number = canary_net::clock::wall().unix_millis() / NAME_MILLIS;
     let name = format!("canary-bot-{number}.{}", config.domain.as_deref().unwrap_or(SPARE_DOMAIN));
     let begun = Instant::now();
-    Ok(ask(server, &name, TYPE::A, config).await?.report(begun, measurement))
+    let query = Query { name: &name, kind: Some(TYPE::A), config };
+    Ok(query.send_to_own(server).await?.report(begun, measurement))
 }
 
-/// Whether a program gets an address for a name. The first server that knows an answer decides. All
-/// are asked at once, so that the check takes no longer than one of them.
-pub(super) async fn resolves(
-    name: &str,
-    config: &ResolverConfig,
+/// The response that a program would get. The first server that knows an answer decides. All are
+/// asked at once, so that the check takes no longer than one of them.
+pub(super) async fn resolve(
+    query: Query<'_>,
     measurement: &mut Measurement,
-) -> Result<CheckReport, MeasureError> {
+) -> Result<(Reply, CheckReport), MeasureError> {
     measurement.phases.failed = Some(Phase::Answer);
     let begun = Instant::now();
     let mut answers = FuturesOrdered::new();
-    for server in &config.servers {
-        answers.push_back(look_up(*server, name, config));
+    for server in &query.config.servers {
+        answers.push_back(query.send_to_own(*server));
     }
     let mut problem = MeasureError::NotTried;
     while let Some(answer) = answers.next().await {
         match answer {
             Ok(reply) if matches!(problem, MeasureError::NotTried) => {
-                return Ok(reply.found()?.report(begun, measurement));
+                let report = reply.report(begun, measurement);
+                return Ok((reply, report));
             }
             // The wait for an earlier server is a fault of that one, and no slow answer.
-            Ok(reply) => return reply.found().map(|_| works(Some(begun.elapsed()))),
+            Ok(reply) => return Ok((reply, works(Some(begun.elapsed())))),
             Err(error) => problem = error,
         }
     }
@@ -122,21 +155,9 @@ pub(super) async fn knows(
     config: &ResolverConfig,
 ) -> Result<CheckReport, MeasureError> {
     let begun = Instant::now();
-    let reply = look_up(server, name, config).await?.found()?;
-    Ok(works(Some(reply.at - begun)))
-}
-
-async fn look_up(
-    server: SocketAddr,
-    name: &str,
-    config: &ResolverConfig,
-) -> Result<Reply, MeasureError> {
-    match ask(server, name, TYPE::A, config).await? {
-        Reply { answer: Answer::Empty, lost, .. } => {
-            let reply = ask(server, name, TYPE::AAAA, config).await?;
-            Ok(Reply { lost: reply.lost.max(lost), ..reply })
-        }
-        reply => Ok(reply),
+    match (Query { name, kind: None, config }).send_to_own(server).await? {
+        Reply { answer: Answer::Found, at, .. } => Ok(works(Some(at - begun))),
+        _ => Err(MeasureError::Failed(Failure::Dns)),
     }
 }
 
@@ -147,8 +168,6 @@ async fn ask(
     kind: TYPE,
     config: &ResolverConfig,
 ) -> Result<Reply, MeasureError> {
-    let servers: Vec<_> = config.servers.iter().map(SocketAddr::ip).collect();
-    allow(server, Purpose::Dns { servers: &servers })?;
     // The port is random, and so is the number, so that no other host can forge the answer easily.
     let id = getrandom::u32().map_err(|_| MeasureError::NotTried)? as u16;
     // A repeated question has a number of its own, so that a late answer does not look like a loss.
@@ -213,17 +232,22 @@ fn answer(question: &Packet<'_>, bytes: &[u8]) -> Option<Answer> {
     })
 }
 
-async fn by_udp(
-    server: SocketAddr,
-    questions: &[Packet<'_>],
-    deadline: Instant,
-) -> io::Result<Reply> {
+pub(super) async fn udp_to(server: SocketAddr) -> io::Result<UdpSocket> {
     let any = match server {
         SocketAddr::V4(_) => SocketAddr::from((Ipv4Addr::UNSPECIFIED, 0)),
         SocketAddr::V6(_) => SocketAddr::from((Ipv6Addr::UNSPECIFIED, 0)),
     };
     let socket = UdpSocket::bind(any).await?;
     socket.connect(server).await?;
+    Ok(socket)
+}
+
+async fn by_udp(
+    server: SocketAddr,
+    questions: &[Packet<'_>],
+    deadline: Instant,
+) -> io::Result<Reply> {
+    let socket = udp_to(server).await?;
     for (attempt, question) in (1..).zip(questions) {
         socket.send(&question.build_bytes_vec().map_err(io::Error::other)?).await?;
         let wait = if attempt < ATTEMPTS { REPEAT } else { Duration::MAX };
@@ -248,7 +272,8 @@ async fn receive(socket: &UdpSocket, questions: &[Packet<'_>]) -> io::Result<Rep
         let (len, server) = socket.recv_from(&mut packet).await?;
         for (lost, question) in (0..).zip(questions) {
             if let Some(answer) = answer(question, &packet[..len]) {
-                return Ok(Reply { answer, server, at: Instant::now(), lost });
+                packet.truncate(len);
+                return Ok(Reply { answer, packet, server, at: Instant::now(), lost });
             }
         }
     }
@@ -261,7 +286,7 @@ async fn by_tcp(server: SocketAddr, question: &Packet<'_>) -> io::Result<Reply> 
     let mut packet = vec![0; stream.read_u16().await?.into()];
     stream.read_exact(&mut packet).await?;
     let answer = answer(question, &packet).unwrap_or(Answer::Failed);
-    Ok(Reply { answer, server, at: Instant::now(), lost: 0 })
+    Ok(Reply { answer, packet, server, at: Instant::now(), lost: 0 })
 }
 
 #[cfg(test)]

@@ -3,14 +3,11 @@
 use std::collections::BTreeMap;
 use std::sync::{Mutex, OnceLock};
 
-use canary_core::{CheckNote, Failure, RowEntry, ServiceCheck};
+use canary_core::{CheckNote, RowEntry, ServiceCheck};
 use tokio::sync::mpsc;
 
-use super::Details;
 use super::plan::Plan;
-use super::problem::{MeasureError, PING_FORBIDDEN};
-use super::service::Service;
-use super::setting::Check;
+use super::probe::Details;
 use crate::channels::Command;
 
 #[derive(Debug, Default)]
@@ -34,7 +31,8 @@ impl Notes {
             false => canary_core::addresses::notes(found.clone()),
         };
         // The row keeps the certificate's expiry until a failure is confirmed.
-        own[0].lifetime = details.lifetime.or(before.first().and_then(|note| note.lifetime));
+        let lifetime = details.certificate.map(|first| first.lifetime);
+        own[0].lifetime = lifetime.or(before.first().and_then(|note| note.lifetime));
         own[0].reason = reason.map(str::to_owned);
         let is_new = own != before;
         notes.insert(check.clone(), own);
@@ -51,26 +49,5 @@ impl Notes {
     /// Forgets the checks that are no longer planned.
     pub(super) fn retain(&self, plan: &Plan) {
         canary_net::lock(&self.by_check).retain(|check, _| plan.services.contains_key(check));
-    }
-}
-
-/// The reason for an error, if it is safe to publish. Other error texts may contain secrets.
-pub(super) fn public_reason<'a>(error: &'a MeasureError, service: &Service) -> Option<&'a str> {
-    match (error, service) {
-        (MeasureError::Explained(Failure::Tls | Failure::Protocol | Failure::Dns, why), _) => {
-            why.split(" (").next()
-        }
-        (MeasureError::Explained(_, why), Service::Given(Check::Ping(_))) => Some(why.as_str()),
-        (MeasureError::PingForbidden, _) => Some(PING_FORBIDDEN),
-        (MeasureError::Misconfigured(_), _) => {
-            Some("its address is not allowed, or its file cannot be read")
-        }
-        (MeasureError::NotTried, Service::Given(Check::Http(_))) => {
-            Some("status 429, or the host has no free socket")
-        }
-        (MeasureError::NotTried, Service::Given(Check::Closed(_))) => {
-            Some("name not resolved, or no route")
-        }
-        _ => None,
     }
 }

@@ -2,19 +2,23 @@
 //! privileges, but must be allowed by `net.ipv4.ping_group_range`.
 
 use std::io;
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::pin::pin;
-use std::sync::Mutex;
+use std::sync::Arc;
 use std::time::Duration;
 
 use canary_core::check_path::{Measurement, Phase};
 use canary_core::limits::PING_TIMEOUT;
 use canary_core::{CheckReport, Failure, Target};
-use futures_util::future::join_all;
+use futures_util::future::{BoxFuture, join_all};
 use socket2::{Domain, Protocol, Socket, Type};
 use tokio::net::UdpSocket;
-use tokio::time::{Instant, sleep, sleep_until};
+use tokio::time::{Instant, sleep};
 
+use super::LOOK_UP_TIMEOUT;
+use super::options::Options;
+use super::pacer::Pacer;
+use super::probe::{self, Attempt, Destination, Kind, Outcome, Probe};
 use super::problem::{MeasureError, echoes, fails};
 use crate::connect::by_turns;
 
@@ -24,43 +28,59 @@ const REQUESTS: u8 = 3;
 /// The same for the requests that only ask whether a device is there.
 const QUICK_REQUESTS: u8 = 2;
 const QUICK_TIMEOUT: Duration = Duration::from_millis(500);
-/// The shortest pause between any two requests to devices, because limits allow only small bursts.
-/// With it, the most devices of a bot can all be dead, and still have recent results.
-const PAUSE_MIN: Duration = Duration::from_millis(30);
 /// If the first address of a name is silent, so many others are asked.
 const OTHER_ADDRESSES_MAX: usize = 7;
 /// The bytes of data that the program `ping` sends.
 const DEFAULT_BYTES: u16 = 56;
 const HEADER_BYTES: usize = 8;
+/// The most data that an echo request over IPv4 can have.
+const BYTES_MAX: u16 = 65_507;
+/// Routes to a device are traced to this port.
+const DISCARD_PORT: u16 = 9;
+
+pub(super) const KIND: Kind =
+    Kind { schemes: &["ping:"], form: "ping:HOST", options: &["size"], parse };
 
 /// A check of a device by ping.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Ping {
-    /// Its port has no meaning.
-    pub(super) target: Target,
+#[derive(Debug)]
+struct Ping {
+    target: Target,
     /// The bytes of data in each request, which must not be fragmented.
-    pub(super) size: Option<u16>,
+    size: Option<u16>,
 }
 
-/// Spreads the requests of a bot over time.
-#[derive(Debug, Default)]
-pub(super) struct Pacer {
-    /// The earliest time of the next request.
-    free_at: Mutex<Option<Instant>>,
+fn parse(text: &str, options: &Options) -> Result<Arc<dyn Probe>, String> {
+    let target = probe::host_with_default_port(probe::after_scheme(text), DISCARD_PORT);
+    let target = target
+        .filter(|target| target.port() == DISCARD_PORT)
+        .ok_or("it needs a valid host; use ping:HOST with a name or an address, and no port")?;
+    probe::allow_host(target.host())?;
+    let advice = format!("up to {BYTES_MAX} bytes, such as #size=1472 for an MTU of 1500");
+    let size = options
+        .read("size", &advice, |value| value.parse().ok().filter(|size| *size <= BYTES_MAX))?;
+    Ok(Arc::new(Ping { target, size }))
 }
 
-impl Pacer {
-    async fn turn(&self) {
-        let now = Instant::now();
-        let turn = {
-            let mut free_at = canary_net::lock(&self.free_at);
-            let turn = free_at.map_or(now, |at| at.max(now));
-            *free_at = Some(turn + PAUSE_MIN);
-            turn
-        };
-        if turn > now {
-            sleep_until(turn).await;
-        }
+impl Probe for Ping {
+    fn identity(&self) -> String {
+        let size = self.size.map(|size| format!("#size={size}")).unwrap_or_default();
+        format!("ping:{}{size}", self.target.host())
+    }
+
+    fn destination(&self) -> Destination {
+        Destination::Device(self.target.clone())
+    }
+
+    fn measure<'a>(&'a self, attempt: &'a mut Attempt<'_>) -> BoxFuture<'a, Outcome> {
+        Box::pin(async {
+            let found = attempt.look_up(&self.target, LOOK_UP_TIMEOUT).await?;
+            let measurement = &mut attempt.details.measurement;
+            // A row need not repeat an address that the text of the check has.
+            if self.target.host().parse::<IpAddr>().is_ok() {
+                measurement.found.clear();
+            }
+            self.echo(&found, &attempt.tools.pacer, measurement).await
+        })
     }
 }
 
@@ -74,7 +94,7 @@ struct Echo {
 
 impl Ping {
     /// Measures the device at its first address, or else at another one that answers.
-    pub(super) async fn measure(
+    async fn echo(
         &self,
         addresses: &[SocketAddr],
         pacer: &Pacer,

@@ -1,14 +1,16 @@
 //! Works out which services to measure, from the settings and the host's configuration.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use canary_core::limits::SERVICE_CHECKS_MAX;
 use canary_core::{PlannedCheck, ServiceCheck};
 
 use super::cluster;
 use super::host::HostConfig;
+use super::record::Record;
 use super::service::Service;
-use super::setting::{Check, CheckSetting};
+use super::setting::CheckSetting;
 use crate::cluster::Platform;
 
 /// The services to measure, and the environment in which they were found.
@@ -29,10 +31,12 @@ impl Plan {
         previous: &Self,
     ) -> Self {
         let mut plan = Self::default();
-        for setting in settings.iter().filter(|setting| *setting.check() != Check::Host) {
-            plan.add(&setting.to_string(), Service::Given(setting.check().clone()), false);
+        for setting in settings {
+            if let Some(probe) = setting.probe() {
+                plan.add(setting.check().as_str(), Service::Given(Arc::clone(probe)), false);
+            }
         }
-        if settings.contains(&Check::Host.into()) {
+        if settings.iter().any(CheckSetting::is_host) {
             plan.add_host_services(&host, previous);
             plan.add_cluster_services(&host, &platform);
         }
@@ -55,7 +59,7 @@ impl Plan {
         if host.api_server.is_some()
             && let Some(name) = cluster::known_name(&host.resolver)
         {
-            let service = Service::Given(Check::Dns(name));
+            let service = Service::Given(Arc::new(Record::address_of(name)));
             self.add(&service.text(), service, false);
         }
         for part in &platform.parts {

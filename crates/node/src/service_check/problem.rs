@@ -5,11 +5,14 @@ use std::net::{IpAddr, SocketAddr};
 use std::time::{Duration, Instant};
 
 use canary_core::check_path::{Measurement, Phase};
-use canary_core::{CheckReport, Failure, Target};
+use canary_core::{CheckReport, Failure, Target, is_invisible};
 
 use super::address_policy::{Forbidden, Purpose, allow};
 use crate::connect::failure::{ErrorSource, connect_error_source};
 use crate::connect::resolve::Resolver;
+
+/// Two such values fit into a reason.
+const QUOTED_BYTES_MAX: usize = 28;
 
 pub(super) const PING_FORBIDDEN: &str =
     "the kernel doesn't allow ping; run `canary-bot doctor` to see how to enable it";
@@ -19,10 +22,14 @@ pub(super) const PING_FORBIDDEN: &str =
 pub(super) enum MeasureError {
     /// The service does not work.
     Failed(Failure),
-    /// It does not work, for a reason that the kind of failure does not show.
+    /// It does not work, for a reason that the kind of failure does not show. All bots get that text.
     Explained(Failure, String),
-    /// This host could not try, or the service has too many clients to answer this one.
+    /// The same for TLS. The `cause` may quote the server, so it only goes into the log.
+    Tls { failure: Failure, reason: &'static str, cause: String },
+    /// This host could not try.
     NotTried,
+    /// The service has asked this host to slow down, as with status 429.
+    RateLimited,
     /// The kernel does not let this bot send ping.
     PingForbidden,
     /// The address is not allowed, or a file of the check cannot be read.
@@ -30,6 +37,37 @@ pub(super) enum MeasureError {
 }
 
 impl MeasureError {
+    /// The service responds, but not as it should.
+    pub(super) fn unexpected(reason: impl Into<String>) -> Self {
+        Self::Explained(Failure::Protocol, reason.into())
+    }
+
+    /// `None` if the error isn't the service's fault.
+    pub(super) fn failure(&self) -> Option<Failure> {
+        match self {
+            Self::Failed(failure) | Self::Explained(failure, _) | Self::Tls { failure, .. } => {
+                Some(*failure)
+            }
+            Self::NotTried | Self::RateLimited | Self::PingForbidden | Self::Misconfigured(_) => {
+                None
+            }
+        }
+    }
+
+    /// The reason, if it is safe to publish. Other texts may contain secrets.
+    pub(super) fn public_reason(&self) -> Option<&str> {
+        match self {
+            Self::Explained(_, reason) => Some(reason),
+            Self::Tls { reason, .. } => Some(reason),
+            Self::RateLimited => Some("the server limits its rate of requests"),
+            Self::PingForbidden => Some(PING_FORBIDDEN),
+            Self::Misconfigured(_) => {
+                Some("its address is not allowed, or its file cannot be read")
+            }
+            Self::Failed(_) | Self::NotTried => None,
+        }
+    }
+
     pub(super) fn of_connect(error: &io::Error) -> Self {
         match connect_error_source(error) {
             ErrorSource::Network(failure) => Self::Failed(failure),
@@ -55,6 +93,21 @@ pub(super) fn works(took: Option<Duration>) -> CheckReport {
 
 pub(super) fn fails(failure: Failure) -> CheckReport {
     CheckReport { outcome: Err(failure), ..works(None) }
+}
+
+/// Quotes a short value from a service or a setting. It's untrusted, so it can't bring its own quotes,
+/// line breaks or invisible characters.
+pub(super) fn quoted(value: &str) -> String {
+    let mut shown = String::new();
+    for sign in value.chars() {
+        if shown.len() >= QUOTED_BYTES_MAX {
+            shown.push('…');
+            break;
+        }
+        let is_plain = sign.is_alphanumeric() || sign.is_ascii_graphic() || sign == ' ';
+        shown.push(if is_plain && sign != '"' && !is_invisible(sign) { sign } else { '?' });
+    }
+    format!("\"{shown}\"")
 }
 
 /// A device has answered after one round trip.
@@ -87,7 +140,7 @@ pub(super) async fn until<T>(
     done.unwrap_or(Err(MeasureError::Failed(Failure::Timeout)))
 }
 
-/// The first phase of a measurement. Returns the addresses that are [`allowed`].
+/// The first phase of a measurement. Not all of its addresses may be [`allowed`].
 pub(super) async fn look_up(
     resolver: &Resolver,
     target: &Target,
@@ -100,7 +153,7 @@ pub(super) async fn look_up(
         Err(_) => timed(Phase::LookUp, measurement, resolving).await?,
     };
     measurement.found = found.iter().map(SocketAddr::ip).collect();
-    allowed(&found, target.host())
+    Ok(found)
 }
 
 /// The addresses of a service that checks may connect to.

@@ -5,13 +5,13 @@ use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
 use canary_core::limits::TRACE_INTERVAL;
-use canary_core::{DatedTrace, NoTrace, NodeName, Route, Target, TraceEnd, check_path};
+use canary_core::{DatedTrace, NoTrace, NodeName, Route, TraceEnd, check_path};
 
 use super::address_policy::{Purpose, allow};
 use super::gateway::DISCARD_PORT;
+use super::probe::Destination;
 use super::problem::{addresses, allowed};
 use super::service::Service;
-use super::setting::Check;
 use super::{Checker, LOOK_UP_TIMEOUT, host, ping};
 use crate::prober::Prober;
 
@@ -33,14 +33,16 @@ impl Checker {
         let trace = prober.trace_service(address, PATIENCE).await;
         let mut trace = trace.map_err(|error| NoTrace::Failed(error.to_string()))?;
         // The trace uses TCP, which only the check of a connection needs.
+        let is_refused = trace.end == TraceEnd::Refused;
         let has_arrived = match service {
-            Service::Given(Check::Ping(_)) | Service::Gateway(_) => {
-                trace.end == TraceEnd::Refused || ping::answers(address).await.is_some()
-            }
-            Service::NameServer(_) | Service::Given(Check::Dns(_)) => {
-                trace.end == TraceEnd::Refused
-            }
-            _ => false,
+            Service::Given(probe) => match probe.destination() {
+                Destination::Device(_) => is_refused || ping::answers(address).await.is_some(),
+                Destination::NameServer => is_refused,
+                Destination::Port(_) | Destination::Nowhere => false,
+            },
+            Service::Gateway(_) => is_refused || ping::answers(address).await.is_some(),
+            Service::NameServer(_) => is_refused,
+            Service::ApiServer(_) | Service::Cluster(_) => false,
         };
         if has_arrived {
             trace.end = TraceEnd::Reached;
@@ -65,15 +67,16 @@ impl Checker {
                 return allow(address, Purpose::Gateway).is_ok().then_some(address);
             }
             Service::NameServer(server) => return name_server(*server),
-            Service::Given(Check::Dns(_)) => return name_server(*name_servers.first()?),
-            Service::Given(Check::Ping(ping)) => {
-                Target::new(ping.target.host(), DISCARD_PORT).ok()?
-            }
-            Service::Given(Check::Http(url)) => Target::new(url.host(), url.port()).ok()?,
-            Service::Given(Check::Tcp(target)) | Service::ApiServer(target) => target.clone(),
-            Service::Given(Check::Closed(_) | Check::Host) | Service::Cluster(_) => return None,
+            Service::ApiServer(target) => target.clone(),
+            Service::Cluster(_) => return None,
+            Service::Given(probe) => match probe.destination() {
+                Destination::Port(target) | Destination::Device(target) => target,
+                Destination::NameServer => return name_server(*name_servers.first()?),
+                Destination::Nowhere => return None,
+            },
         };
-        let found = addresses(&self.measurer.resolver, &target, LOOK_UP_TIMEOUT).await.ok()?;
+        let found =
+            addresses(&self.measurer.tools.resolver, &target, LOOK_UP_TIMEOUT).await.ok()?;
         allowed(&found, target.host()).ok()?.first().copied()
     }
 }

@@ -1,12 +1,13 @@
-//! The kinds of service that a bot can measure.
+//! The services that a bot can measure: those that it finds by itself, and those in its settings.
 
 use std::net::SocketAddr;
+use std::sync::Arc;
 
 use canary_core::Target;
 
 use super::cluster;
 use super::host::{Gateway, HostConfig};
-use super::setting::Check;
+use super::probe::{Destination, Probe};
 use crate::cluster::Part;
 
 /// A service to measure.
@@ -16,7 +17,7 @@ pub(super) enum Service {
     NameServer(SocketAddr),
     ApiServer(Target),
     Cluster(Part),
-    Given(Check),
+    Given(Arc<dyn Probe>),
 }
 
 impl Service {
@@ -27,17 +28,14 @@ impl Service {
             Self::NameServer(address) => format!("name-server:{}", address.ip()),
             Self::ApiServer(address) => format!("api-server:{address}"),
             Self::Cluster(part) => cluster::describe(part).0,
-            Self::Given(check) => check.to_string(),
+            Self::Given(probe) => probe.identity(),
         }
     }
 
-    /// The port that each of its addresses must serve.
-    pub(super) fn port(&self) -> Option<u16> {
-        match self {
-            Self::Given(Check::Tcp(target)) => Some(target.port()),
-            Self::Given(Check::Http(url)) => Some(url.port()),
-            _ => None,
-        }
+    /// The check, if every address of its name must pass it.
+    pub(super) fn of_every_address(&self) -> Option<&dyn Probe> {
+        let Self::Given(probe) = self else { return None };
+        matches!(probe.destination(), Destination::Port(_)).then_some(&**probe)
     }
 
     /// Whether the host has lost this service, and has nothing in its place.

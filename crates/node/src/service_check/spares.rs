@@ -1,92 +1,92 @@
-//! Tests the further addresses of a name. If their order never changes, no measurement reaches them,
-//! and clients learn that one is dead only when they need it.
+//! Chooses the other addresses of a name for a check. If their order never changes, no attempt reaches
+//! them, and clients learn that one is broken only when they need it.
 
-use std::collections::BTreeMap;
-use std::net::{IpAddr, SocketAddr};
-use std::sync::Mutex;
+use std::net::IpAddr;
+use std::time::Duration;
 
-use canary_core::ServiceCheck;
-use canary_core::check_path::Measurement;
+use canary_core::Failure;
+use canary_core::check_path::{Measurement, Phase};
 
-use super::connection::is_dead;
-use super::problem::allowed;
+use super::probe::{Attempt, Details, Probe};
 
-/// One of so many measurements makes a further connection.
-const MEASUREMENTS_PER_TEST: usize = 6;
-
-#[derive(Debug, Default)]
-pub(super) struct Spares(Mutex<BTreeMap<ServiceCheck, Turn>>);
+/// One of this many attempts is repeated at another address.
+const ATTEMPTS_PER_TEST: usize = 6;
+/// The result of the first address waits for this one. It's a little more than the default timeout.
+const TIMEOUT: Duration = Duration::from_secs(6);
 
 #[derive(Debug, Default)]
-struct Turn {
-    measurements: usize,
+pub(super) struct Spares {
+    attempts: usize,
     /// It is tested each time, until it works.
-    dead: Option<IpAddr>,
+    failing: Option<IpAddr>,
+    /// Whether any address has responded over IPv4, and over IPv6.
+    families: [bool; 2],
+}
+
+/// The result of the check at another address.
+#[derive(Debug)]
+pub(super) struct Tested {
+    pub(super) address: IpAddr,
+    pub(super) failure: Option<Failure>,
+    pub(super) reason: Option<String>,
+    pub(super) details: Details,
 }
 
 impl Spares {
-    /// Adds a dead address to a good measurement.
-    pub(super) async fn test(
-        &self,
-        check: &ServiceCheck,
-        port: u16,
-        measurement: &mut Measurement,
-    ) {
-        let Some(spare) = self.choose(check, measurement) else { return };
-        let address = SocketAddr::new(spare, port);
-        if allowed(&[address], check.host()).is_ok() && is_dead(address).await {
-            measurement.given_up.push(spare);
-            canary_net::lock(&self.0).entry(check.clone()).or_default().dead = Some(spare);
-        }
-    }
-
-    fn choose(&self, check: &ServiceCheck, measurement: &Measurement) -> Option<IpAddr> {
+    /// The address to test after a successful attempt, if it's time for that.
+    pub(super) fn choose(&mut self, measurement: &Measurement) -> Option<IpAddr> {
         let used = measurement.address?;
+        self.families[usize::from(used.is_ipv6())] = true;
         let mut others = measurement.found.clone();
-        others.retain(|other| *other != used && other.is_ipv4() == used.is_ipv4());
+        others.retain(|other| *other != used);
+        // DNS servers rotate their answers, but each address must get its turn.
+        others.sort_unstable();
         if others.is_empty() {
             return None;
         }
-        let mut turns = canary_net::lock(&self.0);
-        let turn = turns.entry(check.clone()).or_default();
-        if let Some(dead) = others.iter().find(|other| measurement.given_up.contains(other)) {
-            turn.dead = Some(*dead);
+        let mut given_up = others.iter().filter(|other| measurement.given_up.contains(other));
+        if let Some(dead) = given_up.find(|other| self.has_family(**other)) {
+            self.failing = Some(*dead);
             return None;
         }
-        let number = turn.measurements;
-        turn.measurements += 1;
-        let next = others[number / MEASUREMENTS_PER_TEST % others.len()];
-        let dead = turn.dead.take().filter(|dead| others.contains(dead));
-        dead.or(number.is_multiple_of(MEASUREMENTS_PER_TEST).then_some(next))
+        let number = self.attempts;
+        self.attempts += 1;
+        let next = others[number / ATTEMPTS_PER_TEST % others.len()];
+        let failing = self.failing.take().filter(|failing| others.contains(failing));
+        failing.or(number.is_multiple_of(ATTEMPTS_PER_TEST).then_some(next))
+    }
+
+    /// Adds the result of another address to a successful measurement.
+    pub(super) fn record(&mut self, tested: &Tested, measurement: &mut Measurement) {
+        let is_accepted = tested.details.measurement.phases.time(Phase::Connection).is_some();
+        if is_accepted {
+            self.families[usize::from(tested.address.is_ipv6())] = true;
+            measurement.also_reached = Some(tested.address);
+        }
+        if tested.failure.is_some() {
+            measurement.given_up.push(tested.address);
+            self.failing = Some(tested.address).filter(|address| self.has_family(*address));
+        }
+    }
+
+    /// Many hosts have no route for one of the families.
+    pub(super) fn has_family(&self, address: IpAddr) -> bool {
+        self.families[usize::from(address.is_ipv6())]
     }
 }
 
-#[cfg(all(test, target_os = "linux"))]
-mod tests {
-    #![allow(clippy::unwrap_used)]
-    use super::*;
-
-    #[tokio::test]
-    async fn a_dead_address_behind_working_ones_is_found_and_followed_until_it_works() {
-        let found = [1, 2, 3].map(|number| IpAddr::from([127, 0, 0, number]));
-        let second = std::net::TcpListener::bind((found[1], 0)).unwrap();
-        let port = second.local_addr().unwrap().port();
-        let check = format!("tcp:localhost:{port}").parse().unwrap();
-        let spares = Spares::default();
-        let given_up = async || {
-            let mut good = Measurement {
-                found: found.into(),
-                address: Some(found[0]),
-                ..Measurement::default()
-            };
-            spares.test(&check, port, &mut good).await;
-            good.given_up
-        };
-        for _ in 0..MEASUREMENTS_PER_TEST {
-            assert!(given_up().await.is_empty());
+/// Runs the whole check at one address.
+pub(super) async fn test(probe: &dyn Probe, address: IpAddr, attempt: &Attempt<'_>) -> Tested {
+    let mut spare = attempt.fork(Some(address));
+    let outcome = tokio::time::timeout(TIMEOUT, probe.measure(&mut spare)).await;
+    let is_accepted = spare.details.measurement.phases.time(Phase::Connection).is_some();
+    let (failure, reason) = match outcome {
+        Ok(Ok(report)) => {
+            (report.outcome.err(), report.status.map(|status| format!("HTTP {status}")))
         }
-        assert_eq!([given_up().await, given_up().await], [[found[2]], [found[2]]]);
-        let _third = std::net::TcpListener::bind((found[2], port)).unwrap();
-        assert!(given_up().await.is_empty());
-    }
+        Ok(Err(error)) => (error.failure(), error.public_reason().map(str::to_owned)),
+        // A check with a longer timeout may just be slow.
+        Err(_) => ((!is_accepted).then_some(Failure::Timeout), None),
+    };
+    Tested { address, failure, reason, details: spare.details }
 }

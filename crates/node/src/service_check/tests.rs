@@ -4,14 +4,11 @@ use std::net::{Ipv4Addr, SocketAddr};
 
 use canary_core::Failure;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
-use tokio::net::TcpStream;
 
 use super::closed::is_closed;
 use super::host::ResolverConfig;
-use super::measure::is_mysql;
 use super::problem::allowed;
-use super::service::Service;
-use super::setting::{Check, ChecksError};
+use super::setting::ChecksError;
 use super::*;
 use crate::netlink;
 
@@ -24,11 +21,17 @@ fn a_check_is_read_and_its_text_has_no_secrets() {
         ("closed:10.0.0.9:23", "closed:10.0.0.9:23"),
         ("https://pay.example/health?key=secret", "https://pay.example/health"),
         ("http://127.0.0.1:8000", "http://127.0.0.1:8000/"),
+        ("https://Shop.example:443/a/../ü#/login", "https://Shop.example:443/a/../ü"),
+        ("https://bücher.example/#contains=a b", "https://xn--bcher-kva.example/"),
+        ("dns:a#answer=b&type=mx&server=10.0.0.2:53", "dns:a#server=10.0.0.2&type=MX"),
+        ("dns:a#answer=fd00::1", "dns:a#type=AAAA"),
+        ("tls:a:25#starttls=smtp", "tls:a:25"),
+        ("grpc:a:1#tls=off&service=b&name=c", "grpc:a:1#service=b&name=c"),
+        ("ntp:A:123#offset=1s", "ntp:a"),
     ] {
-        let check: Check = text.parse().unwrap();
-        assert_eq!(Service::Given(check).text(), shown, "{text}");
+        assert_eq!(text.parse::<CheckSetting>().unwrap().to_string(), shown, "{text}");
     }
-    assert_eq!("Host".parse(), Ok(Check::Host));
+    assert!("Host".parse::<CheckSetting>().unwrap().is_host());
     for (text, why) in [
         ("db.example", "use host, dns:NAME"),
         ("udp:db:53", "use host, dns:NAME"),
@@ -39,8 +42,17 @@ fn a_check_is_read_and_its_text_has_no_secrets() {
         ("http://169.254.169.254/latest", "link-local or metadata"),
         ("tcp:[::ffff:169.254.169.254]:80", "link-local or metadata"),
         ("tcp:0.0.0.0:80", "not a host address"),
+        ("https://a/#stauts=401", "unknown option stauts; did you mean status?"),
+        ("https://a/#contains=Tom & Jerry", "write & in a value as %26"),
+        ("https://a/#contains=", "needs a value"),
+        ("https://a/#matches=(", "invalid regular expression"),
+        ("https://a/#method=HEAD&contains=b", "remove method=HEAD"),
+        ("tls:a:1#starttls=ftp", "smtp, imap, ldap or postgres"),
+        ("dns:a#answer=b", "add its type"),
+        ("dns:a#server=169.254.169.254", "link-local or metadata"),
+        (&format!("https://a/{}", "b".repeat(2000)), "at most 2000 characters"),
     ] {
-        let error = text.parse::<Check>().unwrap_err().to_string();
+        let error = text.parse::<CheckSetting>().unwrap_err().to_string();
         assert!(error.contains(why), "{text}: {error}");
     }
 }
@@ -123,7 +135,7 @@ fn checks_that_would_be_dropped_are_refused() {
 
 #[tokio::test]
 async fn a_host_that_loses_its_gateway_and_name_servers_reports_them_as_failed() {
-    let checker = Checker::new(vec![Check::Host.into()], Live::default());
+    let checker = Checker::new(vec!["host".parse().unwrap()], Live::default());
     let plan = |gateway: Option<Ipv4Addr>, server: Option<&str>| {
         let resolver = ResolverConfig::parse(&format!("nameserver {}", server.unwrap_or_default()));
         let route = |gateway: Ipv4Addr| {
@@ -168,19 +180,64 @@ async fn the_status_of_a_page_shows_whether_it_works() {
     }
 }
 
+#[test]
+fn long_urls_have_short_texts_that_differ() {
+    let [one, other] = ["a", "b"].map(|end| {
+        let url = format!("https://shop.example/{}{end}#name=shop", "x".repeat(1970));
+        url.parse::<CheckSetting>().unwrap().check().clone()
+    });
+    assert_ne!(one, other);
+    assert_eq!((one.host(), one.name()), ("shop.example", Some("shop")));
+}
+
 #[tokio::test]
-async fn a_check_of_mysql_is_warned_of_by_its_port_or_by_its_greeting() {
-    let warnings = |text: &str| text.parse::<Check>().unwrap().review().unwrap().concat();
-    assert!(warnings("tcp:db:3306").contains("max_connect_errors"));
-    assert_eq!(warnings("tcp:db:5432"), "");
-    for (greeting, expected) in
-        [(&b"\x09\0\0\0\x0a10.11.0\0"[..], true), (b"SSH-2.0-x\r\n", false), (b"", false)]
+async fn a_server_that_asks_for_a_pause_gets_one() {
+    for (header, is_paused) in
+        [("Retry-After: 600\r\n", true), ("Retry-After: 0\r\n", false), ("", false)]
     {
-        let server = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let client = TcpStream::connect(server.local_addr().unwrap()).await.unwrap();
-        server.accept().await.unwrap().0.write_all(greeting).await.unwrap();
-        assert_eq!(is_mysql(client).await, expected);
+        let page = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let check = format!("http://{}/", page.local_addr().unwrap());
+        tokio::spawn(async move {
+            for status in [429, 200] {
+                let (mut stream, _) = page.accept().await.unwrap();
+                assert!(stream.read(&mut [0; 1024]).await.unwrap() > 0);
+                stream
+                    .write_all(format!("HTTP/1.1 {status} A\r\n{header}\r\n").as_bytes())
+                    .await
+                    .unwrap();
+            }
+        });
+        let checker = Checker::new(vec![check.parse().unwrap()], Live::default());
+        checker.replan(HostConfig::default(), Platform::default());
+        let check = check.parse().unwrap();
+        assert_eq!(checker.measure(&check).await, None);
+        assert_eq!(checker.measure(&check).await.is_none(), is_paused, "{header}");
     }
+}
+
+#[cfg(target_os = "linux")]
+#[tokio::test]
+async fn a_broken_address_behind_working_ones_is_found_and_followed_until_it_works() {
+    let found = [1, 2, 3].map(|number| IpAddr::from([127, 0, 0, number]));
+    let second = std::net::TcpListener::bind((found[1], 0)).unwrap();
+    let port = second.local_addr().unwrap().port();
+    let setting: CheckSetting = format!("tcp:localhost:{port}").parse().unwrap();
+    let checker = Checker::new(vec![setting.clone()], Live::default());
+    checker.replan(HostConfig::default(), Platform::default());
+    let plan = checker.current_plan();
+    let given_up = async || {
+        let mut attempt = checker.measurer.attempt(setting.check(), &plan);
+        attempt.details.measurement.found = found.into();
+        attempt.details.measurement.address = Some(found[0]);
+        checker.test_spare(&plan.services[setting.check()], &mut attempt).await;
+        attempt.details.measurement.given_up
+    };
+    for _ in 0..6 {
+        assert!(given_up().await.is_empty());
+    }
+    assert_eq!([given_up().await, given_up().await], [[found[2]], [found[2]]]);
+    let _third = std::net::TcpListener::bind((found[2], port)).unwrap();
+    assert!(given_up().await.is_empty());
 }
 
 #[tokio::test]
@@ -204,7 +261,7 @@ async fn connections_to_services_are_measured() {
 
 #[test]
 fn a_limit_without_an_effect_gets_a_warning() {
-    let warning = |text: &str| text.parse::<CheckSetting>().unwrap().ignored_limit();
+    let warning = |text: &str| text.parse::<CheckSetting>().unwrap().review().unwrap().pop();
     assert!(warning("tcp:a:1#judge=up&rtt=5ms").unwrap().contains("rtt has no effect"));
     assert_eq!(warning("tcp:a:1#judge=up&every=1m").or(warning("tcp:a:1#loss=1%")), None);
 }

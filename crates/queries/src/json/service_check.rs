@@ -21,14 +21,16 @@ pub struct Check {
     /// The name from `#name=`. Absent if it has none.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub name: Option<String>,
-    /// `gateway`, `name_server`, `api_server`, `dns`, `ping`, `tcp`, `closed` or `http`. Later
-    /// releases add kinds.
+    /// `gateway`, `name_server`, `api_server`, `dns`, `ping`, `tcp`, `closed`, `http`, `tls`, `grpc`
+    /// or `ntp`. Later releases add kinds.
     pub kind: String,
-    /// `ok`, `failed` if the service fails for any node, or `not_measured` if no node has a recent
-    /// result.
+    /// Whether the history, charts and reports have this check.
+    #[serde(default)]
+    pub has_history: bool,
+    /// `ok`, `degraded` if it works but an incident about it is open, `failed` if it fails for any
+    /// node, or `not_measured` if no node has a recent result.
     pub state: String,
-    /// `slow`, `lossy` or `degraded` while the state is `ok` and an incident about the service is
-    /// open. `degraded` means that some requests or one address fail. Later releases add values.
+    /// How it is degraded: `slow`, `lossy`, or `degraded`, which means that some requests or one address fail. Later releases add values.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub impairment: Option<String>,
     /// Nodes for which the service works.
@@ -109,7 +111,7 @@ pub struct CheckOnNode {
     /// of the check does not show that.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub loss_ratio: Option<f64>,
-    /// Why a `ping` check fails although its device answers. Absent otherwise.
+    /// Why it fails, if `failure` and `status` don't say it all.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub reason: Option<String>,
     /// Since when the service has worked, or failed.

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use canary_core::check_path::{has_path, target_name};
-use canary_core::{CheckKind, ServiceCheck, Snapshot, Wall};
+use canary_core::{CheckTarget, ServiceCheck, Snapshot, Wall};
 
 use super::{Progress, Side, brief, make, service_check};
 use crate::incidents::{OPEN_BEFORE, events_of, incidents_of};
@@ -94,5 +94,5 @@ fn services_of(episodes: &[Episode], snapshot: &Snapshot) -> Vec<Service> {
 }
 
 fn is_set_by_people(check: &ServiceCheck) -> bool {
-    matches!(check.kind(), CheckKind::Http | CheckKind::Tcp | CheckKind::Ping | CheckKind::Dns)
+    check.kind().reaches_host() || check.kind().target() == CheckTarget::Name
 }

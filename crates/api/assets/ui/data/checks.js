@@ -4,9 +4,11 @@ import { list, percent } from "../shared/format.js";
 
 /** @import { Check, CheckResult, Known, Tone } from "../types.js" */
 
-const KINDS_WITH_HISTORY = ["ping", "tcp", "http", "dns", "name_server", "api_server", "gateway"];
 /** Healthy services lose this share of packets or requests too. */
 const NOTICEABLE = 0.005;
+/** The list shows an expiry this far ahead. The details always do. */
+const EXPIRY_SHOWN_DAYS = 21;
+const DAY_MILLIS = 86_400_000;
 
 /** @type {Record<string, string>} */
 const BUILT_IN = { gateway: "Gateway", name_server: "DNS server", api_server: "Kubernetes API" };
@@ -14,7 +16,7 @@ const BUILT_IN = { gateway: "Gateway", name_server: "DNS server", api_server: "K
 const IMPAIRMENTS = { slow: "Slow", lossy: "Packet loss" };
 
 /** @param {Check} check */
-export const hasHistory = ({ kind }) => KINDS_WITH_HISTORY.includes(kind);
+export const hasHistory = (check) => check.has_history;
 
 /** @param {CheckResult} [result] */
 export const isFailed = (result) => result?.state === "failed";
@@ -70,7 +72,7 @@ export function statusOf(check) {
     const label = kind === "closed" ? "Open" : isEverywhere ? "Down" : "Failing";
     return { tone: isEverywhere ? "critical" : "warning", label, detail: `${how} from ${where}` };
   }
-  if (state !== "ok") {
+  if (state === "not_measured") {
     return { tone: "unknown", label: "No data", detail: check.not_measured_reason ?? "" };
   }
   const detail = recentProblems(check).join(", ");
@@ -86,6 +88,9 @@ function recentProblems(check) {
   const problems = [];
   if (loss >= NOTICEABLE) problems.push(`${percent(loss)} packet loss ${period}`);
   if (errors >= NOTICEABLE) problems.push(`${percent(errors)} errors ${period}`);
-  if (dead) problems.push(`${dead} isn't responding`);
+  if (dead) problems.push(`${dead} is failing`);
+  const expires = check.certificate_expires_at ?? "";
+  const days = (Date.parse(expires) - Date.now()) / DAY_MILLIS;
+  if (days < EXPIRY_SHOWN_DAYS) problems.push(`certificate expires ${expires.slice(0, 10)}`);
   return problems;
 }

@@ -91,6 +91,8 @@ pub struct Measurement {
     pub address: Option<IpAddr>,
     /// The addresses that were tried besides that one, and did not answer or refused.
     pub given_up: Vec<IpAddr>,
+    /// Another address that has responded, which shows that this host can use its family.
+    pub also_reached: Option<IpAddr>,
     /// Its times, and where it failed.
     pub phases: Phases,
     /// The round trip of the network. `None` if it cannot be told from the time of the server.

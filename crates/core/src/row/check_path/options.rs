@@ -6,19 +6,16 @@ use std::time::Duration;
 use crate::identity::NodeName;
 use crate::limits::{CHECK_INTERVAL, CHECK_INTERVALS, CHECK_RESULT_MAX};
 use crate::reach::{Limits, read_limits};
-use crate::row::service_check::{CheckKind, ServiceCheck};
+use crate::row::check_kind::{CheckKind, CheckTarget};
+use crate::row::service_check::ServiceCheck;
 
 /// The option with which a check only works or fails.
 pub const UP_ONLY: &str = "judge=up";
 
 /// The round trips of one measurement in which a lost packet is noticed. Zero if it shows no loss.
 pub fn round_trips(check: &ServiceCheck) -> u8 {
-    match check.kind() {
-        CheckKind::Ping | CheckKind::Tcp | CheckKind::Dns | CheckKind::NameServer => 1,
-        CheckKind::Http if check.as_str().starts_with("http:") => 2,
-        CheckKind::Http | CheckKind::ApiServer => 3,
-        _ => 0,
-    }
+    let lacks_tls = check.as_str().starts_with("http:");
+    check.kind().profile().round_trips - u8::from(lacks_tls)
 }
 
 /// Whether the path of a check is published. A gateway has one, although it is not judged.
@@ -28,7 +25,7 @@ pub fn has_path(check: &ServiceCheck) -> bool {
 
 /// Whether a program on its target answers, and not only the kernel.
 pub fn has_server(check: &ServiceCheck) -> bool {
-    !matches!(check.kind(), CheckKind::Ping | CheckKind::Tcp | CheckKind::Gateway)
+    check.kind().profile().has_server
 }
 
 /// The interval that its option `every` sets.
@@ -72,7 +69,7 @@ pub fn server_name(check: &ServiceCheck) -> NodeName {
 /// The name under which the history has its look-ups. 0.5.0 takes any other prefix for that of
 /// a node. `None` if it needs no look-up, or if its text is too long.
 pub fn look_up_name(check: &ServiceCheck) -> Option<NodeName> {
-    if check.kind() == CheckKind::Dns || check.host().parse::<IpAddr>().is_ok() {
+    if check.kind().target() == CheckTarget::Name || check.host().parse::<IpAddr>().is_ok() {
         return None;
     }
     format!("{}#dns", server_name(check)).parse().ok().filter(is_of_service)

@@ -13,9 +13,10 @@ use crate::limits::{
 };
 use crate::pair::FailuresInARow;
 use crate::row::cell::Failure;
+use crate::row::check_kind::CheckKind;
 use crate::row::check_path::{self, CheckReport, Measurement};
 use crate::row::ping_loss::PingLoss;
-use crate::row::service_check::{CheckId, CheckKind, CheckResult, CheckState};
+use crate::row::service_check::{CheckId, CheckResult, CheckState};
 use crate::service_check::path::Path;
 use crate::service_check::throttle::Throttle;
 use crate::util::time::Time;

@@ -186,8 +186,7 @@ fn can_cause_failure(check: &FailingCheck<'_>, fault: &Finding, now: Now) -> boo
             may_open(fault, now) || now.time.since(check.since) < MODEL.undecided_max
         }
         Some(Layer::Large) => {
-            check.failure == Failure::Timeout
-                && matches!(check.kind(), CheckKind::ApiServer | CheckKind::Http)
+            check.failure == Failure::Timeout && check.kind().profile().has_large_packets
         }
         Some(Layer::Slow) | None => false,
     }

@@ -1,12 +1,14 @@
 //! A check that fails: for which hosts, since when, and how.
 
+use std::time::Duration;
+
 use canary_core::{
     CheckKind, CheckResult, CheckState, CheckedBy, Failure, Labels, NodeName, Record, ServiceCheck,
     Site, Snapshot, Time,
 };
 
 use super::column::CheckColumn;
-use super::lasting::{note, row, works};
+use super::lasting::{reason, row, works};
 use crate::model::MODEL;
 use crate::model::impact::Tolerance;
 use crate::model::limits::{CHECKS_MISSING_MAX, TIME_ERROR};
@@ -16,6 +18,8 @@ use crate::types::facts::service_check::CheckLocation;
 
 /// The request of a URL takes up to so many round trips: name, connection, TLS and answer.
 const URL_ROUND_TRIPS: u32 = 4;
+/// By then a host has failed four times in a row, and the page hasn't been sent yet.
+const STEADY_AFTER: Duration = Duration::from_secs(18);
 
 /// A check that fails for some hosts.
 #[derive(Debug)]
@@ -71,14 +75,8 @@ impl<'a> FailingCheck<'a> {
             _ => None,
         });
         let failure = FailureCount::by_frequency(kinds).first()?.failure;
-        let mut reason = None;
         let is_impaired = failure == Failure::TooLarge;
-        if is_impaired
-            || matches!(check.kind(), CheckKind::Http | CheckKind::Tcp | CheckKind::Ping)
-                && matches!(failure, Failure::Tls | Failure::Protocol | Failure::Dns)
-        {
-            reason = hosts.iter().find_map(|host| note(host.record, check, snapshot)?.reason);
-        }
+        let reason = hosts.iter().find_map(|host| reason(host.record, check, failure, snapshot));
         let spared = spared(by, &hosts, since);
         let measured = hosts.len() + spared.len();
         let impact = column.impact();
@@ -215,7 +213,8 @@ pub(super) fn is_sporadic(by: &CheckedBy) -> bool {
 
 /// The limits of the paths to a target, by the time that its good results take.
 fn tolerance(check: &ServiceCheck, by: &CheckedBy) -> Tolerance {
-    let round_trips = if check.kind() == CheckKind::Http { URL_ROUND_TRIPS } else { 1 };
+    let round_trips =
+        if matches!(check.kind(), CheckKind::Http | CheckKind::Grpc) { URL_ROUND_TRIPS } else { 1 };
     let good = by.results.iter().filter_map(|(_, result)| match result.state {
         CheckState::Ok(Some(latency)) => Some(latency / round_trips),
         _ => None,
@@ -255,7 +254,10 @@ fn scope(
         return CheckLocation::Service;
     }
     let spares_many = spared.len() * MODEL.nearly > failing.len();
-    if column.search.blames_service() && column.is_answered() && spares_many {
+    // A server may also reject some hosts every time, for their address or their trust store.
+    let mut lengths = failing.iter().map(|host| host.result.at.since(host.result.since));
+    let is_steady = !column.comes_and_goes && lengths.all(|length| length >= STEADY_AFTER);
+    if column.search.blames_service() && column.is_answered() && spares_many && !is_steady {
         return CheckLocation::AtTimes;
     }
     let failing: Vec<_> = failing.iter().map(|host| &host.record.labels).collect();

@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
-use canary_core::check_path::{self, CheckPath};
-use canary_core::{CheckKind, NodeName, ServiceCheck, Snapshot};
+use canary_core::check_path::{self, CheckPath, Phase};
+use canary_core::{CheckKind, CheckTarget, NodeName, ServiceCheck, Snapshot};
 
 use super::CheckResults;
 use super::failing::FailingCheck;
@@ -75,8 +75,9 @@ impl<'a> Servers<'a> {
 
 /// Whether a check connects to its host, so that it fails if that host is down.
 fn is_connection(check: &ServiceCheck) -> bool {
-    use CheckKind::{Closed, Dns, Gateway, NameServer};
-    !matches!(check.kind(), Dns | Closed | Gateway | NameServer)
+    let kind = check.kind();
+    !matches!(kind.target(), CheckTarget::Name | CheckTarget::Firewall)
+        && !matches!(kind, CheckKind::Gateway | CheckKind::NameServer)
 }
 
 /// The addresses of a service, as some hosts have resolved them.
@@ -215,5 +216,6 @@ fn failure(one: &FailingCheck<'_>, snapshot: &Snapshot) -> CheckFailure {
         error: RequestError { failure: one.failure, status: one.status, is_accepted },
         new_address: paths.iter().find_map(CheckPath::new_address),
         reason: one.reason.clone(),
+        is_in_handshake: paths.iter().any(|path| path.phases.failed == Some(Phase::Tls)),
     }
 }

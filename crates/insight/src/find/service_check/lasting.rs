@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use canary_core::{
-    CheckKind, CheckNote, CheckedBy, Record, Row, ServiceCheck, Snapshot, Time, check_path,
+    CheckKind, CheckNote, CheckedBy, Failure, Record, Row, ServiceCheck, Snapshot, Time, check_path,
 };
 
 use super::CheckResults;
@@ -26,6 +26,19 @@ const UNMEASURABLE_MAX: Duration = Duration::from_secs(15);
 /// The details that a host publishes about a check.
 pub(super) fn note(host: &Record, check: &ServiceCheck, snapshot: &Snapshot) -> Option<CheckNote> {
     row(host, snapshot)?.check_note(check)
+}
+
+/// Why a check fails on a host, if the kind of failure doesn't say it all.
+pub fn reason(
+    host: &Record,
+    check: &ServiceCheck,
+    failure: Failure,
+    snapshot: &Snapshot,
+) -> Option<String> {
+    use Failure::{Dns, Protocol, Tls, TooLarge, Unreachable};
+    // With any other failure, the note is about a later attempt that had no result.
+    let has_reason = matches!(failure, Dns | Protocol | Tls | TooLarge | Unreachable);
+    has_reason.then(|| note(host, check, snapshot)?.reason).flatten()
 }
 
 pub(super) fn row<'a>(host: &Record, snapshot: &'a Snapshot) -> Option<&'a Row> {

@@ -147,8 +147,7 @@ impl FailingCheck<'_> {
     }
 
     fn may_be_behind_switch(&self) -> bool {
-        let connects = matches!(self.kind(), CheckKind::Ping | CheckKind::Tcp | CheckKind::Http);
-        connects && self.is_silent() && !self.lacks_name()
+        self.kind().reaches_host() && self.is_silent() && !self.lacks_name()
     }
 
     /// Whether a device has not been measured since this check began to fail. It may follow.

@@ -142,6 +142,8 @@ pub(crate) struct CheckFailure {
     pub(crate) new_address: Option<IpAddr>,
     /// Why it fails, if the kind of failure does not show that.
     pub(crate) reason: Option<String>,
+    /// Whether it fails during the TLS handshake.
+    pub(crate) is_in_handshake: bool,
 }
 
 /// How many of all recent results are failures.

@@ -37,7 +37,7 @@ pub(super) fn describe(ImpairedChecks { impairment, all }: &ImpairedChecks) -> D
         }
         None if *impairment == Impairment::DeadAddress => Draft::new(
             format!(
-                "{} of {subject} has been unreachable from {hosts}",
+                "{} of {subject} has been failing from {hosts}",
                 capitalized(dead_address(first))
             ),
             advice,
@@ -147,7 +147,8 @@ fn advice(impairment: Impairment, first: &ImpairedCheck, checks: usize) -> Strin
         _ if is_of_path && checks > 1 => "Check the links that they share",
         Impairment::Loss => match kind {
             CheckKind::Ping => "Check the links to it, and whether it rate-limits pings",
-            CheckKind::Dns | CheckKind::NameServer => {
+            CheckKind::Ntp => "Check the links to it, and whether it rate-limits its clients",
+            CheckKind::Dns | CheckKind::DnsAtServer | CheckKind::NameServer => {
                 "Check the links to the DNS server, and whether it drops queries. A slow server that only answers the retry would look the same"
             }
             _ if first.has_round_trip => {

@@ -1,16 +1,22 @@
 //! Tests of checks of URLs, with servers and proxies on loopback.
 #![allow(clippy::unwrap_used)]
 
+use std::cell::RefCell;
 use std::net::{IpAddr, SocketAddr};
+use std::time::SystemTime;
 
+use canary_core::check_path::Phase;
 use canary_net::Stream;
-use canary_net::tls::{Material, Materials, Mode};
+use canary_net::tls::{Material, Materials, Mode, Set};
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair};
-use tokio::io::AsyncReadExt as _;
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinHandle;
 
 use super::*;
+use crate::service_check::measure::Measurer;
+use crate::service_check::plan::Plan;
+use crate::service_check::probe::Details;
 
 const DAY: Duration = Duration::from_secs(24 * 3600);
 const OK: &str = "HTTP/1.1 200 OK\r\n\r\n";
@@ -39,15 +45,29 @@ async fn serve(text: &str) -> (SocketAddr, JoinHandle<String>) {
     )
 }
 
-async fn measure(
-    url: &str,
-    proxy: Option<String>,
-    trust: &Set,
-) -> Result<CheckReport, MeasureError> {
-    let any: Origin = "http://a.example".parse().unwrap();
-    let proxy = Proxy::chosen(&any, |name| proxy.clone().filter(|_| name == "http_proxy")).unwrap();
-    let url = url.parse().unwrap();
-    Request::of(&url).unwrap().measure(proxy, &Resolver::for_checks(), trust).await.result
+thread_local! {
+    static PROXY: RefCell<Option<String>> = const { RefCell::new(None) };
+}
+
+fn page(text: &str) -> Result<Page, String> {
+    let (url, fragment) = text.split_once('#').unwrap_or((text, ""));
+    Page::parse(url, &Options::parse(fragment, KIND.options, true)?, |_| {
+        let any: Origin = "http://a.example".parse().unwrap();
+        Proxy::chosen(&any, |name| PROXY.with_borrow(Clone::clone).filter(|_| name == "http_proxy"))
+    })
+}
+
+async fn request(url: &str, trust: &Arc<Set>) -> (Outcome, Details) {
+    let measurer = Measurer::new(canary_net::Live::default());
+    let (check, plan) = ("http://a/".parse().unwrap(), Plan::default());
+    let mut attempt = measurer.attempt(&check, &plan);
+    attempt.trust = Arc::clone(trust);
+    (page(url).unwrap().request(&mut attempt).await, attempt.details)
+}
+
+async fn measure(url: &str, proxy: Option<String>, trust: &Arc<Set>) -> Outcome {
+    PROXY.set(proxy);
+    request(url, trust).await.0
 }
 
 #[tokio::test]
@@ -66,11 +86,11 @@ async fn every_answer_that_curl_reads_is_read() {
         ("SSH-2.0-x\r\n", "", None),
     ] {
         let (address, _) = serve(text).await;
-        let report = measure(&format!("http://{address}/{options}"), None, &Set::default()).await;
+        let report = measure(&format!("http://{address}/{options}"), None, &Arc::default()).await;
         assert_eq!(report.ok().map(|report| report.outcome.is_ok()), expected, "{text:.40}");
     }
     let (_silent, address) = listen().await;
-    let late = measure(&format!("http://{address}#timeout=50ms"), None, &Set::default()).await;
+    let late = measure(&format!("http://{address}#timeout=50ms"), None, &Arc::default()).await;
     assert_eq!(late, Err(MeasureError::Failed(Failure::Timeout)));
 }
 
@@ -87,7 +107,7 @@ async fn a_request_has_the_default_headers_and_those_of_its_files() {
         token.display(),
         headers.display()
     );
-    measure(&url, None, &Set::default()).await.unwrap();
+    measure(&url, None, &Arc::default()).await.unwrap();
     let request = request.await.unwrap();
     for line in [
         "GET /?probe=1 HTTP/1.1",
@@ -100,7 +120,7 @@ async fn a_request_has_the_default_headers_and_those_of_its_files() {
     }
     assert_eq!(request.matches("host:").count(), 1);
     std::fs::write(&headers, "a secret without a name").unwrap();
-    let error = Request::of(&url.parse().unwrap()).unwrap_err();
+    let error = page(&url).unwrap().review().unwrap_err();
     assert!(error.contains("NAME: VALUE") && !error.contains("secret"), "{error}");
     for path in [token, headers] {
         std::fs::remove_file(path).unwrap();
@@ -114,7 +134,8 @@ async fn a_request_has_the_default_headers_and_those_of_its_files() {
         "timeout=0s",
         "token-file=/",
     ] {
-        assert!(Request::of(&format!("http://a/#{option}").parse().unwrap()).is_err(), "{option}");
+        let reviewed = page(&format!("http://a/#{option}")).and_then(|page| page.review());
+        assert!(reviewed.is_err(), "{option}");
     }
 }
 
@@ -136,9 +157,9 @@ fn issue(name: &str, issuer: Option<&Certificate>, days: (i32, i32)) -> Certific
     }
 }
 
-fn trusting(root: &Certificate) -> Set {
+fn trusting(root: &Certificate) -> Arc<Set> {
     let ca = vec![Material::Inline { name: "root".to_owned(), pem: root.pem().into_bytes() }];
-    Materials { mode: Mode::Edge, ca, ..Materials::default() }.load().unwrap()
+    Materials { mode: Mode::Edge, ca, ..Materials::default() }.load().unwrap().into()
 }
 
 async fn serve_tls(chain: &[&Certificate]) -> SocketAddr {
@@ -169,7 +190,7 @@ async fn a_failure_of_tls_has_its_reason_and_only_a_bad_certificate_is_blamed() 
         (serve("HTTP/1.1 400 No\r\n\r\n").await.0, Failure::Protocol, "does not use TLS"),
     ] {
         let result = measure(&format!("https://{address}/"), None, &trusting(&root)).await;
-        let is_so = matches!(&result, Err(MeasureError::Explained(failure, why)) if *failure == kind && why.contains(reason));
+        let is_so = matches!(&result, Err(MeasureError::Tls { failure, reason: why, .. }) if *failure == kind && why.contains(reason));
         assert!(is_so, "{reason}: {result:?}");
     }
 }
@@ -194,7 +215,7 @@ async fn the_expiry_is_that_of_the_needed_chain() {
             &issue("spare", Some(&root), of_spare),
         ];
         let url = format!("https://{}/", serve_tls(&chain).await);
-        let expires = measure(&url, None, &trusting(&root)).await.unwrap().expires;
+        let expires = request(&url, &trusting(&root)).await.1.certificate.map(|first| first.at);
         let left = expires
             .map(|at| (at.since(canary_net::clock::wall()) + DAY / 2).as_secs() / DAY.as_secs());
         assert_eq!(left, days_left, "{own:?} {of_middle:?} {of_spare:?}");
@@ -202,7 +223,7 @@ async fn the_expiry_is_that_of_the_needed_chain() {
 }
 
 #[tokio::test]
-async fn a_url_is_requested_through_the_proxy_or_directly_if_that_fails() {
+async fn a_url_is_requested_through_the_proxy_and_never_around_it() {
     let root = issue("root", None, (-900, 900));
     let (server, trust) =
         (serve_tls(&[&issue("127.0.0.1", Some(&root), (-1, 90))]).await, trusting(&root));
@@ -226,7 +247,7 @@ async fn a_url_is_requested_through_the_proxy_or_directly_if_that_fails() {
 
     let ((server, _), (proxy, request)) = (serve(OK).await, serve("HTTP/1.1 403 No\r\n\r\n").await);
     let report = measure(&format!("http://{server}/a"), Some(proxy.to_string()), &trust).await;
-    assert_eq!(report.unwrap().status, Some(200));
+    assert_eq!(report.unwrap().status, Some(403));
     assert!(request.await.unwrap().starts_with(&format!("GET http://{server}/a HTTP/1.1\r\n")));
 }
 
@@ -243,14 +264,55 @@ async fn a_request_records_the_phases_that_it_completes_and_the_one_that_fails()
         (format!("http://{silent}#timeout=1s"), &[Connection], Some(Answer)),
         (format!("https://{silent}#timeout=1s"), &[Connection], Some(Tls)),
     ] {
-        let request = Request::of(&url.parse().unwrap()).unwrap();
-        let requested = request.measure(None, &Resolver::for_checks(), &trusting(&root)).await;
-        let phases = requested.details.measurement.phases;
+        let (outcome, details) = request(&url, &trusting(&root)).await;
+        let phases = details.measurement.phases;
         let timed = Vec::from_iter(Phase::ALL.into_iter().filter(|of| phases.time(*of).is_some()));
         assert_eq!(
-            (&timed[..], phases.failed.filter(|_| !requested.is_good())),
+            (&timed[..], phases.failed.filter(|_| outcome.is_err())),
             (completed, failed),
             "{url}"
         );
     }
+}
+
+#[tokio::test]
+async fn a_body_must_arrive_unless_it_is_a_stream() {
+    let chunked = "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n2\r\nab\r\n";
+    let sized = "HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\nab";
+    for (text, stays_open, reason) in [
+        (sized, false, Some("it responds, but the response breaks off")),
+        (chunked, false, Some("it responds, but the response breaks off")),
+        (sized, true, Some("it responds, but the response hangs halfway")),
+        (chunked, true, None),
+        (OK, true, None),
+    ] {
+        let (listener, address) = listen().await;
+        let serving = tokio::spawn(async move {
+            let (mut stream, _) = listener.accept().await.unwrap();
+            answer(&mut stream, text).await;
+            stays_open.then_some(stream)
+        });
+        let outcome =
+            measure(&format!("http://{address}/#timeout=1s"), None, &Arc::default()).await;
+        assert_eq!(outcome.err(), reason.map(MeasureError::unexpected), "{text} {stays_open}");
+        drop(serving);
+    }
+}
+
+#[tokio::test]
+async fn credentials_follow_no_redirect_to_another_origin() {
+    let path = std::env::temp_dir().join(format!("canary-{}-redirected", std::process::id()));
+    std::fs::write(&path, "X-Key: secret\n").unwrap();
+    let (other, received) = serve(OK).await;
+    let redirect =
+        format!("HTTP/1.1 307 A\r\nSet-Cookie: a=secret\r\nLocation: //{other}/ü\r\n\r\n");
+    let url = format!("http://{}/#header-file={}", serve(&redirect).await.0, path.display());
+    assert_eq!(measure(&url, None, &Arc::default()).await.unwrap().status, Some(200));
+    let received = received.await.unwrap();
+    assert!(received.starts_with("GET /%C3%BC ") && !received.contains("secret"), "{received}");
+
+    let url = format!("http://{}/#body-file={}", serve(&redirect).await.0, path.display());
+    let refusal = MeasureError::unexpected("it redirects the request's body to another origin");
+    assert_eq!(measure(&url, None, &Arc::default()).await, Err(refusal));
+    std::fs::remove_file(path).unwrap();
 }

@@ -1,0 +1,60 @@
+//! `canary-bot probe CHECK`: finds the checks and the CAs to trust.
+
+use std::io;
+use std::process::ExitCode;
+
+use canary_net::tls::{Material, Materials, Mode};
+use canary_node::{CheckSetting, TlsUse, Trial};
+use clap::ArgMatches;
+
+use crate::cli::invocation::{FAILED, chosen, drive, refuse};
+use crate::client::{AskError, local_bot};
+use crate::command::error::RunError;
+use crate::command::trial;
+use crate::settings::sources::SettingError;
+use crate::settings::{self, shown};
+
+/// Whether an argument of `probe` is a check. A bot may be called `dns`, as in `dns:8081`.
+pub(super) fn is_check(text: &str) -> bool {
+    let has_only_port = text.split_once(':').is_some_and(|(_, port)| port.parse::<u16>().is_ok());
+    text == "host" || CheckSetting::has_scheme(text) && !has_only_port
+}
+
+pub(super) fn run(matches: &ArgMatches) -> Result<ExitCode, RunError> {
+    let mut checks = Vec::new();
+    for text in matches.get_many::<String>("target").into_iter().flatten() {
+        match settings::check(text).and_then(|check| check.review().map(|_| check)) {
+            Ok(check) => checks.push(check),
+            Err(why) => {
+                return Ok(refuse(&[SettingError(format!("{:?} is invalid: {why}", shown(text)))]));
+            }
+        }
+    }
+    let mut all_work = true;
+    for check in &checks {
+        let trust = match check.tls() {
+            TlsUse::Never => Materials::default().load(),
+            TlsUse::Possible if chosen(matches, "ca-cert-path").is_none() => {
+                authorities(matches).load_with_system().or_else(|_| Materials::default().load())
+            }
+            _ => authorities(matches).load_with_system(),
+        };
+        let trust = trust.map_err(AskError::from)?;
+        let trials = drive(async { Ok::<_, RunError>(Trial::run(check, trust).await) })?;
+        for one in &trials {
+            trial::write(one, matches.get_flag("json"), &mut io::stdout())
+                .map_err(RunError::Stdout)?;
+        }
+        all_work &= trial::works(&trials);
+    }
+    Ok(if all_work { ExitCode::SUCCESS } else { ExitCode::from(FAILED) })
+}
+
+/// The given CAs, or else those with which the bot on this host would run the check.
+fn authorities(matches: &ArgMatches) -> Materials {
+    let ca = match chosen(matches, "ca-cert-path") {
+        Some(path) => vec![Material::File(path.into())],
+        None => local_bot::settings().map(|bot| bot.push_trust.ca).unwrap_or_default(),
+    };
+    Materials { mode: Mode::Edge, ca, ..Materials::default() }
+}
