@@ -74,7 +74,7 @@ CASES = [
     ("https://localhost:444/", "has expired", http()),
     ("https://localhost:445/", "a different name", http()),
     ("https://localhost:80/", "does not use TLS", http()),
-    ("https://localhost:50052/#status=200-599", None, None),
+    ("https://localhost:446/#contains=2.0", None, http(fail_if_body_not_matches_regexp=["2.0"])),
     ("https://127.0.0.1/#server-name=other.test&contains=other.test", None, http(headers={"Host": "other.test"})),
     ("tcp:localhost:5432", None, tcp()),
     ("tcp:localhost:1", "refused", tcp()),

@@ -43,6 +43,9 @@ http { access_log off; root pages; default_type text/html;
   server { listen 127.0.0.1:445 ssl; ssl_certificate other.pem; ssl_certificate_key other.key; return 200; }
   server { listen 127.0.0.1:82 http2; return 200; }
 }"""
+ONLY_HTTP2 = """const [key, cert] = ["good.key", "good.pem"].map((file) => require("fs").readFileSync(file));
+require("http2").createSecureServer({ key, cert }, (request, response) => response.end(request.httpVersion)).listen(446);
+"""
 DOVECOT = f"""protocols = imap
 base_dir = {HERE}/dovecot
 state_dir = {HERE}/dovecot
@@ -92,6 +95,8 @@ def start_web() -> None:
     Path("login.json").write_text('\ufeff{"a": 1}\r\n')
     Path("nginx.conf").write_text(NGINX)
     start(f"nginx -p {HERE} -e /dev/null -c nginx.conf", 80)
+    Path("only-http2.cjs").write_text(ONLY_HTTP2)
+    start("node only-http2.cjs", 446)
 
 
 def start_mail_and_directory() -> None:
