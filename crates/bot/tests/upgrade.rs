@@ -40,8 +40,9 @@ const ALL_TURNS: Duration = secs(50);
 const EVENTS: [&str; 5] =
     ["node_joined", "node_left", "node_restarted", "join_refused", "bot_stalled"];
 /// Warnings that do not come from the upgrade: a mesh without a token, secrets in files that the
-/// test wrote, a host that is short of time.
-const WARNINGS: [&str; 3] = [
+/// test wrote, a bot without a home directory, a host that is short of time.
+const WARNINGS: [&str; 4] = [
+    "will be lost when the bot exits",
     "the mesh port is open",
     "other users on this host can read it",
     "this bot's event loop stalled",
