@@ -145,7 +145,8 @@ fn three_bots_measure_a_service_that_works_and_all_measure_one_that_fails() {
             publish(&mut core, other, 1, &others, 5_000);
         }
         run(&mut core, (5_000, 60_000), |_| works());
-        let mine = run(&mut core, (60_000, 100_000), |_| works());
+        let mut mine = run(&mut core, (60_000, 100_000), |_| works());
+        mine.retain(|check, _| state(&core, check.as_str(), 100_000).is_some());
         assert!(mine.values().all(|times| (3..=5).contains(times)), "{mine:?}");
         for check in mine.keys() {
             *shares.entry(check.clone()).or_default() += 1;
@@ -159,6 +160,34 @@ fn three_bots_measure_a_service_that_works_and_all_measure_one_that_fails() {
         assert_eq!(published, Some(CheckState::Ok(None)), "the others need this result soon");
     }
     assert!(shares.len() == texts.len() && shares.values().all(|bots| *bots == 3), "{shares:?}");
+}
+
+#[test]
+fn every_bot_takes_turns_and_all_together_send_no_more_than_three_would() {
+    for text in ["tcp:db:5432", "ping:10.0.0.9"] {
+        let others = HostChecks { others: vec![check(text).id()], ..HostChecks::default() };
+        let attempts = |name: &str, peers: &[&str]| {
+            let mut core = member_of_all(name);
+            core.handle_planned_checks(planned(&[text], false), at(0));
+            let mut attempts = 0;
+            for minute in 0..21 {
+                for peer in peers.iter().filter(|peer| **peer != name) {
+                    publish(&mut core, peer, minute + 1, &others, minute * 60_000);
+                }
+                let measured =
+                    run(&mut core, (minute * 60_000, (minute + 1) * 60_000), |_| works());
+                attempts += measured.values().sum::<usize>() * usize::from(minute > 0);
+            }
+            attempts
+        };
+        let of_three = 3 * attempts("owl", &[]);
+        let each = NAMES.map(|name| attempts(name, &NAMES));
+        assert!(each.iter().all(|attempts| *attempts >= 19), "{text}: {each:?}");
+        assert!(
+            each.iter().sum::<usize>().abs_diff(of_three) * 20 < of_three,
+            "{each:?} {of_three}"
+        );
+    }
 }
 
 #[test]
@@ -190,7 +219,8 @@ fn a_private_address_is_measured_in_each_site_and_a_public_one_by_three_bots() {
             run(&mut core, (0, 20_000), |_| works());
             let measured = run(&mut core, (20_000, 40_000), |_| works());
             for (count, text) in measuring.iter_mut().zip(texts) {
-                *count += usize::from(measured.contains_key(&check(text)));
+                // The other bots have one turn at most.
+                *count += usize::from(measured.get(&check(text)) > Some(&1));
             }
         }
         assert_eq!(measuring, expected, "{case}");

@@ -364,3 +364,16 @@ fn the_history_has_each_measurement_and_no_gap_with_rare_frames_or_a_long_interv
         assert_eq!(mesh.summaries, BTreeMap::new());
     }
 }
+
+#[test]
+fn a_steady_failure_from_some_hosts_is_not_called_intermittent() {
+    for (failure, hosts) in [(Failure::Tls, 0..4), (Failure::Protocol, 1..5), (Failure::Tls, 2..4)]
+    {
+        let mut mesh = Mesh::new(&[SHOP], Link::default());
+        for host in hosts.clone() {
+            mesh.world.fail_service(HostId(host), &mesh.checks[0], Some(failure));
+        }
+        mesh.pass(90);
+        mesh.assert_one(&[&format!("have been failing from {} of 6 nodes", hosts.len())]);
+    }
+}

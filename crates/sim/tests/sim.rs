@@ -23,4 +23,5 @@ mod restarts;
 mod scenarios;
 mod sequences;
 mod service_check;
+mod turns;
 mod views;

@@ -1,13 +1,14 @@
 //! Decides when this bot measures services outside the mesh, and when it leaves them to others.
 //!
-//! Three bots of each zone and site measure each check that they have in common. If the service
-//! fails for any bot, all bots measure it. Then the results show where the fault is. Each bot itself
-//! measures the gateway and the name servers of its host.
+//! Three bots of each zone and site measure each check that they have in common, and the others
+//! take turns (`turn.rs`). If the service fails for any bot, all bots measure it. Then the results
+//! show where the fault is. Each bot itself measures the gateway and the name servers of its host.
 //!
 //! Devices and firewalls limit the rate of pings. So a fault adds few, and a loss halves them. A loss
 //! speeds up all other checks, until a refusal follows (`throttle.rs`).
 
 mod own_check;
+mod turn;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -18,9 +19,10 @@ use crate::context::output::Output;
 use crate::context::{Context, PartnerRows};
 use crate::identity::NodeName;
 use crate::limits::{
-    CHECK_INTERVAL, CHECK_REPEAT, NEIGHBOUR_KEPT_MAX, PING_INTERVAL, PING_PAUSE_PER_BOT,
-    PING_PAUSE_PER_DEVICE, SERVICE_CHECKERS, SERVICE_CHECKS_MAX,
+    CHECK_FAILURES_MIN, CHECK_INTERVAL, CHECK_REPEAT, NEIGHBOUR_KEPT_MAX, PING_INTERVAL,
+    PING_PAUSE_PER_BOT, PING_PAUSE_PER_DEVICE, SERVICE_CHECKERS, SERVICE_CHECKS_MAX,
 };
+use crate::pair::FailuresInARow;
 use crate::row::Row;
 use crate::row::cell::Failure;
 use crate::row::check_kind::CheckKind;
@@ -92,6 +94,10 @@ struct OtherBots {
     /// Bots of the same zone and site that have a higher weight for it than this bot, up to
     /// [`SERVICE_CHECKERS`].
     ahead: usize,
+    /// The same for those that have a lower weight. It's only complete if `ahead` is below its limit.
+    behind: usize,
+    /// Bots of the same zone that have it and can measure it.
+    in_zone: usize,
     /// Whether it fails for any of them.
     fails: bool,
 }
@@ -172,6 +178,12 @@ impl ServiceChecks {
         let own = self.checks.iter_mut().find(|own| own.planned.check == *check);
         let Some(own) = own else { return };
         let Some(ordered_at) = own.ordered_at.take() else { return };
+        if let Some(turn) = &mut own.turn {
+            let evidence = report.as_ref().filter(|report| is_evidence(check, report, cx));
+            let has_failed = evidence.is_some_and(|report| report.outcome.is_err());
+            let Some(since) = turn.end(has_failed, ordered_at, now) else { return };
+            own.failing = Some(FailuresInARow { since, count: CHECK_FAILURES_MIN - 1 });
+        }
         // A gateway that has fallen silent gives no report until the kernel gives up on it.
         let awaits_kernel = report.is_none()
             && check.kind() == CheckKind::Gateway
@@ -257,13 +269,16 @@ impl ServiceChecks {
                 others.fails |= theirs.fails();
                 // A bot that cannot measure it, for example without IPv6, leaves it to others.
                 let competes = is_same_zone && !is_alone && !theirs.is_unmeasured();
-                if competes
-                    && others.ahead < SERVICE_CHECKERS
-                    && weight(&record.name, theirs.id) > own_weights[index]
-                {
+                others.in_zone += usize::from(competes);
+                if !competes || others.ahead >= SERVICE_CHECKERS {
+                    continue;
+                }
+                let is_ahead = weight(&record.name, theirs.id) > own_weights[index];
+                let count = if is_ahead { &mut others.ahead } else { &mut others.behind };
+                if *count < SERVICE_CHECKERS {
                     let check = &self.checks[index].planned.check;
                     let site = own_row.map_or(Site::Common, |row| Site::of(&me, row, check));
-                    others.ahead += usize::from(Site::of(record, row, check) == site);
+                    *count += usize::from(Site::of(record, row, check) == site);
                 }
             }
             for (id, loss) in ping_loss::losses(row) {

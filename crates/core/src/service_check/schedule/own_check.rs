@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use fastrand::Rng;
 
+use super::turn::{self, Turn};
 use super::{OtherBots, PlannedCheck};
 use crate::limits::{
     CHECK_FAILURES_MIN, CHECK_INTERVAL, CHECK_INTERVAL_LOSSY, CHECK_INTERVAL_UNSEEN,
@@ -54,6 +55,10 @@ pub(super) struct OwnCheck {
     pub(super) throttle: Throttle,
     /// Whether this bot is one of those that measure it.
     pub(super) is_mine: bool,
+    /// Whether it then leaves room for the turns of other bots.
+    pub(super) leaves_room: bool,
+    /// `None` unless this bot takes turns now.
+    pub(super) turn: Option<Turn>,
     /// How many bots have this check.
     pub(super) bots: usize,
     /// The shortest pause between two pings that the rates of the device and of this bot allow.
@@ -106,6 +111,8 @@ impl OwnCheck {
             due: now,
             repeat: RepeatAfterCut::Unused,
             is_mine: true,
+            leaves_room: false,
+            turn: None,
             bots: 1,
             ping_pause: PING_INTERVAL,
             loss: PingLoss::default(),
@@ -173,6 +180,25 @@ impl OwnCheck {
             let pause = self.interval.unwrap_or(CHECK_INTERVAL.mul_f64(rng.f64()));
             self.due = self.due.min(now + pause);
         }
+        self.plan_turns(others, now, rng);
+    }
+
+    fn plan_turns(&mut self, others: OtherBots, now: Time, rng: &mut Rng) {
+        // A given interval may be all that the service allows from three addresses.
+        let rotates = self.is_shared() && self.interval.is_none();
+        let has_spare_bots = rotates && others.ahead + others.behind >= SERVICE_CHECKERS;
+        self.leaves_room = has_spare_bots && self.is_mine && self.failing_somewhere_since.is_none();
+        if !rotates || self.measures() {
+            self.turn = None;
+            return;
+        }
+        let spare_bots = (others.in_zone + 1).saturating_sub(SERVICE_CHECKERS).max(1);
+        let pause = if self.is_ping() { self.ping_pause } else { CHECK_INTERVAL };
+        let round = pause * turn::PAUSES_PER_TURN * spare_bots as u32;
+        match &mut self.turn {
+            Some(turn) => turn.resize(round, now),
+            None => self.turn = Some(Turn::new(round, now, rng)),
+        }
     }
 
     /// The shortest pause if all bots measure it.
@@ -201,7 +227,9 @@ impl OwnCheck {
         let is_under_way = self.ordered_at.is_some_and(|at| now.since(at) < CHECK_RESULT_MAX);
         let is_allowed = !self.throttle.is_limited(now) || self.throttle.has_room(now);
         let is_repeat = matches!(self.repeat, RepeatAfterCut::DueAt(at) if now >= at);
-        self.measures() && !is_under_way && (is_repeat || now >= self.due && is_allowed)
+        let is_regular = self.measures() && (is_repeat || now >= self.due && is_allowed);
+        let is_turn = self.turn.as_ref().is_some_and(|turn| turn.is_due(now));
+        !is_under_way && (is_regular || is_turn)
     }
 
     /// Whether other bots need to learn soon that it works for this bot.
@@ -253,12 +281,14 @@ impl OwnCheck {
                 if self.failing.is_some() { interval.min(OUTAGE_INTERVAL_MAX) } else { interval };
             return pause.max(self.pause_min());
         }
+        let stretch = if self.leaves_room { turn::STRETCH } else { 1.0 };
         if self.is_ping() {
             // The pings may have caused the loss. If it goes on at a slower rate, they did not.
             let is_lossy = self.loss.lost > 0 && !fails_somewhere;
-            return (self.ping_pause * if is_lossy { 2 } else { 1 }).min(PING_INTERVAL_MAX);
+            let pause = self.ping_pause * if is_lossy { 2 } else { 1 };
+            return pause.mul_f64(stretch).min(PING_INTERVAL_MAX);
         }
-        let baseline = CHECK_INTERVAL.max(self.pause_min());
+        let baseline = CHECK_INTERVAL.mul_f64(stretch).max(self.pause_min());
         if self.is_hurried {
             CHECK_INTERVAL_LOSSY.max(self.pause_of_all()).min(baseline)
         } else {
