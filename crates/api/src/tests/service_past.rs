@@ -135,6 +135,23 @@ async fn a_neighbour_fills_only_the_gaps_of_a_host() {
 }
 
 #[tokio::test]
+async fn a_neighbour_can_blame_the_network_but_never_clears_a_host() {
+    for (own, failing, cause) in [
+        (0..0, 0..0, "unknown"),
+        (-40..-20, 0..0, "unknown"),
+        (0..0, -25..-20, "network"),
+        (-40..0, 0..0, "not_network"),
+    ] {
+        let api = api_with(&[DB]);
+        api.measure("owl", DB, -40..0, failing, FAILS);
+        api.measure("goose", "owl", -40..0, 0..0, WORKS);
+        api.measure("goose", DB, own, 0..0, WORKS);
+        let past = api.about("history", "goose").await;
+        assert_eq!(past["cause"], cause, "{past}");
+    }
+}
+
+#[tokio::test]
 async fn outages_of_hosts_one_after_the_other_add_up() {
     let api = api_with(&[DB]);
     api.measure("owl", DB, -40..0, -25..-20, FAILS);

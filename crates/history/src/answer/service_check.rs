@@ -70,6 +70,14 @@ impl CheckHistory {
             {
                 Some(format!("the checks from {source} show no fault"))
             }
+            // A firewall may have blocked only this node.
+            None if !self.stand_ins.is_empty() => {
+                let cause = faults.first().map(|fault| format!(", although {}", fault.words));
+                let cause = cause.unwrap_or_default();
+                Some(format!(
+                    "other nodes saw no network fault{cause}, but that doesn't clear {source}"
+                ))
+            }
             None => None,
         };
         if let Some(doubt) = doubt {
