@@ -40,7 +40,10 @@ pub(super) fn impairment(
         .iter()
         .filter(|of| works && of.course == Course::Impairment && of.checks.contains(check));
     // A service that fails at times has the incident of an outage.
-    open.map(|of| of.impairment.unwrap_or(Impairment::Errors)).min().map(Impairment::state)
+    let impairments = open.map(|of| of.impairment.unwrap_or(Impairment::Errors));
+    // Failed requests are a fact before they're an incident, which another bot may open sooner.
+    let has_errors = works && report.waiting.iter().any(|of| of.checks_with_errors.contains(check));
+    impairments.min().or(has_errors.then_some(Impairment::Errors)).map(Impairment::state)
 }
 
 fn check_counts(

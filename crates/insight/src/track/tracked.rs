@@ -15,10 +15,10 @@ use crate::model::limits::{
 };
 use crate::types::assessment::WaitingFinding;
 use crate::types::clock::{ClockStep, later, wall};
-use crate::types::facts::Hold;
 use crate::types::facts::networks::NetworkIncident;
+use crate::types::facts::{Hold, Statement};
 use crate::types::finding::Finding;
-use crate::types::incident::{Change, Course, IncidentState, Kind, Severity, Subkind};
+use crate::types::incident::{Change, Course, Impairment, IncidentState, Kind, Severity, Subkind};
 use crate::wording;
 
 /// The length of a brief outage. Between hosts that probe each other, it would have an incident.
@@ -306,7 +306,12 @@ impl TrackedFinding {
         }
         holds.sort_unstable();
         holds.dedup();
+        let checks_with_errors = match &self.finding.statement {
+            Statement::Check(of) if of.impairment() == Some(Impairment::Errors) => of.checks(),
+            _ => Vec::new(),
+        };
         Some(WaitingFinding {
+            checks_with_errors,
             id: key.id(),
             kind: *kind,
             subkind: *subkind,

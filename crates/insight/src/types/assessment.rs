@@ -113,6 +113,8 @@ pub struct WaitingFinding {
     pub culprit: Culprit,
     /// The pairs that it would explain.
     pub pairs: Pairs,
+    /// The checks of which it has found some requests to fail.
+    pub checks_with_errors: Vec<ServiceCheck>,
     /// The additional network of these pairs, if it is listed among the findings of the main one.
     pub network: Option<String>,
     /// When this bot found it.
@@ -132,6 +134,7 @@ impl WaitingFinding {
             subkind: incident.subkind,
             culprit: incident.culprit.clone(),
             pairs: incident.pairs.clone(),
+            checks_with_errors: Vec::new(),
             network: None,
             found_at: incident.opened,
             last_sign: incident.last_sign,

@@ -27,8 +27,8 @@ pub struct Check {
     /// Whether the history, charts and reports have this check.
     #[serde(default)]
     pub has_history: bool,
-    /// `ok`, `degraded` if it works but an incident about it is open, `failed` if it fails for any
-    /// node, or `not_measured` if no node has a recent result.
+    /// `ok`, `degraded` if it works but has repeated errors or an open incident, `failed` if it fails
+    /// for any node, or `not_measured` if no node has a recent result.
     pub state: String,
     /// How it is degraded: `slow`, `lossy`, or `degraded`, which means that some requests or one address fail. Later releases add values.
     #[serde(skip_serializing_if = "Option::is_none")]
