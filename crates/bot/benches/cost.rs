@@ -1,13 +1,14 @@
 //! Measures the cost of probes and of an idle mesh: forty real bots on one machine, compared with
 //! another version of the program and with bare TCP exchanges in the same run.
 //!
-//! `cargo bench -p canary-bot --bench cost -- [PATH] [plain|alone|tls|shared|sizes|checks]`, where PATH is a
+//! `cargo bench -p canary-bot --bench cost -- [PATH] [plain|alone|tls|shared|sizes|checks|exporter]`, where PATH is a
 //! canary-bot to compare with, and a word selects one part. Two paths are compared with each other.
 //! Packets and bytes are counted for the whole network namespace, so nothing else should use it.
 //!
 //! The part `sizes` separates the cost of a probe from that of the mesh, with up to 150 bots. It
 //! runs only if it is selected. So does the part `checks`, which measures ten checks of services
-//! outside the mesh, and needs root, and the part `shared`, which measures `--tls shared`.
+//! outside the mesh, and needs root, and the part `shared`, which measures `--tls shared`. The part
+//! `exporter` compares each kind of check with `blackbox_exporter`, and needs root too.
 
 #![allow(clippy::unwrap_used, clippy::print_stdout, missing_docs)]
 
@@ -15,6 +16,8 @@
 mod bare;
 #[path = "cost/checks.rs"]
 mod checks;
+#[path = "cost/exporter.rs"]
+mod exporter;
 #[path = "cost/sizes.rs"]
 mod sizes;
 #[path = "../tests/support/mod.rs"]
@@ -87,6 +90,9 @@ fn main() {
     }
     if arguments.iter().any(|argument| argument == checks::ARGUMENT) {
         return checks::look();
+    }
+    if arguments.iter().any(|argument| argument == exporter::ARGUMENT) {
+        return exporter::look();
     }
     let has_sizes = arguments.iter().any(|argument| argument == sizes::ARGUMENT);
     let has_shared = arguments.iter().any(|argument| argument == tls::ARGUMENT);

@@ -17,7 +17,7 @@ pub(crate) const ARGUMENT: &str = "checks";
 const LOOK: Duration = Duration::from_secs(120);
 
 /// The CPU time of all threads of a bot in seconds, more exact than [`Bot::cpu`].
-fn cpu(bot: &Bot) -> f64 {
+pub(crate) fn cpu(bot: &Bot) -> f64 {
     let threads = std::fs::read_dir(format!("/proc/{}/task", bot.pid())).unwrap();
     let nanos = threads.filter_map(|thread| {
         let text = std::fs::read_to_string(thread.ok()?.path().join("schedstat")).ok()?;

@@ -59,6 +59,7 @@ CASES = [
     (f"{WEB}/to-error#status=302", None, http(follow_redirects=False, valid_status_codes=[302])),
     (f"{WEB}/to-nothing", "after a redirect to localhost: connection refused", http()),
     (f"{WEB}/to-no-host", "after a redirect to 0.0.0.0", None),
+    ("http://192.0.2.1/", "it points to this host itself", None),
     (f"{WEB}/loop", "in a loop", http()),
     (f"{WEB}/cookie", None, http()),
     (f"{WEB}/post", "HTTP 405", http()),
@@ -107,6 +108,8 @@ CASES = [
     ("grpc:localhost:50052#tls=off", "", health()),
     ("grpc:localhost:50053", "has expired", health(tls=True)),
     ("ntp:127.0.0.1#offset=100ms", None, None),
+    ("ntp:127.0.0.1:126#offset=3s", None, None),
+    ("ntp:127.0.0.1:126#offset=100ms", "its clock is 2.0 s", None),
     ("ntp:127.0.0.1:124", "isn't synchronised", None),
     ("ntp:127.0.0.1:125", "refused", None),
 ]
@@ -131,7 +134,6 @@ def blackbox_succeeds(number: int, check: str) -> bool:
 
 def mariadb_is_misjudged() -> bool:
     """The server blocks a host after three broken handshakes, but never 127.0.0.1."""
-    servers.run("ip address add 192.0.2.1/32 dev lo")
     if any(is_wrong("tcp:192.0.2.1:3306", None) for _ in range(8)):
         return True
     for _ in range(8):

@@ -41,8 +41,11 @@ http { access_log off; root pages; default_type text/html;
     return 200 '$host'; }
   server { listen 127.0.0.1:444 ssl; ssl_certificate expired.pem; ssl_certificate_key expired.key; return 200; }
   server { listen 127.0.0.1:445 ssl; ssl_certificate other.pem; ssl_certificate_key other.key; return 200; }
+  server { listen 192.0.2.1:80; return 302 http://localhost/shop; }
   server { listen 127.0.0.1:82 http2; return 200; }
 }"""
+# Without control of the clock, chrony serves the time that it would have set.
+TWO_SECONDS_OFF = "'server 127.0.0.1 offset 2 minpoll -4 maxpoll -4'"
 ONLY_HTTP2 = """const [key, cert] = ["good.key", "good.pem"].map((file) => require("fs").readFileSync(file));
 require("http2").createSecureServer({ key, cert }, (request, response) => response.end(request.httpVersion)).listen(446);
 """
@@ -132,7 +135,7 @@ def start_dns_and_time() -> None:
         "--txt-record='test,v=spf1 -all' --srv-host=_ldap._tcp.test,db.test,389"
     )
     start(f"dnsmasq -k -C /dev/null -x '' --no-resolv --local=/test/ -z -a 127.0.0.1 {records}", 53)
-    for port, source in [(123, "'local stratum 3'"), (124, "")]:
+    for port, source in [(123, "'local stratum 3'"), (124, ""), (126, TWO_SECONDS_OFF)]:
         files = f"'pidfile {HERE}/{port}.pid' 'bindcmdaddress /' 'cmdport 0'"
         start(f"chronyd -d -x -u root {files} 'port {port}' allow {source} 2>/dev/null")
 
@@ -153,6 +156,7 @@ def start_grpc() -> grpc.Server:
 def start_all() -> grpc.Server:
     """The gRPC server runs for as long as the caller keeps it."""
     os.chmod(HERE, 0o755)
+    run("ip address add 192.0.2.1/32 dev lo")
     issue_certificates()
     start_dns_and_time()
     start_web()

@@ -21,6 +21,11 @@ impl Running {
     pub fn saying(command: &mut Command, stdout: Stdio, stderr: Stdio) -> Self {
         Self(command.stdin(Stdio::null()).stdout(stdout).stderr(stderr).spawn().unwrap())
     }
+
+    /// Its process ID.
+    pub fn id(&self) -> u32 {
+        self.0.id()
+    }
 }
 
 impl Drop for Running {
