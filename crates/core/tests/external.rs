@@ -296,7 +296,8 @@ fn each_host_measures_its_own_name_server_although_others_have_the_same() {
         run(&mut core, (0, 20_000), |_| works());
         let measured = run(&mut core, (20_000, 60_000), |_| works());
         assert!(measured[&check(server)] >= 3, "{measured:?}");
-        measure_api += usize::from(measured.contains_key(&check(api)));
+        // The other bots have one turn at most.
+        measure_api += usize::from(measured.get(&check(api)) > Some(&1));
     }
     assert_eq!(measure_api, 3);
 }

@@ -139,7 +139,6 @@ fn the_side_effects_of_a_fault_are_no_incidents() {
         (30_737, "one of two paths is measured long after the repair"),
         (30_943, "few probes do not show the zones of hosts without labels"),
         (80_172, "checks fail whenever the only path of a mesh does"),
-        (80_503, "hosts come back with the checks that failed while they were lost"),
         (61_144, "a packet is lost by chance after a faint fault"),
         (87_561, "the same after an incident has closed"),
         (82_633, "a beat is lost by chance after a low loss"),
@@ -151,6 +150,12 @@ fn the_side_effects_of_a_fault_are_no_incidents() {
         let (missed, _, lines) = replay(seed);
         assert!(missed.is_empty(), "{effect}: {missed:?}\n{lines}");
     }
+}
+
+#[test]
+fn hosts_that_come_back_with_checks_that_failed_meanwhile_open_no_incident_about_them() {
+    let (_, _, lines) = replay(80_503);
+    assert!(lines.contains("host_cut_off") && !lines.contains("check_failed"), "{lines}");
 }
 
 #[test]

@@ -290,9 +290,10 @@ impl ServiceChecks {
         }
         let devices = self.checks.iter().filter(|own| own.is_ping() && own.measures()).count();
         let of_bot = PING_INTERVAL.max(PING_PAUSE_PER_DEVICE * devices as u32);
-        for (own, others) in self.checks.iter_mut().zip(others) {
+        for ((own, others), weight) in self.checks.iter_mut().zip(others).zip(own_weights) {
             own.ping_pause = of_bot.max(PING_PAUSE_PER_BOT * (others.measuring + 1));
             own.follow(others, cx.now.time, &mut cx.rng);
+            own.plan_turns(others, weight, cx.now.time);
         }
     }
 

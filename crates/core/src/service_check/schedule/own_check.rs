@@ -9,8 +9,8 @@ use super::turn::{self, Turn};
 use super::{OtherBots, PlannedCheck};
 use crate::limits::{
     CHECK_FAILURES_MIN, CHECK_INTERVAL, CHECK_INTERVAL_LOSSY, CHECK_INTERVAL_UNSEEN,
-    CHECK_PAUSE_PER_BOT, CHECK_REPEAT, CHECK_RESULT_MAX, PING_INTERVAL, PING_INTERVAL_MAX,
-    PING_PAUSE_PER_BOT, SERVICE_CHECKERS,
+    CHECK_LOSS_WINDOW, CHECK_PAUSE_PER_BOT, CHECK_REPEAT, CHECK_RESULT_MAX, PING_INTERVAL,
+    PING_INTERVAL_MAX, PING_PAUSE_PER_BOT, SERVICE_CHECKERS,
 };
 use crate::pair::FailuresInARow;
 use crate::row::cell::Failure;
@@ -57,6 +57,8 @@ pub(super) struct OwnCheck {
     pub(super) is_mine: bool,
     /// Whether it then leaves room for the turns of other bots.
     pub(super) leaves_room: bool,
+    /// It doesn't until then, so that an alert resolves on time and a relapse shows as soon as ever.
+    pub(super) calm_from: Time,
     /// `None` unless this bot takes turns now.
     pub(super) turn: Option<Turn>,
     /// How many bots have this check.
@@ -112,6 +114,7 @@ impl OwnCheck {
             repeat: RepeatAfterCut::Unused,
             is_mine: true,
             leaves_room: false,
+            calm_from: now,
             turn: None,
             bots: 1,
             ping_pause: PING_INTERVAL,
@@ -180,14 +183,17 @@ impl OwnCheck {
             let pause = self.interval.unwrap_or(CHECK_INTERVAL.mul_f64(rng.f64()));
             self.due = self.due.min(now + pause);
         }
-        self.plan_turns(others, now, rng);
     }
 
-    fn plan_turns(&mut self, others: OtherBots, now: Time, rng: &mut Rng) {
+    /// `weight` is that of this bot for this check.
+    pub(super) fn plan_turns(&mut self, others: OtherBots, weight: u64, now: Time) {
+        if self.failing_somewhere_since.is_some() {
+            self.calm_from = now + CHECK_LOSS_WINDOW;
+        }
         // A given interval may be all that the service allows from three addresses.
         let rotates = self.is_shared() && self.interval.is_none();
         let has_spare_bots = rotates && others.ahead + others.behind >= SERVICE_CHECKERS;
-        self.leaves_room = has_spare_bots && self.is_mine && self.failing_somewhere_since.is_none();
+        self.leaves_room = has_spare_bots && self.is_mine && now >= self.calm_from;
         if !rotates || self.measures() {
             self.turn = None;
             return;
@@ -197,7 +203,7 @@ impl OwnCheck {
         let round = pause * turn::PAUSES_PER_TURN * spare_bots as u32;
         match &mut self.turn {
             Some(turn) => turn.resize(round, now),
-            None => self.turn = Some(Turn::new(round, now, rng)),
+            None => self.turn = Some(Turn::new(round, weight as u16, now)),
         }
     }
 

@@ -6,8 +6,6 @@
 
 use std::time::Duration;
 
-use fastrand::Rng;
-
 use crate::limits::CHECK_REPEAT;
 use crate::util::time::Time;
 
@@ -26,9 +24,11 @@ pub(super) struct Turn {
 }
 
 impl Turn {
-    /// The first turn comes at a random time, or bots that start together would take theirs together.
-    pub(super) fn new(round: Duration, now: Time, rng: &mut Rng) -> Self {
-        Self { round, due: now + round.mul_f64(rng.f64()), failed_at: None }
+    /// `place` is a hash of the bot and the check, so that bots that start together don't take their
+    /// turns together.
+    pub(super) fn new(round: Duration, place: u16, now: Time) -> Self {
+        let wait = round.mul_f64(f64::from(place) / f64::from(u16::MAX));
+        Self { round, due: now + wait, failed_at: None }
     }
 
     /// Keeps this bot's place in the round while bots come and go.
