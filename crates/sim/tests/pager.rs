@@ -452,6 +452,9 @@ fn faults_that_come_and_go_beside_a_refused_page_are_named_and_do_not_reset_the_
     mesh.repair("a1");
     mesh.pass(90);
     assert_eq!(mesh.callers(120), []);
+    // a1 has restarted since, so only the others can name the database.
+    let restarted = mesh.host("a1");
+    mesh.bots.pagers[0].unrouted.extend([restarted]);
     mesh.bots.pagers[0].condition = Condition::Working;
     let pages = texts(&mesh.pass(120));
     let [page] = &pages[..] else { panic!("{pages:?}") };
@@ -574,11 +577,13 @@ fn the_senders_of_a_mesh_that_flaps_keep_their_turns() {
 #[test]
 fn the_alert_about_a_second_outage_begins_with_that_outage() {
     for failure in [Failure::Refused, Failure::Timeout] {
-        for pause in [40, 45, 80] {
+        for pause in [0, 5, 40] {
             let mut mesh = Mesh::start("a1 a2 a3 a4", pager(30));
             mesh.set_database(Some(failure));
             mesh.pass(48);
             mesh.set_database(None);
+            let is_resolved = (0..45).any(|_| !mesh.pass(1).is_empty());
+            assert!(is_resolved, "{failure:?}");
             mesh.pass(pause);
             let began = mesh.world.wall();
             mesh.set_database(Some(failure));
@@ -586,6 +591,26 @@ fn the_alert_about_a_second_outage_begins_with_that_outage() {
             let incident = page.alert.incident;
             assert!(began.since(incident.since).as_secs() < 5, "{}", incident.text.summary);
         }
+    }
+}
+
+/// The checks behind the gateway recover a little later, each at its next attempt.
+#[test]
+fn a_check_behind_a_lost_gateway_only_gets_an_alert_if_it_outlasts_that_fault() {
+    let gateway = check("gateway:10.0.0.1");
+    for (phase, outlasts) in (0..20).map(|phase| (phase, phase % 5 == 0)) {
+        let chat = Bots::new(vec![Pager::new(0, Behaviour::Chat)]);
+        let mesh = Mesh::start("a1 a2 a3 a4 a5 a6 a7", chat);
+        let mut mesh = mesh.with_checks(&[gateway.clone(), database()]);
+        let host = mesh.host("a2");
+        mesh.pass(phase);
+        mesh.world.fail_service(host, &gateway, Some(Failure::Timeout));
+        assert_eq!(mesh.pass(70 + phase % 7).len(), 1, "phase {phase}");
+        mesh.world.fail_service(host, &gateway, None);
+        mesh.world.fail_service(host, &database(), outlasts.then_some(Failure::Timeout));
+        let sent = texts(&mesh.pass(120));
+        let is_reported = sent.iter().any(|text| text.starts_with("database is unreachable"));
+        assert_eq!(is_reported, outlasts, "phase {phase}: {sent:#?}");
     }
 }
 

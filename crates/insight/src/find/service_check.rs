@@ -195,6 +195,16 @@ impl ServiceFaults {
         causes.retain(|key, _| output.findings.iter().all(|repeated| repeated.key != *key));
 
         for (key, together) in causes {
+            // An open incident ignores holds, so that of a gateway would go on with the checks behind it.
+            let known = tracker.findings().find(|known| known.key == key);
+            let is_left_over = tracker.is_open(&key)
+                && together.iter().all(|one| {
+                    !known.is_some_and(|known| names(known, one.check))
+                        && !self.repairs.fails_after_repair(one, checks, snapshot)
+                });
+            if is_left_over {
+                continue;
+            }
             output.findings.push(self.finding(key, &together, inputs));
         }
         let mut explained: BTreeSet<_> = dependent.iter().map(|one| one.check.clone()).collect();
@@ -230,6 +240,11 @@ fn due(finding: &Finding) -> Option<&FailingChecks> {
         Statement::Check(CheckProblem::Failing(failing)) if finding.has_no_hold() => Some(failing),
         _ => None,
     }
+}
+
+fn names(finding: &Finding, check: &ServiceCheck) -> bool {
+    let Statement::Check(CheckProblem::Failing(failing)) = &finding.statement else { return false };
+    failing.all.iter().any(|failure| failure.check == *check)
 }
 
 /// The failing checks of all findings that nothing holds.
