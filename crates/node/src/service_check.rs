@@ -175,7 +175,9 @@ impl Checker {
         }
         let mut attempt = self.measurer.attempt(check, &plan);
         let outcome = self.measurer.measure(service, &plan, &mut attempt).await;
-        self.remember(check, &attempt.details, &attempt.details.measurement.found);
+        let pause = attempt.details.retry_after.map(|pause| pause.min(RETRY_AFTER_MAX));
+        self.with_memory(check, |memory| memory.paused_until = pause.map(|of| Instant::now() + of));
+        self.note_certificate(check, &attempt.details, &attempt.details.measurement.found);
         if outcome.as_ref().is_ok_and(|report| report.outcome.is_ok()) {
             attempt.details.measurement.phases.failed = None;
             self.test_spare(service, &mut attempt).await;
@@ -194,15 +196,10 @@ impl Checker {
         work(canary_net::lock(&self.memories).entry(check.clone()).or_default())
     }
 
-    fn remember(&self, check: &ServiceCheck, details: &Details, found: &[IpAddr]) {
-        self.with_memory(check, |memory| {
-            let pause = details.retry_after.map(|pause| pause.min(RETRY_AFTER_MAX));
-            memory.paused_until = pause.map(|pause| Instant::now() + pause);
-            if let Some(expiry) = details.certificate {
-                let now = canary_net::clock::wall();
-                memory.certificates.see(expiry, details.measurement.address, found, now);
-            }
-        });
+    fn note_certificate(&self, check: &ServiceCheck, details: &Details, found: &[IpAddr]) {
+        let Some(expiry) = details.certificate else { return };
+        let (address, now) = (details.measurement.address, canary_net::clock::wall());
+        self.with_memory(check, |memory| memory.certificates.see(expiry, address, found, now));
     }
 
     /// Now and then, repeats a successful attempt at another address of the name.
@@ -213,7 +210,7 @@ impl Checker {
         let Some(address) = chosen else { return };
         let tested = spares::test(probe, address, attempt).await;
         let measurement = &mut attempt.details.measurement;
-        self.remember(check, &tested.details, &measurement.found);
+        self.note_certificate(check, &tested.details, &measurement.found);
         let counts = self.with_memory(check, |memory| {
             memory.spares.record(&tested, measurement);
             memory.spares.has_family(address)
@@ -246,7 +243,9 @@ impl Checker {
 fn public_reason<'a>(check: &ServiceCheck, outcome: &'a Outcome) -> Option<&'a str> {
     match (outcome.as_ref().err()?, check.kind()) {
         (MeasureError::NotTried, CheckKind::Closed) => Some("name not resolved, or no route"),
-        (MeasureError::RateLimited, CheckKind::Http) => Some("the server responds with status 429"),
+        (MeasureError::RateLimited, CheckKind::Http) => {
+            Some("rate-limited with status 429, so it may need a longer interval")
+        }
         (error, _) => error.public_reason(),
     }
 }

@@ -88,6 +88,7 @@ pub(crate) fn look() {
         while begun.elapsed() < LOOK {
             assert!(probe());
             probes += 1;
+            #[expect(clippy::disallowed_methods, reason = "it sets the rate of the probes")]
             std::thread::sleep((PAUSE * probes).saturating_sub(begun.elapsed()));
         }
         let own = (cpu(&bot) - own_before) / (requests(&bot) - sent_before) * 1000.0;

@@ -322,7 +322,10 @@ fn probing() -> Command {
         ))
         .arg(length("interval", "1s", "Time between probes").short('i'))
         .arg(length("timeout", "3s", "How long to wait for a response"))
-        .arg(path("ca-cert-path", "PEM file with the CAs to trust. Enables TLS"))
+        .arg(
+            path("ca-cert-path", "PEM file with the CAs to trust. Enables TLS")
+                .alias("push-ca-cert-path"),
+        )
         .arg(
             path("server-cert-path", "PEM file with the certificate to present")
                 .requires("server-key-path")

@@ -52,8 +52,9 @@ pub(super) fn run(matches: &ArgMatches) -> Result<ExitCode, RunError> {
 
 /// The given CAs, or else those with which the bot on this host would run the check.
 fn authorities(matches: &ArgMatches) -> Materials {
-    let ca = match chosen(matches, "ca-cert-path") {
-        Some(path) => vec![Material::File(path.into())],
+    let given = chosen(matches, "ca-cert-path").map(Into::into);
+    let ca = match given.or_else(|| std::env::var_os("MESH_PUSH_CA_CERT_PATH").map(Into::into)) {
+        Some(path) => vec![Material::File(path)],
         None => local_bot::settings().map(|bot| bot.push_trust.ca).unwrap_or_default(),
     };
     Materials { mode: Mode::Edge, ca, ..Materials::default() }

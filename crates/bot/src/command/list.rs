@@ -50,6 +50,8 @@ const TEXT_MIN: usize = 16;
 const WORD_MAX: usize = 32;
 /// People do not feel a look-up of fewer seconds.
 const LOOK_UP_SHOWN_FROM: f64 = 0.2;
+/// An error such as "timeout" is clearer beside each node.
+const SHORT_ERROR_MAX: usize = 24;
 /// The spaces between two columns.
 const GAP: usize = 2;
 /// The column with the direction of delay and of lost packets. Only a table has it, and only if a
@@ -156,13 +158,13 @@ impl List {
                     }
                     None => or_unknown(result.reason.as_deref().or(result.failure.as_deref())),
                 };
-                format!("{} ({how})", result.node)
+                (result.node.clone(), how)
             };
             let failed = check.results.iter().filter(|result| result.state == "failed");
-            let mut what = failed.map(failure).collect::<Vec<_>>().join(", ");
+            let mut what = nodes_with_errors(&Vec::from_iter(failed.map(failure)), form);
             if what.is_empty() {
                 what = flaws(check).join("; ");
-            } else if form == Form::Table && check.error_ratio.is_some_and(|ratio| ratio < 1.0) {
+            } else if form == Form::Table && *ok > 0 {
                 what = [flaws(check), vec![what]].concat().join("; ");
             }
             let mut state = check.state.replace('_', " ");
@@ -375,6 +377,17 @@ pub(crate) async fn node_targets(server: &Client) -> Result<Vec<(String, String)
 
 fn is_ping_timeout(check: &Check, result: &CheckOnNode) -> bool {
     check.kind == "ping" && result.failure.as_deref() == Some("timeout")
+}
+
+/// The nodes where a check fails. A table says a long error once, after the last node that has it.
+fn nodes_with_errors(failures: &[(String, String)], form: Form) -> String {
+    let mut texts = Vec::new();
+    for (at, (node, how)) in failures.iter().enumerate() {
+        let is_repeated = failures.get(at + 1).is_some_and(|(_, next)| next == how);
+        let is_left_out = form == Form::Table && is_repeated && how.len() > SHORT_ERROR_MAX;
+        texts.push(if is_left_out { node.clone() } else { format!("{node} ({how})") });
+    }
+    texts.join(", ")
 }
 
 /// The recent flaws of a check that fails for no host.

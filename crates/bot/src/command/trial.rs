@@ -47,7 +47,10 @@ pub(crate) fn write(trial: &Trial, is_json: bool, out: &mut impl Write) -> io::R
     if let Some(phase) = trial.phases.failed.filter(|phase| trial.phases.time(*phase).is_none()) {
         writeln!(out, "  {:<14}{:>9}", label(phase), "failed")?;
     }
-    let expiry = expires.map(|at| format!("its certificate expires {at}"));
+    let expiry = trial.expires.map(|at| {
+        let left = at.since(canary_net::clock::wall());
+        format!("its certificate expires in {}", format::rounded_length(left))
+    });
     for remark in trial.remarks.iter().chain(&expiry) {
         writeln!(out, "  {}", printable(remark))?;
     }

@@ -62,9 +62,18 @@ pub(super) fn choice(key: Key, text: &str) -> Option<&'static str> {
     key.choices().iter().copied().find(|choice| is_same(choice))
 }
 
-/// The text of a value for a message. Anything before an `@` may be a password, which must not reach
-/// the log.
+/// The text of a value for a message. Anything before an `@` may be a password, and a URL's query
+/// may have a key. Neither must reach the log.
 pub(crate) fn shown(value: &str) -> Cow<'_, str> {
+    let shown = without_login(value);
+    let (url, options) = shown.split_at(shown.find('#').unwrap_or(shown.len()));
+    match url.split_once('?').filter(|(start, _)| start.contains("://")) {
+        Some((start, _)) => Cow::Owned(format!("{start}?(hidden){options}")),
+        None => shown,
+    }
+}
+
+fn without_login(value: &str) -> Cow<'_, str> {
     let Some((login, host)) = value.rsplit_once('@').filter(|(login, _)| login.contains(':'))
     else {
         return Cow::Borrowed(value);

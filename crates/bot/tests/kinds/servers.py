@@ -92,6 +92,8 @@ def start_web() -> None:
     os.mkdir("pages")
     Path("pages/bomb").write_bytes(gzip.compress(b"start" + bytes(50 << 20) + b"end", 1))
     Path("pages/deep").write_text("[" * 100_000 + "]" * 100_000)
+    Path("pages/long").write_text("x" * (1 << 20) + "end")
+    Path("pages/latin").write_text("Grüße", "latin-1")
     Path("pages/grüße").write_text("hello")
     with open("pages/huge", "wb") as huge:
         huge.truncate(50 << 30)

@@ -7,7 +7,7 @@ use canary_core::{CheckKind, CheckResult, CheckTarget, Failure, NodeName, Servic
 use super::reported::certificate_expires;
 use super::sentence::{Clause, Draft};
 use crate::format::{capitalized, count, inflect, list, list_up_to, no_ping_reply};
-use crate::model::limits::CHECKS_LISTED;
+use crate::model::limits::{CHECKS_LISTED, NAMES_LISTED};
 use crate::types::facts::service_check::{
     CheckFailure, CheckLocation, CheckProblem, CheckRemark, ClusterPart, FailingChecks,
     RecentResults, RequestError,
@@ -85,7 +85,7 @@ fn failing(checks: &FailingChecks) -> Draft {
         }
         ServiceSymptom::Intermittent => ("failing", detail(first)),
         _ if checks.all.iter().all(is_plain_timeout) => ("timing out", String::new()),
-        _ => ("failing", detail(first)),
+        _ => ("failing", details(first, &checks.all)),
     };
     let head = format!("{} have been {happening} from {}", subject(&checks.all), hosts(checks));
     let mut draft = Draft::new(head, advice(checks));
@@ -214,6 +214,16 @@ fn hosts(checks: &FailingChecks) -> String {
         }
         CheckLocation::Way => format!("{number} ({})", list(hosts)),
     }
+}
+
+/// How several checks fail. A reason that one of them gives says nothing about the others.
+fn details(main: &CheckFailure, all: &[CheckFailure]) -> String {
+    let has_reason = all.iter().any(|one| one.reason.is_some());
+    if !has_reason || all.iter().all(|one| detail(one) == detail(main)) {
+        return detail(main);
+    }
+    let listed = all.iter().take(NAMES_LISTED);
+    Vec::from_iter(listed.map(|one| format!("{}: {}", one.check.title(), detail(one)))).join("; ")
 }
 
 /// How a check fails.

@@ -8,9 +8,9 @@ use canary_core::Wall;
 
 use super::probe::Expiry;
 
-/// The old certificate is gone after this many connections without it. If one server in eight still has
-/// it, three nodes miss that once in 160,000 times.
-const MISSES_MAX: u32 = 30;
+/// The old certificate is gone once it hasn't been seen for this long. If one server in eight still has
+/// it, three nodes at the normal rate miss that once in 20,000 times.
+const UNSEEN_MAX: Duration = Duration::from_secs(5 * 60);
 /// A node that hasn't run the check for this long knows nothing about the present.
 const PAUSE_MAX: Duration = Duration::from_secs(6 * 60);
 
@@ -24,7 +24,7 @@ pub(super) struct Certificates {
 struct Sighting {
     expiry: Expiry,
     address: Option<IpAddr>,
-    misses: u32,
+    at: Wall,
     /// Whether its address has presented another certificate since.
     is_retested: bool,
 }
@@ -40,15 +40,14 @@ impl Certificates {
     ) {
         let has_paused = now.since(std::mem::replace(&mut self.connected_at, now)) > PAUSE_MAX;
         if let Some(first) = self.first.as_mut().filter(|first| first.expiry.at < expiry.at) {
-            first.misses += 1;
             first.is_retested |= first.address == address;
             let is_listed = first.address.is_some_and(|address| found.contains(&address));
-            let is_gone = first.misses >= MISSES_MAX && (first.is_retested || !is_listed);
+            let is_gone = now.since(first.at) >= UNSEEN_MAX && (first.is_retested || !is_listed);
             if !is_gone && !has_paused && now < first.expiry.at {
                 return;
             }
         }
-        self.first = Some(Sighting { expiry, address, misses: 0, is_retested: false });
+        self.first = Some(Sighting { expiry, address, at: now, is_retested: false });
     }
 
     pub(super) fn first(&self) -> Option<Expiry> {
@@ -84,10 +83,11 @@ mod tests {
         let old_then_new = [(3, 0)].into_iter().chain([(80, 0); 29]);
         assert_eq!(days_left(old_then_new.clone().cycle().take(300), 10), 3);
         assert_eq!(days_left(old_then_new.clone().chain([(80, 0)]), 10), 80);
-        assert_eq!(days_left(old_then_new.take(2), 3600), 80);
+        assert_eq!(days_left(old_then_new.take(3), 180), 80);
 
         let at_spare = [(3, 1)].into_iter().chain([(80, 0); 100]);
         assert_eq!(days_left(at_spare.clone(), 10), 3);
+        assert_eq!(days_left(at_spare.clone(), 3600), 80);
         assert_eq!(days_left(at_spare.chain([(80, 1)]), 10), 80);
     }
 }

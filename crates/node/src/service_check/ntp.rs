@@ -140,7 +140,8 @@ impl TimeServer {
         })?;
         let side = if offset < 0.0 { "behind" } else { "ahead of" };
         let difference = format!("{} {side} this host's", rounded(offset.abs()));
-        attempt.details.remarks.push(format!("its clock is {difference}"));
+        let remark = if offset.abs() < 0.001 { "within 1 ms of this host's" } else { &difference };
+        attempt.details.remarks.push(format!("its clock is {remark}"));
         // A delay in one direction shifts the result by up to half the round trip.
         let certain = offset.abs() - reply.took.as_secs_f64() / 2.0;
         match self.offset_max.map(|limit| limit.as_secs_f64()) {

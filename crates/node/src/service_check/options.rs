@@ -23,17 +23,25 @@ impl Options {
                 true => name.starts_with(known),
                 false => name == *known,
             });
-            // As in an address that was copied from a browser: `#/login`.
-            let is_place = is_url && options.is_empty() && !option.contains('=');
-            if !is_known && !is_place && !option.contains('=') && !options.is_empty() {
-                return Err(
-                    "an option has no =; write & in a value as %26, and # as %23".to_owned()
-                );
+            if !option.contains('=') {
+                let start = option.split([':', ' ']).next().unwrap_or_default();
+                if start != option && known.contains(&start) {
+                    return Err(format!("the option {start} needs an =; use {start}=VALUE"));
+                }
+                // As in an address that was copied from a browser: `#/login`.
+                if is_url && (options.is_empty() || option.starts_with('/')) {
+                    options.extend((!is_known).then(|| (name.to_owned(), String::new())));
+                    continue;
+                }
+                if !is_known && !options.is_empty() {
+                    let why = "an option has no =; write & in a value as %26, and # as %23";
+                    return Err(why.to_owned());
+                }
             }
-            if !is_known && !is_place {
+            if !is_known {
                 return Err(canary_net::options::unknown(name, known));
             }
-            if is_known && value.is_empty() {
+            if value.is_empty() {
                 return Err(format!("the option {name} needs a value; use {name}=VALUE"));
             }
             let value = percent_decode_str(value).decode_utf8_lossy().into_owned();

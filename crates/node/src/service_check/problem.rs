@@ -59,7 +59,9 @@ impl MeasureError {
         match self {
             Self::Explained(_, reason) => Some(reason),
             Self::Tls { reason, .. } => Some(reason),
-            Self::RateLimited => Some("the server limits its rate of requests"),
+            Self::RateLimited => {
+                Some("rate-limited by the server, so it may need a longer interval")
+            }
             Self::PingForbidden => Some(PING_FORBIDDEN),
             Self::Misconfigured(_) => {
                 Some("its address is not allowed, or its file cannot be read")
@@ -95,8 +97,8 @@ pub(super) fn fails(failure: Failure) -> CheckReport {
     CheckReport { outcome: Err(failure), ..works(None) }
 }
 
-/// Quotes a short value from a service or a setting. It's untrusted, so it can't bring its own quotes,
-/// line breaks or invisible characters.
+/// Quotes a short value from a service or a setting. It's untrusted, so it can't end the quotation,
+/// or bring line breaks or invisible characters.
 pub(super) fn quoted(value: &str) -> String {
     let mut shown = String::new();
     for sign in value.chars() {
@@ -105,7 +107,11 @@ pub(super) fn quoted(value: &str) -> String {
             break;
         }
         let is_plain = sign.is_alphanumeric() || sign.is_ascii_graphic() || sign == ' ';
-        shown.push(if is_plain && sign != '"' && !is_invisible(sign) { sign } else { '?' });
+        match sign {
+            '"' => shown.push_str("\\\""),
+            _ if is_plain && !is_invisible(sign) => shown.push(sign),
+            _ => shown.push('?'),
+        }
     }
     format!("\"{shown}\"")
 }

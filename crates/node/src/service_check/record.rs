@@ -55,7 +55,7 @@ fn parse(text: &str, options: &Options) -> Result<Arc<dyn Probe>, String> {
             probe::host_with_default_port(value, DNS_PORT)
         })?;
     server.iter().try_for_each(|server| probe::allow_host(server.host()))?;
-    let answers = Vec::from_iter(options.all("answer").map(str::to_owned));
+    let answers = Vec::from_iter(options.all("answer").map(without_quotes));
     let kind = match (kind, answers.first().map(|answer| answer.parse::<IpAddr>())) {
         (None, Some(Ok(address))) => type_named(if address.is_ipv4() { "A" } else { "AAAA" }),
         (None, Some(Err(_))) => {
@@ -63,7 +63,29 @@ fn parse(text: &str, options: &Options) -> Result<Arc<dyn Probe>, String> {
         }
         (kind, _) => kind,
     };
+    let mut addresses = answers.iter().filter_map(|answer| answer.parse::<IpAddr>().ok());
+    let is_mixed = match kind {
+        Some((_, TYPE::A)) => addresses.any(|address| address.is_ipv6()),
+        Some((_, TYPE::AAAA)) => addresses.any(|address| address.is_ipv4()),
+        _ => false,
+    };
+    if is_mixed {
+        return Err("a check asks for one type of record; use one for IPv4 and one for IPv6".into());
+    }
+    if matches!(kind, Some((_, TYPE::PTR))) && name.parse::<Ipv4Addr>().is_ok() {
+        let reversed = Vec::from_iter(name.rsplit('.')).join(".");
+        return Err(format!("a PTR record has a name; use dns:{reversed}.in-addr.arpa"));
+    }
     Ok(Arc::new(Record { name: name.to_ascii_lowercase(), kind, server, answers }))
+}
+
+/// dig puts quotes around the parts of a TXT record, and around the value of a CAA record.
+fn without_quotes(answer: &str) -> String {
+    if answer.ends_with('"') {
+        answer.replace("\" \"", "").replace('"', "")
+    } else {
+        answer.to_owned()
+    }
 }
 
 fn type_named(name: &str) -> Option<(&'static str, TYPE)> {

@@ -11,8 +11,9 @@ use super::probe::{Attempt, Details, Probe};
 
 /// One of this many attempts is repeated at another address.
 const ATTEMPTS_PER_TEST: usize = 6;
-/// The result of the first address waits for this one. It's a little more than the default timeout.
-const TIMEOUT: Duration = Duration::from_secs(6);
+/// The result of the first address waits for this one, and must come before the last one is too old.
+/// This is for both together, and a little more than the longest timeout.
+const TIMEOUT: Duration = Duration::from_secs(22);
 
 #[derive(Debug, Default)]
 pub(super) struct Spares {
@@ -59,7 +60,7 @@ impl Spares {
     /// Adds the result of another address to a successful measurement.
     pub(super) fn record(&mut self, tested: &Tested, measurement: &mut Measurement) {
         let is_accepted = tested.details.measurement.phases.time(Phase::Connection).is_some();
-        if is_accepted {
+        if is_accepted || tested.failure == Some(Failure::Refused) {
             self.families[usize::from(tested.address.is_ipv6())] = true;
             measurement.also_reached = Some(tested.address);
         }
@@ -78,15 +79,15 @@ impl Spares {
 /// Runs the whole check at one address.
 pub(super) async fn test(probe: &dyn Probe, address: IpAddr, attempt: &Attempt<'_>) -> Tested {
     let mut spare = attempt.fork(Some(address));
-    let outcome = tokio::time::timeout(TIMEOUT, probe.measure(&mut spare)).await;
-    let is_accepted = spare.details.measurement.phases.time(Phase::Connection).is_some();
+    let left =
+        TIMEOUT.saturating_sub(attempt.details.measurement.phases.total().unwrap_or_default());
+    let outcome = tokio::time::timeout(left, probe.measure(&mut spare)).await;
     let (failure, reason) = match outcome {
         Ok(Ok(report)) => {
             (report.outcome.err(), report.status.map(|status| format!("HTTP {status}")))
         }
         Ok(Err(error)) => (error.failure(), error.public_reason().map(str::to_owned)),
-        // A check with a longer timeout may just be slow.
-        Err(_) => ((!is_accepted).then_some(Failure::Timeout), None),
+        Err(_) => (None, None),
     };
     Tested { address, failure, reason, details: spare.details }
 }

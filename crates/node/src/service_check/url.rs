@@ -2,6 +2,7 @@
 
 mod body;
 mod content;
+mod cookies;
 mod files;
 mod visit;
 
@@ -151,7 +152,10 @@ impl Page {
         }
         let deadline: Instant = visit.deadline();
         let body = body::read(&mut exchange.response, deadline, !self.content.is_empty()).await?;
-        self.content.verify(body).await?;
+        if !self.content.is_empty() && !body.is_whole {
+            attempt.details.remarks.push("only the start of its content was tested".to_owned());
+        }
+        self.content.verify(body, attempt).await?;
         visit.record(&mut attempt.details.measurement).await;
         Ok(CheckReport { status: Some(status.as_u16()), ..works(Some(took)) })
     }

@@ -13,7 +13,7 @@ use crate::service_check::problem::MeasureError;
 
 /// A check stops reading here, and also stops decompressing.
 const BYTES_MAX: usize = 1 << 20;
-/// At the deadline, a body of known length has hung if nothing arrived for this long, or for half
+/// At the deadline, a page or a body of known length has hung if nothing arrived for this long, or for half
 /// the time that it had. A slow download still passes, and so does a stream without a length.
 const STALL: Duration = Duration::from_secs(2);
 
@@ -37,6 +37,8 @@ pub(super) async fn read(
     let has_length = response.headers().contains_key(header::CONTENT_LENGTH);
     let is_chunked = response.headers().contains_key(header::TRANSFER_ENCODING);
     let ends_with_connection = !has_length && !is_chunked && response.version() != Version::HTTP_2;
+    // A page is meant to end, although most applications don't say when.
+    let must_end = has_length || header_of(response, header::CONTENT_TYPE).starts_with("text/html");
     let stall = STALL.min(deadline.saturating_duration_since(Instant::now()) / 2);
     let mut length = 0;
     let mut arrived_at = Instant::now();
@@ -51,14 +53,14 @@ pub(super) async fn read(
                 }
             }
             Ok(None) => body.is_whole = true,
-            // Many servers close such a connection without ending TLS first.
+            // Many servers close it without ending TLS, and tiny ones without reading the request.
             Ok(Some(Err(error))) if ends_with_connection && is_bare_close(&error) => {
                 body.is_whole = true;
             }
             Ok(Some(Err(_))) => {
                 return Err(MeasureError::unexpected("it responds, but the response breaks off"));
             }
-            Err(_) if has_length && arrived_at.elapsed() >= stall => {
+            Err(_) if must_end && arrived_at.elapsed() >= stall => {
                 return Err(MeasureError::unexpected(
                     "it responds, but the response hangs halfway",
                 ));
@@ -66,6 +68,8 @@ pub(super) async fn read(
             Err(_) => break,
         }
     }
+    // How much more has arrived is a matter of chance, and mustn't decide the result.
+    body.bytes.truncate(BYTES_MAX);
     match header_of(response, header::CONTENT_ENCODING).as_str() {
         "gzip" | "x-gzip" if is_wanted => decompressed(&body),
         "br" | "zstd" | "deflate" if is_wanted => {
@@ -81,7 +85,8 @@ fn header_of(response: &Response<Incoming>, name: HeaderName) -> String {
 }
 
 fn is_bare_close(error: &hyper::Error) -> bool {
-    io_cause(error).is_some_and(|cause| cause.kind() == io::ErrorKind::UnexpectedEof)
+    let kind = io_cause(error).map(io::Error::kind);
+    matches!(kind, Some(io::ErrorKind::UnexpectedEof | io::ErrorKind::ConnectionReset))
 }
 
 /// The check doesn't ask for compression, but object stores serve files as they were uploaded.

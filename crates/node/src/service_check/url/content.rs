@@ -2,15 +2,13 @@
 
 use std::sync::Arc;
 
-use regex_lite::{Regex, RegexBuilder};
+use regex::Regex;
 use serde_json::Value;
 
 use super::body::Body;
 use crate::service_check::options::Options;
+use crate::service_check::probe::Attempt;
 use crate::service_check::problem::{MeasureError, quoted};
-
-/// Matching takes time in proportion to the size of the compiled expression.
-const REGEX_BYTES_MAX: usize = 16 * 1024;
 
 #[derive(Debug)]
 enum Expectation {
@@ -32,13 +30,20 @@ impl Expectations {
                 ("contains", _) => Expectation::Contains(value),
                 ("not-contains", _) => Expectation::Lacks(value),
                 ("matches", _) => {
-                    let regex = RegexBuilder::new(&value).size_limit(REGEX_BYTES_MAX).build();
-                    Expectation::Matches(regex.map_err(|error| {
+                    Expectation::Matches(Regex::new(&value).map_err(|error| {
+                        // The lines before the last one repeat the expression.
+                        let error = error.to_string();
+                        let error =
+                            error.lines().last().unwrap_or_default().trim_start_matches("error: ");
                         format!("invalid regular expression: {error}; correct the option matches")
                     })?)
                 }
                 (_, Some("")) => return Err("json. needs a path; use json.status=UP".to_owned()),
-                (_, Some(path)) => Expectation::Json { path: path.to_owned(), value },
+                (_, Some(path)) => {
+                    // As people know it from JSONPath: `$.db[0].up`.
+                    let path = path.trim_start_matches("$.").replace('[', ".").replace(']', "");
+                    Expectation::Json { path: path.trim_start_matches('.').to_owned(), value }
+                }
                 _ => continue,
             });
         }
@@ -50,18 +55,33 @@ impl Expectations {
     }
 
     /// Runs on another thread, because a large body would delay the other measurements.
-    pub(super) async fn verify(&self, body: Body) -> Result<(), MeasureError> {
+    pub(super) async fn verify(
+        &self,
+        body: Body,
+        attempt: &Attempt<'_>,
+    ) -> Result<(), MeasureError> {
         if self.is_empty() {
             return Ok(());
         }
         let all = Arc::clone(&self.0);
-        let judging = tokio::task::spawn_blocking(move || {
-            let text = canary_net::files::lossy_text(&body.bytes);
+        let judging = attempt.tools.blocking.run(attempt.check, move || {
+            let text = text_of(&body.bytes);
             all.iter().try_for_each(|expectation| expectation.verify(&text, body.is_whole))
         });
-        let verdict = judging.await.map_err(|_| MeasureError::NotTried)?;
+        let late = "testing the content takes too long; simplify the regular expression";
+        let verdict = judging.await.ok_or_else(|| MeasureError::Misconfigured(late.to_owned()))?;
         verdict.map_err(|why| MeasureError::unexpected(format!("it responds, but {why}")))
     }
+}
+
+/// Bytes that aren't UTF-8 count as Latin-1, the usual encoding of older sites.
+fn text_of(bytes: &[u8]) -> String {
+    let mut text = String::with_capacity(bytes.len());
+    for chunk in bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(bytes).utf8_chunks() {
+        text.push_str(chunk.valid());
+        text.extend(chunk.invalid().iter().copied().map(char::from));
+    }
+    text
 }
 
 impl Expectation {
@@ -84,14 +104,10 @@ impl Expectation {
 }
 
 fn verify_json(text: &str, is_whole: bool, path: &str, expected: &str) -> Result<(), String> {
-    let Ok(document) = serde_json::from_str::<Value>(text) else {
-        let why = if is_whole {
-            "its content isn't valid JSON"
-        } else {
-            "its JSON is too long or too slow"
-        };
-        return Err(why.to_owned());
-    };
+    let document = serde_json::from_str::<Value>(text).map_err(|error| match error.is_eof() {
+        true if !is_whole => "its JSON doesn't end within 1 MB or the timeout",
+        _ => "its content isn't valid JSON",
+    })?;
     let (field, wanted) = (quoted(path), quoted(expected));
     let found = match find(&document, path) {
         None => return Err(format!("its JSON has no {field}")),

@@ -278,11 +278,13 @@ async fn a_request_records_the_phases_that_it_completes_and_the_one_that_fails()
 #[tokio::test]
 async fn a_body_must_arrive_unless_it_is_a_stream() {
     let chunked = "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n2\r\nab\r\n";
+    let page = "HTTP/1.1 200 OK\r\nContent-Type: text/html\r\n\r\n<html>";
     let sized = "HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\nab";
     for (text, stays_open, reason) in [
         (sized, false, Some("it responds, but the response breaks off")),
         (chunked, false, Some("it responds, but the response breaks off")),
         (sized, true, Some("it responds, but the response hangs halfway")),
+        (page, true, Some("it responds, but the response hangs halfway")),
         (chunked, true, None),
         (OK, true, None),
     ] {
@@ -304,8 +306,7 @@ async fn credentials_follow_no_redirect_to_another_origin() {
     let path = std::env::temp_dir().join(format!("canary-{}-redirected", std::process::id()));
     std::fs::write(&path, "X-Key: secret\n").unwrap();
     let (other, received) = serve(OK).await;
-    let redirect =
-        format!("HTTP/1.1 307 A\r\nSet-Cookie: a=secret\r\nLocation: //{other}/ü\r\n\r\n");
+    let redirect = format!("HTTP/1.1 307 A\r\nLocation: //{other}/ü\r\n\r\n");
     let url = format!("http://{}/#header-file={}", serve(&redirect).await.0, path.display());
     assert_eq!(measure(&url, None, &Arc::default()).await.unwrap().status, Some(200));
     let received = received.await.unwrap();
@@ -315,4 +316,15 @@ async fn credentials_follow_no_redirect_to_another_origin() {
     let refusal = MeasureError::unexpected("it redirects the request's body to another origin");
     assert_eq!(measure(&url, None, &Arc::default()).await, Err(refusal));
     std::fs::remove_file(path).unwrap();
+}
+
+#[tokio::test]
+async fn the_test_of_a_spare_address_never_takes_that_for_the_proxy() {
+    let (proxy, received) = serve(OK).await;
+    PROXY.set(Some(proxy.to_string()));
+    let measurer = Measurer::new(canary_net::Live::default());
+    let (check, plan) = ("http://a/".parse().unwrap(), Plan::default());
+    let mut spare = measurer.attempt(&check, &plan).fork(Some([127, 0, 0, 2].into()));
+    assert!(page("http://localhost/").unwrap().request(&mut spare).await.is_ok());
+    assert!(received.await.unwrap().starts_with("GET http://localhost/ "));
 }

@@ -2,7 +2,6 @@
 //!
 //! Only the first connection measures the network. The later requests count as the server's time.
 
-use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
@@ -16,6 +15,7 @@ use http_body_util::Full;
 use hyper::body::Incoming;
 use url::{Position, Url};
 
+use super::cookies::{Cookies, is_within};
 use super::files::Files;
 use crate::service_check::address_policy::{Forbidden, Purpose, allow, is_metadata_name};
 use crate::service_check::handshake::{self, NO_COMMON_PROTOCOL};
@@ -26,7 +26,6 @@ use crate::service_check::problem::{MeasureError, addresses, allowed, look_up, t
 
 /// As in Go's and blackbox_exporter's client.
 const REDIRECTS_MAX: usize = 10;
-const COOKIES_MAX: usize = 32;
 /// How long to wait for the addresses of a name that the proxy resolves. Behind a proxy, many hosts
 /// have no DNS server for such names.
 const GUARD_TIMEOUT: Duration = Duration::from_secs(1);
@@ -42,8 +41,7 @@ pub(super) struct Visit<'a> {
     url: Url,
     method: Method,
     files: Files,
-    /// By origin and name. Some sites redirect until they get their cookie back.
-    cookies: BTreeMap<(String, String), String>,
+    cookies: Cookies,
     redirects: usize,
     proxy_of: ProxyOf,
     timeout: Duration,
@@ -75,7 +73,7 @@ impl<'a> Visit<'a> {
             first,
             method: method.clone(),
             files,
-            cookies: BTreeMap::new(),
+            cookies: Cookies::default(),
             redirects: 0,
             proxy_of,
             timeout,
@@ -124,7 +122,7 @@ impl<'a> Visit<'a> {
         let Some(location) = location.filter(|_| matches!(status, 301..=303 | 307 | 308)) else {
             return Ok(false);
         };
-        self.keep_cookies(response.headers());
+        self.cookies.keep(&self.url, response.headers());
         self.redirects += 1;
         if self.redirects > REDIRECTS_MAX {
             return Err(MeasureError::unexpected("it redirects in a loop, or more than ten times"));
@@ -164,7 +162,8 @@ impl<'a> Visit<'a> {
         let shown = format!("{}{}", self.url.origin().ascii_serialization(), self.url.path());
         details.remarks.push(format!("redirected to {shown}"));
         // A warning about the certificate of a sign-on provider would blame the wrong service.
-        if is_same_site(host(&self.first), host(&self.url)) {
+        let (own, other) = (host(&self.first), host(&self.url));
+        if is_within(own, other) || is_within(other, own) {
             details.certificate =
                 details.certificate.into_iter().chain(hop.details.certificate).min();
         }
@@ -296,13 +295,13 @@ impl<'a> Visit<'a> {
             target(&proxy.map_or_else(|| self.server(), |proxy| Ok(proxy.server().clone()))?)?;
         // The lookup ends first, so that a silent DNS server doesn't look like a silent service.
         let timeout = self.deadline().saturating_duration_since(Instant::now()) * 4 / 5;
-        let found = if proxy.is_some() || self.is_own_host() {
+        let found = if proxy.is_none() && self.is_own_host() {
             attempt.look_up(&server, timeout).await?
         } else {
             let measurement = &mut attempt.details.measurement;
             let found = look_up(&attempt.tools.resolver, &server, timeout, measurement).await?;
             // A redirect may only lead to loopback if the check itself is there.
-            allowed(&found, host(self.own))?
+            allowed(&found, if proxy.is_some() { server.host() } else { host(self.own) })?
         };
         Link::open(&found, self.deadline(), &mut attempt.details.measurement).await
     }
@@ -376,11 +375,8 @@ impl<'a> Visit<'a> {
         } else if [Method::POST, Method::PUT, Method::PATCH].contains(&self.method) {
             headers.insert(header::CONTENT_LENGTH, HeaderValue::from_static("0"));
         }
-        let origin = self.url.origin().ascii_serialization();
-        let own = self.cookies.iter().filter(|((of, _), _)| *of == origin);
-        let cookies = Vec::from_iter(own.map(|((_, name), value)| format!("{name}={value}")));
-        if !cookies.is_empty() {
-            headers.insert(header::COOKIE, cookies.join("; ").parse()?);
+        if let Some(cookies) = self.cookies.header(&self.url) {
+            headers.insert(header::COOKIE, cookies.parse()?);
         }
         if self.is_own_origin() {
             // They replace headers of the same name.
@@ -388,26 +384,11 @@ impl<'a> Visit<'a> {
         }
         Ok(headers)
     }
-
-    fn keep_cookies(&mut self, headers: &HeaderMap) {
-        for cookie in headers.get_all(header::SET_COOKIE).iter().take(COOKIES_MAX) {
-            let pair = cookie.to_str().unwrap_or_default().split(';').next().unwrap_or_default();
-            if let Some((name, value)) = pair.split_once('=') {
-                let key = (self.url.origin().ascii_serialization(), name.trim().to_owned());
-                self.cookies.insert(key, value.trim().to_owned());
-            }
-        }
-    }
 }
 
 /// The host of a URL, without the brackets of an IPv6 address.
 pub(super) fn host(url: &Url) -> &str {
     url.host_str().unwrap_or_default().trim_matches(['[', ']'])
-}
-
-/// Whether two hosts are the same, or one is below the other, as `www.` is.
-fn is_same_site(one: &str, other: &str) -> bool {
-    one == other || one.ends_with(&format!(".{other}")) || other.ends_with(&format!(".{one}"))
 }
 
 fn target(url: &Origin) -> Result<Target, MeasureError> {
