@@ -58,6 +58,7 @@ pub fn scores() -> Vec<Score> {
         Score::new("blamed", Form::Share, "healthy paths blamed").at_most(0.1),
         Score::new("unknown", Form::Share, "healthy paths reported as \"Unknown\"").at_most(5.0),
         Score::new("restarted", Form::Share, "the same, after one of their bots restarted"),
+        Score::new("borrowed", Form::Share, "the same, for a check that the node left to others"),
         Score::new("downtime", Form::Share, "downtimes off by more than two probe intervals")
             .at_most(0.0),
     ]
@@ -154,7 +155,8 @@ impl Question {
         outcome.tally.count("queries", 1);
         for (key, is_wrong) in self.judge(&answer, &played.record) {
             outcome.tally.add(key, is_wrong);
-            outcome.misses.extend(is_wrong.then(|| format!("{key}: {title}: {}", answer.answer)));
+            let is_miss = is_wrong && key != "borrowed";
+            outcome.misses.extend(is_miss.then(|| format!("{key}: {title}: {}", answer.answer)));
         }
         let truth = Truth::of(self.path, self.period.clone(), &played.record);
         if !truth.breaks.is_empty() && !truth.is_partial {
@@ -193,7 +195,12 @@ impl Question {
         let around =
             self.period.start.saturating_sub(HEALTHY_AFTER)..self.period.end + HEALTHY_AFTER;
         if paths.iter().all(|path| Truth::of(*path, around.clone(), record).is_healthy()) {
-            let key = if self.has_restart(record) { "restarted" } else { "unknown" };
+            // Other nodes' results must not clear a node, so "Unknown" is the right answer then.
+            let key = match self.has_restart(record) {
+                true => "restarted",
+                false if answer.answer.contains("left this check to other nodes") => "borrowed",
+                false => "unknown",
+            };
             return vec![("blamed", is_blamed), (key, !is_blamed && !is_acquitted)];
         }
         let truths: Vec<_> =
