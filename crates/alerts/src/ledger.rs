@@ -10,6 +10,7 @@ pub(crate) mod cover;
 pub(crate) mod label_sets;
 pub(crate) mod labels;
 pub(crate) mod peers;
+pub(crate) mod receiver_list;
 pub(crate) mod scope;
 
 use std::cmp::Reverse;
@@ -247,12 +248,12 @@ impl Ledger {
     }
 
     fn merge_row(&mut self, peer: &Peer<'_>, before: MergedRow) -> MergedRow {
-        let digest = digest(&peer.packed);
+        let digest = digest(&(peer.position, peer.packed));
         if digest == before.digest {
             return before;
         }
         let mut copies = Vec::new();
-        for (state, copy) in read_alerts(peer.packed, self.slot.position, peer.packed_at) {
+        for (state, copy) in read_alerts(peer.packed, peer.position, peer.packed_at) {
             copies.push(CopySummary::new(state, &copy));
             self.merge(copy);
         }

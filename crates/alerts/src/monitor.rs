@@ -52,8 +52,8 @@ pub struct Monitor {
 
 /// Startup.
 impl Monitor {
-    /// Creates a monitor that hasn't seen a snapshot yet. Receivers are identified by position, so
-    /// all bots must list the same receivers in the same order.
+    /// Creates a monitor that hasn't seen a snapshot yet. Its methods take a receiver's position
+    /// in this list.
     pub fn new(receivers: &[Receiver]) -> Self {
         Self {
             silences: SilenceList::default(),

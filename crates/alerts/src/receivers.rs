@@ -12,6 +12,7 @@ use crate::down::{Down, Inputs};
 use crate::holds::reason::Decision;
 use crate::ledger::alert::Alert;
 use crate::ledger::peers::FaultState;
+use crate::ledger::receiver_list::ReceiverList;
 use crate::ledger::sent_alerts;
 use crate::mesh_id::{self, Agreement};
 use crate::published::Published;
@@ -45,6 +46,7 @@ pub struct ReleasedAlerts {
 pub(crate) struct Alerts {
     pub(crate) outboxes: Vec<Outbox>,
     down: Down,
+    list: ReceiverList,
     mesh_id: Agreement,
     pub(crate) journal: Journal,
     published: Latest<Option<Vec<(FaultState, Alert)>>>,
@@ -55,16 +57,22 @@ pub(crate) struct Alerts {
 impl Alerts {
     pub(crate) fn new(receivers: &[Receiver]) -> Self {
         let ids: Vec<_> = receivers.iter().take(RECEIVERS_MAX).map(|one| one.id).collect();
+        let identities: Vec<_> = receivers[..ids.len()].iter().map(|one| one.file_id).collect();
         let mut outboxes = Vec::new();
         for (position, receiver) in receivers.iter().take(RECEIVERS_MAX).enumerate() {
             // Several PagerDuty services can share one URL.
             let namesakes = ids[..position].iter().filter(|id| **id == receiver.id).count();
             let key = receiver.id.wrapping_add(namesakes as u64);
-            outboxes.push(Outbox::new(*receiver, key, Slot::new(position, &ids)));
+            let mut slot = Slot::new(position, &ids);
+            let copies = identities.iter().filter(|other| **other == receiver.file_id).count();
+            slot.identity = (copies == 1).then_some(receiver.file_id);
+            outboxes.push(Outbox::new(*receiver, key, slot));
         }
+        let group = Slot::new(0, &ids).group;
         Self {
             outboxes,
-            down: Down::new(Slot::new(0, &ids).group),
+            down: Down::new(group),
+            list: ReceiverList::new(group, identities),
             mesh_id: Agreement::default(),
             journal: Journal::default(),
             published: Latest::default(),
@@ -137,7 +145,7 @@ impl Alerts {
         self.outboxes.iter().any(Outbox::has_records)
     }
 
-    /// Exchanges the mesh ID and recent notifications with the other bots. `now` uses the
+    /// Exchanges the mesh ID, the list of receivers and recent notifications with the other bots. `now` uses the
     /// majority's clock.
     pub(crate) fn exchange(&mut self, snapshot: &Snapshot, now: Now, outputs: &mut Vec<Output>) {
         for outbox in &mut self.outboxes {
@@ -146,6 +154,7 @@ impl Alerts {
             }
         }
         self.journal.exchange(snapshot, now, outputs);
+        outputs.extend(self.list.publish_if_needed(snapshot));
         if self.outboxes.iter().any(|outbox| outbox.receiver.kind == ReceiverKind::Pager) {
             self.mesh_id.exchange(snapshot, outputs);
         }

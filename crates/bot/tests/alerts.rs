@@ -165,6 +165,27 @@ fn a_webhook_gets_one_message_when_an_incident_opens_and_one_when_it_ends() {
 }
 
 #[test]
+#[ignore = "full tier: another test covers the wiring"]
+fn a_receiver_gets_one_message_from_bots_whose_other_receivers_differ() {
+    let _turn = beside_others();
+    let webhooks = [(); 2].map(|()| Webhook::start());
+    let urls = webhooks.each_ref().map(|hook| format!("http://{}/hook#wait=10s", hook.address));
+    let mut plans = plans_with(3, &[&format!("--alert-url={}", urls[0])]);
+    plans[1].add(&[&format!("--alert-url={}", urls[1])]);
+    let mut bots = mesh_of(&plans);
+    bots[2].kill();
+    // A busy machine may cause warnings.
+    let pages = || {
+        let texts = webhooks.each_ref().map(Webhook::texts);
+        texts.map(|texts| texts.iter().filter(|text| text.starts_with("Critical: ")).count())
+    };
+    eventually!(MINUTE, || pages().iter().all(|count| *count > 0), "{}", bots[0].logged());
+    // The turn of the second bot passes.
+    wait(secs(20), || pages() != [1, 1]);
+    assert_eq!(pages(), [1, 1], "{:?}", webhooks[0].texts());
+}
+
+#[test]
 #[ignore = "full tier: waits for a minute or more"]
 fn with_several_receivers_a_bot_that_never_saw_an_incident_ends_its_alert_by_the_same_id() {
     let _turn = beside_others();

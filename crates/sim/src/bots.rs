@@ -94,12 +94,15 @@ impl Bots {
             prefix: "10.200.0.0/16".to_owned(),
             is_main: false,
         });
-        let receivers: Vec<_> = self.pagers.iter().map(Pager::receiver).collect();
+        let mut pagers = Vec::from_iter(0..self.pagers.len());
+        pagers.retain(|index| !self.pagers[*index].not_configured.contains(&host));
+        let receivers = Vec::from_iter(pagers.iter().map(|index| self.pagers[*index].receiver()));
         let mut monitor = Monitor::new(&receivers);
         if let Some(directory) = self.directories.get(&host) {
             directory.restore(&mut monitor, snapshot.now);
         }
         let mut bot = Bot::new(host, monitor, Observer::new(networks.collect()), world);
+        bot.pagers = pagers;
         bot.finds_nothing = self.find_nothing;
         bot.stores.clone_from(&self.stores);
         self.running.insert(host, bot);

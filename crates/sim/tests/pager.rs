@@ -3,6 +3,7 @@
 mod keys;
 mod old_faults;
 mod quiet;
+mod receiver_lists;
 mod resolutions;
 mod restricted;
 mod storms;

@@ -210,7 +210,7 @@ fn failures(outbox: &Outbox, snapshot: &Snapshot) -> BTreeMap<NodeName, Delivery
     let mut failures = BTreeMap::new();
     for peer in Peers::read(snapshot, &[], slot, snapshot.now).others {
         failures.extend(
-            peer.delivery.failures.get(&slot.position).map(|how| (peer.name.clone(), *how)),
+            peer.delivery.failures.get(&peer.position).map(|how| (peer.name.clone(), *how)),
         );
     }
     failures.extend(outbox.sender.failure.map(|how| (snapshot.me.name.clone(), how)));

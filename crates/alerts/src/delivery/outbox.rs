@@ -37,9 +37,10 @@ const RESOLUTION_REPEATED_AFTER: Duration = Duration::from_secs(10);
 /// The settings of one receiver.
 #[derive(Clone, Copy, Debug)]
 pub struct Receiver {
-    /// Identifies the receiver across bots.
+    /// Identifies the receiver across bots that have the same list.
     pub id: u64,
-    /// Identifies the receiver on this host, even among receivers with the same URL.
+    /// Identifies the receiver even among those with the same URL: on this host, and across bots
+    /// whose lists differ.
     pub file_id: u64,
     /// How the receiver treats several notifications with the same id.
     pub kind: ReceiverKind,

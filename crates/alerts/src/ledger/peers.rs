@@ -1,10 +1,13 @@
 //! The bots that notify the same receiver: the alerts in their rows, and the order of their turns.
 
-use canary_core::{NodeName, Now, Reader, Row, SentAlert, Snapshot, Topic, Wall, stable_hash};
+use canary_core::{
+    NodeName, Now, Reader, Row, SentAlert, SentAlerts, Snapshot, Topic, Wall, stable_hash,
+};
 use canary_insight::{DeliveryEntry, Id, packed};
 
 use super::alert::Alert;
 use super::cover::{COMPONENTS_MAX, ComponentList};
+use super::receiver_list::position_in;
 use crate::types::slot::{RECEIVERS_MAX, Slot};
 
 /// What one bot knows about the fault behind an open alert.
@@ -89,22 +92,31 @@ pub(crate) fn read_alerts(bytes: &[u8], position: u8, packed_at: Wall) -> Vec<(F
 /// Another bot that has the same receiver.
 pub(crate) struct Peer<'a> {
     pub(crate) name: &'a NodeName,
+    /// See [`Slot::group`].
+    group: u64,
+    /// The receiver's position in the peer's list.
+    pub(crate) position: u8,
     /// The packed alerts of all the peer's receivers, and when they were packed. After a total
     /// split, there are too many to unpack in every round.
     pub(crate) packed: &'a [u8],
     pub(crate) packed_at: Wall,
-    /// The short list, which has only ids, times and two flags.
+    /// The short list, which has only ids, times and two flags. Empty if the peer has other
+    /// receivers too, or fewer, because its ids then have other bits replaced.
     pub(crate) legacy_list: Vec<SentAlert>,
     pub(crate) delivery: DeliveryEntry,
 }
 
 impl<'a> Peer<'a> {
     fn read(name: &'a NodeName, row: &'a Row, slot: Slot, now: Now) -> Option<Self> {
-        let mut legacy_list = row.sent_alerts().filter(|list| list.receiver == slot.group)?.alerts;
-        legacy_list.retain(|listed| slot.key(Id(listed.incident)) == Id(listed.incident));
+        let SentAlerts { receiver: group, alerts: mut legacy_list } = row.sent_alerts()?;
+        let has_same_list = group == slot.group;
+        let position = if has_same_list { slot.position } else { position_in(row, slot)? };
+        legacy_list.retain(|of| has_same_list && slot.key(Id(of.incident)) == Id(of.incident));
         let (packed, age) = row.entry(Topic::Alerts, now.time).unwrap_or_default();
         Some(Self {
             name,
+            group,
+            position,
             packed,
             packed_at: now.wall.back(age),
             legacy_list,
@@ -125,7 +137,8 @@ pub(crate) struct PeerAttempts {
 /// This bot, and the others that have the same receiver.
 pub(crate) struct Peers<'a> {
     me: &'a NodeName,
-    slot: Slot,
+    /// Decides the order of the turns. It's the lowest [`Slot::group`] among these bots.
+    seed: u64,
     /// Whether this bot has published that it can't send to the receiver.
     is_blocked: bool,
     pub(crate) others: Vec<Peer<'a>>,
@@ -142,13 +155,14 @@ impl<'a> Peers<'a> {
         }
         let own = snapshot.own_row.as_ref().and_then(|row| DeliveryEntry::of(row, now.time));
         let is_blocked = own.is_some_and(|own| own.is_blocked(slot.position));
-        Self { me: &snapshot.me.name, slot, is_blocked, others }
+        let seed = others.iter().map(|peer| peer.group).fold(slot.group, u64::min);
+        Self { me: &snapshot.me.name, seed, is_blocked, others }
     }
 
     pub(crate) fn attempts(&self) -> PeerAttempts {
         let mut attempts = PeerAttempts::default();
-        for Peer { name, delivery, .. } in &self.others {
-            let is_sending = delivery.waiting >> self.slot.position & 1 == 1;
+        for Peer { name, position, delivery, .. } in &self.others {
+            let is_sending = delivery.waiting >> position & 1 == 1;
             attempts.is_sending |= is_sending;
             attempts.is_sending_before_me |= is_sending && self.is_before_me(name);
             attempts.cannot_connect |= !delivery.connects();
@@ -172,7 +186,7 @@ impl<'a> Peers<'a> {
         let connected = self
             .others
             .iter()
-            .filter(|peer| self.is_blocked || !peer.delivery.is_blocked(self.slot.position));
+            .filter(|peer| self.is_blocked || !peer.delivery.is_blocked(peer.position));
         self.count_before(connected, affected_hosts, returned)
     }
 
@@ -202,8 +216,7 @@ impl<'a> Peers<'a> {
         name: &'n NodeName,
         affected_hosts: &[NodeName],
     ) -> (bool, u64, &'n NodeName) {
-        let group = self.slot.group.to_le_bytes();
-        let hash = stable_hash(name.as_str().bytes().chain([0xff]).chain(group));
+        let hash = stable_hash(name.as_str().bytes().chain([0xff]).chain(self.seed.to_le_bytes()));
         (affected_hosts.binary_search(name).is_err(), hash, name)
     }
 }

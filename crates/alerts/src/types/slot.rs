@@ -18,6 +18,8 @@ pub(crate) struct Slot {
     pub(crate) group: u64,
     /// This receiver's position in the set.
     pub(crate) position: u8,
+    /// Identifies this receiver in any set. `None` if this set has it twice.
+    pub(crate) identity: Option<u64>,
     /// The bits of an id that the position replaces. A single receiver keeps its ids unchanged.
     replaced_bits: u64,
 }
@@ -29,7 +31,7 @@ impl Slot {
             return Self { group: *only, ..Self::default() };
         }
         let group = stable_hash(ids.iter().flat_map(|id| id.to_le_bytes()));
-        Self { group, position: position as u8, replaced_bits: BITS }
+        Self { group, position: position as u8, identity: None, replaced_bits: BITS }
     }
 
     /// An alert's id as it appears in the legacy list.

@@ -62,6 +62,8 @@ pub enum Topic {
     MeshId,
     /// The Kubernetes ConfigMap in which the source can store alerts and silences.
     StateStore,
+    /// The receivers of the source, for bots that have a different list.
+    Receivers,
 }
 
 /// The packed data of one topic.

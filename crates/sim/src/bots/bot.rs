@@ -31,6 +31,8 @@ pub(super) struct Bot {
     observation_due: Duration,
     /// The history is written when this minute is over.
     minute: Minute,
+    /// For each of its receivers, the index among all pagers.
+    pub(super) pagers: Vec<usize>,
     /// By the position of the receiver.
     calls: BTreeMap<usize, Call>,
     /// Those of the main network and of the additional one. `None` if no history is recorded.
@@ -51,6 +53,7 @@ impl Bot {
             started: world.elapsed(),
             observation_due: Duration::ZERO,
             minute: Minute::of(world.wall()),
+            pagers: Vec::new(),
             calls: BTreeMap::new(),
             stores: None,
             recordings: BTreeMap::new(),
@@ -84,7 +87,8 @@ impl Bot {
                 self.monitor.discard_findings();
             }
         }
-        for (position, pager) in pagers.iter_mut().enumerate() {
+        for position in 0..self.pagers.len() {
+            let pager = &mut pagers[self.pagers[position]];
             self.send(position, pager, &main, &snapshots, world);
         }
         self.carry_out(world, main.now, directory.as_deref_mut());

@@ -42,6 +42,8 @@ pub struct Pager {
     pub messages: Vec<Message>,
     /// The hosts whose connections to it fail at once, because they have no route.
     pub unrouted: BTreeSet<HostId>,
+    /// The hosts whose bots start without it from now on.
+    pub not_configured: BTreeSet<HostId>,
     /// The messages whose senders have learned that they were accepted, with the time of that.
     pub confirmed: Vec<Message>,
     inbox: Inbox,
@@ -80,6 +82,7 @@ impl Pager {
             wait: AlertFilter::default().wait,
             messages: Vec::new(),
             unrouted: BTreeSet::new(),
+            not_configured: BTreeSet::new(),
             confirmed: Vec::new(),
             inbox: Inbox::new(behaviour),
             id,
