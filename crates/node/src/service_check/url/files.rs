@@ -31,6 +31,10 @@ impl Files {
         Ok(Self { headers, body: body.unwrap_or_default() })
     }
 
+    pub(super) fn is_empty(&self) -> bool {
+        self.headers.is_empty() && self.body.is_empty()
+    }
+
     /// The type of the body, unless the header file has one. curl also takes a form for granted.
     pub(super) fn content_type(&self) -> HeaderValue {
         HeaderValue::from_static(match self.body.trim_ascii_start().first() {

@@ -306,7 +306,8 @@ async fn credentials_follow_no_redirect_to_another_origin() {
     let path = std::env::temp_dir().join(format!("canary-{}-redirected", std::process::id()));
     std::fs::write(&path, "X-Key: secret\n").unwrap();
     let (other, received) = serve(OK).await;
-    let redirect = format!("HTTP/1.1 307 A\r\nLocation: //{other}/ü\r\n\r\n");
+    let redirect =
+        format!("HTTP/1.1 307 A\r\nSet-Cookie: a=secret\r\nLocation: //{other}/ü\r\n\r\n");
     let url = format!("http://{}/#header-file={}", serve(&redirect).await.0, path.display());
     assert_eq!(measure(&url, None, &Arc::default()).await.unwrap().status, Some(200));
     let received = received.await.unwrap();

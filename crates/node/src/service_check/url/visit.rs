@@ -42,6 +42,8 @@ pub(super) struct Visit<'a> {
     method: Method,
     files: Files,
     cookies: Cookies,
+    /// If the check has credentials, the cookies of its own origin. They may be a session.
+    own_cookies: Option<Cookies>,
     redirects: usize,
     proxy_of: ProxyOf,
     timeout: Duration,
@@ -72,8 +74,9 @@ impl<'a> Visit<'a> {
             url: first.clone(),
             first,
             method: method.clone(),
-            files,
             cookies: Cookies::default(),
+            own_cookies: (!files.is_empty()).then(Cookies::default),
+            files,
             redirects: 0,
             proxy_of,
             timeout,
@@ -122,7 +125,9 @@ impl<'a> Visit<'a> {
         let Some(location) = location.filter(|_| matches!(status, 301..=303 | 307 | 308)) else {
             return Ok(false);
         };
-        self.cookies.keep(&self.url, response.headers());
+        let is_own_origin = self.is_own_origin();
+        let own_cookies = self.own_cookies.as_mut().filter(|_| is_own_origin);
+        own_cookies.unwrap_or(&mut self.cookies).keep(&self.url, response.headers());
         self.redirects += 1;
         if self.redirects > REDIRECTS_MAX {
             return Err(MeasureError::unexpected("it redirects in a loop, or more than ten times"));
@@ -375,7 +380,8 @@ impl<'a> Visit<'a> {
         } else if [Method::POST, Method::PUT, Method::PATCH].contains(&self.method) {
             headers.insert(header::CONTENT_LENGTH, HeaderValue::from_static("0"));
         }
-        if let Some(cookies) = self.cookies.header(&self.url) {
+        let own_cookies = self.own_cookies.as_ref().filter(|_| self.is_own_origin());
+        if let Some(cookies) = own_cookies.unwrap_or(&self.cookies).header(&self.url) {
             headers.insert(header::COOKIE, cookies.parse()?);
         }
         if self.is_own_origin() {
