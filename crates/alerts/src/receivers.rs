@@ -145,8 +145,8 @@ impl Alerts {
         self.outboxes.iter().any(Outbox::has_records)
     }
 
-    /// Exchanges the mesh ID, the list of receivers and recent notifications with the other bots. `now` uses the
-    /// majority's clock.
+    /// Exchanges the mesh ID, the list of receivers and recent notifications with the other bots.
+    /// `now` uses the majority's clock.
     pub(crate) fn exchange(&mut self, snapshot: &Snapshot, now: Now, outputs: &mut Vec<Output>) {
         for outbox in &mut self.outboxes {
             for record in outbox.take_records(&snapshot.me.name) {

@@ -13,8 +13,8 @@ use crate::service_check::problem::MeasureError;
 
 /// A check stops reading here, and also stops decompressing.
 const BYTES_MAX: usize = 1 << 20;
-/// At the deadline, a page or a body of known length has hung if nothing arrived for this long, or for half
-/// the time that it had. A slow download still passes, and so does a stream without a length.
+/// At the deadline, a page or a body of known length has hung if nothing arrived for this long, or
+/// for half the time that it had. A slow download still passes, and so does a stream without a length.
 const STALL: Duration = Duration::from_secs(2);
 
 /// The start of a body, decompressed.
