@@ -14,6 +14,7 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("canary-old-bots", &["canary-core"]),
     ("canary-insight", &["canary-core"]),
     ("canary-alerts", &["canary-core", "canary-insight"]),
+    ("canary-mesh-file", &["canary-core", "canary-insight"]),
     ("canary-history", &["canary-core", "canary-insight"]),
     ("canary-queries", &["canary-core", "canary-history", "canary-insight"]),
     ("canary-net", &["canary-core"]),
@@ -52,6 +53,7 @@ const ARROWS: &[(&str, &[&str])] = &[
             "canary-old-bots",
             "canary-insight",
             "canary-history",
+            "canary-mesh-file",
         ],
     ),
     (
@@ -61,6 +63,7 @@ const ARROWS: &[(&str, &[&str])] = &[
             "canary-core",
             "canary-history",
             "canary-insight",
+            "canary-mesh-file",
             "canary-net",
             "canary-node",
             "canary-queries",
@@ -78,6 +81,10 @@ const DECIDES: &[(&str, &[&str])] = &[
     ("canary-old-bots", &["tokio"]),
     ("canary-insight", &["base64", "fixedbitset", "humantime"]),
     ("canary-alerts", &["base64"]),
+    (
+        "canary-mesh-file",
+        &["aws-lc-rs", "base64", "fastrand", "flate2", "percent-encoding", "thiserror"],
+    ),
     ("canary-history", &["jiff", "thiserror"]),
 ];
 

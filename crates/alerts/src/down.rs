@@ -3,6 +3,7 @@
 //! It reads the snapshots directly, so it keeps working when the diagnosis stalls or finds nothing.
 
 mod checks;
+pub(crate) mod edits;
 mod hosts;
 pub(crate) mod isolation;
 pub(crate) mod origin;
@@ -14,7 +15,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use canary_core::limits::CHECK_INTERVAL;
-use canary_core::{NodeName, ServiceCheck, Snapshot, Time};
+use canary_core::{CheckedBy, NodeName, ServiceCheck, Snapshot, Time};
 use canary_insight::impact::REPEATS_MIN;
 use canary_insight::limits::{
     CHECKS_READ, RECOVERY_TIME, REOPENED_WITHIN, RESUMED_WITHIN, TIME_ERROR,
@@ -23,6 +24,7 @@ use canary_insight::service_check::Successes;
 use canary_insight::silences::Silence;
 use canary_insight::{Assessment, Kind, Severity};
 
+use self::edits::{Edits, Replacement};
 use self::origin::{Causes, Onset, Origin};
 use crate::types::component::{Component, ComponentId};
 use crate::types::limits::RECOVERY_TIME_MAX;
@@ -125,7 +127,7 @@ impl Failure {
 }
 
 /// The recent history of a host or check.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct Health {
     component: Component,
     seen_at: Time,
@@ -247,7 +249,8 @@ struct Readings {
 pub(crate) struct Down {
     pub(crate) failures: BTreeMap<ComponentId, Failure>,
     /// Identifies this bot's receivers. See [`Slot::group`](crate::types::slot::Slot::group).
-    receivers: u64,
+    pub(crate) receivers: u64,
+    pub(crate) edits: Edits,
     health: BTreeMap<ComponentId, Health>,
     successes: Successes,
     updated_at: Option<Time>,
@@ -255,10 +258,6 @@ pub(crate) struct Down {
 }
 
 impl Down {
-    pub(crate) fn new(receivers: u64) -> Self {
-        Self { receivers, ..Self::default() }
-    }
-
     /// The host or check with this id, if this bot has seen it recently.
     pub(crate) fn component(&self, id: ComponentId) -> Option<&Component> {
         Some(&self.health.get(&id)?.component)
@@ -318,7 +317,9 @@ impl Down {
         hosts::read(inputs, self.receivers, &mut readings);
         if self.needs_checks(inputs.main) {
             self.checks_read_at = Some(now);
-            checks::read(inputs, &mut self.successes, &mut readings);
+            let checks = inputs.main.checks();
+            self.follow_edits(&checks, inputs);
+            checks::read(checks, inputs, &mut self.successes, &mut readings);
         }
         for working in &readings.working {
             self.note_working(working, now);
@@ -332,6 +333,35 @@ impl Down {
             self.note_failing(failing, &causes, now);
         }
         self.forget(&readings.unproven, now);
+    }
+
+    /// An edited check inherits the failures of the one that it replaces, and has to prove its
+    /// recovery.
+    fn follow_edits(&mut self, checks: &BTreeMap<ServiceCheck, CheckedBy>, inputs: Inputs<'_>) {
+        let unrepaired = self.failures.values().filter(|failure| !failure.is_repaired);
+        let failing = unrepaired.filter_map(|failure| match &failure.component {
+            Component::Check { check, .. } => Some(check),
+            Component::Host { .. } | Component::Paths(_) => None,
+        });
+        let impaired = inputs.assessment.open.iter().filter(|incident| !incident.seems_over);
+        let troubled = failing.chain(impaired.flat_map(|incident| &incident.checks));
+        self.edits.read(troubled, checks, inputs.main);
+        for Replacement { old, new, successor, is_complete } in self.edits.replacements() {
+            let before = self.failures.get(&old).zip(self.health.get(&old));
+            if let Some((failure, health)) = before.filter(|_| !self.health.contains_key(&new)) {
+                let mut failure = failure.clone();
+                if let Component::Check { check, .. } = &mut failure.component {
+                    check.clone_from(successor);
+                }
+                let health = Health { component: failure.component.clone(), ..health.clone() };
+                self.health.insert(new, health);
+                self.failures.insert(new, failure);
+            }
+            if is_complete {
+                self.health.remove(&old);
+                self.failures.remove(&old);
+            }
+        }
     }
 
     fn needs_checks(&self, main: &Snapshot) -> bool {

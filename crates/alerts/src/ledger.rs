@@ -130,6 +130,15 @@ impl Ledger {
         Self { slot, entries: BTreeMap::new(), rows: BTreeMap::new() }
     }
 
+    /// Follows the receiver to its place in another list, which changes the keys.
+    pub(crate) fn move_to(&mut self, slot: Slot) {
+        self.slot = slot;
+        self.rows.clear();
+        for entry in std::mem::take(&mut self.entries).into_values() {
+            self.entries.insert(slot.key(entry.alert.id), entry);
+        }
+    }
+
     pub(crate) fn alert(&self, id: Id) -> Option<&Alert> {
         Some(&self.entries.get(&self.slot.key(id))?.alert)
     }

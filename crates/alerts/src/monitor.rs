@@ -16,7 +16,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use canary_core::{NodeName, Now, Snapshot, Time, Wall};
+use canary_core::{NodeName, Now, RowEntry, Snapshot, Time, Topic, Wall};
 use canary_insight::clock::advanced;
 use canary_insight::setup::DeliveryFailure;
 use canary_insight::silences::Silence;
@@ -52,8 +52,8 @@ pub struct Monitor {
 
 /// Startup.
 impl Monitor {
-    /// Creates a monitor that hasn't seen a snapshot yet. Its methods take a receiver's position
-    /// in this list.
+    /// Creates a monitor that hasn't seen a snapshot yet. Its methods take a receiver's number,
+    /// which is its position in this list.
     pub fn new(receivers: &[Receiver]) -> Self {
         Self {
             silences: SilenceList::default(),
@@ -181,6 +181,18 @@ impl Monitor {
         self.alerts.record_test(receiver, failure);
     }
 
+    /// Replaces the receivers, and returns their numbers. Those that stay keep their numbers and
+    /// alerts. A removed one still needs its requests carried out, until its open alerts have
+    /// ended.
+    pub fn set_receivers(&mut self, receivers: &[Receiver]) -> Vec<usize> {
+        self.alerts.set_receivers(receivers, &mut self.outputs)
+    }
+
+    /// Whether the receiver with this number may still get requests.
+    pub fn has_receiver(&self, receiver: usize) -> bool {
+        self.alerts.has_receiver(receiver)
+    }
+
     /// Adds a silence, or records that one has ended.
     pub fn add_silence(&mut self, silence: Silence) {
         self.silences.silences.add(silence);
@@ -278,9 +290,17 @@ impl Monitor {
     pub fn is_watchdog_due(&mut self, url: u64, main: &Snapshot) -> bool {
         let Some(assessment) = &self.latest else { return false };
         let now = main.now.time;
+        self.watchdog.take_if(|watchdog| watchdog.url != url);
         let watchdog =
             self.watchdog.get_or_insert_with(|| Watchdog::new(url, now, &mut self.outputs));
         watchdog.is_due(main, assessment, self.alerts.is_overdue(now))
+    }
+
+    /// Tells the other bots that this one no longer takes turns to call a watchdog.
+    pub fn remove_watchdog(&mut self) {
+        if self.watchdog.take().is_some() {
+            self.outputs.extend(Output::entry(RowEntry::new(Topic::Watchdog, Vec::new()), true));
+        }
     }
 
     /// Records the result of a call to the watchdog.

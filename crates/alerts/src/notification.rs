@@ -56,7 +56,8 @@ pub struct Notification {
     pub is_from_minority: bool,
     /// Whether this repeats a resolution that the receiver has already accepted.
     pub is_repeated_end: bool,
-    /// Whether the alert resolves because a host was removed while it was still down.
+    /// Whether the alert resolves without a recovery, because its host, check or receiver was
+    /// removed.
     pub is_removal: bool,
     /// The hosts and checks that this notification adds to its alert.
     pub cover: Cover,

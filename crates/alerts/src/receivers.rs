@@ -1,6 +1,6 @@
 //! Manages one bot's alerts for all its receivers, and the row entries and files that they share.
 
-use canary_core::{Now, SentAlerts, Snapshot, Time};
+use canary_core::{Now, RowEntry, SentAlerts, Snapshot, Time, Topic};
 use canary_insight::setup::DeliveryFailure;
 use canary_insight::{Assessment, DeliveryEntry, IncidentState, Latest, Output};
 
@@ -41,10 +41,12 @@ pub struct ReleasedAlerts {
     pub failure: Option<DeliveryFailure>,
 }
 
-/// One bot's alerts. Receivers are identified by position.
-#[derive(Debug)]
+/// One bot's alerts. A receiver keeps its number for as long as the bot has it.
+#[derive(Debug, Default)]
 pub(crate) struct Alerts {
+    /// In the order of the row: those of the settings, and then the removed ones.
     pub(crate) outboxes: Vec<Outbox>,
+    next_number: usize,
     down: Down,
     list: ReceiverList,
     mesh_id: Agreement,
@@ -54,35 +56,110 @@ pub(crate) struct Alerts {
     deliveries: Latest<DeliveryEntry>,
 }
 
+/// The list of receivers.
 impl Alerts {
     pub(crate) fn new(receivers: &[Receiver]) -> Self {
-        let ids: Vec<_> = receivers.iter().take(RECEIVERS_MAX).map(|one| one.id).collect();
-        let identities: Vec<_> = receivers[..ids.len()].iter().map(|one| one.file_id).collect();
-        let mut outboxes = Vec::new();
-        for (position, receiver) in receivers.iter().take(RECEIVERS_MAX).enumerate() {
-            // Several PagerDuty services can share one URL.
-            let namesakes = ids[..position].iter().filter(|id| **id == receiver.id).count();
-            let key = receiver.id.wrapping_add(namesakes as u64);
-            let mut slot = Slot::new(position, &ids);
-            let copies = identities.iter().filter(|other| **other == receiver.file_id).count();
-            slot.identity = (copies == 1).then_some(receiver.file_id);
-            outboxes.push(Outbox::new(*receiver, key, slot));
+        let mut alerts = Self::default();
+        alerts.set_receivers(receivers, &mut Vec::new());
+        alerts
+    }
+
+    /// Replaces the receivers, and returns their numbers.
+    pub(crate) fn set_receivers(
+        &mut self,
+        receivers: &[Receiver],
+        outputs: &mut Vec<Output>,
+    ) -> Vec<usize> {
+        let receivers = &receivers[..receivers.len().min(RECEIVERS_MAX)];
+        let layout = self.layout();
+        let mut before = std::mem::take(&mut self.outboxes);
+        let mut kept = Vec::from_iter(receivers.iter().map(|_| None));
+        // A secret that has moved keeps its identity, and one that has changed keeps its file.
+        for id_of in [|of: &Receiver| of.identity, |of: &Receiver| of.file_id] {
+            for (receiver, outbox) in receivers.iter().zip(&mut kept).filter(|of| of.1.is_none()) {
+                let position = before.iter().position(|of| id_of(&of.receiver) == id_of(receiver));
+                *outbox = position.map(|position| before.remove(position));
+            }
         }
-        let group = Slot::new(0, &ids).group;
-        Self {
-            outboxes,
-            down: Down::new(group),
-            list: ReceiverList::new(group, identities),
-            mesh_id: Agreement::default(),
-            journal: Journal::default(),
-            published: Latest::default(),
-            sent_alerts: None,
-            deliveries: Latest::default(),
+        for (receiver, kept) in receivers.iter().zip(kept) {
+            let mut outbox = kept.unwrap_or_else(|| {
+                self.next_number += 1;
+                Outbox::new(self.next_number - 1, *receiver)
+            });
+            outbox.update(*receiver);
+            self.outboxes.push(outbox);
+        }
+        let numbers = self.outboxes.iter().map(|outbox| outbox.number).collect();
+        before.retain(|removed| !removed.is_finished());
+        before.sort_by_key(|removed| removed.receiver.identity);
+        self.outboxes.extend(before.into_iter().take(RECEIVERS_MAX - receivers.len()));
+        self.arrange(receivers.len(), &layout, outputs);
+        numbers
+    }
+
+    pub(crate) fn has_receiver(&self, number: usize) -> bool {
+        self.outboxes.iter().any(|outbox| outbox.number == number)
+    }
+
+    /// Forgets the removed receivers whose alerts have ended.
+    fn forget_finished(&mut self, outputs: &mut Vec<Output>) {
+        let layout = self.layout();
+        self.outboxes.retain(|outbox| !outbox.is_removed() || !outbox.is_finished());
+        if self.outboxes.len() < layout.len() {
+            let configured = self.outboxes.iter().filter(|outbox| !outbox.is_removed()).count();
+            self.arrange(configured, &layout, outputs);
         }
     }
 
+    /// What each position in the row stands for.
+    fn layout(&self) -> Vec<(u64, u64)> {
+        self.outboxes.iter().map(|outbox| (outbox.receiver.id, outbox.receiver.identity)).collect()
+    }
+
+    /// Gives each receiver its slot. The first ones are `configured`, and the rest were removed.
+    fn arrange(&mut self, configured: usize, before: &[(u64, u64)], outputs: &mut Vec<Output>) {
+        let (ids, identities): (Vec<_>, Vec<_>) = self.layout().into_iter().unzip();
+        for (position, outbox) in self.outboxes.iter_mut().enumerate() {
+            let Receiver { id, identity, .. } = outbox.receiver;
+            // Several PagerDuty services can share one URL.
+            let namesakes = ids[..position].iter().filter(|other| **other == id).count();
+            let mut slot = Slot::new(position, &ids);
+            let copies = identities.iter().filter(|other| **other == identity).count();
+            slot.identity = (copies == 1).then_some(identity);
+            slot.is_removed = position >= configured;
+            outbox.place(id.wrapping_add(namesakes as u64), slot);
+        }
+        if self.layout() == before {
+            return;
+        }
+        let group = Slot::new(0, &ids).group;
+        self.down.receivers = group;
+        self.list = ReceiverList::new(group, identities);
+        if self.sent_alerts.is_some() {
+            self.withdraw(outputs);
+        }
+    }
+
+    /// Clears everything in the row that refers to a position, and then publishes the new list. A
+    /// frame may leave between any two outputs, and must never give one receiver another's alerts.
+    fn withdraw(&mut self, outputs: &mut Vec<Output>) {
+        outputs.extend(Output::entry(RowEntry::new(Topic::Alerts, Vec::new()), true));
+        outputs.extend(Output::entry(DeliveryEntry::default().pack(), true));
+        outputs.push(Output::SentAlerts(None));
+        outputs.extend(self.list.publish());
+        (self.published, self.deliveries) = (Latest::default(), Latest::default());
+        self.sent_alerts = None;
+    }
+
+    fn outbox_mut(&mut self, number: usize) -> Option<&mut Outbox> {
+        self.outboxes.iter_mut().find(|outbox| outbox.number == number)
+    }
+}
+
+impl Alerts {
     pub(crate) fn files(&self) -> impl Iterator<Item = String> {
-        self.ledger_files().chain([journal::FILE, mesh_id::FILE].map(str::to_owned))
+        let ledgers = self.outboxes.iter().flat_map(|outbox| outbox.receiver.ledger_files());
+        ledgers.chain([journal::FILE, mesh_id::FILE].map(str::to_owned))
     }
 
     pub(crate) fn ledger_files(&self) -> impl Iterator<Item = String> {
@@ -98,7 +175,7 @@ impl Alerts {
             return self.mesh_id.restore(text).is_some();
         }
         let mut is_whole = true;
-        for outbox in self.outboxes.iter_mut().filter(|of| of.receiver.ledger_file() == name) {
+        for outbox in self.outboxes.iter_mut().filter(|of| of.has_file(name)) {
             is_whole &= outbox.restore(text, now).is_some();
         }
         is_whole
@@ -106,36 +183,37 @@ impl Alerts {
 
     /// Adds the alerts in another bot's ledger file.
     pub(crate) fn merge(&mut self, name: &str, text: &str, now: Now) {
-        for outbox in self.outboxes.iter_mut().filter(|of| of.receiver.ledger_file() == name) {
+        for outbox in self.outboxes.iter_mut().filter(|of| of.has_file(name)) {
             outbox.merge(text, now);
         }
     }
 
     pub(crate) fn restore_released(&mut self, receiver: usize, stored: ReleasedAlerts, now: Now) {
-        if let Some(outbox) = self.outboxes.get_mut(receiver) {
+        if let Some(outbox) = self.outbox_mut(receiver) {
             outbox.sender.failure = stored.failure;
             outbox.restore_released(stored.incidents, now);
         }
     }
 
     pub(crate) fn next_request(&mut self, receiver: usize, inputs: Inputs<'_>) -> Option<Request> {
-        let outbox = self.outboxes.get_mut(receiver)?;
+        let outbox = self.outboxes.iter_mut().find(|outbox| outbox.number == receiver)?;
         self.down.update(inputs);
         outbox.next_request(inputs, &self.down, &self.mesh_id)
     }
 
     pub(crate) fn decisions(&self, receiver: usize) -> impl Iterator<Item = &Decision> {
-        self.outboxes.get(receiver).into_iter().flat_map(|outbox| outbox.scheduler.decisions())
+        let own = self.outboxes.iter().filter(move |outbox| outbox.number == receiver);
+        own.flat_map(|outbox| outbox.scheduler.decisions())
     }
 
     pub(crate) fn answer(&mut self, receiver: usize, answer: Answer, now: Time) {
-        if let Some(outbox) = self.outboxes.get_mut(receiver) {
+        if let Some(outbox) = self.outbox_mut(receiver) {
             outbox.answer(answer, now);
         }
     }
 
     pub(crate) fn record_test(&mut self, receiver: usize, failure: Option<DeliveryFailure>) {
-        if let Some(outbox) = self.outboxes.get_mut(receiver) {
+        if let Some(outbox) = self.outbox_mut(receiver) {
             outbox.sender.failure = failure;
         }
     }
@@ -153,6 +231,7 @@ impl Alerts {
                 self.journal.add(record);
             }
         }
+        self.forget_finished(outputs);
         self.journal.exchange(snapshot, now, outputs);
         outputs.extend(self.list.publish_if_needed(snapshot));
         if self.outboxes.iter().any(|outbox| outbox.receiver.kind == ReceiverKind::Pager) {
@@ -190,14 +269,14 @@ impl Alerts {
     pub(crate) fn write(&mut self, now: Time, outputs: &mut Vec<Output>) {
         let Some(first) = self.outboxes.first() else { return };
         let group = first.scheduler.slot.group;
-        outputs.extend(self.outboxes.iter_mut().filter_map(Outbox::file));
+        outputs.extend(self.outboxes.iter_mut().flat_map(Outbox::files));
         // The ledger goes first, because 0.5.0 takes a row with only the legacy list for 0.2.
         outputs.extend(self.ledger_entry(now));
         let list =
             sent_alerts(group, self.outboxes.iter().flat_map(|of| of.scheduler.legacy_list()));
         if !self.sent_alerts.as_ref().is_some_and(|before| before.says_the_same(&list)) {
             self.sent_alerts = Some(list.clone());
-            outputs.push(Output::SentAlerts(list));
+            outputs.push(Output::SentAlerts(Some(list)));
         }
         if self.deliveries.replace(self.delivery_entry(now)) {
             outputs.extend(Output::entry(self.deliveries.value().pack(), true));
@@ -217,8 +296,11 @@ impl Alerts {
         let mut entry =
             DeliveryEntry { is_overdue: self.is_overdue(now), ..DeliveryEntry::default() };
         for Outbox { sender, scheduler, .. } in &self.outboxes {
-            entry.failure = entry.failure.or(sender.failure);
-            entry.failures.extend(sender.failure.map(|how| (scheduler.slot.position, how)));
+            // A receiver is often removed because it no longer works.
+            let failure = sender.failure.filter(|_| !scheduler.slot.is_removed);
+            entry.failure = entry.failure.or(failure);
+            entry.failures.extend(failure.map(|how| (scheduler.slot.position, how)));
+            entry.removed |= u16::from(scheduler.slot.is_removed) << scheduler.slot.position;
             entry.waiting |= u16::from(sender.is_waiting(now)) << scheduler.slot.position;
             entry.blocked |= u16::from(sender.is_blocked(now)) << scheduler.slot.position;
             let alerts = scheduler.ledger.published().into_iter().map(|one| &one.alert);

@@ -1,6 +1,7 @@
 //! Decides when an alert resolves, what it covers until then, and what its resolution says.
 
 pub(crate) mod alertmanager;
+pub(crate) mod edits;
 pub(crate) mod recovery;
 pub(crate) mod resolution;
 pub(crate) mod stragglers;

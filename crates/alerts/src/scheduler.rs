@@ -11,6 +11,7 @@
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use canary_core::{Now, Snapshot, Time};
 use canary_insight::clock::{ClockStep, advanced};
@@ -33,14 +34,18 @@ use crate::notify::new_failures::NewFailures;
 use crate::notify::reasons::Reasons;
 use crate::notify::sender_order::lone_wait;
 use crate::notify::storm::Storm;
-use crate::resolve::stragglers;
 use crate::resolve::symptoms::{Match, Symptoms};
 use crate::resolve::tracker::Tracker;
+use crate::resolve::{edits, stragglers};
 use crate::round::impact::Impact;
 use crate::round::{Round, is_current};
 use crate::types::component::ComponentId;
 use crate::types::filter::{AlertFilter, ReceiverKind};
+use crate::types::limits::REMOVED_AFTER;
 use crate::types::slot::Slot;
+
+/// How long the bots try to end the alerts of a removed receiver, which may no longer exist.
+const FAREWELL_TIMEOUT: Duration = Duration::from_secs(15 * 60);
 
 /// Decides which notifications this bot sends to one receiver.
 #[derive(Debug)]
@@ -60,6 +65,8 @@ pub struct AlertScheduler {
     late: LateReports,
     pub(crate) reasons: Reasons,
     started: Option<Time>,
+    /// The latest round in which any member had the receiver in its settings.
+    configured_at: Time,
     /// The time of the latest round.
     pub(crate) now: Now,
     /// The other bots' attempts, as of the latest round.
@@ -88,9 +95,37 @@ impl AlertScheduler {
             late: LateReports::default(),
             reasons: Reasons::default(),
             started: None,
+            configured_at: Time::ZERO,
             attempts: PeerAttempts::default(),
             now: Now { time: Time::ZERO, wall: canary_core::Wall::default() },
         }
+    }
+
+    /// Continues with other options, or at another place in the list of receivers.
+    pub(crate) fn update(&mut self, slot: Slot, filter: AlertFilter, receiver_kind: ReceiverKind) {
+        let mut trackers = std::mem::take(&mut self.trackers);
+        let unlabelled = std::mem::take(&mut self.unlabelled);
+        for (old, Entry { alert, .. }) in &self.ledger.entries {
+            let new = slot.key(alert.id);
+            self.trackers.extend(trackers.remove(old).map(|tracker| (new, tracker)));
+            self.unlabelled.extend(unlabelled.contains(old).then_some(new));
+        }
+        self.ledger.move_to(slot);
+        if slot.is_removed {
+            // Nothing that it hasn't been told is due any more.
+            self.new_failures = NewFailures::default();
+            self.reasons = Reasons::default();
+            self.late.abandon();
+        }
+        (self.slot, self.filter, self.receiver_kind) = (slot, filter, receiver_kind);
+    }
+
+    /// Whether a removed receiver has heard all that it's going to. Its last resolution has to stay
+    /// in the row for a while, or other bots would send it again.
+    pub(crate) fn is_finished(&self) -> bool {
+        let is_recent = |alert: &Alert| self.now.wall.since(alert.sent_at) < REMOVED_AFTER;
+        self.now.time.since(self.configured_at) >= FAREWELL_TIMEOUT
+            || !self.ledger.alerts().any(|alert| alert.is_open || is_recent(alert))
     }
 
     /// Restores the alerts from the previous run.
@@ -161,26 +196,11 @@ impl AlertScheduler {
         };
 
         self.ledger.read(&round.peers, now);
-        let impacts = Impact::all(&round);
-        let matched_alerts = self.follow(&impacts, &round);
-        stragglers::update(&mut self.ledger, &impacts, &round);
-        self.ledger.choose_published(&round.peers, now);
-        self.note_covered(down);
-        let (ledger, covered_at) = (&self.ledger, &self.covered_at);
-        let batch_at = self.storm.next_batch_at(ledger, &round);
-        let context = Context {
-            impacts: &impacts,
-            matched_alerts: &matched_alerts,
-            ledger,
-            covered_at,
-            batch_at,
-            missed: &self.late.missed.recovered(&round),
-            round: &round,
-        };
-        let mut notifications = self.new_failures.due(&context);
-        self.reasons.update(&impacts, &self.new_failures.decisions, &round);
-        notifications.extend(self.late.due(&self.new_failures, batch_at.is_some(), ledger, &round));
-        self.add_resolutions_and_repeats(&mut notifications, &round);
+        if !slot.is_removed || round.peers.is_configured_elsewhere() {
+            self.configured_at = now.time;
+        }
+        let mut notifications =
+            if slot.is_removed { self.farewells(&round) } else { self.decide(&round) };
         if hold(Step::Written { bot_started: started }, now.time).is_some() {
             self.label_restored(snapshot);
             notifications.clear();
@@ -190,6 +210,48 @@ impl AlertScheduler {
         {
             let open = self.ledger.alert(notification.incident.id).filter(|alert| alert.is_open);
             alertmanager::route(notification, open, &round);
+        }
+        notifications
+    }
+
+    fn decide(&mut self, round: &Round<'_>) -> Vec<Notification> {
+        for entry in self.ledger.entries.values_mut().filter(|entry| entry.alert.is_open) {
+            edits::follow(&mut entry.alert, round);
+        }
+        let impacts = Impact::all(round);
+        let matched_alerts = self.follow(&impacts, round);
+        stragglers::update(&mut self.ledger, &impacts, round);
+        self.ledger.choose_published(&round.peers, round.now);
+        self.note_covered(round.down);
+        let (ledger, covered_at) = (&self.ledger, &self.covered_at);
+        let batch_at = self.storm.next_batch_at(ledger, round);
+        let context = Context {
+            impacts: &impacts,
+            matched_alerts: &matched_alerts,
+            ledger,
+            covered_at,
+            batch_at,
+            missed: &self.late.missed.recovered(round),
+            round,
+        };
+        let mut notifications = self.new_failures.due(&context);
+        self.reasons.update(&impacts, &self.new_failures.decisions, round);
+        notifications.extend(self.late.due(&self.new_failures, batch_at.is_some(), ledger, round));
+        self.add_resolutions_and_repeats(&mut notifications, round);
+        notifications
+    }
+
+    /// Ends the open alerts of a removed receiver, which would otherwise stay open there for ever.
+    fn farewells(&mut self, round: &Round<'_>) -> Vec<Notification> {
+        let now = round.now.time;
+        self.ledger.choose_published(&round.peers, round.now);
+        let mut notifications = Vec::new();
+        if now.since(self.configured_at) < REMOVED_AFTER {
+            return notifications;
+        }
+        for (key, entry) in self.ledger.entries.iter().filter(|(_, entry)| entry.alert.is_open) {
+            let tracker = self.trackers.entry(*key).or_insert_with(|| Tracker::new(now));
+            notifications.extend(tracker.farewell(&entry.alert, round));
         }
         notifications
     }

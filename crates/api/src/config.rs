@@ -3,8 +3,7 @@
 use std::path::PathBuf;
 
 use canary_core::NodeName;
-use canary_delivery::alerts::AlertReceiver;
-use canary_delivery::alerts::watchdog::Watchdog;
+use canary_delivery::alerts::{AlertReceiver, Destinations};
 use canary_delivery::push::Push;
 use canary_net::{Guard, Live, Tokens};
 
@@ -77,8 +76,8 @@ pub struct Config {
     pub guard: Guard,
     /// The content of the API port.
     pub content: Content,
-    /// The outside service that the bot calls.
-    pub watchdog: Option<Watchdog>,
+    /// The receivers of alerts and the watchdog. These count, and not those of `content`.
+    pub destinations: Live<Destinations>,
     /// The version of the program, for `/version` and the metrics.
     pub version: &'static str,
     /// In Kubernetes, the arguments of `kubectl` that forward a port to the bots, such as
@@ -91,6 +90,8 @@ pub struct Config {
 impl Config {
     /// One without a watchdog.
     pub fn new(guard: Guard, content: Content, version: &'static str) -> Self {
-        Self { guard, content, watchdog: None, version, port_forward: None, test_key: None }
+        let destinations =
+            Live::new(Destinations { receivers: content.alerts.clone(), watchdog: None });
+        Self { guard, content, destinations, version, port_forward: None, test_key: None }
     }
 }

@@ -27,7 +27,8 @@ pub use config::{Config, Content, HISTORY_MEMORY_BYTES, HistoryConfig};
 pub use metrics::config::{Metrics, MetricsLevel};
 pub use server::serve::serve;
 pub use source::{
-    DetailFuture, FileReview, HistoryState, Messages, NetworkSource, Removing, Source, Transport,
+    DetailFuture, FileReview, HistoryState, MeshFileSource, Messages, NetworkSource, Removing,
+    Source, Transport,
 };
 pub use test_key::TestKey;
 pub use v2::OPENAPI;

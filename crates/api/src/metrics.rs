@@ -55,7 +55,7 @@ pub(crate) struct Exporter {
     pub(crate) whole_scrapes: Arc<Semaphore>,
     /// The counters of each push receiver.
     pub(crate) pushes: Arc<[Arc<Counts>]>,
-    pub(crate) sends_alerts: bool,
+    pub(crate) destinations: canary_net::Live<canary_delivery::alerts::Destinations>,
 }
 
 /// The data of one scrape.
@@ -104,7 +104,12 @@ impl Scrape {
             metrics: exporter.metrics,
             version: api.version,
             pushes: exporter.pushes.clone(),
-            alerts: exporter.sends_alerts.then(|| api.source.alert_counts()),
+            alerts: exporter
+                .destinations
+                .get()
+                .receivers
+                .is_some()
+                .then(|| api.source.alert_counts()),
             history: api.source.history(),
             pulse: api.source.pulse(),
             silences: api.source.silences(),

@@ -8,9 +8,12 @@ use canary_alerts::{AlertCounts, AlertOverview};
 use canary_core::{Detail, MemberView, NodeName, NotRemoved};
 use canary_delivery::AlertSource;
 use canary_insight::NotificationRecord;
+use canary_insight::rollout::Stamp;
 use canary_insight::silences::Silence;
 use canary_net::Boxed;
 use canary_queries::HistorySource;
+use canary_queries::json::{Event, MeshFile, Revision, RevisionChanges};
+use http::StatusCode;
 
 /// The source of the data that the API serves.
 pub trait Source: HistorySource + AlertSource {
@@ -55,6 +58,10 @@ pub trait Source: HistorySource + AlertSource {
     fn review_files(&self) -> Boxed<FileReview> {
         Box::pin(async { FileReview::default() })
     }
+    /// The bot's copy of the mesh file. `None` if it keeps none.
+    fn mesh_file(&self) -> Option<Arc<dyn MeshFileSource>> {
+        None
+    }
     /// Adds a silence, or its end, and sends it to all other bots.
     fn add_silence(&self, silence: Silence) {
         drop(silence);
@@ -65,6 +72,23 @@ pub trait Source: HistorySource + AlertSource {
     }
     /// Lets the pulse look for the idle timeout again.
     fn test_idle_timeout(&self) {}
+}
+
+/// A bot's copy of the mesh file.
+pub trait MeshFileSource: Send + Sync {
+    /// What is in force, without secrets.
+    fn describe(&self) -> MeshFile;
+    /// The revision in force, with its short form.
+    fn revision(&self) -> Option<(Revision, Stamp)>;
+    /// Compares a signed file with that revision, and puts it into force unless it's a dry run. An
+    /// error has the status of the response, and says why.
+    fn submit(
+        &self,
+        file: Vec<u8>,
+        is_dry_run: bool,
+    ) -> Boxed<Result<RevisionChanges, (StatusCode, String)>>;
+    /// The changes of the configuration since the last call.
+    fn take_events(&self) -> Vec<Event>;
 }
 
 /// Where the data of an additional network comes from.

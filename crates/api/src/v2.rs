@@ -16,6 +16,7 @@ mod incidents;
 pub(crate) mod live;
 mod matrix;
 mod mesh;
+mod mesh_file;
 mod nodes;
 #[cfg(test)]
 mod openapi;
@@ -39,7 +40,7 @@ mod views;
 use std::sync::Arc;
 
 use axum::Router;
-use axum::extract::FromRef;
+use axum::extract::{DefaultBodyLimit, FromRef};
 use axum::response::Response;
 use axum::routing::{MethodRouter, delete, get, post};
 use http::HeaderMap;
@@ -88,7 +89,7 @@ impl FromRef<HandlerState> for pairs::Lists {
 }
 
 /// Every endpoint.
-fn endpoints() -> [(&'static str, MethodRouter<HandlerState>); 28] {
+fn endpoints() -> [(&'static str, MethodRouter<HandlerState>); 30] {
     [
         ("/api/v2/verdict", get(incidents::verdict)),
         ("/api/v2/incidents", get(incidents::incidents)),
@@ -115,6 +116,13 @@ fn endpoints() -> [(&'static str, MethodRouter<HandlerState>); 28] {
         ("/api/v2/silences", get(silences::silences).post(silences::set)),
         ("/api/v2/silences/{id}", delete(silences::end)),
         ("/api/v2/setup", get(setup::setup)),
+        (
+            "/api/v2/config",
+            get(mesh_file::config)
+                .post(mesh_file::apply)
+                .layer(DefaultBodyLimit::max(mesh_file::BODY_BYTES_MAX)),
+        ),
+        ("/api/v2/config/rollout", get(mesh_file::rollout)),
         ("/api/v2/alerts", get(alerts::alerts)),
         ("/api/v2/alerts/test", post(setup::test_alert)),
         ("/api/v2/stream", get(stream::stream)),

@@ -9,6 +9,7 @@ mod history;
 mod incidents;
 mod invocation;
 pub(crate) mod manual;
+mod mesh_file;
 mod probe;
 mod pulse;
 mod reach;
@@ -314,6 +315,10 @@ fn forget(matches: &ArgMatches) -> Result<ExitCode, RunError> {
 fn config(matches: &ArgMatches) -> Result<ExitCode, RunError> {
     match matches.subcommand() {
         Some(("init", _)) => print(|out| out.write_all(config::sample().as_bytes()))?,
+        Some(("apply", matches)) => return mesh_file::apply(matches),
+        Some(("get", matches)) => return mesh_file::get(matches),
+        Some(("new-key", matches)) => return mesh_file::new_key(matches),
+        Some(("schema", _)) => return mesh_file::schema(),
         Some(("add", matches)) => return setup::edit(Edit::Add, matches),
         Some(("remove", matches)) => return setup::edit(Edit::Remove, matches),
         Some(("show", matches)) => {

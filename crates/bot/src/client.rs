@@ -13,6 +13,7 @@ use std::sync::OnceLock;
 use std::time::Duration;
 
 use canary_net::Token;
+use canary_net::origin::Origin;
 use canary_net::tls::Material;
 use http::HeaderValue;
 
@@ -21,6 +22,7 @@ use self::endpoint::Endpoint;
 pub(crate) use self::error::AskError;
 pub(crate) use self::requests::Reply;
 use crate::settings::api_address::Api;
+use crate::settings::own_address;
 use crate::settings::tokens::TokenSource;
 use crate::url::encoded;
 
@@ -157,6 +159,12 @@ impl Client {
     pub(crate) fn url(&self) -> String {
         let endpoint = self.endpoints.get(self.chosen.get().copied().unwrap_or(0));
         endpoint.map(|endpoint| self.url_of(endpoint)).unwrap_or_default()
+    }
+
+    /// Whether nobody on the network can read the requests. Call this after the first one.
+    pub(crate) fn is_confidential(&self) -> bool {
+        let origin = self.url().parse::<Origin>();
+        origin.is_ok_and(|origin| origin.is_secure() || own_address::is_loopback(origin.host()))
     }
 
     fn url_of(&self, endpoint: &Endpoint) -> String {

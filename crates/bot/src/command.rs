@@ -2,6 +2,8 @@
 //! shared. The bot itself is in `daemon`.
 
 pub(crate) mod acceptance;
+pub(crate) mod admin_key;
+pub(crate) mod apply;
 pub(crate) mod assets;
 pub(crate) mod config;
 pub(crate) mod credentials;

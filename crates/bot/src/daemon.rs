@@ -3,6 +3,7 @@
 mod address;
 pub(crate) mod api_source;
 pub(crate) mod cluster;
+pub(crate) mod configuration;
 pub(crate) mod diagnosis;
 pub(crate) mod error;
 mod held_name;
@@ -15,6 +16,7 @@ mod memory;
 pub(crate) mod networks;
 mod panics;
 pub(crate) mod published;
+mod reloader;
 pub(crate) mod setup;
 pub(crate) mod small_files;
 pub(crate) mod systemd;
@@ -37,12 +39,16 @@ use tokio::sync::oneshot;
 use tokio_util::sync::CancellationToken;
 use tracing::{error, info, warn};
 
+use self::api_source::Configured;
 use self::cluster::Kubernetes;
+use self::configuration::{Configuration, Running};
 use self::error::DaemonError;
 use self::networks::{Addresses, Peers};
+use self::reloader::Reloader;
 use crate::Content;
 use crate::settings::changes::ConfigFiles;
 use crate::settings::exposure::MeshAccess;
+use crate::settings::local::Local;
 use crate::settings::secrets::{Receivers, Secrets, SecretsError};
 use crate::settings::{Join, Settings};
 
@@ -87,19 +93,21 @@ struct Signals {
 /// Runs the bot until a signal arrives, until it ends by itself, or until a thread panics.
 pub(crate) async fn run(
     settings: Settings,
+    local: Local,
     files: Option<ConfigFiles>,
 ) -> Result<Ended, DaemonError> {
     let mut panicked = panics::watch();
     tokio::select! {
         biased;
         Some(thread) = panicked.recv() => Err(DaemonError::Died(thread)),
-        ended = run_at_each_address(settings, files) => ended,
+        ended = run_at_each_address(settings, Configuration::new(local), files) => ended,
     }
 }
 
 /// If no address is configured, the bot starts again when the address of this host changes.
 async fn run_at_each_address(
     mut settings: Settings,
+    configuration: Configuration,
     files: Option<ConfigFiles>,
 ) -> Result<Ended, DaemonError> {
     let files = files.map(Arc::new);
@@ -131,6 +139,7 @@ async fn run_at_each_address(
     loop {
         match run_at(
             settings.clone(),
+            &configuration,
             files.clone(),
             former_members.take(),
             &addresses,
@@ -161,7 +170,8 @@ async fn run_at_each_address(
 
 /// Runs the bot at one address of this host. `former_members` are those at the address before.
 async fn run_at(
-    settings: Settings,
+    mut settings: Settings,
+    configuration: &Configuration,
     files: Option<Arc<ConfigFiles>>,
     former_members: Option<MemberList>,
     addresses: &Addresses,
@@ -170,9 +180,11 @@ async fn run_at(
 ) -> Result<Stop, DaemonError> {
     // Install this handler first: a program that writes certificates may send the signal at once.
     let hangup = signal(SignalKind::hangup()).map_err(DaemonError::Signal)?;
+    let reload = signal(SignalKind::hangup()).map_err(DaemonError::Signal)?;
+    let restored = configuration.restore(&settings);
+    settings.rules = restored.rules();
     let again = settings.clone();
-    let (secrets, guards, Receivers { pushes, alerts, watchdog, checks_trusted }) =
-        Secrets::load(&settings)?;
+    let (secrets, guards, Receivers { pushes, outbound }) = Secrets::load(&settings)?;
     let has_mesh_token = !guards.mesh.tokens.get().is_empty();
     let address = settings.api_listen;
     let api = canary_net::bind(address).map_err(|source| DaemonError::Api { address, source })?;
@@ -183,7 +195,7 @@ async fn run_at(
     let builder = builder.platform(cluster.platform());
     let builder =
         builder.checks_worked(kept::worked(settings.content.history.directory.as_deref()));
-    let builder = builder.checks(settings.checks.clone(), checks_trusted);
+    let builder = builder.checks(Vec::new(), outbound.trust.clone());
     let (mut bot, mut bots, additional) = networks::start(builder, &settings, addresses).await?;
     if let Some(members) = former_members.filter(|_| !is_stored) {
         let reader = bot.reader();
@@ -231,24 +243,30 @@ async fn run_at(
         );
     }
     let stop = CancellationToken::new();
-    let (reviews, reviewing) = setup::follow(bot.reader(), &again, guards.clone(), files);
+    let Running { handle, destinations, ended } =
+        restored.start(bot.reader(), &additional, outbound, stop.clone()).await?;
+    let may_have_receiver =
+        files.is_some() || again.admin_key.is_some() || !destinations.get().is_empty();
+    let files = files.map(|files| Reloader::new(files, configuration.local.clone(), reload));
+    let (reviews, reviewing) =
+        setup::follow(bot.reader(), &again, guards.clone(), configuration, files);
     run_apart("settings", stop.clone().run_until_cancelled_owned(reviewing))?;
-    let has_receiver = alerts.is_some() || watchdog.is_some();
     let directory = settings.content.history.directory.clone().unwrap_or_else(std::env::temp_dir);
-    let test_key = has_receiver.then(|| test_key::create(&directory, api_address.port())).flatten();
-    let content = Content { pushes, alerts, operators: guards.operators, ..settings.content };
+    let test_key =
+        may_have_receiver.then(|| test_key::create(&directory, api_address.port())).flatten();
+    let content = Content { pushes, operators: guards.operators, ..settings.content };
     let serving = api_source::serve_with_reviews(
         bot.reader(),
         api,
         canary_api::Config {
             guard: guards.api,
             content,
-            watchdog,
+            destinations,
             version: crate::VERSION,
             port_forward: cluster::port_forward(),
             test_key,
         },
-        Some(reviews),
+        Some(Configured { reviews, mesh_file: handle }),
         additional,
         cluster.state_store(),
         stop.clone(),
@@ -309,14 +327,14 @@ async fn run_at(
             // incarnation by themselves.
             say_goodbye(bot, bots, true).await;
             stop.cancel();
-            let _ = serving.await;
+            let _ = tokio::join!(serving, ended);
             return Ok(Stop::Moved { to, members });
         }
     };
     stop.cancel();
     // The API limits the time that it takes to close. If its thread has failed, this returns at
     // once.
-    let _ = serving.await;
+    let _ = tokio::join!(serving, ended);
     match end {
         End::Left => {
             info!("left the mesh");

@@ -4,11 +4,14 @@ pub(crate) mod api_address;
 pub(crate) mod certificate_expiry;
 pub(crate) mod changes;
 pub(crate) mod directory;
+pub(crate) mod entries;
 pub(crate) mod exposure;
 pub(crate) mod flags;
 mod lint;
+pub(crate) mod local;
 pub(crate) mod named_files;
 pub(crate) mod networks;
+pub(crate) mod outbound;
 mod output;
 pub(crate) mod own_address;
 mod parse;
@@ -16,6 +19,7 @@ mod rules;
 pub(crate) mod secrets;
 mod security;
 pub(crate) mod sources;
+pub(crate) mod tables;
 pub(crate) mod text;
 pub(crate) mod tokens;
 
@@ -27,8 +31,9 @@ use std::time::Duration;
 
 use canary_core::reach::Rules;
 use canary_core::{Config, Kind, Labels, MeshName, NodeName, Setting, Target, Value};
-use canary_delivery::alerts::AlertReceiver;
+use canary_delivery::alerts::{AlertReceiver, receiver_name};
 use canary_delivery::push::PushProtocol;
+use canary_mesh_file::PublicKey;
 use canary_net::origin::Origin;
 use canary_net::tls::{Materials, Mode, PlainText, Set, TlsError, load_for_api};
 use canary_net::{IpNet, Token};
@@ -39,6 +44,7 @@ use crate::settings::directory::{create_private, default_directory, test_directo
 use crate::settings::exposure::{Exposure, MeshAccess};
 use crate::settings::flags::Key;
 use crate::settings::sources::{Given, SettingError, Sources};
+use crate::settings::tables::Subject;
 use crate::settings::tokens::{Purpose, TokenSource};
 pub(crate) use parse::{check, check_host, shown, target, time};
 
@@ -117,6 +123,8 @@ pub(crate) struct Settings {
     pub(crate) checks: Vec<CheckSetting>,
     /// Which nodes must reach each other, and which must not.
     pub(crate) rules: Rules,
+    /// The key whose mesh files this bot accepts.
+    pub(crate) admin_key: Option<PublicKey>,
     /// The additional networks that this bot measures.
     pub(crate) networks: Vec<networks::Network>,
     /// The authorities to trust at all of these; the system's authorities if empty.
@@ -279,6 +287,7 @@ impl Settings {
     ) -> Result<Self, Rejection> {
         let warnings = sources.warnings.clone();
         let mut parser = Parser { sources, problems, temporary: 0, warnings };
+        parser.problems.extend(sources.tables.problems.iter().cloned());
         let name = parser.name();
         let listen_port = parser.port(Key::ListenPort);
         let api_port = parser.port(Key::ApiPort);
@@ -328,6 +337,8 @@ impl Settings {
         let rules = parser.rules();
         let networks = parser.networks();
         let checks = parser.checks();
+        parser.distinct_names(&checks, alerts.as_ref().map(|(all, _)| all));
+        let admin_key = parser.admin_key();
         let is_secure = destinations.iter().any(|receiver| receiver.origin.is_secure())
             || parser.need_trust(&checks)
             || watchdog.as_ref().is_some_and(|watchdog| watchdog.url.is_secure())
@@ -409,6 +420,7 @@ impl Settings {
                 watchdog,
                 checks,
                 rules,
+                admin_key,
                 networks,
                 push_trust,
                 log,
@@ -605,6 +617,39 @@ impl Parser<'_> {
             }
         }
         all
+    }
+
+    /// The names in tables must be unique. Flags may repeat one, as for the same service on two
+    /// ports.
+    fn distinct_names(&mut self, checks: &[CheckSetting], receivers: Option<&AlertReceiver>) {
+        let receivers = receivers.into_iter().flat_map(AlertReceiver::all);
+        let of_checks =
+            Vec::from_iter(checks.iter().filter_map(|of| of.check().name().map(str::to_owned)));
+        let of_receivers = Vec::from_iter(receivers.filter_map(receiver_name));
+        for (key, given) in &self.sources.tables.given {
+            let (subject, names) = match key {
+                Key::Check => (Subject::Check, &of_checks),
+                _ => (Subject::Receiver, &of_receivers),
+            };
+            let titles =
+                given.values.iter().map(|line| tables::shown::of_line(subject, line).title);
+            for title in BTreeSet::from_iter(titles) {
+                if names.iter().filter(|name| **name == title).count() > 1 {
+                    let noun = subject.name();
+                    self.problem(
+                        given,
+                        format!("two {noun}s are called {title}; give each its own name"),
+                    );
+                }
+            }
+        }
+    }
+
+    /// The message doesn't repeat the value, which may be the secret half by mistake.
+    fn admin_key(&mut self) -> Option<PublicKey> {
+        let (given, value) =
+            self.given(Key::AdminPublicKey).filter(|(_, value)| !value.is_empty())?;
+        value.parse().map_err(|error| self.problem(&given, error)).ok()
     }
 
     /// A host without CAs can still check plain URLs, as long as they don't redirect to HTTPS.

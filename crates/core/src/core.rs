@@ -351,10 +351,10 @@ impl Core {
     }
 
     /// Replaces the alerts that this bot knows its receiver to have. The own row publishes them
-    /// soon.
-    pub fn handle_sent_alerts(&mut self, alerts: SentAlerts, now: Now) {
+    /// soon. `None` says that the bot no longer has a receiver.
+    pub fn handle_sent_alerts(&mut self, alerts: impl Into<Option<SentAlerts>>, now: Now) {
         self.take_input(None, now);
-        self.publisher.publish_sent_alerts(alerts, &mut self.cx);
+        self.publisher.publish_sent_alerts(alerts.into(), &mut self.cx);
     }
 
     /// Replaces the entry of one topic in the own row. An urgent one is published soon, any other

@@ -119,9 +119,13 @@ pub const SERVICE_CHECKS_MAX: usize = 256;
 pub const NEIGHBOUR_KEPT_MAX: Duration = Duration::from_secs(55);
 /// Longest text of a service check in bytes: a URL with a path fits.
 pub const SERVICE_CHECK_BYTES_MAX: usize = 200;
-/// Different service checks of all bots that are shown. Each host may have checks of its own, such
-/// as those of its gateway.
-pub const SERVICE_CHECKS_LISTED_MAX: usize = 1024;
+/// Checks in the mesh file. That's one for every host of the largest mesh, and some to spare.
+pub const MESH_FILE_CHECKS_MAX: usize = 6000;
+/// Different checks that are shown of those that the bots find by themselves. Each host may have
+/// its own, such as that of its gateway.
+pub const DISCOVERED_CHECKS_LISTED_MAX: usize = 1024;
+/// Different service checks of all bots that are shown.
+pub const SERVICE_CHECKS_LISTED_MAX: usize = MESH_FILE_CHECKS_MAX + DISCOVERED_CHECKS_LISTED_MAX;
 /// Rows and rosters in one exchange, in bytes. The rest of [`EXCHANGE_BYTES_MAX`] is for records,
 /// the digest and framing.
 pub const EXCHANGE_CONTENT_BYTES_MAX: usize = 320 * 1024;

@@ -21,7 +21,7 @@ use crate::context::members::{ME, Slot};
 use crate::context::output::{ConnectId, Output};
 use crate::identity::{NodeName, Record, Target};
 use crate::limits::{BREACHES_MAX, NEVER_INTERVAL, NEVER_TESTS_PER_SECOND};
-use crate::reach::RuleKind;
+use crate::reach::{RuleKind, Rules};
 use crate::row::section::reach::{Breach, NeverOutcome};
 use crate::row::site::is_private;
 use crate::util::time::Time;
@@ -132,6 +132,23 @@ impl NeverTests {
             }
             Some(false) => test.failed_at = test.failed_at.or(Some(now)),
             None => {}
+        }
+    }
+
+    /// Keeps the tests of the rules that stay, at their new positions.
+    pub(crate) fn follow_rules(&mut self, old: &Rules, new: &Rules) {
+        let moved = |subject: Subject| {
+            let rule = new.all().iter().position(|rule| *rule == old.all()[subject.rule])?;
+            Some(Subject { rule, ..subject })
+        };
+        for (subject, test) in std::mem::take(&mut self.tests) {
+            match moved(subject) {
+                Some(subject) => drop(self.tests.insert(subject, test)),
+                None => self.has_news |= matches!(test.state, State::Open { .. }),
+            }
+        }
+        for (id, subject) in std::mem::take(&mut self.under_way) {
+            self.under_way.extend(moved(subject).map(|subject| (id, subject)));
         }
     }
 

@@ -337,9 +337,13 @@ impl Publisher {
 
     /// Publishes in the own row which alerts a receiver has, if that changed. Other bots receive it
     /// soon, and do not send the same alerts.
-    pub(crate) fn publish_sent_alerts(&mut self, alerts: SentAlerts, cx: &mut Context) {
-        if !self.sent_alerts.as_ref().is_some_and(|before| before.says_the_same(&alerts)) {
-            self.sent_alerts = Some(alerts);
+    pub(crate) fn publish_sent_alerts(&mut self, alerts: Option<SentAlerts>, cx: &mut Context) {
+        let is_same = match (&self.sent_alerts, &alerts) {
+            (Some(before), Some(alerts)) => before.says_the_same(alerts),
+            (before, alerts) => before.is_none() && alerts.is_none(),
+        };
+        if !is_same {
+            self.sent_alerts = alerts;
             self.push_frame = true;
             self.request_frame(cx);
         }

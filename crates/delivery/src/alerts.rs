@@ -11,6 +11,7 @@ mod chat;
 mod delivery;
 mod message;
 pub mod receiver;
+mod receivers;
 pub mod released;
 #[cfg(test)]
 mod tests;
@@ -26,6 +27,8 @@ use canary_core::Snapshot;
 use canary_insight::setup::DeliveryFailure;
 use canary_net::Live;
 use canary_net::tls::Set;
+use futures_util::StreamExt as _;
+use futures_util::stream::FuturesUnordered;
 use tokio_util::sync::CancellationToken;
 
 use self::message::Reporter;
@@ -35,6 +38,7 @@ pub use receiver::{
     AlertProtocol, AlertReceiver, receiver_label, receiver_name, receiver_settings,
     receivers_digest,
 };
+pub use receivers::{Destinations, Receivers};
 
 /// How often to look for messages. Incidents change once a second at most. It is not a whole second,
 /// so that an end does not arrive just when a timer of Alertmanager fires.
@@ -54,33 +58,40 @@ pub struct Dashboard {
 /// Sends notifications until `stop`. Then the other bots take over.
 pub async fn run(
     source: Arc<dyn AlertSource>,
-    receivers: AlertReceiver,
+    receivers: Arc<Receivers>,
     dashboard: Option<Dashboard>,
     version: &'static str,
     stop: CancellationToken,
 ) {
-    let mut couriers = Vec::new();
-    for (position, receiver) in receivers.in_order().into_iter().enumerate() {
-        let courier = Courier {
-            source: &*source,
-            receiver,
-            position,
-            dashboard: dashboard.as_ref(),
-            version,
-            link: Link::default(),
-            throttle: FailureThrottle::default(),
-            is_failing: false,
+    let mut couriers = FuturesUnordered::new();
+    let mut settings = receivers.configured.get();
+    loop {
+        for number in receivers.update(&settings, &*source) {
+            let courier = Courier {
+                source: &*source,
+                number,
+                dashboard: dashboard.as_ref(),
+                version,
+                link: Link::default(),
+                throttle: FailureThrottle::default(),
+                is_failing: false,
+            };
+            couriers.push(courier.run(&receivers));
+        }
+        settings = loop {
+            tokio::select! {
+                () = stop.cancelled() => return,
+                changed = receivers.configured.other_than(&settings) => break changed,
+                Some(()) = couriers.next() => {}
+            }
         };
-        couriers.push(courier.run());
     }
-    stop.run_until_cancelled(futures_util::future::join_all(couriers)).await;
 }
 
 /// Carries out the requests for one receiver.
 struct Courier<'a> {
     source: &'a dyn AlertSource,
-    receiver: &'a AlertReceiver,
-    position: usize,
+    number: usize,
     dashboard: Option<&'a Dashboard>,
     version: &'static str,
     link: Link,
@@ -90,16 +101,17 @@ struct Courier<'a> {
 }
 
 impl Courier<'_> {
-    async fn run(mut self) {
-        let Self { source, position, .. } = self;
+    /// Returns once the receiver has been removed, and its alerts have ended.
+    async fn run(mut self, receivers: &Receivers) {
+        let Self { source, number, .. } = self;
         let mut alarm = canary_net::Alarm::default();
-        loop {
-            while let Some(request) = source.next_alert_request(position) {
+        while let Some(receiver) = receivers.get(number, source) {
+            while let Some(request) = source.next_alert_request(number) {
                 let answer = tokio::select! {
-                    answer = self.carry_out(&request) => answer,
-                    never = keep_polling(source, position) => match never {},
+                    answer = self.carry_out(&receiver, &request) => answer,
+                    never = keep_polling(source, number) => match never {},
                 };
-                source.answer_alert_request(position, answer);
+                source.answer_alert_request(number, answer);
             }
             // Alerts are rare. A firewall may forget a connection that is idle for a long time.
             self.link.close();
@@ -107,15 +119,15 @@ impl Courier<'_> {
         }
     }
 
-    async fn carry_out(&mut self, request: &Request) -> Answer {
-        let AlertReceiver { url, tls, .. } = self.receiver;
+    async fn carry_out(&mut self, receiver: &AlertReceiver, request: &Request) -> Answer {
+        let AlertReceiver { url, tls, .. } = receiver;
         match request {
-            Request::Send(message) => self.send(message).await,
+            Request::Send(message) => self.send(receiver, message).await,
             Request::Connect if self.link.connects(url, tls).await => Ok(()),
             Request::Connect => {
                 if let Some(left_out) = self.throttle.allows("connect") {
                     tracing::warn!(
-                        receiver = %receiver_label(self.receiver), left_out,
+                        receiver = %receiver_label(receiver), left_out,
                         "cannot connect to the alert receiver; this bot and others will retry"
                     );
                 }
@@ -123,14 +135,14 @@ impl Courier<'_> {
             }
             Request::Prepare => {
                 self.link.prepare(url).await;
-                let tokens = self.receiver.tokens(&mut self.link).await;
+                let tokens = receiver.tokens(&mut self.link).await;
                 tokens.map(drop).map_err(|_| Undelivered::temporary(DeliveryFailure::Credentials))
             }
         }
     }
 
-    async fn send(&mut self, message: &Notification) -> Answer {
-        let Self { source, version, receiver, .. } = *self;
+    async fn send(&mut self, receiver: &AlertReceiver, message: &Notification) -> Answer {
+        let Self { source, version, .. } = *self;
         let snapshot = source.snapshot();
         let page = receiver.page().or_else(|| self.own_page(&snapshot));
         let from = Reporter {
@@ -141,7 +153,7 @@ impl Courier<'_> {
         };
         let result = receiver.send(message, &from, version, &mut self.link).await;
         let was_failing = std::mem::replace(&mut self.is_failing, result.is_err());
-        let answer = result.map_err(|problem| self.log_failure(message, &problem))?;
+        let answer = result.map_err(|problem| self.log_failure(receiver, message, &problem))?;
         if let Some(effect) = message.effect() {
             let (effect, severity) = (effect.as_str(), message.severity.as_str());
             tracing::info!(receiver = %receiver_label(receiver), id = %message.incident.id, effect, severity, "alert sent: {}", message.headline);
@@ -162,10 +174,15 @@ impl Courier<'_> {
         Ok(())
     }
 
-    fn log_failure(&mut self, message: &Notification, problem: &PostError) -> Undelivered {
+    fn log_failure(
+        &mut self,
+        receiver: &AlertReceiver,
+        message: &Notification,
+        problem: &PostError,
+    ) -> Undelivered {
         if let Some(left_out) = self.throttle.allows(&problem.kind) {
             tracing::warn!(
-                receiver = %receiver_label(self.receiver),
+                receiver = %receiver_label(receiver),
                 incident = %message.incident.id,
                 why = problem.why,
                 left_out,
@@ -199,9 +216,9 @@ impl Courier<'_> {
 }
 
 /// Lets the bot publish that it waits for an answer. There is no further request until then.
-async fn keep_polling(source: &dyn AlertSource, position: usize) -> Infallible {
+async fn keep_polling(source: &dyn AlertSource, number: usize) -> Infallible {
     loop {
         tokio::time::sleep(POLL_INTERVAL).await;
-        source.next_alert_request(position);
+        source.next_alert_request(number);
     }
 }

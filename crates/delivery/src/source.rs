@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use canary_alerts::{Answer, Request, WatchdogState};
+use canary_alerts::{Answer, Receiver, Request, WatchdogState};
 use canary_core::Record;
 use canary_insight::setup::DeliveryFailure;
 use canary_queries::MeshSource;
@@ -10,6 +10,19 @@ use canary_rpc::messages::exposition::MetricFamily;
 
 /// The [`Monitor`](canary_alerts::Monitor) of a running bot. By default, there's nothing to send.
 pub trait AlertSource: MeshSource {
+    /// See [`canary_alerts::Monitor::set_receivers`].
+    fn set_receivers(&self, receivers: &[Receiver]) -> Vec<usize> {
+        (0..receivers.len()).collect()
+    }
+
+    /// See [`canary_alerts::Monitor::has_receiver`].
+    fn has_receiver(&self, _receiver: usize) -> bool {
+        true
+    }
+
+    /// See [`canary_alerts::Monitor::remove_watchdog`].
+    fn remove_watchdog(&self) {}
+
     /// See [`canary_alerts::Monitor::next_request`].
     fn next_alert_request(&self, _receiver: usize) -> Option<Request> {
         None

@@ -3,6 +3,7 @@
 pub mod declared;
 pub(crate) mod networks;
 pub(crate) mod reboots;
+pub mod rollout;
 pub mod setup;
 pub mod silences;
 pub(crate) mod verdict;

@@ -12,3 +12,4 @@ pub(crate) mod finding;
 pub(crate) mod incident;
 pub(crate) mod notifications;
 pub(crate) mod output;
+pub(crate) mod revision;

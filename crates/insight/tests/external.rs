@@ -113,7 +113,7 @@ fn a_failing_check_is_listed_however_many_others_the_mesh_has() {
         has_recovered: false,
     };
     for host in 0..40 {
-        let ports = (0..30).map(|port| result(format!("tcp:10.1.0.{host}:{port}"), WORKS));
+        let ports = (0..200).map(|port| result(format!("tcp:10.1.0.{host}:{port}"), WORKS));
         lab.checks[host].results = ports.collect();
     }
     lab.checks[39].results.push(result("tcp:db.test:5432".to_owned(), TIMEOUT));

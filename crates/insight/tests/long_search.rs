@@ -12,8 +12,13 @@ use crate::support::Lab;
 
 /// A monitor that has begun an observation, and never gets its result.
 fn searching(lab: &mut Lab) -> Monitor {
-    let receiver =
-        Receiver { id: 1, file_id: 1, kind: ReceiverKind::Chat, filter: AlertFilter::default() };
+    let receiver = Receiver {
+        id: 1,
+        identity: 1,
+        file_id: 1,
+        kind: ReceiverKind::Chat,
+        filter: AlertFilter::default(),
+    };
     let mut monitor = Monitor::new(&[receiver]);
     let mut observer = Observer::new(Vec::new());
     for _ in 0..30 {

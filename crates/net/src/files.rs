@@ -7,7 +7,12 @@ use std::io::{self, Read as _};
 use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _};
 use std::path::Path;
 
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use encoding_rs::UTF_8;
+
+/// Starts the value of an option that has the contents of its file instead of a path.
+const EMBEDDED: &str = "embedded:";
 
 /// The variable that names the directory with the copies of files that a service may not read.
 pub const COPIES: &str = "CANARY_COPIES";
@@ -37,6 +42,25 @@ pub fn read(path: &Path, most: u64) -> io::Result<Vec<u8>> {
     let mut bytes = Vec::new();
     File::take(file, most + 1).read_to_end(&mut bytes)?;
     Ok(bytes)
+}
+
+/// The value for an option such as `token-file` that carries the file along. That's how secrets get
+/// from the administrator's machine to the bots.
+pub fn embed(contents: &[u8]) -> String {
+    format!("{EMBEDDED}{}", URL_SAFE_NO_PAD.encode(contents))
+}
+
+/// Whether the value of such an option comes from [`embed`].
+pub fn is_embedded(value: &str) -> bool {
+    value.starts_with(EMBEDDED)
+}
+
+/// Like [`read`], for the value of such an option.
+pub fn read_named(value: &str, most: u64) -> io::Result<Vec<u8>> {
+    match value.strip_prefix(EMBEDDED) {
+        Some(text) => URL_SAFE_NO_PAD.decode(text).map_err(|_| io::ErrorKind::InvalidData.into()),
+        None => read(value.as_ref(), most),
+    }
 }
 
 fn open_copy(path: &Path) -> Option<File> {

@@ -46,7 +46,7 @@ impl<T> Live<T> {
     }
 
     /// Waits until the current value is not `seen`, and returns it.
-    pub(crate) async fn other_than(&self, seen: &Arc<T>) -> Arc<T> {
+    pub async fn other_than(&self, seen: &Arc<T>) -> Arc<T> {
         loop {
             // Created before the value is read, so that no swap is missed.
             let swapped = self.0.swapped.notified();

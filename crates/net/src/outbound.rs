@@ -11,13 +11,21 @@ use tokio::io::{
     AsyncBufReadExt as _, AsyncRead, AsyncReadExt as _, AsyncWriteExt as _, BufReader,
 };
 
+use crate::options::{OptionSpec, OptionValue};
 use crate::origin::Origin;
 use crate::{Stream, Token, Tokens, files};
 
 /// The longest head of a response, as in curl.
 const HEAD_BYTES_MAX: u64 = 300 * 1024;
 /// The longest file with credentials or headers. Servers refuse longer requests.
-const FILE_BYTES_MAX: u64 = 64 * 1024;
+pub const FILE_BYTES_MAX: u64 = 64 * 1024;
+
+/// The option that [`token`] reads.
+pub const TOKEN_FILE: OptionSpec = OptionSpec::new(
+    "token-file",
+    OptionValue::File,
+    "File with a bearer token, USER:PASSWORD, or PagerDuty's integration key",
+);
 
 /// An HTTP proxy.
 #[derive(Clone, Debug)]
@@ -156,7 +164,7 @@ pub fn authorization(tokens: &Tokens) -> Option<HeaderValue> {
 pub fn lines(url: &Origin, option: &str) -> Result<Vec<String>, String> {
     let Some(path) = url.option(option) else { return Ok(Vec::new()) };
     let fail = |why: &dyn std::fmt::Display| format!("{url}: cannot use the {option}: {why}");
-    let bytes = files::read(path.as_ref(), FILE_BYTES_MAX).map_err(|error| fail(&error))?;
+    let bytes = files::read_named(path, FILE_BYTES_MAX).map_err(|error| fail(&error))?;
     if bytes.len() as u64 > FILE_BYTES_MAX {
         return Err(fail(&format_args!("it is longer than {FILE_BYTES_MAX} bytes")));
     }
@@ -183,9 +191,11 @@ pub fn token(url: &Origin) -> Result<Option<Token>, String> {
 /// # Errors
 ///
 /// If it has another one.
-pub fn review(url: &Origin, known: &[&str]) -> Result<Vec<String>, String> {
+pub fn review(url: &Origin, known: &[OptionSpec]) -> Result<Vec<String>, String> {
     let mut options = url.options().filter(|(_, value)| !value.is_empty());
-    if let Some((name, _)) = options.find(|(name, _)| !known.contains(name)) {
+    if let Some((name, _)) =
+        options.find(|(name, _)| !known.iter().any(|spec| spec.is_called(name)))
+    {
         return Err(format!("{url}: {}", crate::options::unknown(name, known)));
     }
     let mut warnings = Vec::from_iter(exposed_token(url));

@@ -108,6 +108,18 @@ impl Token {
         &self.0
     }
 
+    /// Tells the accounts at a receiver apart. Other bots see it, so it mustn't help to guess the
+    /// secret: it leaves out a password, and has only two bytes for a short token.
+    pub fn account(&self) -> u64 {
+        let (name, is_weak) = match self.0.split_once(':') {
+            Some((user, _)) => (user, false),
+            None => (&*self.0, self.0.len() < FINGERPRINT_LEN_MIN),
+        };
+        let hash = digest(&SHA256, format!("canary-bot account {name}").as_bytes());
+        let number = hash.as_ref().first_chunk().map_or(0, |first| u64::from_be_bytes(*first));
+        if is_weak { number >> 48 } else { number }
+    }
+
     /// Whether this is its text. The time that it takes doesn't show where they differ.
     pub fn is(&self, text: &str) -> bool {
         self.0.as_bytes().ct_eq(text.as_bytes()).into()

@@ -316,7 +316,7 @@ impl Builder {
             snapshot.clone(),
             arrivals_in.clone(),
             Arc::clone(&traffic),
-            Arc::clone(&self.guard.proxies),
+            self.guard.clone(),
             Arc::clone(&port.refused),
         );
         let bridge = self.bridge(&links, &snapshot, arrivals_in, commands_in.clone());
@@ -360,14 +360,14 @@ impl Builder {
         if let Some(bridge) = bridge {
             tasks.spawn(named("bridge to old (Go) bots", bridge.run()));
         }
-        let checker = (!self.checks.is_empty()).then(|| {
-            Arc::new(Checker::new(self.checks, self.checks_trust).expecting(self.checks_worked))
-        });
-        if let Some(checker) = checker.clone() {
-            let commands = commands_in.clone();
-            let following = async move { checker.follow_host(self.platform, commands).await };
-            tasks.spawn(named("checks of services", following));
-        }
+        let mut checks = self.checks;
+        checks.retain(|check| check.runs_on(core.record()));
+        let checker =
+            Arc::new(Checker::new(checks, self.checks_trust).expecting(self.checks_worked));
+        let (following, commands_of_checks) = (Arc::clone(&checker), commands_in.clone());
+        let following =
+            async move { following.follow_host(self.platform, commands_of_checks).await };
+        tasks.spawn(named("checks of services", following));
 
         let refused = Arc::clone(&port.refused);
         let reader = Reader {
@@ -375,6 +375,7 @@ impl Builder {
             commands: commands_in,
             stats: NodeStats { traffic, port, service, links: Arc::clone(&links), pulse_refused },
             is_idle_test_due,
+            checker: Arc::clone(&checker),
             describer: Describer::new(Arc::clone(&links), tokio::runtime::Handle::current()),
             recaller: Recaller::new(Arc::clone(&links), tokio::runtime::Handle::current()),
         };

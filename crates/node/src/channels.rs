@@ -33,7 +33,9 @@ pub(crate) enum Command {
         reply: oneshot::Sender<Result<Response, Impostor>>,
     },
     /// The receiver of alerts has these.
-    SentAlerts(SentAlerts),
+    SentAlerts(Option<SentAlerts>),
+    /// New reachability rules.
+    Rules(canary_core::reach::Rules),
     /// Data for the own row.
     Publish { entry: RowEntry, is_urgent: bool },
     /// Begin, change or end the search for a lossy link.

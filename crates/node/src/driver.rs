@@ -110,8 +110,8 @@ pub(crate) struct Parts {
     pub(crate) links: Arc<Links>,
     /// Client for old bots. `None` if this bot does not speak their protocol.
     pub(crate) old_bots: Option<old_bots::Host>,
-    /// Measures services outside the mesh. `None` if this bot has no such checks.
-    pub(crate) checker: Option<Arc<Checker>>,
+    /// Measures services outside the mesh.
+    pub(crate) checker: Arc<Checker>,
     pub(crate) can_trace: bool,
     pub(crate) commands: mpsc::Receiver<Command>,
     pub(crate) arrivals: mpsc::Receiver<IncomingRequest>,
@@ -341,6 +341,7 @@ impl Driver {
             Command::SentAlerts(alerts) => {
                 self.parts.core.handle_sent_alerts(alerts, clock::now());
             }
+            Command::Rules(rules) => self.parts.core.handle_rules(rules, clock::now()),
             Command::Publish { entry, is_urgent } => {
                 self.parts.core.handle_entry(entry, is_urgent, clock::now());
             }
@@ -385,13 +386,12 @@ impl Driver {
 
     /// Answers a request for the route to a service. The core has no addresses of services.
     fn trace_service(&mut self, id: RequestId, target: NodeName) {
-        let checker = self.parts.checker.clone();
+        let checker = Arc::clone(&self.parts.checker);
         let prober = Some(Arc::clone(&self.parts.prober)).filter(|_| self.parts.can_trace);
         self.run(async move {
-            let route = match (checker, prober) {
-                (_, None) => Err(NoTrace::Off),
-                (None, _) => Err(NoTrace::UnknownTarget),
-                (Some(checker), Some(prober)) => Box::pin(checker.route(target, &prober)).await,
+            let route = match prober {
+                None => Err(NoTrace::Off),
+                Some(prober) => Box::pin(checker.route(target, &prober)).await,
             };
             Done::ServiceRoute(id, route.map(Box::new))
         });
@@ -533,12 +533,11 @@ impl Driver {
                 }
             }
             Output::Check(check) => {
-                if let Some(checker) = self.parts.checker.clone() {
-                    self.run(async move {
-                        let report = checker.measure(&check).await;
-                        Done::Check(check, report)
-                    });
-                }
+                let checker = Arc::clone(&self.parts.checker);
+                self.run(async move {
+                    let report = checker.measure(&check).await;
+                    Done::Check(check, report)
+                });
             }
             Output::Connect { id, target, node } => {
                 let links = Arc::clone(&self.parts.links);

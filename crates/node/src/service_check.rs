@@ -2,7 +2,8 @@
 //! relies on. The core decides when.
 //!
 //! Other bots cannot add a check: a measurement is only carried out if the service is in the settings
-//! of this bot or in the configuration of its host. [`address_policy`] limits the addresses.
+//! of this bot, in the signed mesh file, or in the configuration of its host. [`address_policy`]
+//! limits the addresses.
 
 pub(crate) mod address_policy;
 mod blocking;
@@ -79,7 +80,7 @@ const RETRY_AFTER_MAX: Duration = Duration::from_secs(5 * 60);
 /// Keeps the plan up to date, runs the checks that the core asks for, and reports on them.
 #[derive(Debug)]
 pub(crate) struct Checker {
-    settings: Vec<CheckSetting>,
+    settings: watch::Sender<Vec<CheckSetting>>,
     /// The services of this host that worked in the previous run of the bot.
     worked: Vec<ServiceCheck>,
     plan: Mutex<Arc<Plan>>,
@@ -103,7 +104,7 @@ struct Memory {
 impl Checker {
     pub(crate) fn new(settings: Vec<CheckSetting>, trust: Live<Set>) -> Self {
         Self {
-            settings,
+            settings: watch::Sender::new(settings),
             worked: Vec::new(),
             plan: Mutex::default(),
             measurer: Measurer::new(trust),
@@ -118,6 +119,11 @@ impl Checker {
         Self { worked, ..self }
     }
 
+    /// Replaces the configured checks. Those that stay keep their state.
+    pub(crate) fn configure(&self, settings: Vec<CheckSetting>) {
+        self.settings.send_replace(settings);
+    }
+
     /// Sends the checks to the driver whenever they change. Never returns.
     pub(crate) async fn follow_host(
         &self,
@@ -127,7 +133,11 @@ impl Checker {
         self.notes.publish_to(commands.clone());
         let mut sent = Vec::new();
         let mut alarm = canary_net::Alarm::default();
+        let mut settings = self.settings.subscribe();
+        // Most bots without checks never get any, and needn't read their host's routes.
+        let _ = settings.wait_for(|checks| !checks.is_empty()).await;
         loop {
+            settings.mark_unchanged();
             let mut host = read_host().await;
             if self.current_plan().services.values().any(|service| service.is_lost(&host)) {
                 alarm.after(HOST_REPEAT).await;
@@ -143,6 +153,7 @@ impl Checker {
             tokio::select! {
                 () = alarm.after(HOST_INTERVAL) => {}
                 Ok(()) = platform.changed() => {}
+                Ok(()) = settings.changed() => {}
             }
         }
     }
@@ -153,7 +164,7 @@ impl Checker {
 
     /// Replaces the plan, and returns its checks for the core.
     fn replan(&self, host: HostConfig, platform: Platform) -> Vec<PlannedCheck> {
-        let plan = Plan::new(&self.settings, host, platform, &self.current_plan());
+        let plan = Plan::new(&self.settings.borrow(), host, platform, &self.current_plan());
         let mut checks = plan.checks.clone();
         for planned in &mut checks {
             planned.is_implied &= !self.worked.contains(&planned.check);

@@ -4,6 +4,7 @@ mod client;
 mod detail;
 pub(crate) mod fuzz;
 mod history;
+mod mesh_file;
 pub(crate) mod old_bots;
 mod port;
 pub(crate) mod probe_codec;

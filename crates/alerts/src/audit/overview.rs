@@ -30,6 +30,8 @@ pub struct AlertOverview {
 /// What one receiver has and hasn't been notified of.
 #[derive(Clone, Debug, Default)]
 pub struct ReceiverState {
+    /// Its number on this bot. `None` if only other bots have this receiver.
+    pub number: Option<usize>,
     /// See [`NotificationRecord::receiver`].
     pub key: u64,
     /// Which incidents the receiver wants. `None` if only other bots have this receiver.
@@ -91,6 +93,7 @@ impl AlertOverview {
             let own = by_receiver.remove(&outbox.key).unwrap_or_default();
             let alerts = outbox.scheduler.ledger.alerts();
             receivers.push(ReceiverState {
+                number: Some(outbox.number),
                 key: outbox.key,
                 filter: Some(outbox.receiver.filter),
                 alerts: alerts.map(|alert| AlertState::of_record(alert, &own, down)).collect(),

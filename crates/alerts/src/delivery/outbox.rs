@@ -39,8 +39,11 @@ const RESOLUTION_REPEATED_AFTER: Duration = Duration::from_secs(10);
 pub struct Receiver {
     /// Identifies the receiver across bots that have the same list.
     pub id: u64,
-    /// Identifies the receiver even among those with the same URL: on this host, and across bots
-    /// whose lists differ.
+    /// Identifies the receiver by its URL and its secret, wherever that comes from. Bots whose
+    /// lists differ match their receivers by it.
+    pub identity: u64,
+    /// Identifies the receiver by its URL and the place of its secret, so that the secret can
+    /// change.
     pub file_id: u64,
     /// How the receiver treats several notifications with the same id.
     pub kind: ReceiverKind,
@@ -51,12 +54,26 @@ pub struct Receiver {
 impl Receiver {
     /// The name of the receiver's ledger file. Adding other receivers doesn't change it.
     pub fn ledger_file(&self) -> String {
-        format!("alerts-ledger-{:016x}", self.file_id)
+        file_name(self.file_id)
     }
+
+    /// The names of all copies of that file. A receiver with a secret has two, so that the next run
+    /// finds one of them whether the secret has moved or changed.
+    pub(crate) fn ledger_files(&self) -> Vec<String> {
+        let mut names = vec![file_name(self.file_id), file_name(self.identity)];
+        names.dedup();
+        names
+    }
+}
+
+fn file_name(id: u64) -> String {
+    format!("alerts-ledger-{id:016x}")
 }
 
 #[derive(Debug)]
 pub(crate) struct Outbox {
+    /// The number by which the driver knows it.
+    pub(crate) number: usize,
     pub(crate) receiver: Receiver,
     /// See [`NotificationRecord::receiver`].
     pub(crate) key: u64,
@@ -101,12 +118,14 @@ impl LedgerFile {
 }
 
 impl Outbox {
-    pub(crate) fn new(receiver: Receiver, key: u64, slot: Slot) -> Self {
+    /// It needs [`Self::place`] before its first round.
+    pub(crate) fn new(number: usize, receiver: Receiver) -> Self {
         Self {
+            number,
             receiver,
-            key,
+            key: receiver.id,
             finished: Vec::new(),
-            scheduler: AlertScheduler::with_slot(slot, receiver.filter, receiver.kind),
+            scheduler: AlertScheduler::with_slot(Slot::default(), receiver.filter, receiver.kind),
             sender: Sender::default(),
             ends: Vec::new(),
             round_at: None,
@@ -115,12 +134,43 @@ impl Outbox {
         }
     }
 
+    /// Takes over new settings of the same receiver.
+    pub(crate) fn update(&mut self, receiver: Receiver) {
+        if receiver.ledger_files() != self.receiver.ledger_files() {
+            self.stored = Latest::default();
+        }
+        self.receiver = receiver;
+    }
+
+    /// Gives it its place among this bot's receivers.
+    pub(crate) fn place(&mut self, key: u64, slot: Slot) {
+        self.key = key;
+        self.scheduler.update(slot, self.receiver.filter, self.receiver.kind);
+    }
+
+    pub(crate) fn has_file(&self, name: &str) -> bool {
+        self.receiver.ledger_files().iter().any(|own| own == name)
+    }
+
+    pub(crate) fn is_removed(&self) -> bool {
+        self.scheduler.slot.is_removed
+    }
+
+    /// Whether a removed receiver can be forgotten.
+    pub(crate) fn is_finished(&self) -> bool {
+        self.scheduler.is_finished() && !self.has_records() && self.sender.is_idle()
+    }
+
     /// Returns `None` if the file is damaged. Any intact alerts are still restored.
     pub(crate) fn restore(&mut self, text: &str, now: Now) -> Option<()> {
         let file = LedgerFile::read(text)?;
-        self.sender.failure = file.failure;
-        self.scheduler.restore(file.alerts, now);
-        self.stored.replace(self.contents());
+        self.sender.failure = self.sender.failure.or(file.failure);
+        self.scheduler.now = now;
+        self.scheduler.add_stored(file.alerts, now.time);
+        // A ledger with two names is written again, because one of them may be missing.
+        if self.receiver.identity == self.receiver.file_id {
+            self.stored.replace(self.contents());
+        }
         file.is_whole.then_some(())
     }
 
@@ -271,10 +321,10 @@ impl Outbox {
         (lasting, self.scheduler.ledger.alerts().map(revision).collect())
     }
 
-    /// The ledger file, if its contents have changed.
-    pub(crate) fn file(&mut self) -> Option<Output> {
+    /// The ledger's files, if their contents have changed.
+    pub(crate) fn files(&mut self) -> Vec<Output> {
         if self.round_at.is_none() || !self.stored.replace(self.contents()) {
-            return None;
+            return Vec::new();
         }
         let now = self.scheduler.now;
         let mut bytes = vec![FORMAT];
@@ -284,9 +334,8 @@ impl Outbox {
         for alert in self.scheduler.ledger.alerts() {
             packed.add(0, FaultState::Unknown, alert, now, usize::MAX);
         }
-        Some(Output::File {
-            name: self.receiver.ledger_file(),
-            text: STANDARD.encode(packed.bytes),
-        })
+        let text = STANDARD.encode(packed.bytes);
+        let names = self.receiver.ledger_files().into_iter();
+        names.map(|name| Output::File { name, text: text.clone() }).collect()
     }
 }

@@ -80,7 +80,7 @@ impl Caller {
 #[derive(Debug)]
 pub(crate) struct Watchdog {
     /// Identifies the URL across bots.
-    url: u64,
+    pub(crate) url: u64,
     own: Option<WatchdogCall>,
     /// Whether any call has succeeded since this bot started.
     has_worked: bool,

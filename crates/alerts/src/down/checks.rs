@@ -1,6 +1,6 @@
 //! Finds the checks that are down: failing on several hosts, or on every live host that runs them.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use canary_core::limits::{CHECK_FAILURES_MIN, CHECK_INTERVAL, PING_INTERVAL};
@@ -70,9 +70,13 @@ struct Results<'a> {
 }
 
 /// Adds a reading for each check in each zone that has a result.
-pub(super) fn read(inputs: Inputs<'_>, successes: &mut Successes, readings: &mut Readings) {
+pub(super) fn read(
+    mut checks: BTreeMap<ServiceCheck, CheckedBy>,
+    inputs: Inputs<'_>,
+    successes: &mut Successes,
+    readings: &mut Readings,
+) {
     let Inputs { main, silences, assessment, .. } = inputs;
-    let mut checks = main.checks();
     // Node checks only serve to explain faults in the mesh.
     checks.retain(|check, _| check.kind() != CheckKind::Node);
     join_node_ports(&mut checks, main);
@@ -117,7 +121,7 @@ fn is_changing_dns_pod(check: &ServiceCheck, by: &CheckedBy, main: &Snapshot) ->
         && began.is_some_and(|began| main.now.time.since(began) < DNS_POD_ASKED_MAX)
 }
 
-fn zone(host: &Record) -> &str {
+pub(super) fn zone(host: &Record) -> &str {
     host.labels.value("zone").unwrap_or_default()
 }
 

@@ -112,6 +112,11 @@ impl<'a> Peer<'a> {
         let has_same_list = group == slot.group;
         let position = if has_same_list { slot.position } else { position_in(row, slot)? };
         legacy_list.retain(|of| has_same_list && slot.key(Id(of.incident)) == Id(of.incident));
+        let delivery = DeliveryEntry::of(row, now.time).unwrap_or_default();
+        // A bot that has removed the receiver takes no turns with those that still notify it.
+        if delivery.is_removed(position) && !slot.is_removed {
+            return None;
+        }
         let (packed, age) = row.entry(Topic::Alerts, now.time).unwrap_or_default();
         Some(Self {
             name,
@@ -120,7 +125,7 @@ impl<'a> Peer<'a> {
             packed,
             packed_at: now.wall.back(age),
             legacy_list,
-            delivery: DeliveryEntry::of(row, now.time).unwrap_or_default(),
+            delivery,
         })
     }
 }
@@ -157,6 +162,11 @@ impl<'a> Peers<'a> {
         let is_blocked = own.is_some_and(|own| own.is_blocked(slot.position));
         let seed = others.iter().map(|peer| peer.group).fold(slot.group, u64::min);
         Self { me: &snapshot.me.name, seed, is_blocked, others }
+    }
+
+    /// Whether any other bot still has the receiver in its settings.
+    pub(crate) fn is_configured_elsewhere(&self) -> bool {
+        self.others.iter().any(|peer| !peer.delivery.is_removed(peer.position))
     }
 
     pub(crate) fn attempts(&self) -> PeerAttempts {

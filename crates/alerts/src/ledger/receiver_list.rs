@@ -9,7 +9,7 @@ use canary_insight::Output;
 use crate::types::slot::{RECEIVERS_MAX, Slot};
 
 /// This bot's list, until it's published.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct ReceiverList {
     group: u64,
     unpublished: Vec<u64>,
@@ -27,6 +27,10 @@ impl ReceiverList {
         if self.unpublished.is_empty() || lists.all(|list| list.receiver == self.group) {
             return None;
         }
+        self.publish()
+    }
+
+    pub(crate) fn publish(&mut self) -> Option<Output> {
         let packed = self.unpublished.drain(..).flat_map(u64::to_le_bytes).collect();
         Output::entry(RowEntry::new(Topic::Receivers, packed), true)
     }

@@ -173,6 +173,23 @@ pub(crate) fn add_removed(incident: &mut IncidentState, hosts: &BTreeSet<&NodeNa
         .add_note(format!("{} {were} removed from the mesh while still down.", list(hosts)));
 }
 
+/// Says that an alert resolves because nobody runs these checks any more.
+pub(crate) fn add_removed_checks(incident: &mut IncidentState, checks: &BTreeSet<&ServiceCheck>) {
+    let (noun, were) =
+        (inflect(checks.len(), "check", "checks"), inflect(checks.len(), "was", "were"));
+    let titles = list(checks.iter().map(|check| check.title()));
+    incident
+        .text
+        .add_note(format!("The {noun} {titles} {were} removed before the problem was fixed."));
+}
+
+/// Says that an alert resolves because no bot notifies its receiver any more.
+pub(crate) fn add_removed_receiver(incident: &mut IncidentState) {
+    let why = "This receiver was removed, so it won't hear any more about this. The problem may \
+     not be fixed.";
+    incident.text.add_note(why.to_owned());
+}
+
 /// Whether a different culprit might explain an incident's paths. An outage needs less confidence,
 /// because its culprit is also its impact.
 fn is_in_doubt(incident: &IncidentState) -> bool {

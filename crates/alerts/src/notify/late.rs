@@ -54,6 +54,12 @@ pub(crate) struct LateReports {
 }
 
 impl LateReports {
+    /// Forgets the reports that haven't been sent, without counting them as dropped.
+    pub(crate) fn abandon(&mut self) {
+        self.unsent.clear();
+        self.missed = Missed::default();
+    }
+
     pub(crate) fn waiting(&self) -> usize {
         self.unsent.len()
     }

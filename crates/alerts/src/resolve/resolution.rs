@@ -24,7 +24,7 @@ use crate::types::component::{Component, ComponentId};
 pub(crate) enum Ending {
     /// A bot has seen the fault end.
     Recovery,
-    /// A host was removed, or no bot knows of the fault any more.
+    /// A host or check was removed, or no bot knows of the fault any more.
     Unconfirmed,
 }
 
@@ -124,11 +124,15 @@ fn has_relapsed(component: &Component, until: Wall, round: &Round<'_>) -> bool {
 impl<'a> OwnComponents<'a> {
     fn of(alert: &Alert, round: &Round<'a>) -> Self {
         let mut own = Self { recovered: Vec::new(), stragglers: Vec::new(), has_rest: false };
+        let removed = super::edits::removed(alert, round);
         for id in alert.cover.components.keys() {
             let Some(component) = round.down.component(*id).filter(|component| component.is_down())
             else {
                 continue;
             };
+            if matches!(component, Component::Check { check, .. } if removed.contains(check)) {
+                continue;
+            }
             if round.down.goes_on(*id) || is_dead_spare(component, round) {
                 own.has_rest = true;
             } else if alert.cover.lists(id.as_straggler()) {

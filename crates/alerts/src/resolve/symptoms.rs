@@ -111,6 +111,9 @@ impl Symptoms {
         if covered.any(|component| round.down.failures[component].severity() >= incident.severity) {
             return Some(Match::Same);
         }
+        if super::edits::continues(impact, alert, round) {
+            return Some(Match::Same);
+        }
         // A notification has listed the outage's components, so a matching id or paths add nothing.
         let is_listed = alert.is_outage && alert.cover.is_complete && impact.is_of_components;
         let same = if is_listed && round.filter.flapping(incident).is_none() {

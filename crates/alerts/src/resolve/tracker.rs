@@ -11,13 +11,15 @@ use canary_insight::{COUNTING_WINDOW, Course, IncidentState, Kind, Severity};
 
 use super::resolution::Ending;
 use super::symptoms::{Match, Symptoms};
-use super::{alertmanager, recovery, resolution};
+use super::{alertmanager, edits, recovery, resolution};
 use crate::down::isolation::Isolation;
 use crate::holds::turn::Turn;
 use crate::ledger::Entry;
 use crate::ledger::alert::Alert;
 use crate::ledger::peers::FaultState;
-use crate::notification::wording::{add_removed, add_unknown_end};
+use crate::notification::wording::{
+    add_removed, add_removed_checks, add_removed_receiver, add_unknown_end,
+};
 use crate::notification::{MessageKind, Notification, undiagnosed};
 use crate::round::impact::Impact;
 use crate::round::{Round, is_current};
@@ -129,7 +131,9 @@ impl Tracker {
         self.lossy_at = self.lossy_at.max(recovery::heavy_loss_at(alert, round));
         self.lossy_at.take_if(|at| round.now.time.since(*at) >= RECOVERY_TIME);
         entry.is_witness = self.lossy_at.is_some();
-        let is_still_failing = entry.is_witness || recovery::is_pending(alert, round);
+        let is_still_failing = entry.is_witness
+            || recovery::is_pending(alert, round)
+            || edits::is_pending(alert, round);
 
         if self.phase == Phase::Restored && entry.state_of_others == FaultState::Ongoing {
             self.phase = Phase::Unseen;
@@ -251,16 +255,13 @@ impl Tracker {
         round: &Round<'_>,
     ) -> Option<Notification> {
         let alert = &entry.alert;
-        let now = round.now.time;
         let is_over = !awaits_page && self.is_over(entry, round);
         if !is_over && !self.is_repeat_due(entry, round) {
             self.turn = None;
             return None;
         }
-        self.turn.take_if(|(version, _)| *version != alert.version);
-        let (_, turn) = *self.turn.get_or_insert((alert.version, Turn::new(now)));
         let rank = if is_over { round.peers.rank(&[]) } else { 0 };
-        if now < turn.begins_at(rank, Duration::ZERO) {
+        if !self.has_turn(alert, rank, round.now.time) {
             return None;
         }
         let notification = if is_over {
@@ -270,6 +271,27 @@ impl Tracker {
             Notification::of_alert(alert, shown.clone(), MessageKind::Repeated)
         };
         Some(notification.with_flapping(round.filter))
+    }
+
+    /// The last notification for a receiver that no member has any more, if this bot has to send it
+    /// now.
+    pub(crate) fn farewell(&mut self, alert: &Alert, round: &Round<'_>) -> Option<Notification> {
+        let rank = round.peers.rank(&[]);
+        if !self.has_turn(alert, rank, round.now.time) {
+            return None;
+        }
+        let mut end = Notification::of_alert(alert, self.opening.clone(), MessageKind::Ended);
+        end.past_headline = alert.summary.as_ref().map(|summary| summary.headline.clone());
+        end.close(round.now.wall, &[]);
+        end.is_removal = true;
+        add_removed_receiver(Arc::make_mut(&mut end.incident));
+        Some(end.with_rank(rank))
+    }
+
+    fn has_turn(&mut self, alert: &Alert, rank: usize, now: Time) -> bool {
+        self.turn.take_if(|(version, _)| *version != alert.version);
+        let (_, turn) = *self.turn.get_or_insert((alert.version, Turn::new(now)));
+        now >= turn.begins_at(rank, Duration::ZERO)
     }
 
     pub(crate) fn is_repeat_due(&self, entry: &Entry, round: &Round<'_>) -> bool {
@@ -307,7 +329,8 @@ impl Tracker {
             until = until.max(round.wall(self.known_at));
         }
         let removed = recovery::removed_hosts(&entry.alert, round);
-        let is_recovery = !is_unknown && removed.is_empty();
+        let removed_checks = edits::removed(&entry.alert, round);
+        let is_recovery = !is_unknown && removed.is_empty() && removed_checks.is_empty();
         let ending = if is_recovery { Ending::Recovery } else { Ending::Unconfirmed };
         let mut end = resolution::compose(&entry.alert, &self.opening, until, ending, round);
         if self.severity_max > entry.alert.severity {
@@ -320,6 +343,10 @@ impl Tracker {
         if !removed.is_empty() {
             end.is_removal = true;
             add_removed(Arc::make_mut(&mut end.incident), &removed);
+        }
+        if !removed_checks.is_empty() {
+            end.is_removal = true;
+            add_removed_checks(Arc::make_mut(&mut end.incident), &removed_checks);
         }
         end
     }

@@ -29,6 +29,7 @@ fn outage(hosts: usize, now: Now) -> Alert {
 fn published(alert: &Alert, now: Now) -> Vec<Alert> {
     let receivers = (0..RECEIVERS.into()).map(|id| Receiver {
         id,
+        identity: id,
         file_id: id,
         kind: ReceiverKind::Pager,
         filter: AlertFilter::default(),

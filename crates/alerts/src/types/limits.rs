@@ -13,6 +13,9 @@ pub(crate) const PEER_TIME_ERROR: Duration = Duration::from_secs(15);
 pub(crate) const SAME_FAULT_WITHIN: Duration = Duration::from_secs(30);
 /// The recovery time of a fault that keeps coming back.
 pub(crate) const RECOVERY_TIME_MAX: Duration = Duration::from_secs(300);
+/// An alert only ends as removed once no member has had its check or receiver for this long. People
+/// may be moving it from one file to another, or correcting a mistake.
+pub(crate) const REMOVED_AFTER: Duration = Duration::from_secs(60);
 /// How many bots publish the whole ledger and journal, so that a restart loses nothing.
 pub(crate) const KEEPERS: usize = 3;
 /// The most alerts that a bot remembers for one receiver.

@@ -20,6 +20,8 @@ pub(crate) struct Slot {
     pub(crate) position: u8,
     /// Identifies this receiver in any set. `None` if this set has it twice.
     pub(crate) identity: Option<u64>,
+    /// Whether the receiver was removed, and only stays in the set until its alerts have ended.
+    pub(crate) is_removed: bool,
     /// The bits of an id that the position replaces. A single receiver keeps its ids unchanged.
     replaced_bits: u64,
 }
@@ -31,7 +33,7 @@ impl Slot {
             return Self { group: *only, ..Self::default() };
         }
         let group = stable_hash(ids.iter().flat_map(|id| id.to_le_bytes()));
-        Self { group, position: position as u8, identity: None, replaced_bits: BITS }
+        Self { group, position: position as u8, replaced_bits: BITS, ..Self::default() }
     }
 
     /// An alert's id as it appears in the legacy list.

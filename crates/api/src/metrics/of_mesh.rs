@@ -111,8 +111,9 @@ pub(super) fn rules(scrape: &Scrape, out: &mut Exposition) {
 pub(super) fn setup(snapshot: &Snapshot, out: &mut Exposition) {
     let problems = setup::problems(snapshot);
     let nodes = |kind: ProblemKind| {
-        let problem = problems.iter().find(|problem| problem.kind == kind);
-        (vec![("problem", kind.as_str())], problem.map_or(0, |problem| problem.nodes.len()) as f64)
+        let of_kind = problems.iter().filter(|problem| problem.kind == kind);
+        let count: usize = of_kind.map(|problem| problem.nodes.len()).sum();
+        (vec![("problem", kind.as_str())], count as f64)
     };
     let help = "Nodes with a setup problem, such as undelivered alerts or settings that have not \
         taken effect.";

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use canary_delivery::alerts::trial::Receivers;
+use canary_delivery::alerts::Receivers;
 use canary_delivery::push::counts::Counts;
 use canary_net::Stats;
 use tokio::sync::Semaphore;
@@ -28,8 +28,8 @@ impl Parts {
         live: Arc<Live>,
         port: Arc<Stats>,
     ) -> Self {
-        let Config { guard, content, watchdog, version, port_forward, test_key } = config;
-        let Content { metrics, operators, page: has_page, pins, pushes, alerts, .. } = content;
+        let Config { guard, content, destinations, version, port_forward, test_key } = config;
+        let Content { metrics, operators, page: has_page, pins, pushes, .. } = content;
         let requests = Requests::default();
         let api = Arc::new(Api {
             source,
@@ -48,8 +48,8 @@ impl Parts {
             pins,
             whole_scrapes: Arc::new(Semaphore::new(WHOLE_SCRAPES_MAX)),
             pushes: pushes.iter().map(|push| Arc::new(Counts::new(push.protocol))).collect(),
-            sends_alerts: alerts.is_some(),
+            destinations: destinations.clone(),
         });
-        Self { api, exporter, live, receivers: Arc::new(Receivers::new(alerts, watchdog)) }
+        Self { api, exporter, live, receivers: Arc::new(Receivers::new(destinations)) }
     }
 }

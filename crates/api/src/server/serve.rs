@@ -5,8 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::extract::ConnectInfo;
-use canary_delivery::alerts::trial::Receivers;
-use canary_delivery::alerts::{self, Dashboard};
+use canary_delivery::alerts::watchdog::Watchdog;
+use canary_delivery::alerts::{self, Dashboard, Receivers};
 use canary_delivery::push;
 use canary_net::{Accepted, Boxed, IpNet, Limits, Peer, PortTls, Stats};
 use canary_queries::HistorySource;
@@ -69,6 +69,7 @@ async fn watch(
         let mut notifications = Vec::new();
         if source.report().network.is_none() {
             notifications = v2::alerts::events(&*source, &receivers, &mut latest_message);
+            notifications.extend(source.mesh_file().iter().flat_map(|file| file.take_events()));
         }
         let (snapshot, report) = (source.snapshot(), source.report());
         let now = snapshot.now.wall;
@@ -121,8 +122,7 @@ pub async fn serve(
     let (pushes, networks) = (config.content.pushes.clone(), source.networks());
     // Only the main network sends metrics and alerts.
     let mut silent = config.clone();
-    (silent.content.pushes, silent.content.alerts) = (Vec::new(), None);
-    silent.watchdog = None;
+    (silent.content.pushes, silent.destinations) = (Vec::new(), canary_net::Live::default());
     let parts = start(config, Arc::clone(&source), &mut tasks);
     for (push, counts) in pushes.into_iter().zip(parts.exporter.pushes.iter()) {
         let push: Boxed<_> = Box::pin(push::run(
@@ -134,21 +134,20 @@ pub async fn serve(
         ));
         tasks.spawn(push);
     }
-    if let Some(receivers) = parts.receivers.all.clone() {
-        let alerts: Boxed<_> = Box::pin(alerts::run(
-            Arc::clone(&source) as _,
-            receivers,
-            dashboard(&parts.api, &listener),
-            parts.api.version,
-            stop.clone(),
-        ));
-        tasks.spawn(alerts);
-    }
-    if let Some(watchdog) = parts.receivers.watchdog.clone() {
-        let calls: Boxed<_> =
-            Box::pin(watchdog.run(Arc::clone(&source) as _, parts.api.version, stop.clone()));
-        tasks.spawn(calls);
-    }
+    let (version, receivers) = (parts.api.version, &parts.receivers);
+    let dashboard = dashboard(&parts.api, &listener);
+    let alerts: Boxed<_> = Box::pin(alerts::run(
+        Arc::clone(&source) as _,
+        Arc::clone(receivers),
+        dashboard,
+        version,
+        stop.clone(),
+    ));
+    tasks.spawn(alerts);
+    let destinations = receivers.configured.clone();
+    let calls: Boxed<_> =
+        Box::pin(Watchdog::run(destinations, Arc::clone(&source) as _, version, stop.clone()));
+    tasks.spawn(calls);
     let main = router(parts);
     let routes = |(name, network)| match network {
         NetworkSource::Own(source) => {

@@ -2,6 +2,7 @@
 
 mod reasons;
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -9,7 +10,7 @@ use axum::extract::State;
 use axum::{Extension, Json};
 use canary_alerts::{AlertOverview, AlertState, WatchdogState};
 use canary_core::Now;
-use canary_delivery::alerts::trial::Receivers;
+use canary_delivery::alerts::Receivers;
 use canary_delivery::alerts::watchdog::Watchdog;
 use canary_insight::setup::is_ledger_volatile;
 use canary_insight::{Effect, NotificationRecord};
@@ -55,12 +56,13 @@ pub(super) async fn alerts(
         });
     }
     receivers.sort_by_key(|of| (of.options.is_none(), of.receiver.clone()));
-    let has_directory = own.all.as_ref().map(|_| api.source.history().is_on_disk);
+    let configured = own.configured.get();
+    let has_directory = configured.receivers.as_ref().map(|_| api.source.history().is_on_disk);
     Json(Alerts {
         receivers,
         messages: overview.notifications.iter().map(|of| message(of, &overview, &names)).collect(),
         is_volatile: is_ledger_volatile(&snapshot, has_directory),
-        watchdog: own
+        watchdog: configured
             .watchdog
             .as_ref()
             .map(|of| calls(of, api.source.watchdog_state(), snapshot.now)),
@@ -99,9 +101,10 @@ pub(crate) fn events(source: &dyn Source, own: &Receivers, cursor: &mut u64) -> 
 }
 
 /// Bots publish no URL, so they know the `names` of only their own receivers.
-fn receiver_name(key: u64, overview: &AlertOverview, names: &[String]) -> String {
-    let own = overview.receivers.iter().zip(names).find(|(state, _)| state.key == key);
-    own.map_or_else(|| format!("another receiver ({:04x})", key as u16), |(_, name)| name.clone())
+fn receiver_name(key: u64, overview: &AlertOverview, names: &BTreeMap<usize, String>) -> String {
+    let own = overview.receivers.iter().find(|state| state.key == key);
+    let name = own.and_then(|state| names.get(&state.number?)).cloned();
+    name.unwrap_or_else(|| format!("another receiver ({:04x})", key as u16))
 }
 
 fn open_alert(alert: &AlertState) -> OpenAlert {
@@ -119,7 +122,7 @@ fn open_alert(alert: &AlertState) -> OpenAlert {
 fn message(
     record: &NotificationRecord,
     overview: &AlertOverview,
-    names: &[String],
+    names: &BTreeMap<usize, String>,
 ) -> AlertMessage {
     AlertMessage {
         id: record.alert.to_string(),

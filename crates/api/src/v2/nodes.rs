@@ -8,6 +8,7 @@ use axum::extract::rejection::{PathRejection, QueryRejection};
 use axum::extract::{Path, Query, State};
 use axum::response::Response;
 use canary_core::{MemberView, NodeName, Record, Row, Status, Target, Wall};
+use canary_insight::rollout::{self, RevisionEntry, Stamp};
 use canary_queries::json::{Counts, Node, NodeDetail, Nodes, time};
 use http::HeaderMap;
 use serde::Deserialize;
@@ -72,20 +73,27 @@ fn count(counts: &mut Counts, cell: &pair_matrix::Cell) {
     }
 }
 
-fn own_node(matrix: &PairMatrix) -> Node {
+fn own_node(matrix: &PairMatrix, newest: Option<Stamp>) -> Node {
     let snapshot = matrix.snapshot();
     Node {
         is_self: true,
         row_age_seconds: Some(0.0),
         visible: true,
         version: release(snapshot.own_row.as_deref()),
+        revision: revision(snapshot.own_row.as_deref()),
+        revision_problem: revision_problem(snapshot.own_row.as_deref(), true, newest),
         certificate_expires_at: expiry(snapshot.own_row.as_deref()),
         addresses: addresses(snapshot.own_row.as_deref()),
         ..bare_node(&snapshot.me)
     }
 }
 
-fn other_node(matrix: &PairMatrix, member: &MemberView, stuck: &BTreeSet<&Target>) -> Node {
+fn other_node(
+    matrix: &PairMatrix,
+    member: &MemberView,
+    stuck: &BTreeSet<&Target>,
+    newest: Option<Stamp>,
+) -> Node {
     let now = matrix.snapshot().now;
     let index = matrix.index_of(&member.record.name);
     let is_visible =
@@ -102,6 +110,12 @@ fn other_node(matrix: &PairMatrix, member: &MemberView, stuck: &BTreeSet<&Target
         visible: is_visible,
         stuck: member.status.is_present() && stuck.contains(&member.record.target),
         version: release(member.row.as_deref()),
+        revision: revision(member.row.as_deref()),
+        revision_problem: revision_problem(
+            member.row.as_deref(),
+            member.status.is_present(),
+            newest,
+        ),
         certificate_expires_at: expiry(member.row.as_deref()),
         reached: Some(measured_of(&matrix.reached(member))),
         addresses: addresses(member.row.as_deref()),
@@ -119,6 +133,8 @@ fn bare_node(record: &Record) -> Node {
         addresses: Vec::new(),
         labels: labels_of(record),
         version: None,
+        revision: None,
+        revision_problem: None,
         incarnation: record.incarnation.0,
         last_evidence_at: None,
         row_age_seconds: None,
@@ -132,6 +148,16 @@ fn bare_node(record: &Record) -> Node {
 
 fn release(row: Option<&Row>) -> Option<String> {
     Some(row?.frame().release()?.to_string())
+}
+
+fn revision(row: Option<&Row>) -> Option<u32> {
+    Some(RevisionEntry::of(row?)?.stamp?.number)
+}
+
+fn revision_problem(row: Option<&Row>, is_live: bool, newest: Option<Stamp>) -> Option<String> {
+    let newest = newest?;
+    let lag = rollout::lag(row, is_live, newest)?;
+    Some(format!("not running revision {}: {}", newest.number, lag.describe()))
 }
 
 fn addresses(row: Option<&Row>) -> Vec<String> {
@@ -168,12 +194,13 @@ pub(super) async fn nodes(
             after.as_deref().is_none_or(|after| name.as_str() > after) && is_wanted(*member)
         })
         .peekable();
-    let stuck = snapshot.stuck();
+    let (stuck, newest) = (snapshot.stuck(), rollout::newest(snapshot));
     let mut page = Vec::new();
     while let Some((_, member)) = wanted.next_if(|_| page.len() < limit) {
-        page.push(
-            member.map_or_else(|| own_node(&matrix), |member| other_node(&matrix, member, &stuck)),
-        );
+        page.push(member.map_or_else(
+            || own_node(&matrix, newest),
+            |member| other_node(&matrix, member, &stuck, newest),
+        ));
     }
     let next_page_token =
         wanted.peek().and_then(|_| page.last()).map(|last| paging::token_after(&[&last.name]));
@@ -196,12 +223,13 @@ pub(super) async fn node(
     let matrix = PairMatrix::of(api.source.snapshot());
     let unknown = || ApiError::not_found("no node has this name; /api/v2/nodes lists them all");
     let name: NodeName = name.parse().map_err(|_| unknown())?;
+    let newest = rollout::newest(matrix.snapshot());
     let node = if name == matrix.snapshot().me.name {
-        own_node(&matrix)
+        own_node(&matrix, newest)
     } else {
         let member =
             matrix.snapshot().member(&name).filter(|member| member.known).ok_or_else(unknown)?;
-        other_node(&matrix, member, &matrix.snapshot().stuck())
+        other_node(&matrix, member, &matrix.snapshot().stuck(), newest)
     };
     // This reads every row of the mesh. A blocking thread keeps the bot responsive.
     let counting = tokio::task::spawn_blocking(move || {

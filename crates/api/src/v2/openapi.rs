@@ -8,8 +8,8 @@ use utoipa::openapi::{Content, RefOr};
 
 use super::response::PACKED;
 use super::{
-    alerts, chart, events, export, history, incident, incidents, matrix, mesh, nodes, pairs, pulse,
-    reach, removal, report, route, service_check, setup, silences, stream,
+    alerts, chart, events, export, history, incident, incidents, matrix, mesh, mesh_file, nodes,
+    pairs, pulse, reach, removal, report, route, service_check, setup, silences, stream,
 };
 
 #[derive(OpenApi)]
@@ -49,6 +49,9 @@ use super::{
         silences::set,
         silences::end,
         setup::setup,
+        mesh_file::config,
+        mesh_file::apply,
+        mesh_file::rollout,
         alerts::alerts,
         setup::test_alert,
         stream::stream

@@ -19,7 +19,7 @@ pub(crate) const PACKED: &str = "application/octet-stream";
 pub(crate) const CSV: &str = "text/csv";
 pub(crate) const EVENT_STREAM: &str = "text/event-stream";
 
-/// The maximum size of a request body. Only marks and silences have a body.
+/// The maximum size of a request body. Only the mesh file needs more.
 pub(crate) const BODY_BYTES_MAX: usize = 4 * 1024;
 
 /// A request that failed, and the response that says why.

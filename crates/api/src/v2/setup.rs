@@ -6,9 +6,8 @@ use axum::body::Bytes;
 use axum::extract::State;
 use axum::extract::rejection::BytesRejection;
 use axum::{Extension, Json};
-use canary_delivery::alerts::receivers_digest;
-use canary_delivery::alerts::trial::Receivers;
 use canary_delivery::alerts::watchdog::Watchdog;
+use canary_delivery::alerts::{Receivers, receivers_digest};
 use canary_queries::json::{AlertTest, NewAlertTest, Setup, TokenGroup};
 use futures_util::future::OptionFuture;
 use http::{HeaderMap, StatusCode};
@@ -19,7 +18,7 @@ use crate::token::is_operator;
 
 /// Whether this bot's files have changed since it loaded its settings.
 ///
-/// The bot rereads the files as its own user and with its own environment, but doesn't apply them.
+/// The bot rereads the files as its own user and with its own environment.
 #[cfg_attr(test, utoipa::path(get, path = "/api/v2/setup", responses((status = 200, body = Setup), super::views::Refusals)))]
 pub(super) async fn setup(
     State(api): State<Arc<Api>>,
@@ -34,11 +33,13 @@ pub(super) async fn setup(
             nodes: nodes.iter().map(ToString::to_string).collect(),
         });
     }
+    let configured = receivers.configured.get();
     Json(Setup {
+        has_mesh_file: api.source.mesh_file().is_some_and(|file| file.revision().is_some()),
         mesh_tokens,
         node: snapshot.me.name.to_string(),
-        receivers_digest: receivers_digest(receivers.all.as_ref()),
-        watchdog_digest: receivers.watchdog.as_ref().map(Watchdog::digest),
+        receivers_digest: receivers_digest(configured.receivers.as_ref()),
+        watchdog_digest: configured.watchdog.as_ref().map(Watchdog::digest),
         config_file: files.path,
         needs_restart: files.needs_restart,
         errors: files.errors,
@@ -78,7 +79,8 @@ pub(super) async fn test_alert(
             "another test is running; try again later",
         ));
     };
-    let call = OptionFuture::from(receivers.watchdog.as_ref().map(|of| of.test(api.version)));
+    let configured = receivers.configured.get();
+    let call = OptionFuture::from(configured.watchdog.as_ref().map(|of| of.test(api.version)));
     let (receivers, watchdog) = tokio::join!(receivers.test(&*api.source, api.version), call);
     let receivers = receivers.into_iter().map(Into::into).collect();
     let watchdog = watchdog.map(Into::into);

@@ -7,7 +7,7 @@ use crate::cli::history::{at, period};
 use crate::cli::shared_args::{
     form_args, group, network_args, option, pair, server_args, switch, with_help,
 };
-use crate::cli::{history, incidents, pulse, reach, setup, silences, tokens};
+use crate::cli::{history, incidents, mesh_file, pulse, reach, setup, silences, tokens};
 use crate::command::demo::BOTS_MAX;
 use crate::command::{assets, demo};
 use crate::render::matrix::{METRIC_ALIASES, METRICS};
@@ -150,7 +150,8 @@ fn alerting() -> Command {
 }
 
 fn config() -> Command {
-    group("config", "Create, validate, show or edit the bot's configuration")
+    group("config", "Configure the whole mesh, or validate, show or edit this bot's settings")
+        .subcommands(mesh_file::commands())
         .subcommands(setup::edit_commands())
         .subcommand(
             Command::new("init")

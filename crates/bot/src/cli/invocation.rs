@@ -22,7 +22,7 @@ pub(super) const UNHEALTHY: u8 = 3;
 pub(super) const NAME_TAKEN: u8 = 4;
 /// There is no record of the time that the user asked about.
 pub(super) const UNKNOWN: u8 = 5;
-/// The mesh is not as `status --wait` or `status --nodes` requires.
+/// The mesh is not as `status --wait`, `status --nodes` or `config apply` requires.
 pub(super) const NOT_ACCEPTED: u8 = 6;
 
 /// Writes to stdout, and flushes it.

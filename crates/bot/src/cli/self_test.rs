@@ -20,7 +20,9 @@ use crate::command::setup::uncopied_files;
 use crate::daemon::log;
 use crate::settings::Settings;
 use crate::settings::changes::UNREADABLE_REMEDY;
+use crate::settings::entries::{Entries, Merged};
 use crate::settings::flags::Key;
+use crate::settings::local::Local;
 use crate::settings::secrets::Secrets;
 use crate::settings::sources::{Given, Origin, SettingError, Sources};
 use crate::text::printable;
@@ -107,7 +109,9 @@ fn test_at(
     let node = printable(&setup.node);
     let here = settings.and_then(|settings| settings.alerts.as_ref()).map(|(all, _)| all);
     let has_other_receivers = here.is_some() && receivers_digest(here) != setup.receivers_digest;
-    let differs = has_other_receivers || has_other_watchdog(settings, setup);
+    // The bot's digests also cover the entries of the mesh file.
+    let differs =
+        !setup.has_mesh_file && (has_other_receivers || has_other_watchdog(settings, setup));
     let problem = match (&setup.errors[..], differs, setup.needs_restart) {
         ([first, ..], ..) => Some(format!(
             "{node}'s settings have changed, and its bot would fail to start with them: {}",
@@ -115,7 +119,7 @@ fn test_at(
         )),
         (_, true, _) => Some(format!(
             "the bot on {node} is running with different receivers from those now configured; \
-             restart it and test again"
+             reload or restart it, and test again"
         )),
         (_, _, true) => Some(format!(
             "{node}'s settings have changed since its bot started; restart it and test again"
@@ -124,7 +128,10 @@ fn test_at(
     };
     if setup.receivers_digest == 0 && setup.watchdog_digest.is_none() {
         let Some(problem) = problem else {
-            let words = format!("{node} has no alert receiver; set --alert-url on its bot");
+            let words = format!(
+                "{node} has no alert receiver; add one to the mesh file, or set --alert-url on \
+                 its bot"
+            );
             return Ok(refuse(&[SettingError(words)]));
         };
         log::say(format!("canary-bot: {problem}"));
@@ -163,18 +170,20 @@ fn test_here(
         Ok(settings) => settings,
         Err(problems) => return Ok(refuse(&problems)),
     };
-    let (.., receivers) = Secrets::load(&settings)?;
-    if receivers.alerts.is_none() && receivers.watchdog.is_none() {
+    let outbound = Secrets::load(&settings)?.2.outbound;
+    let entries = Local::new(&settings, &Sources::default()).entries(&outbound.credentials);
+    let destinations = outbound.destinations(&mut Merged::new(entries, Entries::default(), None));
+    if destinations.is_empty() {
         let words = format!("{why}, and no alert receiver is configured; set --alert-url");
         return Ok(refuse(&[SettingError(words)]));
     }
     let (mesh, name) = (&settings.config.mesh_name, &settings.name);
     let mut tests = AlertTest { receivers: Vec::new(), watchdog: None };
-    for receiver in receivers.alerts.iter().flat_map(AlertReceiver::all) {
+    for receiver in destinations.receivers.iter().flat_map(AlertReceiver::all) {
         let result = drive(async { Ok(receiver.test(mesh, name, crate::VERSION).await) })?;
         tests.receivers.push(TestResult::of(receiver, result).into());
     }
-    if let Some(watchdog) = &receivers.watchdog {
+    if let Some(watchdog) = &destinations.watchdog {
         tests.watchdog = Some(drive(async { Ok(watchdog.test(crate::VERSION).await.into()) })?);
     }
     let has_all_accepted = show(&tests)?;

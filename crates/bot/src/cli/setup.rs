@@ -12,6 +12,7 @@ use crate::cli::invocation::{chosen, drive, print, room};
 use crate::cli::secret_input::{from_stdin, has_input, read};
 use crate::cli::shared_args::{option, switch};
 use crate::client::local_bot::{API_CA, CONFIG, TOKEN};
+use crate::command::admin_key;
 use crate::command::error::RunError;
 use crate::command::inspect::own_target;
 use crate::command::setup::entries::{Edit, List};
@@ -24,7 +25,8 @@ use crate::text::{rule_flag, shell_quoted};
 
 /// The settings that differ between hosts, that a host needs in order to join, or that all hosts
 /// should share.
-const SETTINGS: [Key; 21] = [
+const SETTINGS: [Key; 22] = [
+    Key::AdminPublicKey,
     Key::AlertUrl,
     Key::AlertTokenFile,
     Key::WatchdogUrl,
@@ -68,7 +70,11 @@ pub(super) fn commands() -> [Command; 2] {
             "prefer the environment variable or the configuration file",
             "it's stored where only root can read it",
         );
-        let default = if flag.key == Key::ApiTls { "on in a new mesh" } else { flag.default };
+        let default = match flag.key {
+            Key::ApiTls => "on in a new mesh",
+            Key::AdminPublicKey => "a new key in a new mesh, or the one in the invitation",
+            _ => flag.default,
+        };
         flag.arg().help(format!("{help} [default: {default}]"))
     };
     let command = |name, about| {
@@ -90,9 +96,12 @@ pub(super) fn commands() -> [Command; 2] {
             switch(
                 "new-invitation",
                 "Print an invitation for a new mesh and do nothing else, so that you can set up \
-                 every host with the same join command",
+                 every host with the same join command. Add --admin-public-key to use a mesh file",
             )
-            .exclusive(true),
+            .conflicts_with("print-invitation")
+            .conflicts_with_all(
+                settings().filter(|flag| flag.key != Key::AdminPublicKey).map(|flag| flag.name),
+            ),
         ),
         command("join", "Set up this host and join a mesh, using the invitation from init")
             .arg(hosts.help(
@@ -142,7 +151,7 @@ pub(super) fn edit_commands() -> [Command; 2] {
             .after_help(format!(
                 "For hosts set up with init or join. Keeps your other entries, validates the new \
                  settings, and restarts the service if they changed. If that fails, it rolls \
-                 back its changes. Run it on every host.\n\n\
+                 back its changes. To change all hosts at once, use config apply instead.\n\n\
                  Example:\n  \
                  sudo canary-bot config {name} {example}\n\n\
                  Exit codes: 0 the settings were applied, 1 they weren't, 2 usage or \
@@ -182,7 +191,11 @@ fn require_root() -> Result<(), SetupError> {
 
 pub(super) fn init(matches: &ArgMatches) -> Result<ExitCode, RunError> {
     if matches.get_flag("new-invitation") {
-        let invitation = Invitation::generate().map_err(SetupError::Random)?;
+        let given = of_command_line(Key::AdminPublicKey.flag(), matches);
+        let key = given.and_then(|given| given.values.last().map(|text| text.parse())).transpose();
+        let invalid =
+            |why| SetupError::Settings(vec![SettingError(format!("--admin-public-key: {why}"))]);
+        let invitation = Invitation::generate(key.map_err(invalid)?).map_err(SetupError::Random)?;
         print(|out| writeln!(out, "{}", invitation.reveal()))?;
         return Ok(ExitCode::SUCCESS);
     }
@@ -196,6 +209,15 @@ pub(super) fn init(matches: &ArgMatches) -> Result<ExitCode, RunError> {
     }
     let done = drive(async { Ok(setup::run(flags, &[], None).await?) })?;
     let mut text = report(&done);
+    if done.written.iter().any(|path| path == admin_key::PATH) {
+        let _ = writeln!(
+            text,
+            "\nBack up {}. This key signs the mesh file, and no other host has it.\n\
+             To give all hosts their checks and receivers, run: sudo canary-bot config apply \
+             mesh.toml",
+            admin_key::PATH
+        );
+    }
     if done.written.iter().any(|path| path == MESH_TOKEN) {
         text += "\nThis is the first host of a new mesh.";
     }

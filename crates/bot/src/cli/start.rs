@@ -16,6 +16,7 @@ use crate::daemon::error::DaemonError;
 use crate::daemon::{self, Ended, log, systemd};
 use crate::settings::changes::ConfigFiles;
 use crate::settings::flags::Key;
+use crate::settings::local::Local;
 use crate::settings::sources::{SettingError, Sources};
 use crate::settings::{Rejection, Settings, flags};
 
@@ -102,7 +103,8 @@ fn run_with(settings: Settings, sources: &Sources) -> Result<ExitCode, RunError>
     let is_json = settings.log.json;
     let ended = {
         let _logs = log::start(settings.log).map_err(DaemonError::Thread)?;
-        drive(async { Ok(daemon::run(settings, ConfigFiles::of(sources)).await?) })
+        let local = Local::new(&settings, sources);
+        drive(async { Ok(daemon::run(settings, local, ConfigFiles::of(sources)).await?) })
     };
     match ended {
         Ok(Ended::Well) => Ok(ExitCode::SUCCESS),

@@ -58,11 +58,8 @@ pub(crate) fn list(sources: &Sources) -> List {
     let mut all = Vec::new();
     for flag in FLAGS {
         all.push(entry(flag, sources.get(flag.key)));
-        if flag.key == Key::Check
-            && let Some(added) = &sources.added_checks
-        {
-            all.push(entry(flag, Some(added)));
-        }
+        let additions = sources.all(flag.key).skip(sources.get(flag.key).iter().count());
+        all.extend(additions.map(|added| entry(flag, Some(added))));
     }
     let (rows, entries): (Vec<_>, _) = all.into_iter().unzip();
     List::of(&["SETTING", "VALUE", "FROM"], rows.into_iter(), entries)

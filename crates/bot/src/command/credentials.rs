@@ -1,17 +1,20 @@
-//! Creates credentials for a mesh: a certificate authority with certificates for development, and
-//! tokens.
+//! Creates credentials for a mesh: a certificate authority with certificates for development,
+//! tokens, and the administrator's key.
 
 use std::io::{self, Write as _};
 use std::net::IpAddr;
 use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
 
+use canary_mesh_file::PublicKey;
 use canary_net::Token;
 use canary_net::tls::{CertificateDer, Facts, PemObject as _};
 use rcgen::{
     BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
     KeyUsagePurpose, SanType,
 };
+
+use super::admin_key;
 
 /// The name of the authority.
 const AUTHORITY: &str = "canary development CA";
@@ -164,6 +167,14 @@ pub(crate) fn token_new(path: &Path) -> Result<PathBuf, IssueError> {
             .map_err(|source| IssueError::Write { path, source });
     }
     write(path.to_owned(), format!("{}\n", token.reveal()).as_bytes(), 0o600)
+}
+
+/// Writes a new administrator's key to a new file that only its owner can read, and returns its
+/// public half.
+pub(crate) fn admin_key_new(path: &Path) -> Result<PublicKey, IssueError> {
+    let key = admin_key::generate().map_err(IssueError::Random)?;
+    write(path.to_owned(), admin_key::file_text(&key).as_bytes(), 0o600)?;
+    Ok(key.public())
 }
 
 /// Writes a new file. It is an error if the file exists, so that no credentials are overwritten by

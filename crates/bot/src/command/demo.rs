@@ -178,12 +178,13 @@ async fn start(
     let url = format!("http://{}", api.local_addr().map_err(listen_error)?);
     let stop = CancellationToken::new();
     let content = Content { operators: guard.tokens.clone(), ..Content::default() };
-    let (explained, _) = explain(bot.reader(), Vec::new(), &content, stop.clone())?;
+    let config = canary_api::Config::new(guard, content, crate::VERSION);
+    let (explained, _) = explain(bot.reader(), Vec::new(), &config, stop.clone())?;
     tokio::spawn(api_source::serve(
         bot.reader(),
         explained.clone(),
         api,
-        canary_api::Config::new(guard, content, crate::VERSION),
+        config,
         None,
         stop.clone(),
     ));

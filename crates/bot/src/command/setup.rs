@@ -84,7 +84,12 @@ pub(crate) fn current_invitation() -> Option<Invitation> {
     let api_tokens = TokenSource { purpose: Purpose::Mesh, ..settings.api_tokens };
     let mesh_token = settings.mesh_tokens.load().ok()?.into_iter().next()?;
     let api_token = api_tokens.load().ok()?.pop()?;
-    Some(Invitation { mesh_token, api_token, api_ca_secret: settings.api_ca_secret })
+    Some(Invitation {
+        mesh_token,
+        api_token,
+        api_ca_secret: settings.api_ca_secret,
+        admin_key: settings.admin_key,
+    })
 }
 
 /// Sets up this host. Without `hosts` it is the first one of its mesh, or keeps its join targets.

@@ -4,10 +4,12 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::Duration;
 
-use canary_alerts::{AlertCounts, AlertOverview, Answer, Monitor, Request, WatchdogState};
+use canary_alerts::{
+    AlertCounts, AlertOverview, Answer, Monitor, Receiver, Request, WatchdogState,
+};
 use canary_api::{
-    Config, Content, DetailFuture, FileReview, HistoryConfig, HistoryState, Messages,
-    NetworkSource, Removing, Source, Transport,
+    Config, Content, DetailFuture, FileReview, HistoryConfig, HistoryState, MeshFileSource,
+    Messages, NetworkSource, Removing, Source, Transport,
 };
 use canary_core::{MemberView, NodeName, NotRemoved, Snapshot};
 use canary_delivery::AlertSource;
@@ -33,6 +35,13 @@ use super::kept;
 use super::networks::{Additional, call_roll};
 use super::setup::Reviews;
 
+/// The access to the settings of a bot that runs as a process.
+#[derive(Clone)]
+pub(crate) struct Configured {
+    pub(crate) reviews: Reviews,
+    pub(crate) mesh_file: Arc<dyn MeshFileSource>,
+}
+
 /// Serves the API of the bot behind `reader` on `listener` until `stop`: REST, `/metrics` and the
 /// health paths. Clients present one of the tokens of `guard`. `content` selects what the API
 /// shows. The API may run on another runtime than the bot.
@@ -53,7 +62,7 @@ pub(crate) async fn serve_with_reviews(
     reader: Reader,
     listener: std::net::TcpListener,
     config: Config,
-    reviews: Option<Reviews>,
+    configured: Option<Configured>,
     additional: Vec<Additional>,
     store: Option<StateStore>,
     stop: CancellationToken,
@@ -68,17 +77,16 @@ pub(crate) async fn serve_with_reviews(
                 return;
             }
         };
-    let (explained, explaining) =
-        match explain(reader.clone(), additional, &config.content, stop.clone()) {
-            Ok(started) => started,
-            Err(error) => return tracing::error!(%error, "cannot serve the API"),
-        };
+    let (explained, explaining) = match explain(reader.clone(), additional, &config, stop.clone()) {
+        Ok(started) => started,
+        Err(error) => return tracing::error!(%error, "cannot serve the API"),
+    };
     if let Some(store) = store {
         let keeping = store.keep(explained.clone(), reader.clone());
         let keeping = stop.clone().run_until_cancelled_owned(keeping);
         canary_net::spawn(async { _ = keeping.await });
     }
-    let serving = serve(reader, explained, listener, config, reviews, stop.clone());
+    let serving = serve(reader, explained, listener, config, configured, stop.clone());
     tokio::pin!(serving);
     tokio::select! {
         () = &mut serving => return,
@@ -101,14 +109,14 @@ pub(crate) async fn serve(
     explained: Explained,
     listener: TcpListener,
     config: Config,
-    reviews: Option<Reviews>,
+    configured: Option<Configured>,
     stop: CancellationToken,
 ) {
     let Config { guard, content, .. } = &config;
     let driver = Arc::clone(&explained.driver);
     let facts = kept::follow(reader.clone(), guard.tls.clone(), driver.files.clone());
     let mut source = ReaderSource::new(reader, explained, &content.history);
-    source.reviews = reviews;
+    source.configured = configured;
     let (mut archives, mut tasks) = (Vec::from_iter(source.archive.clone()), JoinSet::new());
     for Additional { network, is_main, reader } in driver.additional.clone() {
         let Some(reader) = reader else {
@@ -159,7 +167,7 @@ struct ReaderSource {
     reader: Reader,
     explained: Explained,
     archive: Option<Arc<Archive>>,
-    reviews: Option<Reviews>,
+    configured: Option<Configured>,
     networks: Vec<(String, NetworkSource)>,
 }
 
@@ -173,7 +181,7 @@ impl ReaderSource {
                     "cannot start the history thread, so no history will be recorded"
                 );
             });
-        Self { reader, explained, archive: archive.ok(), reviews: None, networks: Vec::new() }
+        Self { reader, explained, archive: archive.ok(), configured: None, networks: Vec::new() }
     }
 }
 
@@ -244,6 +252,18 @@ impl HistorySource for ReaderSource {
 }
 
 impl AlertSource for ReaderSource {
+    fn set_receivers(&self, receivers: &[Receiver]) -> Vec<usize> {
+        self.explained.driver.call(|monitor, _| monitor.set_receivers(receivers))
+    }
+
+    fn has_receiver(&self, receiver: usize) -> bool {
+        self.explained.driver.read(|monitor| monitor.has_receiver(receiver))
+    }
+
+    fn remove_watchdog(&self) {
+        self.explained.driver.call(|monitor, _| monitor.remove_watchdog());
+    }
+
     fn next_alert_request(&self, receiver: usize) -> Option<Request> {
         self.explained.driver.next_request(receiver)
     }
@@ -345,10 +365,14 @@ impl Source for ReaderSource {
     }
 
     fn review_files(&self) -> Boxed<FileReview> {
-        match self.reviews.clone() {
-            Some(reviews) => Box::pin(reviews.fresh()),
+        match &self.configured {
+            Some(configured) => Box::pin(configured.reviews.clone().fresh()),
             None => Box::pin(async { FileReview::default() }),
         }
+    }
+
+    fn mesh_file(&self) -> Option<Arc<dyn MeshFileSource>> {
+        self.configured.as_ref().map(|configured| Arc::clone(&configured.mesh_file))
     }
 
     fn transport(&self) -> Transport {

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use canary_api::Content;
+use canary_api::Config;
 use canary_core::Time;
 use canary_insight::{Change, IncidentEvent, NetworkView, limits, pulse};
 use canary_net::Alarm;
@@ -39,10 +39,10 @@ const LEAD: Duration = Duration::from_millis(50);
 pub(crate) fn explain(
     reader: Reader,
     additional: Vec<Additional>,
-    content: &Content,
+    config: &Config,
     stop: CancellationToken,
 ) -> Result<(Explained, oneshot::Receiver<()>), DaemonError> {
-    let driver = Arc::new(Driver::new(reader, additional, content));
+    let driver = Arc::new(Driver::new(reader, additional, config));
     let mut observer = driver.new_observer();
     let first = Latest { observation: driver.observe(&mut observer), pause: Duration::ZERO };
     let (sender, latest) = watch::channel(first);

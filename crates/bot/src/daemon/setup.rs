@@ -12,10 +12,11 @@ use canary_node::Reader;
 use tokio::sync::{Notify, watch};
 use tracing::warn;
 
+use super::configuration::Configuration;
 use super::published::Published;
+use super::reloader::Reloader;
 use super::small_files::SmallFiles;
 use crate::settings::Settings;
-use crate::settings::changes::ConfigFiles;
 use crate::settings::secrets::Guards;
 
 /// The file with the fingerprint of the latest API token that was the only one of this bot.
@@ -46,19 +47,17 @@ impl Reviews {
 }
 
 /// Returns a task that never ends. It reads files, so it needs a thread of its own.
-pub(crate) fn follow(
+pub(super) fn follow(
     reader: Reader,
     settings: &Settings,
     guards: Guards,
-    files: Option<Arc<ConfigFiles>>,
+    configuration: &Configuration,
+    mut files: Option<Reloader>,
 ) -> (Reviews, impl Future<Output = ()> + use<>) {
     let (reviewed, latest) = watch::channel(FileReview::default());
     let reviews = Reviews { wanted: Arc::default(), latest };
     let wanted = Arc::clone(&reviews.wanted);
-    let checks = settings.checks_digest();
-    let has_named_checks = settings.checks.iter().any(|check| !check.is_host());
-    let receivers =
-        canary_delivery::alerts::receivers_digest(settings.alerts.as_ref().map(|(all, _)| all));
+    let in_force = configuration.in_force.clone();
     let lacks_directory = settings.content.history.directory.is_none();
     let stored = SmallFiles::new(settings.content.history.directory.as_deref());
     let task = async move {
@@ -67,18 +66,19 @@ pub(crate) fn follow(
         let mut sole_token = stored.read(SOLE_TOKEN).parse().unwrap_or(0);
         let mut alarm = Alarm::default();
         loop {
-            let mut review = files.as_ref().map(|files| files.review()).unwrap_or_default();
+            let mut review = files.as_mut().map(Reloader::review).unwrap_or_default();
+            let running = in_force.get();
             if review.errors.is_empty() && guards.api.reloads.broken.load(Relaxed) {
                 review.errors.push(FAILED_RELOAD.to_owned());
             }
             let needs_restart = review.needs_restart;
             let would_not_start = !review.errors.is_empty();
             let entry = SettingsEntry {
-                checks,
-                receivers,
+                checks: running.applied.local_checks,
+                receivers: running.applied.receivers,
                 needs_restart,
                 would_not_start,
-                has_named_checks,
+                has_named_checks: running.applied.has_named_checks,
                 lacks_directory,
                 mesh_tokens: Fingerprints::new(&fingerprints(&guards.mesh.tokens.get())),
                 api_tokens: api_tokens(&guards.api.tokens.get(), &mut sole_token, &stored),
@@ -94,10 +94,19 @@ pub(crate) fn follow(
             tokio::select! {
                 () = alarm.tick(INTERVAL) => {}
                 () = wanted.notified() => {}
+                _ = in_force.other_than(&running) => {}
+                () = changed(files.as_mut()) => {}
             }
         }
     };
     (reviews, task)
+}
+
+async fn changed(files: Option<&mut Reloader>) {
+    match files {
+        Some(files) => files.changed().await,
+        None => std::future::pending().await,
+    }
 }
 
 /// Other bots ignore a first token that only this host has, because a package makes one. A token
@@ -118,8 +127,8 @@ fn log(review: &FileReview) {
         let errors = review.errors.join("; ");
         warn!(
             errors,
-            "the settings have changed, and this bot would not start with them; fix them before it \
-             restarts"
+            "the settings have changed, and this bot would not start with them; keeping the \
+             previous ones until you fix them"
         );
     } else if review.needs_restart {
         warn!("the settings have changed; restart this bot to apply them");

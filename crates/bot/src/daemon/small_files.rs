@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::io::{self, Write as _};
+use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Condvar, Mutex};
 use std::time::{Duration, Instant};
@@ -81,6 +82,12 @@ impl SmallFiles {
         }
     }
 
+    /// Whether the latest text of a file is on the disk.
+    pub(crate) fn is_written(&self, name: &str) -> bool {
+        let path = self.directory.as_ref().map(|directory| directory.join(name));
+        path.is_some_and(|path| !canary_net::lock(&self.writes).next.contains_key(&path))
+    }
+
     /// Gives each file a last attempt, and waits for that unless the disk stalls.
     pub(crate) async fn close(&self) {
         canary_net::lock(&self.writes).is_closed = true;
@@ -137,11 +144,13 @@ pub(super) fn replace(path: &Path, text: &str) {
     }
 }
 
-/// A crash leaves the old or the new text.
+/// A crash leaves the old or the new text. Only the bot can read a file that ends in `.secret`.
 fn try_replace(path: &Path, text: &str) -> io::Result<()> {
     path.parent().map_or(Ok(()), std::fs::create_dir_all)?;
     let new = path.with_extension("new");
-    let mut file = std::fs::File::create(&new)?;
+    let mode = if path.extension().is_some_and(|end| end == "secret") { 0o600 } else { 0o666 };
+    let mut options = std::fs::OpenOptions::new();
+    let mut file = options.write(true).create(true).truncate(true).mode(mode).open(&new)?;
     file.write_all(text.as_bytes())?;
     file.sync_all()?;
     std::fs::rename(new, path)

@@ -26,7 +26,8 @@ async fn a_bot_ends_if_any_thread_panics_but_not_if_a_request_does() {
         assert!(report.contains("ok. 1 passed"), "{report}");
         return;
     }
-    let running = tokio::time::timeout(Duration::from_secs(60), run(settings(), None));
+    let running =
+        tokio::time::timeout(Duration::from_secs(60), run(settings(), Local::default(), None));
     let panics = async {
         tokio::spawn(async { panic!("a request") }).await.unwrap_err();
         tokio::task::spawn_blocking(|| panic!("a large request")).await.unwrap_err();

@@ -6,12 +6,12 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
 use canary_api::FileReview;
-use canary_core::stable_hash;
 use canary_net::files::{self, copy_name};
-use canary_node::CheckSetting;
 
 use super::flags::{FLAGS, Key};
+use super::local::Local;
 use super::named_files::NamedFiles;
+use super::sources::file::Tables;
 use super::sources::{Origin, SettingError, Sources, variables_beside, written_beside};
 use super::{Settings, named_files};
 
@@ -31,12 +31,16 @@ pub(crate) struct ConfigFiles {
 }
 
 /// Shows a change of a file that the bot may not read.
-#[derive(Debug, PartialEq, Eq)]
-struct Stamp {
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Stamp {
+    inode: u64,
     modified: i64,
     modified_nanos: i64,
     bytes: u64,
 }
+
+/// Those of the configuration file, and of the one that `init` and `join` write beside it.
+pub(crate) type Stamps = [Option<Stamp>; 2];
 
 impl ConfigFiles {
     /// `None` if the bot has no file that can be read again.
@@ -49,33 +53,68 @@ impl ConfigFiles {
         path.is_file().then(|| Self { path, started_with: sources.clone(), handed_over, readable })
     }
 
-    /// Reads the files again. This blocks for as long as their file system does.
-    pub(crate) fn review(&self) -> FileReview {
-        let (mut sources, mut problems) = (self.started_with.clone(), Vec::new());
-        for flag in FLAGS {
-            if sources.get(flag.key).is_some_and(|given| matches!(given.origin, Origin::File(..))) {
-                sources.forget(flag.key);
-            }
-        }
-        sources.add_file(&self.path, &mut problems);
-        if written_beside(&self.path).exists() {
-            sources.add_file(&written_beside(&self.path), &mut problems);
-        }
+    /// Changes whenever either file does.
+    pub(crate) fn stamps(&self) -> Stamps {
+        [stamp(&self.path), stamp(&written_beside(&self.path))]
+    }
+
+    /// Reads the files again. Also returns the settings that should replace those `in_force`, if
+    /// the files are valid and have others. This blocks for as long as their file system does.
+    pub(crate) fn review(&self, in_force: &Local) -> (FileReview, Option<Local>) {
+        let (sources, problems) = self.read();
         let differs = |key| values(&sources, key) != values(&self.started_with, key);
-        let has_changed = !problems.is_empty() || FLAGS.iter().any(|flag| differs(flag.key));
-        let mut errors = match has_changed {
+        let keys = FLAGS.iter().map(|flag| flag.key);
+        let at_restart = Vec::from_iter(keys.filter(|key| !key.is_reloadable() && differs(*key)));
+        let has_problems = !problems.is_empty() || !sources.tables.problems.is_empty();
+        let has_new_entries = !in_force.is_from(&sources);
+        let mut errors = match has_problems || has_new_entries || !at_restart.is_empty() {
             true => Settings::parse(&sources, problems).err().unwrap_or_default(),
             false => Vec::new(),
         };
         if errors.is_empty() {
             errors = self.unreadable_files(&sources);
         }
-        FileReview {
+        let may_reload = has_new_entries && errors.is_empty();
+        let local = may_reload.then(|| self.reloaded(sources, &at_restart)).flatten();
+        let review = FileReview {
             path: Some(self.path.display().to_string()),
-            needs_restart: has_changed
+            needs_restart: has_problems
+                || !at_restart.is_empty()
+                || has_new_entries && local.is_none()
                 || handed_over(&self.path, &self.started_with) != self.handed_over,
             errors: errors.iter().map(ToString::to_string).collect(),
+        };
+        (review, local)
+    }
+
+    fn read(&self) -> (Sources, Vec<SettingError>) {
+        let (mut sources, mut problems) = (self.started_with.clone(), Vec::new());
+        for flag in FLAGS {
+            if sources.get(flag.key).is_some_and(|given| matches!(given.origin, Origin::File(..))) {
+                sources.forget(flag.key);
+            }
         }
+        sources.tables = Tables::default();
+        sources.add_file(&self.path, &mut problems);
+        if written_beside(&self.path).exists() {
+            sources.add_file(&written_beside(&self.path), &mut problems);
+        }
+        (sources, problems)
+    }
+
+    /// The new entries, if they also work with the old values of the settings that need a restart.
+    fn reloaded(&self, mut sources: Sources, at_restart: &[Key]) -> Option<Local> {
+        // That secret is for the first receiver, which may be a different one now.
+        if at_restart.contains(&Key::AlertTokenFile) {
+            return None;
+        }
+        for key in at_restart {
+            match self.started_with.get(*key) {
+                Some(given) => drop(sources.set(*key, given.clone())),
+                None => sources.forget(*key),
+            }
+        }
+        Some(Local::new(&Settings::parse(&sources, Vec::new()).ok()?, &sources))
     }
 
     /// The files that the bot could read at its start, and could not read at the next one.
@@ -111,40 +150,15 @@ fn handed_over(config: &Path, sources: &Sources) -> Vec<Option<Stamp>> {
         let named = named_files::all(sources).into_iter().flat_map(|named| named.paths);
         paths.extend(named.map(PathBuf::from).filter(|path| copies.join(copy_name(path)).exists()));
     }
-    let stamp = |path| {
-        let file = std::fs::metadata(path).ok()?;
-        Some(Stamp { modified: file.mtime(), modified_nanos: file.mtime_nsec(), bytes: file.len() })
-    };
-    paths.into_iter().map(stamp).collect()
+    paths.iter().map(|path| stamp(path)).collect()
 }
 
-impl Settings {
-    /// A digest of the checks. Their order, and the paths of their secret files, do not count.
-    pub(crate) fn checks_digest(&self) -> u32 {
-        checks_digest(&self.checks)
-    }
-}
-
-fn checks_digest(checks: &[CheckSetting]) -> u32 {
-    let texts: BTreeSet<_> = checks.iter().map(CheckSetting::compared_text).collect();
-    // 0 sorts first, so a tie between bots with checks and bots without names the latter.
-    match texts.is_empty() {
-        true => 0,
-        false => stable_hash(Vec::from_iter(texts).join("\n").bytes()) as u32,
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    #![allow(clippy::unwrap_used)]
-    use super::*;
-
-    /// Don't update this text: bots of different releases would report that their checks differ.
-    #[test]
-    fn the_digest_of_checks_never_changes() {
-        let checks =
-            ["tcp:db:5432#name=db", "https://shop/health"].map(|text| text.parse().unwrap());
-        let hashed = "https://shop/health {}\ntcp:db:5432#name=db";
-        assert_eq!(checks_digest(&checks), stable_hash(hashed.bytes()) as u32);
-    }
+fn stamp(path: &Path) -> Option<Stamp> {
+    let file = std::fs::metadata(path).ok()?;
+    Some(Stamp {
+        inode: file.ino(),
+        modified: file.mtime(),
+        modified_nanos: file.mtime_nsec(),
+        bytes: file.len(),
+    })
 }

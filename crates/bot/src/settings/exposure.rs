@@ -99,6 +99,6 @@ impl Exposure<'_> {
     }
 
     fn has(&self, key: Key) -> bool {
-        self.sources.get(key).is_some_and(|given| !given.values.is_empty())
+        self.sources.all(key).any(|given| !given.values.is_empty())
     }
 }

@@ -400,7 +400,14 @@ settings! {
     Config = one(
         "config", ValueKind::Path, "none",
         "TOML configuration file, with flag names as keys. Settings missing from NAME.toml are \
-         read from NAME.auto.toml, which init and join write",
+         read from NAME.auto.toml, which init and join write. Changes to checks, receivers, the \
+         watchdog and reachability rules take effect without a restart",
+    );
+    AdminPublicKey = one(
+        "admin-public-key", ValueKind::Other("KEY"), "none",
+        "Public half of the key that signs the mesh file. This bot then takes checks, receivers \
+         and reachability rules from canary-bot config apply. init and join set it in a new mesh, \
+         and canary-bot config new-key creates one for an existing mesh",
     );
     DryRun = switch("dry-run", "Validate the configuration, report all errors and exit");
     MeshProtocol = one(
@@ -456,6 +463,19 @@ impl Key {
         matches!(
             self,
             Self::Token | Self::MeshToken | Self::ServerKey | Self::ServerCert | Self::CaCert
+        )
+    }
+
+    /// Whether a running bot applies a change of this setting in its file.
+    pub(crate) fn is_reloadable(self) -> bool {
+        matches!(
+            self,
+            Self::Check
+                | Self::AlertUrl
+                | Self::WatchdogUrl
+                | Self::Reach
+                | Self::Never
+                | Self::AdminPublicKey
         )
     }
 

@@ -127,11 +127,17 @@ impl Parser<'_> {
     pub(super) fn alerts(&mut self) -> Option<(AlertReceiver, TokenSource)> {
         const FILE: Key = Key::AlertTokenFile;
         let credentials = self.receiver_credentials(Key::AlertUrl, FILE);
-        let given = self.sources.get(Key::AlertUrl)?.clone();
-        let read = |value: &String| {
-            AlertReceiver::new(value).map_err(|error| self.no_url(&given, value, &error, FILE)).ok()
-        };
-        let receiver = given.values.iter().filter_map(read).reduce(AlertReceiver::and)?;
+        let mut all = Vec::new();
+        for given in self.sources.all(Key::AlertUrl) {
+            for value in &given.values {
+                match AlertReceiver::new(value) {
+                    Ok(receiver) => all.push(receiver),
+                    Err(error) => self.no_url(given, value, &error, FILE),
+                }
+            }
+        }
+        let given = self.sources.all(Key::AlertUrl).next()?.clone();
+        let receiver = all.into_iter().reduce(AlertReceiver::and)?;
         self.warn_of_plain_text(FILE, &credentials, receiver.url());
         match receiver.review(credentials.file.is_some()) {
             Ok(warnings) => self.warnings.extend(warnings),
@@ -163,7 +169,7 @@ impl Parser<'_> {
             purpose: Purpose::Receiver,
             ..TokenSource::default()
         };
-        if self.sources.get(url).is_none() {
+        if self.sources.get(url).is_none_or(|given| given.values.is_empty()) {
             self.problem(&given, format!("this has no effect without --{url}"));
         }
         match credentials.read() {
@@ -209,6 +215,12 @@ impl Parser<'_> {
             (Some(given), _) if given.values.is_empty() => {
                 self.problem(&given, "the path is empty; specify a file or remove the setting");
             }
+            // The checks and receivers of a file can change at any time.
+            (Some(_), false) if self.may_gain_entries() => {
+                if let Err(error) = trust.load() {
+                    self.unusable(&error);
+                }
+            }
             (Some(given), false) => {
                 self.problem(
                     &given,
@@ -223,6 +235,11 @@ impl Parser<'_> {
             },
         }
         trust
+    }
+
+    fn may_gain_entries(&self) -> bool {
+        self.sources.get(Key::AdminPublicKey).or(self.sources.get(Key::Config)).is_some()
+            || self.sources.is_set_up
     }
 
     pub(super) fn log(&mut self) -> LogSettings {

@@ -7,22 +7,21 @@
 use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::mpsc::{Receiver, TryRecvError, sync_channel};
 use std::time::{Duration, Instant, SystemTime};
 
-use canary_delivery::alerts::AlertReceiver;
-use canary_delivery::alerts::watchdog::Watchdog;
 use canary_delivery::push::Push;
-use canary_net::tls::{ApiAuthority, Materials, PlainText, Set, TlsError};
+use canary_net::tls::{ApiAuthority, Materials, Mode, PlainText, Set, TlsError};
 use canary_net::{Alarm, Guard, Live, Reloads, Token, Tokens};
-use canary_node::TlsUse;
 use tokio::signal::unix::Signal;
 use tokio::time::MissedTickBehavior;
 use tokio_util::sync::CancellationToken;
 use tracing::{error, info, warn};
 
 use super::certificate_expiry::Expiry;
+use super::outbound::Outbound;
 use super::tokens::TokenSource;
 use super::{Destination, Settings};
 
@@ -52,10 +51,7 @@ pub(crate) struct Guards {
 /// The receivers to which this bot sends metrics and alerts.
 pub(crate) struct Receivers {
     pub(crate) pushes: Vec<Push>,
-    pub(crate) alerts: Option<AlertReceiver>,
-    pub(crate) watchdog: Option<Watchdog>,
-    /// The authorities to trust at checked URLs.
-    pub(crate) checks_trusted: Live<Set>,
+    pub(crate) outbound: Outbound,
 }
 
 /// Puts into force what was read from files.
@@ -74,6 +70,8 @@ struct Watched {
     what: &'static str,
     /// Whether this group has any files.
     in_files: bool,
+    /// While this is set, nothing is read.
+    is_unused: Arc<AtomicBool>,
     /// Whether a signal also reads the system's authorities again. They are not in these files, and
     /// too many to be checked all the time.
     at_signal: bool,
@@ -100,7 +98,16 @@ impl Watched {
             let fingerprint = fingerprint();
             Read { fingerprint, loaded: (seen != Some(fingerprint)).then(&load) }
         });
-        Self { what, in_files, at_signal: false, read, seen, broken: None, reading: None }
+        Self {
+            what,
+            in_files,
+            is_unused: Arc::default(),
+            at_signal: false,
+            read,
+            seen,
+            broken: None,
+            reading: None,
+        }
     }
 
     /// Handles a finished read, and starts the next one. After a signal, everything is loaded
@@ -108,7 +115,7 @@ impl Watched {
     fn check(&mut self, is_signal: bool, reloads: &Reloads) {
         self.finish_read(reloads);
         let is_asked = self.at_signal && (is_signal || self.broken.is_some());
-        if self.reading.is_none() && (self.in_files || is_asked) {
+        if self.reading.is_none() && (self.in_files || is_asked) && !self.is_unused.load(Relaxed) {
             // Load invalid files again even if they have not changed: the host may have lacked time
             // or descriptors.
             let seen = (!is_signal && self.broken.is_none()).then_some(self.seen);
@@ -230,20 +237,12 @@ impl Secrets {
         let api = Guard { tokens, tls, ..mesh.clone() };
         let guards = Guards { api, mesh, operators };
 
-        let what = "CAs for metrics and alert receivers";
-        let trusted = secrets.add_set(what, &settings.push_trust, Materials::load)?;
-        let checks_trust = match settings.checks.iter().any(|check| check.tls() != TlsUse::Never) {
-            true => &settings.push_trust,
-            false => &Materials::default(),
-        };
-        // Checked URLs may be public, even if the receivers have an authority of their own.
-        let what = "CAs for service checks";
-        let checks_trusted = secrets.add_set(what, checks_trust, Materials::load_with_system)?;
-
-        let mut receivers =
-            Receivers { pushes: Vec::new(), alerts: None, watchdog: None, checks_trusted };
+        let has_secure_push = settings.destinations.iter().any(|push| push.origin.is_secure());
+        let push_trust = if has_secure_push { &settings.push_trust } else { &Materials::default() };
+        let trusted = secrets.add_set("CAs for metrics receivers", push_trust, Materials::load)?;
+        let mut pushes = Vec::new();
         for Destination { protocol, origin, interval, credentials } in &settings.destinations {
-            receivers.pushes.push(Push {
+            pushes.push(Push {
                 protocol: *protocol,
                 receiver: origin.clone(),
                 interval: *interval,
@@ -251,20 +250,21 @@ impl Secrets {
                 tls: trusted.clone(),
             });
         }
-        // An authority for an internal server must not stop alerts to a public chat tool.
-        let (what, trust) = ("CAs for alert receivers", &settings.push_trust);
-        let is_used = settings.alerts.is_some() || settings.watchdog.is_some();
-        let trusted = match is_used && !trust.ca.is_empty() {
-            true => secrets.add_set(what, trust, Materials::load_with_system)?,
-            false => trusted,
+        let materials = Materials { mode: Mode::Edge, ..settings.push_trust.clone() };
+        let (what, is_unused) =
+            ("CAs for checks and alert receivers", Arc::new(AtomicBool::new(true)));
+        let trust = secrets.watch_set(
+            what,
+            &materials,
+            Materials::load_with_system,
+            Arc::clone(&is_unused),
+        );
+        let credentials = match &settings.alerts {
+            Some((_, source)) => secrets.add_tokens("alert receiver credentials", source)?,
+            None => Live::default(),
         };
-        receivers.watchdog =
-            settings.watchdog.clone().map(|of| Watchdog { tls: trusted.clone(), ..of });
-        if let Some((receiver, credentials)) = &settings.alerts {
-            let tokens = secrets.add_tokens("alert receiver credentials", credentials)?;
-            receivers.alerts = Some(receiver.clone().secured(tokens, trusted));
-        }
-        Ok((secrets, guards, receivers))
+        let outbound = Outbound { credentials, trust, materials, is_trust_unused: is_unused };
+        Ok((secrets, guards, Receivers { pushes, outbound }))
     }
 
     /// Reads tokens, and keeps them up to date from now on.
@@ -327,6 +327,18 @@ impl Secrets {
         materials: &Materials,
         load_set: fn(&Materials) -> Result<Set, TlsError>,
     ) -> Result<Live<Set>, SecretsError> {
+        let live = self.watch_set(what, materials, load_set, Arc::default());
+        live.swap(load_set(materials).map_err(|error| SecretsError(error.to_string()))?);
+        Ok(live)
+    }
+
+    fn watch_set(
+        &mut self,
+        what: &'static str,
+        materials: &Materials,
+        load_set: fn(&Materials) -> Result<Set, TlsError>,
+        is_unused: Arc<AtomicBool>,
+    ) -> Live<Set> {
         let live = Live::<Set>::default();
         let (hashed, read, in_force) = (materials.clone(), materials.clone(), live.clone());
         let load = move || {
@@ -338,9 +350,8 @@ impl Secrets {
             }) as Apply)
         };
         let watched = Watched::new(what, materials.in_files(), move || hashed.fingerprint(), load);
-        self.groups.push(Watched { at_signal: materials.trusts_system(), ..watched });
-        live.swap(load_set(materials).map_err(|error| SecretsError(error.to_string()))?);
-        Ok(live)
+        self.groups.push(Watched { at_signal: materials.trusts_system(), is_unused, ..watched });
+        live
     }
 
     /// Checks the files until `stop`, and at once when `hangup` arrives.

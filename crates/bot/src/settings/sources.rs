@@ -15,6 +15,7 @@ use clap::parser::ValueSource;
 
 use self::environment::ADDED_CHECKS;
 use crate::settings::flags::{FLAGS, Flag, FlagValues, Key, ValueKind};
+use crate::settings::tables::Subject;
 use crate::settings::text;
 use crate::settings::text::SourceKind;
 
@@ -27,6 +28,7 @@ pub(crate) enum Origin {
     Flag(Key),
     Variable(String),
     File(PathBuf, Key),
+    Table(PathBuf, Subject),
 }
 
 impl fmt::Display for Origin {
@@ -35,6 +37,7 @@ impl fmt::Display for Origin {
             Self::Flag(key) => write!(f, "--{key}"),
             Self::Variable(name) => f.write_str(name),
             Self::File(path, key) => write!(f, "{key} in {}", path.display()),
+            Self::Table(path, subject) => write!(f, "[[{}]] in {}", subject.name(), path.display()),
         }
     }
 }
@@ -62,6 +65,9 @@ pub(crate) struct Sources {
     given: BTreeMap<Key, Given>,
     /// The checks that `init` and `join` add to those of `--check`.
     pub(crate) added_checks: Option<Given>,
+    /// The tables of the files. They add to the other checks and receivers, and nothing overrides
+    /// them.
+    pub(crate) tables: file::Tables,
     /// Where the settings that come from a file are written in it.
     excerpts: BTreeMap<Key, file::Excerpt>,
     /// Variables that are set to an empty value. They count as unset.
@@ -165,7 +171,17 @@ impl Sources {
     }
 
     fn add_text(&mut self, path: &Path, text: &str, problems: &mut Vec<SettingError>) {
-        for (flag, values, excerpt) in file::settings(path, text, problems, &mut self.warnings) {
+        let mut settings = Vec::new();
+        for part in file::parts(text) {
+            settings.extend(file::settings(
+                path,
+                &part,
+                &mut self.tables,
+                problems,
+                &mut self.warnings,
+            ));
+        }
+        for (flag, values, excerpt) in settings {
             let origin = Origin::File(path.to_owned(), flag.key);
             match self.given.entry(flag.key) {
                 Entry::Vacant(unset) => {
@@ -199,10 +215,11 @@ impl Sources {
         self.given.get(&key)
     }
 
-    /// Like [`Self::get`], followed by the added checks if the setting is `--check`.
+    /// Like [`Self::get`], followed by the checks and receivers that add to the setting.
     pub(crate) fn all(&self, key: Key) -> impl Iterator<Item = &Given> {
         let added = self.added_checks.as_ref().filter(|_| key == Key::Check);
-        self.get(key).into_iter().chain(added)
+        let tables = self.tables.given.iter().filter(move |(of, _)| *of == key);
+        self.get(key).into_iter().chain(added).chain(tables.map(|(_, given)| given))
     }
 }
 

@@ -503,8 +503,17 @@ impl Members {
     }
 
     pub(crate) fn set_rules(&mut self, rules: Rules) {
-        self.rules = Arc::new(rules);
-        self.apply_rules(ME);
+        let rules = Arc::new(rules);
+        self.rules = Arc::clone(&rules);
+        for member in self.seats.iter_mut().filter_map(|seat| seat.member.as_mut()) {
+            member.role = rules.role(&member.record);
+            (member.is_crowded, member.is_mute) = (false, false);
+        }
+        for slot in self.other_slots() {
+            self.decide_pairs(slot);
+        }
+        self.shape = Shape::default();
+        self.is_shape_stale = true;
     }
 
     /// Whether this bot must reach a node.

@@ -5,6 +5,7 @@ use crate::context::Timer;
 use crate::context::output::ConnectId;
 use crate::identity::Record;
 use crate::limits::WATCH_INTERVAL;
+use crate::measure::schedule::TurnReason;
 use crate::reach::Rules;
 use crate::reach::shape::Shape;
 use crate::row::addresses;
@@ -33,13 +34,51 @@ impl Core {
     /// then does this bot admit a node without dialling it back.
     #[must_use]
     pub fn with_rules(mut self, rules: Rules, has_credentials: bool) -> Self {
-        if !rules.is_empty() {
-            let first_call = WATCH_INTERVAL.mul_f64(self.cx.rng.f64());
-            self.cx.deadlines.timers.set(Timer::Watch, self.cx.now.time + first_call);
-        }
-        self.cx.members.set_rules(rules);
+        self.set_rules(rules);
         self.membership.set_credentials_required(has_credentials);
         self
+    }
+
+    /// Replaces the rules of a running bot. Paths that stay required keep their results.
+    pub fn handle_rules(&mut self, rules: Rules, now: Now) {
+        self.take_input(None, now);
+        if **self.cx.members.rules() == rules {
+            return;
+        }
+        let others = self.cx.members.others();
+        let before: Vec<_> = others.map(|(slot, member)| (slot, member.is_dialled)).collect();
+        self.set_rules(rules);
+        let Self { cx, schedule, detector, tracer, ecmp, publisher, .. } = self;
+        for (slot, was_dialled) in before {
+            let Some(member) = cx.members.get(slot) else { continue };
+            if member.is_dialled == was_dialled {
+                continue;
+            }
+            if member.is_present() {
+                schedule.give_turn(slot, TurnReason::New, cx);
+            } else {
+                cx.deadlines.timers.set(Timer::Dial(slot), cx.now.time);
+            }
+            detector.cancel(slot, cx);
+            ecmp.forget(slot, cx);
+            tracer.forget(slot, cx);
+        }
+        publisher.roster_shrank();
+        publisher.request_frame(cx);
+        self.end_calm();
+        self.follow();
+    }
+
+    fn set_rules(&mut self, rules: Rules) {
+        let cx = &mut self.cx;
+        if rules.is_empty() {
+            cx.deadlines.timers.cancel(Timer::Watch);
+        } else {
+            let first_call = WATCH_INTERVAL.mul_f64(cx.rng.f64());
+            cx.deadlines.timers.set_earlier(Timer::Watch, cx.now.time + first_call);
+        }
+        self.never_tests.follow_rules(cx.members.rules(), &rules);
+        cx.members.set_rules(rules);
     }
 
     /// Handles the result of a connection that [`Output::Connect`](crate::Output::Connect) ordered.

@@ -7,8 +7,8 @@ use super::{Core, Snapshot};
 use crate::context::PartnerRows;
 use crate::context::members::ME;
 use crate::identity::Record;
-use crate::limits::SERVICE_CHECKS_LISTED_MAX;
-use crate::row::check_kind::CheckKind;
+use crate::limits::{DISCOVERED_CHECKS_LISTED_MAX, SERVICE_CHECKS_LISTED_MAX};
+use crate::row::check_kind::{CheckKind, CheckTarget};
 use crate::row::check_path::{CheckReport, StoredBaselines};
 use crate::row::service_check::{
     CheckId, CheckResult, CheckState, PackedCheck, ServiceCheck, entries,
@@ -53,9 +53,15 @@ impl Snapshot {
                 matches!(result.check.kind(), CheckKind::Gateway | CheckKind::NodePort);
             (!result.state.is_failed(), is_per_node)
         });
+        let mut discovered = 0;
         for (record, result) in results {
-            if all.len() >= SERVICE_CHECKS_LISTED_MAX && !all.contains_key(&result.check) {
-                continue;
+            if !all.contains_key(&result.check) {
+                let is_discovered = result.check.kind().target() == CheckTarget::Discovered;
+                let is_full = is_discovered && discovered >= DISCOVERED_CHECKS_LISTED_MAX;
+                if is_full || all.len() >= SERVICE_CHECKS_LISTED_MAX {
+                    continue;
+                }
+                discovered += usize::from(is_discovered);
             }
             let checked = all.entry(result.check.clone()).or_default();
             match result.state {
@@ -82,7 +88,7 @@ impl Core {
     /// Replaces the checks of services outside the mesh. Other bots cannot add any.
     pub fn handle_planned_checks(&mut self, checks: Vec<PlannedCheck>, now: Now) {
         self.take_input(None, now);
-        self.service_checks.plan(checks, self.cx.now.time);
+        self.service_checks.plan(checks, &self.cx);
     }
 
     /// Continues with the baselines that the checks had in the previous run.

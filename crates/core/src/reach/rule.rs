@@ -296,6 +296,11 @@ fn is_label(key: &str, value: &str) -> bool {
 }
 
 impl Side {
+    /// Reads `KEY=VALUE`, the name of a node, or `*`. `None` if it's none of them.
+    pub fn parse(text: &str) -> Option<Self> {
+        Self::read(text.trim()).ok()
+    }
+
     fn read(text: &str) -> Result<Self, Problem> {
         let malformed = || Problem::Side(text.to_owned());
         match text {

@@ -64,6 +64,8 @@ pub enum Topic {
     StateStore,
     /// The receivers of the source, for bots that have a different list.
     Receivers,
+    /// The revision of the mesh file that the source runs.
+    Revision,
 }
 
 /// The packed data of one topic.

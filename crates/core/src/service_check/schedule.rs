@@ -19,8 +19,8 @@ use crate::context::output::Output;
 use crate::context::{Context, PartnerRows};
 use crate::identity::NodeName;
 use crate::limits::{
-    CHECK_FAILURES_MIN, CHECK_INTERVAL, CHECK_REPEAT, NEIGHBOUR_KEPT_MAX, PING_INTERVAL,
-    PING_PAUSE_PER_BOT, PING_PAUSE_PER_DEVICE, SERVICE_CHECKERS, SERVICE_CHECKS_MAX,
+    CHECK_FAILURES_MIN, CHECK_INTERVAL, CHECK_PAUSE_PER_BOT, CHECK_REPEAT, NEIGHBOUR_KEPT_MAX,
+    PING_INTERVAL, PING_PAUSE_PER_BOT, PING_PAUSE_PER_DEVICE, SERVICE_CHECKERS, SERVICE_CHECKS_MAX,
 };
 use crate::pair::FailuresInARow;
 use crate::row::Row;
@@ -42,6 +42,8 @@ const OUTAGE_LASTING_FROM: Duration = Duration::from_secs(30);
 const RECHECK_AFTER: Duration = Duration::from_secs(5);
 /// A cut makes its nodes dead and its checks fail within this time of each other.
 const SAME_CUT_WITHIN: Duration = Duration::from_secs(15);
+/// Any service can take one request from this many bots at the same moment.
+const FIRST_ATTEMPTS_AT_ONCE: usize = 50;
 
 /// A check that this bot has.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -114,7 +116,7 @@ pub(crate) struct ChecksToPublish {
 
 impl ServiceChecks {
     /// Replaces the checks of this bot. It keeps the results of those that it still has.
-    pub(crate) fn plan(&mut self, checks: Vec<PlannedCheck>, now: Time) {
+    pub(crate) fn plan(&mut self, checks: Vec<PlannedCheck>, cx: &Context) {
         let mut before = std::mem::take(&mut self.checks);
         for planned in checks.into_iter().take(SERVICE_CHECKS_MAX) {
             if self.checks.iter().any(|own| own.planned.check == planned.check) {
@@ -122,7 +124,10 @@ impl ServiceChecks {
             }
             let own = match before.iter().position(|own| own.planned.check == planned.check) {
                 Some(index) => OwnCheck { planned, ..before.swap_remove(index) },
-                None => OwnCheck::new(planned, now),
+                None => {
+                    let due = cx.now.time + first_delay(&planned, cx);
+                    OwnCheck { due, ..OwnCheck::new(planned, cx.now.time) }
+                }
             };
             self.checks.push(own);
         }
@@ -332,6 +337,18 @@ impl ServiceChecks {
         let losses = listed.map(|own| (&own.planned.check, own.path.loss(now)));
         check_path::entries(&paths, now).into_iter().chain(ping_loss::entry(losses)).collect()
     }
+}
+
+/// The wait for the first attempt of a new check. The mesh file gives it to all bots at once, and a
+/// large mesh could overwhelm the service.
+fn first_delay(planned: &PlannedCheck, cx: &Context) -> Duration {
+    let bots = cx.members.present_known().saturating_sub(FIRST_ATTEMPTS_AT_ONCE);
+    if planned.is_implied {
+        return Duration::ZERO;
+    }
+    // The bots that go on measuring it have the highest weights, and come first.
+    let rank = 1.0 - weight(&cx.record().name, planned.check.id()) as f64 / u64::MAX as f64;
+    (CHECK_PAUSE_PER_BOT * bots as u32).mul_f64(rank)
 }
 
 /// Whether a report is about the service, and not about a problem of this host.

@@ -6,17 +6,41 @@ use canary_alerts::{AlertFilter, RECEIVERS_MAX, Receiver, ReceiverKind};
 use canary_core::joiners::is_unprintable;
 use canary_core::stable_hash;
 use canary_insight::Severity;
+use canary_net::options::{OptionSpec, OptionValue};
 use canary_net::origin::{Origin, OriginError};
 use canary_net::tls::Set;
-use canary_net::{Live, Tokens, outbound};
+use canary_net::{Live, Token, Tokens, files, outbound};
 use canary_queries::json::ReceiverTest;
 
 use crate::outbound::Link;
 
 /// The path of the API that accepts alerts.
 pub(super) const ALERTMANAGER_PATH: &str = "/api/v2/alerts";
-/// The names of the options in the URL of a receiver.
-const OPTIONS: &[&str] = &["format", "name", "page", "severity", "token-file", "wait"];
+/// The options of a receiver.
+pub const OPTIONS: &[OptionSpec] = &[
+    OptionSpec::new(
+        "format",
+        OptionValue::Choice(&FORMAT_NAMES),
+        "Format of the notifications. Default: detected from the URL",
+    ),
+    OptionSpec::new("name", OptionValue::Text, "Its name in lists, logs and the dashboard"),
+    OptionSpec::new(
+        "page",
+        OptionValue::Text,
+        "URL of the dashboard, for the links in notifications",
+    ),
+    OptionSpec::new(
+        "severity",
+        OptionValue::Choice(&["warning", "critical"]),
+        "The lowest severity that it gets. Default: warning",
+    ),
+    outbound::TOKEN_FILE,
+    OptionSpec::new(
+        "wait",
+        OptionValue::Text,
+        "How long a fault must last before it's notified, up to 1h. Default: 30s",
+    ),
+];
 /// Longer names are shortened, because they appear in tables and in every stored notification.
 const NAME_CHARS_MAX: usize = 64;
 /// A longer wait is probably a mistake, such as `30h` for `30s`, and would hide all incidents.
@@ -58,6 +82,16 @@ const FORMATS: [(&str, AlertProtocol); 9] = [
     ("pagerduty", AlertProtocol::PagerDuty),
     ("ntfy", AlertProtocol::Ntfy),
 ];
+
+const FORMAT_NAMES: [&str; FORMATS.len()] = {
+    let mut names = [""; FORMATS.len()];
+    let mut index = 0;
+    while index < FORMATS.len() {
+        names[index] = FORMATS[index].0;
+        index += 1;
+    }
+    names
+};
 
 impl AlertProtocol {
     fn named(name: &str) -> Option<Self> {
@@ -105,6 +139,8 @@ pub struct AlertReceiver {
     pub(super) protocol: AlertProtocol,
     credentials: Live<Tokens>,
     pub(super) tls: Live<Set>,
+    /// See [`Self::identified`].
+    account: Option<u64>,
     others: Vec<Self>,
 }
 
@@ -130,7 +166,7 @@ impl AlertReceiver {
             _ => origin.with_secret_path(),
         };
         let (credentials, tls) = (Live::default(), Live::default());
-        Ok(Self { url, protocol, credentials, tls, others: Vec::new() })
+        Ok(Self { url, protocol, credentials, tls, account: None, others: Vec::new() })
     }
 
     /// Adds another receiver, which gets the same alerts. Only the first 16 are used.
@@ -144,6 +180,44 @@ impl AlertReceiver {
     /// This receiver, and those that were added to it.
     pub fn all(&self) -> impl Iterator<Item = &Self> {
         std::iter::once(self).chain(&self.others)
+    }
+
+    /// This receiver and those that were added to it, each on its own.
+    #[doc(hidden)]
+    pub fn split(mut self) -> Vec<Self> {
+        let others = std::mem::take(&mut self.others);
+        [self].into_iter().chain(others).collect()
+    }
+
+    /// Notes whose credentials this one receiver has, so that it's recognised wherever they're
+    /// kept.
+    /// `given` counts if its URL names no file. This may block.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn identified(self, given: Option<Token>) -> Self {
+        let token = outbound::token(&self.url).ok().flatten().or(given);
+        Self { account: token.as_ref().map(Token::account), ..self }
+    }
+
+    /// Whether both lead to the same place with the same credentials.
+    #[doc(hidden)]
+    pub fn has_destination_of(&self, other: &Self) -> bool {
+        self.identity() == other.identity()
+    }
+
+    /// Whether both get the same notifications in the same format, whatever their names.
+    #[doc(hidden)]
+    pub fn has_options_of(&self, other: &Self) -> bool {
+        self.protocol == other.protocol
+            && self.filter() == other.filter()
+            && self.page() == other.page()
+    }
+
+    /// Replaces the settings for `https` of this one receiver.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn trusting(self, tls: Live<Set>) -> Self {
+        Self { tls, ..self }
     }
 
     /// Adds credentials, of which the first is sent, and the settings for `https`. Receivers that
@@ -179,7 +253,7 @@ impl AlertReceiver {
             let url = &receiver.url;
             warnings.extend(outbound::review(url, OPTIONS)?);
             if url.option("format").is_some_and(|name| AlertProtocol::named(name).is_none()) {
-                let names = FORMATS.map(|(name, _)| name).join(", ");
+                let names = FORMAT_NAMES.join(", ");
                 return Err(format!("{url}: unknown format; use one of {names}"));
             }
             if url.option("page").is_some() && receiver.page().is_none() {
@@ -244,7 +318,6 @@ impl AlertReceiver {
     }
 
     fn settings(&self) -> Receiver {
-        let key = self.url.option("token-file").unwrap_or_default();
         // A program that embeds the bot may not have reviewed the options.
         let filter = self.filter().unwrap_or_default();
         let kind = match self.protocol {
@@ -256,7 +329,25 @@ impl AlertReceiver {
             }
             _ => ReceiverKind::Chat,
         };
-        Receiver { id: self.id(), file_id: self.id() ^ stable_hash(key.bytes()), kind, filter }
+        Receiver { id: self.id(), identity: self.identity(), file_id: self.file_id(), kind, filter }
+    }
+
+    fn identity(&self) -> u64 {
+        self.account.map_or_else(|| self.file_id(), |account| self.id() ^ account)
+    }
+
+    /// A secret from the mesh file has no path, so the receiver's name stands for its place.
+    fn file_id(&self) -> u64 {
+        let place = match receiver_name(self) {
+            _ if !self.has_embedded_secret() => self.url.option("token-file").map(str::to_owned),
+            Some(name) => Some(format!("name={name}")),
+            None => return self.id() ^ self.account.unwrap_or_default(),
+        };
+        self.id() ^ stable_hash(place.unwrap_or_default().bytes())
+    }
+
+    fn has_embedded_secret(&self) -> bool {
+        self.url.option("token-file").is_some_and(files::is_embedded)
     }
 
     /// Identifies it among the bots. They do not publish the URL, which may be a secret.
@@ -306,7 +397,17 @@ pub fn receiver_label(receiver: &AlertReceiver) -> String {
 /// The settings of all receivers, for [`canary_alerts::Monitor::new`].
 pub fn receiver_settings(receivers: Option<&AlertReceiver>) -> Vec<Receiver> {
     let all = receivers.map(AlertReceiver::in_order).unwrap_or_default();
-    all.into_iter().map(AlertReceiver::settings).collect()
+    let settings = all.iter().map(|receiver| {
+        let settings = receiver.settings();
+        // Receivers with one URL are ordered by their paths. Without paths, a bot may order them
+        // differently from its peers, so its list mustn't look like theirs.
+        let has_namesake = all.iter().filter(|other| other.id() == settings.id).count() > 1;
+        match has_namesake && receiver.has_embedded_secret() {
+            true => Receiver { id: settings.identity, ..settings },
+            false => settings,
+        }
+    });
+    settings.collect()
 }
 
 /// A digest of all receivers, with the options that decide which messages they get. It is 0 only

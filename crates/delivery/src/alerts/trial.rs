@@ -5,11 +5,10 @@ use std::time::Duration;
 use canary_alerts::{MessageKind, Notification};
 use canary_core::{MeshName, NodeName};
 use http::StatusCode;
-use tokio::sync::Semaphore;
 
 use super::message::{self, Reporter};
-use super::receiver::{AlertProtocol, AlertReceiver, TestResult, receiver_label};
-use super::watchdog::Watchdog;
+use super::receiver::{AlertProtocol, AlertReceiver, TestResult};
+use super::receivers::Receivers;
 use crate::outbound::{Delivered, Link, PostError};
 use crate::source::AlertSource;
 
@@ -84,48 +83,14 @@ impl AlertReceiver {
     }
 }
 
-/// The receivers of the running bot.
-#[derive(Debug)]
-pub struct Receivers {
-    /// `None` if it has none.
-    pub all: Option<AlertReceiver>,
-    /// Its watchdog.
-    pub watchdog: Option<Watchdog>,
-    /// Allows one test at a time.
-    pub tests: Semaphore,
-}
-
 impl Receivers {
-    /// No test is running yet.
-    pub fn new(all: Option<AlertReceiver>, watchdog: Option<Watchdog>) -> Self {
-        Self { all, watchdog, tests: Semaphore::new(1) }
-    }
-
-    /// The label of each, by its position. Receivers that would look the same are numbered in the
-    /// order of the settings.
-    pub fn names(&self) -> Vec<String> {
-        let Some(all) = &self.all else { return Vec::new() };
-        let mut names = Vec::new();
-        for receiver in all.in_order() {
-            let mut name = receiver_label(receiver);
-            if all.all().filter(|other| receiver_label(other) == name).count() > 1 {
-                let before = all.all().take_while(|other| !std::ptr::eq(*other, receiver)).count();
-                name += &format!(" (receiver {})", before + 1);
-            }
-            names.push(name);
-        }
-        names
-    }
-
     /// Tests all of them. The results have the order of the settings.
     pub async fn test(&self, source: &dyn AlertSource, version: &str) -> Vec<TestResult> {
-        let Some(all) = &self.all else { return Vec::new() };
-        let in_order = all.in_order();
-        let mut tests = Vec::new();
-        for receiver in all.all() {
-            let position = in_order.iter().position(|one| std::ptr::eq(*one, receiver));
-            tests.extend(position.map(|position| test_one(source, version, receiver, position)));
-        }
+        let mut all = Vec::from_iter(self.numbered());
+        all.retain(|(_, known)| known.place.is_some());
+        all.sort_by_key(|(_, known)| known.place);
+        let tests =
+            all.iter().map(|(number, known)| test_one(source, version, &known.receiver, *number));
         futures_util::future::join_all(tests).await
     }
 }
@@ -135,12 +100,12 @@ async fn test_one(
     source: &dyn AlertSource,
     version: &str,
     receiver: &AlertReceiver,
-    position: usize,
+    number: usize,
 ) -> TestResult {
     let me = source.snapshot().me.clone();
     let sending = receiver.send_tests(&me.mesh, &me.name, version);
     let result = tokio::time::timeout(TEST_TIMEOUT, sending).await;
     let result = result.unwrap_or_else(|_| Err(PostError::late(TEST_TIMEOUT)));
-    source.record_alert_test(position, result.as_ref().err().map(PostError::failure));
+    source.record_alert_test(number, result.as_ref().err().map(PostError::failure));
     TestResult::of(receiver, result.map_err(|problem| problem.why))
 }

@@ -5,14 +5,17 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use canary_core::stable_hash;
+use canary_net::options::OptionSpec;
 use canary_net::origin::{Origin, OriginError};
 use canary_net::tls::Set;
 use canary_net::{Alarm, Live, Tokens, outbound};
+use futures_util::future::OptionFuture;
 use http::{HeaderMap, HeaderValue, Method, StatusCode, header};
 use tokio_util::sync::CancellationToken;
 
 use super::delivery::reports_error;
 use super::receiver::TestResult;
+use super::receivers::Destinations;
 use crate::outbound::{FailureThrottle, Link, Post, PostError};
 use crate::source::AlertSource;
 
@@ -31,6 +34,9 @@ pub struct Watchdog {
 }
 
 impl Watchdog {
+    /// The options of its URL.
+    pub const OPTIONS: &[OptionSpec] = &[outbound::TOKEN_FILE];
+
     /// Reads a URL, which may end with `#token-file=PATH`.
     ///
     /// # Errors
@@ -47,7 +53,7 @@ impl Watchdog {
     /// If the token file cannot be read.
     pub fn review(&self) -> Result<Vec<String>, String> {
         outbound::token(&self.url)?;
-        outbound::review(&self.url, &["token-file"])
+        outbound::review(&self.url, Self::OPTIONS)
     }
 
     /// Identifies the URL without showing it.
@@ -62,14 +68,25 @@ impl Watchdog {
         TestResult { receiver: self.url.to_string(), result }
     }
 
-    /// Makes the calls of this bot until `stop`.
+    /// Makes the calls of this bot to whichever watchdog it has, until `stop`.
     pub async fn run(
-        self,
+        configured: Live<Destinations>,
         source: Arc<dyn AlertSource>,
         version: &'static str,
         stop: CancellationToken,
     ) {
-        stop.run_until_cancelled(self.call_in_turn(&*source, version)).await;
+        let mut settings = configured.get();
+        loop {
+            if settings.watchdog.is_none() {
+                source.remove_watchdog();
+            }
+            let calls = settings.watchdog.as_ref().map(|of| of.call_in_turn(&*source, version));
+            settings = tokio::select! {
+                () = stop.cancelled() => return,
+                changed = configured.other_than(&settings) => changed,
+                Some(()) = OptionFuture::from(calls) => return,
+            };
+        }
     }
 
     async fn call_in_turn(&self, source: &dyn AlertSource, version: &str) {

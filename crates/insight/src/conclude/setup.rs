@@ -3,15 +3,16 @@
 //!
 //! Each bot publishes what it runs with. No secret travels, and no bot changes another's settings.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use canary_core::{
     NodeName, Reader, Record, Row, RowEntry, Snapshot, Time, Topic, Wall, put_varint,
 };
 
+use super::rollout::{self, RevisionEntry};
 use crate::types::deliveries::DeliveryEntry;
-pub use crate::types::facts::setup::{DeliveryFailure, ProblemKind, SetupProblem};
+pub use crate::types::facts::setup::{DeliveryFailure, ProblemDetail, ProblemKind, SetupProblem};
 
 /// A row of this age has all entries of its bot.
 const PUBLISHED_AFTER: Duration = Duration::from_secs(3);
@@ -107,6 +108,8 @@ impl SettingsEntry {
 /// The published set-up of one running bot.
 struct BotSetup<'a> {
     name: &'a NodeName,
+    row: &'a Row,
+    revision: RevisionEntry,
     /// Identifies its receivers.
     receivers: Option<u64>,
     rules: Option<u32>,
@@ -118,12 +121,14 @@ struct BotSetup<'a> {
 }
 
 impl<'a> BotSetup<'a> {
-    fn of(node: &'a Record, row: &Row, now: Time) -> Self {
+    fn of(node: &'a Record, row: &'a Row, now: Time) -> Self {
         // Both times are of the clock of that bot.
         let uptime = row.frame().wall().since(Wall::from_unix_millis(node.incarnation.0));
         let (sent, settings) = (row.sent_alerts(), SettingsEntry::of(row));
         Self {
             name: &node.name,
+            row,
+            revision: RevisionEntry::of(row).unwrap_or_default(),
             has_receiver: sent.is_some() || settings.is_some_and(|of| of.receivers != 0),
             has_published: uptime >= PUBLISHED_AFTER || settings.is_some(),
             receivers: sent.map(|sent| sent.receiver),
@@ -163,14 +168,54 @@ pub fn problems(snapshot: &Snapshot) -> Vec<SetupProblem> {
         (ProblemKind::OtherApiTokens, with_other_api_tokens(&bots)),
         (ProblemKind::OtherChecks, unusual(&bots, |bot| Some(bot.settings?.checks))),
         (ProblemKind::OtherRules, unusual(&bots, |bot| bot.rules)),
+        (ProblemKind::EntriesUnusable, names(&bots, |bot| bot.revision.is_incomplete)),
+        (ProblemKind::RevisionUnstored, names(&bots, |bot| bot.revision.is_unstored)),
+        (ProblemKind::EntriesOverridden, names(&bots, |bot| !bot.revision.overridden.is_empty())),
+        (ProblemKind::ChecksUnmatched, names(&bots, |bot| !bot.revision.unmatched.is_empty())),
     ];
+    let lagging = on_older_revisions(&bots, snapshot);
     let mut problems = Vec::new();
     for (kind, nodes) in found.into_iter().filter(|(_, nodes)| !nodes.is_empty()) {
-        let failure = bots.iter().find_map(|bot| bot.failure);
-        let failure = failure.filter(|_| kind == ProblemKind::DeliveryFails);
-        problems.push(SetupProblem { kind, nodes, failure });
+        let follows_from_lag =
+            matches!(kind, ProblemKind::OtherReceivers | ProblemKind::OtherChecks);
+        if lagging.is_empty() || !follows_from_lag {
+            problems.push(SetupProblem { kind, nodes, detail: detail(kind, &bots) });
+        }
     }
+    problems.extend(lagging);
     problems
+}
+
+fn detail(kind: ProblemKind, bots: &[BotSetup<'_>]) -> Option<ProblemDetail> {
+    let entries = |of: fn(&RevisionEntry) -> &[String]| {
+        let all: BTreeSet<_> = bots.iter().flat_map(|bot| of(&bot.revision)).cloned().collect();
+        Some(ProblemDetail::Entries(all.into_iter().collect()))
+    };
+    match kind {
+        ProblemKind::DeliveryFails => {
+            bots.iter().find_map(|bot| bot.failure).map(ProblemDetail::Delivery)
+        }
+        ProblemKind::EntriesOverridden => entries(|revision| &revision.overridden),
+        ProblemKind::ChecksUnmatched => entries(|revision| &revision.unmatched),
+        _ => None,
+    }
+}
+
+/// One problem for each reason why bots don't run the newest revision of the mesh file.
+fn on_older_revisions(bots: &[BotSetup<'_>], snapshot: &Snapshot) -> Vec<SetupProblem> {
+    let Some(newest) = rollout::newest(snapshot) else { return Vec::new() };
+    let mut by_reason: BTreeMap<_, Vec<_>> = BTreeMap::new();
+    for bot in bots {
+        if let Some(lag) = rollout::lag(Some(bot.row), true, newest) {
+            by_reason.entry(lag).or_default().push(bot.name.clone());
+        }
+    }
+    let problems = by_reason.into_iter().map(|(lag, nodes)| SetupProblem {
+        kind: ProblemKind::OlderRevision,
+        nodes,
+        detail: Some(ProblemDetail::Lag(newest.number, lag)),
+    });
+    problems.collect()
 }
 
 /// Whether the record of the alerts is only in memory: some bots have a receiver, and none of them has

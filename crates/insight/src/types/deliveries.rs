@@ -28,6 +28,8 @@ pub struct DeliveryEntry {
     pub is_overdue: bool,
     /// One bit for each receiver to which this bot cannot send now, so that it gets no turn.
     pub blocked: u16,
+    /// One bit for each receiver that was removed, and that this bot only keeps to end its alerts.
+    pub removed: u16,
 }
 
 impl DeliveryEntry {
@@ -39,6 +41,11 @@ impl DeliveryEntry {
     /// Whether it can't send to the receiver at this position.
     pub fn is_blocked(&self, position: u8) -> bool {
         self.blocked >> position & 1 == 1
+    }
+
+    /// Whether the receiver at this position was removed from its settings.
+    pub fn is_removed(&self, position: u8) -> bool {
+        self.removed >> position & 1 == 1
     }
 
     /// The form for a row. It is empty while all is well.
@@ -56,6 +63,9 @@ impl DeliveryEntry {
             }
             packed.push(self.is_overdue.into());
             put_varint(&mut packed, self.blocked.into());
+            if self.removed != 0 {
+                put_varint(&mut packed, self.removed.into());
+            }
         }
         RowEntry::new(Topic::Deliveries, packed)
     }
@@ -85,6 +95,7 @@ impl DeliveryEntry {
             Err(_) if failure == Some(DeliveryFailure::NoConnection) => u16::MAX,
             Err(_) => 0,
         };
-        Some(Self { failure, waiting, incidents, failures, is_overdue, blocked })
+        let removed = reader.varint().unwrap_or(0).try_into().ok()?;
+        Some(Self { failure, waiting, incidents, failures, is_overdue, blocked, removed })
     }
 }

@@ -14,7 +14,7 @@ pub enum Output {
         is_urgent: bool,
     },
     /// Replace the list of sent alerts in that row.
-    SentAlerts(SentAlerts),
+    SentAlerts(Option<SentAlerts>),
     /// Begin, change or end the part of this bot in the search for a lossy link.
     Search {
         /// `None` for the main network.

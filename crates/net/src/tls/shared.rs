@@ -163,7 +163,9 @@ impl Set {
         self.is_shared() && self.client.is_some()
     }
 
-    pub(crate) fn mesh_accepts_plain_text(&self) -> bool {
+    /// Whether the mesh port also takes connections without TLS, as it does during a switch to
+    /// shared TLS.
+    pub fn mesh_accepts_plain_text(&self) -> bool {
         self.shared.as_ref().is_some_and(|shared| shared.plain_text != PlainText::Refuse)
     }
 }

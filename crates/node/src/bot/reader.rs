@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use canary_core::check_path::StoredBaselines;
+use canary_core::reach::Rules;
 use canary_core::{
     Labels, MemberList, MemberView, NoTrace, NodeName, NotRemoved, Record, Response, Route,
     RowEntry, SearchOrder, SentAlerts, Snapshot,
@@ -16,8 +17,11 @@ use crate::clock;
 use crate::discovery::Discovery;
 use crate::driver::NodeStats;
 use crate::history::{Historian, Mark, Recall};
+use crate::mesh_file::FileKeeper;
 use crate::query::history::{RecallError, Recaller};
 use crate::query::pair_details::{DescribeError, Described, Describer};
+use crate::service_check::Checker;
+use crate::service_check::setting::CheckSetting;
 
 /// How long a user waits for a route. Each node on the way of the request has a shorter timeout.
 const ROUTE_TIMEOUT: Duration = Duration::from_secs(6);
@@ -30,6 +34,7 @@ pub struct Reader {
     pub(super) stats: NodeStats,
     pub(super) describer: Describer,
     pub(super) recaller: Recaller,
+    pub(super) checker: Arc<Checker>,
     pub(super) is_idle_test_due: Arc<AtomicBool>,
 }
 
@@ -178,7 +183,7 @@ impl Reader {
     /// Publishes which alerts a receiver has, so that other bots do not send them as well. Returns
     /// false if the bot is too busy.
     #[doc(hidden)]
-    pub fn publish_sent_alerts(&self, alerts: SentAlerts) -> bool {
+    pub fn publish_sent_alerts(&self, alerts: Option<SentAlerts>) -> bool {
         self.commands.try_send(Command::SentAlerts(alerts)).is_ok()
     }
 
@@ -187,6 +192,46 @@ impl Reader {
     #[doc(hidden)]
     pub fn publish_entry(&self, entry: RowEntry, is_urgent: bool) -> bool {
         self.commands.try_send(Command::Publish { entry, is_urgent }).is_ok()
+    }
+
+    /// Replaces the service checks. Those that stay keep their state.
+    #[doc(hidden)]
+    pub fn set_checks(&self, checks: Vec<CheckSetting>) {
+        self.checker.configure(checks);
+    }
+
+    /// Replaces the reachability rules.
+    #[doc(hidden)]
+    pub async fn set_rules(&self, rules: Rules) {
+        // If the driver has ended, nothing needs them.
+        let _ = self.commands.send(Command::Rules(rules)).await;
+    }
+
+    /// Sets who answers other bots about the mesh file. Only the first call has an effect.
+    #[doc(hidden)]
+    pub fn keep_file_with(&self, keeper: Arc<dyn FileKeeper>) {
+        self.stats.service.keep_file_with(keeper);
+    }
+
+    /// Whether this bot's mesh port is fit for the secrets in the mesh file.
+    #[doc(hidden)]
+    pub fn can_carry_secrets(&self) -> bool {
+        self.stats.service.can_carry_secrets()
+    }
+
+    /// Sends another bot a message about the mesh file, and returns its response.
+    ///
+    /// # Errors
+    ///
+    /// If the connection isn't fit for secrets, or if the bot didn't respond.
+    #[doc(hidden)]
+    pub async fn sync_file(
+        &self,
+        peer: &Arc<Record>,
+        message: Vec<u8>,
+    ) -> Result<Vec<u8>, RecallError> {
+        let me = self.snapshot.borrow().me.instance;
+        self.recaller.sync_file(me, peer, message).await
     }
 
     /// Lets the pulse look for the idle timeout of its path again.

@@ -92,9 +92,9 @@ impl Builder {
         let me = watch::channel(Identity { me: Arc::clone(&other), introduction: other }).1;
         let (requests_in, mut requests) = mpsc::channel(1);
         let port = Arc::<canary_net::Stats>::default();
-        let (proxies, refused) = (Arc::clone(&self.guard.proxies), Arc::clone(&port.refused));
+        let (guard, refused) = (self.guard.clone(), Arc::clone(&port.refused));
         let service =
-            MeshService::new(me, snapshot, requests_in, Arc::clone(&traffic), proxies, refused);
+            MeshService::new(me, snapshot, requests_in, Arc::clone(&traffic), guard, refused);
         let stop = CancellationToken::new();
         let open = stop.clone().drop_guard();
         let serving =

@@ -1,5 +1,5 @@
-//! Requests the recorded measurements of other bots, and sends them marks. The driver has no part
-//! in it, because answers may need time.
+//! Requests the recorded measurements of other bots, and sends them marks and the mesh file. The
+//! driver has no part in it, because answers may need time.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,6 +20,8 @@ const TIMEOUT: Duration = Duration::from_millis(1500);
 /// about a partition asks such members several times, and would otherwise time out itself.
 const CUT_OFF_TIMEOUT: Duration = Duration::from_millis(250);
 const CUT_OFF_AFTER: Duration = Duration::from_secs(10);
+/// The limit for the mesh file. The largest one takes that long at 200 kbit/s.
+const FILE_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Why another bot did not answer.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -75,6 +77,19 @@ impl Recaller {
     ) -> Result<(), RecallError> {
         self.ask(&member.record, TIMEOUT, async move |links, record| {
             links.mark(&record, from, &mark).await
+        })
+        .await
+    }
+
+    /// Sends a member a message about the mesh file.
+    pub(crate) async fn sync_file(
+        &self,
+        from: Instance,
+        peer: &Arc<Record>,
+        message: Vec<u8>,
+    ) -> Result<Vec<u8>, RecallError> {
+        self.ask(peer, FILE_TIMEOUT, async move |links, record| {
+            links.sync_file(&record, from, message).await
         })
         .await
     }

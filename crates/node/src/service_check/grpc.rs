@@ -8,6 +8,7 @@ use bytes::Bytes;
 use canary_core::check_path::Phase;
 use canary_core::{Failure, Target, put_varint};
 use canary_net::Stream;
+use canary_net::options::{OptionSpec, OptionValue};
 use futures_util::future::BoxFuture;
 use http::{Request, StatusCode, Version, header};
 use http_body_util::{BodyExt as _, Full, Limited};
@@ -15,7 +16,7 @@ use http_body_util::{BodyExt as _, Full, Limited};
 use super::handshake::{self, NOT_TLS};
 use super::http::{self as client, NOT_HTTP, USER_AGENT};
 use super::link::Link;
-use super::options::Options;
+use super::options::{Options, SERVER_NAME, TIMEOUT_OPTION};
 use super::probe::{self, Attempt, Destination, Kind, Outcome, Probe, TlsUse};
 use super::problem::{MeasureError, quoted, timed, until, works};
 
@@ -28,7 +29,20 @@ const STATUS_TAG: u8 = 0x08;
 pub(super) const KIND: Kind = Kind {
     schemes: &["grpc:"],
     form: "grpc:HOST:PORT",
-    options: &["service", "tls", "server-name", "timeout"],
+    options: &[
+        OptionSpec::new(
+            "service",
+            OptionValue::Text,
+            "gRPC service to ask about. Default: the whole server",
+        ),
+        OptionSpec::new(
+            "tls",
+            OptionValue::Switch,
+            "Whether the server uses TLS. Default: try both",
+        ),
+        SERVER_NAME,
+        TIMEOUT_OPTION,
+    ],
     parse,
 };
 

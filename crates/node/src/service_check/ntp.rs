@@ -7,6 +7,7 @@ use std::time::{Duration, Instant, SystemTime};
 
 use canary_core::check_path::Phase;
 use canary_core::{Failure, Target};
+use canary_net::options::{OptionSpec, OptionValue};
 use futures_util::future::BoxFuture;
 use tokio::time::timeout;
 
@@ -30,8 +31,16 @@ const UNIX_EPOCH_SECONDS: u64 = 2_208_988_800;
 /// How long to stay away after the kiss code `RATE`.
 const RATE_PAUSE: Duration = Duration::from_secs(64);
 
-pub(super) const KIND: Kind =
-    Kind { schemes: &["ntp:"], form: "ntp:HOST", options: &["offset"], parse };
+pub(super) const KIND: Kind = Kind {
+    schemes: &["ntp:"],
+    form: "ntp:HOST",
+    options: &[OptionSpec::new(
+        "offset",
+        OptionValue::Text,
+        "Fail if the server's clock differs by more than this, such as 100ms",
+    )],
+    parse,
+};
 
 #[derive(Debug)]
 struct TimeServer {

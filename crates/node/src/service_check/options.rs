@@ -2,30 +2,44 @@
 
 use std::time::Duration;
 
+use canary_net::options::{OptionSpec, OptionValue};
 use percent_encoding::percent_decode_str;
 
 /// The default timeout, and the longest one. The next result must come before the last one is too old.
 const TIMEOUT: Duration = Duration::from_secs(5);
 const TIMEOUT_MAX: Duration = Duration::from_secs(20);
 
+/// The option that [`Options::timeout`] reads.
+pub(super) const TIMEOUT_OPTION: OptionSpec = OptionSpec::new(
+    "timeout",
+    OptionValue::Text,
+    "How long an attempt may take, up to 20s. Default: 5s",
+);
+/// The option that [`Options::server_name`] reads.
+pub(super) const SERVER_NAME: OptionSpec = OptionSpec::new(
+    "server-name",
+    OptionValue::Text,
+    "Host name to ask for and verify, if it isn't the one in the target",
+);
+
 /// Names and percent-decoded values, in the order in which they were given.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Options(Vec<(String, String)>);
 
 impl Options {
-    /// Reads a fragment that may have the `known` options. A known name that ends in a dot stands for
-    /// all that start with it.
-    pub(super) fn parse(fragment: &str, known: &[&str], is_url: bool) -> Result<Self, String> {
+    /// Reads a fragment that may have the `known` options.
+    pub(super) fn parse(
+        fragment: &str,
+        known: &[OptionSpec],
+        is_url: bool,
+    ) -> Result<Self, String> {
         let mut options = Vec::new();
         for option in fragment.split(['&', '#']).filter(|option| !option.is_empty()) {
             let (name, value) = option.split_once('=').unwrap_or((option, ""));
-            let is_known = known.iter().any(|known| match known.ends_with('.') {
-                true => name.starts_with(known),
-                false => name == *known,
-            });
+            let is_known = known.iter().any(|spec| spec.is_called(name));
             if !option.contains('=') {
                 let start = option.split([':', ' ']).next().unwrap_or_default();
-                if start != option && known.contains(&start) {
+                if start != option && known.iter().any(|spec| spec.name == start) {
                     return Err(format!("the option {start} needs an =; use {start}=VALUE"));
                 }
                 // As in an address that was copied from a browser: `#/login`.
@@ -56,6 +70,11 @@ impl Options {
 
     pub(super) fn all<'a>(&'a self, name: &'a str) -> impl Iterator<Item = &'a str> {
         self.iter().filter(move |(given, _)| *given == name).map(|(_, value)| value)
+    }
+
+    /// Removes an option, and returns its values.
+    pub(super) fn take(&mut self, name: &str) -> Vec<String> {
+        self.0.extract_if(.., |(given, _)| given == name).map(|(_, value)| value).collect()
     }
 
     /// Reads the last value of an option. `advice` says which values are valid.

@@ -10,6 +10,7 @@ use std::time::Duration;
 use canary_core::check_path::{Measurement, Phase};
 use canary_core::limits::PING_TIMEOUT;
 use canary_core::{CheckReport, Failure, Target};
+use canary_net::options::{OptionSpec, OptionValue};
 use futures_util::future::{BoxFuture, join_all};
 use socket2::{Domain, Protocol, Socket, Type};
 use tokio::net::UdpSocket;
@@ -38,8 +39,16 @@ const BYTES_MAX: u16 = 65_507;
 /// Routes to a device are traced to this port.
 const DISCARD_PORT: u16 = 9;
 
-pub(super) const KIND: Kind =
-    Kind { schemes: &["ping:"], form: "ping:HOST", options: &["size"], parse };
+pub(super) const KIND: Kind = Kind {
+    schemes: &["ping:"],
+    form: "ping:HOST",
+    options: &[OptionSpec::new(
+        "size",
+        OptionValue::Integer,
+        "Bytes of data in each ping, to test the MTU",
+    )],
+    parse,
+};
 
 /// A check of a device by ping.
 #[derive(Debug)]

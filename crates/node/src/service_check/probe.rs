@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use canary_core::check_path::Measurement;
 use canary_core::{CheckReport, ServiceCheck, Target, Wall};
+use canary_net::options::OptionSpec;
 use canary_net::tls::Set;
 use futures_util::future::BoxFuture;
 
@@ -26,7 +27,7 @@ pub(super) struct Kind {
     /// As in `tcp:HOST:PORT`.
     pub(super) form: &'static str,
     /// The options that it takes besides the common ones.
-    pub(super) options: &'static [&'static str],
+    pub(super) options: &'static [OptionSpec],
     /// Reads its text up to the `#`, and its options.
     pub(super) parse: Parse,
 }

@@ -6,6 +6,7 @@ use std::time::Instant;
 
 use canary_core::check_path::Phase;
 use canary_core::{Failure, Target};
+use canary_net::options::{OptionSpec, OptionValue};
 use futures_util::future::BoxFuture;
 use simple_dns::rdata::RData;
 use simple_dns::{Packet, TYPE};
@@ -30,8 +31,24 @@ const TYPES: [(&str, TYPE); 10] = [
     ("TXT", TYPE::TXT),
 ];
 
-pub(super) const KIND: Kind =
-    Kind { schemes: &["dns:"], form: "dns:NAME", options: &["type", "server", "answer"], parse };
+pub(super) const KIND: Kind = Kind {
+    schemes: &["dns:"],
+    form: "dns:NAME",
+    options: &[
+        OptionSpec::new(
+            "type",
+            OptionValue::Text,
+            "DNS record type, such as MX. Default: any address",
+        ),
+        OptionSpec::new(
+            "server",
+            OptionValue::Text,
+            "DNS server to query instead of the host's own",
+        ),
+        OptionSpec::new("answer", OptionValue::List, "Values that the response must include"),
+    ],
+    parse,
+};
 
 #[derive(Debug, Default)]
 pub(super) struct Record {

@@ -8,8 +8,9 @@ use std::sync::Arc;
 
 use canary_core::check_path::UP_ONLY;
 use canary_core::limits::{CHECK_INTERVALS, SERVICE_CHECK_BYTES_MAX, SERVICE_CHECKS_MAX};
-use canary_core::reach::read_limits;
-use canary_core::{CheckKind, ServiceCheck, stable_hash};
+use canary_core::reach::{Side, read_limits};
+use canary_core::{CheckKind, Record, ServiceCheck, stable_hash};
+use canary_net::options::{OptionSpec, OptionValue};
 
 use super::host::NAME_SERVERS_MAX;
 use super::options::Options;
@@ -27,8 +28,23 @@ const KINDS: [Kind; 8] = [
     closed::KIND,
     url::KIND,
 ];
-/// The options of all those kinds. `closed:` only takes the first two.
-const COMMON_OPTIONS: [&str; 5] = ["name", "every", "rtt", "loss", "judge"];
+/// The options of all those kinds. `host` only takes the first, and `closed:` the first three.
+const COMMON_OPTIONS: [OptionSpec; 6] = [
+    OptionSpec::new(
+        "from",
+        OptionValue::List,
+        "The nodes that run it, by name or as KEY=VALUE. Any one has to match. Default: all",
+    ),
+    OptionSpec::new("name", OptionValue::Text, "Its name in alerts, reports and the dashboard"),
+    OptionSpec::new("every", OptionValue::Text, "How often to run it, from 2s to 5m. Default: 10s"),
+    OptionSpec::new("rtt", OptionValue::Text, "Warn if the round trip takes longer, such as 20ms"),
+    OptionSpec::new("loss", OptionValue::Text, "Warn if more packets are lost, such as 1%"),
+    OptionSpec::new(
+        "judge",
+        OptionValue::Choice(&["up"]),
+        "Only alert on failures, not on latency or packet loss",
+    ),
+];
 /// The places that `host` takes: for a gateway, an API server and the name servers. Further gateways
 /// take places that are free.
 const HOST_CHECKS_MAX: usize = 2 + NAME_SERVERS_MAX;
@@ -68,6 +84,8 @@ pub struct CheckSetting {
     /// What the text leaves out.
     query: String,
     options: Options,
+    /// The nodes that run it. Empty for all.
+    from: Vec<Side>,
 }
 
 impl PartialEq for CheckSetting {
@@ -75,6 +93,7 @@ impl PartialEq for CheckSetting {
         self.text == other.text
             && self.query == other.query
             && self.own_options() == other.own_options()
+            && self.from == other.from
     }
 }
 
@@ -105,8 +124,9 @@ impl CheckSetting {
         let (address, fragment) = given.split_once('#').unwrap_or((given, ""));
         let query = address.split_once('?').unwrap_or_default().1.to_owned();
         if address.eq_ignore_ascii_case("host") {
-            let options = Options::parse(fragment, &[], false)?;
-            return Ok(Self { text: published("host", "")?, probe: None, query, options });
+            let mut options = Options::parse(fragment, &Self::options_of(address), false)?;
+            let from = take_from(&mut options)?;
+            return Ok(Self { text: published("host", "")?, probe: None, query, options, from });
         }
         if canary_net::origin::has_login(given) {
             return Err(canary_net::origin::OriginError::UserInfo.to_string());
@@ -114,13 +134,53 @@ impl CheckSetting {
         let kind = kind_of(address).ok_or_else(|| {
             format!("it is not a valid check; use host, {}", KINDS.map(|kind| kind.form).join(", "))
         })?;
-        let common =
-            if kind.form == closed::KIND.form { &COMMON_OPTIONS[..2] } else { &COMMON_OPTIONS };
-        let known = [common, kind.options].concat();
-        let options = Options::parse(fragment, &known, address.contains("://"))?;
+        let mut options =
+            Options::parse(fragment, &Self::options_of(address), address.contains("://"))?;
+        let from = take_from(&mut options)?;
         let probe = (kind.parse)(address, &options)?;
         let text = published(&probe.identity(), &common_options(&options)?.join("&"))?;
-        Ok(Self { text, probe: Some(probe), query, options })
+        Ok(Self { text, probe: Some(probe), query, options, from })
+    }
+
+    /// The options that a check of this target takes. For an invalid target, those of every kind.
+    pub fn options_of(target: &str) -> Vec<OptionSpec> {
+        match kind_of(target) {
+            _ if target.eq_ignore_ascii_case("host") => COMMON_OPTIONS[..1].to_vec(),
+            Some(kind) if kind.form == closed::KIND.form => COMMON_OPTIONS[..3].to_vec(),
+            Some(kind) => [&COMMON_OPTIONS, kind.options].concat(),
+            None => COMMON_OPTIONS
+                .iter()
+                .chain(KINDS.iter().flat_map(|of| of.options))
+                .copied()
+                .collect(),
+        }
+    }
+
+    /// The nodes that run it. Empty for all.
+    pub fn from(&self) -> &[Side] {
+        &self.from
+    }
+
+    /// Whether this node runs it.
+    pub fn runs_on(&self, node: &Record) -> bool {
+        self.from.is_empty() || self.from.iter().any(|side| side.has(node))
+    }
+
+    /// Whether both make the same requests and judge them alike, whatever their names, the order of
+    /// their options, and the places of their files.
+    pub fn does_the_same_as(&self, other: &Self) -> bool {
+        let comparable = |check: &'_ Self| {
+            let mut options = Vec::new();
+            for (name, value) in check.own_options() {
+                let value = if name.ends_with("-file") { "" } else { value };
+                options.push((name.to_owned(), value.to_owned()));
+            }
+            options.sort_unstable();
+            options
+        };
+        self.text.without_name() == other.text.without_name()
+            && self.query == other.query
+            && comparable(self) == comparable(other)
     }
 
     /// Whether a text starts like a check, which it may still fail to be.
@@ -197,6 +257,13 @@ impl CheckSetting {
         let count = texts.len() + if has_host { HOST_CHECKS_MAX - 1 } else { 0 };
         if count > SERVICE_CHECKS_MAX { Err(ChecksError::Many { count }) } else { Ok(()) }
     }
+}
+
+/// `from` says where a check runs, and is no part of what it is.
+fn take_from(options: &mut Options) -> Result<Vec<Side>, String> {
+    let sides = options.take("from").into_iter().map(|text| Side::parse(&text));
+    let advice = "invalid from; use a node's name or one label, such as from=zone=a";
+    sides.collect::<Option<_>>().ok_or_else(|| advice.to_owned())
 }
 
 /// The common options as they're published. All spellings must give one check, and the name is last.

@@ -5,12 +5,13 @@ use std::time::{Duration, Instant};
 
 use canary_core::Target;
 use canary_core::check_path::Phase;
+use canary_net::options::{OptionSpec, OptionValue};
 use futures_util::future::BoxFuture;
 use tokio::io::AsyncWriteExt as _;
 
 use super::handshake;
 use super::link::Link;
-use super::options::Options;
+use super::options::{Options, SERVER_NAME, TIMEOUT_OPTION};
 use super::probe::{self, Attempt, Destination, Kind, Outcome, Probe, TlsUse};
 use super::problem::{MeasureError, timed, until, works};
 use super::starttls::StartTls;
@@ -18,7 +19,15 @@ use super::starttls::StartTls;
 pub(super) const KIND: Kind = Kind {
     schemes: &["tls:"],
     form: "tls:HOST:PORT",
-    options: &["starttls", "server-name", "timeout"],
+    options: &[
+        OptionSpec::new(
+            "starttls",
+            OptionValue::Choice(&["smtp", "imap", "ldap", "postgres"]),
+            "Protocol to speak before the TLS handshake",
+        ),
+        SERVER_NAME,
+        TIMEOUT_OPTION,
+    ],
     parse,
 };
 

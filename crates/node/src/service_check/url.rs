@@ -11,6 +11,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use canary_core::{CheckReport, Failure, Target};
+use canary_net::options::{OptionSpec, OptionValue};
 use canary_net::origin::{Origin, OriginError, has_login};
 use canary_net::outbound::{self, Proxy};
 use futures_util::future::BoxFuture;
@@ -21,7 +22,7 @@ use url::Url;
 use self::content::Expectations;
 use self::files::Files;
 use self::visit::{ProxyOf, Visit};
-use super::options::Options;
+use super::options::{Options, SERVER_NAME, TIMEOUT_OPTION};
 use super::probe::{self, Attempt, Destination, Kind, Outcome, Probe, TlsUse};
 use super::problem::{MeasureError, fails, works};
 
@@ -34,18 +35,51 @@ pub(super) const KIND: Kind = Kind {
     schemes: &["http:", "https:"],
     form: "an http or https URL",
     options: &[
-        "status",
-        "contains",
-        "not-contains",
-        "matches",
-        "json.",
-        "method",
-        "body-file",
-        "header-file",
-        "token-file",
-        "server-name",
-        "redirects",
-        "timeout",
+        OptionSpec::new(
+            "status",
+            OptionValue::List,
+            "Status codes or ranges that count as up. Default: 200-399",
+        ),
+        OptionSpec::new("contains", OptionValue::List, "Text that the response must contain"),
+        OptionSpec::new(
+            "not-contains",
+            OptionValue::List,
+            "Text that the response must not contain",
+        ),
+        OptionSpec::new(
+            "matches",
+            OptionValue::List,
+            "Regular expression that the response must match",
+        ),
+        OptionSpec::new(
+            "json.",
+            OptionValue::Text,
+            "Values that fields of a JSON response must have",
+        ),
+        OptionSpec::new(
+            "method",
+            OptionValue::Choice(&METHODS),
+            "HTTP method. Default: GET, or POST with a body",
+        ),
+        OptionSpec::new("body-file", OptionValue::File, "File with the request's body"),
+        OptionSpec::new(
+            "header-file",
+            OptionValue::File,
+            "File with headers, one NAME: VALUE per line",
+        ),
+        outbound::TOKEN_FILE,
+        SERVER_NAME,
+        OptionSpec::new(
+            "redirects",
+            OptionValue::Switch,
+            "Whether to follow redirects. Default: on",
+        ),
+        TIMEOUT_OPTION,
+        OptionSpec::new(
+            "hide",
+            OptionValue::List,
+            "Parts that are secret and never shown: path, content or both",
+        ),
     ],
     parse: |text, options| Ok(Arc::new(Page::parse(text, options, environment_proxy)?)),
 };
@@ -92,6 +126,11 @@ impl Page {
         }
         let written = format!("{text}#{files}").parse().or(format!("{url}#{files}").parse());
         let written: Origin = written.map_err(|error: OriginError| error.to_string())?;
+        if options.all("hide").any(|part| !["path", "content"].contains(&part)) {
+            return Err("invalid hide; use hide=path or hide=content".to_owned());
+        }
+        let hides_path = options.all("hide").any(|part| part == "path");
+        let written = if hides_path { written.with_secret_path() } else { written };
         probe::allow_host(visit::host(&url))?;
 
         let given = options.all("status").map(status_range).collect::<Option<Vec<_>>>();
@@ -137,6 +176,7 @@ impl Page {
         let server_name = self.server_name.as_deref();
         let mut visit =
             Visit::new(&self.url, server_name, &self.method, files, self.timeout, self.proxy_of);
+        visit.hides_path = self.written.has_secret_path();
         let mut exchange = visit.start(attempt).await?;
         while self.follows_redirects && visit.take_redirect(&exchange.response)? {
             exchange = visit.follow(attempt).await?;

@@ -289,6 +289,10 @@ impl Links {
         self.member_link(&member.target).await
     }
 
+    pub(super) fn guard(&self) -> &Guard {
+        &self.guard
+    }
+
     /// A warm connection to the target of a member.
     pub(crate) async fn member_link(&self, target: &Target) -> Result<Link, CallError> {
         if let Some(link) = self.warm(target) {

@@ -37,7 +37,7 @@ impl Links {
             now_unix_ms: recall.now.unix_millis(),
             notes: recall.notes,
         };
-        let answer = self.ask_history(member, "Recall", framed(&request)).await?;
+        let answer = self.ask_member(member, Kind::History, "Recall", framed(&request)).await?;
         let answer = pb::RecallResponse::decode_from_slice(&answer);
         answer.map(|answer| answer.segment).map_err(|error| Unanswered::Failed(error.to_string()))
     }
@@ -56,22 +56,23 @@ impl Links {
             text: joiners::encode(&mark.text),
             node: mark.node.as_str().to_owned(),
         };
-        self.ask_history(member, "Mark", framed(&request)).await.map(drop)
+        self.ask_member(member, Kind::History, "Mark", framed(&request)).await.map(drop)
     }
 
-    async fn ask_history(
+    pub(super) async fn ask_member(
         &self,
         member: &Record,
+        kind: Kind,
         method: &str,
         message: Bytes,
     ) -> Result<Bytes, Unanswered> {
         let failed = |error: canary_core::CallError| Unanswered::Failed(error.detail);
         let link = self.link_to(member).await.map_err(failed)?;
-        self.count(Kind::History, Direction::Out, message.len());
+        self.count(kind, Direction::Out, message.len());
         let path = format!("/mesh.v2.MeshService/{method}");
         match link.call(&member.target, &path, message).await {
             Ok(answer) => {
-                self.count(Kind::History, Direction::In, answer.len());
+                self.count(kind, Direction::In, answer.len());
                 Ok(answer)
             }
             Err(client::CallError::Http(StatusCode::NOT_FOUND)) => Err(Unanswered::Unimplemented),
@@ -119,6 +120,6 @@ impl MeshService {
     }
 }
 
-fn busy() -> ConnectError {
+pub(super) fn busy() -> ConnectError {
     ConnectError::new(ErrorCode::ResourceExhausted, "too many requests; try again later")
 }

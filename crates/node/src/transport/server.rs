@@ -12,7 +12,7 @@ use std::time::Duration;
 use canary_core::limits::Rate;
 use canary_core::{Request, Response, Snapshot};
 use canary_net::tls::PeerNames;
-use canary_net::{Guard, IpNet, Quota, Rates, RefusedClients};
+use canary_net::{Guard, Quota, Rates, RefusedClients};
 use canary_rpc::{Calls, ConnectError, ErrorCode, HEALTH_SERVICE, Health, RequestContext, Service};
 use tokio::sync::{mpsc, oneshot, watch};
 
@@ -23,6 +23,7 @@ use crate::channels::Identity;
 use crate::clock;
 use crate::history::Historian;
 use crate::impostor::Impostor;
+use crate::mesh_file::{self, FileKeeper};
 use crate::transport::traffic::Traffic;
 
 /// How long the driver may take for an answer. It may have to identify a joining bot twice, and to
@@ -66,12 +67,14 @@ pub(crate) struct MeshService {
     joins: Rates,
     /// Limits the bytes of messages under way.
     pub(crate) quota: Arc<Quota>,
-    proxies: Arc<[IpNet]>,
+    pub(super) guard: Guard,
     /// Clients that this bot refuses. It may have to report them to the mesh.
     clients: Arc<RefusedClients>,
     pub(super) counters: Counters,
     /// Answers requests about the past. Empty if this bot records nothing.
     historian: OnceLock<Arc<dyn Historian>>,
+    /// Answers requests about the mesh file. Empty if this bot keeps none.
+    pub(super) file_keeper: OnceLock<Arc<dyn FileKeeper>>,
 }
 
 impl MeshService {
@@ -80,7 +83,7 @@ impl MeshService {
         snapshot: watch::Receiver<Arc<Snapshot>>,
         driver: mpsc::Sender<IncomingRequest>,
         traffic: Arc<Traffic>,
-        proxies: Arc<[IpNet]>,
+        guard: Guard,
         clients: Arc<RefusedClients>,
     ) -> Arc<Self> {
         Arc::new(Self {
@@ -92,19 +95,22 @@ impl MeshService {
             quota: Quota::new(
                 IN_FLIGHT_BYTES_MAX,
                 IN_FLIGHT_BYTES_PER_ADDRESS_MAX,
-                Arc::clone(&proxies),
+                Arc::clone(&guard.proxies),
             ),
-            proxies,
+            guard,
             clients,
             counters: Counters::default(),
             historian: OnceLock::new(),
+            file_keeper: OnceLock::new(),
         })
     }
 
     /// Largest body of a request to this path, in bytes.
     pub(crate) fn body_max(path: &str) -> usize {
         match path {
-            "/mesh.v2.MeshService/Exchange" => MESSAGE_BYTES_MAX + 5,
+            "/mesh.v2.MeshService/Exchange" | "/mesh.v2.MeshService/SyncFile" => {
+                MESSAGE_BYTES_MAX + 5
+            }
             "/mesh.v2.MeshService/Join" => JOIN_BYTES_MAX,
             old_bots::PUSH_PATH => old_bots::MESSAGE_BYTES_MAX + 5,
             HEALTH_CHECK => SHORT_REQUEST_BYTES_MAX,
@@ -160,6 +166,17 @@ impl MeshService {
     /// Sets the history that answers other bots. Only the first call has an effect.
     pub(crate) fn answer_from(&self, historian: Arc<dyn Historian>) {
         let _ = self.historian.set(historian);
+    }
+
+    /// Sets who answers about the mesh file. Only the first call has an effect.
+    pub(crate) fn keep_file_with(&self, keeper: Arc<dyn FileKeeper>) {
+        let _ = self.file_keeper.set(keeper);
+    }
+
+    /// Whether the whole mesh is on this host, as far as this bot can tell.
+    pub(super) fn is_on_loopback(&self) -> bool {
+        let snapshot = self.snapshot.borrow();
+        !snapshot.is_restricted && mesh_file::is_loopback(&snapshot.me.target)
     }
 
     /// A bot that has no history, or keeps it to itself, answers like a release that has none.

@@ -21,6 +21,8 @@ pub enum Kind {
     History,
     /// Requests the route to a node.
     Route,
+    /// Compares or transfers the mesh file.
+    MeshFile,
 }
 
 /// The direction of a message.
@@ -34,7 +36,7 @@ pub enum Direction {
 
 impl Kind {
     /// All kinds.
-    pub const ALL: [Self; 8] = [
+    pub const ALL: [Self; 9] = [
         Self::Probe,
         Self::Identify,
         Self::Join,
@@ -43,6 +45,7 @@ impl Kind {
         Self::Describe,
         Self::History,
         Self::Route,
+        Self::MeshFile,
     ];
 
     /// The lower-case name, as in metrics.
@@ -56,6 +59,7 @@ impl Kind {
             Self::Describe => "describe",
             Self::History => "history",
             Self::Route => "route",
+            Self::MeshFile => "mesh_file",
         }
     }
 }

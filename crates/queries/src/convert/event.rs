@@ -37,6 +37,7 @@ pub enum EventType {
     SilenceEnded,
     AlertSent,
     AlertDropped,
+    ConfigChanged,
 }
 
 impl EventType {
@@ -70,6 +71,7 @@ impl EventType {
             Self::SilenceEnded => "silence_ended",
             Self::AlertSent => "alert_sent",
             Self::AlertDropped => "alert_dropped",
+            Self::ConfigChanged => "config_changed",
         }
     }
 }

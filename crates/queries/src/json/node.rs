@@ -34,6 +34,12 @@ pub struct Node {
     /// The release that the node runs. Null for an old (Go) bot, and before the first results of
     /// the node.
     pub version: Option<String>,
+    /// The revision of the mesh file that the node runs. Absent if it has none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub revision: Option<u32>,
+    /// Why that isn't the newest revision. Absent if it is, or if the mesh has no file.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub revision_problem: Option<String>,
     /// The incarnation of the node: larger after every restart.
     pub incarnation: u64,
     /// When the node last showed a sign of life. Null for the answering bot.

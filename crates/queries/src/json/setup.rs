@@ -7,7 +7,9 @@ use utoipa::ToSchema;
 #[derive(Debug, Deserialize, Serialize, ToSchema)]
 pub struct SetupProblem {
     /// `delivery_fails`, `would_not_start`, `needs_restart`, `no_receiver`, `one_receiver`,
-    /// `other_receivers`, `other_mesh_tokens`, `other_api_tokens` or `other_checks`.
+    /// `other_receivers`, `other_mesh_tokens`, `other_api_tokens`, `other_checks`,
+    /// `older_revision`,
+    /// `revision_unstored`, `entries_unusable`, `entries_overridden` or `checks_unmatched`.
     pub kind: String,
     /// The problem and its remedy. It names some of the nodes.
     pub summary: String,
@@ -24,6 +26,9 @@ pub struct Setup {
     pub receivers_digest: u32,
     /// A digest of its `--watchdog-url`. Null if it has none.
     pub watchdog_digest: Option<u32>,
+    /// Whether it runs a revision of the mesh file, which may add to its own receivers.
+    #[serde(default)]
+    pub has_mesh_file: bool,
     /// Its configuration file. Null if it has none.
     pub config_file: Option<String>,
     /// Whether its files have other settings than those in force.

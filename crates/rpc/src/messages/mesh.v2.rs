@@ -1914,7 +1914,7 @@ pub struct Section {
     /// 7: what is known of failures beyond their kind, for cells in the same frame or patch.
     /// 8, in a frame: which hosts the source refuses again and again, and why; absent where there are none.
     /// 9, in a frame: dead nodes that the source ended, each its instance in 8 little-endian bytes, the length of the reason as a varint, and the reason.
-    /// 10, in a frame: pairs that may be slower than usual; absent while the source does not know the baseline.
+    /// 10, in a frame: pairs that may be slower than usual; absent while the source does not know what is usual.
     /// 11, in a frame: for how many seconds the source has used old addresses because host names were not resolved, as a varint; absent if they are.
     /// 12, in a frame: instances of dead nodes that the names which decide who belongs to the mesh list no more, 8 little-endian bytes each; absent if
     /// the source asks no such name.
@@ -3975,6 +3975,210 @@ impl ::buffa::Message for MarkResponse {
         ::core::result::Result::Ok(())
     }
     fn clear(&mut self) {}
+}
+#[derive(Clone, PartialEq, Default)]
+pub struct SyncFileRequest {
+    /// Instance that asks.
+    ///
+    /// Field 1: `from`
+    pub from: u64,
+    /// Instance that is meant; another answers FAILED_PRECONDITION.
+    ///
+    /// Field 2: `to`
+    pub to: u64,
+    /// As crates/mesh-file/README.md describes it.
+    ///
+    /// Field 3: `message`
+    pub message: ::buffa::alloc::vec::Vec<u8>,
+}
+impl ::core::fmt::Debug for SyncFileRequest {
+    fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
+        f.debug_struct("SyncFileRequest")
+            .field("from", &self.from)
+            .field("to", &self.to)
+            .field("message", &self.message)
+            .finish()
+    }
+}
+impl SyncFileRequest {
+    /// Protobuf type URL for this message, for use with `Any::pack` and
+    /// `Any::unpack_if`.
+    ///
+    /// Format: `type.googleapis.com/<fully.qualified.TypeName>`
+    pub const TYPE_URL: &'static str = "type.googleapis.com/mesh.v2.SyncFileRequest";
+}
+::buffa::impl_default_instance!(SyncFileRequest);
+impl ::buffa::MessageName for SyncFileRequest {
+    const PACKAGE: &'static str = "mesh.v2";
+    const NAME: &'static str = "SyncFileRequest";
+    const FULL_NAME: &'static str = "mesh.v2.SyncFileRequest";
+    const TYPE_URL: &'static str = "type.googleapis.com/mesh.v2.SyncFileRequest";
+}
+impl ::buffa::Message for SyncFileRequest {
+    /// Returns the total encoded size in bytes.
+    ///
+    /// Accumulates in `u64` (which cannot overflow for in-memory
+    /// data) and saturates to `u32` at return, so a message whose
+    /// encoded size exceeds the 2 GiB protobuf limit yields a value
+    /// above [`::buffa::MAX_MESSAGE_BYTES`] that the encode entry
+    /// points reject, never a silently wrapped size.
+    #[allow(clippy::let_and_return)]
+    fn compute_size(&self, _cache: &mut ::buffa::SizeCache) -> u32 {
+        #[allow(unused_imports)]
+        use ::buffa::Enumeration as _;
+        let mut size = 0u64;
+        if self.from != 0u64 {
+            size += 1u64 + ::buffa::types::FIXED64_ENCODED_LEN as u64;
+        }
+        if self.to != 0u64 {
+            size += 1u64 + ::buffa::types::FIXED64_ENCODED_LEN as u64;
+        }
+        if !self.message.is_empty() {
+            size += 1u64 + ::buffa::types::bytes_encoded_len(&self.message) as u64;
+        }
+        ::buffa::saturate_size(size)
+    }
+    fn write_to(
+        &self,
+        _cache: &mut ::buffa::SizeCache,
+        buf: &mut impl ::buffa::EncodeSink,
+    ) {
+        #[allow(unused_imports)]
+        use ::buffa::Enumeration as _;
+        if self.from != 0u64 {
+            ::buffa::types::put_fixed64_field(1u32, self.from, buf);
+        }
+        if self.to != 0u64 {
+            ::buffa::types::put_fixed64_field(2u32, self.to, buf);
+        }
+        if !self.message.is_empty() {
+            ::buffa::types::put_shared_bytes_field(3u32, &self.message, buf);
+        }
+    }
+    fn merge_field(
+        &mut self,
+        tag: ::buffa::encoding::Tag,
+        buf: &mut impl ::buffa::bytes::Buf,
+        ctx: ::buffa::DecodeContext<'_>,
+    ) -> ::core::result::Result<(), ::buffa::DecodeError> {
+        #[allow(unused_imports)]
+        use ::buffa::bytes::Buf as _;
+        #[allow(unused_imports)]
+        use ::buffa::Enumeration as _;
+        match tag.field_number() {
+            1u32 => {
+                ::buffa::encoding::check_wire_type(
+                    tag,
+                    ::buffa::encoding::WireType::Fixed64,
+                )?;
+                self.from = ::buffa::types::decode_fixed64(buf)?;
+            }
+            2u32 => {
+                ::buffa::encoding::check_wire_type(
+                    tag,
+                    ::buffa::encoding::WireType::Fixed64,
+                )?;
+                self.to = ::buffa::types::decode_fixed64(buf)?;
+            }
+            3u32 => {
+                ::buffa::encoding::check_wire_type(
+                    tag,
+                    ::buffa::encoding::WireType::LengthDelimited,
+                )?;
+                ::buffa::types::merge_bytes(&mut self.message, buf)?;
+            }
+            _ => {
+                ::buffa::encoding::skip_field_depth(tag, buf, ctx.depth())?;
+            }
+        }
+        ::core::result::Result::Ok(())
+    }
+    fn clear(&mut self) {
+        self.from = 0u64;
+        self.to = 0u64;
+        self.message.clear();
+    }
+}
+#[derive(Clone, PartialEq, Default)]
+pub struct SyncFileResponse {
+    /// Field 1: `message`
+    pub message: ::buffa::alloc::vec::Vec<u8>,
+}
+impl ::core::fmt::Debug for SyncFileResponse {
+    fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
+        f.debug_struct("SyncFileResponse").field("message", &self.message).finish()
+    }
+}
+impl SyncFileResponse {
+    /// Protobuf type URL for this message, for use with `Any::pack` and
+    /// `Any::unpack_if`.
+    ///
+    /// Format: `type.googleapis.com/<fully.qualified.TypeName>`
+    pub const TYPE_URL: &'static str = "type.googleapis.com/mesh.v2.SyncFileResponse";
+}
+::buffa::impl_default_instance!(SyncFileResponse);
+impl ::buffa::MessageName for SyncFileResponse {
+    const PACKAGE: &'static str = "mesh.v2";
+    const NAME: &'static str = "SyncFileResponse";
+    const FULL_NAME: &'static str = "mesh.v2.SyncFileResponse";
+    const TYPE_URL: &'static str = "type.googleapis.com/mesh.v2.SyncFileResponse";
+}
+impl ::buffa::Message for SyncFileResponse {
+    /// Returns the total encoded size in bytes.
+    ///
+    /// Accumulates in `u64` (which cannot overflow for in-memory
+    /// data) and saturates to `u32` at return, so a message whose
+    /// encoded size exceeds the 2 GiB protobuf limit yields a value
+    /// above [`::buffa::MAX_MESSAGE_BYTES`] that the encode entry
+    /// points reject, never a silently wrapped size.
+    #[allow(clippy::let_and_return)]
+    fn compute_size(&self, _cache: &mut ::buffa::SizeCache) -> u32 {
+        #[allow(unused_imports)]
+        use ::buffa::Enumeration as _;
+        let mut size = 0u64;
+        if !self.message.is_empty() {
+            size += 1u64 + ::buffa::types::bytes_encoded_len(&self.message) as u64;
+        }
+        ::buffa::saturate_size(size)
+    }
+    fn write_to(
+        &self,
+        _cache: &mut ::buffa::SizeCache,
+        buf: &mut impl ::buffa::EncodeSink,
+    ) {
+        #[allow(unused_imports)]
+        use ::buffa::Enumeration as _;
+        if !self.message.is_empty() {
+            ::buffa::types::put_shared_bytes_field(1u32, &self.message, buf);
+        }
+    }
+    fn merge_field(
+        &mut self,
+        tag: ::buffa::encoding::Tag,
+        buf: &mut impl ::buffa::bytes::Buf,
+        ctx: ::buffa::DecodeContext<'_>,
+    ) -> ::core::result::Result<(), ::buffa::DecodeError> {
+        #[allow(unused_imports)]
+        use ::buffa::bytes::Buf as _;
+        #[allow(unused_imports)]
+        use ::buffa::Enumeration as _;
+        match tag.field_number() {
+            1u32 => {
+                ::buffa::encoding::check_wire_type(
+                    tag,
+                    ::buffa::encoding::WireType::LengthDelimited,
+                )?;
+                ::buffa::types::merge_bytes(&mut self.message, buf)?;
+            }
+            _ => {
+                ::buffa::encoding::skip_field_depth(tag, buf, ctx.depth())?;
+            }
+        }
+        ::core::result::Result::Ok(())
+    }
+    fn clear(&mut self) {
+        self.message.clear();
+    }
 }
 #[derive(Clone, PartialEq, Default)]
 pub struct TraceRequest {

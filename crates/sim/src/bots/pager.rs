@@ -123,7 +123,7 @@ impl Pager {
             Behaviour::CriticalOnly | Behaviour::IgnoresOpen => ReceiverKind::Pager,
             Behaviour::Forgetful => ReceiverKind::Alertmanager,
         };
-        Receiver { id: self.id, file_id: self.id, kind, filter }
+        Receiver { id: self.id, identity: self.id, file_id: self.id, kind, filter }
     }
 
     /// Ends the alerts that it forgets.

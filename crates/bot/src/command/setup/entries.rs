@@ -134,6 +134,33 @@ impl List {
         }
     }
 
+    /// Fails if `text` is one of several `entries` with its name.
+    pub(super) fn check_name<'a>(
+        self,
+        text: &str,
+        entries: impl Iterator<Item = &'a String>,
+    ) -> Result<(), SettingError> {
+        let Some(name) = self.name(text) else { return Ok(()) };
+        let mut others = entries.filter(|entry| *entry != text);
+        match others.find(|entry| self.name(entry).as_ref() == Some(&name)) {
+            None => Ok(()),
+            Some(other) => Err(SettingError(format!(
+                "--{}: {} is already called {}; remove it first, or choose a different name",
+                self.key(),
+                self.describe(other),
+                printable(&name)
+            ))),
+        }
+    }
+
+    fn name(self, entry: &str) -> Option<String> {
+        match self {
+            Self::Checks => entry.parse::<CheckSetting>().ok()?.check().name().map(str::to_owned),
+            Self::Receivers => receiver_name(&AlertReceiver::new(entry).ok()?),
+            Self::Rules(_) => None,
+        }
+    }
+
     /// Adds an entry, or replaces the same one in its place. All bots need one order of receivers.
     pub(super) fn add(self, entries: &mut Vec<String>, text: &str) -> Result<(), SettingError> {
         if entries.iter().any(|entry| entry == text) {

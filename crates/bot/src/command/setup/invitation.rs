@@ -3,6 +3,7 @@
 use aws_lc_rs::digest::{SHA256, digest};
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use canary_mesh_file::PublicKey;
 use canary_net::Token;
 use canary_net::tls::ApiAuthority;
 
@@ -19,6 +20,8 @@ pub(crate) struct Invitation {
     pub(crate) api_token: Token,
     /// The secret of the CA for the API ports, if the mesh serves HTTPS.
     pub(crate) api_ca_secret: Option<Token>,
+    /// The key whose mesh files the bots accept, if there is one.
+    pub(crate) admin_key: Option<PublicKey>,
 }
 
 /// Why a text is no invitation. No message contains a part of it.
@@ -41,17 +44,19 @@ pub(crate) enum InvitationError {
 
 impl Invitation {
     /// The invitation of a new mesh. An error says why the system gives no random numbers.
-    pub(crate) fn generate() -> Result<Self, String> {
+    pub(crate) fn generate(admin_key: Option<PublicKey>) -> Result<Self, String> {
         let token = || Token::generate().map_err(|error| error.to_string());
         let mesh_token = token()?;
         let secret = ApiAuthority::secret_for(&mesh_token).map_err(|error| error.to_string())?;
-        Ok(Self { mesh_token, api_token: token()?, api_ca_secret: Some(secret) })
+        Ok(Self { mesh_token, api_token: token()?, api_ca_secret: Some(secret), admin_key })
     }
 
     /// The invitation as text. It is a secret.
     pub(crate) fn reveal(&self) -> String {
         let tokens = [&self.mesh_token, &self.api_token].into_iter().chain(&self.api_ca_secret);
-        let tokens = tokens.map(Token::reveal).collect::<Vec<_>>().join(" ");
+        let admin_key = self.admin_key.map(|key| key.to_string());
+        let tokens =
+            Vec::from_iter(tokens.map(Token::reveal).chain(admin_key.as_deref())).join(" ");
         let check = digest(&SHA256, tokens.as_bytes());
         let bytes = [tokens.as_bytes(), &check.as_ref()[..CHECK_BYTES]].concat();
         format!("{PREFIX}{}", URL_SAFE_NO_PAD.encode(bytes))
@@ -79,11 +84,15 @@ impl Invitation {
         let bytes = URL_SAFE_NO_PAD.decode(word).ok()?;
         let (tokens, check) = bytes.split_last_chunk::<CHECK_BYTES>()?;
         digest(&SHA256, tokens).as_ref().starts_with(check).then_some(())?;
-        let mut tokens = str::from_utf8(tokens).ok()?.split(' ').map(Token::new);
+        let mut words = Vec::from_iter(str::from_utf8(tokens).ok()?.split(' '));
+        let admin_key = words.last()?.parse().ok();
+        words.pop_if(|_| admin_key.is_some());
+        let mut tokens = words.into_iter().map(Token::new);
         Some(Self {
             mesh_token: tokens.next()?.ok()?,
             api_token: tokens.next()?.ok()?,
             api_ca_secret: tokens.next().transpose().ok()?,
+            admin_key,
         })
     }
 }
@@ -91,11 +100,26 @@ impl Invitation {
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used)]
+    use canary_mesh_file::AdminKey;
+
     use super::*;
 
     #[test]
+    fn the_key_and_the_secret_of_the_ca_are_both_optional() {
+        let key = AdminKey::new([7; 32]).public();
+        for (admin_key, has_ca) in
+            [(None, false), (None, true), (Some(key), false), (Some(key), true)]
+        {
+            let mut invitation = Invitation::generate(admin_key).unwrap();
+            invitation.api_ca_secret.take_if(|_| !has_ca);
+            let found = Invitation::find(&invitation.reveal()).unwrap();
+            assert_eq!((found.admin_key, found.api_ca_secret.is_some()), (admin_key, has_ca));
+        }
+    }
+
+    #[test]
     fn an_invitation_is_found_however_it_was_copied_and_refused_if_it_is_damaged() {
-        let word = Invitation::generate().unwrap().reveal();
+        let word = Invitation::generate(Some(AdminKey::new([7; 32]).public())).unwrap().reveal();
         let (start, end) = word.split_at(80);
         for copied in [
             format!("{word}\r\n"),

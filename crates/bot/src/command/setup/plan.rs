@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
+use canary_mesh_file::PublicKey;
 use canary_net::Token;
 
 use super::api_ca::{self, API_CA_KEY};
@@ -13,6 +14,7 @@ use super::error::SetupError;
 use super::invitation::Invitation;
 use super::{receiver_secrets, service};
 use crate::client::local_bot::{CONFIG, TOKEN};
+use crate::command::admin_key;
 use crate::daemon::log;
 use crate::settings::flags::{FLAGS, Flag, FlagValues, Key, ValueKind};
 use crate::settings::named_files::{self, NamedFiles, counted};
@@ -104,6 +106,7 @@ impl Plan {
             // Only a new mesh gets HTTPS by default, because an existing one has clients.
             None => !Path::new(MESH_TOKEN).exists(),
         };
+        let is_new_mesh = invitation.is_none() && !Path::new(MESH_TOKEN).exists();
         let mut invitation = plan_tokens(invitation, &mut files)?;
         if !Path::new(CONFIG).exists() {
             files.push((CONFIG.into(), SAMPLE.into(), PUBLIC));
@@ -112,6 +115,17 @@ impl Plan {
         stored.review_config(&mut problems);
         if is_https_mesh && !is_set_up() {
             stored.written.set(Key::ApiTls, fixed(Key::ApiTls, "on"));
+        }
+        let is_key_given = flags.iter().any(|(flag, _)| flag.key == Key::AdminPublicKey);
+        // A host keeps its key, which may have replaced the one in an old invitation.
+        if !is_key_given && stored.sources().get(Key::AdminPublicKey).is_none() {
+            let key =
+                if is_new_mesh { Some(plan_admin_key(&mut files)?) } else { invitation.admin_key };
+            if let Some(key) = key {
+                stored
+                    .written
+                    .set(Key::AdminPublicKey, fixed(Key::AdminPublicKey, &key.to_string()));
+            }
         }
         let before = stored.sources();
         let removed_secrets = receiver_secrets::follow(&mut flags, &before, &stored.written)
@@ -160,6 +174,7 @@ impl Plan {
             sources.forget(Key::ListenAddress);
             settings = Settings::parse(&sources, Vec::new()).map_err(SetupError::Settings)?;
         }
+        invitation.admin_key = settings.admin_key;
         let is_offline = settings.derived.listen && settings.listen.ip().is_loopback();
         if is_offline && !own_address::any_on_loopback(&settings.seeds) {
             return Err(SetupError::NoAddress);
@@ -220,11 +235,20 @@ pub(crate) fn edited(list: List, edit: Edit, given: Given) -> Result<Given, Setu
         }
         if edit == Edit::Add {
             list.add(&mut values, text).map_err(refusal)?;
+            let others = theirs.into_iter().flat_map(|given| &given.values);
+            list.check_name(text, values.iter().chain(others)).map_err(refusal)?;
         } else if let Some(position) = list.find(&values, text).map_err(refusal)? {
             values.remove(position);
+        } else if let Some(origin) = table_with(list, &sources, text) {
+            return Err(refusal(SettingError(format!(
+                "this command does not change {origin}; edit that file"
+            ))));
         } else {
             let (flag, all) = (list.key(), list.describe_all(&values));
-            log::say(format!("canary-bot: warning: this host has no such --{flag}; it has {all}"));
+            log::say(format!(
+                "canary-bot: warning: this host has no such --{flag}; it has {all}. To remove an \
+                 entry of the mesh file, use `config apply`"
+            ));
         }
     }
     if edit == Edit::Add && given.values.iter().any(|text| !values.contains(text)) {
@@ -235,6 +259,13 @@ pub(crate) fn edited(list: List, edit: Edit, given: Given) -> Result<Given, Setu
         ))));
     }
     Ok(Given { values, ..given })
+}
+
+/// Where the user's file has a table for the entry that `text` means.
+fn table_with<'a>(list: List, sources: &'a Sources, text: &str) -> Option<&'a Origin> {
+    let mut tables = sources.tables.given.iter().filter(|(key, _)| *key == list.key());
+    let found = tables.find(|(_, given)| list.find(&given.values, text) != Ok(None));
+    found.map(|(_, given)| &given.origin)
 }
 
 /// The settings in the files of this host.
@@ -321,6 +352,7 @@ impl Stored {
         sources.is_set_up = true;
         sources.set(Key::Tls, fixed(Key::Tls, "shared"));
         sources.add_variables(&environment(), &self.variables);
+        sources.tables = self.config.tables.clone();
         for key in FLAGS.iter().map(|flag| flag.key) {
             let stored = self.config.get(key).or(self.written.get(key));
             if let (None, Some(given)) = (sources.get(key), stored) {
@@ -411,6 +443,7 @@ fn plan_tokens(
             mesh_token: mesh.first().cloned().map_or_else(new, Ok)?,
             api_token: api.last().cloned().map_or_else(new, Ok)?,
             api_ca_secret: None,
+            admin_key: None,
         },
     };
     let has = |all: &[Token], one: &Token| all.iter().any(|token| token.reveal() == one.reveal());
@@ -438,6 +471,20 @@ fn plan_tokens(
         files.push((ADOPTED.into(), appended(ADOPTED, adopted.into())?, PUBLIC));
     }
     Ok(invitation)
+}
+
+/// Adds the administrator's key for a new mesh unless the host has one, and returns its public
+/// half.
+fn plan_admin_key(files: &mut Vec<(PathBuf, Vec<u8>, u32)>) -> Result<PublicKey, SetupError> {
+    let path = Path::new(admin_key::PATH);
+    if path.exists() {
+        let unusable =
+            |why| SetupError::Settings(vec![SettingError(format!("{}: {why}", path.display()))]);
+        return Ok(admin_key::read(path).map_err(unusable)?.public());
+    }
+    let key = admin_key::generate().map_err(SetupError::Random)?;
+    files.push((path.into(), admin_key::file_text(&key).into(), PRIVATE));
+    Ok(key.public())
 }
 
 /// The tokens in a file; none if it does not exist.

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
 use canary_alerts::{Monitor, Request};
-use canary_api::Content;
+use canary_api::Config;
 use canary_core::Snapshot;
 use canary_delivery::alerts::receiver_settings;
 use canary_delivery::alerts::released::{read_released_alerts, released_alerts_file};
@@ -36,9 +36,9 @@ struct State {
 
 impl Driver {
     /// Continues with the files of the data directory. This blocks.
-    pub(super) fn new(reader: Reader, additional: Vec<Additional>, content: &Content) -> Self {
-        let files = SmallFiles::new(content.history.directory.as_deref());
-        let receivers = receiver_settings(content.alerts.as_ref());
+    pub(super) fn new(reader: Reader, additional: Vec<Additional>, config: &Config) -> Self {
+        let files = SmallFiles::new(config.content.history.directory.as_deref());
+        let receivers = receiver_settings(config.destinations.get().receivers.as_ref());
         let mut monitor = Monitor::new(&receivers);
         let now = clock::now();
         let mut shared_files = BTreeMap::new();

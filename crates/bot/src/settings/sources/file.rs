@@ -1,14 +1,16 @@
 //! The configuration file. Messages never contain a value, because it may be a secret.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::io::Read as _;
 use std::path::Path;
 
 use toml::Spanned;
-use toml::de::{DeString, DeTable, DeValue, Error};
+use toml::de::{DeArray, DeString, DeTable, DeValue, Error};
 
-use super::{SettingError, did_you_mean, values};
+use super::{Given, Origin, SettingError, did_you_mean, values};
 use crate::settings::flags::{FLAGS, Flag, FlagValues, Key, ValueKind};
+use crate::settings::tables::{Resolver, Subject};
 use crate::settings::text::{SourceKind, trimmed};
 
 /// Largest configuration file in bytes. A larger file is refused, because it is probably not a
@@ -35,47 +37,156 @@ impl Excerpt {
 }
 
 pub(crate) fn read(path: &Path) -> Result<String, String> {
+    read_up_to(path, FILE_BYTES_MAX)
+}
+
+pub(crate) fn read_up_to(path: &Path, bytes_max: u64) -> Result<String, String> {
     let unreadable = |error: std::io::Error| format!("cannot be read: {error}");
     // A pipe or a device has no size, and may have no end.
     let (file, mut bytes) = (std::fs::File::open(path).map_err(unreadable)?, Vec::new());
-    file.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes).map_err(unreadable)?;
-    if bytes.len() as u64 > FILE_BYTES_MAX {
-        return Err(format!("is too large; the limit is {FILE_BYTES_MAX} bytes"));
+    file.take(bytes_max + 1).read_to_end(&mut bytes).map_err(unreadable)?;
+    if bytes.len() as u64 > bytes_max {
+        return Err(format!("is too large; the limit is {bytes_max} bytes"));
     }
     let text = canary_net::files::text(&bytes).map_err(|error| format!("cannot be read: {error}"));
-    text.map(std::borrow::Cow::into_owned)
+    text.map(Cow::into_owned)
 }
 
-/// The settings of a file. Errors are added to `problems`, and the remaining settings are still
-/// checked.
+/// The number of the line with this offset.
+pub(crate) fn line_at(text: &str, offset: usize) -> usize {
+    1 + text.get(..offset).unwrap_or_default().matches('\n').count()
+}
+
+/// Parses TOML, or describes its mistakes.
+pub(crate) fn parse(text: &str) -> Result<DeTable<'_>, Vec<String>> {
+    let (table, errors) = DeTable::parse_recoverable(text);
+    if errors.is_empty() {
+        return Ok(table.into_inner());
+    }
+    let mut mistakes = BTreeMap::new();
+    for error in errors.into_iter().take(ERRORS_READ_MAX) {
+        let line = line_at(text, error.span().map_or(0, |span| span.start));
+        mistakes.entry(line).or_insert_with(|| mistake(text, line, &error));
+    }
+    Err(mistakes.into_values().take(MISTAKES_MAX).collect())
+}
+
+/// The documents in a file, with their original offsets. The package's file has `check = ["host"]`,
+/// and TOML doesn't allow `[[check]]` after that. So those tables start a second document.
+pub(crate) fn parts(text: &str) -> Vec<Cow<'_, str>> {
+    let before =
+        text.split_inclusive('\n').take_while(|line| !line.trim_start().starts_with("[[check]]"));
+    let (head, tail) = text.split_at(before.map(str::len).sum());
+    if tail.is_empty()
+        || !DeTable::parse(head).is_ok_and(|head| head.get_ref().contains_key("check"))
+    {
+        return vec![text.into()];
+    }
+    let blank: String = head.bytes().map(|byte| if byte == b'\n' { '\n' } else { ' ' }).collect();
+    vec![head.into(), (blank + tail).into()]
+}
+
+/// The advice about `[check]`, and about a table where none belongs.
+pub(crate) fn not_a_table(key: &str) -> String {
+    match key {
+        "check" | "receiver" => format!("each {key} starts with [[{key}]], in double brackets"),
+        _ => format!("{key} can't be a table"),
+    }
+}
+
+/// The `[[check]]` and `[[receiver]]` tables of a bot's own file.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Tables {
+    /// The entries in the one-line form.
+    pub(crate) given: Vec<(Key, Given)>,
+    /// A mistake in a table doesn't stop commands from finding the bot, so these are kept apart.
+    pub(crate) problems: Vec<SettingError>,
+}
+
+impl Tables {
+    /// Reads the tables among the values of a key, and removes them. Returns whether there were
+    /// any.
+    fn take(
+        &mut self,
+        key: &str,
+        value: &mut Spanned<DeValue<'_>>,
+        path: &Path,
+        text: &str,
+    ) -> bool {
+        let Some(subject) =
+            [Subject::Check, Subject::Receiver].into_iter().find(|of| of.name() == key)
+        else {
+            return false;
+        };
+        let mut problem = |at: usize, why: String| {
+            if self.problems.len() < MISTAKES_MAX {
+                let line = line_at(text, at);
+                self.problems.push(SettingError(format!("{}, line {line}: {why}", path.display())));
+            }
+        };
+        let start = value.span().start;
+        let items = match value.get_mut() {
+            DeValue::Array(items) => std::mem::replace(items, DeArray::new()),
+            DeValue::String(_) if subject == Subject::Check => return false,
+            other => {
+                problem(start, not_a_table(key));
+                *other = DeValue::Array(DeArray::new());
+                return true;
+            }
+        };
+        let (mut lines, mut rest, count) = (Vec::new(), DeArray::new(), items.len());
+        for item in items {
+            if subject == Subject::Check && !item.get_ref().is_table() {
+                rest.push(item);
+                continue;
+            }
+            match Resolver::of_local(path).entry(subject, item.get_ref()) {
+                Ok(entry) => lines.push(entry.line()),
+                Err(why) => problem(item.span().start, format!("invalid {key}: {why}")),
+            }
+        }
+        let has_tables = rest.len() < count || subject == Subject::Receiver;
+        *value.get_mut() = DeValue::Array(rest);
+        if !lines.is_empty() {
+            let origin = Origin::Table(path.to_owned(), subject);
+            self.given.push((subject.key(), Given { values: lines, origin }));
+        }
+        has_tables
+    }
+}
+
+/// The settings of one of a file's [`parts`]. Errors are added to `problems`, and the remaining
+/// settings are still checked.
 pub(super) fn settings(
     path: &Path,
     text: &str,
+    tables: &mut Tables,
     problems: &mut Vec<SettingError>,
     warnings: &mut Vec<String>,
 ) -> Vec<(&'static Flag, Vec<String>, Excerpt)> {
     let mut problem = |what: String| {
         problems.push(SettingError(format!("the configuration file {} {what}", path.display())));
     };
-    let line_at = |at: usize| 1 + text.get(..at).unwrap_or_default().matches('\n').count();
-    let (table, errors) = DeTable::parse_recoverable(text);
-    if !errors.is_empty() {
-        let mut mistakes = BTreeMap::new();
-        for error in errors.into_iter().take(ERRORS_READ_MAX) {
-            let line = line_at(error.span().map_or(0, |span| span.start));
-            mistakes.entry(line).or_insert_with(|| mistake(text, line, &error));
-        }
-        mistakes.into_values().take(MISTAKES_MAX).for_each(problem);
-        return Vec::new();
-    }
+    let line_at = |at: usize| line_at(text, at);
+    let table = parse(text).unwrap_or_else(|mistakes| {
+        mistakes.into_iter().for_each(&mut problem);
+        DeTable::new()
+    });
     let mut settings = Vec::new();
-    for (key, value) in table.into_inner().into_iter().take(ERRORS_READ_MAX) {
+    for (key, mut value) in table.into_iter().take(ERRORS_READ_MAX) {
+        let has_tables = tables.take(key.get_ref(), &mut value, path, text);
+        if has_tables && value.get_ref().as_array().is_some_and(|rest| rest.is_empty()) {
+            continue;
+        }
         let line = line_at(key.span().start);
         let key = key.into_inner();
         let Some(flag) = FLAGS.iter().find(|flag| flag.name == key && flag.key != Key::Config)
         else {
             let settable = FLAGS.iter().filter(|flag| flag.key != Key::Config);
-            let hint = did_you_mean(&key, settable.map(|flag| flag.name.to_owned()));
+            let hint = did_you_mean(
+                &key,
+                settable.map(|flag| flag.name).chain(["receiver"]).map(str::to_owned),
+            );
             problem(format!(
                 "has an unknown key {key} on line {line}; keys are the same as flag names{hint}"
             ));

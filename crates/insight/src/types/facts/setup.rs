@@ -9,8 +9,53 @@ pub struct SetupProblem {
     pub kind: ProblemKind,
     /// The nodes, sorted by name.
     pub nodes: Vec<NodeName>,
-    /// How the delivery of the first node failed, if that is the problem.
-    pub failure: Option<DeliveryFailure>,
+    /// What the kind alone doesn't say.
+    pub detail: Option<ProblemDetail>,
+}
+
+/// More about a problem of the set-up.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum ProblemDetail {
+    /// How the delivery of the first node failed.
+    Delivery(DeliveryFailure),
+    /// The number of the newest revision, and why the nodes lack it.
+    Lag(u32, Lag),
+    /// The entries of the mesh file that it's about.
+    Entries(Vec<String>),
+}
+
+/// Why a node doesn't run the newest revision of the mesh file.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Lag {
+    /// It's dead, or has left.
+    Down,
+    /// Its release doesn't know the mesh file.
+    OlderRelease,
+    /// It has no administrator's key.
+    NoKey,
+    /// It has a different one.
+    OtherKey,
+    /// Its mesh port is too insecure for the file's secrets.
+    NoTls,
+    /// It has seen the revision, and can't use it.
+    Refused,
+    /// Nothing is known to be in the way.
+    Pending,
+}
+
+impl Lag {
+    /// The lower-case name, as in APIs.
+    pub const fn as_str(self) -> &'static str {
+        match self {
+            Self::Down => "down",
+            Self::OlderRelease => "older_release",
+            Self::NoKey => "no_key",
+            Self::OtherKey => "other_key",
+            Self::NoTls => "no_tls",
+            Self::Refused => "refused",
+            Self::Pending => "pending",
+        }
+    }
 }
 
 /// The kind of a problem of the set-up.
@@ -36,11 +81,21 @@ pub enum ProblemKind {
     OtherChecks,
     /// Some bots have other rules than most.
     OtherRules,
+    /// Some bots don't run the newest revision of the mesh file.
+    OlderRevision,
+    /// Some bots can't store their revision.
+    RevisionUnstored,
+    /// Some bots can't run all of their checks, receivers or rules.
+    EntriesUnusable,
+    /// Local settings of some bots override entries of the mesh file.
+    EntriesOverridden,
+    /// Some checks of the mesh file are for no node.
+    ChecksUnmatched,
 }
 
 impl ProblemKind {
     /// All kinds.
-    pub const ALL: [Self; 10] = [
+    pub const ALL: [Self; 15] = [
         Self::DeliveryFails,
         Self::WouldNotStart,
         Self::NeedsRestart,
@@ -51,6 +106,11 @@ impl ProblemKind {
         Self::OtherApiTokens,
         Self::OtherChecks,
         Self::OtherRules,
+        Self::OlderRevision,
+        Self::RevisionUnstored,
+        Self::EntriesUnusable,
+        Self::EntriesOverridden,
+        Self::ChecksUnmatched,
     ];
 
     /// The lower-case name, as in metrics and APIs.
@@ -66,6 +126,11 @@ impl ProblemKind {
             Self::OtherApiTokens => "other_api_tokens",
             Self::OtherChecks => "other_checks",
             Self::OtherRules => "other_rules",
+            Self::OlderRevision => "older_revision",
+            Self::RevisionUnstored => "revision_unstored",
+            Self::EntriesUnusable => "entries_unusable",
+            Self::EntriesOverridden => "entries_overridden",
+            Self::ChecksUnmatched => "checks_unmatched",
         }
     }
 }

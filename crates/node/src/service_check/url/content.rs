@@ -19,7 +19,11 @@ enum Expectation {
 }
 
 #[derive(Debug)]
-pub(super) struct Expectations(Arc<[Expectation]>);
+pub(super) struct Expectations {
+    all: Arc<[Expectation]>,
+    /// Whether they're secret, so that no reason may quote them.
+    are_hidden: bool,
+}
 
 impl Expectations {
     pub(super) fn parse(options: &Options) -> Result<Self, String> {
@@ -47,11 +51,11 @@ impl Expectations {
                 _ => continue,
             });
         }
-        Ok(Self(all.into()))
+        Ok(Self { all: all.into(), are_hidden: options.all("hide").any(|part| part == "content") })
     }
 
     pub(super) fn is_empty(&self) -> bool {
-        self.0.is_empty()
+        self.all.is_empty()
     }
 
     /// Runs on another thread, because a large body would delay the other measurements.
@@ -63,14 +67,17 @@ impl Expectations {
         if self.is_empty() {
             return Ok(());
         }
-        let all = Arc::clone(&self.0);
+        let all = Arc::clone(&self.all);
         let judging = attempt.tools.blocking.run(attempt.check, move || {
             let text = text_of(&body.bytes);
             all.iter().try_for_each(|expectation| expectation.verify(&text, body.is_whole))
         });
         let late = "testing the content takes too long; simplify the regular expression";
         let verdict = judging.await.ok_or_else(|| MeasureError::Misconfigured(late.to_owned()))?;
-        verdict.map_err(|why| MeasureError::unexpected(format!("it responds, but {why}")))
+        verdict.map_err(|why| {
+            let why = if self.are_hidden { "its content isn't as expected" } else { &why };
+            MeasureError::unexpected(format!("it responds, but {why}"))
+        })
     }
 }
 

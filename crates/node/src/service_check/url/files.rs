@@ -53,7 +53,7 @@ fn read_header(line: &str) -> Option<(HeaderName, HeaderValue)> {
 /// Editors add a byte order mark and a final line break to text, which would become part of a form's
 /// last value. Anything that isn't text is sent as it is.
 fn read_body(path: &str) -> Result<Bytes, String> {
-    let bytes = files::read(path.as_ref(), BODY_BYTES_MAX).map_err(|error| error.to_string())?;
+    let bytes = files::read_named(path, BODY_BYTES_MAX).map_err(|error| error.to_string())?;
     if bytes.len() as u64 > BODY_BYTES_MAX {
         return Err(format!("it is longer than {BODY_BYTES_MAX} bytes"));
     }

@@ -45,6 +45,8 @@ pub(super) struct Visit<'a> {
     /// If the check has credentials, the cookies of its own origin. They may be a session.
     own_cookies: Option<Cookies>,
     redirects: usize,
+    /// Whether the check's path is a secret, which a redirect may repeat.
+    pub(super) hides_path: bool,
     proxy_of: ProxyOf,
     timeout: Duration,
     begun: Instant,
@@ -78,6 +80,7 @@ impl<'a> Visit<'a> {
             own_cookies: (!files.is_empty()).then(Cookies::default),
             files,
             redirects: 0,
+            hides_path: false,
             proxy_of,
             timeout,
             begun,
@@ -164,7 +167,8 @@ impl<'a> Visit<'a> {
         };
         let details = &mut attempt.details;
         details.measurement.phases.add(Phase::Answer, begun.elapsed());
-        let shown = format!("{}{}", self.url.origin().ascii_serialization(), self.url.path());
+        let path = if self.hides_path { "" } else { self.url.path() };
+        let shown = format!("{}{path}", self.url.origin().ascii_serialization());
         details.remarks.push(format!("redirected to {shown}"));
         // A warning about the certificate of a sign-on provider would blame the wrong service.
         let (own, other) = (host(&self.first), host(&self.url));

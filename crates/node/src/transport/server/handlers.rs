@@ -33,10 +33,11 @@ enum MeshMethod {
     Recall,
     Mark,
     Trace,
+    SyncFile,
 }
 
 /// Each method with its name on the wire.
-const NAMES: [(MeshMethod, &str); 9] = [
+const NAMES: [(MeshMethod, &str); 10] = [
     (MeshMethod::Probe, "Probe"),
     (MeshMethod::Identify, "Identify"),
     (MeshMethod::Join, "Join"),
@@ -46,6 +47,7 @@ const NAMES: [(MeshMethod, &str); 9] = [
     (MeshMethod::Recall, "Recall"),
     (MeshMethod::Mark, "Mark"),
     (MeshMethod::Trace, "Trace"),
+    (MeshMethod::SyncFile, "SyncFile"),
 ];
 
 /// The methods that are registered with the RPC library. It refuses all others itself.
@@ -84,6 +86,7 @@ impl Calls for MeshService {
                 MeshMethod::Recall => (Kind::History, self.recall(&call).await?),
                 MeshMethod::Mark => (Kind::History, self.mark(&call)?),
                 MeshMethod::Trace => (Kind::Route, self.trace(&call).await?),
+                MeshMethod::SyncFile => (Kind::MeshFile, self.sync_file(&call).await?),
                 MeshMethod::Describe => (Kind::Describe, self.describe(&call)?),
             };
             self.count_traffic(kind, received, answer.len());
@@ -171,7 +174,7 @@ impl MeshService {
     /// The caller's address. `None` behind a proxy, whose address says nothing about the caller.
     fn caller(&self, call: &Call) -> Option<IpAddr> {
         let address = call.context.extensions().get::<Peer>()?.0.ip().to_canonical();
-        let is_proxy = self.proxies.iter().any(|proxy| proxy.contains(&address));
+        let is_proxy = self.guard.proxies.iter().any(|proxy| proxy.contains(&address));
         (!is_proxy).then_some(address)
     }
 

@@ -1,0 +1,88 @@
+//! Keeps an open alert true when one of its checks is edited or removed.
+
+use std::collections::BTreeSet;
+
+use canary_core::{ServiceCheck, Time};
+use canary_insight::{COUNTING_WINDOW, Severity};
+
+use crate::down::edits::{Followed, Replacement};
+use crate::ledger::alert::Alert;
+use crate::ledger::cover::Listing;
+use crate::round::Round;
+use crate::round::impact::Impact;
+use crate::types::component::ComponentId;
+use crate::types::limits::REMOVED_AFTER;
+
+/// Lets an alert cover the new form of each edited check that it covers.
+pub(crate) fn follow(alert: &mut Alert, round: &Round<'_>) {
+    for Replacement { old, new, .. } in round.down.edits.replacements() {
+        if alert.cover.covers(old) {
+            alert.cover.components.entry(new).or_insert(Listing::Covered);
+        }
+    }
+}
+
+/// Whether an incident is the warning's own problem, found again in the new form of its check.
+pub(crate) fn continues(impact: &Impact, alert: &Alert, round: &Round<'_>) -> bool {
+    let incident = &impact.incident;
+    let is_same_problem = alert.summary.as_ref().is_some_and(|of| of.subkind == incident.subkind);
+    is_same_problem
+        && !impact.is_of_components
+        && successors(alert, round).any(|(successor, _)| incident.checks.contains(successor))
+}
+
+/// Whether the alert must stay open, because a removed check may come back, or because the bots
+/// need more results before they can tell whether an edited one is still impaired.
+pub(crate) fn is_pending(alert: &Alert, round: &Round<'_>) -> bool {
+    let now = round.now.time;
+    removals(alert, round).any(|(_, since)| now.since(since) < REMOVED_AFTER)
+        || successors(alert, round).any(|(_, since)| now.since(*since) < COUNTING_WINDOW)
+}
+
+/// The alert's checks that were removed before they recovered.
+pub(crate) fn removed<'a>(alert: &'a Alert, round: &Round<'a>) -> BTreeSet<&'a ServiceCheck> {
+    removals(alert, round).map(|(check, _)| check).collect()
+}
+
+/// What the checks of a warning about an impairment have become, and since when.
+fn successors<'a>(
+    alert: &'a Alert,
+    round: &Round<'a>,
+) -> impl Iterator<Item = &'a (ServiceCheck, Time)> {
+    let own = round.down.edits.all().filter(|(check, _)| is_impairment_of(check, alert));
+    own.filter_map(|(_, followed)| {
+        followed.successor.as_ref().filter(|(_, since)| followed.was_troubled_at(*since))
+    })
+}
+
+fn removals<'a>(
+    alert: &'a Alert,
+    round: &Round<'a>,
+) -> impl Iterator<Item = (&'a ServiceCheck, Time)> {
+    round.down.edits.all().filter_map(|(check, followed)| {
+        let since = *followed.removed.values().max()?;
+        let is_own = match is_impairment_of(check, alert) {
+            true => !followed.is_listed,
+            false => covers_only_removed(check, followed, alert),
+        };
+        (is_own && followed.was_troubled_at(since)).then_some((check, since))
+    })
+}
+
+fn is_impairment_of(check: &ServiceCheck, alert: &Alert) -> bool {
+    !alert.is_outage && alert.scope.has_check(check)
+}
+
+/// If the alert also named the check in a zone that still has it, that zone decides how it ends.
+fn covers_only_removed(check: &ServiceCheck, followed: &Followed, alert: &Alert) -> bool {
+    let mut is_covered = false;
+    for zone in followed.zones() {
+        let ids = Severity::ALL.map(|severity| ComponentId::of_check(check, zone, severity));
+        if followed.removed.contains_key(zone) {
+            is_covered |= ids.iter().any(|id| alert.cover.covers(*id));
+        } else if followed.is_listed && ids.iter().any(|id| alert.cover.lists(*id)) {
+            return false;
+        }
+    }
+    is_covered
+}

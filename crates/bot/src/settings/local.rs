@@ -1,0 +1,84 @@
+//! The part of a bot's own settings that it applies while it runs.
+
+use canary_core::reach::RuleKind;
+use canary_delivery::alerts::AlertReceiver;
+use canary_mesh_file::{Document, PublicKey};
+use canary_net::{Live, Tokens};
+
+use super::Settings;
+use super::entries::Entries;
+use super::flags::{FLAGS, Key};
+use super::named_files::counted;
+use super::sources::Sources;
+use super::tables::{Subject, shown};
+
+/// A bot's own checks, receivers, watchdog, rules and administrator.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Local {
+    entries: Entries,
+    /// The same entries, to show and to compare.
+    pub(crate) document: Document,
+    pub(crate) admin_key: Option<PublicKey>,
+    /// The texts that all of this was parsed from.
+    texts: Vec<Vec<String>>,
+}
+
+impl Local {
+    /// This reads the receivers' token files, so it may block.
+    pub(crate) fn new(settings: &Settings, sources: &Sources) -> Self {
+        let mut receivers = Vec::new();
+        if let Some((all, credentials)) = &settings.alerts {
+            let mut token = credentials.load().ok().and_then(|tokens| tokens.into_iter().next());
+            receivers
+                .extend(all.clone().split().into_iter().map(|one| one.identified(token.take())));
+        }
+        let rules = settings.rules.all();
+        let texts_of = |kind: RuleKind| {
+            rules.iter().filter(|rule| rule.kind() == kind).map(ToString::to_string).collect()
+        };
+        let entries_of = |subject: Subject| {
+            let lines = texts(sources, subject.key());
+            Vec::from_iter(lines.iter().map(|line| shown::of_line(subject, line)))
+        };
+        Self {
+            entries: Entries {
+                checks: settings.checks.clone(),
+                receivers,
+                watchdog: settings.watchdog.clone(),
+                rules: rules.to_vec(),
+            },
+            document: Document {
+                checks: entries_of(Subject::Check),
+                receivers: entries_of(Subject::Receiver),
+                watchdog: entries_of(Subject::Watchdog).pop(),
+                reach: texts_of(RuleKind::Reach),
+                never: texts_of(RuleKind::Never),
+            },
+            admin_key: settings.admin_key,
+            texts: reloadable_texts(sources),
+        }
+    }
+
+    /// Whether these sources have the same settings.
+    pub(super) fn is_from(&self, sources: &Sources) -> bool {
+        self.texts == reloadable_texts(sources)
+    }
+
+    /// The entries. The first receiver gets the `credentials` from `--alert-token-file`.
+    pub(crate) fn entries(&self, credentials: &Live<Tokens>) -> Entries {
+        let mut entries = self.entries.clone();
+        if let Some(first) = entries.receivers.first_mut() {
+            *first = AlertReceiver::secured(first.clone(), credentials.clone(), Live::default());
+        }
+        entries
+    }
+}
+
+fn reloadable_texts(sources: &Sources) -> Vec<Vec<String>> {
+    let keys = FLAGS.iter().map(|flag| flag.key).filter(|key| key.is_reloadable());
+    keys.map(|key| texts(sources, key)).collect()
+}
+
+fn texts(sources: &Sources, key: Key) -> Vec<String> {
+    sources.all(key).flat_map(|given| counted(key.flag(), given)).cloned().collect()
+}

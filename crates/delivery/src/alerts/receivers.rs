@@ -1,0 +1,109 @@
+//! The receivers and the watchdog of a running bot, which may change at any time.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex};
+
+use canary_net::{Live, lock};
+use tokio::sync::Semaphore;
+
+use super::receiver::{AlertReceiver, receiver_label, receiver_settings};
+use super::watchdog::Watchdog;
+use crate::source::AlertSource;
+
+/// Where a bot sends notifications and pings.
+#[derive(Clone, Debug, Default)]
+pub struct Destinations {
+    /// `None` if it has no receiver.
+    pub receivers: Option<AlertReceiver>,
+    /// Its dead man's switch.
+    pub watchdog: Option<Watchdog>,
+}
+
+impl Destinations {
+    /// Whether there's nowhere to send anything.
+    pub fn is_empty(&self) -> bool {
+        self.receivers.is_none() && self.watchdog.is_none()
+    }
+}
+
+/// A receiver that the [`Monitor`](canary_alerts::Monitor) knows.
+#[derive(Clone, Debug)]
+pub(super) struct Numbered {
+    pub(super) receiver: Arc<AlertReceiver>,
+    /// Its place in the settings. `None` if it was removed, and only its open alerts are left to
+    /// end.
+    pub(super) place: Option<usize>,
+}
+
+/// The destinations of the running bot.
+#[derive(Debug)]
+pub struct Receivers {
+    /// Those of the settings.
+    pub configured: Live<Destinations>,
+    /// Allows one test at a time.
+    pub tests: Semaphore,
+    numbered: Mutex<BTreeMap<usize, Numbered>>,
+}
+
+impl Receivers {
+    /// It has no numbered receivers until [`Self::update`].
+    pub fn new(configured: Live<Destinations>) -> Self {
+        Self { configured, tests: Semaphore::new(1), numbered: Mutex::default() }
+    }
+
+    /// Gives the monitor the receivers of these settings, and returns the numbers of the new ones.
+    pub(super) fn update(&self, settings: &Destinations, source: &dyn AlertSource) -> Vec<usize> {
+        let mut numbered = lock(&self.numbered);
+        let numbers = source.set_receivers(&receiver_settings(settings.receivers.as_ref()));
+        for known in numbered.values_mut() {
+            known.place = None;
+        }
+        let mut new = Vec::new();
+        let Some(all) = &settings.receivers else { return new };
+        for (number, receiver) in numbers.into_iter().zip(all.in_order()) {
+            let place = all.all().position(|other| std::ptr::eq(other, receiver));
+            if numbered
+                .insert(number, Numbered { receiver: Arc::new(receiver.clone()), place })
+                .is_none()
+            {
+                new.push(number);
+            }
+        }
+        new
+    }
+
+    /// The current settings of a receiver. `None` once the monitor has no more use for it.
+    pub(super) fn get(
+        &self,
+        number: usize,
+        source: &dyn AlertSource,
+    ) -> Option<Arc<AlertReceiver>> {
+        let mut numbered = lock(&self.numbered);
+        if numbered.get(&number)?.place.is_none() && !source.has_receiver(number) {
+            numbered.remove(&number);
+        }
+        numbered.get(&number).map(|known| Arc::clone(&known.receiver))
+    }
+
+    pub(super) fn numbered(&self) -> BTreeMap<usize, Numbered> {
+        lock(&self.numbered).clone()
+    }
+
+    /// The label of each, by its number. Receivers that would look the same are numbered in the
+    /// order of the settings.
+    pub fn names(&self) -> BTreeMap<usize, String> {
+        let all = self.numbered();
+        let labels = Vec::from_iter(all.values().map(|known| receiver_label(&known.receiver)));
+        let mut names = BTreeMap::new();
+        for ((number, known), label) in all.iter().zip(&labels) {
+            let is_ambiguous = labels.iter().filter(|other| *other == label).count() > 1;
+            let name = match known.place {
+                None => format!("{label} (removed)"),
+                Some(place) if is_ambiguous => format!("{label} (receiver {})", place + 1),
+                Some(_) => label.clone(),
+            };
+            names.insert(*number, name);
+        }
+        names
+    }
+}

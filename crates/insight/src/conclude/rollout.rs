@@ -1,0 +1,54 @@
+//! Works out which revision of the mesh file is the newest, and why some nodes don't run it.
+
+use std::collections::BTreeMap;
+
+use canary_core::{Release, Row, Snapshot};
+
+pub use crate::types::facts::setup::Lag;
+pub use crate::types::revision::{KeyId, NAMED_MAX, RevisionEntry, Stamp};
+
+/// The newest revision among this bot and the live nodes. `None` if none of them has one.
+///
+/// While a key is being replaced, the key that signed last counts. A revision that nobody trusts
+/// any more only counts if there's no other.
+pub fn newest(snapshot: &Snapshot) -> Option<Stamp> {
+    let rows = snapshot.present().filter_map(|member| member.row.as_ref()).chain(&snapshot.own_row);
+    let mut by_signer = BTreeMap::new();
+    for entry in rows.filter_map(|row| RevisionEntry::of(row)) {
+        let Some(stamp) = entry.stamp else { continue };
+        let is_trusted = entry.trusted_stamp().is_some();
+        let greatest = by_signer.entry((is_trusted, stamp.signer)).or_insert(stamp);
+        *greatest = stamp.max(*greatest);
+    }
+    let latest =
+        by_signer.into_iter().max_by_key(|((is_trusted, _), of)| (*is_trusted, of.signed_at));
+    latest.map(|(_, stamp)| stamp)
+}
+
+/// Why the node with this row doesn't run the `wanted` revision. `None` if it does.
+pub fn lag(row: Option<&Row>, is_live: bool, wanted: Stamp) -> Option<Lag> {
+    let entry = row.and_then(RevisionEntry::of).unwrap_or_default();
+    if entry.stamp == Some(wanted) {
+        return None;
+    }
+    Some(match row {
+        _ if !is_live => Lag::Down,
+        None => Lag::Pending,
+        Some(row) if predates_mesh_file(row) => Lag::OlderRelease,
+        _ if entry.key.is_none() => Lag::NoKey,
+        _ if entry.key != Some(wanted.signer) => Lag::OtherKey,
+        _ if entry.lacks_tls => Lag::NoTls,
+        _ if entry.has_refused => Lag::Refused,
+        _ => Lag::Pending,
+    })
+}
+
+/// Whether a row is from 0.5.0 or earlier, or from an old (Go) bot.
+pub fn predates_mesh_file(row: &Row) -> bool {
+    let minor = |release: &Release| -> Option<u32> {
+        release.as_str().strip_prefix("0.")?.split('.').next()?.parse().ok()
+    };
+    let release = row.frame().release();
+    RevisionEntry::of(row).is_none()
+        && release.is_none_or(|release| minor(release).is_some_and(|minor| minor < 6))
+}

@@ -1,0 +1,300 @@
+//! One bot's copy of the mesh file: which revisions it accepts, and which peers it calls.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use canary_core::{Instance, MemberView, MeshName, Record, Snapshot, Time};
+use canary_insight::rollout::{RevisionEntry, Stamp};
+use fastrand::Rng;
+
+use crate::document::Document;
+use crate::key::PublicKey;
+use crate::message::Message;
+use crate::revision::{OpenError, Revision};
+
+/// A peer that has just been cut off holds a call until its timeout, and mustn't stop the others.
+const CALLS_MAX: usize = 3;
+/// The pause after a peer turned out to be up to date. It doubles each time, because the rows of a
+/// large mesh take minutes to show that.
+const OFFER_PAUSE_MIN: Duration = Duration::from_millis(500);
+const OFFER_PAUSE_MAX: Duration = Duration::from_secs(16);
+/// When to call a peer again although its row hasn't changed: after a failure, and after a
+/// response.
+const RETRY_AFTER: Duration = Duration::from_secs(3);
+const REPEAT_AFTER: Duration = Duration::from_secs(60);
+/// Somebody with a leaked key can use up the numbers. Above this, the next key starts again from 1.
+const NUMBER_KEPT_MAX: u32 = u32::MAX / 2;
+
+/// Says why a bot can't use a document. The text has no secrets.
+pub type Validate = fn(&Document) -> Result<(), String>;
+
+/// Why a bot doesn't accept a revision.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum Refusal {
+    /// The bot trusts nobody.
+    #[error("this bot has no admin-public-key")]
+    NoKey,
+    /// The trusted key didn't sign it, or it can't be read.
+    #[error(transparent)]
+    Unopened(#[from] OpenError),
+    /// It was signed for a mesh with a different name.
+    #[error("it was signed for a different mesh")]
+    OtherMesh,
+    /// The bot already has this number, or a higher one.
+    #[error("the mesh already has revision {number}, from {author}")]
+    #[allow(missing_docs, reason = "the message says what the fields are")]
+    Outdated { number: u32, author: String },
+    /// See [`Validate`].
+    #[error("{0}")]
+    Invalid(String),
+}
+
+/// A request to send. Pass its outcome to [`Replica::handle_response`].
+pub struct Call {
+    /// Where to send it.
+    pub peer: Arc<Record>,
+    /// Pass it to the peer's [`Replica::answer`]. It may contain secrets.
+    pub request: Vec<u8>,
+    has_file: bool,
+}
+
+/// The latest call to a peer.
+#[derive(Debug)]
+struct Contact {
+    /// What its row said at the time.
+    stamp: Option<Stamp>,
+    again_at: Time,
+}
+
+/// One bot's copy of the mesh file.
+///
+/// A driver calls [`Self::next_call`] once a second and after each request or response, and puts
+/// [`Self::revision`] into force whenever it has changed.
+#[derive(Debug)]
+pub struct Replica {
+    mesh: MeshName,
+    key: Option<PublicKey>,
+    validate: Validate,
+    revision: Option<Arc<Revision>>,
+    /// A newer revision that the administrator did sign, and why this bot can't use it.
+    refused: Option<(Stamp, Refusal)>,
+    contacts: BTreeMap<Instance, Contact>,
+    calls: usize,
+    offer_at: Time,
+    offer_pause: Duration,
+    rng: Rng,
+}
+
+impl Replica {
+    /// A copy without a revision. All its random choices follow from `seed`.
+    pub fn new(mesh: MeshName, key: Option<PublicKey>, validate: Validate, seed: u64) -> Self {
+        Self {
+            mesh,
+            key,
+            validate,
+            revision: None,
+            refused: None,
+            contacts: BTreeMap::new(),
+            calls: 0,
+            offer_at: Time::ZERO,
+            offer_pause: OFFER_PAUSE_MIN,
+            rng: Rng::with_seed(seed),
+        }
+    }
+
+    /// Continues with the revision of the previous run, whichever key signed it.
+    ///
+    /// # Errors
+    ///
+    /// If it's damaged, or if the bot has moved to a different mesh.
+    pub fn restore(&mut self, bytes: &[u8]) -> Result<(), Refusal> {
+        let revision = Revision::open_stored(bytes)?;
+        self.check_contents(&revision)?;
+        self.adopt(revision);
+        Ok(())
+    }
+
+    /// Replaces the trusted key. The revision stays in force until one with the new signature
+    /// arrives.
+    pub fn set_key(&mut self, key: Option<PublicKey>) {
+        if std::mem::replace(&mut self.key, key) != key {
+            self.refused = None;
+            self.contacts.clear();
+        }
+    }
+
+    /// The trusted key.
+    pub fn key(&self) -> Option<PublicKey> {
+        self.key
+    }
+
+    /// The revision in force.
+    pub fn revision(&self) -> Option<&Arc<Revision>> {
+        self.revision.as_ref()
+    }
+
+    /// A newer revision that this bot can't use, and why.
+    pub fn refused(&self) -> Option<&(Stamp, Refusal)> {
+        self.refused.as_ref()
+    }
+
+    /// The number that the administrator should give the next revision.
+    pub fn next_number(&self) -> u32 {
+        let number = self.revision.as_ref().map_or(0, |revision| revision.header().number);
+        let starts_again = self.trusted().is_none() && number > NUMBER_KEPT_MAX;
+        if starts_again { 1 } else { number.saturating_add(1) }
+    }
+
+    /// Its part of the entry for the bot's row.
+    pub fn entry(&self) -> RevisionEntry {
+        RevisionEntry {
+            key: self.key.map(PublicKey::id),
+            stamp: self.revision.as_deref().map(Revision::stamp),
+            has_refused: self.refused.is_some(),
+            ..RevisionEntry::default()
+        }
+    }
+
+    /// Checks a revision from the administrator, and changes nothing.
+    ///
+    /// # Errors
+    ///
+    /// If the bot wouldn't accept it. It needs a higher number, so that nobody overwrites a change
+    /// that they haven't seen.
+    pub fn review(&self, bytes: &[u8]) -> Result<Revision, Refusal> {
+        let revision = Revision::open(bytes, self.key.ok_or(Refusal::NoKey)?)?;
+        self.check_contents(&revision)?;
+        match self.trusted().map(Revision::header) {
+            Some(own) if own.number >= revision.header().number => {
+                Err(Refusal::Outdated { number: own.number, author: own.author.clone() })
+            }
+            _ => Ok(revision),
+        }
+    }
+
+    /// Puts a revision from [`Self::review`] into force.
+    pub fn adopt(&mut self, revision: Revision) {
+        self.refused.take_if(|(refused, _)| *refused < revision.stamp());
+        self.revision = Some(Arc::new(revision));
+        self.contacts.clear();
+        (self.offer_at, self.offer_pause) = (Time::ZERO, OFFER_PAUSE_MIN);
+    }
+
+    fn trusted(&self) -> Option<&Revision> {
+        self.revision.as_deref().filter(|revision| Some(revision.signer()) == self.key)
+    }
+
+    fn stamp(&self) -> Option<Stamp> {
+        self.trusted().map(Revision::stamp)
+    }
+
+    fn check_contents(&self, revision: &Revision) -> Result<(), Refusal> {
+        if revision.header().mesh != self.mesh {
+            return Err(Refusal::OtherMesh);
+        }
+        (self.validate)(revision.document()).map_err(Refusal::Invalid)
+    }
+}
+
+/// The exchange with peers.
+impl Replica {
+    /// The next request to send, if any row shows a different revision. A bot fetches a newer one,
+    /// and offers its own, because the reachability rules may only allow one direction.
+    pub fn next_call(&mut self, snapshot: &Snapshot) -> Option<Call> {
+        let request = self.message(false).filter(|_| self.calls < CALLS_MAX)?;
+        let now = snapshot.now.time;
+        self.contacts.retain(|_, contact| now < contact.again_at);
+        let (own, refused) = (self.stamp(), self.refused.as_ref().map(|(stamp, _)| *stamp));
+        let (mut ahead, mut behind) = (Vec::new(), Vec::new());
+        for member in snapshot.present() {
+            let Some(theirs) = self.stamp_of(member).filter(|theirs| *theirs != own) else {
+                continue;
+            };
+            let contact = self.contacts.get(&member.record.instance);
+            if contact.is_some_and(|of| of.stamp == theirs) || !snapshot.dials(&member.record) {
+                continue;
+            }
+            if theirs < own {
+                behind.push((member, theirs));
+            } else if theirs != refused {
+                ahead.push((member, theirs));
+            }
+        }
+        let peers = if ahead.is_empty() && now >= self.offer_at { behind } else { ahead };
+        let (member, stamp) = self.rng.choice(peers)?;
+        self.contacts
+            .insert(member.record.instance, Contact { stamp, again_at: now + REPEAT_AFTER });
+        self.calls += 1;
+        Some(Call { peer: Arc::clone(&member.record), request, has_file: false })
+    }
+
+    /// Handles the outcome of a call. `response` is `None` if it failed. Returns the request that
+    /// gives the peer this bot's revision, if it turned out to need it.
+    pub fn handle_response(
+        &mut self,
+        call: &Call,
+        response: Option<&[u8]>,
+        now: Time,
+    ) -> Option<Call> {
+        self.calls -= 1;
+        let Some(response) = response.and_then(Message::read) else {
+            let contact = self.contacts.entry(call.peer.instance);
+            contact.and_modify(|contact| contact.again_at = now + RETRY_AFTER);
+            return None;
+        };
+        if call.has_file || self.receive(response.file) {
+            return None;
+        }
+        if !self.is_ahead_of(&response) {
+            self.offer_at = now + self.offer_pause;
+            self.offer_pause = OFFER_PAUSE_MAX.min(self.offer_pause * 2);
+            return None;
+        }
+        let request = self.message(true)?;
+        self.calls += 1;
+        Some(Call { peer: Arc::clone(&call.peer), request, has_file: true })
+    }
+
+    /// The response to a peer's request, which may contain secrets. `None` if the request is
+    /// malformed, or this bot has no key.
+    pub fn answer(&mut self, request: &[u8]) -> Option<Vec<u8>> {
+        let request = Message::read(request)?;
+        self.receive(request.file);
+        self.message(self.is_ahead_of(&request))
+    }
+
+    /// The revision that a member's row shows. `None` if the two bots can't exchange any.
+    fn stamp_of(&self, member: &MemberView) -> Option<Option<Stamp>> {
+        let entry = RevisionEntry::of(member.row.as_ref()?)?;
+        let can_exchange = entry.key == self.key.map(PublicKey::id) && !entry.lacks_tls;
+        can_exchange.then(|| entry.trusted_stamp())
+    }
+
+    fn is_ahead_of(&self, peer: &Message<'_>) -> bool {
+        Some(peer.key) == self.key.map(PublicKey::id) && self.stamp() > peer.stamp
+    }
+
+    fn message(&self, with_file: bool) -> Option<Vec<u8>> {
+        let file = self.trusted().filter(|_| with_file).map_or(&[][..], Revision::reveal);
+        Some(Message { key: self.key?.id(), stamp: self.stamp(), file }.pack())
+    }
+
+    /// Adopts a peer's revision if it's genuine and newer, and returns whether it was.
+    fn receive(&mut self, file: &[u8]) -> bool {
+        let Some(revision) = self.key.and_then(|key| Revision::open(file, key).ok()) else {
+            return false;
+        };
+        let stamp = revision.stamp();
+        if Some(stamp) <= self.stamp() {
+            return false;
+        }
+        match self.check_contents(&revision) {
+            Ok(()) => self.adopt(revision),
+            // Any member can replay another mesh's file, so it's no reason to report a problem.
+            Err(Refusal::OtherMesh) => {}
+            Err(why) => self.refused = Some((stamp, why)),
+        }
+        Some(stamp) == self.stamp()
+    }
+}
