@@ -123,9 +123,11 @@ impl AlertScheduler {
     /// Whether a removed receiver has heard all that it's going to. Its last resolution has to stay
     /// in the row for a while, or other bots would send it again.
     pub(crate) fn is_finished(&self) -> bool {
-        let is_recent = |alert: &Alert| self.now.wall.since(alert.sent_at) < REMOVED_AFTER;
         self.now.time.since(self.configured_at) >= FAREWELL_TIMEOUT
-            || !self.ledger.alerts().any(|alert| alert.is_open || is_recent(alert))
+            || !self
+                .ledger
+                .alerts()
+                .any(|alert| alert.is_open || self.now.wall.since(alert.sent_at) < REMOVED_AFTER)
     }
 
     /// Restores the alerts from the previous run.

@@ -24,7 +24,7 @@ const FILES: &[(&str, &str)] = embed![
     "matrix/board.js" "matrix/colours.js" "matrix/grid.js" "matrix/layout.js" "matrix/legend.js"
     "matrix/names.js" "matrix/paint.js" "matrix/panels.js" "matrix/selection.js" "matrix/table.js"
     "matrix/wrapped.js"
-    "nodes/detail.js" "nodes/list.js" "nodes/status.js"
+    "nodes/detail.js" "nodes/list.js" "nodes/revision.js" "nodes/status.js"
     "overview/activity.js" "overview/headline.js" "overview/key-numbers.js" "overview/missing.js"
     "overview/networks.js" "overview/open-incidents.js" "overview/overview.js"
     "overview/past-banner.js" "overview/pulse.js" "overview/rules.js" "overview/timeline.js"

@@ -9,7 +9,9 @@ pub(crate) mod exposure;
 pub(crate) mod flags;
 mod lint;
 pub(crate) mod local;
+pub(crate) mod mesh_file;
 pub(crate) mod named_files;
+mod names;
 pub(crate) mod networks;
 pub(crate) mod outbound;
 mod output;
@@ -31,7 +33,7 @@ use std::time::Duration;
 
 use canary_core::reach::Rules;
 use canary_core::{Config, Kind, Labels, MeshName, NodeName, Setting, Target, Value};
-use canary_delivery::alerts::{AlertReceiver, receiver_name};
+use canary_delivery::alerts::AlertReceiver;
 use canary_delivery::push::PushProtocol;
 use canary_mesh_file::PublicKey;
 use canary_net::origin::Origin;
@@ -44,7 +46,6 @@ use crate::settings::directory::{create_private, default_directory, test_directo
 use crate::settings::exposure::{Exposure, MeshAccess};
 use crate::settings::flags::Key;
 use crate::settings::sources::{Given, SettingError, Sources};
-use crate::settings::tables::Subject;
 use crate::settings::tokens::{Purpose, TokenSource};
 pub(crate) use parse::{check, check_host, shown, target, time};
 
@@ -617,32 +618,6 @@ impl Parser<'_> {
             }
         }
         all
-    }
-
-    /// The names in tables must be unique. Flags may repeat one, as for the same service on two
-    /// ports.
-    fn distinct_names(&mut self, checks: &[CheckSetting], receivers: Option<&AlertReceiver>) {
-        let receivers = receivers.into_iter().flat_map(AlertReceiver::all);
-        let of_checks =
-            Vec::from_iter(checks.iter().filter_map(|of| of.check().name().map(str::to_owned)));
-        let of_receivers = Vec::from_iter(receivers.filter_map(receiver_name));
-        for (key, given) in &self.sources.tables.given {
-            let (subject, names) = match key {
-                Key::Check => (Subject::Check, &of_checks),
-                _ => (Subject::Receiver, &of_receivers),
-            };
-            let titles =
-                given.values.iter().map(|line| tables::shown::of_line(subject, line).title);
-            for title in BTreeSet::from_iter(titles) {
-                if names.iter().filter(|name| **name == title).count() > 1 {
-                    let noun = subject.name();
-                    self.problem(
-                        given,
-                        format!("two {noun}s are called {title}; give each its own name"),
-                    );
-                }
-            }
-        }
     }
 
     /// The message doesn't repeat the value, which may be the secret half by mistake.

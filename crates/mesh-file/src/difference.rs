@@ -78,17 +78,17 @@ fn of_entries(
             None => changed.push(entry),
         }
     }
-    let change =
-        |kind, entry: &Entry, keys| Change { kind, subject, name: entry.title.clone(), keys };
     let mut changes = Vec::new();
     for entry in changed {
-        changes.push(match unpaired.get_mut(entry.title.as_str()).and_then(Vec::pop) {
-            Some(old) => change(ChangeKind::Edited, entry, changed_keys(address_key, old, entry)),
-            None => change(ChangeKind::Added, entry, Vec::new()),
-        });
+        let (kind, keys) = match unpaired.get_mut(entry.title.as_str()).and_then(Vec::pop) {
+            Some(old) => (ChangeKind::Edited, changed_keys(address_key, old, entry)),
+            None => (ChangeKind::Added, Vec::new()),
+        };
+        changes.push(Change { kind, subject, name: entry.title.clone(), keys });
     }
-    for entry in unpaired.into_values().flatten() {
-        changes.push(change(ChangeKind::Removed, entry, Vec::new()));
+    for Entry { title, .. } in unpaired.into_values().flatten() {
+        let (kind, name) = (ChangeKind::Removed, title.clone());
+        changes.push(Change { kind, subject, name, keys: Vec::new() });
     }
     changes.sort_by_key(|change| change.kind);
     changes

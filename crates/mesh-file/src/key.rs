@@ -77,8 +77,9 @@ impl FromStr for AdminKey {
     fn from_str(text: &str) -> Result<Self, KeyError> {
         match text.split_once(SECRET_PREFIX) {
             Some((_, rest)) => {
-                let is_end = |sign: char| sign.is_whitespace() || matches!(sign, '"' | '\'');
-                Ok(Self::new(decode(rest.split(is_end).next().unwrap_or_default())?))
+                let mut words =
+                    rest.split(|sign: char| sign.is_whitespace() || "\"'".contains(sign));
+                Ok(Self::new(decode(words.next().unwrap_or_default())?))
             }
             None if text.contains(PUBLIC_PREFIX) => Err(KeyError::Public),
             None => Err(KeyError::Foreign),

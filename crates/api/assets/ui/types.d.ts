@@ -176,6 +176,8 @@ export interface MeshNode {
   target: string;
   labels: Record<string, string>;
   version: string | null;
+  revision?: number;
+  revision_problem?: string;
   visible: boolean;
   row_age_seconds: number | null;
   clock_offset_seconds: number | null;

@@ -5,7 +5,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::extract::ConnectInfo;
-use canary_delivery::alerts::watchdog::Watchdog;
 use canary_delivery::alerts::{self, Dashboard, Receivers};
 use canary_delivery::push;
 use canary_net::{Accepted, Boxed, IpNet, Limits, Peer, PortTls, Stats};
@@ -144,9 +143,11 @@ pub async fn serve(
         stop.clone(),
     ));
     tasks.spawn(alerts);
-    let destinations = receivers.configured.clone();
-    let calls: Boxed<_> =
-        Box::pin(Watchdog::run(destinations, Arc::clone(&source) as _, version, stop.clone()));
+    let calls: Boxed<_> = Box::pin(Arc::clone(receivers).call_watchdog(
+        Arc::clone(&source) as _,
+        version,
+        stop.clone(),
+    ));
     tasks.spawn(calls);
     let main = router(parts);
     let routes = |(name, network)| match network {

@@ -84,7 +84,8 @@ impl Topic {
         match event.kind.as_str() {
             kind if kind.starts_with("incident") => Self::Incident,
             kind if kind.starts_with("path") => Self::Pair,
-            kind if kind == "mark" || kind.starts_with("silence") => Self::Mark,
+            "mark" | "config_changed" => Self::Mark,
+            kind if kind.starts_with("silence") => Self::Mark,
             kind if kind.starts_with("alert") => Self::Alert,
             _ => Self::Node,
         }

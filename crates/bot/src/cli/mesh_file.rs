@@ -16,8 +16,8 @@ use crate::command::error::RunError;
 use crate::command::{admin_key, credentials};
 use crate::daemon::log;
 use crate::settings::sources::SettingError;
-use crate::settings::tables::{Variables, mesh_file, schema};
-use crate::settings::time;
+use crate::settings::tables::{Variables, schema};
+use crate::settings::{mesh_file, time};
 use crate::text::{escaped, printable};
 
 /// The author appears in every bot's events.

@@ -39,8 +39,8 @@ impl Reloader {
                 () = self.alarm.tick(POLL_INTERVAL) => false,
             };
             self.look();
-            let is_due = |at: &mut Instant| is_signal || at.elapsed() >= SETTLED_AFTER;
-            if self.changed_at.take_if(is_due).is_some() || is_signal {
+            if is_signal || self.changed_at.is_some_and(|at| at.elapsed() >= SETTLED_AFTER) {
+                self.changed_at = None;
                 return;
             }
         }

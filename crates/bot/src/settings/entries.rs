@@ -51,8 +51,8 @@ impl Entries {
         let mut named = entry.options.iter().filter(|(name, _)| name.ends_with("-file"));
         let has_path =
             named.any(|(_, values)| values.iter().any(|of| !files::is_embedded(&of.text)));
-        let is_plain = |name: &String| !name.contains(['&', '#', '=']);
-        if has_path || entry.address.text.contains('#') || !entry.options.keys().all(is_plain) {
+        let has_odd_name = entry.options.keys().any(|name| name.contains(['&', '#', '=']));
+        if has_path || entry.address.text.contains('#') || has_odd_name {
             return Err("it names a file instead of containing it".to_owned());
         }
         let line = entry.line();

@@ -1,8 +1,8 @@
 //! The part of a bot's own settings that it applies while it runs.
 
-use canary_core::reach::RuleKind;
+use canary_core::reach::{Rule, RuleKind};
 use canary_delivery::alerts::AlertReceiver;
-use canary_mesh_file::{Document, PublicKey};
+use canary_mesh_file::{Document, Entry, PublicKey};
 use canary_net::{Live, Tokens};
 
 use super::Settings;
@@ -33,13 +33,6 @@ impl Local {
                 .extend(all.clone().split().into_iter().map(|one| one.identified(token.take())));
         }
         let rules = settings.rules.all();
-        let texts_of = |kind: RuleKind| {
-            rules.iter().filter(|rule| rule.kind() == kind).map(ToString::to_string).collect()
-        };
-        let entries_of = |subject: Subject| {
-            let lines = texts(sources, subject.key());
-            Vec::from_iter(lines.iter().map(|line| shown::of_line(subject, line)))
-        };
         Self {
             entries: Entries {
                 checks: settings.checks.clone(),
@@ -48,11 +41,11 @@ impl Local {
                 rules: rules.to_vec(),
             },
             document: Document {
-                checks: entries_of(Subject::Check),
-                receivers: entries_of(Subject::Receiver),
-                watchdog: entries_of(Subject::Watchdog).pop(),
-                reach: texts_of(RuleKind::Reach),
-                never: texts_of(RuleKind::Never),
+                checks: shown_entries(sources, Subject::Check),
+                receivers: shown_entries(sources, Subject::Receiver),
+                watchdog: shown_entries(sources, Subject::Watchdog).pop(),
+                reach: rule_texts(rules, RuleKind::Reach),
+                never: rule_texts(rules, RuleKind::Never),
             },
             admin_key: settings.admin_key,
             texts: reloadable_texts(sources),
@@ -72,6 +65,14 @@ impl Local {
         }
         entries
     }
+}
+
+fn rule_texts(rules: &[Rule], kind: RuleKind) -> Vec<String> {
+    rules.iter().filter(|rule| rule.kind() == kind).map(ToString::to_string).collect()
+}
+
+fn shown_entries(sources: &Sources, subject: Subject) -> Vec<Entry> {
+    texts(sources, subject.key()).iter().map(|line| shown::of_line(subject, line)).collect()
 }
 
 fn reloadable_texts(sources: &Sources) -> Vec<Vec<String>> {

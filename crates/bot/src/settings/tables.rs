@@ -3,7 +3,6 @@
 //! The keys of a table are the options of the one-line form, so a table becomes that line and goes
 //! through the same parser. Messages never contain a value, because it may be a secret.
 
-pub(crate) mod mesh_file;
 pub(crate) mod schema;
 pub(crate) mod shown;
 mod variables;
@@ -67,18 +66,23 @@ impl Subject {
 
     /// Parses an entry's one-line form, and returns its title.
     fn title(self, line: &str) -> Result<String, String> {
-        let no_url = |error| match error {
-            OriginError::UserInfo => format!("{error}; put the credentials in a token-file"),
-            OriginError::Form => format!("invalid URL: {}", parse::why_no_url(line, &error)),
-        };
         Ok(match self {
             Self::Check => parse::check(line)?.check().title().to_owned(),
             Self::Receiver => {
-                let receiver = AlertReceiver::new(line).map_err(no_url)?;
+                let receiver = AlertReceiver::new(line).map_err(|error| no_url(line, &error))?;
                 receiver_name(&receiver).unwrap_or_else(|| receiver.url().to_string())
             }
-            Self::Watchdog => Watchdog::new(line).map(|_| String::new()).map_err(no_url)?,
+            Self::Watchdog => {
+                Watchdog::new(line).map(|_| String::new()).map_err(|error| no_url(line, &error))?
+            }
         })
+    }
+}
+
+fn no_url(line: &str, error: &OriginError) -> String {
+    match error {
+        OriginError::UserInfo => format!("{error}; put the credentials in a token-file"),
+        OriginError::Form => format!("invalid URL: {}", parse::why_no_url(line, error)),
     }
 }
 
@@ -161,6 +165,11 @@ impl<'a> Resolver<'a> {
         Self { directory: path.parent().unwrap_or(path), variables: None }
     }
 
+    /// For the mesh file at this path.
+    pub(super) fn of_mesh_file(path: &'a Path, variables: Variables<'a>) -> Self {
+        Self { variables: Some(variables), ..Self::of_local(path) }
+    }
+
     /// Reads a table, or a string in the one-line form.
     pub(crate) fn entry(&mut self, subject: Subject, value: &DeValue<'_>) -> Result<Entry, String> {
         let written = match value {
@@ -224,7 +233,7 @@ impl<'a> Resolver<'a> {
         Ok(files::embed(&contents))
     }
 
-    fn fill(&mut self, text: &str) -> Result<String, String> {
+    pub(super) fn fill(&mut self, text: &str) -> Result<String, String> {
         if text.contains(shown::HIDDEN) {
             return Err(format!(
                 "it has {}, where `config get` left out a secret; put the secret in a \
@@ -235,7 +244,7 @@ impl<'a> Resolver<'a> {
         variables::fill(text, self.variables.as_mut())
     }
 
-    fn without_secrets(&self, message: String) -> String {
+    pub(super) fn without_secrets(&self, message: String) -> String {
         self.variables.iter().fold(message, |message, variables| variables.hide_in(message))
     }
 }

@@ -4,7 +4,9 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
 use canary_net::{Live, lock};
+use futures_util::future::OptionFuture;
 use tokio::sync::Semaphore;
+use tokio_util::sync::CancellationToken;
 
 use super::receiver::{AlertReceiver, receiver_label, receiver_settings};
 use super::watchdog::Watchdog;
@@ -49,6 +51,27 @@ impl Receivers {
     /// It has no numbered receivers until [`Self::update`].
     pub fn new(configured: Live<Destinations>) -> Self {
         Self { configured, tests: Semaphore::new(1), numbered: Mutex::default() }
+    }
+
+    /// Makes the calls of this bot to whichever watchdog it has, until `stop`.
+    pub async fn call_watchdog(
+        self: Arc<Self>,
+        source: Arc<dyn AlertSource>,
+        version: &'static str,
+        stop: CancellationToken,
+    ) {
+        let mut settings = self.configured.get();
+        loop {
+            if settings.watchdog.is_none() {
+                source.remove_watchdog();
+            }
+            let calls = settings.watchdog.as_ref().map(|of| of.call_in_turn(&*source, version));
+            settings = tokio::select! {
+                () = stop.cancelled() => return,
+                changed = self.configured.other_than(&settings) => changed,
+                Some(()) = OptionFuture::from(calls) => return,
+            };
+        }
     }
 
     /// Gives the monitor the receivers of these settings, and returns the numbers of the new ones.

@@ -1,6 +1,5 @@
 //! Calls the URL of an outside service that pages if the calls stop.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -9,13 +8,10 @@ use canary_net::options::OptionSpec;
 use canary_net::origin::{Origin, OriginError};
 use canary_net::tls::Set;
 use canary_net::{Alarm, Live, Tokens, outbound};
-use futures_util::future::OptionFuture;
 use http::{HeaderMap, HeaderValue, Method, StatusCode, header};
-use tokio_util::sync::CancellationToken;
 
 use super::delivery::reports_error;
 use super::receiver::TestResult;
-use super::receivers::Destinations;
 use crate::outbound::{FailureThrottle, Link, Post, PostError};
 use crate::source::AlertSource;
 
@@ -68,28 +64,8 @@ impl Watchdog {
         TestResult { receiver: self.url.to_string(), result }
     }
 
-    /// Makes the calls of this bot to whichever watchdog it has, until `stop`.
-    pub async fn run(
-        configured: Live<Destinations>,
-        source: Arc<dyn AlertSource>,
-        version: &'static str,
-        stop: CancellationToken,
-    ) {
-        let mut settings = configured.get();
-        loop {
-            if settings.watchdog.is_none() {
-                source.remove_watchdog();
-            }
-            let calls = settings.watchdog.as_ref().map(|of| of.call_in_turn(&*source, version));
-            settings = tokio::select! {
-                () = stop.cancelled() => return,
-                changed = configured.other_than(&settings) => changed,
-                Some(()) = OptionFuture::from(calls) => return,
-            };
-        }
-    }
-
-    async fn call_in_turn(&self, source: &dyn AlertSource, version: &str) {
+    /// Makes this bot's share of the calls. Never returns.
+    pub(super) async fn call_in_turn(&self, source: &dyn AlertSource, version: &str) {
         let mut link = Link::default();
         let mut alarm = Alarm::default();
         let mut throttle = FailureThrottle::default();

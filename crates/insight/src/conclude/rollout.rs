@@ -45,10 +45,12 @@ pub fn lag(row: Option<&Row>, is_live: bool, wanted: Stamp) -> Option<Lag> {
 
 /// Whether a row is from 0.5.0 or earlier, or from an old (Go) bot.
 pub fn predates_mesh_file(row: &Row) -> bool {
-    let minor = |release: &Release| -> Option<u32> {
-        release.as_str().strip_prefix("0.")?.split('.').next()?.parse().ok()
-    };
     let release = row.frame().release();
     RevisionEntry::of(row).is_none()
         && release.is_none_or(|release| minor(release).is_some_and(|minor| minor < 6))
+}
+
+/// The minor version of a release before 1.0.
+fn minor(release: &Release) -> Option<u32> {
+    release.as_str().strip_prefix("0.")?.split('.').next()?.parse().ok()
 }

@@ -187,18 +187,19 @@ pub fn problems(snapshot: &Snapshot) -> Vec<SetupProblem> {
 }
 
 fn detail(kind: ProblemKind, bots: &[BotSetup<'_>]) -> Option<ProblemDetail> {
-    let entries = |of: fn(&RevisionEntry) -> &[String]| {
-        let all: BTreeSet<_> = bots.iter().flat_map(|bot| of(&bot.revision)).cloned().collect();
-        Some(ProblemDetail::Entries(all.into_iter().collect()))
-    };
     match kind {
         ProblemKind::DeliveryFails => {
             bots.iter().find_map(|bot| bot.failure).map(ProblemDetail::Delivery)
         }
-        ProblemKind::EntriesOverridden => entries(|revision| &revision.overridden),
-        ProblemKind::ChecksUnmatched => entries(|revision| &revision.unmatched),
+        ProblemKind::EntriesOverridden => Some(entries(bots, |revision| &revision.overridden)),
+        ProblemKind::ChecksUnmatched => Some(entries(bots, |revision| &revision.unmatched)),
         _ => None,
     }
+}
+
+fn entries(bots: &[BotSetup<'_>], of: fn(&RevisionEntry) -> &[String]) -> ProblemDetail {
+    let all: BTreeSet<_> = bots.iter().flat_map(|bot| of(&bot.revision)).cloned().collect();
+    ProblemDetail::Entries(all.into_iter().collect())
 }
 
 /// One problem for each reason why bots don't run the newest revision of the mesh file.

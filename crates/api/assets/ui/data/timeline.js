@@ -1,5 +1,7 @@
 // Incidents and events of the present and of the history, each once.
 
+import { sentence } from "../shared/format.js";
+
 /**
  * The lengths of the past that the page shows, in milliseconds. There is a tick for each `tick`,
  * and the keyboard moves by `step`.
@@ -40,8 +42,12 @@ export function incidentsOf({ incidents, history }) {
 /** All events, in no order. */
 export function eventsOf({ events, history }) {
   const all = [...(history?.events ?? []), ...events];
-  // A silence is shown like a mark, at the time at which it begins or ends.
+  // A change of the configuration is shown like a mark. So is a silence, when it begins or ends.
   const shown = (event) => {
+    if (event.kind === "config_changed") {
+      const text = event.node ? `${event.node}'s ${event.text}` : sentence(event.text);
+      return { ...event, kind: "mark", text };
+    }
     if (!event.silence) return event;
     const at = event.kind === "silence_set" ? event.silence.from : event.at;
     return { ...event, kind: "mark", at };

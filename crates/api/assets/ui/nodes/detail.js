@@ -8,6 +8,7 @@ import { Time, useShowMore, ViewHeader } from "../shared/basics.js";
 import { lasted, value as withUnit } from "../shared/format.js";
 import { html, usePage } from "../shared/html.js";
 import { dashboardOf } from "../shell/other-bots.js";
+import { hasRevision, Revision } from "./revision.js";
 import { pathsOf, statusOf } from "./status.js";
 
 /**
@@ -76,6 +77,7 @@ export function NodeFacts({ query: { data: node, problem } }) {
     ["Address", node.target],
     ["Labels", Object.entries(node.labels).map((entry) => entry.join("=")).join(", ")],
     ["Version", node.version],
+    ["Mesh file", hasRevision(node) && html`<${Revision} node=${node} />`],
     ["Paths", pathsOf(node.name, matrix).text],
     ["Last results", age === null ? "never" : `${lasted(age)} ago`],
     ["Clock", Math.abs(offset) >= 1 && clock],

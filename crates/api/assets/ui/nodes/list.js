@@ -6,6 +6,7 @@ import { useShowMore, ViewHeader } from "../shared/basics.js";
 import { count, grouped } from "../shared/format.js";
 import { html, usePage } from "../shared/html.js";
 import { NetworkChoice } from "../shared/network-choice.js";
+import { hasRevision, Revision } from "./revision.js";
 import { pathsOf, statusOf } from "./status.js";
 
 /** @import { MeshNode } from "../types.js" */
@@ -14,7 +15,6 @@ const ROWS = 100;
 /** The list of a large mesh is big, so it's refreshed less often. */
 const [REFRESH, REFRESH_LARGE, LARGE] = [5000, 30_000, 300];
 const TONES = ["critical", "warning", "unknown", "ok"];
-const HEADINGS = ["Status", "Node", "Address", "Zone", "Version", "Paths"];
 
 /** Puts `node-2` before `node-10`. */
 const byName = new Intl.Collator(undefined, { numeric: true }).compare;
@@ -31,11 +31,16 @@ export function NodesView() {
     return matches(address.search, [node.name, node.target, node.version, label, ...labels]);
   });
   found.sort((a, b) => {
-    return TONES.indexOf(a.tone) - TONES.indexOf(b.tone) || byName(a.node.name, b.node.name);
+    const byTone = TONES.indexOf(a.tone) - TONES.indexOf(b.tone);
+    const byRevision = Number(!a.node.revision_problem) - Number(!b.node.revision_problem);
+    return byTone || byRevision || byName(a.node.name, b.node.name);
   });
   const [listed, more] = useShowMore(found, ROWS);
   const members = all.filter(({ node }) => node.state !== "left");
   const up = members.filter(({ tone }) => tone === "ok").length;
+  const hasFile = all.some(({ node }) => hasRevision(node));
+  const headings = ["Status", "Node", "Address", "Zone", "Version", "Paths"];
+  if (hasFile) headings.push("Mesh file");
   const about = data && `${grouped(up)} of ${count(members.length, "node")} up.`;
   return html`<${ViewHeader} title="Nodes" about=${about}>
       <${Search} label="Search name, address or label" /><${NetworkChoice} />
@@ -43,15 +48,15 @@ export function NodesView() {
     <div id="nodes" class="card">
       ${(!data || problem) && html`<${Loading} problem=${problem} />`}
       ${data && !found.length && html`<${Empty}>No nodes match your search.<//>`}
-      ${found.length > 0 && html`<${Table} headings=${HEADINGS} isStacked>
-        ${listed.map((row) => html`<${Row} key=${row.node.name} ...${row} />`)}
+      ${found.length > 0 && html`<${Table} headings=${headings} isStacked>
+        ${listed.map((row) => html`<${Row} key=${row.node.name} hasFile=${hasFile} ...${row} />`)}
       <//>`}
       ${more}
     </div>`;
 }
 
-/** @param {{ node: MeshNode, tone: string, label: string }} props */
-function Row({ node, tone, label }) {
+/** @param {{ node: MeshNode, tone: string, label: string, hasFile: boolean }} props */
+function Row({ node, tone, label, hasFile }) {
   const { address, follower } = usePage();
   const paths = pathsOf(node.name, follower.known.matrix);
   return html`<tr>
@@ -64,5 +69,6 @@ function Row({ node, tone, label }) {
     <td class="name" data-label="Zone">${node.labels.zone ?? "–"}</td>
     <td data-label="Version">${node.version ?? "–"}</td>
     <td class=${paths.tone} data-label="Paths">${paths.text}</td>
+    ${hasFile && html`<td data-label="Mesh file"><${Revision} node=${node} /></td>`}
   </tr>`;
 }

@@ -91,10 +91,6 @@ pub(super) fn changes(
         }
         return Vec::new();
     };
-    let event = |text: String| {
-        info!("the configuration changed: {text}");
-        Event { text: Some(text), ..Event::new(snapshot.now.wall, EventType::ConfigChanged) }
-    };
     let mut events = Vec::new();
     let previous = before.revision.as_deref();
     if let Some(new) =
@@ -104,15 +100,23 @@ pub(super) fn changes(
         let changes =
             in_words(previous.map_or(&Document::default(), |of| of.document()), new.document());
         let changes = changes.unwrap_or_else(|| "no entries changed".to_owned());
-        events.push(event(format!("revision {number} of the mesh file, by {author}: {changes}")));
+        events.push(announce(
+            format!("revision {number} of the mesh file, by {author}: {changes}"),
+            snapshot,
+        ));
     }
     let has_other_key = before.local.admin_key != after.local.admin_key;
     let key = has_other_key.then(|| "changed admin-public-key".to_owned());
     for changes in in_words(&before.local.document, &after.local.document).into_iter().chain(key) {
         let node = Some(snapshot.me.name.to_string());
-        events.push(Event { node, ..event(format!("local settings: {changes}")) });
+        events.push(Event { node, ..announce(format!("local settings: {changes}"), snapshot) });
     }
     events
+}
+
+fn announce(text: String, snapshot: &Snapshot) -> Event {
+    info!("the configuration changed: {text}");
+    Event { text: Some(text), ..Event::new(snapshot.now.wall, EventType::ConfigChanged) }
 }
 
 fn in_words(old: &Document, new: &Document) -> Option<String> {

@@ -8,10 +8,6 @@ use super::Subject;
 
 /// The schema as text.
 pub(crate) fn text() -> String {
-    let rules = |description: &str| {
-        let list = json!({ "type": "array", "items": { "type": "string" }, "maxItems": RULES_MAX });
-        json!({ "description": description, "anyOf": [list, { "type": "string" }] })
-    };
     let target = "An http or https URL, tcp:HOST:PORT, tls:HOST:PORT, grpc:HOST:PORT, dns:NAME, \
         ntp:HOST, ping:HOST, closed:HOST:PORT or host";
     let schema = json!({
@@ -36,6 +32,11 @@ pub(crate) fn text() -> String {
         },
     });
     format!("{schema:#}\n")
+}
+
+fn rules(description: &str) -> Value {
+    let list = json!({ "type": "array", "items": { "type": "string" }, "maxItems": RULES_MAX });
+    json!({ "description": description, "anyOf": [list, { "type": "string" }] })
 }
 
 fn tables(subject: Subject, about_address: &str, count_max: usize) -> Value {

@@ -48,7 +48,6 @@ pub(super) fn hide_literal_secrets(subject: Subject, entry: &mut Entry) {
     };
     let Some((server, rest)) = split_url(&entry.address.shown) else { return };
     let (path, query) = rest.split_once('?').unwrap_or((rest, ""));
-    let is_literal = |part: &str| part.len() > 1 && !variables::has_any(part);
     entry.address.shown = if has_secret_path && is_literal(rest) {
         format!("{server}/{HIDDEN}")
     } else if is_literal(query) {
@@ -56,6 +55,11 @@ pub(super) fn hide_literal_secrets(subject: Subject, entry: &mut Entry) {
     } else {
         return;
     };
+}
+
+/// Whether a path or a query has any text, and no variable.
+fn is_literal(part: &str) -> bool {
+    part.len() > 1 && !variables::has_any(part)
 }
 
 /// The scheme with the authority, and the rest. `None` if it's no URL.

@@ -41,6 +41,10 @@ impl<'a> Variables<'a> {
     }
 }
 
+fn is_name(name: &str) -> bool {
+    !name.is_empty() && name.chars().all(|sign| sign.is_ascii_alphanumeric() || sign == '_')
+}
+
 /// Whether a text has anything to fill in.
 pub(super) fn has_any(text: &str) -> bool {
     text.replace("$${", "").contains("${")
@@ -60,9 +64,6 @@ pub(super) fn fill(
             rest = after;
             continue;
         }
-        let is_name = |name: &str| {
-            !name.is_empty() && name.chars().all(|sign| sign.is_ascii_alphanumeric() || sign == '_')
-        };
         let Some((name, after)) = after.split_once('}').filter(|(name, _)| is_name(name)) else {
             return Err("a variable must look like ${NAME}; write a literal ${ as $${".to_owned());
         };

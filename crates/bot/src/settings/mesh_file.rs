@@ -8,7 +8,7 @@ use canary_mesh_file::{Document, Entry, UNPACKED_BYTES_MAX};
 use canary_net::options::did_you_mean;
 use toml::de::{DeTable, DeValue};
 
-use super::{Resolver, Subject, Variables};
+use super::tables::{Resolver, Subject, Variables};
 use crate::settings::entries::{self, Entries};
 use crate::settings::flags::Key;
 use crate::settings::sources::{SettingError, file};
@@ -33,7 +33,7 @@ pub(crate) fn read(path: &Path, variables: Variables<'_>) -> Result<MeshFile, Ve
         file::read_up_to(path, UNPACKED_BYTES_MAX as u64).map_err(|why| vec![located(why)])?;
     // A value of several lines mustn't depend on how git has checked the file out.
     let text = text.replace("\r\n", "\n");
-    let resolver = Resolver { variables: Some(variables), ..Resolver::of_local(path) };
+    let resolver = Resolver::of_mesh_file(path, variables);
     let mut reader = Reader { resolver, file: MeshFile::default(), mistakes: Vec::new() };
     for part in file::parts(&text) {
         let table =
