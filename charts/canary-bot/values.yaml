@@ -19,18 +19,25 @@ nameOverride: ""
 # Replaces the whole RELEASE-canary-bot prefix in resource names.
 fullnameOverride: ""
 
-# Bot settings as MESH_ environment variables, such as MESH_PROBE_INTERVAL. Every flag has one. MESH_TOKEN,
-# MESH_MESH_TOKEN, MESH_SERVER_KEY, MESH_ALERT_URL and MESH_WATCHDOG_URL are stored in a Secret, and the rest in a
-# ConfigMap. Quote names and tokens that are all digits.
+# Bot settings by the names of their MESH_ variables, such as MESH_PROBE_INTERVAL. Every flag has one. Tokens,
+# MESH_SERVER_KEY, MESH_ALERT_URL and MESH_WATCHDOG_URL are stored in Secrets. Changing a setting restarts the pods,
+# except for MESH_CHECK, MESH_ALERT_URL, MESH_WATCHDOG_URL, MESH_REACH, MESH_NEVER and MESH_ADMIN_PUBLIC_KEY. Quote names
+# and tokens that are all digits.
 mesh: {}
 # Extra environment variables for the container, in Kubernetes syntax. They replace any that the chart sets.
 addEnv: []
 # Bots to join in other clusters or sites, such as other.example.net:8081.
 externalPeers: []
 # Service checks that every bot runs. "host" covers cluster DNS, the API server, Services, kube-proxy and the gateway.
-# You can also use dns:NAME, ping:HOST, tcp:HOST:PORT, URLs and closed:HOST:PORT. An empty list turns service checks
-# off.
+# You can also use dns:NAME, ping:HOST, tcp:HOST:PORT, URLs and closed:HOST:PORT, or a map with the keys of a
+# `[[check]]` table, such as {name: db, target: "tcp:db:5432"}. An empty list turns service checks off.
 checks: [host]
+# Alert receivers, as maps with the keys of a `[[receiver]]` table, such as {name: ops, url: "http://alertmanager:9093"}.
+# They're stored in a Secret, and add to those in mesh.MESH_ALERT_URL.
+receivers: []
+# Your own Secret with the files that the maps in checks and receivers name, so that "token-file: pagerduty" reads its key
+# pagerduty. You can create or change it while the pods run. Defaults to RELEASE-canary-bot-files.
+filesSecret: ""
 # Reachability rules for paths that must work, such as "role=spoke->role=hub" or "same:zone". Other paths aren't probed.
 # If empty, every path must work.
 reach: []
@@ -149,6 +156,9 @@ podSecurityContext:
   fsGroup: 65532
   seccompProfile:
     type: RuntimeDefault
+# Don't set net.ipv4.ping_group_range in the pods, for platforms that reject every sysctl. Ping checks then only work if
+# the container runtime allows them.
+omitPingSysctl: false
 # Container security context.
 securityContext:
   allowPrivilegeEscalation: false

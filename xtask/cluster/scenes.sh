@@ -7,10 +7,53 @@ scene_pod_network() { broken_pod_network n1 n3 4; }
 # With rules, `helm test` is the acceptance test. It fails if a node is missing.
 scene_rules() {
     local rules='reach={n1<->*}' status=0
-    release --set "$rules,test.wait=2m,test.nodes=4" && rolled_out && scene_helm_test &&
-        reports 60 n1 'green(4) and .coverage.expected_pairs == 6' &&
+    release --set "$rules,test.wait=2m,test.nodes=4" && refreshed &&
+        reports 60 n1 'green(4) and .coverage.expected_pairs == 6' && scene_helm_test &&
         release --set "$rules,test.wait=5s,test.nodes=5" && ! scene_helm_test 2>/dev/null || status=1
     upgrade && return "$status"
+}
+
+# Upgrades add, edit and remove checks and a receiver with its token, and no pod restarts. An invalid check changes nothing.
+scene_reload() {
+    local outside=$KK_DIR/run/pager before server status=0
+    mkdir -p "$outside" && tar -C "$outside" -xf "$KK_DIR/run/images/canary-bot-new.tar" && : >"$outside/alerts" || return
+    ip netns exec "${KK_NAME:-kk}-lan" node "$here/outside.mjs" 172.30.0.1 "$outside" 0 &
+    server=$!
+    before=$(pod_lives)
+    without_incident reload || status=1
+    kill "$server"
+    upgrade && within 30 all_check '' && kubectl -n canary delete secret canary-canary-bot-files >/dev/null || status=1
+    [[ $(pod_lives) == "$before" ]] || { echo "  FAILED: pods restarted: $before, and now $(pod_lives)"; status=1; }
+    return "$status"
+}
+reload() {
+    kubectl -n canary create secret generic canary-canary-bot-files --from-literal={first=first,second=second}-routing-key >/dev/null &&
+        reload_with ping:172.30.0.1 first && reload_with tcp:172.30.0.1:5000 second &&
+        release --set 'checks={tcp:no-port}' && refreshed && reports 60 n1 "$has_invalid_file" &&
+        throughout 70 all_check tcp:172.30.0.1:5000
+}
+has_invalid_file='any(.. | strings; . == "would_not_start")'
+
+# reload_with TARGET KEY: prints how long the kubelets and the bots take by themselves.
+reload_with() {
+    local begun
+    release --set-json "checks=[\"host\", {\"name\": \"outside\", \"target\": \"$1\"}]" \
+        --set "receivers[0].url=http://172.30.0.1:5000/$2,receivers[0].format=pagerduty,receivers[0].token-file=$2" || return
+    begun=$SECONDS
+    within 150 all_check "$1" && echo "  $((SECONDS - begun)) s: all bots check $1" &&
+        within 60 answers n1 checks 'any(.[]; .name == "outside" and .ok > 0 and .failed == 0)' &&
+        bot n1 alert test >/dev/null 2>&1 && [[ $(tail -n 1 "$outside/alerts" | jq -r .routing_key) == "$2-routing-key" ]]
+}
+# all_check TARGET: every bot has only this check outside the cluster.
+all_check() {
+    local node config
+    for node in n{1..4}; do
+        config=$(bot "$node" config get) && [[ $(sed -n 's/^target = "\(.*172\.30.*\)"$/\1/p' <<<"$config") == "$1" ]] || return
+    done
+}
+pod_lives() {
+    kubectl -n canary get pods -l app.kubernetes.io/name=canary-bot -o json |
+        jq -r '.items[] | "\(.metadata.uid) \(.status.containerStatuses[0].restartCount)"'
 }
 
 scene_upgrades() { without_incident upgrades; }

@@ -284,9 +284,14 @@ labels: { sidecar.istio.io/inject: "false", istio.io/dataplane-mode: none }
 annotations: { linkerd.io/inject: disabled }
 {{- end }}
 
-{{/* Settings of which nobody should read the value in a ConfigMap. */}}
+{{/* The optional Secret with the files that checks and receivers name. */}}
+{{- define "canary-bot.filesSecret" -}}
+{{- default (printf "%s-files" (include "canary-bot.fullname" .)) .Values.filesSecret }}
+{{- end }}
+
+{{/* Variables of which nobody should read the value in a ConfigMap. */}}
 {{- define "canary-bot.secrets" -}}
-{{- with pick .Values.mesh "MESH_TOKEN" "MESH_MESH_TOKEN" "MESH_SERVER_KEY" "MESH_ALERT_URL" "MESH_WATCHDOG_URL" }}{{ toYaml . }}{{ end }}
+{{- with pick (include "canary-bot.variables" . | fromJson) "MESH_TOKEN" "MESH_MESH_TOKEN" "MESH_SERVER_KEY" "MESH_ALERT_URL" "MESH_WATCHDOG_URL" }}{{ toYaml . }}{{ end }}
 {{- end }}
 
 {{/* Whether the bots listen only at the primary address of their node. That address may be of either family. */}}

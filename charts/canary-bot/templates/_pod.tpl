@@ -8,9 +8,12 @@ metadata:
     {{- include "canary-bot.selectorLabels" . | nindent 4 }}
     {{- toYaml (merge (deepCopy .Values.podLabels) $unmeshed.labels) | nindent 4 }}
   annotations:
-    # These checksums restart the pods when the settings change, and only then.
+    # These checksums restart the pods when a setting that they can't reload changes, and only then.
     checksum/config: {{ include (print $.Template.BasePath "/configmap.yaml") . | sha256sum }}
     checksum/secret: {{ include (print $.Template.BasePath "/secret.yaml") . | sha256sum }}
+    {{- with get .Values.mesh "MESH_ALERT_TOKEN_FILE" }}
+    checksum/alert-token-file: {{ sha256sum . }}
+    {{- end }}
     {{- toYaml (merge (deepCopy .Values.podAnnotations) $unmeshed.annotations) | nindent 4 }}
 spec:
   # Service link variables, such as MESH_PORT for a Service named mesh, would look like bot settings.
@@ -31,9 +34,8 @@ spec:
   {{- end }}
   {{- $security := include "canary-bot.podSecurityContext" . | fromYaml }}
   {{- $sysctls := default list $security.sysctls }}
-  {{- $pings := contains "ping:" (lower (toJson (list .Values.checks .Values.mesh))) }}
-  {{- /* Kubernetes lists this setting as safe. It concerns only the network of the pod. */}}
-  {{- if and $pings (not .Values.hostNetwork) (not (contains "ping_group_range" (toJson $sysctls))) }}
+  {{- /* A ping check can arrive while the pod runs. Kubernetes lists this setting as safe, because it only affects the pod. */}}
+  {{- if not (or .Values.omitPingSysctl .Values.hostNetwork (contains "ping_group_range" (toJson $sysctls))) }}
   {{- /* A node in a user namespace has 65,536 groups, and refuses a larger range. OpenShift assigns larger ids. */}}
   {{- $last := max 65535 (get $security "runAsGroup") (get (default dict .Values.securityContext) "runAsGroup") }}
   {{- if include "canary-bot.isOpenShift" . }}{{ $last = 2147483647 }}{{ end }}
@@ -63,10 +65,6 @@ spec:
       envFrom:
         - configMapRef:
             name: {{ include "canary-bot.fullname" . }}
-        {{- if include "canary-bot.secrets" . }}
-        - secretRef:
-            name: {{ include "canary-bot.fullname" . }}-env
-        {{- end }}
       ports:
         - name: apiport
           containerPort: {{ include "canary-bot.apiPort" . }}
@@ -99,6 +97,12 @@ spec:
       volumeMounts:
         - name: history
           mountPath: /var/lib/canary-bot
+        {{- if include "canary-bot.hasConfig" . }}
+        {{- /* The kubelet doesn't update a file that is mounted with subPath. */}}
+        - name: chart-config
+          mountPath: /etc/canary-bot/chart
+          readOnly: true
+        {{- end }}
         {{- if include "canary-bot.tokenSecret" . }}
         - name: api-token
           mountPath: /etc/canary-bot/api
@@ -130,6 +134,18 @@ spec:
   volumes:
     - name: history
       {{- toYaml (default (dict "emptyDir" dict) .Values.history.volume) | nindent 6 }}
+    {{- if include "canary-bot.hasConfig" . }}
+    {{- /* In one volume, a receiver and its token arrive together. */}}
+    - name: chart-config
+      projected:
+        defaultMode: {{ include "canary-bot.secretMode" . }}
+        sources:
+          - secret:
+              name: {{ include "canary-bot.filesSecret" . | quote }}
+              optional: true
+          - secret:
+              name: {{ include "canary-bot.fullname" . }}-config
+    {{- end }}
     {{- if include "canary-bot.tokenSecret" . }}
     - name: api-token
       secret:
@@ -220,6 +236,18 @@ spec:
       fieldPath: status.hostIP
 - name: CANARY_API_ON_LOOPBACK
   value: "true"
+{{- end }}
+{{- if include "canary-bot.hasConfig" . }}
+- name: MESH_CONFIG
+  value: /etc/canary-bot/chart/config.toml
+{{- end }}
+{{- /* Not envFrom: a key that an upgrade drops from stringData stays in the Secret, and would override the file. */}}
+{{- range $name, $_ := include "canary-bot.secrets" . | fromYaml }}
+- name: {{ $name }}
+  valueFrom:
+    secretKeyRef:
+      name: {{ include "canary-bot.fullname" $ }}-env
+      key: {{ $name }}
 {{- end }}
 {{- if include "canary-bot.tokenSecret" . }}
 - name: MESH_TOKEN_FILE

@@ -43,7 +43,7 @@ out at the Secret that the hook creates, and records what it has done in .Values
 {{- $_ := set $security "isClosed" (or $isShared $hasMeshToken $needsCertificates) }}
 {{- $isRestricted := not (or $security.isClosed $isOpen) }}
 {{- $hasChecks := or (without .Values.checks "host") (ne (default "host" (get $mesh "MESH_CHECK")) "host") }}
-{{- $hasMore := or $hasChecks .Values.operatorToken.existingSecret.name (regexMatch " MESH_(ALERT_URL|WATCHDOG_URL|OPERATOR_TOKEN_FILE) " $given) }}
+{{- $hasMore := or $hasChecks .Values.receivers .Values.operatorToken.existingSecret.name (regexMatch " MESH_(ALERT_URL|WATCHDOG_URL|OPERATOR_TOKEN_FILE) " $given) }}
 {{- if and $isRestricted $hasMore (not (include "canary-bot.tlsIsElsewhere" .)) }}
 {{- fail "the bots would refuse to start, because they have receivers, checks, a watchdog or an operator token, but anyone could join their mesh: set meshToken.existingSecret.name, or accept the risk with mesh.MESH_OPEN_MESH=true (see \"Close the mesh\" in the changelog)" }}
 {{- end }}

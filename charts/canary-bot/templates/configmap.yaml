@@ -1,21 +1,11 @@
 {{- include "canary-bot.values" . }}
-{{- $public := deepCopy .Values.mesh }}
+{{- $public := include "canary-bot.variables" . | fromJson }}
 {{- range $name, $_ := include "canary-bot.secrets" . | fromYaml }}{{ $_ := unset $public $name }}{{ end }}
 {{- with include "canary-bot.targets" . }}{{ $_ := set $public "MESH_TARGET" . }}{{ end }}
 {{- /* The Service for peers lists every pod, healthy or not. If it no longer lists a dead one, that one is gone for good. Other names may leave out hosts that are only broken. */}}
 {{- $names := regexFindAll "dns:[^,]*" (default "" (get $public "MESH_TARGET")) -1 }}
 {{- if and (eq (len $names) 1) (hasPrefix (printf "dns:%s." (include "canary-bot.peers" .)) (toString (first $names))) (not (hasKey $public "MESH_REMOVE_UNLISTED")) }}
 {{- $_ := set $public "MESH_REMOVE_UNLISTED" "true" }}
-{{- end }}
-{{- if and .Values.checks (not (hasKey $public "MESH_CHECK")) }}
-{{- $_ := set $public "MESH_CHECK" (join "," .Values.checks) }}
-{{- end }}
-{{- range $name, $rules := dict "MESH_REACH" .Values.reach "MESH_NEVER" .Values.never }}
-{{- if and $rules (hasKey $public $name) }}
-{{- fail (printf "%s and mesh.%s are both set: remove one of them" (trimPrefix "MESH_" $name | lower) $name) }}
-{{- else if $rules }}
-{{- $_ := set $public $name (join "," $rules) }}
-{{- end }}
 {{- end }}
 {{- $networks := concat (default list .Values.networks) (ternary (list "ipv4=0.0.0.0/0" "ipv6=::/0") list (default false .Values.dualStack)) }}
 {{- if and $networks (hasKey $public "MESH_NETWORK") }}

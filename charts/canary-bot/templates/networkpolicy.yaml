@@ -34,9 +34,9 @@ spec:
             matchLabels:
               app.kubernetes.io/name: {{ include "canary-bot.name" $ }}-test
       {{- end }}
-  {{- $goesOutside := or .Values.externalPeers .Values.addEnv .Values.networkPolicy.meshFrom (without .Values.checks "host") }}
+  {{- $goesOutside := or .Values.externalPeers .Values.addEnv .Values.networkPolicy.meshFrom .Values.receivers (without .Values.checks "host") }}
   {{- range $name, $_ := .Values.mesh }}
-  {{- if regexMatch "URL|ENDPOINT|TARGET|CHECK|CONFIG" $name }}{{ $goesOutside = true }}{{ end }}
+  {{- if regexMatch "URL|ENDPOINT|TARGET|CHECK|CONFIG|ADMIN" $name }}{{ $goesOutside = true }}{{ end }}
   {{- end }}
   egress:
     - to:

@@ -3,6 +3,7 @@
 
 #![cfg(target_os = "linux")]
 
+mod config;
 mod security;
 mod values;
 
@@ -70,6 +71,12 @@ fn workload(manifests: &[Value]) -> &Value {
         .iter()
         .find(|manifest| matches!(manifest["kind"].as_str(), Some("DaemonSet" | "Deployment")))
         .unwrap()
+}
+
+/// The configuration file that the chart gives the bots.
+fn config_file(manifests: &[Value]) -> Option<&str> {
+    let mut secrets = of_kind(manifests, "Secret").into_iter();
+    secrets.find_map(|secret| secret["stringData"]["config.toml"].as_str())
 }
 
 /// Whether the network policies of a mesh allow one bot to reach a port of another, given by name
@@ -197,11 +204,9 @@ fn every_value_file_renders_the_same_twice_by_both_helms_and_is_valid_from_the_o
         }
         // Secrets must not be in a ConfigMap or in the workload.
         for manifest in all.iter().filter(|manifest| manifest["kind"] != "Secret") {
-            assert!(
-                !manifest.to_string().contains("of-the-api")
-                    && !manifest.to_string().contains("between-bots"),
-                "{path}: {manifest}"
-            );
+            for secret in ["of-the-api", "between-bots", "a-secret"] {
+                assert!(!manifest.to_string().contains(secret), "{path}: {manifest}");
+            }
         }
     }
 }
@@ -420,6 +425,7 @@ fn start_pod(lab: &Lab, number: u8, manifests: &[Value]) -> Bot {
         };
         variables.insert(variable["name"].as_str().unwrap().to_owned(), value);
     }
+    variables.insert("CHART_CONFIG".to_owned(), config_file(manifests).unwrap().to_owned());
     // `ip netns exec` creates a mount namespace, so these mounts exist only there. Nothing is
     // written to the real root.
     let mut mounts = String::from("mount -t tmpfs -o mode=755 none /etc/canary-bot");
@@ -431,6 +437,14 @@ fn start_pod(lab: &Lab, number: u8, manifests: &[Value]) -> Bot {
             continue;
         }
         let path = mount["mountPath"].as_str().unwrap();
+        if volume["projected"].is_object() {
+            let file = format!("{path}/config.toml");
+            let mode = format!("{:o}", volume["projected"]["defaultMode"].as_u64().unwrap());
+            mounts.push_str(&format!(
+                " && mkdir -p {path} && printenv CHART_CONFIG > {file} && chown 0:65532 {file} && chmod {mode} {file}"
+            ));
+            continue;
+        }
         // These stand for the tokens that the hook creates.
         let secret = match volume["secret"]["items"][0]["key"].as_str().unwrap() {
             "api-token" => TOKEN.to_owned(),
@@ -493,7 +507,7 @@ fn the_url_of_the_watchdog_goes_into_a_secret() {
     let (done, manifests) = render(&["--set", "mesh.MESH_WATCHDOG_URL=https://ping.example/key"]);
     assert!(done, "{manifests}");
     let mut holders = parsed(&manifests);
-    holders.retain(|manifest| manifest.to_string().contains("MESH_WATCHDOG_URL"));
+    holders.retain(|manifest| manifest.to_string().contains("ping.example/key"));
     assert!(!of_kind(&holders, "Secret").is_empty() && of_kind(&holders, "ConfigMap").is_empty());
 }
 

@@ -5,12 +5,12 @@ use std::process::Command;
 
 use serde_json::{Map, Value};
 
-use super::{CHART, of_kind, parsed, render, render_by, tools_are_there, workload};
+use super::{CHART, config_file, of_kind, parsed, render, render_by, tools_are_there, workload};
 use crate::support::bot_command;
 use crate::support::pki::Directory;
 use crate::support::tools::{helm, helm_3, said};
 
-fn render_values(text: &str) -> (bool, String) {
+pub(super) fn render_values(text: &str) -> (bool, String) {
     let directory = Directory::new();
     render(&["-f", &directory.write("values.yaml", text)])
 }
@@ -21,14 +21,14 @@ fn lint_values(text: &str, more: &[&str]) -> (bool, String) {
     said(helm().unwrap().args(["lint", CHART, "-f", &values]).args(more))
 }
 
-fn manifests(text: &str) -> Vec<Value> {
+pub(super) fn manifests(text: &str) -> Vec<Value> {
     let (done, manifests) = render_values(text);
     assert!(done, "{text}\n{manifests}");
     parsed(&manifests)
 }
 
 /// The variables of a bot from the ConfigMap and the Secret.
-fn settings(manifests: &[Value]) -> BTreeMap<String, String> {
+pub(super) fn settings(manifests: &[Value]) -> BTreeMap<String, String> {
     let secrets = of_kind(manifests, "Secret").into_iter().map(|secret| &secret["stringData"]);
     let data = of_kind(manifests, "ConfigMap").into_iter().take(1).map(|map| &map["data"]);
     let pairs = data.chain(secrets).filter_map(Value::as_object).flatten();
@@ -36,24 +36,17 @@ fn settings(manifests: &[Value]) -> BTreeMap<String, String> {
 }
 
 #[test]
-fn one_value_turns_on_both_families_and_ping_is_allowed_only_if_a_check_needs_it() {
+fn one_value_turns_on_both_families() {
     if !tools_are_there() {
         return;
     }
-    let sysctls = |all: &[Value]| {
-        of_kind(all, "DaemonSet")[0]["spec"]["template"]["spec"]["securityContext"]["sysctls"]
-            .clone()
-    };
-    let plain = manifests("networks: []");
-    assert!(!settings(&plain).contains_key("MESH_NETWORK") && sysctls(&plain).is_null());
+    assert!(!settings(&manifests("networks: []")).contains_key("MESH_NETWORK"));
 
-    let all =
-        manifests("{dualStack: true, networks: [storage=10.5.0.0/24], checks: ['ping:10.0.0.1']}");
+    let all = manifests("{dualStack: true, networks: [storage=10.5.0.0/24]}");
     let networks = &settings(&all)["MESH_NETWORK"];
     assert_eq!(networks, "storage=10.5.0.0/24,ipv4=0.0.0.0/0,ipv6=::/0");
     let (works, why) = said(bot_command().arg("--dry-run").env("MESH_NETWORK", networks));
     assert!(works, "{why}");
-    assert_eq!(sysctls(&all)[0]["name"], "net.ipv4.ping_group_range");
 }
 
 #[test]
@@ -76,9 +69,11 @@ fn the_defaults_fit_platforms_with_restrictive_rules() {
             "ephemeral-storage: 1Gi",
             "600Mi",
         ),
-        ("--set checks={ping:nas}", "value: 0 65535", "2147483647"),
-        ("--set checks={ping:nas},podSecurityContext.runAsGroup=70000", "value: 0 70000", "65535"),
-        ("--set checks={ping:nas} --api-versions security.openshift.io/v1", "2147483647", "65535"),
+        ("--set auth.token=x", "value: 0 65535", "2147483647"),
+        ("--set omitPingSysctl=true", "runAsUser: 65532", "sysctls"),
+        ("--set hostNetwork=true", "runAsUser: 65532", "sysctls"),
+        ("--set podSecurityContext.runAsGroup=70000", "value: 0 70000", "65535"),
+        ("--api-versions security.openshift.io/v1", "2147483647", "65535"),
         ("--set hostNetwork=true,mesh.MESH_LISTEN_ADDRESS=0.0.0.0", "0.0.0.0", "ON_LOOPBACK"),
         ("--set rbac.namespaced=true", "CANARY_DNS_SERVICE: \"none\"", "ClusterRole"),
         ("--set auth.token=x,podSecurityContext.fsGroup=null", "defaultMode: 0444", "0440"),
@@ -96,18 +91,15 @@ fn rules_reach_the_bot_and_helm_test_can_be_the_acceptance_test() {
     let arguments =
         |all: &[Value]| of_kind(all, "Pod")[0]["spec"]["containers"][0]["args"].to_string();
     let all = manifests(&std::fs::read_to_string(format!("{CHART}/ci/rules.yaml")).unwrap());
-    let mut rules = settings(&all);
-    rules.retain(|name, _| ["MESH_REACH", "MESH_NEVER"].contains(&name.as_str()));
-    assert_eq!(rules["MESH_REACH"], "same:zone,zone=a <-> zone=b#rtt=5ms&loss=0.1%");
-    assert_eq!(rules["MESH_NEVER"], "zone=a->zone=c:5432");
-    let (works, why) = said(bot_command().arg("--dry-run").envs(rules));
-    assert!(works, "{why}");
+    let rules = "never = [\"zone=a->zone=c:5432\"]\n\
+                 reach = [\"same:zone\",\"zone=a <-> zone=b#rtt=5ms&loss=0.1%\"]";
+    assert!(config_file(&all).unwrap().contains(rules), "{:?}", config_file(&all));
     assert!(
         arguments(&all).starts_with(r#"["status","--wait","2m","--nodes","40","--token-file""#)
     );
 
     let all = manifests("reach: []");
-    assert!(!settings(&all).contains_key("MESH_REACH") && arguments(&all).contains("check"));
+    assert!(!config_file(&all).unwrap().contains("reach") && arguments(&all).contains("check"));
     for (values, advice) in [
         ("{test: {nodes: 3}, mesh: {MESH_TOKEN: x}}", "need the API token"),
         ("{never: [a->b], mesh: {MESH_NEVER: a->c}}", "remove one of them"),
@@ -550,6 +542,9 @@ fn the_values_of_the_manual_work() {
     for values in values {
         assert_eq!(of_kind(&manifests(values), "GRPCRoute").len(), 1, "{values}");
     }
+    let tables = manual.split("```yaml\n").find(|block| block.starts_with("checks:")).unwrap();
+    let all = manifests(tables.split("```").next().unwrap());
+    assert!(config_file(&all).unwrap().contains("[[receiver]]"), "{tables}");
 }
 
 #[test]
