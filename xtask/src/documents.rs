@@ -15,7 +15,8 @@ const FOLDERS: &[&str] =
 const FOREIGN_FLAGS: &str = "--bench --bins --example --include-ignored --lib --locked --nocapture --profile --release \
                              --show --test --workspace --from-literal --reuse-values --set --wait --now --web \
                              --api-versions --field-selector --dport --length --patch-file --nosignature --path \
-                             --cacert --create-namespace --from-file";
+                             --cacert --create-namespace --from-file --preserve-env --overwrite \
+                             --set-string";
 
 /// Pages that are generated from the code.
 const GENERATED: [&str; 4] = [

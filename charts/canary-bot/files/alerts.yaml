@@ -143,7 +143,7 @@ groups:
           description: "Renew the certificate now. Once it expires, all new connections to and from the node will fail."
           runbook_url: https://github.com/canary-bot/canary-bot/blob/main/docs/runbooks.md#canarycertificateexpiring
       - alert: CanaryCannotAlert
-        expr: max by (job, mesh, problem) (canary_setup_problem_nodes{problem=~"delivery_fails|one_receiver|would_not_start|needs_restart"}) > 0
+        expr: max by (job, mesh, problem) (canary_setup_problem_nodes{problem=~"delivery_fails|one_receiver|would_not_start|needs_restart|older_revision|entries_unusable"}) > 0
         for: 30m
         labels:
           severity: warning

@@ -392,8 +392,7 @@ pub(crate) fn described(settings: &Settings, guard: canary_net::Guard) -> crate:
 
 /// The rules of one kind as their variable has them. `None` if there are none.
 fn listed(rules: &Rules, kind: RuleKind) -> Option<String> {
-    let of_kind = rules.all().iter().filter(|rule| rule.kind() == kind);
-    let texts: Vec<_> = of_kind.map(ToString::to_string).collect();
+    let texts = rules.texts(kind);
     (!texts.is_empty()).then(|| texts.join(","))
 }
 

@@ -90,6 +90,15 @@ fn a_mesh_token_only_leaves_the_host_in_plain_text_if_someone_asks_for_that() {
 }
 
 #[test]
+fn only_a_bot_without_tls_is_warned_that_its_token_is_in_plain_text() {
+    for (mode, is_warned) in [("none", true), ("shared", false)] {
+        let flags = format!("run --dry-run {REMOTE} {MESH_TOKEN} --tls {mode}");
+        let output = bot_command().args(flags.split(' ')).output().unwrap();
+        assert_eq!(String::from_utf8_lossy(&output.stderr).contains("in plain text"), is_warned);
+    }
+}
+
+#[test]
 fn probe_does_not_send_a_mesh_token_in_plain_text_by_default() {
     let directory = Directory::new();
     let token = directory.write("token", "a-mesh-token");

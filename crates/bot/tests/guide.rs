@@ -5,6 +5,7 @@ use std::process::Command;
 
 use crate::support::lab::Lab;
 use crate::support::tools::{program, said};
+use crate::support::webhook::Webhook;
 use crate::support::{beside_others, without_settings};
 
 const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
@@ -44,6 +45,28 @@ fn hosts_are_set_up_by_two_commands_each_as_the_installation_guide_and_the_readm
 fn one_command_on_each_host_sets_up_receivers_and_checks_in_any_order() {
     let _turn = beside_others();
     run("fleet", &[include_str!("guide/fleet.sh")], "the fleet is set up");
+}
+
+#[test]
+fn one_file_configures_hosts_from_init_and_join_through_a_partition_and_restarts() {
+    let _turn = beside_others();
+    let Some(lab) = Lab::build(3) else { return };
+    let pager = Webhook::start_at(lab.address(254), None);
+    let steps = [&format!("RECEIVER=http://{}", pager.address), include_str!("guide/mesh_file.sh")];
+    run_on(&lab.hosts, lab.network, "file", &steps, "one file configures the mesh");
+    // The partition and the restarts are real faults, and may have alerts of their own.
+    let texts = pager.texts();
+    let headlines = texts.iter().filter_map(|text| text.lines().next());
+    let about_check = Vec::from_iter(headlines.filter(|line| line.contains("ledger")));
+    assert!(matches!(about_check[..], [_, end] if end.contains("Removed")), "{texts:#?}");
+    let got = pager.got.lock().unwrap();
+    assert!(got.iter().all(|message| message["credentials"] == "bearer hush-key-of-the-pager"));
+}
+
+#[test]
+fn hosts_that_no_other_can_dial_join_without_flags_if_the_mesh_file_allows_them() {
+    let _turn = beside_others();
+    run("file-rules", &[include_str!("guide/mesh_rules.sh")], "the rules of the file hold");
 }
 
 #[test]

@@ -51,13 +51,13 @@ fn every_bot_names_the_hosts_whose_settings_differ_and_stays_healthy() {
     let (_, status) = bots[2].ask(&["status"]);
     assert_contains(
         &status,
-        &["bot-00 has different alert receivers", "bot-01 has different checks"],
+        &["bot-00 has different alert receivers", "bot-01 has different local checks"],
     );
     assert_eq!(bots[2].metric("canary_setup_problem_nodes", "other_checks"), 1.0);
 }
 
 #[test]
-fn a_changed_file_fails_the_test_of_alerts_until_the_bot_is_restarted() {
+fn a_new_alert_token_file_fails_the_test_of_alerts_until_the_bot_is_restarted() {
     let (directory, webhook) = (Directory::new(), Webhook::start());
     let mut plans = plans(2);
     plans[0].add(&["--config", &directory.write("config.toml", "")]);
@@ -67,7 +67,9 @@ fn a_changed_file_fails_the_test_of_alerts_until_the_bot_is_restarted() {
 
     directory.write("config.toml", "# Only a comment.\n");
     assert!(!stderr(&on_host(&plans[0], &["config", "check"])).contains("restart"));
-    directory.write("config.toml", &format!("alert-url = 'http://{}/hook'", webhook.address));
+    let key = directory.write("key", "the-key-of-the-pager");
+    let url = format!("http://{}/hook", webhook.address);
+    directory.write("config.toml", &format!("alert-url = '{url}'\nalert-token-file = '{key}'"));
     assert_exit(&on_host(&plans[0], &["alert", "test"]), 1, &["restart it"]);
     assert_exit(&on_host(&plans[0], &["config", "check"]), 0, &["restart it"]);
     assert_contains(&stdout(&on_host(&plans[0], &["doctor"])), &["changed since the bot started"]);

@@ -95,6 +95,11 @@ impl Rules {
         Ok(rules)
     }
 
+    /// The rules of one kind, as their setting has them.
+    pub fn texts(&self, kind: RuleKind) -> Vec<String> {
+        self.all.iter().filter(|rule| rule.kind() == kind).map(ToString::to_string).collect()
+    }
+
     /// Whether there is no rule.
     pub fn is_empty(&self) -> bool {
         self.all.is_empty()

@@ -1,6 +1,7 @@
 //! One bot's copy of the mesh file: which revisions it accepts, and which peers it calls.
 
 use std::collections::BTreeMap;
+use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -15,16 +16,23 @@ use crate::revision::{OpenError, Revision};
 
 /// A peer that has just been cut off holds a call until its timeout, and mustn't stop the others.
 const CALLS_MAX: usize = 3;
-/// The pause after a peer turned out to be up to date. It doubles each time, because the rows of a
-/// large mesh take minutes to show that.
+/// The pause after a peer turned out to be up to date. The rows of a large mesh take minutes to
+/// show that, so the pause doubles once a bot has used up its quick offers.
 const OFFER_PAUSE_MIN: Duration = Duration::from_millis(500);
 const OFFER_PAUSE_MAX: Duration = Duration::from_secs(16);
+/// Each offer from every bot reaches 63% of those that are left, so this many reach the last of
+/// 5,000.
+const QUICK_OFFERS: u32 = 12;
 /// When to call a peer again although its row hasn't changed: after a failure, and after a
 /// response.
 const RETRY_AFTER: Duration = Duration::from_secs(3);
 const REPEAT_AFTER: Duration = Duration::from_secs(60);
 /// Somebody with a leaked key can use up the numbers. Above this, the next key starts again from 1.
 const NUMBER_KEPT_MAX: u32 = u32::MAX / 2;
+
+/// In a larger mesh, a bot's new [`RevisionEntry`] waits for its next regular frame. An urgent one
+/// from every bot at once would crowd out the news of real faults.
+pub const URGENT_NODES_MAX: usize = 200;
 
 /// Says why a bot can't use a document. The text has no secrets.
 pub type Validate = fn(&Document) -> Result<(), String>;
@@ -59,6 +67,12 @@ pub struct Call {
     has_file: bool,
 }
 
+impl fmt::Debug for Call {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "Call({})", self.peer.name)
+    }
+}
+
 /// The latest call to a peer.
 #[derive(Debug)]
 struct Contact {
@@ -82,7 +96,8 @@ pub struct Replica {
     contacts: BTreeMap<Instance, Contact>,
     calls: usize,
     offer_at: Time,
-    offer_pause: Duration,
+    /// How many peers turned out to have this revision already.
+    needless_offers: u32,
     rng: Rng,
 }
 
@@ -98,7 +113,7 @@ impl Replica {
             contacts: BTreeMap::new(),
             calls: 0,
             offer_at: Time::ZERO,
-            offer_pause: OFFER_PAUSE_MIN,
+            needless_offers: 0,
             rng: Rng::with_seed(seed),
         }
     }
@@ -178,7 +193,7 @@ impl Replica {
         self.refused.take_if(|(refused, _)| *refused < revision.stamp());
         self.revision = Some(Arc::new(revision));
         self.contacts.clear();
-        (self.offer_at, self.offer_pause) = (Time::ZERO, OFFER_PAUSE_MIN);
+        (self.offer_at, self.needless_offers) = (Time::ZERO, 0);
     }
 
     fn trusted(&self) -> Option<&Revision> {
@@ -247,8 +262,9 @@ impl Replica {
             return None;
         }
         if !self.is_ahead_of(&response) {
-            self.offer_at = now + self.offer_pause;
-            self.offer_pause = OFFER_PAUSE_MAX.min(self.offer_pause * 2);
+            self.needless_offers = self.needless_offers.saturating_add(1);
+            let factor = 2_u32.saturating_pow(self.needless_offers.saturating_sub(QUICK_OFFERS));
+            self.offer_at = now + OFFER_PAUSE_MAX.min(OFFER_PAUSE_MIN * factor);
             return None;
         }
         let request = self.message(true)?;

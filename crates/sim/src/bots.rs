@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use canary_alerts::Monitor;
+use canary_alerts::{Monitor, Receiver};
 use canary_core::{Core, MemberList, RowEntry, Topic};
 use canary_insight::{Assessment, NetworkSetting, Observation, Observer};
 use canary_queries::HistorySource;
@@ -94,18 +94,31 @@ impl Bots {
             prefix: "10.200.0.0/16".to_owned(),
             is_main: false,
         });
-        let mut pagers = Vec::from_iter(0..self.pagers.len());
-        pagers.retain(|index| !self.pagers[*index].not_configured.contains(&host));
-        let receivers = Vec::from_iter(pagers.iter().map(|index| self.pagers[*index].receiver()));
+        let (pagers, receivers) = self.receivers_of(host);
         let mut monitor = Monitor::new(&receivers);
         if let Some(directory) = self.directories.get(&host) {
             directory.restore(&mut monitor, snapshot.now);
         }
         let mut bot = Bot::new(host, monitor, Observer::new(networks.collect()), world);
-        bot.pagers = pagers;
+        bot.pagers = pagers.into_iter().enumerate().collect();
         bot.finds_nothing = self.find_nothing;
         bot.stores.clone_from(&self.stores);
         self.running.insert(host, bot);
+    }
+
+    /// Gives a running bot the receivers that it would start with now.
+    pub fn reload(&mut self, host: HostId) {
+        let (pagers, receivers) = self.receivers_of(host);
+        if let Some(bot) = self.running.get_mut(&host) {
+            bot.pagers.extend(bot.monitor.set_receivers(&receivers).into_iter().zip(pagers));
+        }
+    }
+
+    /// The indexes of a host's pagers, and their settings.
+    fn receivers_of(&self, host: HostId) -> (Vec<usize>, Vec<Receiver>) {
+        let all = self.pagers.iter().enumerate();
+        let own = all.filter(|(_, pager)| !pager.not_configured.contains(&host));
+        own.map(|(index, pager)| (index, pager.receiver())).unzip()
     }
 
     /// Stops a bot for a restart. Its goodbye says that it will return, and may take some seconds.

@@ -27,6 +27,7 @@ pub mod generate;
 pub mod hunt;
 pub mod invariant;
 pub mod large;
+pub mod mesh_file;
 pub mod scenario;
 pub mod score;
 pub mod stage;

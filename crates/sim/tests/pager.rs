@@ -1,5 +1,6 @@
 //! The way from a fault to a person, with whole bots.
 
+mod edits;
 mod keys;
 mod old_faults;
 mod quiet;

@@ -14,6 +14,7 @@ mod impact;
 mod insight;
 mod loss;
 mod mesh;
+mod mesh_file;
 mod mixed;
 mod outages;
 mod pager;

@@ -10,7 +10,7 @@ use crate::ledger::alert::Alert;
 use crate::ledger::cover::Listing;
 use crate::round::Round;
 use crate::round::impact::Impact;
-use crate::types::component::ComponentId;
+use crate::types::component::{Component, ComponentId};
 use crate::types::limits::REMOVED_AFTER;
 
 /// Lets an alert cover the new form of each edited check that it covers.
@@ -37,6 +37,23 @@ pub(crate) fn is_pending(alert: &Alert, round: &Round<'_>) -> bool {
     let now = round.now.time;
     removals(alert, round).any(|(_, since)| now.since(since) < REMOVED_AFTER)
         || successors(alert, round).any(|(_, since)| now.since(*since) < COUNTING_WINDOW)
+}
+
+/// Whether the alert is about nothing but checks that no member has had for long enough. It needn't
+/// wait for signs of a recovery then, even if they were flapping.
+pub(crate) fn is_void(alert: &Alert, round: &Round<'_>) -> bool {
+    let removed = removed(alert, round);
+    if removed.is_empty() || alert.scope.has_paths() || is_pending(alert, round) {
+        return false;
+    }
+    let mut failures = alert.cover.covered().filter_map(|id| round.down.failures.get(&id));
+    failures.all(
+        |of| matches!(&of.component, Component::Check { check, .. } if removed.contains(check)),
+    ) && round
+        .snapshot
+        .checks()
+        .keys()
+        .all(|of| !alert.scope.has_check(of) && !removed.contains(of))
 }
 
 /// The alert's checks that were removed before they recovered.

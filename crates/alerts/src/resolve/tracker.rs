@@ -162,6 +162,7 @@ impl Tracker {
         self.take_members(alert, &members, is_alone, round);
         self.symptoms.update(alert, all, round);
         self.phase = match self.phase {
+            _ if edits::is_void(alert, round) => Phase::Over,
             _ if is_still_failing => Phase::Ongoing,
             _ if round.is_diagnosis_stuck() && !alert.is_outage => Phase::Blind,
             _ if !self.symptoms.is_empty() => Phase::Ongoing,

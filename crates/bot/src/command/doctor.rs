@@ -89,6 +89,7 @@ impl<W: Write> FindingWriter<'_, W> {
                 start it with its current settings";
             self.warn("service", "enabled, but not running", remedy).map_err(RunError::Stdout)?;
         }
+        let settings = rules::in_force(&settings, &guard, runs).await;
         let known = rules::known_nodes(&settings, runs).await;
         let nodes =
             self.about_targets(&settings, &guard, runs, &known).await.map_err(RunError::Stdout)?;

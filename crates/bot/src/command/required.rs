@@ -8,6 +8,23 @@ use canary_queries::json::Node;
 use crate::command::inspect::own_target;
 use crate::settings::Settings;
 
+/// Adds the rules of the mesh file, as the first of these bots that responds has them.
+pub(super) async fn with_mesh_rules(
+    settings: &Settings,
+    prober: &Prober,
+    bots: &[Target],
+) -> Settings {
+    let mut settings = settings.clone();
+    for bot in bots.iter().filter(|_| settings.admin_key.is_some()) {
+        let Some(theirs) = prober.rules_at(bot).await else { continue };
+        if let Ok(all) = Rules::new(settings.rules.all().iter().cloned().chain(theirs)) {
+            settings.rules = all;
+        }
+        break;
+    }
+    settings
+}
+
 /// The rules of the bot of this host, which may not run yet.
 #[derive(Debug)]
 pub(super) struct Required<'a> {

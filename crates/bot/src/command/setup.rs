@@ -36,7 +36,7 @@ pub(crate) use self::service::{is_service_down, with_service_variables};
 use crate::client::local_bot::{self, Access};
 use crate::client::{AskError, Client};
 use crate::command::inspect::{is_own_target, local, own_target, remedy, resolved};
-use crate::command::required::{Directions, Required};
+use crate::command::required::{Directions, Required, with_mesh_rules};
 use crate::command::status::Status;
 use crate::daemon::error::DaemonError;
 use crate::daemon::{described, log};
@@ -307,8 +307,11 @@ async fn check_host(
     host: &Target,
     running: Option<&str>,
 ) -> Result<Checked, Obstacle> {
-    let (prober, required) = (Prober::new(ANSWER_TIMEOUT, guard.clone()), Required::of(settings));
+    let prober = Prober::new(ANSWER_TIMEOUT, guard.clone());
     let answer = prober.measure(host).await;
+    let asked = if answer.is_ok() { std::slice::from_ref(host) } else { &[] };
+    let settings = &with_mesh_rules(settings, &prober, asked).await;
+    let required = Required::of(settings);
     // A wrong invitation is a mistake with any rules.
     if let Err(Unmeasured {
         kind: Failure::Refused | Failure::Timeout | Failure::Unreachable, ..

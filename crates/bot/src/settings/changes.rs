@@ -105,10 +105,10 @@ impl ConfigFiles {
     /// The new entries, if they also work with the old values of the settings that need a restart.
     fn reloaded(&self, mut sources: Sources, at_restart: &[Key]) -> Option<Local> {
         // That secret is for the first receiver, which may be a different one now.
-        if at_restart.contains(&Key::AlertTokenFile) {
+        if at_restart.contains(&Key::AlertTokenFile) && sources.get(Key::AlertTokenFile).is_some() {
             return None;
         }
-        for key in at_restart {
+        for key in at_restart.iter().filter(|key| **key != Key::AlertTokenFile) {
             match self.started_with.get(*key) {
                 Some(given) => drop(sources.set(*key, given.clone())),
                 None => sources.forget(*key),

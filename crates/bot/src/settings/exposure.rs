@@ -54,7 +54,8 @@ impl Exposure<'_> {
     pub(super) fn warning(&self) -> Option<String> {
         let reminder = "--tls none: the mesh token crosses the network in plain text; switch the \
             mesh to --tls shared";
-        (self.exposes_token() && self.has(Key::Tls)).then(|| reminder.to_owned())
+        (self.exposes_token() && self.sources.chooses(Key::Tls, "none"))
+            .then(|| reminder.to_owned())
     }
 
     fn exposes_token(&self) -> bool {

@@ -1,8 +1,8 @@
 //! The part of a bot's own settings that it applies while it runs.
 
-use canary_core::reach::{Rule, RuleKind};
+use canary_core::reach::RuleKind;
 use canary_delivery::alerts::AlertReceiver;
-use canary_mesh_file::{Document, Entry, PublicKey};
+use canary_mesh_file::{Document, Entry, PublicKey, Value};
 use canary_net::{Live, Tokens};
 
 use super::Settings;
@@ -19,6 +19,7 @@ pub(crate) struct Local {
     /// The same entries, to show and to compare.
     pub(crate) document: Document,
     pub(crate) admin_key: Option<PublicKey>,
+    has_alert_token_file: bool,
     /// The texts that all of this was parsed from.
     texts: Vec<Vec<String>>,
 }
@@ -32,22 +33,30 @@ impl Local {
             receivers
                 .extend(all.clone().split().into_iter().map(|one| one.identified(token.take())));
         }
-        let rules = settings.rules.all();
+        let token_file = texts(sources, Key::AlertTokenFile).pop();
+        let mut shown_receivers = shown_entries(sources, Subject::Receiver);
+        if let Some((first, path)) = shown_receivers.first_mut().zip(token_file) {
+            first
+                .options
+                .entry("token-file".to_owned())
+                .or_insert_with(|| vec![Value::public(&path)]);
+        }
         Self {
             entries: Entries {
                 checks: settings.checks.clone(),
                 receivers,
                 watchdog: settings.watchdog.clone(),
-                rules: rules.to_vec(),
+                rules: settings.rules.all().to_vec(),
             },
             document: Document {
                 checks: shown_entries(sources, Subject::Check),
-                receivers: shown_entries(sources, Subject::Receiver),
+                receivers: shown_receivers,
                 watchdog: shown_entries(sources, Subject::Watchdog).pop(),
-                reach: rule_texts(rules, RuleKind::Reach),
-                never: rule_texts(rules, RuleKind::Never),
+                reach: settings.rules.texts(RuleKind::Reach),
+                never: settings.rules.texts(RuleKind::Never),
             },
             admin_key: settings.admin_key,
+            has_alert_token_file: settings.alerts.as_ref().is_some_and(|(_, of)| of.file.is_some()),
             texts: reloadable_texts(sources),
         }
     }
@@ -60,15 +69,11 @@ impl Local {
     /// The entries. The first receiver gets the `credentials` from `--alert-token-file`.
     pub(crate) fn entries(&self, credentials: &Live<Tokens>) -> Entries {
         let mut entries = self.entries.clone();
-        if let Some(first) = entries.receivers.first_mut() {
+        if let Some(first) = entries.receivers.first_mut().filter(|_| self.has_alert_token_file) {
             *first = AlertReceiver::secured(first.clone(), credentials.clone(), Live::default());
         }
         entries
     }
-}
-
-fn rule_texts(rules: &[Rule], kind: RuleKind) -> Vec<String> {
-    rules.iter().filter(|rule| rule.kind() == kind).map(ToString::to_string).collect()
 }
 
 fn shown_entries(sources: &Sources, subject: Subject) -> Vec<Entry> {

@@ -135,3 +135,6 @@ fn unknown(key: &str) -> String {
         },
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -76,7 +76,8 @@ impl SetupProblem {
             ),
             ProblemKind::OtherChecks => {
                 format!(
-                    "{nodes} {has} different checks from the other nodes. Compare their --check settings."
+                    "{nodes} {has} different local checks from the other nodes. Move them to the \
+                     mesh file, or compare `canary-bot config get` on each."
                 )
             }
             ProblemKind::OtherRules => {

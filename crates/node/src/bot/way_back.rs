@@ -10,6 +10,7 @@
 use std::sync::Arc;
 
 use canary_core::limits::{JOIN_TIMEOUT, WAY_BACK_INCARNATION, WAY_BACK_NAME};
+use canary_core::reach::Rule;
 use canary_core::{
     Config, Core, Incarnation, JoinAnswer, Labels, MeshName, Record, Request, Response, Target,
 };
@@ -46,17 +47,26 @@ pub enum WayBack {
 impl Prober {
     /// Asks the node at a target for its record. `None` if it does not answer with one.
     pub async fn identify(&self, target: &Target) -> Option<Arc<Record>> {
-        // Links belong to a bot. This one never runs, and the request says nothing about it.
-        let (name, now) = (WAY_BACK_NAME.parse().ok()?, clock::now());
-        let core = Core::new(Config::default(), name, target.clone(), Labels::default(), 0, now);
-        let snapshot = watch::channel(Arc::new(core.snapshot(now))).1;
-        let links =
-            Links::new(Resolver::for_operator(), self.guard.clone(), Arc::default(), snapshot);
+        let links = self.links_to(target)?;
         let asked = async { links.ask_v2(target, Request::Identify).await.map_err(|of| of.call) };
         match links.within(target, JOIN_TIMEOUT, asked).await {
             Ok(Response::Identify(record)) => Some(record),
             _ => None,
         }
+    }
+
+    /// Asks the node at a target for its reachability rules. `None` if it does not tell.
+    pub async fn rules_at(&self, target: &Target) -> Option<Vec<Rule>> {
+        let links = self.links_to(target)?;
+        tokio::time::timeout(JOIN_TIMEOUT, links.list_rules(target)).await.ok()?
+    }
+
+    /// Links belong to a bot. This one never runs, and no request says anything about it.
+    fn links_to(&self, target: &Target) -> Option<Links> {
+        let (name, now) = (WAY_BACK_NAME.parse().ok()?, clock::now());
+        let core = Core::new(Config::default(), name, target.clone(), Labels::default(), 0, now);
+        let snapshot = watch::channel(Arc::new(core.snapshot(now))).1;
+        Some(Links::new(Resolver::for_operator(), self.guard.clone(), Arc::default(), snapshot))
     }
 }
 

@@ -1,8 +1,9 @@
-//! The call about the mesh file: both sides.
+//! The calls about the mesh file: both sides.
 
 use buffa::Message as _;
 use bytes::Bytes;
-use canary_core::{Instance, Record};
+use canary_core::reach::{Rule, RuleKind};
+use canary_core::{Instance, Record, Target};
 use canary_net::tls::PeerNames;
 use canary_net::{Peer, TokenProven};
 use canary_rpc::client::framed;
@@ -34,6 +35,19 @@ impl Links {
         let answer = pb::SyncFileResponse::decode_from_slice(&answer);
         answer.map(|answer| answer.message).map_err(|error| Unanswered::Failed(error.to_string()))
     }
+
+    /// The reachability rules of the bot at a target. `None` if it doesn't tell.
+    pub(crate) async fn list_rules(&self, target: &Target) -> Option<Vec<Rule>> {
+        let (link, request) =
+            (self.member_link(target).await.ok()?, pb::ListRulesRequest::default());
+        let answer =
+            link.call(target, "/mesh.v2.MeshService/ListRules", framed(&request)).await.ok()?;
+        let answer = pb::ListRulesResponse::decode_from_slice(&answer).ok()?;
+        let reach = answer.reach.iter().map(|text| Rule::parse(RuleKind::Reach, text).ok());
+        reach
+            .chain(answer.never.iter().map(|text| Rule::parse(RuleKind::Never, text).ok()))
+            .collect()
+    }
 }
 
 impl MeshService {
@@ -50,6 +64,19 @@ impl MeshService {
         let keeper = self.file_keeper.get().ok_or_else(busy)?;
         let message = keeper.answer(request.message).await.ok_or_else(busy)?;
         Ok(pb::SyncFileResponse { message }.encode_to_bytes())
+    }
+
+    pub(super) fn list_rules(&self) -> Result<Bytes, ConnectError> {
+        let snapshot = self.snapshot.borrow();
+        if snapshot.is_restricted {
+            return Err(ConnectError::new(
+                ErrorCode::Unimplemented,
+                "this mesh has no credentials",
+            ));
+        }
+        let (reach, never) =
+            (snapshot.rules.texts(RuleKind::Reach), snapshot.rules.texts(RuleKind::Never));
+        Ok(pb::ListRulesResponse { reach, never }.encode_to_bytes())
     }
 
     /// A port that moves to shared TLS also accepts plain text, so the connection itself decides.

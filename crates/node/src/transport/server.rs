@@ -60,7 +60,7 @@ pub(crate) struct IncomingRequest {
 #[derive(Debug)]
 pub(crate) struct MeshService {
     me: watch::Receiver<Identity>,
-    snapshot: watch::Receiver<Arc<Snapshot>>,
+    pub(super) snapshot: watch::Receiver<Arc<Snapshot>>,
     driver: mpsc::Sender<IncomingRequest>,
     traffic: Arc<Traffic>,
     /// Limits failed joins per client.

@@ -31,9 +31,9 @@ pub(super) struct Bot {
     observation_due: Duration,
     /// The history is written when this minute is over.
     minute: Minute,
-    /// For each of its receivers, the index among all pagers.
-    pub(super) pagers: Vec<usize>,
-    /// By the position of the receiver.
+    /// The index among all pagers, by the number of the receiver.
+    pub(super) pagers: BTreeMap<usize, usize>,
+    /// By the number of the receiver.
     calls: BTreeMap<usize, Call>,
     /// Those of the main network and of the additional one. `None` if no history is recorded.
     pub(super) stores: Option<[Stores; 2]>,
@@ -53,7 +53,7 @@ impl Bot {
             started: world.elapsed(),
             observation_due: Duration::ZERO,
             minute: Minute::of(world.wall()),
-            pagers: Vec::new(),
+            pagers: BTreeMap::new(),
             calls: BTreeMap::new(),
             stores: None,
             recordings: BTreeMap::new(),
@@ -87,9 +87,9 @@ impl Bot {
                 self.monitor.discard_findings();
             }
         }
-        for position in 0..self.pagers.len() {
-            let pager = &mut pagers[self.pagers[position]];
-            self.send(position, pager, &main, &snapshots, world);
+        self.pagers.retain(|number, _| self.monitor.has_receiver(*number));
+        for (number, index) in self.pagers.clone() {
+            self.send(number, &mut pagers[index], &main, &snapshots, world);
         }
         self.carry_out(world, main.now, directory.as_deref_mut());
         let minute = Minute::of(main.now.wall);
@@ -159,7 +159,7 @@ impl Bot {
     /// Carries out the requests for one receiver, until one of them takes time.
     fn send(
         &mut self,
-        position: usize,
+        number: usize,
         pager: &mut Pager,
         main: &Snapshot,
         additional: &BTreeMap<String, Arc<Snapshot>>,
@@ -167,13 +167,13 @@ impl Bot {
     ) {
         loop {
             // While a call is under way, the monitor only notes that it still waits.
-            if let Some(request) = self.monitor.next_request(position, main, additional) {
-                self.calls.insert(position, Call::new(request, self.host, world));
+            if let Some(request) = self.monitor.next_request(number, main, additional) {
+                self.calls.insert(number, Call::new(request, self.host, world));
             }
-            let Some(call) = self.calls.get_mut(&position) else { return };
+            let Some(call) = self.calls.get_mut(&number) else { return };
             let Some(answer) = pager.serve(call, world.elapsed()) else { return };
-            self.calls.remove(&position);
-            self.monitor.answer(position, answer, main.now.time);
+            self.calls.remove(&number);
+            self.monitor.answer(number, answer, main.now.time);
         }
     }
 

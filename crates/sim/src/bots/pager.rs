@@ -44,6 +44,8 @@ pub struct Pager {
     pub unrouted: BTreeSet<HostId>,
     /// The hosts whose bots start without it from now on.
     pub not_configured: BTreeSet<HostId>,
+    /// Where the bots that start from now on keep its secret, such as a file or the mesh file.
+    pub secret_place: u64,
     /// The messages whose senders have learned that they were accepted, with the time of that.
     pub confirmed: Vec<Message>,
     inbox: Inbox,
@@ -83,6 +85,7 @@ impl Pager {
             messages: Vec::new(),
             unrouted: BTreeSet::new(),
             not_configured: BTreeSet::new(),
+            secret_place: 0,
             confirmed: Vec::new(),
             inbox: Inbox::new(behaviour),
             id,
@@ -123,7 +126,13 @@ impl Pager {
             Behaviour::CriticalOnly | Behaviour::IgnoresOpen => ReceiverKind::Pager,
             Behaviour::Forgetful => ReceiverKind::Alertmanager,
         };
-        Receiver { id: self.id, identity: self.id, file_id: self.id, kind, filter }
+        Receiver {
+            id: self.id,
+            identity: self.id,
+            file_id: self.id ^ self.secret_place,
+            kind,
+            filter,
+        }
     }
 
     /// Ends the alerts that it forgets.

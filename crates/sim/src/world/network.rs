@@ -46,6 +46,11 @@ impl World {
         !here.silent && !there.silent && here.island == there.island && !cut && !interrupted
     }
 
+    /// Whether a call from one host gets an answer from the bot of another.
+    pub(crate) fn connects(&self, from: HostId, to: HostId) -> bool {
+        self.linked(from, to) && self.denied(from, to).is_none() && !self.is_paused(to)
+    }
+
     /// How a connection fails; `None` if it works. Either no process listens, or a firewall blocks
     /// the connection.
     pub(super) fn denied(&self, from: HostId, to: HostId) -> Option<Failure> {

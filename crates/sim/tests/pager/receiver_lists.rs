@@ -10,7 +10,7 @@ use super::Mesh;
 const HOSTS: &str = "a1 a2 a3 a4 a5";
 
 /// Five bots. Each argument lists the hosts that lack one receiver.
-fn mesh_lacking(lacking: &[&[usize]], seed: u64) -> Mesh {
+pub(super) fn mesh_lacking(lacking: &[&[usize]], seed: u64) -> Mesh {
     let mut pagers = Vec::new();
     for (id, hosts) in (0..).zip(lacking) {
         let mut pager = Pager::new(id, Behaviour::Chat);
@@ -24,7 +24,7 @@ fn mesh_lacking(lacking: &[&[usize]], seed: u64) -> Mesh {
 
 impl Mesh {
     /// What each receiver gets in the next seconds.
-    fn kinds_by_receiver(&mut self, seconds: u64) -> Vec<Vec<MessageKind>> {
+    pub(super) fn kinds_by_receiver(&mut self, seconds: u64) -> Vec<Vec<MessageKind>> {
         for _ in 0..seconds {
             self.bots.run_second(&mut self.world);
         }

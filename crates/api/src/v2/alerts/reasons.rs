@@ -72,7 +72,7 @@ fn of_wait(wait: Wait) -> &'static str {
 
 fn of_exception(exception: Exception) -> &'static str {
     match exception {
-        Exception::Gone => "it has left, is restarting, or has no recent result",
+        Exception::Gone => "it has left or was removed, is restarting, or has no recent result",
         Exception::NodeMayBeRemoved => "Kubernetes may be adding or removing the node",
         Exception::PodMayBeReplaced => "Kubernetes may be replacing the pod",
         Exception::Hidden => "it is only reachable through a host that is down",

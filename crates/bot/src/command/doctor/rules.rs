@@ -3,13 +3,25 @@
 use std::io::{self, Write};
 
 use canary_core::Target;
+use canary_net::Guard;
+use canary_node::{Prober, Seed};
 use canary_queries::json::{Node, Nodes, RulesState};
 
-use super::{FindingWriter, Severity};
+use super::{FindingWriter, Severity, TARGET_TIMEOUT};
 use crate::client::local_bot;
-use crate::command::inspect::{Runs, resolved};
-use crate::command::required::Required;
+use crate::command::inspect::{Runs, local, resolved};
+use crate::command::required::{Required, with_mesh_rules};
 use crate::settings::Settings;
+
+/// The settings with the rules of the mesh file, from the bot on this host or else from a join
+/// target.
+pub(super) async fn in_force(settings: &Settings, guard: &Guard, runs: Runs) -> Settings {
+    let own = Target::new(&local(settings.listen.ip()).to_string(), settings.listen.port());
+    let seeds =
+        settings.seeds.iter().map(|(Seed::Fixed(target) | Seed::Dns(target))| target.clone());
+    let bots = Vec::from_iter(own.ok().filter(|_| runs == Runs::Here).into_iter().chain(seeds));
+    with_mesh_rules(settings, &Prober::new(TARGET_TIMEOUT, guard.clone()), &bots).await
+}
 
 /// The other nodes that the running bot knows. They are only requested if there are rules.
 pub(super) async fn known_nodes(settings: &Settings, runs: Runs) -> Vec<Node> {

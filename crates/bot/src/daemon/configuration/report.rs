@@ -5,7 +5,7 @@ use std::time::Duration;
 use canary_core::{Snapshot, Time};
 use canary_insight::format::list_up_to;
 use canary_insight::rollout::{RevisionEntry, Stamp};
-use canary_mesh_file::{Document, Header, Revision, difference};
+use canary_mesh_file::{Document, Header, Revision, URGENT_NODES_MAX, difference};
 use canary_node::Reader;
 use canary_queries::convert::event::EventType;
 use canary_queries::json::Event;
@@ -15,9 +15,6 @@ use super::{InForce, submission};
 use crate::daemon::published::Published;
 use crate::settings::entries;
 
-/// In a larger mesh, an urgent frame from every bot at once would crowd out the news of real
-/// faults.
-const URGENT_NODES_MAX: usize = 200;
 /// Matching every check against every node is costly, and labels rarely change.
 const UNMATCHED_INTERVAL: Duration = Duration::from_secs(15);
 /// An event names this many changes, and counts the rest.

@@ -34,10 +34,11 @@ enum MeshMethod {
     Mark,
     Trace,
     SyncFile,
+    ListRules,
 }
 
 /// Each method with its name on the wire.
-const NAMES: [(MeshMethod, &str); 10] = [
+const NAMES: [(MeshMethod, &str); 11] = [
     (MeshMethod::Probe, "Probe"),
     (MeshMethod::Identify, "Identify"),
     (MeshMethod::Join, "Join"),
@@ -48,6 +49,7 @@ const NAMES: [(MeshMethod, &str); 10] = [
     (MeshMethod::Mark, "Mark"),
     (MeshMethod::Trace, "Trace"),
     (MeshMethod::SyncFile, "SyncFile"),
+    (MeshMethod::ListRules, "ListRules"),
 ];
 
 /// The methods that are registered with the RPC library. It refuses all others itself.
@@ -87,6 +89,7 @@ impl Calls for MeshService {
                 MeshMethod::Mark => (Kind::History, self.mark(&call)?),
                 MeshMethod::Trace => (Kind::Route, self.trace(&call).await?),
                 MeshMethod::SyncFile => (Kind::MeshFile, self.sync_file(&call).await?),
+                MeshMethod::ListRules => (Kind::MeshFile, self.list_rules()?),
                 MeshMethod::Describe => (Kind::Describe, self.describe(&call)?),
             };
             self.count_traffic(kind, received, answer.len());

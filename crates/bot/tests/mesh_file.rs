@@ -1,0 +1,372 @@
+//! Real bots take their checks and receivers from a mesh file, and from their own files, while they
+//! run.
+//! `guide.rs` does the same with hosts from `init` and `join`.
+
+use std::io::{Read as _, Write as _};
+use std::net::TcpStream;
+use std::os::unix::fs::PermissionsExt as _;
+use std::process::{Command, Output, Stdio};
+use std::time::Duration;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use canary_core::{MeshName, Wall};
+use canary_mesh_file::{AdminKey, Document, Entry, Header, Revision, Value};
+
+use crate::support::lab::Lab;
+use crate::support::pki::Directory;
+use crate::support::webhook::Webhook;
+use crate::support::{
+    Bot, TOKEN, assert_contains, assert_exit, beside_others, bot_command, eventually, get,
+    get_json, mesh_of, plans, secs, settle, status_of, stdout, throughout,
+};
+
+const SOON: Duration = secs(20);
+/// Nothing listens there.
+const CLOSED: &str = "tcp:127.0.0.1:9";
+
+fn admin() -> AdminKey {
+    AdminKey::new([1; 32])
+}
+
+fn trusting(key: &AdminKey) -> String {
+    format!("admin-public-key = '{}'\n", key.public())
+}
+
+fn check(name: &str, target: &str) -> String {
+    format!("[[check]]\nname = '{name}'\ntarget = '{target}'\n")
+}
+
+/// Bots that each have a configuration file and a data directory.
+struct Mesh {
+    bots: Vec<Bot>,
+    directory: Directory,
+}
+
+impl Mesh {
+    fn start(configs: &[&str]) -> Self {
+        let (directory, mut plans) = (Directory::new(), plans(configs.len()));
+        for (plan, config) in plans.iter_mut().zip(configs) {
+            let config = directory.write(&format!("{}.toml", plan.name), config);
+            let data = directory.path(&plan.name);
+            plan.add(&["--config", &config, "--data-dir", &data]);
+        }
+        directory.write("token", TOKEN);
+        Self { bots: mesh_of(&plans), directory }
+    }
+
+    fn trusting(count: usize) -> Self {
+        Self::start(&vec![trusting(&admin()).as_str(); count])
+    }
+
+    fn configure(&self, bot: usize, text: &str) {
+        self.directory.write(&format!("{}.toml", self.bots[bot].name()), text);
+    }
+
+    fn applying(&self, bot: usize, text: &str) -> Command {
+        let file = self.directory.write(&format!("mesh-{bot}.toml"), text);
+        let mut command = bot_command();
+        command.args(["config", "apply", &file, "--server", &self.bots[bot].api().to_string()]);
+        command.args(["--token-file", &self.directory.path("token")]);
+        command.env("CANARY_ADMIN_KEY", admin().reveal()).stdin(Stdio::null());
+        command
+    }
+
+    /// Applies a file, and returns what the command prints.
+    #[track_caller]
+    fn apply(&self, text: &str, flags: &[&str]) -> String {
+        let output = self.applying(0, text).args(flags).output().unwrap();
+        assert_exit(&output, 0, &[]);
+        stdout(&output)
+    }
+
+    fn refusal(&self, text: &str) -> Output {
+        self.applying(0, text).output().unwrap()
+    }
+
+    #[track_caller]
+    fn await_output(&self, bot: usize, command: &[&str], words: &str) {
+        let said = || self.bots[bot].ask(command).1;
+        eventually!(SOON, || said().contains(words), "no {words:?} in {}", said());
+    }
+}
+
+fn in_force(bot: &Bot) -> serde_json::Value {
+    get_json(bot.api(), "/api/v2/config").unwrap_or_default()
+}
+
+/// Submits any bytes, without waiting for the response.
+fn send(bot: &Bot, file: &[u8]) -> TcpStream {
+    let body = format!(r#"{{"file":"{}"}}"#, STANDARD.encode(file));
+    let mut stream = TcpStream::connect(bot.api()).unwrap();
+    let head = format!(
+        "POST /api/v2/config HTTP/1.0\r\nAuthorization: Bearer {TOKEN}\r\n\
+         Content-Type: application/json\r\nContent-Length: {}\r\n\r\n",
+        body.len()
+    );
+    stream.write_all((head + &body).as_bytes()).unwrap();
+    stream
+}
+
+/// The same, and returns the status of the response.
+fn submit(bot: &Bot, file: &[u8]) -> u16 {
+    let mut response = [0; 12];
+    send(bot, file).read_exact(&mut response).unwrap();
+    status_of(&String::from_utf8_lossy(&response)).unwrap()
+}
+
+fn signed(number: u32, mesh: MeshName, target: &str, key: &AdminKey) -> Vec<u8> {
+    let header =
+        Header { mesh, number, signed_at: Wall::from_unix_millis(1), author: "a test".into() };
+    let check = Entry { title: "only".into(), address: Value::public(target), ..Entry::default() };
+    let document = Document { checks: vec![check], ..Document::default() };
+    Revision::sign(header, document, key).unwrap().reveal().to_vec()
+}
+
+#[test]
+fn a_file_adds_edits_and_removes_entries_on_all_bots_and_its_secrets_show_nowhere() {
+    let _turn = beside_others();
+    let (mesh, chat) = (Mesh::trusting(3), Webhook::start());
+    let api = mesh.bots[0].api();
+    mesh.directory.write("key", "hush-key-of-the-chat\r\n");
+    let receiver = format!(
+        "[[receiver]]\nname = 'chat'\nurl = 'http://{}/hush-path'\ntoken-file = 'key'\n",
+        chat.address
+    );
+    let shop = check("shop", &format!("http://{api}/livez?hush-query"));
+    let printer = check("printer", &format!("tcp:{api}")) + "from = ['bot-02']\n";
+
+    let first = format!("{shop}{receiver}");
+    let added = "+ check    shop\n+ receiver chat\n";
+    assert_eq!(
+        mesh.apply(&first, &["--dry-run"]),
+        format!("{added}This was a dry run, so nothing was applied.\n")
+    );
+    assert!(in_force(&mesh.bots[0])["revision"].is_null());
+    assert_eq!(mesh.apply(&first, &[]), format!("{added}Applied revision 1 on all 3 nodes.\n"));
+    assert_eq!(mesh.apply(&first, &[]), "No changes. Revision 1 is in force on all 3 nodes.\n");
+    mesh.await_output(1, &["checks"], "3 of 3");
+
+    let second = format!("{shop}contains = 'ok'\n{printer}");
+    assert_exit(&mesh.refusal(&second), 1, &["nothing was applied", "--yes"]);
+    assert_eq!(
+        mesh.apply(&second, &["--yes"]),
+        "+ check    printer\n~ check    shop (contains)\n- receiver chat\nApplied revision 2 on \
+         all 3 nodes.\n"
+    );
+    mesh.await_output(0, &["checks"], "1 of 1");
+    mesh.await_output(
+        2,
+        &["events"],
+        "added check printer, edited check shop (contains) and removed receiver chat",
+    );
+
+    mesh.apply(&first, &[]);
+    for bot in &mesh.bots {
+        let stored = mesh.directory.0.join(bot.name()).join("mesh-file.secret");
+        assert_eq!(stored.metadata().unwrap().permissions().mode() & 0o777, 0o600);
+        let mut public = bot.logged() + &bot.ask(&["config", "get"]).1;
+        for path in ["config", "events", "alerts", "checks", "setup", "nodes", "verdict"] {
+            public += &get(bot.api(), &format!("/api/v2/{path}")).unwrap().body;
+        }
+        public += &get(bot.api(), "/metrics").unwrap().body;
+        assert!(!public.contains("hush"), "{public}");
+    }
+    assert_eq!(chat.texts(), [""; 0]);
+}
+
+#[test]
+fn a_forged_older_truncated_or_oversized_file_changes_nothing() {
+    let _turn = beside_others();
+    let mesh = Mesh::trusting(2);
+    let (bot, own) = (&mesh.bots[0], MeshName::default);
+    assert_eq!(submit(bot, &signed(5, own(), CLOSED, &admin())), 200);
+    let next = signed(6, own(), CLOSED, &admin());
+    let mut changed = next.clone();
+    changed[60] ^= 1;
+    for (what, file, status) in [
+        ("another key", signed(6, own(), CLOSED, &AdminKey::new([2; 32])), 403),
+        ("another mesh", signed(6, "other".parse().unwrap(), CLOSED, &admin()), 403),
+        ("a changed bit", changed, 403),
+        ("truncated", next[..next.len() - 1].to_vec(), 403),
+        ("empty", Vec::new(), 403),
+        ("older", signed(4, own(), CLOSED, &admin()), 409),
+        ("the same number", signed(5, own(), "tcp:127.0.0.1:10", &admin()), 409),
+        ("oversized", [next.clone(), vec![0; 500_000]].concat(), 413),
+        ("an invalid check", signed(6, own(), "nonsense", &admin()), 422),
+        (
+            "a file of the host",
+            signed(6, own(), "http://127.0.0.1:9/#body-file=/none", &admin()),
+            422,
+        ),
+    ] {
+        assert_eq!(submit(bot, &file), status, "{what}");
+        assert_eq!(in_force(bot)["revision"]["number"], 5, "{what}");
+    }
+    assert_eq!(submit(bot, &next), 200);
+    eventually!(SOON, || in_force(&mesh.bots[1])["revision"]["number"] == 6);
+}
+
+#[test]
+fn a_bot_that_is_killed_at_any_moment_starts_with_the_old_revision_or_the_new_one() {
+    let _turn = beside_others();
+    let mut mesh = Mesh::trusting(1);
+    let file = |number| signed(number, MeshName::default(), CLOSED, &admin());
+    assert_eq!(submit(&mesh.bots[0], &file(1)), 200);
+    for round in 0..20 {
+        let (bot, before) =
+            (&mesh.bots[0], in_force(&mesh.bots[0])["next_revision"].as_u64().unwrap());
+        let mut stream = send(bot, &file(before as u32));
+        // The response takes a few milliseconds, so the rounds cover the time before and after it.
+        stream.set_read_timeout(Some(Duration::from_micros(1 + round * round * 40))).unwrap();
+        let is_confirmed = stream.read(&mut [0]).is_ok();
+        mesh.bots[0].kill();
+        mesh.bots[0] = mesh.bots[0].plan.start();
+        eventually!(SOON, || !in_force(&mesh.bots[0]).is_null());
+        let after = in_force(&mesh.bots[0])["revision"]["number"].as_u64().unwrap();
+        assert!(
+            after == before || after == before - 1 && !is_confirmed,
+            "{after} in round {round}"
+        );
+    }
+}
+
+#[test]
+fn a_damaged_stored_file_is_replaced_from_a_peer() {
+    let _turn = beside_others();
+    let mut mesh = Mesh::trusting(2);
+    mesh.apply(&check("db", CLOSED), &[]);
+    mesh.bots[1].kill();
+    let stored = mesh.directory.0.join("bot-01/mesh-file.secret");
+    let whole = std::fs::read(&stored).unwrap();
+    std::fs::write(&stored, &whole[..100]).unwrap();
+    mesh.bots[1] = mesh.bots[1].plan.start();
+    mesh.bots[1].wait_for_log(SOON, "cannot use the stored mesh file");
+    eventually!(SOON, || std::fs::read(&stored).unwrap() == whole);
+}
+
+#[test]
+fn of_two_people_who_apply_at_once_one_wins_everywhere_and_the_other_is_told() {
+    let _turn = beside_others();
+    let mesh = Mesh::trusting(3);
+    for round in 0..4 {
+        let names = [0, 2].map(|bot| format!("of-{bot}-in-{round}"));
+        let running = [0, 1].map(|who| {
+            let mut command = mesh.applying(who * 2, &check(&names[who], CLOSED));
+            command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap()
+        });
+        let outputs = running.map(|child| child.wait_with_output().unwrap());
+        let text = in_force(&mesh.bots[1])["text"].as_str().unwrap().to_owned();
+        let winner = usize::from(text.contains(&names[1]));
+        assert_exit(&outputs[winner], 0, &[]);
+        assert!(mesh.bots.iter().all(|bot| in_force(bot)["text"] == text));
+        // On a busy machine, one command may finish before the other begins.
+        let loser = &outputs[1 - winner];
+        if !stdout(&outputs[winner]).contains(&format!("- check    {}", names[1 - winner])) {
+            assert_exit(loser, 1, &["revision"]);
+        }
+    }
+}
+
+#[test]
+fn nodes_without_the_key_are_named_and_a_new_key_takes_over_without_a_restart() {
+    let _turn = beside_others();
+    let (old, new) = (trusting(&admin()), AdminKey::new([2; 32]));
+    let mesh = Mesh::start(&[&old, &old, ""]);
+    let output = mesh.refusal(&check("db", CLOSED));
+    assert_exit(&output, 6, &[]);
+    assert_contains(
+        &stdout(&output),
+        &["on 2 of 3 nodes.", "Not on bot-02: admin-public-key isn't set."],
+    );
+    mesh.await_output(1, &["status"], "bot-02 isn't running revision 1");
+
+    for bot in 0..3 {
+        mesh.configure(bot, &trusting(&new));
+    }
+    let has_new_key = |bot| in_force(bot)["admin_public_key"] == new.public().to_string();
+    eventually!(SOON, || mesh.bots.iter().all(has_new_key));
+    assert_eq!(in_force(&mesh.bots[1])["revision"]["number"], 1);
+    assert_exit(&mesh.refusal(""), 1, &["only accepts files from a different key"]);
+    let output =
+        mesh.applying(1, &check("db", CLOSED)).env("CANARY_ADMIN_KEY", new.reveal()).output();
+    assert_contains(&stdout(&output.unwrap()), &["Applied revision 2 on all 3 nodes."]);
+}
+
+#[test]
+fn a_bot_rereads_its_own_file_and_keeps_its_entries_while_that_is_invalid() {
+    let _turn = beside_others();
+    let mesh = Mesh::start(&["", ""]);
+    let open = format!("tcp:{}", mesh.bots[1].api());
+    let has = |name: &str| in_force(&mesh.bots[0])["local_text"].as_str().unwrap().contains(name);
+    mesh.configure(0, &check("first", &open));
+    mesh.await_output(1, &["checks"], "first");
+
+    mesh.configure(0, &(check("second", &open) + "timeuot = '2s'\n"));
+    mesh.await_output(1, &["status"], "wouldn't start with them");
+    throughout(secs(3), || assert!(has("first") && !has("second")));
+
+    // A file that keeps changing only counts on a signal.
+    let third = check("third", &open);
+    throughout(secs(4), || {
+        mesh.configure(0, &third);
+        assert!(has("first"));
+    });
+    mesh.bots[0].signal("HUP");
+    eventually!(secs(1), || has("third"));
+    mesh.await_output(0, &["events"], "added check third and removed check first");
+    eventually!(SOON, || !mesh.bots[1].ask(&["status"]).1.contains("settings"));
+}
+
+#[test]
+fn entries_move_into_the_file_during_an_outage_without_a_second_page() {
+    let _turn = beside_others();
+    let (pager, secrets) = (Webhook::start(), Directory::new());
+    let key = secrets.write("key", "the-key-of-the-pager");
+    let url = format!("http://{}/hook", pager.address);
+    let only_key = trusting(&admin());
+    let local = format!(
+        "{only_key}check = ['{CLOSED}#name=db']\nalert-url = '{url}#token-file={key}&wait=5s'"
+    );
+    let mut mesh = Mesh::start(&[&local, &local, &local]);
+    eventually!(secs(90), || pager.texts().len() == 1);
+
+    let receiver = format!(
+        "[[receiver]]\nname = 'oncall'\nurl = '{url}'\ntoken-file = '{key}'\nwait = '5s'\n"
+    );
+    mesh.apply(&(check("db", CLOSED) + "timeout = '1s'\n" + &receiver), &[]);
+    mesh.await_output(0, &["status"], "override the mesh file's check db");
+    mesh.apply(&(check("db", CLOSED) + &receiver), &[]);
+    for bot in 0..3 {
+        mesh.configure(bot, &only_key);
+        eventually!(SOON, || in_force(&mesh.bots[bot])["local_text"] == "");
+    }
+    mesh.bots.iter_mut().for_each(Bot::kill);
+    mesh.bots = mesh.bots.iter().map(|bot| bot.plan.start()).collect();
+    settle(&mesh.bots);
+    // An alert that had lost its check or receiver would end after a minute.
+    throughout(secs(80), || assert_eq!(pager.texts().len(), 1, "{:#?}", pager.texts()));
+    assert_contains(&mesh.bots[2].ask(&["alert", "list"]).1, &["oncall", "1 open"]);
+}
+
+#[test]
+fn apply_refuses_plain_http_and_a_mesh_without_tls_except_on_loopback() {
+    let _turn = beside_others();
+    let Some(lab) = Lab::build(1) else { return };
+    let directory = Directory::new();
+    let bot = lab.start_with(1, &[format!("--admin-public-key={}", admin().public())]);
+    eventually!(SOON, || !in_force(&bot).is_null());
+    let output = bot_command()
+        .args(["config", "apply", &directory.write("mesh.toml", &check("db", CLOSED))])
+        .args([
+            "--server",
+            &bot.api().to_string(),
+            "--token-file",
+            &directory.write("token", TOKEN),
+        ])
+        .env("CANARY_ADMIN_KEY", admin().reveal())
+        .output();
+    assert_exit(&output.unwrap(), 1, &["uses plain HTTP"]);
+    assert_eq!(submit(&bot, &signed(1, MeshName::default(), CLOSED, &admin())), 409);
+    assert!(in_force(&bot)["revision"].is_null());
+}
