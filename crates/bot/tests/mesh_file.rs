@@ -161,7 +161,8 @@ fn a_file_adds_edits_and_removes_entries_on_all_bots_and_its_secrets_show_nowher
         "added check printer, edited check shop (contains) and removed receiver chat",
     );
 
-    mesh.apply(&first, &[]);
+    assert_exit(&mesh.refusal("reach = ['role=hbu<->*']"), 1, &["would split the mesh"]);
+    mesh.apply(&format!("reach = ['bot-01<->*']\n{first}"), &[]);
     for bot in &mesh.bots {
         let stored = mesh.directory.0.join(bot.name()).join("mesh-file.secret");
         assert_eq!(stored.metadata().unwrap().permissions().mode() & 0o777, 0o600);
@@ -334,19 +335,23 @@ fn entries_move_into_the_file_during_an_outage_without_a_second_page() {
     let receiver = format!(
         "[[receiver]]\nname = 'oncall'\nurl = '{url}'\ntoken-file = '{key}'\nwait = '5s'\n"
     );
-    mesh.apply(&(check("db", CLOSED) + "timeout = '1s'\n" + &receiver), &[]);
+    let mistyped = mesh.applying(0, &receiver.replace("/hook", "//hook")).arg("--dry-run").output();
+    assert_exit(&mistyped.unwrap(), 0, &["it will be notified twice"]);
+    mesh.apply(&(check("db", CLOSED) + "every = '5s'\n" + &receiver), &[]);
     mesh.await_output(0, &["status"], "override the mesh file's check db");
     mesh.apply(&(check("db", CLOSED) + &receiver), &[]);
     for bot in 0..3 {
         mesh.configure(bot, &only_key);
         eventually!(SOON, || in_force(&mesh.bots[bot])["local_text"] == "");
     }
+    secrets.write("key", "another-key-of-the-pager");
+    mesh.apply(&(check("db", CLOSED) + &receiver.replace("oncall", "on-call")), &[]);
     mesh.bots.iter_mut().for_each(Bot::kill);
     mesh.bots = mesh.bots.iter().map(|bot| bot.plan.start()).collect();
     settle(&mesh.bots);
     // An alert that had lost its check or receiver would end after a minute.
     throughout(secs(80), || assert_eq!(pager.texts().len(), 1, "{:#?}", pager.texts()));
-    assert_contains(&mesh.bots[2].ask(&["alert", "list"]).1, &["oncall", "1 open"]);
+    assert_contains(&mesh.bots[2].ask(&["alert", "list"]).1, &["on-call", "1 open"]);
 }
 
 #[test]

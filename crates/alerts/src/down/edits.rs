@@ -17,6 +17,8 @@ use crate::types::component::ComponentId;
 pub(crate) struct Followed {
     /// The zone of each host that has had it.
     hosts: BTreeMap<NodeName, String>,
+    /// The similar checks that a host has had at the same time, which therefore aren't edits of it.
+    siblings: BTreeSet<ServiceCheck>,
     troubled_at: Time,
     /// Whether any host still has it.
     pub(crate) is_listed: bool,
@@ -52,8 +54,11 @@ impl Followed {
         for host in current {
             self.hosts.insert(host.name.clone(), zone(host).to_owned());
         }
-        let successor = all.iter().find(|(other, by)| {
-            may_succeed(other, check) && hosts(by).any(|host| dropped.contains_key(&host.name))
+        let mut similar = all.iter().filter(|(other, _)| may_succeed(other, check));
+        let beside = similar.clone().filter(|(_, by)| hosts(by).any(|of| names.contains(&of.name)));
+        self.siblings.extend(beside.map(|(other, _)| other.clone()));
+        let successor = similar.find(|(other, by)| {
+            !self.siblings.contains(other) && hosts(by).any(|host| dropped.contains_key(&host.name))
         });
         let edited_at = self.successor.as_ref().map_or(now, |(_, at)| *at);
         self.successor = successor.map(|(other, _)| (other.clone(), edited_at));

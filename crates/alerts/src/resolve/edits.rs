@@ -3,7 +3,8 @@
 use std::collections::BTreeSet;
 
 use canary_core::{ServiceCheck, Time};
-use canary_insight::{COUNTING_WINDOW, Severity};
+use canary_insight::limits::RESUMED_WITHIN;
+use canary_insight::{COUNTING_WINDOW, Course, Severity};
 
 use crate::down::edits::{Followed, Replacement};
 use crate::ledger::alert::Alert;
@@ -25,10 +26,30 @@ pub(crate) fn follow(alert: &mut Alert, round: &Round<'_>) {
 /// Whether an incident is the warning's own problem, found again in the new form of its check.
 pub(crate) fn continues(impact: &Impact, alert: &Alert, round: &Round<'_>) -> bool {
     let incident = &impact.incident;
+    if is_found_again(impact, alert, round) {
+        return true;
+    }
     let is_same_problem = alert.summary.as_ref().is_some_and(|of| of.subkind == incident.subkind);
     is_same_problem
         && !impact.is_of_components
         && successors(alert, round).any(|(successor, _)| incident.checks.contains(successor))
+}
+
+/// Whether a restarted bot has found the outage of an edited check before it counts that check as
+/// down. The alert's id and scope are still those of the old form.
+fn is_found_again(Impact { incident, .. }: &Impact, alert: &Alert, round: &Round<'_>) -> bool {
+    if incident.course != Course::Outage || round.now.time.since(round.started) > RESUMED_WITHIN {
+        return false;
+    }
+    incident.checks.iter().filter(|check| !alert.scope.has_check(check)).any(|check| {
+        let nodes = round.snapshot.nodes().map(|node| &node.record).chain([&round.snapshot.me]);
+        let zones: BTreeSet<_> = nodes.filter_map(|node| node.labels.value("zone")).collect();
+        let mut ids = zones
+            .into_iter()
+            .chain([""])
+            .map(|zone| ComponentId::of_check(check, zone, incident.severity));
+        ids.any(|id| alert.cover.covers(id))
+    })
 }
 
 /// Whether the alert must stay open, because a removed check may come back, or because the bots

@@ -8,7 +8,7 @@ use axum::extract::rejection::JsonRejection;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use canary_core::MemberView;
-use canary_insight::rollout::{self, Lag, Stamp};
+use canary_insight::rollout::{self, Lag, RevisionEntry, Stamp};
 use canary_queries::json::{MeshFile, NewRevision, NodeBehind, RevisionChanges, Rollout};
 use http::StatusCode;
 
@@ -23,7 +23,7 @@ fn source(api: &Api) -> Result<Arc<dyn MeshFileSource>, ApiError> {
     api.source.mesh_file().ok_or_else(|| ApiError::not_found("this bot doesn't use a mesh file"))
 }
 
-/// The checks, receivers and reachability rules that are in force, without secrets.
+/// The checks, receivers and rules in force, without secrets.
 #[cfg_attr(test, utoipa::path(get, path = "/api/v2/config", responses(
     (status = 200, body = MeshFile),
     (status = 404, body = canary_queries::json::Problem, content_type = "application/problem+json", description = "The bot is embedded in another program."),
@@ -70,7 +70,7 @@ pub(super) async fn apply(
     submitted.map(Json).map_err(|(status, why)| ApiError::new(status, why))
 }
 
-/// The nodes that don't run this bot's revision of the mesh file, and why.
+/// The nodes that lack this bot's revision of the mesh file.
 #[cfg_attr(test, utoipa::path(get, path = "/api/v2/config/rollout", responses((status = 200, body = Rollout), super::views::Refusals)))]
 pub(super) async fn rollout(State(api): State<Arc<Api>>) -> Json<Rollout> {
     let snapshot = api.source.snapshot();
@@ -81,6 +81,18 @@ pub(super) async fn rollout(State(api): State<Arc<Api>>) -> Json<Rollout> {
             node: member.record.name.to_string(),
             reason: lag.as_str().to_owned(),
             summary: lag.describe().to_owned(),
+        }));
+    }
+    let rows = snapshot.present().map(|member| (&member.record, &member.row));
+    for (node, row) in rows.chain([(&snapshot.me, &snapshot.own_row)]) {
+        let entry = row.as_deref().and_then(RevisionEntry::of).unwrap_or_default();
+        behind.extend((entry.is_incomplete && own.is_some() && entry.stamp == own).then(|| {
+            NodeBehind {
+                node: node.name.to_string(),
+                reason: "incomplete".to_owned(),
+                summary: "only a part of it runs there, and `canary-bot config get` there says why"
+                    .to_owned(),
+            }
         }));
     }
     let is_newer =

@@ -3,6 +3,7 @@
 use std::fmt::Write as _;
 use std::io::{self, IsTerminal as _, Write as _};
 use std::process::ExitCode;
+use std::time::Duration;
 
 use canary_queries::json::{MeshFile, Revision};
 use clap::{Arg, ArgMatches, Command};
@@ -20,6 +21,8 @@ use crate::settings::tables::{Variables, schema};
 use crate::settings::{mesh_file, time};
 use crate::text::{escaped, printable};
 
+/// A bot validates the whole file before it responds.
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(30);
 /// The author appears in every bot's events.
 const AUTHOR_CHARS_MAX: usize = 80;
 
@@ -38,7 +41,7 @@ pub(super) fn commands() -> [Command; 4] {
          mesh.toml",
         ))
         .arg(switch("dry-run", "Only show what would change"))
-        .arg(switch("yes", "Don't ask before removing every receiver, or everything"))
+        .arg(switch("yes", "Don't ask before removing every receiver, or splitting the mesh"))
         .arg(option("key-file", "PATH", key))
         .arg(option("timeout", "TIME", timeout).value_parser(time))
         .arg(option("by", "WHO", by))
@@ -82,7 +85,7 @@ pub(super) fn apply(matches: &ArgMatches) -> Result<ExitCode, RunError> {
         Ok(key) => key,
         Err(why) => return Ok(refuse(&[SettingError(why)])),
     };
-    let server = server(matches, Access::Read)?;
+    let server = server(matches, Access::Read)?.with_timeout(RESPONSE_TIMEOUT);
     let is_local = chosen(matches, "server").is_none_or(str::is_empty);
     let by = printable(&author(matches)).chars().take(AUTHOR_CHARS_MAX).collect();
     let proposal = request(Proposal::new(&server, is_local, file.document, &key, by))?;
@@ -100,11 +103,7 @@ pub(super) fn apply(matches: &ArgMatches) -> Result<ExitCode, RunError> {
         return Ok(ExitCode::SUCCESS);
     }
     if proposal.changes.needs_confirmation && !matches.get_flag("yes") && !is_confirmed() {
-        log::say(
-            "canary-bot: nothing was applied, because the file has no receivers; pass --yes if \
-             you mean that"
-                .to_owned(),
-        );
+        log::say("canary-bot: nothing was applied; pass --yes if you mean it".to_owned());
         return Ok(ExitCode::from(FAILED));
     }
     let outcome = request(proposal.publish(&server, matches.get_one("timeout").copied()))?;
@@ -116,10 +115,7 @@ fn is_confirmed() -> bool {
     if !io::stdin().is_terminal() {
         return false;
     }
-    let _ = write!(
-        io::stderr(),
-        "This file has no receivers, so you may get no more alerts. Apply it? [y/N] "
-    );
+    let _ = write!(io::stderr(), "Apply it anyway? [y/N] ");
     let answer = io::stdin().lines().next().and_then(Result::ok).unwrap_or_default();
     ["y", "yes"].contains(&answer.trim().to_lowercase().as_str())
 }

@@ -201,7 +201,8 @@ pub(super) fn init(matches: &ArgMatches) -> Result<ExitCode, RunError> {
     }
     let flags = given(matches)?;
     let is_shared = |flag: &Flag| matches!(flag.kind, ValueKind::Url | ValueKind::Check);
-    let has_shared = flags.iter().any(|(flag, _)| is_shared(flag));
+    let has_shared =
+        flags.iter().any(|(flag, given)| is_shared(flag) && !given.values.concat().is_empty());
     let only_prints = matches.get_flag("print-invitation") && flags.is_empty();
     if let Some(invitation) = only_prints.then(setup::current_invitation).flatten() {
         print(|out| writeln!(out, "{}", invitation.reveal()))?;

@@ -5,6 +5,7 @@ use std::fmt::Write as _;
 use canary_delivery::alerts::AlertReceiver;
 use canary_delivery::alerts::receiver_label;
 use canary_net::origin::has_login;
+use canary_node::CheckSetting;
 use serde_json::json;
 
 use super::list::List;
@@ -77,6 +78,9 @@ fn shown(flag: &Flag, given: &Given) -> String {
             canary_delivery::alerts::watchdog::Watchdog::new(value)
                 .map_or_else(|_| HIDDEN.to_owned(), |watchdog| watchdog.url.to_string())
         }
+        _ if flag.key == Key::Check && value.contains("hide=") => value
+            .parse()
+            .map_or_else(|_| HIDDEN.to_owned(), |check: CheckSetting| check.to_string()),
         // Without a scheme this is no URL, but it may still contain a password.
         ValueKind::Url if !value.contains("://") => HIDDEN.to_owned(),
         _ => without_password(value),

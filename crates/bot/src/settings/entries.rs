@@ -14,6 +14,9 @@ use canary_node::CheckSetting;
 
 use super::tables::Subject;
 
+/// Every bot compiles each of them when a file arrives.
+const EXPRESSIONS_MAX: usize = 256;
+
 /// Checks, receivers, a watchdog and reachability rules.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Entries {
@@ -22,6 +25,8 @@ pub(crate) struct Entries {
     pub(crate) receivers: Vec<AlertReceiver>,
     pub(crate) watchdog: Option<Watchdog>,
     pub(crate) rules: Vec<Rule>,
+    /// The different values of the option `matches` among the checks from the mesh file.
+    pub(super) expressions: BTreeSet<String>,
 }
 
 impl Entries {
@@ -58,6 +63,13 @@ impl Entries {
         let line = entry.line();
         match subject {
             Subject::Check => {
+                self.expressions.extend(entry.option("matches").map(str::to_owned));
+                if self.expressions.len() > EXPRESSIONS_MAX {
+                    return Err(format!(
+                        "a file can have {EXPRESSIONS_MAX} different regular expressions; use \
+                         contains"
+                    ));
+                }
                 let check = super::check(&line)?;
                 let warnings = check.review()?;
                 self.checks.push(check);
@@ -66,7 +78,15 @@ impl Entries {
             Subject::Receiver => {
                 let receiver = AlertReceiver::new(&line).map_err(|error| error.to_string())?;
                 let warnings = receiver.review(false)?;
-                self.receivers.push(receiver.identified(None));
+                let receiver = receiver.identified(None);
+                if self
+                    .receivers
+                    .iter()
+                    .any(|of| of.has_destination_of(&receiver) && of.has_options_of(&receiver))
+                {
+                    return Err("it's in the file twice; remove one of them".to_owned());
+                }
+                self.receivers.push(receiver);
                 Ok(warnings)
             }
             Subject::Watchdog => {
@@ -110,6 +130,7 @@ fn rules(document: &Document) -> impl Iterator<Item = Result<Rule, String>> {
 
 /// Says why the bots can't use a mesh file.
 pub(crate) fn validate(document: &Document) -> Result<(), String> {
+    let mut all = Entries::default();
     for (subject, entries, count_max) in [
         (Subject::Check, &document.checks[..], MESH_FILE_CHECKS_MAX),
         (Subject::Receiver, &document.receivers, RECEIVERS_MAX),
@@ -121,7 +142,7 @@ pub(crate) fn validate(document: &Document) -> Result<(), String> {
         }
         let mut titles = BTreeSet::new();
         for entry @ Entry { title, .. } in entries {
-            let added = Entries::default().add(subject, entry);
+            let added = all.add(subject, entry);
             added.map_err(|why| format!("the {noun} {title} is invalid: {why}"))?;
             // The webhooks of one chat tool all look the same without their secret paths.
             let may_repeat = subject == Subject::Receiver && entry.option("name").next().is_none();
@@ -157,7 +178,7 @@ impl Merged {
         merged.add_checks(local.checks, mesh.checks, node);
         merged.add_receivers(local.receivers, mesh.receivers);
         let watchdogs = local.watchdog.as_ref().zip(mesh.watchdog.as_ref());
-        if watchdogs.is_some_and(|(local, mesh)| local.digest() != mesh.digest()) {
+        if watchdogs.is_some_and(|(local, mesh)| !local.has_destination_of(mesh)) {
             merged.overridden.push("watchdog".to_owned());
         }
         merged.watchdog = local.watchdog.or(mesh.watchdog);
@@ -212,10 +233,8 @@ impl Merged {
         let mut unmatched = Vec::from_iter(0..self.receivers.len());
         for theirs in mesh {
             let name = receiver_name(&theirs);
-            let found = unmatched.iter().position(|at| {
-                let own = &self.receivers[*at];
-                own.has_destination_of(&theirs) || name.is_some() && receiver_name(own) == name
-            });
+            let found =
+                unmatched.iter().position(|at| is_same_receiver(&self.receivers[*at], &theirs));
             let Some(at) = found.map(|found| unmatched.remove(found)) else {
                 self.receivers.push(theirs);
                 continue;
@@ -237,6 +256,12 @@ impl Merged {
             self.receivers.truncate(RECEIVERS_MAX);
         }
     }
+}
+
+/// Whether the two count as one, even if their options differ.
+pub(crate) fn is_same_receiver(one: &AlertReceiver, other: &AlertReceiver) -> bool {
+    let name = receiver_name(one);
+    one.has_destination_of(other) || name.is_some() && name == receiver_name(other)
 }
 
 /// Two names make two checks, as for two virtual hosts behind one address.

@@ -47,6 +47,7 @@ impl Local {
                 receivers,
                 watchdog: settings.watchdog.clone(),
                 rules: settings.rules.all().to_vec(),
+                ..Entries::default()
             },
             document: Document {
                 checks: shown_entries(sources, Subject::Check),

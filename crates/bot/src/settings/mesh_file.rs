@@ -34,13 +34,18 @@ pub(crate) fn read(path: &Path, variables: Variables<'_>) -> Result<MeshFile, Ve
     // A value of several lines mustn't depend on how git has checked the file out.
     let text = text.replace("\r\n", "\n");
     let resolver = Resolver::of_mesh_file(path, variables);
-    let mut reader = Reader { resolver, file: MeshFile::default(), mistakes: Vec::new() };
+    let mut reader = Reader {
+        resolver,
+        file: MeshFile::default(),
+        parsed: Entries::default(),
+        mistakes: Vec::new(),
+    };
     for part in file::parts(&text) {
         let table =
             file::parse(&part).map_err(|all| Vec::from_iter(all.into_iter().map(located)))?;
         reader.read(&table);
     }
-    let Reader { file, mut mistakes, .. } = reader;
+    let Reader { file, mut mistakes, parsed: _compiled, .. } = reader;
     mistakes.sort_by_key(|(at, _)| *at);
     let mut problems = Vec::new();
     for (at, why) in mistakes.into_iter().take(PROBLEMS_MAX) {
@@ -57,6 +62,7 @@ pub(crate) fn read(path: &Path, variables: Variables<'_>) -> Result<MeshFile, Ve
 struct Reader<'a> {
     resolver: Resolver<'a>,
     file: MeshFile,
+    parsed: Entries,
     /// Each with its offset in the text.
     mistakes: Vec<(usize, String)>,
 }
@@ -77,6 +83,9 @@ impl Reader<'_> {
                 _ => std::slice::from_ref(value),
             };
             for item in items {
+                if self.mistakes.len() >= PROBLEMS_MAX {
+                    return;
+                }
                 if let Err(why) = self.add(key.get_ref(), item.get_ref()) {
                     self.mistakes.push((item.span().start, why));
                 }
@@ -107,7 +116,7 @@ impl Reader<'_> {
     fn entry(&mut self, subject: Subject, value: &DeValue<'_>) -> Result<Entry, String> {
         let invalid = |why| format!("invalid {}: {why}", subject.name());
         let entry = self.resolver.entry(subject, value).map_err(invalid)?;
-        let reviewed = Entries::default().add(subject, &entry);
+        let reviewed = self.parsed.add(subject, &entry);
         let warnings = reviewed.map_err(|why| invalid(self.resolver.without_secrets(why)))?;
         // This machine's proxy has nothing to do with the bots.
         for warning in warnings.into_iter().filter(|warning| !warning.contains("_PROXY")) {

@@ -228,7 +228,11 @@ impl<'a> Resolver<'a> {
             return Ok(path.to_string_lossy().into_owned());
         }
         let contents = read_secret(&path, name == "body-file").map_err(|why| {
-            format!("cannot use the {name}: {why}; a relative path starts beside this file")
+            let hint = match Path::new(&text).is_relative() {
+                true => "a relative path starts beside this file",
+                false => "it must be on the machine that applies this file",
+            };
+            format!("cannot use the {name}: {why}; {hint}")
         })?;
         Ok(files::embed(&contents))
     }

@@ -13,7 +13,7 @@ shows() {
     done
 }
 
-on_all dpkg
+on_all 'dpkg && echo "data-dir = \"/var/lib/canary-bot\"" >>/etc/canary-bot/config.toml'
 ssh canary-1 canary-bot init --print-invitation >invitation 2>said
 grep 'Back up /etc/canary-bot/admin-key' said
 ssh canary-2 "canary-bot join $NETWORK.1" <invitation

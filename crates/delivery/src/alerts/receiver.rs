@@ -162,7 +162,7 @@ impl AlertReceiver {
                 let options = url.split_once('#').map_or("", |(_, options)| options);
                 format!("{scheme}://{}{ALERTMANAGER_PATH}#{options}", origin.authority()).parse()?
             }
-            AlertProtocol::Alertmanager if origin.path().contains(ALERTMANAGER_PATH) => origin,
+            AlertProtocol::Alertmanager if origin.path() == ALERTMANAGER_PATH => origin,
             _ => origin.with_secret_path(),
         };
         let (credentials, tls) = (Live::default(), Live::default());
@@ -402,9 +402,13 @@ pub fn receiver_settings(receivers: Option<&AlertReceiver>) -> Vec<Receiver> {
         // Receivers with one URL are ordered by their paths. Without paths, a bot may order them
         // differently from its peers, so its list mustn't look like theirs.
         let has_namesake = all.iter().filter(|other| other.id() == settings.id).count() > 1;
-        match has_namesake && receiver.has_embedded_secret() {
-            true => Receiver { id: settings.identity, ..settings },
-            false => settings,
+        match receiver.has_embedded_secret() {
+            true if has_namesake => Receiver { id: settings.identity, ..settings },
+            // Only PagerDuty's secret says who gets the alerts. Elsewhere, the URL is enough.
+            true if receiver.protocol != AlertProtocol::PagerDuty => {
+                Receiver { file_id: settings.id, ..settings }
+            }
+            _ => settings,
         }
     });
     settings.collect()

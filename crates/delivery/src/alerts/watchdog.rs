@@ -57,6 +57,13 @@ impl Watchdog {
         stable_hash(self.url.authority().bytes().chain(self.url.path().bytes())) as u32
     }
 
+    /// Whether both get the same calls with the same secret. This may block.
+    pub fn has_destination_of(&self, other: &Self) -> bool {
+        let [own, theirs] = [self, other]
+            .map(|of| outbound::token(&of.url).ok().flatten().map(|token| token.account()));
+        self.digest() == other.digest() && own == theirs
+    }
+
     /// Makes one call.
     pub async fn test(&self, version: &str) -> TestResult {
         let result = self.call(version, &mut Link::default()).await;

@@ -168,6 +168,7 @@ pub fn problems(snapshot: &Snapshot) -> Vec<SetupProblem> {
         (ProblemKind::OtherApiTokens, with_other_api_tokens(&bots)),
         (ProblemKind::OtherChecks, unusual(&bots, |bot| Some(bot.settings?.checks))),
         (ProblemKind::OtherRules, unusual(&bots, |bot| bot.rules)),
+        (ProblemKind::OtherAdminKeys, unusual(&bots, |bot| bot.revision.key)),
         (ProblemKind::EntriesUnusable, names(&bots, |bot| bot.revision.is_incomplete)),
         (ProblemKind::RevisionUnstored, names(&bots, |bot| bot.revision.is_unstored)),
         (ProblemKind::EntriesOverridden, names(&bots, |bot| !bot.revision.overridden.is_empty())),
@@ -176,8 +177,10 @@ pub fn problems(snapshot: &Snapshot) -> Vec<SetupProblem> {
     let lagging = on_older_revisions(&bots, snapshot);
     let mut problems = Vec::new();
     for (kind, nodes) in found.into_iter().filter(|(_, nodes)| !nodes.is_empty()) {
-        let follows_from_lag =
-            matches!(kind, ProblemKind::OtherReceivers | ProblemKind::OtherChecks);
+        let follows_from_lag = matches!(
+            kind,
+            ProblemKind::OtherReceivers | ProblemKind::OtherChecks | ProblemKind::OtherAdminKeys
+        );
         if lagging.is_empty() || !follows_from_lag {
             problems.push(SetupProblem { kind, nodes, detail: detail(kind, &bots) });
         }

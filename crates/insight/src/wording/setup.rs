@@ -66,6 +66,10 @@ impl SetupProblem {
                 "No node runs the mesh file's {detail}, because `from` doesn't match any name or \
                  label."
             ),
+            ProblemKind::OtherAdminKeys => format!(
+                "{nodes} {has} a different admin-public-key from the other nodes. Give all bots \
+                 the same one."
+            ),
             ProblemKind::OtherMeshTokens => format!(
                 "{nodes} {has} different mesh tokens from the other nodes. \
                  Run each step of `canary-bot token` on all hosts."

@@ -11,6 +11,7 @@ use canary_core::limits::{CHECK_INTERVALS, SERVICE_CHECK_BYTES_MAX, SERVICE_CHEC
 use canary_core::reach::{Side, read_limits};
 use canary_core::{CheckKind, Record, ServiceCheck, stable_hash};
 use canary_net::options::{OptionSpec, OptionValue};
+use canary_net::{files, outbound};
 
 use super::host::NAME_SERVERS_MAX;
 use super::options::Options;
@@ -83,6 +84,7 @@ pub struct CheckSetting {
     probe: Option<Arc<dyn Probe>>,
     /// What the text leaves out.
     query: String,
+    hidden_path: String,
     options: Options,
     /// The nodes that run it. Empty for all.
     from: Vec<Side>,
@@ -92,6 +94,7 @@ impl PartialEq for CheckSetting {
     fn eq(&self, other: &Self) -> bool {
         self.text == other.text
             && self.query == other.query
+            && self.hidden_path == other.hidden_path
             && self.own_options() == other.own_options()
             && self.from == other.from
     }
@@ -126,7 +129,8 @@ impl CheckSetting {
         if address.eq_ignore_ascii_case("host") {
             let mut options = Options::parse(fragment, &Self::options_of(address), false)?;
             let from = take_from(&mut options)?;
-            return Ok(Self { text: published("host", "")?, probe: None, query, options, from });
+            let (text, hidden_path) = (published("host", "")?, String::new());
+            return Ok(Self { text, probe: None, query, hidden_path, options, from });
         }
         if canary_net::origin::has_login(given) {
             return Err(canary_net::origin::OriginError::UserInfo.to_string());
@@ -139,7 +143,9 @@ impl CheckSetting {
         let from = take_from(&mut options)?;
         let probe = (kind.parse)(address, &options)?;
         let text = published(&probe.identity(), &common_options(&options)?.join("&"))?;
-        Ok(Self { text, probe: Some(probe), query, options, from })
+        let is_hidden = options.all("hide").any(|part| part == "path");
+        let hidden_path = if is_hidden { address.to_owned() } else { String::new() };
+        Ok(Self { text, probe: Some(probe), query, hidden_path, options, from })
     }
 
     /// The options that a check of this target takes. For an invalid target, those of every kind.
@@ -167,20 +173,26 @@ impl CheckSetting {
     }
 
     /// Whether both make the same requests and judge them alike, whatever their names, the order of
-    /// their options, and the places of their files.
+    /// their options, and the places of their files. This may read those files.
     pub fn does_the_same_as(&self, other: &Self) -> bool {
-        let comparable = |check: &'_ Self| {
-            let mut options = Vec::new();
-            for (name, value) in check.own_options() {
-                let value = if name.ends_with("-file") { "" } else { value };
-                options.push((name.to_owned(), value.to_owned()));
-            }
-            options.sort_unstable();
-            options
-        };
         self.text.without_name() == other.text.without_name()
             && self.query == other.query
-            && comparable(self) == comparable(other)
+            && self.hidden_path == other.hidden_path
+            && self.comparable_options() == other.comparable_options()
+    }
+
+    fn comparable_options(&self) -> Vec<(&str, String)> {
+        let mut options = Vec::new();
+        for (name, value) in self.own_options() {
+            if !name.ends_with("-file") {
+                options.push((name, value.to_owned()));
+                continue;
+            }
+            let contents = files::read_named(value, outbound::FILE_BYTES_MAX).unwrap_or_default();
+            options.push((name, files::lossy_text(&contents).replace("\r\n", "\n").trim().into()));
+        }
+        options.sort_unstable();
+        options
     }
 
     /// Whether a text starts like a check, which it may still fail to be.

@@ -59,7 +59,7 @@ pub struct RevisionChanges {
     pub changes: Vec<EntryChange>,
     /// Whether the revision in force is the same in every way, so that there's nothing to publish.
     pub is_same: bool,
-    /// Whether it removes the file's last receiver, or everything in the file.
+    /// Whether it removes the file's last receiver or everything, or splits the mesh.
     pub needs_confirmation: bool,
     /// What is probably a mistake, such as a check that no node would run.
     pub warnings: Vec<String>,
@@ -87,7 +87,7 @@ pub struct Rollout {
     pub is_current: bool,
     /// The number of live nodes, including the answering bot.
     pub live_nodes: usize,
-    /// The other expected nodes that don't run it.
+    /// The expected nodes that don't run all of it.
     pub behind: Vec<NodeBehind>,
 }
 
@@ -99,7 +99,8 @@ impl Rollout {
 #[derive(Debug, Deserialize, Serialize, ToSchema)]
 pub struct NodeBehind {
     pub node: String,
-    /// `down`, `older_release`, `no_key`, `other_key`, `no_tls`, `refused` or `pending`.
+    /// `down`, `older_release`, `no_key`, `other_key`, `no_tls`, `refused`, `pending` or
+    /// `incomplete`.
     pub reason: String,
     /// The same in words.
     pub summary: String,

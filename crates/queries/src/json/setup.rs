@@ -9,7 +9,8 @@ pub struct SetupProblem {
     /// `delivery_fails`, `would_not_start`, `needs_restart`, `no_receiver`, `one_receiver`,
     /// `other_receivers`, `other_mesh_tokens`, `other_api_tokens`, `other_checks`,
     /// `older_revision`,
-    /// `revision_unstored`, `entries_unusable`, `entries_overridden` or `checks_unmatched`.
+    /// `revision_unstored`, `entries_unusable`, `entries_overridden`, `checks_unmatched` or
+    /// `other_admin_keys`.
     pub kind: String,
     /// The problem and its remedy. It names some of the nodes.
     pub summary: String,

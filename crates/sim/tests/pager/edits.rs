@@ -156,7 +156,11 @@ fn a_removed_check_ends_its_alert_in_time_after_an_edit_a_restart_or_flapping() 
                 "restart" => mesh.restart(),
                 _ => mesh.flap(),
             }
-            assert!(mesh.pass(75).is_empty(), "{story}");
+            assert_eq!(
+                Vec::from_iter(mesh.pass(75).iter().map(|of| of.alert.details(of.wall))),
+                [""; 0],
+                "{story}"
+            );
         }
         mesh.roll_out_checks(0, &[]);
         let messages = mesh.pass(90);
@@ -165,6 +169,17 @@ fn a_removed_check_ends_its_alert_in_time_after_an_edit_a_restart_or_flapping() 
         }
     }
     assert_eq!(late, [""; 0]);
+}
+
+#[test]
+fn a_healthy_check_of_the_same_target_is_not_taken_for_a_removed_one() {
+    let sibling = check("tcp:10.0.0.9:5432#name=sibling");
+    let mut mesh = mesh_lacking(&[&[]], 1).with_checks(&[database(), sibling.clone()]);
+    mesh.set_database(Some(Failure::Refused));
+    assert_eq!(mesh.kinds_by_receiver(120), [[Opened]]);
+    mesh.roll_out_checks(1, &[sibling]);
+    let [end] = &mesh.pass(120)[..] else { panic!("not one end") };
+    assert!(end.alert.is_removal && !end.alert.headline.contains("sibling"));
 }
 
 #[test]

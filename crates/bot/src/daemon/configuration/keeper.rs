@@ -147,7 +147,8 @@ impl Keeper {
         match request {
             Request::Peer { message, reply } => drop(reply.send(self.replica.answer(&message))),
             Request::Submit { file, is_dry_run, reply } => {
-                let reviewed = submission::review(&self.replica, &file, &self.applier.main);
+                let local = self.configuration.local.get();
+                let reviewed = submission::review(&self.replica, &file, &local, &self.applier.main);
                 let changes = reviewed.map(|(revision, changes)| {
                     if !is_dry_run {
                         self.replica.adopt(revision);

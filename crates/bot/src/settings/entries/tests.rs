@@ -36,10 +36,16 @@ fn a_check_in_both_places_counts_once_and_the_local_one_wins_a_conflict() {
         ("tcp:db:1#name=db", "tcp:db:1", &["tcp:db:1#name=db"], false),
         ("tcp:db:1#name=db", "tcp:db:2#name=db", &["tcp:db:1#name=db"], true),
         ("tcp:db:1#name=a", "tcp:db:1#name=b", &["tcp:db:1#name=a", "tcp:db:1#name=b"], false),
+        (
+            "http://a/1#hide=path&name=a",
+            "http://a/2#hide=path&name=a",
+            &["http://a/1#hide=path&name=a"],
+            true,
+        ),
         ("tcp:db:1#name=db&from=hawk", "tcp:db:2#name=db", &["tcp:db:2#name=db"], false),
     ] {
         let merged = Merged::new(checks(&[local]), checks(&[mesh]), Some(&node()));
-        assert_eq!(Vec::from_iter(merged.checks.iter().map(|of| of.check().as_str())), expected);
+        assert_eq!(merged.checks, checks(expected).checks);
         assert_eq!(!merged.overridden.is_empty(), is_overridden, "{local} and {mesh}");
     }
 }

@@ -12,6 +12,7 @@ fn variable(name: &str) -> Option<String> {
         "SLACK_URL" => "https://hooks.slack.com/services/hush\n",
         "WATCHDOG_URL" => "https://watchdog.example.net/hush",
         "WORD" => "hush & #more=100%",
+        "PLAIN" => "hush",
         "EMPTY" => " ",
         _ => return None,
     };
@@ -83,6 +84,20 @@ fn what_people_see_has_no_secret_and_can_be_applied_again() {
 }
 
 #[test]
+fn a_secret_beside_a_variable_or_in_an_alertmanager_path_is_not_shown() {
+    for text in [
+        "[[receiver]]\nurl = 'https://chat/hook/hush?thread=${PLAIN}'",
+        "[[receiver]]\nurl = 'https://alerts/${PLAIN}/api/v2/alerts'",
+        "[[check]]\ntarget = 'https://shop/?key=hush&x=${PLAIN}'",
+        "[[check]]\nname = 'shop'\ntarget = 'https://shop/hush/${PLAIN}'\nhide = 'path'",
+    ] {
+        let document = document(text).unwrap();
+        let public = format!("{}{document:?}", shown::toml(&document));
+        assert!(!public.contains("hush"), "{public}");
+    }
+}
+
+#[test]
 fn a_table_is_the_same_check_as_its_one_line_form() {
     for (table, line) in [
         ("target = 'tcp:db:5432'\nname = 'db'", "tcp:db:5432#name=db"),
@@ -119,6 +134,13 @@ fn a_mistake_is_named_with_its_line_and_without_a_secret() {
             "cannot use the token-file",
         ),
         ("[[receiver]]\nurl = 'https://chat/(hidden)'".to_owned(), "left out a secret"),
+        ("[[receiver]]\nurl = '${SLACK_URL}'\n".repeat(2), "twice"),
+        (
+            (0..257)
+                .map(|of| format!("[[check]]\ntarget = 'http://a{of}'\nmatches = 'a{of}'\n"))
+                .collect(),
+            "regular expressions",
+        ),
         ("name = 'owl'".to_owned(), "is a setting of each bot"),
         ("reach = ['nonsense']".to_owned(), "invalid rule"),
     ] {

@@ -48,18 +48,20 @@ pub(super) fn hide_literal_secrets(subject: Subject, entry: &mut Entry) {
     };
     let Some((server, rest)) = split_url(&entry.address.shown) else { return };
     let (path, query) = rest.split_once('?').unwrap_or((rest, ""));
-    entry.address.shown = if has_secret_path && is_literal(rest) {
+    let is_marked =
+        entry.options.get("hide").is_some_and(|all| all.iter().any(|of| of.shown == "path"));
+    // In `/hooks/${KEY}`, the variable is the secret, unless the whole path is marked as one.
+    let has_literal_path =
+        variables::has_text_beside(path) && (is_marked || !variables::has_any(path));
+    let mut values =
+        query.split('&').map(|pair| pair.split_once('=').map_or(pair, |(_, value)| value));
+    entry.address.shown = if has_secret_path && has_literal_path {
         format!("{server}/{HIDDEN}")
-    } else if is_literal(query) {
+    } else if values.any(variables::has_text_beside) {
         format!("{server}{path}?{HIDDEN}")
     } else {
         return;
     };
-}
-
-/// Whether a path or a query has any text, and no variable.
-fn is_literal(part: &str) -> bool {
-    part.len() > 1 && !variables::has_any(part)
 }
 
 /// The scheme with the authority, and the rest. `None` if it's no URL.

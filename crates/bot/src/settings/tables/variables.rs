@@ -50,6 +50,14 @@ pub(super) fn has_any(text: &str) -> bool {
     text.replace("$${", "").contains("${")
 }
 
+/// Whether a text has any letter or digit outside its variables.
+pub(super) fn has_text_beside(text: &str) -> bool {
+    let mut parts = text.split("${");
+    let start = parts.next();
+    let rest = parts.map(|part| part.split_once('}').map_or(part, |(_, after)| after));
+    start.into_iter().chain(rest).any(|part| part.contains(char::is_alphanumeric))
+}
+
 /// Replaces each `${NAME}` with its value, and each `$${` with `${`. Without `variables`, the
 /// former is an error.
 pub(super) fn fill(

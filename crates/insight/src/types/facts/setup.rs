@@ -91,11 +91,13 @@ pub enum ProblemKind {
     EntriesOverridden,
     /// Some checks of the mesh file are for no node.
     ChecksUnmatched,
+    /// Some bots accept mesh files from another administrator's key than the rest.
+    OtherAdminKeys,
 }
 
 impl ProblemKind {
     /// All kinds.
-    pub const ALL: [Self; 15] = [
+    pub const ALL: [Self; 16] = [
         Self::DeliveryFails,
         Self::WouldNotStart,
         Self::NeedsRestart,
@@ -111,6 +113,7 @@ impl ProblemKind {
         Self::EntriesUnusable,
         Self::EntriesOverridden,
         Self::ChecksUnmatched,
+        Self::OtherAdminKeys,
     ];
 
     /// The lower-case name, as in metrics and APIs.
@@ -131,6 +134,7 @@ impl ProblemKind {
             Self::EntriesUnusable => "entries_unusable",
             Self::EntriesOverridden => "entries_overridden",
             Self::ChecksUnmatched => "checks_unmatched",
+            Self::OtherAdminKeys => "other_admin_keys",
         }
     }
 }

@@ -1,6 +1,7 @@
 //! What the content of a response must be. Reasons only quote what the check asked for.
 
-use std::sync::Arc;
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, Weak};
 
 use regex::Regex;
 use serde_json::Value;
@@ -14,7 +15,7 @@ use crate::service_check::problem::{MeasureError, quoted};
 enum Expectation {
     Contains(String),
     Lacks(String),
-    Matches(Regex),
+    Matches(Arc<Regex>),
     Json { path: String, value: String },
 }
 
@@ -25,6 +26,24 @@ pub(super) struct Expectations {
     are_hidden: bool,
 }
 
+/// An expression takes milliseconds to compile, and thousands of checks may have the same one.
+fn compiled(expression: String) -> Result<Arc<Regex>, String> {
+    static IN_USE: Mutex<BTreeMap<String, Weak<Regex>>> = Mutex::new(BTreeMap::new());
+    let mut in_use = canary_net::lock(&IN_USE);
+    if let Some(regex) = in_use.get(&expression).and_then(Weak::upgrade) {
+        return Ok(regex);
+    }
+    let regex = Arc::new(Regex::new(&expression).map_err(|error| {
+        // The lines before the last one repeat the expression.
+        let error = error.to_string();
+        let error = error.lines().last().unwrap_or_default().trim_start_matches("error: ");
+        format!("invalid regular expression: {error}; correct the option matches")
+    })?);
+    in_use.retain(|_, regex| regex.strong_count() > 0);
+    in_use.insert(expression, Arc::downgrade(&regex));
+    Ok(regex)
+}
+
 impl Expectations {
     pub(super) fn parse(options: &Options) -> Result<Self, String> {
         let mut all = Vec::new();
@@ -33,15 +52,7 @@ impl Expectations {
             all.push(match (name, name.strip_prefix("json.")) {
                 ("contains", _) => Expectation::Contains(value),
                 ("not-contains", _) => Expectation::Lacks(value),
-                ("matches", _) => {
-                    Expectation::Matches(Regex::new(&value).map_err(|error| {
-                        // The lines before the last one repeat the expression.
-                        let error = error.to_string();
-                        let error =
-                            error.lines().last().unwrap_or_default().trim_start_matches("error: ");
-                        format!("invalid regular expression: {error}; correct the option matches")
-                    })?)
-                }
+                ("matches", _) => Expectation::Matches(compiled(value)?),
                 (_, Some("")) => return Err("json. needs a path; use json.status=UP".to_owned()),
                 (_, Some(path)) => {
                     // As people know it from JSONPath: `$.db[0].up`.
