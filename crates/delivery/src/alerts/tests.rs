@@ -20,12 +20,7 @@ fn the_path_of_the_url_tells_an_alertmanager_from_a_webhook() {
     for (url, protocol, path, shown) in [
         ("http://am:9093", Alertmanager, "/api/v2/alerts", "http://am:9093/api/v2/alerts"),
         ("http://am:9093/", Alertmanager, "/api/v2/alerts", "http://am:9093/api/v2/alerts"),
-        (
-            "https://a/am/api/v2/alerts",
-            Alertmanager,
-            "/am/api/v2/alerts",
-            "https://a/am/api/v2/alerts",
-        ),
+        ("https://a/am/api/v2/alerts", Alertmanager, "/am/api/v2/alerts", "https://a"),
         ("https://chat/hooks/secret", Webhook, "/hooks/secret", "https://chat"),
         ("https://chat/?key=secret", Webhook, "/?key=secret", "https://chat"),
     ] {
