@@ -96,8 +96,8 @@ fn a_thousand_nodes_have_a_file_of_200_checks_within_30_seconds() {
     let stamp = mesh.apply(500, &admin());
     let seconds = mesh.spread(stamp, 1000, 30);
     let size = mesh.copies.replica(HostId(0)).revision().unwrap().reveal().len();
-    println!("{seconds} s, {size} bytes per file, {} bytes in all", mesh.copies.bytes);
-    assert!(mesh.copies.bytes < 2 * 1000 * size, "the average bot got the file twice");
+    let sent = mesh.copies.bytes;
+    assert!(sent < 2 * 1000 * size, "{sent} bytes in {seconds} s for a file of {size}");
 }
 
 #[test]
