@@ -8,6 +8,7 @@ mod hosts;
 pub(crate) mod isolation;
 pub(crate) mod origin;
 pub(crate) mod partition;
+mod selected;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -60,6 +61,8 @@ pub enum Exception {
 pub(crate) enum Suppression {
     /// Holds the silence's description.
     Silence(String),
+    /// The receiver's `only` or `except` leaves it out.
+    Filter,
     Exception(Exception),
 }
 

@@ -68,6 +68,7 @@ pub(crate) fn hold(step: Step<'_>, now: Time) -> Option<Hold> {
         Failure(Facts { suppression: Some(Suppression::Silence(silence)), .. }) => {
             listed(Reason::SilencedBy(silence.clone()))
         }
+        Failure(Facts { suppression: Some(Suppression::Filter), .. }) => listed(Reason::Filtered),
         Failure(&Facts { suppression: Some(Suppression::Exception(exception)), .. }) => {
             listed(Reason::Excepted(exception))
         }

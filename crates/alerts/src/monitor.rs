@@ -11,6 +11,7 @@
 
 mod baselines;
 mod lists;
+pub(crate) mod windows;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -27,6 +28,7 @@ use canary_insight::{
 
 use self::baselines::{BASELINES_FILE, BaselineFile};
 use self::lists::{RESTARTS_FILE, RestartList, SILENCES_FILE, SilenceList};
+use self::windows::{Window, Windows};
 use crate::audit::overview::AlertOverview;
 use crate::delivery::outbox::Receiver;
 use crate::delivery::sender::{Answer, Request};
@@ -39,6 +41,7 @@ use crate::receivers::{AlertCounts, Alerts, ReleasedAlerts};
 #[derive(Debug)]
 pub struct Monitor {
     silences: SilenceList,
+    windows: Windows,
     restarts: RestartList,
     baselines: BaselineFile,
     alerts: Alerts,
@@ -57,6 +60,7 @@ impl Monitor {
     pub fn new(receivers: &[Receiver]) -> Self {
         Self {
             silences: SilenceList::default(),
+            windows: Windows::default(),
             restarts: RestartList::default(),
             baselines: BaselineFile::default(),
             alerts: Alerts::new(receivers),
@@ -135,7 +139,7 @@ impl Monitor {
     /// Exchanges silences and restarts with the other bots, and returns the observer's input.
     pub fn begin_observation(&mut self, main: &Snapshot) -> ObserverInput {
         self.restarts.exchange(main, &mut self.outputs);
-        self.outputs.extend(self.silences.exchange(main));
+        self.exchange_silences(main);
         ObserverInput { silences: self.silences(), restored: std::mem::take(&mut self.restored) }
     }
 
@@ -177,8 +181,8 @@ impl Monitor {
     }
 
     /// Records the result of a test alert, which counts as the latest delivery.
-    pub fn record_test(&mut self, receiver: usize, failure: Option<DeliveryFailure>) {
-        self.alerts.record_test(receiver, failure);
+    pub fn record_test(&mut self, receiver: usize, failure: Option<DeliveryFailure>, now: Time) {
+        self.alerts.record_test(receiver, failure, now);
     }
 
     /// Replaces the receivers, and returns their numbers. Those that stay keep their numbers and
@@ -191,6 +195,11 @@ impl Monitor {
     /// Whether the receiver with this number may still get requests.
     pub fn has_receiver(&self, receiver: usize) -> bool {
         self.alerts.has_receiver(receiver)
+    }
+
+    /// Replaces the maintenance windows. They apply from the next observation on.
+    pub fn set_windows(&mut self, windows: Vec<Window>) {
+        self.windows.configured = windows;
     }
 
     /// Adds a silence, or records that one has ended.
@@ -256,9 +265,11 @@ impl Monitor {
         std::mem::take(&mut self.outputs)
     }
 
-    /// The silences of the main mesh.
+    /// The silences of the main mesh, including the next occurrence of each maintenance window.
     pub fn silences(&self) -> Vec<Silence> {
-        self.silences.silences.all()
+        let mut all = self.silences.silences.all();
+        self.windows.add_to(&mut all);
+        all
     }
 
     /// Like [`Self::silences`], but first exchanges them with the other bots if no recent
@@ -266,10 +277,16 @@ impl Monitor {
     /// one.
     pub fn current_silences(&mut self, main: &Snapshot) -> Vec<Silence> {
         if self.silences.is_overdue(main.now.time) {
-            self.outputs.extend(self.silences.exchange(main));
+            self.exchange_silences(main);
             self.store_silences(main);
         }
         self.silences()
+    }
+
+    fn exchange_silences(&mut self, main: &Snapshot) {
+        self.outputs.extend(self.silences.exchange(main));
+        let latest = self.latest.as_ref();
+        self.windows.update(latest.map_or(main.now, |of| advanced(of.now, main.now.time)));
     }
 
     fn store_silences(&mut self, main: &Snapshot) {

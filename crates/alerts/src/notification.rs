@@ -28,6 +28,8 @@ pub enum MessageKind {
     Repeated,
     /// The incident is over.
     Ended,
+    /// Lists the faults of all alerts that are still open. It belongs to none of them.
+    Reminder,
 }
 
 /// A notification that a receiver needs.
@@ -177,6 +179,7 @@ impl Notification {
             _ if self.severity_before.is_some() => Some(Effect::Raised),
             MessageKind::Opened => Some(Effect::Opened),
             MessageKind::Ended if !self.is_repeated_end => Some(Effect::Ended),
+            MessageKind::Reminder => Some(Effect::Reminded),
             MessageKind::Ended | MessageKind::Repeated => None,
         }
     }

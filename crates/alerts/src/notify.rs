@@ -8,5 +8,6 @@ pub(crate) mod late;
 pub(crate) mod missed;
 pub(crate) mod new_failures;
 pub(crate) mod reasons;
+pub(crate) mod reminders;
 pub(crate) mod sender_order;
 pub(crate) mod storm;

@@ -84,9 +84,9 @@ impl Alerts {
         for (receiver, kept) in receivers.iter().zip(kept) {
             let mut outbox = kept.unwrap_or_else(|| {
                 self.next_number += 1;
-                Outbox::new(self.next_number - 1, *receiver)
+                Outbox::new(self.next_number - 1, receiver.clone())
             });
-            outbox.update(*receiver);
+            outbox.update(receiver.clone());
             self.outboxes.push(outbox);
         }
         let numbers = self.outboxes.iter().map(|outbox| outbox.number).collect();
@@ -144,7 +144,7 @@ impl Alerts {
     /// frame may leave between any two outputs, and must never give one receiver another's alerts.
     fn withdraw(&mut self, outputs: &mut Vec<Output>) {
         outputs.extend(Output::entry(RowEntry::new(Topic::Alerts, Vec::new()), true));
-        outputs.extend(Output::entry(DeliveryEntry::default().pack(), true));
+        outputs.extend(Output::entry(DeliveryEntry::default().pack(Time::ZERO), true));
         outputs.push(Output::SentAlerts(None));
         outputs.extend(self.list.publish());
         (self.published, self.deliveries) = (Latest::default(), Latest::default());
@@ -190,7 +190,7 @@ impl Alerts {
 
     pub(crate) fn restore_released(&mut self, receiver: usize, stored: ReleasedAlerts, now: Now) {
         if let Some(outbox) = self.outbox_mut(receiver) {
-            outbox.sender.failure = stored.failure;
+            outbox.sender.set_failure(stored.failure, now.time);
             outbox.restore_released(stored.incidents, now);
         }
     }
@@ -212,9 +212,14 @@ impl Alerts {
         }
     }
 
-    pub(crate) fn record_test(&mut self, receiver: usize, failure: Option<DeliveryFailure>) {
+    pub(crate) fn record_test(
+        &mut self,
+        receiver: usize,
+        failure: Option<DeliveryFailure>,
+        now: Time,
+    ) {
         if let Some(outbox) = self.outbox_mut(receiver) {
-            outbox.sender.failure = failure;
+            outbox.record_test(failure, now);
         }
     }
 
@@ -233,6 +238,11 @@ impl Alerts {
         }
         self.forget_finished(outputs);
         self.journal.exchange(snapshot, now, outputs);
+        for outbox in &mut self.outboxes {
+            for record in self.journal.delivered_to(outbox.key) {
+                outbox.note_delivered(record);
+            }
+        }
         outputs.extend(self.list.publish_if_needed(snapshot));
         if self.outboxes.iter().any(|outbox| outbox.receiver.kind == ReceiverKind::Pager) {
             self.mesh_id.exchange(snapshot, outputs);
@@ -279,7 +289,7 @@ impl Alerts {
             outputs.push(Output::SentAlerts(Some(list)));
         }
         if self.deliveries.replace(self.delivery_entry(now)) {
-            outputs.extend(Output::entry(self.deliveries.value().pack(), true));
+            outputs.extend(Output::entry(self.deliveries.value().pack(now), true));
         }
     }
 
@@ -300,6 +310,7 @@ impl Alerts {
             let failure = sender.failure.filter(|_| !scheduler.slot.is_removed);
             entry.failure = entry.failure.or(failure);
             entry.failures.extend(failure.map(|how| (scheduler.slot.position, how)));
+            entry.failed_at.extend(failure.map(|_| (scheduler.slot.position, sender.failed_at)));
             entry.removed |= u16::from(scheduler.slot.is_removed) << scheduler.slot.position;
             entry.waiting |= u16::from(sender.is_waiting(now)) << scheduler.slot.position;
             entry.blocked |= u16::from(sender.is_blocked(now)) << scheduler.slot.position;

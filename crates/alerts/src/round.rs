@@ -2,17 +2,20 @@
 
 pub(crate) mod impact;
 
+use std::slice;
 use std::time::Duration;
 
 use canary_core::{Now, Snapshot, Time, Wall};
 use canary_insight::clock::{later, wall};
-use canary_insight::{Assessment, IncidentState};
+use canary_insight::{Assessment, Culprit, IncidentState};
 
 use crate::down::Down;
 use crate::down::partition::Partition;
+use crate::ledger::labels::only_zone;
 use crate::ledger::peers::Peers;
 use crate::ledger::scope::LostHosts;
 use crate::types::filter::{AlertFilter, ReceiverKind};
+use crate::types::selection::Selection;
 use crate::types::slot::Slot;
 
 pub(crate) struct Round<'a> {
@@ -26,6 +29,7 @@ pub(crate) struct Round<'a> {
     pub(crate) peers: Peers<'a>,
     pub(crate) slot: Slot,
     pub(crate) filter: AlertFilter,
+    pub(crate) selection: &'a Selection,
     pub(crate) receiver_kind: ReceiverKind,
     /// The hosts that are failing now on each network.
     pub(crate) lost: LostHosts,
@@ -37,6 +41,43 @@ impl Round<'_> {
     /// Whether an alert may be about several incidents.
     pub(crate) fn is_grouping(&self) -> bool {
         !self.filter.is_at_once()
+    }
+
+    /// Whether the receiver hears about an incident: about one of its checks, or else its culprit.
+    pub(crate) fn is_selected(&self, incident: &IncidentState) -> bool {
+        let Self { selection, snapshot, .. } = *self;
+        if selection.is_everything() {
+            return true;
+        }
+        if !incident.checks.is_empty() {
+            let zone = self.failing_zone(incident);
+            return incident.checks.iter().any(|check| selection.has_check(check, zone, snapshot));
+        }
+        match &incident.culprit {
+            Culprit::Node(_) | Culprit::Nodes(_) => {
+                selection.has_any_node(incident.culprit.nodes(), snapshot)
+            }
+            Culprit::Path { source, target, .. } => {
+                selection.has_any_path(slice::from_ref(source), slice::from_ref(target), snapshot)
+            }
+            Culprit::Groups { from, to, .. } => {
+                selection.has_any_path(&from.nodes, &to.nodes, snapshot)
+            }
+            Culprit::Target(_) => selection.only.is_empty(),
+        }
+    }
+
+    /// The zone from which an incident's checks fail, if they fail from no other.
+    fn failing_zone(&self, incident: &IncidentState) -> Option<&str> {
+        let mut hosts = incident.culprit.nodes().to_vec();
+        // An incident that blames the service itself affects every host that runs the check.
+        if hosts.is_empty() {
+            let mut checks = self.snapshot.checks();
+            for by in incident.checks.iter().filter_map(|check| checks.remove(check)) {
+                hosts.extend(by.results.iter().map(|(host, _)| host.name.clone()));
+            }
+        }
+        only_zone(&hosts, self.snapshot)
     }
 
     pub(crate) fn is_diagnosis_stuck(&self) -> bool {

@@ -32,6 +32,7 @@ use crate::notify::candidates::{Context, MatchedAlerts};
 use crate::notify::late::LateReports;
 use crate::notify::new_failures::NewFailures;
 use crate::notify::reasons::Reasons;
+use crate::notify::reminders::{self, Reminders};
 use crate::notify::sender_order::lone_wait;
 use crate::notify::storm::Storm;
 use crate::resolve::symptoms::{Match, Symptoms};
@@ -42,6 +43,7 @@ use crate::round::{Round, is_current};
 use crate::types::component::ComponentId;
 use crate::types::filter::{AlertFilter, ReceiverKind};
 use crate::types::limits::REMOVED_AFTER;
+use crate::types::selection::Selection;
 use crate::types::slot::Slot;
 
 /// How long the bots try to end the alerts of a removed receiver, which may no longer exist.
@@ -52,7 +54,9 @@ const FAREWELL_TIMEOUT: Duration = Duration::from_secs(15 * 60);
 pub struct AlertScheduler {
     pub(crate) slot: Slot,
     filter: AlertFilter,
+    pub(crate) selection: Selection,
     receiver_kind: ReceiverKind,
+    pub(crate) reminders: Reminders,
     pub(crate) ledger: Ledger,
     /// One for each open alert, keyed like the ledger.
     trackers: BTreeMap<Id, Tracker>,
@@ -85,7 +89,9 @@ impl AlertScheduler {
         Self {
             slot,
             filter,
+            selection: Selection::default(),
             receiver_kind,
+            reminders: Reminders::default(),
             ledger: Ledger::new(slot),
             trackers: BTreeMap::new(),
             covered_at: BTreeMap::new(),
@@ -158,6 +164,7 @@ impl AlertScheduler {
             tracker.follow_clock(step);
         }
         self.late.follow_clock(step);
+        self.reminders.follow_clock(step);
     }
 
     /// The notifications that this bot has to send now: new faults first, then open alerts, newest
@@ -181,6 +188,9 @@ impl AlertScheduler {
         let peers = Peers::read(snapshot, &assessment.reach.hidden, slot, now);
         self.attempts = peers.attempts();
         let started = *self.started.get_or_insert(now.time);
+        let selection = self.selection.clone();
+        let selected = down.selected(&selection, snapshot, &assessment.reach.hidden);
+        let down = selected.as_ref().unwrap_or(down);
         let lost = LostHosts::new(down);
         let lone_wait = lone_wait(down, snapshot, &assessment.reach.hidden);
         let round = Round {
@@ -192,6 +202,7 @@ impl AlertScheduler {
             peers,
             slot,
             filter,
+            selection: &selection,
             receiver_kind,
             lost,
             lone_wait,
@@ -240,7 +251,20 @@ impl AlertScheduler {
         self.reasons.update(&impacts, &self.new_failures.decisions, round);
         notifications.extend(self.late.due(&self.new_failures, batch_at.is_some(), ledger, round));
         self.add_resolutions_and_repeats(&mut notifications, round);
+        // Any other notification may change what's still open.
+        if notifications.is_empty() && self.reminders.interval.is_some() {
+            notifications.extend(self.reminder(round));
+        }
         notifications
+    }
+
+    fn reminder(&mut self, round: &Round<'_>) -> Option<Notification> {
+        let mut open = Vec::new();
+        for (key, tracker) in &self.trackers {
+            let alert = &self.ledger.entries[key].alert;
+            open.extend(reminders::OpenAlert::new(alert, tracker.members(), round));
+        }
+        self.reminders.due(open, round)
     }
 
     /// Ends the open alerts of a removed receiver, which would otherwise stay open there for ever.
@@ -387,6 +411,9 @@ impl AlertScheduler {
 
     /// Records the outcome of a notification from [`Self::due`].
     pub(crate) fn record(&mut self, notification: &Notification, outcome: Outcome, now: Time) {
+        if notification.kind == MessageKind::Reminder {
+            return self.reminders.record(outcome, advanced(self.now, now));
+        }
         let opens_or_raises = notification.opens_or_raises();
         let tracker = self.trackers.get_mut(&self.slot.key(notification.incident.id));
         if outcome == Outcome::Accepted {

@@ -4,4 +4,5 @@ pub(crate) mod component;
 pub(crate) mod filter;
 pub(crate) mod ids;
 pub(crate) mod limits;
+pub(crate) mod selection;
 pub(crate) mod slot;

@@ -90,8 +90,11 @@ pub struct Config {
 impl Config {
     /// One without a watchdog.
     pub fn new(guard: Guard, content: Content, version: &'static str) -> Self {
-        let destinations =
-            Live::new(Destinations { receivers: content.alerts.clone(), watchdog: None });
+        let destinations = Live::new(Destinations {
+            receivers: content.alerts.clone(),
+            watchdog: None,
+            windows: Vec::new(),
+        });
         Self { guard, content, destinations, version, port_forward: None, test_key: None }
     }
 }

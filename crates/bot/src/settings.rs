@@ -24,6 +24,7 @@ pub(crate) mod sources;
 pub(crate) mod tables;
 pub(crate) mod text;
 pub(crate) mod tokens;
+pub(crate) mod windows;
 
 use std::collections::BTreeSet;
 use std::fmt::Display;
@@ -340,6 +341,9 @@ impl Settings {
         let checks = parser.checks();
         parser.distinct_names(&checks, alerts.as_ref().map(|(all, _)| all));
         let admin_key = parser.admin_key();
+        if admin_key.is_none() {
+            parser.need_catch_all(alerts.as_ref().map(|(all, _)| all));
+        }
         let is_secure = destinations.iter().any(|receiver| receiver.origin.is_secure())
             || parser.need_trust(&checks)
             || watchdog.as_ref().is_some_and(|watchdog| watchdog.url.is_secure())

@@ -22,6 +22,7 @@ use std::time::Duration;
 use fastrand::Rng;
 use tracing::warn;
 
+use crate::check_labels::CheckLabels;
 use crate::config::Config;
 use crate::context::counters::{EventKind, Events};
 use crate::context::liveness::StatusChange;
@@ -86,6 +87,8 @@ pub struct Core {
     ecmp: Ecmp,
     /// Checks of services outside the mesh.
     service_checks: ServiceChecks,
+    /// The labels of those checks, and of other nodes' checks. Only snapshots use them.
+    check_labels: Arc<CheckLabels>,
     /// Tests of the ways that must be closed.
     never_tests: NeverTests,
     /// Whether this bot is leaving. It does nothing else then.
@@ -133,6 +136,7 @@ impl Core {
             tracer: Tracer::default(),
             ecmp: Ecmp::default(),
             service_checks: ServiceChecks::default(),
+            check_labels: Arc::default(),
             never_tests: NeverTests::default(),
             leaving: false,
             callers_left: Vec::new(),

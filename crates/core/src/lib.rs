@@ -45,6 +45,7 @@
 //!
 //! `docs/start/concepts.md` explains the terms.
 
+mod check_labels;
 mod config;
 mod context;
 mod core;
@@ -65,6 +66,7 @@ mod row;
 mod service_check;
 mod util;
 
+pub use check_labels::CheckLabels;
 pub use config::{Config, ConfigError, Kind, Setting, Value};
 pub use context::counters::{Event, EventKind, Events, Refusal, Refusals};
 pub use context::liveness;
@@ -78,7 +80,7 @@ pub use core::freshness::{RowState, Unmeasured, unmeasured};
 pub use core::{CheckedBy, Core, MemberView, Snapshot};
 pub use identity::{
     Incarnation, Instance, LabelError, Labels, MeshName, MeshNameError, NameError, NodeName,
-    Record, Target, TargetError, is_invisible,
+    Record, Target, TargetError, ZONE, is_invisible,
 };
 pub use membership::member_list::{ExpectedNode, MemberList};
 pub use membership::{JoinFailure, Listing, NotRemoved, SilentAddress, Standing};

@@ -7,6 +7,7 @@
 //! the end while another still reports the alert, and people get both a second time.
 
 mod alertmanager;
+pub mod audience;
 mod chat;
 mod delivery;
 mod message;

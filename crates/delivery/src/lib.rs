@@ -4,6 +4,7 @@
 //! requests, and the handling of their failures.
 
 pub mod alerts;
+pub mod labels;
 mod outbound;
 pub mod push;
 pub mod runbook;

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use canary_alerts::{Answer, Receiver, Request, WatchdogState};
+use canary_alerts::{Answer, Receiver, Request, WatchdogState, Window};
 use canary_core::Record;
 use canary_insight::setup::DeliveryFailure;
 use canary_queries::MeshSource;
@@ -14,6 +14,9 @@ pub trait AlertSource: MeshSource {
     fn set_receivers(&self, receivers: &[Receiver]) -> Vec<usize> {
         (0..receivers.len()).collect()
     }
+
+    /// See [`canary_alerts::Monitor::set_windows`].
+    fn set_windows(&self, _windows: Vec<Window>) {}
 
     /// See [`canary_alerts::Monitor::has_receiver`].
     fn has_receiver(&self, _receiver: usize) -> bool {

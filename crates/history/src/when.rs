@@ -4,6 +4,7 @@
 //! [`parse_ahead`] looks forward.
 
 mod read;
+mod recurrence;
 mod written;
 
 use std::time::Duration;
@@ -14,6 +15,7 @@ use jiff::civil::Date;
 use jiff::tz::Offset;
 
 use self::read::{duration, minutes_or_months};
+pub use self::recurrence::{Recurrence, RecurrenceError};
 use self::written::{DAY, Day, HOUR, Written};
 
 /// Why a text is no time, or two texts are no period.

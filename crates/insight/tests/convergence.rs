@@ -74,6 +74,7 @@ impl Mesh {
 
     fn silence(&self, copy: SilenceCopy) -> Silence {
         Silence {
+            every: None,
             id: copy.id,
             covers: vec![format!("zone={}", copy.id)],
             reason: format!("change {}", copy.id),

@@ -12,13 +12,7 @@ use crate::support::Lab;
 
 /// A monitor that has begun an observation, and never gets its result.
 fn searching(lab: &mut Lab) -> Monitor {
-    let receiver = Receiver {
-        id: 1,
-        identity: 1,
-        file_id: 1,
-        kind: ReceiverKind::Chat,
-        filter: AlertFilter::default(),
-    };
+    let receiver = Receiver::new(1, ReceiverKind::Chat, AlertFilter::default());
     let mut monitor = Monitor::new(&[receiver]);
     let mut observer = Observer::new(Vec::new());
     for _ in 0..30 {
@@ -59,6 +53,7 @@ fn a_silence_is_published_and_stored_during_a_search() {
         from,
         until: from + Duration::from_secs(3600),
         ended: None,
+        every: None,
     });
     let main = lab.second();
     assert_eq!(monitor.current_silences(&main).len(), 1);

@@ -10,7 +10,7 @@ use crate::document::{Document, Entry};
 pub struct Change {
     /// What happened to it.
     pub kind: ChangeKind,
-    /// `check`, `receiver`, `watchdog`, `reach` or `never`.
+    /// `check`, `receiver`, `watchdog`, `maintenance`, `reach` or `never`.
     pub subject: &'static str,
     /// The title of the entry, or the text of the rule.
     pub name: String,
@@ -54,6 +54,7 @@ pub fn difference(old: &Document, new: &Document) -> Vec<Change> {
     let mut changes = of_entries("check", "target", &old.checks, &new.checks);
     changes.extend(of_entries("receiver", "url", &old.receivers, &new.receivers));
     changes.extend(of_entries("watchdog", "url", old.watchdog.as_slice(), new.watchdog.as_slice()));
+    changes.extend(of_entries("maintenance", "every", &old.windows, &new.windows));
     changes.extend(of_rules("reach", &old.reach, &new.reach));
     changes.extend(of_rules("never", &old.never, &new.never));
     changes

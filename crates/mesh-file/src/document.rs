@@ -23,14 +23,16 @@ pub struct Document {
     pub reach: Vec<String>,
     /// Those about paths that must be blocked.
     pub never: Vec<String>,
+    /// The recurring maintenance windows.
+    pub windows: Vec<Entry>,
 }
 
-/// One check, receiver or watchdog.
+/// One check, receiver, watchdog or maintenance window.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Entry {
     /// Its name, or else its address without any secrets.
     pub title: String,
-    /// A check's target, or a URL, without options.
+    /// A check's target, a URL, or a window's schedule, without options.
     pub address: Value,
     /// The values of each option.
     pub options: BTreeMap<String, Vec<Value>>,
@@ -119,6 +121,9 @@ impl Document {
         for rules in [&self.reach, &self.never] {
             put_list(out, rules.iter(), |rule, out| put_text(out, rule));
         }
+        if !self.windows.is_empty() {
+            put_list(out, self.windows.iter(), Entry::pack);
+        }
     }
 
     pub(crate) fn read(reader: &mut Reader<'_>) -> Option<Self> {
@@ -128,6 +133,7 @@ impl Document {
             watchdog: read_list(reader, Entry::read)?.pop(),
             reach: read_list(reader, read_text)?,
             never: read_list(reader, read_text)?,
+            windows: if reader.0.is_empty() { Vec::new() } else { read_list(reader, Entry::read)? },
         })
     }
 }

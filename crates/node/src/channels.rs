@@ -36,6 +36,8 @@ pub(crate) enum Command {
     SentAlerts(Option<SentAlerts>),
     /// New reachability rules.
     Rules(canary_core::reach::Rules),
+    /// New labels of the checks.
+    CheckLabels(canary_core::CheckLabels),
     /// Data for the own row.
     Publish { entry: RowEntry, is_urgent: bool },
     /// Begin, change or end the search for a lossy link.

@@ -341,6 +341,7 @@ impl Driver {
             Command::SentAlerts(alerts) => {
                 self.parts.core.handle_sent_alerts(alerts, clock::now());
             }
+            Command::CheckLabels(labels) => self.parts.core.set_check_labels(labels),
             Command::Rules(rules) => self.parts.core.handle_rules(rules, clock::now()),
             Command::Publish { entry, is_urgent } => {
                 self.parts.core.handle_entry(entry, is_urgent, clock::now());

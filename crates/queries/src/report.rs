@@ -2,6 +2,7 @@
 
 mod bars;
 mod hosts;
+mod labelled;
 mod service_check;
 pub mod whole_mesh;
 
@@ -16,6 +17,7 @@ use canary_insight::{Subkind, format};
 use futures_util::{StreamExt as _, stream};
 
 use self::bars::Bars;
+use self::labelled::Labelled;
 use crate::error::QueryError;
 use crate::incidents::{OPEN_BEFORE, events_of, incidents_of};
 use crate::json::{
@@ -101,21 +103,24 @@ pub async fn check(
 ) -> Result<(), QueryError> {
     let ([one, other], quality) = begin(names, layout);
     let service = service(names, layout, &reading.source.snapshot())?;
+    let labelled = Labelled::find(names, layout, &reading.source.snapshot());
+    let hosts = service.map(|(hosts, _)| hosts).or(labelled.map(|labelled| labelled.hosts));
     for Side { name, nodes, is_label, .. } in [&one, &other] {
-        if service.as_ref().is_some_and(|(hosts, _)| hosts.name != *name) {
+        if hosts.as_ref().is_some_and(|hosts| hosts.name != *name) {
             continue;
         }
         match nodes.first() {
             None if *is_label => {
                 return Err(QueryError::NotFound(format!(
-                    "no node had the label {name:?} in this period; canary-bot nodes or /api/v2/nodes lists the labels"
+                    "no node had the label {name:?} in this period, and no check has it; \
+                     canary-bot nodes and canary-bot checks list the labels"
                 )));
             }
             Some(node) if name == ALL || has_past(reading, node, layout).await => {}
             _ => return Err(unknown(name)),
         }
     }
-    if service.is_some() {
+    if hosts.is_some() {
         return Ok(());
     }
     if one.nodes.union(&other.nodes).count() < 2 {
@@ -158,7 +163,14 @@ pub async fn make(
             drop(records);
             service_check::make(reading, &hosts, &service, &silences, &layout).await
         }
-        Ok(None) => of_pairs(reading, names, records, &silences, &layout, progress).await,
+        Ok(None) => {
+            let pairs = of_pairs(reading, names, records, &silences, &layout, progress);
+            let Some(labelled) = Labelled::find(names, &layout, &snapshot) else {
+                return pairs.await;
+            };
+            let nodes = if labelled.label.nodes.is_empty() { None } else { Some(pairs.await) };
+            labelled.report(nodes, reading, &silences, &layout).await
+        }
         // The nodes of that time have more checks of this name than the present ones.
         Err(problem) => NetworkReport {
             note: Some(problem.to_string()),

@@ -27,6 +27,7 @@ mod regressions;
 mod step;
 mod stories;
 mod storm;
+mod team;
 #[cfg(test)]
 mod tests;
 mod victims;
@@ -35,10 +36,11 @@ mod wiring;
 
 use fastrand::Rng;
 
-use self::company::Company;
+use self::company::{Attachment, Company, Receiver};
 use self::record::Record;
 use self::step::Step;
 pub use self::stories::{STORIES, Story};
+use self::team::Team;
 pub use self::violation::Kind;
 use self::violation::Violation;
 use crate::bots::Behaviour;
@@ -75,6 +77,24 @@ pub fn scores() -> Vec<Score> {
     scores
 }
 
+/// The scores that apply to a receiver with a filter.
+pub fn filtered_scores() -> Vec<Score> {
+    let kinds = [
+        Kind::Unnamed,
+        Kind::NamedLate,
+        Kind::NoEnd,
+        Kind::ExtraEnd,
+        Kind::OtherLabels,
+        Kind::ResolvedWhileDown,
+    ];
+    let mut scores = scores();
+    scores.retain(|score| {
+        ["named", "named-after", "pages"].contains(&&*score.key)
+            || kinds.iter().any(|kind| kind.key() == score.key)
+    });
+    scores
+}
+
 impl Drill {
     /// Draws a drill: a healthy day with one or two faults, or a night with more trouble.
     pub fn draw(seed: u64) -> Self {
@@ -96,12 +116,28 @@ impl Drill {
         Self { is_undiagnosed: true, ..self }
     }
 
+    /// The same drill with one more receiver, which selects what it hears. Only that one is judged.
+    #[must_use]
+    pub fn filtered(mut self) -> Self {
+        use Behaviour::{Chat, CriticalOnly, Forgetful, IgnoresOpen};
+
+        let rng = &mut Rng::with_seed(self.seed ^ 0x7465_616d);
+        let site = Attachment::Site(rng.usize(..self.company.sites.len()));
+        let attachment = draw::pick(rng, &[Attachment::OutOfBand, site]);
+        let behaviour = draw::pick(rng, &[Chat, CriticalOnly, Forgetful, IgnoresOpen]);
+        self.company.receivers.push(Receiver { attachment, behaviour });
+        self.company.team = Some(Team::draw(rng, &self.company));
+        self
+    }
+
     fn judge(&self, record: &Record) -> (Outcome, Vec<Violation>) {
         let mut outcome = Outcome { title: self.company.to_string(), ..Outcome::default() };
         let mut violations = Vec::new();
         let mut lines = record.steps.clone();
         for (receiver, messages) in record.messages.iter().enumerate() {
-            violations.extend(self.judge_receiver(record, receiver, &mut outcome.tally));
+            if self.company.team == self.company.team_of(receiver) {
+                violations.extend(self.judge_receiver(record, receiver, &mut outcome.tally));
+            }
             for message in messages {
                 let text = alert::describe(message, &self.company);
                 lines.push((alert::second(message.arrived), format!("  #{receiver} {text}")));
@@ -151,7 +187,8 @@ impl Drill {
 
 impl Trial for Drill {
     fn replay(&self) -> String {
-        let flag = if self.is_undiagnosed { " --undiagnosed" } else { "" };
+        let mut flag = if self.is_undiagnosed { " --undiagnosed" } else { "" }.to_owned();
+        flag.extend(self.company.team.map(|_| " --filtered"));
         match self.origin {
             Origin::Drawn => format!("--generate 1 --seed {} --pager{flag}", self.seed),
             Origin::Story(name) => format!("--story {name} --seed {}{flag}", self.seed),

@@ -95,6 +95,9 @@ struct Args {
     /// With --pager or --story: the search of the bots returns nothing
     #[arg(long)]
     undiagnosed: bool,
+    /// With --pager or --story: adds a receiver with a filter, and only judges that one
+    #[arg(long)]
+    filtered: bool,
     /// With --generate: draws fabrics with a lossy link or router, and tests the judge of links without bots
     #[arg(long, requires = "generate", conflicts_with_all = ["brief", "transcript", "messages", "healthy", "shapes", "nodes_max", "pager"])]
     fabrics: bool,
@@ -196,8 +199,8 @@ fn run(args: &Args) -> Result<bool, Box<dyn std::error::Error>> {
     if args.check || args.quick || args.fresh.is_some() || !args.suite.is_empty() {
         return Err("--check, --quick, --fresh and --suite need --figures".into());
     }
-    if args.undiagnosed && !args.pager && args.story.is_empty() {
-        return Err("--undiagnosed needs --pager or --story".into());
+    if (args.undiagnosed || args.filtered) && !args.pager && args.story.is_empty() {
+        return Err("--undiagnosed and --filtered need --pager or --story".into());
     }
     if let Some(sample) = sample(args)? {
         if sample.trials.is_empty() {
@@ -345,6 +348,9 @@ fn generated(args: &Args, count: u64) -> Sample {
 
 fn drills(drills: impl Iterator<Item = Drill>, args: &Args) -> Sample {
     let drills = drills.map(|drill| if args.undiagnosed { drill.undiagnosed() } else { drill });
+    if args.filtered {
+        return Sample::new(drills.map(Drill::filtered), drill::filtered_scores());
+    }
     Sample::new(drills, drill::scores())
 }
 

@@ -33,7 +33,7 @@ struct Sender {
 impl Sender {
     fn new() -> Self {
         let (kind, filter) = (ReceiverKind::Alertmanager, AlertFilter::AT_ONCE);
-        let monitor = Monitor::new(&[Receiver { id: 1, identity: 1, file_id: 1, kind, filter }]);
+        let monitor = Monitor::new(&[Receiver::new(1, kind, filter)]);
         Self { observer: Observer::new(Vec::new()), monitor }
     }
 }

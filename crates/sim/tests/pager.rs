@@ -2,13 +2,17 @@
 
 mod edits;
 mod keys;
+mod lengths;
+mod maintenance;
 mod old_faults;
 mod quiet;
 mod receiver_lists;
+mod reminders;
 mod resolutions;
 mod restricted;
 mod storms;
 mod stragglers;
+mod teams;
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -186,6 +190,7 @@ impl Mesh {
             from,
             until: from + length,
             ended: None,
+            every: None,
         });
         self.pass(5);
     }

@@ -1,8 +1,8 @@
 //! Keeps all bots' recent notifications, so that any bot can say who was notified.
 //!
-//! No decision depends on the journal. A bot publishes its own notifications for a few minutes, and
-//! again whenever a node joins or returns. The longest-running bots then also publish everyone
-//! else's, because the senders may be gone.
+//! No alert depends on the journal, only the time of the next reminder. A bot publishes its own
+//! notifications for a few minutes, and again whenever a node joins or returns. The longest-running
+//! bots then also publish everyone else's, because the senders may be gone.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -68,6 +68,12 @@ impl Journal {
         let mut added: Vec<_> = new.map(|entry| entry.notification.clone()).collect();
         added.sort_by_key(|notification| (notification.at, notification.serial));
         added
+    }
+
+    /// The notifications that this receiver has accepted.
+    pub(crate) fn delivered_to(&self, receiver: u64) -> impl Iterator<Item = &NotificationRecord> {
+        let all = self.entries.iter().map(|entry| &entry.notification);
+        all.filter(move |of| of.receiver == receiver && of.effect != Effect::Dropped)
     }
 
     pub(crate) fn add(&mut self, notification: NotificationRecord) {

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::time::Duration;
 
 use canary_core::{NodeName, Snapshot, Time, Wall};
 use canary_insight::clock::apart;
@@ -16,6 +17,7 @@ use crate::ledger::peers::Peers;
 use crate::resolve::stragglers;
 use crate::types::filter::AlertFilter;
 use crate::types::limits::PEER_TIME_ERROR;
+use crate::types::selection::Selection;
 use crate::types::slot::RECEIVERS_MAX;
 
 /// Everything that one bot knows about the mesh's notifications.
@@ -36,12 +38,16 @@ pub struct ReceiverState {
     pub key: u64,
     /// Which incidents the receiver wants. `None` if only other bots have this receiver.
     pub filter: Option<AlertFilter>,
+    /// Which nodes, paths and checks it hears about, as far as this bot knows.
+    pub selection: Selection,
+    /// How often it gets a reminder.
+    pub remind: Option<Duration>,
     /// Open and recently resolved alerts.
     pub alerts: Vec<AlertState>,
     /// The faults that the receiver wasn't notified of.
     pub unsent: Vec<UnsentFault>,
-    /// The bots whose latest delivery to this receiver failed.
-    pub failures: BTreeMap<NodeName, DeliveryFailure>,
+    /// The bots whose latest delivery to this receiver failed, and when, if they say so.
+    pub failures: BTreeMap<NodeName, (DeliveryFailure, Option<Time>)>,
 }
 
 /// An alert at one receiver.
@@ -96,6 +102,8 @@ impl AlertOverview {
                 number: Some(outbox.number),
                 key: outbox.key,
                 filter: Some(outbox.receiver.filter),
+                selection: outbox.receiver.selection.clone(),
+                remind: outbox.receiver.remind,
                 alerts: alerts.map(|alert| AlertState::of_record(alert, &own, down)).collect(),
                 unsent: unsent(outbox, &own, assessment),
                 failures: failures(outbox, snapshot),
@@ -208,14 +216,20 @@ fn has_named(notification: &NotificationRecord, incident: &IncidentState) -> boo
         && incident.closed.is_none_or(|closed| notification.since <= closed)
 }
 
-fn failures(outbox: &Outbox, snapshot: &Snapshot) -> BTreeMap<NodeName, DeliveryFailure> {
+fn failures(
+    outbox: &Outbox,
+    snapshot: &Snapshot,
+) -> BTreeMap<NodeName, (DeliveryFailure, Option<Time>)> {
     let slot = outbox.scheduler.slot;
     let mut failures = BTreeMap::new();
     for peer in Peers::read(snapshot, &[], slot, snapshot.now).others {
-        failures.extend(
-            peer.delivery.failures.get(&peer.position).map(|how| (peer.name.clone(), *how)),
-        );
+        if let Some(how) = peer.delivery.failures.get(&peer.position) {
+            let at = peer.delivery.failed_at.get(&peer.position).copied();
+            failures.insert(peer.name.clone(), (*how, at));
+        }
     }
-    failures.extend(outbox.sender.failure.map(|how| (snapshot.me.name.clone(), how)));
+    if let Some(how) = outbox.sender.failure {
+        failures.insert(snapshot.me.name.clone(), (how, Some(outbox.sender.failed_at)));
+    }
     failures
 }

@@ -9,7 +9,7 @@ use canary_core::{NodeName, Now, Reader, Snapshot, Time, Wall, put_varint};
 use canary_insight::clock::{ClockSteps, advanced, wall};
 use canary_insight::setup::DeliveryFailure;
 use canary_insight::{
-    Assessment, Culprit, Effect, HEADLINE_CHARS_MAX, INCIDENTS_MAX, IncidentState, Latest,
+    Assessment, Culprit, Effect, HEADLINE_CHARS_MAX, INCIDENTS_MAX, Id, IncidentState, Latest,
     NotificationRecord, Output, Severity, packed,
 };
 
@@ -23,6 +23,7 @@ use crate::mesh_id::Agreement;
 use crate::notification::{MessageKind, Notification};
 use crate::scheduler::AlertScheduler;
 use crate::types::filter::{AlertFilter, ReceiverKind};
+use crate::types::selection::Selection;
 use crate::types::slot::Slot;
 
 /// The first byte of the file.
@@ -35,7 +36,7 @@ const RESOLUTION_REPEATS: u32 = 4;
 const RESOLUTION_REPEATED_AFTER: Duration = Duration::from_secs(10);
 
 /// The settings of one receiver.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 pub struct Receiver {
     /// Identifies the receiver across bots that have the same list.
     pub id: u64,
@@ -49,9 +50,19 @@ pub struct Receiver {
     pub kind: ReceiverKind,
     /// Which incidents the receiver wants.
     pub filter: AlertFilter,
+    /// Which nodes, paths and checks it hears about.
+    pub selection: Selection,
+    /// How often it wants a reminder of open alerts.
+    pub remind: Option<Duration>,
 }
 
 impl Receiver {
+    /// A receiver without a secret that hears about everything, and gets no reminders.
+    pub fn new(id: u64, kind: ReceiverKind, filter: AlertFilter) -> Self {
+        let selection = Selection::default();
+        Self { id, identity: id, file_id: id, kind, filter, selection, remind: None }
+    }
+
     /// The name of the receiver's ledger file. Adding other receivers doesn't change it.
     pub fn ledger_file(&self) -> String {
         file_name(self.file_id)
@@ -122,10 +133,10 @@ impl Outbox {
     pub(crate) fn new(number: usize, receiver: Receiver) -> Self {
         Self {
             number,
-            receiver,
             key: receiver.id,
             finished: Vec::new(),
             scheduler: AlertScheduler::with_slot(Slot::default(), receiver.filter, receiver.kind),
+            receiver,
             sender: Sender::default(),
             ends: Vec::new(),
             round_at: None,
@@ -146,6 +157,35 @@ impl Outbox {
     pub(crate) fn place(&mut self, key: u64, slot: Slot) {
         self.key = key;
         self.scheduler.update(slot, self.receiver.filter, self.receiver.kind);
+        self.scheduler.selection.clone_from(&self.receiver.selection);
+        self.scheduler.reminders.interval = self.receiver.remind;
+    }
+
+    /// Learns from the journal what any bot has delivered to the receiver.
+    pub(crate) fn note_delivered(&mut self, record: &NotificationRecord) {
+        if record.effect == Effect::Reminded {
+            self.scheduler.reminders.note_sent(record.at);
+        }
+        let Now { time, wall } = self.scheduler.now;
+        self.sender.note_delivery_by_other(time.back(wall.since(record.at)));
+    }
+
+    /// Records the result of a test notification, which counts as the latest delivery.
+    pub(crate) fn record_test(&mut self, failure: Option<DeliveryFailure>, now: Time) {
+        self.sender.set_failure(failure, now);
+        if failure.is_none() {
+            let at = advanced(self.scheduler.now, now).wall;
+            let test =
+                Notification::new(Arc::new(IncidentState::unknown(Id(0), at)), MessageKind::Opened);
+            let notification = Notification {
+                headline: "test \
+             alert"
+                    .to_owned(),
+                members: Vec::new(),
+                ..test
+            };
+            self.finished.push(Finished { notification, effect: Effect::Tested, at: now });
+        }
     }
 
     pub(crate) fn has_file(&self, name: &str) -> bool {
@@ -164,7 +204,7 @@ impl Outbox {
     /// Returns `None` if the file is damaged. Any intact alerts are still restored.
     pub(crate) fn restore(&mut self, text: &str, now: Now) -> Option<()> {
         let file = LedgerFile::read(text)?;
-        self.sender.failure = self.sender.failure.or(file.failure);
+        self.sender.set_failure(self.sender.failure.or(file.failure), now.time);
         self.scheduler.now = now;
         self.scheduler.add_stored(file.alerts, now.time);
         // A ledger with two names is written again, because one of them may be missing.
@@ -228,13 +268,7 @@ impl Outbox {
             self.stored = Latest::default();
         }
         let Self { scheduler, sender, ends, .. } = self;
-        let had_waiting = scheduler.waiting() > 0;
-        let dropped = scheduler.dropped();
         let mut notifications = scheduler.due_with(snapshot, assessment, down);
-        // If the receiver itself was down, another bot's delivery shows that it's back.
-        if had_waiting && scheduler.waiting() == 0 && dropped == scheduler.dropped() {
-            sender.failure.take_if(|failure| failure.is_outage());
-        }
         ends.retain(|(_, end)| {
             let id = end.incident.id;
             scheduler.ledger.alert(id).is_some_and(|alert| !alert.is_open)

@@ -85,6 +85,8 @@ struct Running {
 pub(crate) struct Sender {
     /// Why the latest delivery failed.
     pub(crate) failure: Option<DeliveryFailure>,
+    /// When that was, or when this bot started if it was in an earlier run.
+    pub(crate) failed_at: Time,
     pub(crate) sent: u64,
     pub(crate) failed: u64,
     queue: VecDeque<Notification>,
@@ -163,6 +165,17 @@ impl Sender {
         self.visible = sight.visible;
     }
 
+    pub(crate) fn set_failure(&mut self, failure: Option<DeliveryFailure>, now: Time) {
+        (self.failure, self.failed_at) = (failure, now);
+    }
+
+    /// If the receiver itself was down, another bot's later delivery shows that it's back. It says
+    /// nothing about this bot's own connection or credentials.
+    pub(crate) fn note_delivery_by_other(&mut self, at: Time) {
+        let is_later = at > self.failed_at;
+        self.failure.take_if(|of| is_later && (of.is_outage() || *of == DeliveryFailure::NoAnswer));
+    }
+
     /// Postpones this round's notifications.
     fn postpone(&mut self, until: Time) {
         let outcome = Outcome::PausedUntil(until);
@@ -211,7 +224,7 @@ impl Sender {
                 self.record_delivery(*notification, answer, now);
             }
             Request::Connect => self.record_connection(answer, now),
-            Request::Prepare => self.record_preparation(answer),
+            Request::Prepare => self.record_preparation(answer, now),
         }
         // Other bots may have sent the remaining notifications by now.
         if now.since(since) >= ANSWER_LATE {
@@ -251,19 +264,20 @@ impl Sender {
         }
     }
 
-    fn record_preparation(&mut self, answer: Answer) {
+    fn record_preparation(&mut self, answer: Answer, now: Time) {
         match answer {
             Ok(()) => {
                 self.failure.take_if(|failure| *failure == DeliveryFailure::Credentials);
                 self.is_test_due = self.failure == Some(DeliveryFailure::NoConnection);
             }
-            Err(problem) => self.failure = Some(problem.failure),
+            Err(problem) if self.failure == Some(problem.failure) => {}
+            Err(problem) => self.set_failure(Some(problem.failure), now),
         }
     }
 
     fn record_failure(&mut self, problem: Undelivered, now: Time) -> Outcome {
         self.failed += 1;
-        self.failure = Some(problem.failure);
+        self.set_failure(Some(problem.failure), now);
         if problem.failure == DeliveryFailure::NoConnection {
             self.lose_connection();
         }

@@ -13,7 +13,7 @@ use super::checks::zone;
 use crate::types::component::ComponentId;
 
 /// A check that has been in trouble lately.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Followed {
     /// The zone of each host that has had it.
     hosts: BTreeMap<NodeName, String>,
@@ -74,7 +74,7 @@ impl Followed {
 }
 
 /// The checks that are in trouble, or were until recently.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Edits(BTreeMap<ServiceCheck, Followed>);
 
 impl Edits {

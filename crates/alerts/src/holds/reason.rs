@@ -28,6 +28,8 @@ pub enum Reason {
     SilencedBy(String),
     /// The host or check doesn't count as down.
     Excepted(Exception),
+    /// The receiver's `only` or `except` leaves the component out.
+    Filtered,
     /// The receiver only takes more severe alerts.
     BelowSeverity,
     /// The receiver didn't accept the notification. The bot will retry at this time.
@@ -60,6 +62,7 @@ impl Reason {
             Self::CoveredBy(_) => "covered",
             Self::SilencedBy(_) => "silenced",
             Self::Excepted(_) => "excepted",
+            Self::Filtered => "filtered",
             Self::BelowSeverity => "below_severity",
             Self::Failed(_) => "failed",
         }

@@ -7,7 +7,7 @@ use canary_insight::clock::apart;
 use canary_insight::{Culprit, Id, IncidentState, Kind, Severity, Subkind, packed};
 
 use super::cover::{ComponentList, Cover};
-use super::label_sets::LabelSets;
+use super::label_sets::PartialLabelSets;
 use super::labels::AlertLabels;
 use super::scope::Scope;
 use crate::types::limits::PEER_TIME_ERROR;
@@ -150,6 +150,7 @@ impl Alert {
         for prefix in &self.key_prefixes {
             packed::put_text(out, prefix);
         }
+        self.cover.label_sets.pack_of_checks(out);
     }
 
     /// Reads an alert that was packed at `packed_at`. Returns `None` if it's malformed.
@@ -178,11 +179,12 @@ impl Alert {
         alert.severity.take_if(|_| lacks_severity);
         let raises = 0..reader.byte().unwrap_or_default();
         alert.add_raises(&raises.map_while(|_| reader.varint().ok()).collect());
-        alert.cover.label_sets = LabelSets::read(reader).unwrap_or_default();
+        let label_sets = PartialLabelSets::read(reader).unwrap_or_default();
         let prefixes = 0..reader.byte().unwrap_or_default();
         let prefixes = prefixes.map_while(|_| packed::read_text(reader));
         let prefixes = prefixes.filter(|prefix| prefix.len() <= KEY_PREFIX_BYTES_MAX);
         alert.add_key_prefixes(&prefixes.map(str::to_owned).collect());
+        alert.cover.label_sets = label_sets.complete(reader);
         Some(alert)
     }
 }

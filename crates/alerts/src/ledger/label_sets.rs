@@ -75,6 +75,42 @@ impl LabelSets {
         }
     }
 
+    /// Packs the labels of checks. They follow everything that 0.5.0 reads of an alert.
+    pub(crate) fn pack_of_checks(&self, out: &mut Vec<u8>) {
+        if self.all.keys().all(|labels| labels.of_checks.is_empty()) {
+            return;
+        }
+        for AlertLabels { of_checks, .. } in self.all.keys() {
+            out.push(of_checks.len() as u8);
+            for (key, value) in of_checks {
+                packed::put_text(out, key);
+                packed::put_text(out, value);
+            }
+        }
+    }
+}
+
+/// Label sets that still lack the labels of their checks, so that some may look alike.
+#[derive(Default)]
+pub(crate) struct PartialLabelSets {
+    all: Vec<(AlertLabels, LabelSet)>,
+    names_hosts: bool,
+}
+
+impl PartialLabelSets {
+    /// Reads the labels of the checks, if there are any.
+    pub(crate) fn complete(self, reader: &mut Reader<'_>) -> LabelSets {
+        let mut label_sets = LabelSets { names_hosts: self.names_hosts, ..LabelSets::default() };
+        for (mut labels, set) in self.all {
+            for _ in 0..reader.byte().unwrap_or_default() {
+                let label = packed::read_text(reader).zip(packed::read_text(reader));
+                labels.of_checks.extend(label.map(|(key, value)| (key.into(), value.into())));
+            }
+            label_sets.insert(labels, set);
+        }
+        label_sets
+    }
+
     /// Returns `None` if the label sets are missing or malformed.
     pub(crate) fn read(reader: &mut Reader<'_>) -> Option<Self> {
         let mut label_sets = Self { names_hosts: packed::read_flag(reader)?, ..Self::default() };
@@ -85,7 +121,7 @@ impl LabelSets {
             for _ in 0..reader.byte().ok()? {
                 set.components.insert(ComponentId(reader.varint().ok()?));
             }
-            label_sets.insert(labels, set);
+            label_sets.all.push((labels, set));
         }
         Some(label_sets)
     }

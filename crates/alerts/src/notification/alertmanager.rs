@@ -81,7 +81,7 @@ fn own_incident(
     round: &Round<'_>,
 ) -> Option<Arc<IncidentState>> {
     let mut members = notification.members.clone();
-    members.retain(|member| AlertLabels::of(&member.culprit, round.snapshot) == *labels);
+    members.retain(|member| AlertLabels::of_incident(member, round.snapshot).contains(labels));
     let first = members.first()?;
     let is_of_hosts = first.checks.is_empty() && first.severity == Severity::Critical;
     (!is_of_hosts).then(|| Notification::of_members(members, notification.kind).incident)

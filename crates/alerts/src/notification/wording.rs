@@ -47,7 +47,7 @@ impl Fault<'_> {
             [other] if is_brief(first) && is_brief(other) => {
                 format!("{headline} and {}", other.clause(tense))
             }
-            _ => format!("{headline}, with {}", count(others.len(), "related problem")),
+            _ => format!("{headline}, plus {}", count(others.len(), "other problem")),
         }
     }
 
@@ -71,10 +71,11 @@ impl Fault<'_> {
         }
     }
 
-    /// The sentences about all incidents after the first, if there are any.
+    /// The sentences about all incidents after the first, if there are any. Faults share an alert
+    /// because they started together, which doesn't show a common cause.
     fn others(self) -> Option<String> {
         let others = self.members.get(1..).filter(|others| !others.is_empty())?;
-        let mut text = "Related:".to_owned();
+        let mut text = "Also:".to_owned();
         for other in others.iter().take(NAMES_LISTED) {
             text += &match other.text.parts.lead.as_str() {
                 "" => format!(" {}.", other.headline(Tense::Present)),
@@ -103,7 +104,7 @@ impl Fault<'_> {
             text.add_note(note);
         }
         for other in others.iter().take(CHECKS_LISTED) {
-            text.evidence.push(format!("related incident {}: {}", other.id, other.text.summary));
+            text.evidence.push(format!("other incident {}: {}", other.id, other.text.summary));
         }
         text
     }
@@ -288,6 +289,30 @@ pub(crate) fn partition_headline(side: &[NodeName], lost: &[NodeName], tense: Te
 /// Lists every host and check that an operator will have to look at, as far as they fit.
 fn full_list(names: &BTreeSet<String>) -> String {
     list_up_to(FULL_LIST_MAX, names)
+}
+
+/// Lists the `faults` that a reminder is about, and returns its headline.
+pub(crate) fn describe_reminder(
+    incident: &mut IncidentState,
+    faults: &[Arc<IncidentState>],
+    now: Wall,
+) -> String {
+    let mut sentences = Vec::new();
+    for fault in faults.iter().take(FULL_LIST_MAX) {
+        let (since, lasted) = (clock(fault.since, now), lasted_in_words(fault.since, now));
+        let headline = fault.headline(Tense::Present);
+        let severity = fault.severity.as_str();
+        sentences.push(format!("{headline} ({severity}, for {lasted}, since {since})."));
+    }
+    if faults.len() > FULL_LIST_MAX {
+        let more = faults.len() - FULL_LIST_MAX;
+        sentences.push(format!("Run `canary-bot alert list` to see {more} more."));
+    }
+    incident.text = IncidentText { summary: sentences.join(" "), ..IncidentText::default() };
+    match faults {
+        [only] => only.headline(Tense::Present),
+        _ => format!("{} problems are still open", faults.len()),
+    }
 }
 
 /// Says why a page is late, and lists the hosts and checks that are `down`.

@@ -20,7 +20,7 @@ pub(crate) fn of_partition(lost: &[NodeName], round: &Round<'_>) -> LabelSets {
     let mut label_sets = LabelSets::default();
     for name in lost.iter().chain([&round.snapshot.me.name]) {
         let zone = AlertLabels::of_host(name, round.snapshot).zone;
-        label_sets.add(AlertLabels { node: String::new(), zone }, []);
+        label_sets.add(AlertLabels { zone, ..AlertLabels::default() }, []);
     }
     label_sets
 }
@@ -54,14 +54,32 @@ pub(crate) fn of_failures(
             Component::Host { name, .. } => {
                 label_sets.add(AlertLabels::of_host(name, round.snapshot), [*id]);
             }
-            Component::Check { .. } => label_sets.add(of_incident.unwrap_or_default(), [*id]),
-            Component::Paths(_) => label_sets.add(of_incident.unwrap_or_default(), []),
+            Component::Check { check, .. } => {
+                let labels = of_incident.unwrap_or_default().with_check(check, round.snapshot);
+                label_sets.add(labels, [*id]);
+            }
+            Component::Paths(_) => {
+                let incident = impact.iter().map(|at| &impacts[*at].incident);
+                for labels in incident.flat_map(|of| AlertLabels::of_incident(of, round.snapshot)) {
+                    label_sets.add(labels, []);
+                }
+            }
         }
     }
     for id in consequences {
-        label_sets.add(AlertLabels::default(), [*id]);
+        label_sets.add(of_check(*id, round), [*id]);
     }
     label_sets
+}
+
+/// Only the labels that a failing check has itself.
+pub(crate) fn of_check(id: ComponentId, round: &Round<'_>) -> AlertLabels {
+    match round.down.component(id) {
+        Some(Component::Check { check, .. }) => {
+            AlertLabels::default().with_check(check, round.snapshot)
+        }
+        _ => AlertLabels::default(),
+    }
 }
 
 /// The partition in which this bot lost the group's hosts, if it's on the smaller side. Raises, and

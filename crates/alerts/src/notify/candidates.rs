@@ -208,7 +208,7 @@ impl Context<'_> {
         let facts = Facts {
             status,
             covered_by: open.map(|(_, id)| id).or_else(|| self.ended_alert(impact)),
-            suppression: impact.silence(self.round).map(Suppression::Silence),
+            suppression: impact.suppression(self.round),
             lasts_at: due.is_none().then_some(lasts_at),
             ..Facts::new(Component::Paths(incident.id), severity, self.round)
         };

@@ -70,6 +70,7 @@ impl Reasons {
 fn first_reason(incident: &IncidentState, round: &Round<'_>) -> Reason {
     match &incident.silence {
         Some(silence) => Reason::SilencedBy(silence.clone()),
+        None if !round.is_selected(incident) => Reason::Filtered,
         None if incident.severity < round.filter.severity_min => Reason::BelowSeverity,
         None => {
             Reason::WaitingUntil(round.now.time + round.filter.time_left(incident), Wait::Lasting)
@@ -83,7 +84,7 @@ fn rank(reason: &Reason) -> u8 {
         Reason::CoveredBy(_) => 0,
         Reason::Sent | Reason::Failed(_) => 1,
         Reason::WaitingUntil(..) => 2,
-        Reason::SilencedBy(_) | Reason::BelowSeverity => 3,
+        Reason::SilencedBy(_) | Reason::Filtered | Reason::BelowSeverity => 3,
         Reason::Excepted(_) => 4,
     }
 }

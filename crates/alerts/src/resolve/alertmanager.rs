@@ -9,6 +9,7 @@ use crate::down::Failure;
 use crate::ledger::alert::Alert;
 use crate::ledger::cover::Cover;
 use crate::ledger::labels::AlertLabels;
+use crate::notify::alertmanager::of_check;
 use crate::round::impact::Impact;
 use crate::round::{Round, is_current};
 use crate::types::component::{Component, ComponentId};
@@ -40,21 +41,34 @@ pub(crate) fn end_recovered(alert: &mut Alert, members: &[&Impact], round: &Roun
 /// label set must stay open for that check.
 fn label_late_checks(cover: &mut Cover, round: &Round<'_>) {
     let label_sets = cover.label_sets.all.values();
-    if !cover.label_sets.names_hosts || label_sets.clone().any(|set| set.components.is_empty()) {
+    if !cover.label_sets.names_hosts {
         return;
     }
+    let has_lasting_set = label_sets.clone().any(|set| set.components.is_empty());
     let labelled: BTreeSet<_> = label_sets.flat_map(|set| &set.components).copied().collect();
     for (id, failure) in &round.down.failures {
-        if matches!(failure.component, Component::Check { .. })
-            && cover.covers(*id)
-            && !labelled.contains(id)
-        {
-            cover.label_sets.add(labels_of_cause(*id, cover).unwrap_or_default(), [*id]);
+        let is_check = matches!(failure.component, Component::Check { .. });
+        if !is_check || !cover.covers(*id) || labelled.contains(id) {
+            continue;
+        }
+        let own = of_check(*id, round);
+        let mut known = cover.label_sets.all.keys();
+        if own.of_checks.is_empty() {
+            if !has_lasting_set {
+                cover.label_sets.add(labels_of_cause(*id, cover).unwrap_or_default(), [*id]);
+            }
+        } else if cover.lists(id.as_straggler()) {
+            // Its labels may route it to people who don't hear about its cause.
+            cover.label_sets.add(own, [*id]);
+        } else if let Some(labels) = known.find(|labels| labels.of_checks == own.of_checks) {
+            cover.label_sets.add(labels.clone(), [*id]);
+        } else if !has_lasting_set {
+            cover.label_sets.add(own, [*id]);
         }
     }
 }
 
-/// A straggler shares the labels of its cause, because new labels could page again.
+/// A straggler without labels shares the labels of its cause, because new labels could page again.
 fn labels_of_cause(check: ComponentId, cover: &Cover) -> Option<AlertLabels> {
     let mut label_sets = cover.label_sets.all.iter();
     let (labels, _) =

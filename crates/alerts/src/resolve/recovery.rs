@@ -10,7 +10,7 @@ use canary_insight::cluster::Clusters;
 use canary_insight::limits::{CHECK_ATTEMPT, RECOVERY_TIME};
 
 use super::symptoms::Symptoms;
-use crate::down::Failure;
+use crate::down::{Failure, Suppression};
 use crate::ledger::alert::Alert;
 use crate::ledger::cover::Listing;
 use crate::round::Round;
@@ -212,6 +212,7 @@ fn other_side<'a>(alert: &'a Alert, round: &'a Round<'_>) -> impl Iterator<Item 
         is_component
             && matches!(failure.component, Component::Host { .. })
             && !alert.cover.lists(**id)
+            && failure.suppression != Some(Suppression::Filter)
             && round.wall(failure.began) >= from
     });
     failures.map(|(_, failure)| failure)

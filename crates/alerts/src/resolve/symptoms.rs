@@ -124,6 +124,10 @@ impl Symptoms {
         if symptoms.clone().any(|symptom| symptom.has_id(impact, round)) {
             return Some(same);
         }
+        // The alert keeps what it has named, but adopts nothing else that's filtered out.
+        if !impact.is_selected && !symptoms.clone().any(|symptom| symptom.scope.is_same(scope)) {
+            return None;
+        }
         if !round.is_grouping() {
             return is_successor(impact, alert).then_some(Match::Successor);
         }

@@ -227,6 +227,11 @@ impl Tracker {
         }
     }
 
+    /// The alert's open incidents, most important first.
+    pub(crate) fn members(&self) -> &[Arc<IncidentState>] {
+        &self.members
+    }
+
     fn is_held(&self) -> bool {
         matches!(self.phase, Phase::Ongoing | Phase::Blind)
     }

@@ -29,6 +29,8 @@ pub(crate) struct Impact {
     pub(crate) ends: Ends,
     /// Whether the incident is only an outage of these components. If so, they decide about its alert.
     pub(crate) is_of_components: bool,
+    /// Whether the receiver hears about it.
+    pub(crate) is_selected: bool,
 }
 
 impl Impact {
@@ -61,7 +63,8 @@ impl Impact {
         let is_of_components = incident.course == Course::Outage
             && failures.any(|failure| stands_for(failure, &incident, round));
         let ends = if components.is_empty() { Ends::default() } else { round.lost.ends(&incident) };
-        Self { scope: Scope::of(&incident), incident, components, ends, is_of_components }
+        let (scope, is_selected) = (Scope::of(&incident), round.is_selected(&incident));
+        Self { scope, incident, components, ends, is_of_components, is_selected }
     }
 
     /// The severity of an alert about the incident's paths. `None` if it's too early or too late.
@@ -75,9 +78,15 @@ impl Impact {
         if self.is_of_components { of_flapping } else { round.filter.severity(incident) }
     }
 
+    /// Why the incident's paths need no notification.
+    pub(crate) fn suppression(&self, round: &Round<'_>) -> Option<Suppression> {
+        let filter = (!self.is_selected).then_some(Suppression::Filter);
+        self.silence(round).map(Suppression::Silence).or(filter)
+    }
+
     /// The incident's silence, or else that of the components that stand for it. A spoke that has
     /// lost its silenced hubs blames itself, so its incident has no silence.
-    pub(crate) fn silence(&self, round: &Round<'_>) -> Option<String> {
+    fn silence(&self, round: &Round<'_>) -> Option<String> {
         if self.incident.silence.is_some() || !self.is_of_components {
             return self.incident.silence.clone();
         }
@@ -86,6 +95,7 @@ impl Impact {
             match &round.down.failures[component].suppression {
                 Some(Suppression::Silence(silence)) => found = Some(silence),
                 Some(Suppression::Exception(Exception::Hidden | Exception::Gone)) => {}
+                Some(Suppression::Filter) => {}
                 Some(Suppression::Exception(_)) | None => return None,
             }
         }
@@ -107,7 +117,10 @@ impl Impact {
             return components;
         }
         for id in &self.components {
-            if let Component::Check { check, zone, .. } = &round.down.failures[id].component {
+            let failure = &round.down.failures[id];
+            if let Component::Check { check, zone, .. } = &failure.component
+                && failure.suppression != Some(Suppression::Filter)
+            {
                 components.push(ComponentId::of_check(check, zone, Severity::Critical));
             }
         }
@@ -162,7 +175,7 @@ fn stands_for(failure: &Failure, incident: &IncidentState, round: &Round<'_>) ->
         // The incident is out of date, or this bot is about to find the component down.
         Some(Suppression::Exception(Exception::Gone)) => false,
         Some(Suppression::Exception(_)) => true,
-        Some(Suppression::Silence(_)) | None => false,
+        Some(Suppression::Silence(_) | Suppression::Filter) | None => false,
     };
     failure.severity() >= incident.severity
         && !leaves_it

@@ -27,13 +27,8 @@ fn outage(hosts: usize, now: Now) -> Alert {
 
 /// The copy of an alert that another bot reads for each receiver.
 fn published(alert: &Alert, now: Now) -> Vec<Alert> {
-    let receivers = (0..RECEIVERS.into()).map(|id| Receiver {
-        id,
-        identity: id,
-        file_id: id,
-        kind: ReceiverKind::Pager,
-        filter: AlertFilter::default(),
-    });
+    let receivers = (0..RECEIVERS.into())
+        .map(|id| Receiver::new(id, ReceiverKind::Pager, AlertFilter::default()));
     let mut alerts = Alerts::new(&Vec::from_iter(receivers));
     for outbox in &mut alerts.outboxes {
         outbox.scheduler.now = now;

@@ -11,7 +11,7 @@ impl Play {
         let (from, covers) = (self.now().time, covers.split(' ').map(str::to_owned).collect());
         let (reason, by) = ("new uplink".to_owned(), "ann".to_owned());
         let until = from + Duration::from_secs(seconds);
-        Silence { id: 1, covers, reason, by, from, until, ended: None }
+        Silence { id: 1, covers, reason, by, from, until, ended: None, every: None }
     }
 
     fn silenced(&self) -> usize {

@@ -34,6 +34,11 @@ pub(crate) fn missed_failures() -> Id {
     hash("recovered before its page")
 }
 
+/// The id of every reminder, which belongs to no alert.
+pub(crate) fn reminder() -> Id {
+    hash("reminder")
+}
+
 /// The id to use if this one belongs to an open alert.
 pub(crate) fn next_after(id: Id) -> Id {
     Id(stable_hash(id.0.to_le_bytes().into_iter()))

@@ -103,6 +103,23 @@ fn checks(snapshot: &Snapshot, out: &mut Exposition) {
     let help = "Fraction of a check's round trips that lost a packet in the last two minutes.";
     gauges(out, "canary_check_loss", help, Some("ratio"), loss);
     check_paths(&checks.results, snapshot, out);
+    check_infos(&checks.results, snapshot, out);
+}
+
+fn check_infos(results: &[CheckResult], snapshot: &Snapshot, out: &mut Exposition) {
+    let mut all = Vec::new();
+    for CheckResult { check, .. } in results {
+        // A label must never pass for the name of a check that has none.
+        let own = [("check", check.without_name()), ("name", check.name().unwrap_or_default())];
+        let mut labels = own.map(|(key, value)| (key.to_owned(), value.to_owned())).to_vec();
+        canary_delivery::labels::extend(&mut labels, snapshot.check_labels.of(check));
+        labels.retain(|(_, value)| !value.is_empty());
+        all.push(labels);
+    }
+    let series = all.iter().map(|labels| {
+        (labels.iter().map(|(key, value)| (key.as_str(), value.as_str())).collect(), 1.0)
+    });
+    gauges(out, "canary_check_info", "Labels of each service check on this bot.", None, series);
 }
 
 fn check_paths(results: &[CheckResult], snapshot: &Snapshot, out: &mut Exposition) {

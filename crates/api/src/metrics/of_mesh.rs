@@ -42,20 +42,13 @@ pub(super) fn node_infos(scrape: &Scrape, nodes: &Nodes, out: &mut Exposition) {
     }
 }
 
-/// Returns the name, address and labels of a node as labels of a series. A series must not have two
-/// labels with the same name. If the name of a label is taken, it gets the prefix `label_`.
+/// Returns the name, address and labels of a node as labels of a series.
 pub(super) fn described(record: &Record) -> Vec<(String, String)> {
     let mut labels = vec![
         ("node".to_owned(), record.name.as_str().to_owned()),
         ("address".to_owned(), record.target.to_string()),
     ];
-    for (key, value) in record.labels.iter() {
-        let mut key = label_name(key);
-        while labels.iter().any(|(taken, _)| *taken == key) {
-            key.insert_str(0, "label_");
-        }
-        labels.push((key, value.to_owned()));
-    }
+    canary_delivery::labels::extend(&mut labels, record.labels.iter());
     labels
 }
 
@@ -425,16 +418,4 @@ fn secured(scrape: &Scrape, out: &mut Exposition) {
     });
     let help = "Total validity period of each node's certificate, if it has one.";
     gauges(out, "canary_node_certificate_lifetime", help, Some("seconds"), lifetimes);
-}
-
-/// Converts a label of a node to a valid label name of a metric: other characters become
-/// underscores, and the name does not start with a digit.
-fn label_name(key: &str) -> String {
-    let name: String =
-        key.chars().map(|c| if c.is_ascii_alphanumeric() { c } else { '_' }).collect();
-    if name.starts_with(|c: char| c.is_ascii_digit()) || name.starts_with("__") {
-        format!("label_{name}")
-    } else {
-        name
-    }
 }

@@ -8,10 +8,12 @@ use std::time::Duration;
 
 use axum::extract::State;
 use axum::{Extension, Json};
-use canary_alerts::{AlertOverview, AlertState, WatchdogState};
+use canary_alerts::{AlertFilter, AlertOverview, AlertState, ReceiverState, WatchdogState};
 use canary_core::Now;
 use canary_delivery::alerts::Receivers;
 use canary_delivery::alerts::watchdog::Watchdog;
+use canary_insight::clock::wall;
+use canary_insight::format::length;
 use canary_insight::setup::is_ledger_volatile;
 use canary_insight::{Effect, NotificationRecord};
 use canary_queries::convert::event::EventType;
@@ -40,15 +42,14 @@ pub(super) async fn alerts(
     for state in &overview.receivers {
         let messages =
             overview.notifications.iter().filter(|message| message.receiver == state.key);
-        let failures = state.failures.iter().map(|(node, failure)| FailedDelivery {
+        let failures = state.failures.iter().map(|(node, (failure, at))| FailedDelivery {
             node: node.to_string(),
             failure: failure.describe(),
+            at: at.map(|at| time(wall(at, snapshot.now))),
         });
         receivers.push(ReceiverAlerts {
             receiver: receiver_name(state.key, &overview, &names),
-            options: state.filter.map(|filter| {
-                format!("severity={}&wait={}s", filter.severity_min.as_str(), filter.wait.as_secs())
-            }),
+            options: options(state),
             open: state.alerts.iter().filter(|of| of.until.is_none()).map(open_alert).collect(),
             unsent: state.unsent.iter().map(|of| reasons::unsent(of, snapshot.now.time)).collect(),
             failures: failures.collect(),
@@ -69,6 +70,16 @@ pub(super) async fn alerts(
     })
 }
 
+fn options(state: &ReceiverState) -> Option<String> {
+    let ReceiverState { filter, selection, remind, .. } = state;
+    let AlertFilter { severity_min, wait } = (*filter)?;
+    let mut text = format!("severity={}&wait={}s", severity_min.as_str(), wait.as_secs());
+    text.extend(selection.only.iter().map(|entry| format!("&only={entry}")));
+    text.extend(selection.except.iter().map(|entry| format!("&except={entry}")));
+    text.extend(remind.map(|interval| format!("&remind={}", length(interval).replace(' ', ""))));
+    Some(text)
+}
+
 /// The events of the messages that are new since the previous call with the same `cursor`.
 pub(crate) fn events(source: &dyn Source, own: &Receivers, cursor: &mut u64) -> Vec<Event> {
     let records = source.new_notifications(cursor);
@@ -86,7 +97,9 @@ pub(crate) fn events(source: &dyn Source, own: &Receivers, cursor: &mut u64) -> 
                 EventType::AlertDropped,
                 format!("{receiver} never received the {severity} alert {id}"),
             ),
-            _ => {
+            Effect::Reminded => (EventType::AlertSent, format!("reminded {receiver}")),
+            Effect::Tested => (EventType::AlertSent, format!("tested {receiver}")),
+            Effect::Opened | Effect::Raised | Effect::Ended => {
                 (EventType::AlertSent, format!("{effect} the {severity} alert {id} at {receiver}"))
             }
         };

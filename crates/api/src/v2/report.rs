@@ -42,7 +42,7 @@ const REPEATED_AFTER: Duration = Duration::from_secs(2);
 pub(crate) struct Filter {
     /// One side: a node, or the nodes that had a label in the period, such as `zone=a`. Default: all nodes.
     source: Option<String>,
-    /// The other side, or a service check by name or definition. Default: all nodes.
+    /// The other side, or service checks by name, definition or label. Default: all nodes.
     target: Option<String>,
     /// A month, such as `2026-11` or `2026-11 Europe/Berlin`, in place of `from` and `to`.
     #[cfg_attr(test, param(example = "now/M"))]
@@ -53,8 +53,8 @@ pub(crate) struct Filter {
     /// The end of the period. Default: now.
     #[cfg_attr(test, param(example = "now"))]
     to: Option<String>,
-    /// Return one HTML page that covers all networks and services instead. Can't be combined with
-    /// `source` or `target`.
+    /// Return one HTML page instead. Without `source` and `target`, it covers all networks and
+    /// services.
     #[serde(default)]
     #[cfg_attr(test, param(required = false))]
     printable: bool,
@@ -83,11 +83,6 @@ pub(crate) async fn report(
     filter: Result<Query<Filter>, QueryRejection>,
 ) -> Result<Response, ApiError> {
     let Query(Filter { source, target, month, from, to, printable }) = filter?;
-    if printable && (source.is_some() || target.is_some()) {
-        return Err(ApiError::bad_request(
-            "a printable report covers all nodes; leave out source and target",
-        ));
-    }
     if month.is_some() && (from.is_some() || to.is_some()) {
         return Err(ApiError::bad_request("give either a month, or from and to"));
     }
@@ -99,7 +94,9 @@ pub(crate) async fn report(
     };
     if printable {
         return questions
-            .ask(REPORT_DAYS, |reading| printable::respond(reading, period, headers))
+            .ask(REPORT_DAYS, |reading| {
+                printable::respond(reading, [source, target], period, headers)
+            })
             .await;
     }
     questions.ask(REPORT_DAYS, |reading| respond(reading, [source, target], period, headers)).await
@@ -111,11 +108,7 @@ async fn respond(
     period: (Wall, Wall),
     headers: HeaderMap,
 ) -> Result<Response, ApiError> {
-    // The layout of a long period takes time to read, and a client waits only shortly for the head.
-    let present = Layout::present(&reading.source.snapshot(), period.0..period.1);
-    if check(&reading, &names, &present).await.is_err() {
-        check(&reading, &names, &Layout::read(&reading, present.period).await).await?;
-    }
+    verify_sides(&reading, &names, period).await?;
     let (progress, latest) = progress_channel();
     let kind = preferred(&headers, &[CSV, EVENT_STREAM]);
     if kind != EVENT_STREAM {
@@ -132,6 +125,19 @@ async fn respond(
         let words = spell("words", None, &ReportWords::new(&report));
         words + &spell("report", None, &report) + &spell("csv", None, &report.csv())
     }))
+}
+
+async fn verify_sides(
+    reading: &Reading,
+    names: &[Option<String>; 2],
+    period: (Wall, Wall),
+) -> Result<(), ApiError> {
+    // The layout of a long period takes time to read, and a client waits only shortly for the head.
+    let present = Layout::present(&reading.source.snapshot(), period.0..period.1);
+    if check(reading, names, &present).await.is_err() {
+        check(reading, names, &Layout::read(reading, present.period).await).await?;
+    }
+    Ok(())
 }
 
 /// Turns the progress of a report into events for a stream, which ends when the function is dropped.

@@ -92,10 +92,12 @@ fn check_of(
     let error_ratio = mean(results.iter().filter_map(|result| result.error_ratio));
     let window = CHECK_LOSS_WINDOW * check_path::stretch(check);
     let impairment = impairment(check, by, report);
+    let labels = snapshot.check_labels.of(check);
     Check {
         not_measured_reason: by.others.iter().take(REASONS_READ_MAX).find_map(reason),
         check: check.without_name().to_owned(),
         name: check.name().map(str::to_owned),
+        labels: labels.map(|(key, value)| (key.to_owned(), value.to_owned())).collect(),
         loss_ratio,
         error_ratio,
         packet_loss_ratio: loss_ratio.map(check_path::packet_loss),

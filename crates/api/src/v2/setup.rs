@@ -3,14 +3,15 @@
 use std::sync::Arc;
 
 use axum::body::Bytes;
-use axum::extract::State;
-use axum::extract::rejection::BytesRejection;
+use axum::extract::rejection::{BytesRejection, QueryRejection};
+use axum::extract::{Query, State};
 use axum::{Extension, Json};
 use canary_delivery::alerts::watchdog::Watchdog;
-use canary_delivery::alerts::{Receivers, receivers_digest};
+use canary_delivery::alerts::{AlertReceiver, Receivers, receivers_digest};
 use canary_queries::json::{AlertTest, NewAlertTest, Setup, TokenGroup};
 use futures_util::future::OptionFuture;
 use http::{HeaderMap, StatusCode};
+use serde::Deserialize;
 
 use super::response::ApiError;
 use crate::state::Api;
@@ -47,6 +48,15 @@ pub(super) async fn setup(
     })
 }
 
+#[derive(Debug, Deserialize)]
+#[cfg_attr(test, derive(utoipa::IntoParams))]
+#[cfg_attr(test, into_params(parameter_in = Query))]
+#[serde(deny_unknown_fields)]
+pub(super) struct Tested {
+    /// Only test the receiver with this name, and don't ping the watchdog.
+    receiver: Option<String>,
+}
+
 /// Send a test alert and its resolution to each of this bot's receivers.
 ///
 /// The bot also pings its watchdog once. The request needs a token from `--operator-token-file`,
@@ -54,10 +64,12 @@ pub(super) async fn setup(
 #[cfg_attr(test, utoipa::path(
     post,
     path = "/api/v2/alerts/test",
+    params(Tested),
     request_body = Option<NewAlertTest>,
     responses(
         (status = 200, body = AlertTest),
         (status = 403, body = canary_queries::json::Problem, content_type = "application/problem+json", description = "The token is read-only."),
+        (status = 404, body = canary_queries::json::Problem, content_type = "application/problem+json", description = "The bot has no receiver with this name."),
         (status = 409, body = canary_queries::json::Problem, content_type = "application/problem+json", description = "Another test is running."),
         super::views::Refusals
     )
@@ -66,6 +78,7 @@ pub(super) async fn test_alert(
     State(api): State<Arc<Api>>,
     Extension(receivers): Extension<Arc<Receivers>>,
     headers: HeaderMap,
+    tested: Result<Query<Tested>, QueryRejection>,
     body: Result<Bytes, BytesRejection>,
 ) -> Result<Json<AlertTest>, ApiError> {
     if !is_operator(&api, &headers) && !body.is_ok_and(|body| has_test_key(&api, &body)) {
@@ -80,8 +93,15 @@ pub(super) async fn test_alert(
         ));
     };
     let configured = receivers.configured.get();
-    let call = OptionFuture::from(configured.watchdog.as_ref().map(|of| of.test(api.version)));
-    let (receivers, watchdog) = tokio::join!(receivers.test(&*api.source, api.version), call);
+    let Query(Tested { receiver: name }) = tested?;
+    if let Some(name) = &name {
+        AlertReceiver::verify_name(configured.receivers.as_ref(), name)
+            .map_err(ApiError::not_found)?;
+    }
+    let watchdog = configured.watchdog.as_ref().filter(|_| name.is_none());
+    let call = OptionFuture::from(watchdog.map(|of| of.test(api.version)));
+    let tests = receivers.test(name.as_deref(), &*api.source, api.version);
+    let (receivers, watchdog) = tokio::join!(tests, call);
     let receivers = receivers.into_iter().map(Into::into).collect();
     let watchdog = watchdog.map(Into::into);
     Ok(Json(AlertTest { receivers, watchdog }))

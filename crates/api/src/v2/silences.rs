@@ -78,7 +78,7 @@ pub(super) async fn set(
         let bare = additional.find_map(|of| entry.strip_suffix(&networks::only_in(&of.name, "")));
         let entry = bare.unwrap_or(entry);
         nodes(&snapshot).any(|node| covers_node(entry, node))
-            || checks.keys().any(|check| check.is_called(entry))
+            || checks.keys().any(|check| snapshot.check_labels.matches(entry, check))
     };
     let mut entries = Entries::new(covers, exists, &api).map_err(invalid)?;
     // A silence with a typing error would let the alerts through.
@@ -108,14 +108,15 @@ pub(super) async fn set(
         entries = entries.only_in(network);
     }
     let covers = severity::pack(entries.named, &entries.limited);
-    let silence = silences::Silence { id, covers, reason, by, from, until, ended: None };
+    let silence =
+        silences::Silence { id, covers, reason, by, from, until, ended: None, every: None };
     if !silence.has_valid_texts() {
         return Err(invalid(format!(
             "the names, reason and author can total at most {TEXT_BYTES_MAX} bytes; use a label, \
              or a shorter reason"
         )));
     }
-    if lasting(&api).count() >= SILENCES_MAX {
+    if lasting(&api).filter(|silence| silence.every.is_none()).count() >= SILENCES_MAX {
         let detail = format!("a mesh can have at most {SILENCES_MAX} silences; end one first");
         return Err(ApiError::new(StatusCode::CONFLICT, detail));
     }

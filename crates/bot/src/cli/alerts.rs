@@ -3,7 +3,10 @@
 use std::io::{self, Write};
 use std::process::ExitCode;
 
-use canary_queries::json::{AlertMessage, Alerts, OpenAlert, ReceiverAlerts, UnsentAlert};
+use canary_insight::Effect;
+use canary_queries::json::{
+    AlertMessage, Alerts, FailedDelivery, OpenAlert, ReceiverAlerts, UnsentAlert,
+};
 use clap::{ArgMatches, Command};
 
 use super::invocation::{form, print, request, room, server};
@@ -88,6 +91,19 @@ fn unsent_row(alert: UnsentAlert) -> Vec<String> {
 
 fn message_row(message: AlertMessage) -> Vec<String> {
     let AlertMessage { id, effect, severity, headline, sender, at, .. } = message;
+    // A test or a reminder belongs to no alert.
+    if [Effect::Tested, Effect::Reminded].iter().any(|other| other.as_str() == effect) {
+        return vec![
+            seconds(&at),
+            or_dash(None),
+            or_dash(None),
+            sender,
+            format!(
+                "{effect}: \
+         {headline}"
+            ),
+        ];
+    }
     vec![seconds(&at), id, severity, sender, format!("{effect}: {headline}")]
 }
 
@@ -148,8 +164,10 @@ fn write_heading(receiver: &ReceiverAlerts, out: &mut impl Write) -> io::Result<
     if let [first, others @ ..] = &failures[..] {
         let more =
             if others.is_empty() { String::new() } else { format!(" and {} more", others.len()) };
-        lines
-            .push(format!("The last delivery failed on {} ({}){more}.", first.node, first.failure));
+        let FailedDelivery { node, failure, at } = first;
+        let at = at.as_ref().map(|at| format!(" at {} UTC", seconds(at).trim_end_matches('Z')));
+        let at = at.unwrap_or_default();
+        lines.push(format!("The last delivery failed on {node} ({failure}{at}){more}."));
     }
     for line in lines {
         writeln!(out, "{}", printable(&line))?;

@@ -62,15 +62,19 @@ fn report() -> Command {
         .about("Report on network quality: availability, latency, packet loss and incidents")
         .arg(side(
             "source",
-            "A node, or all nodes with a label such as zone=a [default: all nodes]",
+            "A node, or the nodes and checks with a label such as zone=a [default: all nodes]",
         ))
         .arg(side("target", "The other side, or the name of a service check [default: all nodes]"))
         .arg(month.conflicts_with_all(["from", "to"]))
         .args(period())
         .args([switch("json", "Print JSON").conflicts_with("csv"), switch("csv", "Print CSV")])
         .arg(
-            switch("html", "Generate a printable HTML report on all networks and services")
-                .conflicts_with_all(["json", "csv", "source", "target"]),
+            switch(
+                "html",
+                "Generate a printable HTML report [default: on all networks and \
+             services]",
+            )
+            .conflicts_with_all(["json", "csv"]),
         )
         .args(network_args())
         .after_help(
@@ -166,7 +170,7 @@ fn run_report(matches: &ArgMatches) -> Result<ExitCode, RunError> {
     let sides = ["source", "target"].map(|key| node_name(matches, key));
     let period = ["month", "from", "to"].map(|key| (key, chosen(matches, key)));
     if matches.get_flag("html") {
-        let html = request(printable_report(&server, period))?;
+        let html = request(printable_report(&server, sides, period))?;
         print(|out| html.lines().try_for_each(|line| writeln!(out, "{}", printable(line))))?;
         return Ok(ExitCode::SUCCESS);
     }

@@ -26,6 +26,7 @@ use crate::settings::local::Local;
 use crate::settings::secrets::Secrets;
 use crate::settings::sources::{Given, Origin, SettingError, Sources};
 use crate::text::printable;
+use crate::url::query;
 
 /// A test with one of these flags is not about the running bot.
 const RECEIVER_SETTINGS: [Key; 4] =
@@ -37,15 +38,16 @@ pub(super) fn alert(matches: &ArgMatches) -> Result<ExitCode, RunError> {
     let mut problems = Vec::new();
     let sources = local_bot::sources(matches, &mut problems);
     let settings = Settings::parse_for_command(&sources, problems);
+    let name = chosen(matches, "receiver");
     for key in RECEIVER_SETTINGS {
         if let Some(Given { origin: flag @ Origin::Flag(_), .. }) = sources.get(key) {
-            return test_here(settings, &format!("you passed {flag}"));
+            return test_here(settings, name, &format!("you passed {flag}"));
         }
     }
     if chosen(matches, "server").is_some_and(|server| !server.is_empty()) {
         let server = server(matches, Access::Operate)?;
         let setup = request(server.get(Setup::PATH))?;
-        return test_at(server, &setup, None);
+        return test_at(server, &setup, name, None);
     }
     let uncopied = uncopied_files(&sources);
     if !uncopied.is_empty() {
@@ -54,15 +56,20 @@ pub(super) fn alert(matches: &ArgMatches) -> Result<ExitCode, RunError> {
     let server = settings.as_ref().map_or_else(|_| local_bot::client(Access::Read), as_operator);
     match request(server.get(Setup::PATH)) {
         Ok(setup) if is_for_another_bot(&sources, settings.as_ref().ok(), &setup) => {
-            test_here(settings, "the bot on this host is running with different settings")
+            test_here(settings, name, "the bot on this host is running with different settings")
         }
-        Ok(setup) => test_at(server, &setup, settings.as_ref().ok()),
+        Ok(setup) => test_at(server, &setup, name, settings.as_ref().ok()),
         Err(RunError::Ask(AskError::Nowhere { .. })) => {
-            test_here(settings, "no bot is running on this host")
+            test_here(settings, name, "no bot is running on this host")
         }
-        Err(error) => {
-            test_here(settings, &format!("the bot on this host couldn't be queried ({error})"))
-        }
+        Err(error) => test_here(
+            settings,
+            name,
+            &format!(
+                "the bot on this host couldn't be queried \
+             ({error})"
+            ),
+        ),
     }
 }
 
@@ -104,6 +111,7 @@ fn is_file_of(sources: &Sources, setup: &Setup) -> bool {
 fn test_at(
     server: Client,
     setup: &Setup,
+    name: Option<&str>,
     settings: Option<&Settings>,
 ) -> Result<ExitCode, RunError> {
     let node = printable(&setup.node);
@@ -139,7 +147,7 @@ fn test_at(
     }
     let server = server.with_timeout(ANSWER_TIMEOUT);
     let key = server.test_key(setup).map(|key| serde_json::json!(key));
-    let tests = request(server.post("/api/v2/alerts/test", key))?;
+    let tests = request(server.post(&query("/api/v2/alerts/test", &[("receiver", name)]), key))?;
     let has_all_accepted = show(&tests)?;
     log::say(format!("canary-bot: the test was sent by the running bot on {node}"));
     if let Some(problem) = &problem {
@@ -164,6 +172,7 @@ fn has_secret_file(settings: &Settings) -> bool {
 /// Sends the test from this process, and says `why`.
 fn test_here(
     settings: Result<Settings, Vec<SettingError>>,
+    name: Option<&str>,
     why: &str,
 ) -> Result<ExitCode, RunError> {
     let settings = match settings {
@@ -177,13 +186,19 @@ fn test_here(
         let words = format!("{why}, and no alert receiver is configured; set --alert-url");
         return Ok(refuse(&[SettingError(words)]));
     }
-    let (mesh, name) = (&settings.config.mesh_name, &settings.name);
+    if let Some(Err(why)) =
+        name.map(|name| AlertReceiver::verify_name(destinations.receivers.as_ref(), name))
+    {
+        return Ok(refuse(&[SettingError(why)]));
+    }
+    let (mesh, node) = (&settings.config.mesh_name, &settings.name);
     let mut tests = AlertTest { receivers: Vec::new(), watchdog: None };
-    for receiver in destinations.receivers.iter().flat_map(AlertReceiver::all) {
-        let result = drive(async { Ok(receiver.test(mesh, name, crate::VERSION).await) })?;
+    let all = destinations.receivers.iter().flat_map(AlertReceiver::all);
+    for receiver in all.filter(|receiver| name.is_none_or(|name| receiver.is_called(name))) {
+        let result = drive(async { Ok(receiver.test(mesh, node, crate::VERSION).await) })?;
         tests.receivers.push(TestResult::of(receiver, result).into());
     }
-    if let Some(watchdog) = &destinations.watchdog {
+    if let Some(watchdog) = destinations.watchdog.as_ref().filter(|_| name.is_none()) {
         tests.watchdog = Some(drive(async { Ok(watchdog.test(crate::VERSION).await.into()) })?);
     }
     let has_all_accepted = show(&tests)?;

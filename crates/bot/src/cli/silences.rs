@@ -124,7 +124,8 @@ fn show(matches: &ArgMatches) -> Result<(), RunError> {
     let row = |silence: &Silence| {
         let (Silence { id, state, reason, by, .. }, [from, until]) =
             (silence.clone(), silence.period());
-        vec![id, state, silence.subject(), from, until, by, reason]
+        let every = silence.every.as_ref().map(|every| format!(" (every {every})"));
+        vec![id, state, silence.subject(), from, until, by, reason + &every.unwrap_or_default()]
     };
     let columns = &["ID", "STATE", "COVERS", "FROM (UTC)", "UNTIL (UTC)", "BY", "REASON"];
     let entries = json["silences"].as_array().cloned().unwrap_or_default();

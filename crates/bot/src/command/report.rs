@@ -27,11 +27,7 @@ impl Report {
         sides: [Option<String>; 2],
         period: [(&str, Option<&str>); 3],
     ) -> Result<Self, AskError> {
-        let nodes = node_names(server).await?;
-        let [source, target] =
-            sides.map(|side| side.map(|name| meant(&nodes, name.clone()).unwrap_or(name)));
-        let sides = [("source", source.as_deref()), ("target", target.as_deref())];
-        let path = query(PATH, &[&sides[..], &period].concat());
+        let path = path(server, sides, &period).await?;
         let json = receive(server, &path, "report").await?;
         let shape = NetworkReport::deserialize(&json).map_err(|why| server.unreadable(why))?;
         Ok(Self(Reply { shape, json }))
@@ -58,12 +54,25 @@ impl Report {
     }
 }
 
-/// The printable report about all networks and services.
+async fn path(
+    server: &Client,
+    sides: [Option<String>; 2],
+    more: &[(&str, Option<&str>)],
+) -> Result<String, AskError> {
+    let nodes = node_names(server).await?;
+    let [source, target] =
+        sides.map(|side| side.map(|name| meant(&nodes, name.clone()).unwrap_or(name)));
+    let sides = [("source", source.as_deref()), ("target", target.as_deref())];
+    Ok(query(PATH, &[&sides, more].concat()))
+}
+
+/// The printable report. Without sides, it's about all networks and services.
 pub(crate) async fn printable_report(
     server: &Client,
+    sides: [Option<String>; 2],
     period: [(&str, Option<&str>); 3],
 ) -> Result<String, AskError> {
-    let path = query(PATH, &[&period[..], &[("printable", Some("true"))]].concat());
+    let path = path(server, sides, &[&period[..], &[("printable", Some("true"))]].concat()).await?;
     String::deserialize(receive(server, &path, "html").await?).map_err(|why| server.unreadable(why))
 }
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use canary_alerts::{
-    AlertCounts, AlertOverview, Answer, Monitor, Receiver, Request, WatchdogState,
+    AlertCounts, AlertOverview, Answer, Monitor, Receiver, Request, WatchdogState, Window,
 };
 use canary_api::{
     Config, Content, DetailFuture, FileReview, HistoryConfig, HistoryState, MeshFileSource,
@@ -256,6 +256,10 @@ impl AlertSource for ReaderSource {
         self.explained.driver.call(|monitor, _| monitor.set_receivers(receivers))
     }
 
+    fn set_windows(&self, windows: Vec<Window>) {
+        self.explained.driver.call(|monitor, _| monitor.set_windows(windows));
+    }
+
     fn has_receiver(&self, receiver: usize) -> bool {
         self.explained.driver.read(|monitor| monitor.has_receiver(receiver))
     }
@@ -273,7 +277,9 @@ impl AlertSource for ReaderSource {
     }
 
     fn record_alert_test(&self, receiver: usize, failure: Option<DeliveryFailure>) {
-        self.explained.driver.call(|monitor, _| monitor.record_test(receiver, failure));
+        self.explained
+            .driver
+            .call(|monitor, main| monitor.record_test(receiver, failure, main.now.time));
     }
 
     fn is_watchdog_due(&self, url: u64) -> bool {

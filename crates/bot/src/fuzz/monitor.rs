@@ -85,20 +85,8 @@ struct Driver {
 /// One receiver of each sort.
 fn receivers() -> [Receiver; 2] {
     [
-        Receiver {
-            id: 1,
-            identity: 1,
-            file_id: 1,
-            kind: ReceiverKind::Chat,
-            filter: AlertFilter::default(),
-        },
-        Receiver {
-            id: 2,
-            identity: 2,
-            file_id: 2,
-            kind: ReceiverKind::Alertmanager,
-            filter: AlertFilter::AT_ONCE,
-        },
+        Receiver::new(1, ReceiverKind::Chat, AlertFilter::default()),
+        Receiver::new(2, ReceiverKind::Alertmanager, AlertFilter::AT_ONCE),
     ]
 }
 

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use canary_alerts::RECEIVERS_MAX;
+use canary_alerts::{RECEIVERS_MAX, Window};
 use canary_core::limits::MESH_FILE_CHECKS_MAX;
 use canary_core::reach::{Rule, RuleKind, Rules, Side};
-use canary_core::{Record, stable_hash};
+use canary_core::{CheckLabels, Record, Snapshot, stable_hash};
 use canary_delivery::alerts::watchdog::Watchdog;
 use canary_delivery::alerts::{AlertReceiver, receiver_name};
 use canary_mesh_file::{Document, Entry};
@@ -13,6 +13,8 @@ use canary_net::files;
 use canary_node::CheckSetting;
 
 use super::tables::Subject;
+use super::windows::{WINDOWS_MAX, window};
+use canary_insight::silences::covers_node;
 
 /// Every bot compiles each of them when a file arrives.
 const EXPRESSIONS_MAX: usize = 256;
@@ -25,6 +27,9 @@ pub(crate) struct Entries {
     pub(crate) receivers: Vec<AlertReceiver>,
     pub(crate) watchdog: Option<Watchdog>,
     pub(crate) rules: Vec<Rule>,
+    pub(crate) windows: Vec<Window>,
+    /// The checks of the mesh file that only other nodes run.
+    pub(super) other_checks: Vec<CheckSetting>,
     /// The different values of the option `matches` among the checks from the mesh file.
     pub(super) expressions: BTreeSet<String>,
 }
@@ -33,18 +38,19 @@ impl Entries {
     /// The entries of a valid mesh file for one node. The rules don't depend on the node.
     pub(crate) fn of(document: &Document, node: Option<&Record>) -> Self {
         let mut entries = Self::default();
-        let own = document
-            .checks
-            .iter()
-            .filter(|check| node.is_some_and(|node| Selection::of(check).has(node)));
-        let all = own
+        let checks = document.checks.iter().filter(|_| node.is_some());
+        let all = checks
             .map(|check| (Subject::Check, check))
+            .chain(document.windows.iter().map(|window| (Subject::Maintenance, window)))
             .chain(document.receivers.iter().map(|receiver| (Subject::Receiver, receiver)))
             .chain(document.watchdog.iter().map(|watchdog| (Subject::Watchdog, watchdog)));
         for (subject, entry) in all {
             // The whole file was validated when it arrived.
             let _ = entries.add(subject, entry);
         }
+        let others =
+            entries.checks.extract_if(.., |check| node.is_none_or(|of| !check.runs_on(of)));
+        entries.other_checks = others.collect();
         entries.rules = rules(document).flatten().collect();
         entries
     }
@@ -93,6 +99,10 @@ impl Entries {
                 let watchdog = Watchdog::new(&line).map_err(|error| error.to_string())?;
                 self.watchdog.insert(watchdog).review()
             }
+            Subject::Maintenance => {
+                self.windows.push(window(entry)?);
+                Ok(Vec::new())
+            }
         }
     }
 }
@@ -135,6 +145,7 @@ pub(crate) fn validate(document: &Document) -> Result<(), String> {
         (Subject::Check, &document.checks[..], MESH_FILE_CHECKS_MAX),
         (Subject::Receiver, &document.receivers, RECEIVERS_MAX),
         (Subject::Watchdog, document.watchdog.as_slice(), 1),
+        (Subject::Maintenance, &document.windows, WINDOWS_MAX),
     ] {
         let noun = subject.name();
         if entries.len() > count_max {
@@ -145,14 +156,69 @@ pub(crate) fn validate(document: &Document) -> Result<(), String> {
             let added = all.add(subject, entry);
             added.map_err(|why| format!("the {noun} {title} is invalid: {why}"))?;
             // The webhooks of one chat tool all look the same without their secret paths.
-            let may_repeat = subject == Subject::Receiver && entry.option("name").next().is_none();
+            let may_repeat = subject == Subject::Receiver && entry.option("name").next().is_none()
+                || subject == Subject::Maintenance;
             if !titles.insert(title) && !may_repeat {
                 return Err(format!("two {noun}s are called {title}; give each its own name"));
             }
         }
     }
+    verify_catch_all(all.receivers.iter())?;
     let rules = rules(document).collect::<Result<Vec<_>, _>>()?;
     Rules::new(rules).map(drop).map_err(|why| why.to_string())
+}
+
+/// Says so if some failures would reach none of the receivers.
+pub(crate) fn verify_catch_all<'a>(
+    receivers: impl Iterator<Item = &'a AlertReceiver>,
+) -> Result<(), String> {
+    let selections = Vec::from_iter(receivers.map(AlertReceiver::selection));
+    if selections.is_empty() || selections.iter().any(canary_alerts::Selection::is_everything) {
+        return Ok(());
+    }
+    Err("every receiver has only or except, so some alerts would reach nobody; add one that has \
+         neither"
+        .to_owned())
+}
+
+/// The values of `only`, `except` and `covers` that match no node or check, such as `team=bda`.
+pub(crate) fn unmatched_names(
+    document: &Document,
+    snapshot: &Snapshot,
+    nodes: &[&Record],
+) -> BTreeSet<String> {
+    let mesh = Entries::of(document, Some(&snapshot.me));
+    let mut names = BTreeSet::from_iter(mesh.windows.iter().flat_map(|of| &of.covers).cloned());
+    for selection in mesh.receivers.iter().map(AlertReceiver::selection) {
+        names.extend(selection.only.into_iter().chain(selection.except));
+    }
+    let labels = check_labels(&[], &mesh);
+    let running = snapshot.checks();
+    names.retain(|name| {
+        !nodes.iter().any(|node| covers_node(name, node))
+            && !labels.checks().chain(running.keys()).any(|check| labels.matches(name, check))
+    });
+    names
+}
+
+/// A local check also has the labels of its counterpart in the mesh file, so that all bots agree.
+fn check_labels(local: &[CheckSetting], mesh: &Entries) -> CheckLabels {
+    let mut labels = CheckLabels::default();
+    for theirs in mesh.checks.iter().chain(&mesh.other_checks) {
+        labels.add(theirs.check(), theirs.labels());
+        for own in local.iter().filter(|own| is_counterpart(own, theirs)) {
+            labels.add(own.check(), theirs.labels());
+            labels.add(theirs.check(), own.labels());
+        }
+    }
+    for own in local {
+        labels.add(own.check(), own.labels());
+    }
+    labels
+}
+
+fn is_counterpart(one: &CheckSetting, other: &CheckSetting) -> bool {
+    one.check().title() == other.check().title() || is_same_check(one, other)
 }
 
 /// What a bot runs.
@@ -162,6 +228,8 @@ pub(crate) struct Merged {
     pub(crate) receivers: Vec<AlertReceiver>,
     pub(crate) watchdog: Option<Watchdog>,
     pub(crate) rules: Rules,
+    pub(crate) windows: Vec<Window>,
+    pub(crate) check_labels: CheckLabels,
     /// A digest of the local checks that the mesh file lacks. It should be the same on all hosts.
     pub(crate) local_checks: u32,
     /// The entries of the mesh file that lose to local ones, such as `check shop`.
@@ -174,7 +242,8 @@ impl Merged {
     /// An entry that's in both counts once. If the two differ, the local one wins. `node` is `None`
     /// before the bot has started, when only the rules matter.
     pub(crate) fn new(local: Entries, mesh: Entries, node: Option<&Record>) -> Self {
-        let mut merged = Self::default();
+        let check_labels = check_labels(&local.checks, &mesh);
+        let mut merged = Self { check_labels, windows: mesh.windows, ..Self::default() };
         merged.add_checks(local.checks, mesh.checks, node);
         merged.add_receivers(local.receivers, mesh.receivers);
         let watchdogs = local.watchdog.as_ref().zip(mesh.watchdog.as_ref());
@@ -254,6 +323,10 @@ impl Merged {
                 self.receivers.len()
             ));
             self.receivers.truncate(RECEIVERS_MAX);
+        }
+        if let Err(why) = verify_catch_all(self.receivers.iter()) {
+            self.problems.push(format!("{why}. Until then, they all hear about everything"));
+            self.receivers = self.receivers.drain(..).map(AlertReceiver::unfiltered).collect();
         }
     }
 }

@@ -55,6 +55,7 @@ impl Local {
                 watchdog: shown_entries(sources, Subject::Watchdog).pop(),
                 reach: settings.rules.texts(RuleKind::Reach),
                 never: settings.rules.texts(RuleKind::Never),
+                windows: Vec::new(),
             },
             admin_key: settings.admin_key,
             has_alert_token_file: settings.alerts.as_ref().is_some_and(|(_, of)| of.file.is_some()),
@@ -78,7 +79,8 @@ impl Local {
 }
 
 fn shown_entries(sources: &Sources, subject: Subject) -> Vec<Entry> {
-    texts(sources, subject.key()).iter().map(|line| shown::of_line(subject, line)).collect()
+    let lines = subject.key().into_iter().flat_map(|key| texts(sources, key));
+    lines.map(|line| shown::of_line(subject, &line)).collect()
 }
 
 fn reloadable_texts(sources: &Sources) -> Vec<Vec<String>> {

@@ -14,7 +14,7 @@ use crate::settings::flags::Key;
 use crate::settings::sources::{SettingError, file};
 
 /// The keys at the top of the file.
-const KEYS: [&str; 5] = ["check", "receiver", "watchdog-url", "reach", "never"];
+const KEYS: [&str; 6] = ["check", "receiver", "maintenance", "watchdog-url", "reach", "never"];
 /// One mistake often repeats throughout a generated file.
 const PROBLEMS_MAX: usize = 20;
 
@@ -101,6 +101,9 @@ impl Reader<'_> {
             "receiver" => {
                 self.entry(Subject::Receiver, value).map(|of| self.file.document.receivers.push(of))
             }
+            "maintenance" => self
+                .entry(Subject::Maintenance, value)
+                .map(|of| self.file.document.windows.push(of)),
             "reach" => {
                 self.rule(RuleKind::Reach, value).map(|of| self.file.document.reach.push(of))
             }

@@ -45,6 +45,7 @@ impl Outbound {
         Destinations {
             receivers: receivers.reduce(AlertReceiver::and),
             watchdog: merged.watchdog.clone().map(|of| Watchdog { tls: set.clone(), ..of }),
+            windows: merged.windows.clone(),
         }
     }
 

@@ -1,4 +1,4 @@
-//! Reads `[[check]]` and `[[receiver]]` tables, in the mesh file and in a bot's own file.
+//! Reads tables such as `[[check]]` and `[[receiver]]`, in the mesh file and in a bot's own file.
 //!
 //! The keys of a table are the options of the one-line form, so a table becomes that line and goes
 //! through the same parser. Messages never contain a value, because it may be a secret.
@@ -21,8 +21,8 @@ use toml::de::{DeTable, DeValue};
 
 pub(crate) use self::variables::Variables;
 use super::flags::Key;
-use super::parse;
 use super::text::trimmed;
+use super::{parse, windows};
 
 /// What an entry configures.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -30,6 +30,8 @@ pub(crate) enum Subject {
     Check,
     Receiver,
     Watchdog,
+    /// Only in the mesh file.
+    Maintenance,
 }
 
 impl Subject {
@@ -39,21 +41,27 @@ impl Subject {
             Self::Check => "check",
             Self::Receiver => "receiver",
             Self::Watchdog => "watchdog",
+            Self::Maintenance => "maintenance",
         }
     }
 
     /// The setting that has it in the one-line form.
-    pub(crate) fn key(self) -> Key {
+    pub(crate) fn key(self) -> Option<Key> {
         match self {
-            Self::Check => Key::Check,
-            Self::Receiver => Key::AlertUrl,
-            Self::Watchdog => Key::WatchdogUrl,
+            Self::Check => Some(Key::Check),
+            Self::Receiver => Some(Key::AlertUrl),
+            Self::Watchdog => Some(Key::WatchdogUrl),
+            Self::Maintenance => None,
         }
     }
 
     /// The key for the part before the `#`.
     fn address_key(self) -> &'static str {
-        if self == Self::Check { "target" } else { "url" }
+        match self {
+            Self::Check => "target",
+            Self::Receiver | Self::Watchdog => "url",
+            Self::Maintenance => "every",
+        }
     }
 
     fn options(self, address: &str) -> Vec<OptionSpec> {
@@ -61,6 +69,7 @@ impl Subject {
             Self::Check => CheckSetting::options_of(address),
             Self::Receiver => receiver::OPTIONS.to_vec(),
             Self::Watchdog => Watchdog::OPTIONS.to_vec(),
+            Self::Maintenance => windows::OPTIONS.to_vec(),
         }
     }
 
@@ -74,6 +83,10 @@ impl Subject {
             }
             Self::Watchdog => {
                 Watchdog::new(line).map(|_| String::new()).map_err(|error| no_url(line, &error))?
+            }
+            Self::Maintenance => {
+                let mut options = Written::of_line(line).options.into_iter();
+                options.rfind(|(name, _)| name == "reason").unwrap_or_default().1
             }
         })
     }

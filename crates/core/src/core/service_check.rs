@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::{Core, Snapshot};
+use crate::check_labels::CheckLabels;
 use crate::context::PartnerRows;
 use crate::context::members::ME;
 use crate::identity::Record;
@@ -85,6 +86,11 @@ impl Snapshot {
 }
 
 impl Core {
+    /// Replaces the labels of the checks.
+    pub fn set_check_labels(&mut self, labels: CheckLabels) {
+        self.check_labels = labels.into();
+    }
+
     /// Replaces the checks of services outside the mesh. Other bots cannot add any.
     pub fn handle_planned_checks(&mut self, checks: Vec<PlannedCheck>, now: Now) {
         self.take_input(None, now);

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::Core;
+use crate::check_labels::CheckLabels;
 use crate::config::Config;
 use crate::context::counters::{Events, Refusals};
 use crate::context::liveness::Status;
@@ -38,6 +39,8 @@ pub struct Snapshot {
     pub own_row: Option<Arc<Row>>,
     /// The reachability rules of this bot.
     pub rules: Arc<Rules>,
+    /// The labels of the checks in this bot's settings.
+    pub check_labels: Arc<CheckLabels>,
     /// Whether this bot only shares members and measurements, because anyone can join its mesh.
     pub is_restricted: bool,
     /// All other members, sorted by name. [`Snapshot::nodes`] leaves out those that never answered.
@@ -167,6 +170,7 @@ impl Snapshot {
             me,
             own_row: None,
             rules: Arc::default(),
+            check_labels: Arc::default(),
             is_restricted: false,
             members,
             standing: Standing::Member,
@@ -346,6 +350,7 @@ impl Core {
             me: Arc::clone(cx.record()),
             own_row: self.gossip.rows.row(ME).cloned(),
             rules: Arc::clone(cx.members.rules()),
+            check_labels: Arc::clone(&self.check_labels),
             is_restricted: cx.is_restricted,
             members,
             standing: membership.standing().clone(),

@@ -10,6 +10,9 @@ use serde_json::{Value, json};
 
 use super::message::{Reporter, runbook_url};
 
+/// The labels that a check's own must never replace, or pass for.
+const RESERVED: [&str; 5] = ["alertname", "severity", "incident", "mesh", "node"];
+
 /// The clock of the Alertmanager is `ahead_millis` ahead of `now`.
 pub(super) fn body(
     message: &Notification,
@@ -73,6 +76,13 @@ fn alert(message: &Notification, routed: &RoutedAlert, from: &Reporter<'_>) -> V
         if !value.is_empty() {
             alert["labels"][name] = json!(from.plain(value));
         }
+    }
+    let reserved = RESERVED.into_iter().chain((!labels.zone.is_empty()).then_some("zone"));
+    let mut all = Vec::from_iter(reserved.map(|name| (name.to_owned(), String::new())));
+    let of_checks = labels.of_checks.iter().map(|(key, value)| (key.as_str(), value.as_str()));
+    crate::labels::extend(&mut all, of_checks);
+    for (name, value) in all.into_iter().filter(|(_, value)| !value.is_empty()) {
+        alert["labels"][name] = json!(value);
     }
     if let Some(link) = from.link(message) {
         alert["generatorURL"] = json!(link);

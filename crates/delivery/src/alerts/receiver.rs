@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use canary_alerts::{AlertFilter, RECEIVERS_MAX, Receiver, ReceiverKind};
+use canary_alerts::{AlertFilter, RECEIVERS_MAX, Receiver, ReceiverKind, Selection};
 use canary_core::joiners::is_unprintable;
 use canary_core::stable_hash;
 use canary_insight::Severity;
@@ -12,6 +12,7 @@ use canary_net::tls::Set;
 use canary_net::{Live, Token, Tokens, files, outbound};
 use canary_queries::json::ReceiverTest;
 
+use super::audience;
 use crate::outbound::Link;
 
 /// The path of the API that accepts alerts.
@@ -34,6 +35,9 @@ pub const OPTIONS: &[OptionSpec] = &[
         OptionValue::Choice(&["warning", "critical"]),
         "The lowest severity that it gets. Default: warning",
     ),
+    audience::ONLY,
+    audience::EXCEPT,
+    audience::REMIND,
     outbound::TOKEN_FILE,
     OptionSpec::new(
         "wait",
@@ -141,6 +145,8 @@ pub struct AlertReceiver {
     pub(super) tls: Live<Set>,
     /// See [`Self::identified`].
     account: Option<u64>,
+    /// See [`Self::unfiltered`].
+    is_unfiltered: bool,
     others: Vec<Self>,
 }
 
@@ -166,7 +172,15 @@ impl AlertReceiver {
             _ => origin.with_secret_path(),
         };
         let (credentials, tls) = (Live::default(), Live::default());
-        Ok(Self { url, protocol, credentials, tls, account: None, others: Vec::new() })
+        Ok(Self {
+            url,
+            protocol,
+            credentials,
+            tls,
+            account: None,
+            is_unfiltered: false,
+            others: Vec::new(),
+        })
     }
 
     /// Adds another receiver, which gets the same alerts. Only the first 16 are used.
@@ -211,6 +225,31 @@ impl AlertReceiver {
         self.protocol == other.protocol
             && self.filter() == other.filter()
             && self.page() == other.page()
+            && self.selection() == other.selection()
+            && self.remind() == other.remind()
+    }
+
+    /// Makes this one receiver hear about everything, whatever its `only` and `except` say.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn unfiltered(self) -> Self {
+        Self { is_unfiltered: true, ..self }
+    }
+
+    /// What it hears about.
+    #[doc(hidden)]
+    pub fn selection(&self) -> Selection {
+        // A program that embeds the bot may not have reviewed the options.
+        audience::selection(&self.url).ok().filter(|_| !self.is_unfiltered).unwrap_or_default()
+    }
+
+    /// A pager would take a reminder for a new alert that never ends.
+    fn remind(&self) -> Option<Duration> {
+        audience::remind(&self.url).ok().flatten().filter(|_| !self.has_own_reminders())
+    }
+
+    fn has_own_reminders(&self) -> bool {
+        matches!(self.protocol, AlertProtocol::Alertmanager | AlertProtocol::PagerDuty)
     }
 
     /// Replaces the settings for `https` of this one receiver.
@@ -262,6 +301,13 @@ impl AlertReceiver {
                 ));
             }
             receiver.filter()?;
+            audience::selection(url)?;
+            if audience::remind(url)?.is_some() && receiver.has_own_reminders() {
+                return Err(format!(
+                    "{url} reminds people by itself; remove remind, and set repeat_interval in \
+                     Alertmanager or an escalation policy in PagerDuty"
+                ));
+            }
             let has_token = outbound::token(url)?.is_some() || has_credentials && index == 0;
             if receiver.protocol == AlertProtocol::PagerDuty && !has_token {
                 return Err(format!(
@@ -329,7 +375,15 @@ impl AlertReceiver {
             }
             _ => ReceiverKind::Chat,
         };
-        Receiver { id: self.id(), identity: self.identity(), file_id: self.file_id(), kind, filter }
+        Receiver {
+            id: self.id(),
+            identity: self.identity(),
+            file_id: self.file_id(),
+            kind,
+            filter,
+            selection: self.selection(),
+            remind: self.remind(),
+        }
     }
 
     fn identity(&self) -> u64 {
@@ -421,7 +475,12 @@ pub fn receivers_digest(receivers: Option<&AlertReceiver>) -> u32 {
     let text = |receiver: &AlertReceiver| {
         let AlertFilter { severity_min, wait, .. } = receiver.filter().unwrap_or_default();
         let (id, format) = (receiver.id(), receiver.protocol as u8);
-        format!("{id} {format} {} {}", severity_min.as_str(), wait.as_millis())
+        let mut text = format!("{id} {format} {} {}", severity_min.as_str(), wait.as_millis());
+        let Selection { only, except } = receiver.selection();
+        text.extend(only.iter().map(|entry| format!(" only={entry}")));
+        text.extend(except.iter().map(|entry| format!(" except={entry}")));
+        text.extend(receiver.remind().map(|interval| format!(" remind={}", interval.as_secs())));
+        text
     };
     let mut texts: Vec<_> = receivers.all().map(text).collect();
     texts.sort_unstable();

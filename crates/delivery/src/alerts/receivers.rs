@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
+use canary_alerts::Window;
 use canary_net::{Live, lock};
 use futures_util::future::OptionFuture;
 use tokio::sync::Semaphore;
@@ -19,6 +20,8 @@ pub struct Destinations {
     pub receivers: Option<AlertReceiver>,
     /// Its dead man's switch.
     pub watchdog: Option<Watchdog>,
+    /// When it holds notifications back.
+    pub windows: Vec<Window>,
 }
 
 impl Destinations {
@@ -77,6 +80,7 @@ impl Receivers {
     /// Gives the monitor the receivers of these settings, and returns the numbers of the new ones.
     pub(super) fn update(&self, settings: &Destinations, source: &dyn AlertSource) -> Vec<usize> {
         let mut numbered = lock(&self.numbered);
+        source.set_windows(settings.windows.clone());
         let numbers = source.set_receivers(&receiver_settings(settings.receivers.as_ref()));
         for known in numbered.values_mut() {
             known.place = None;

@@ -406,7 +406,11 @@ async fn an_alert_fires_and_ends_by_the_clock_of_the_alertmanager() {
         for kind in [MessageKind::Opened, MessageKind::Ended] {
             let date = httpdate::fmt_http_date(there);
             let (address, got) = mock(move |_| format!("200 OK\r\nDate: {date}")).await;
-            let labels = AlertLabels { node: "swan".to_owned(), zone: "b".to_owned() };
+            let labels = AlertLabels {
+                node: "swan".to_owned(),
+                zone: "b".to_owned(),
+                of_checks: Vec::new(),
+            };
             let message = Notification { labels, ..message::test(kind, &node, wall) };
             let from = Reporter { clock_behind_millis, ..Reporter::new(&mesh, &node, None) };
             let receiver = AlertReceiver::new(&format!("http://{address}")).unwrap();
@@ -488,7 +492,11 @@ async fn requests_to_alertmanager(status: &'static str) -> Vec<(usize, bool)> {
     .await;
     let mut message = message::test(MessageKind::Opened, &node, Wall::default());
     for host in 0..150 {
-        let labels = AlertLabels { node: format!("host-{host}"), zone: String::new() };
+        let labels = AlertLabels {
+            node: format!("host-{host}"),
+            zone: String::new(),
+            of_checks: Vec::new(),
+        };
         let incident = Arc::clone(&message.incident);
         message.routed.push(RoutedAlert { labels, incident, is_new: true, is_over: false });
     }
@@ -548,7 +556,7 @@ fn a_page_from_a_pod_says_how_to_reach_the_dashboard_and_keeps_its_page_url() {
 fn the_ids_of_receivers_never_change() {
     let url = "https://chat:8443/hooks/secret";
     let receiver = AlertReceiver::new(&format!("{url}#format=slack&token-file=/t")).unwrap();
-    let settings = receiver_settings(Some(&receiver))[0];
+    let settings = &receiver_settings(Some(&receiver))[0];
     assert_eq!(settings.id, 0xa76a_3869_d5a3_daff);
     assert_eq!(settings.ledger_file(), "alerts-ledger-f96ed10f389e4212");
     assert_eq!(receivers_digest(Some(&receiver)), 0xe5c6_ebf6);

@@ -4,10 +4,11 @@ use std::time::Duration;
 
 use canary_alerts::{MessageKind, Notification};
 use canary_core::{MeshName, NodeName};
+use canary_insight::format::list_up_to;
 use http::StatusCode;
 
 use super::message::{self, Reporter};
-use super::receiver::{AlertProtocol, AlertReceiver, TestResult};
+use super::receiver::{AlertProtocol, AlertReceiver, TestResult, receiver_name};
 use super::receivers::Receivers;
 use crate::outbound::{Delivered, Link, PostError};
 use crate::source::AlertSource;
@@ -34,6 +35,24 @@ impl AlertReceiver {
         version: &str,
     ) -> Result<Vec<String>, String> {
         self.send_tests(mesh, node, version).await.map_err(|problem| problem.why)
+    }
+
+    /// Whether this is its name, or else its URL as lists show it.
+    #[doc(hidden)]
+    pub fn is_called(&self, text: &str) -> bool {
+        receiver_name(self).is_some_and(|name| name == text) || self.url.to_string() == text
+    }
+
+    /// The error about a name that none of these receivers has.
+    #[doc(hidden)]
+    pub fn verify_name(receivers: Option<&Self>, name: &str) -> Result<(), String> {
+        let all = Vec::from_iter(receivers.into_iter().flat_map(Self::all));
+        if all.iter().any(|receiver| receiver.is_called(name)) {
+            return Ok(());
+        }
+        let names = all.iter().map(|of| receiver_name(of).unwrap_or_else(|| of.url.to_string()));
+        let names = if all.is_empty() { "none".to_owned() } else { list_up_to(all.len(), names) };
+        Err(format!("no receiver has that name; this bot has {names}"))
     }
 
     async fn send_tests(
@@ -84,10 +103,16 @@ impl AlertReceiver {
 }
 
 impl Receivers {
-    /// Tests all of them. The results have the order of the settings.
-    pub async fn test(&self, source: &dyn AlertSource, version: &str) -> Vec<TestResult> {
+    /// Tests all of them, or those with this name. The results have the order of the settings.
+    pub async fn test(
+        &self,
+        name: Option<&str>,
+        source: &dyn AlertSource,
+        version: &str,
+    ) -> Vec<TestResult> {
         let mut all = Vec::from_iter(self.numbered());
         all.retain(|(_, known)| known.place.is_some());
+        all.retain(|(_, known)| name.is_none_or(|name| known.receiver.is_called(name)));
         all.sort_by_key(|(_, known)| known.place);
         let tests =
             all.iter().map(|(number, known)| test_one(source, version, &known.receiver, *number));

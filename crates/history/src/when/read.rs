@@ -7,9 +7,11 @@ mod zone;
 
 use jiff::Timestamp;
 
-pub(super) use self::clock::duration;
-use self::clock::{time_of_day, two_digits};
+use self::clock::two_digits;
+pub(super) use self::clock::{duration, time_of_day};
+pub(super) use self::date::weekday;
 pub(super) use self::relative::{is_offset, minutes_or_months};
+pub(super) use self::zone::named as named_zone;
 use super::written::{Day, HOUR, MINUTE, Written};
 
 /// Reads a time, or a range of two.
@@ -175,8 +177,8 @@ impl<'a> Parser<'a> {
     /// Parses the remaining words as the day.
     fn into_written(self) -> Option<Written> {
         let Self { mut words, mut written, .. } = self;
-        if words.len() > 1 && date::weekday(words[0]).is_some() {
-            written.weekday = date::weekday(words.remove(0));
+        if words.len() > 1 && weekday(words[0]).is_some() {
+            written.weekday = weekday(words.remove(0));
         }
         if words == ["tonight"] {
             match written.time? / HOUR {

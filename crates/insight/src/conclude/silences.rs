@@ -62,6 +62,9 @@ pub struct Silence {
     pub until: Time,
     /// When a person ended it, and who.
     pub ended: Option<(Time, String)>,
+    /// The schedule, if this is one occurrence of a maintenance window. Each bot works those out
+    /// for itself, so only their ends are packed.
+    pub every: Option<String>,
 }
 
 impl Silence {
@@ -109,7 +112,8 @@ impl Silence {
         let person = fields.next()?.to_owned();
         let reason = joiners::decode(fields.next().unwrap_or_default());
         let covers = fields.map(str::to_owned).collect();
-        let mut silence = Self { id, covers, reason, by: String::new(), from, until, ended: None };
+        let by = String::new();
+        let mut silence = Self { id, covers, reason, by, from, until, ended: None, every: None };
         if ended_at.is_empty() {
             silence.by = person;
         } else {

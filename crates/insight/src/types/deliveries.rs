@@ -30,6 +30,8 @@ pub struct DeliveryEntry {
     pub blocked: u16,
     /// One bit for each receiver that was removed, and that this bot only keeps to end its alerts.
     pub removed: u16,
+    /// When each of the `failures` happened. A 0.5.0 bot doesn't say.
+    pub failed_at: BTreeMap<u8, Time>,
 }
 
 impl DeliveryEntry {
@@ -49,7 +51,7 @@ impl DeliveryEntry {
     }
 
     /// The form for a row. It is empty while all is well.
-    pub fn pack(&self) -> Option<RowEntry> {
+    pub fn pack(&self, now: Time) -> Option<RowEntry> {
         let mut packed = Vec::new();
         if *self != Self::default() {
             put_varint(&mut packed, self.failure.map_or(0, DeliveryFailure::code).into());
@@ -63,8 +65,11 @@ impl DeliveryEntry {
             }
             packed.push(self.is_overdue.into());
             put_varint(&mut packed, self.blocked.into());
-            if self.removed != 0 {
+            if self.removed != 0 || !self.failed_at.is_empty() {
                 put_varint(&mut packed, self.removed.into());
+            }
+            for at in self.failed_at.values() {
+                put_varint(&mut packed, now.since(*at).as_secs());
             }
         }
         RowEntry::new(Topic::Deliveries, packed)
@@ -96,6 +101,18 @@ impl DeliveryEntry {
             Err(_) => 0,
         };
         let removed = reader.varint().unwrap_or(0).try_into().ok()?;
-        Some(Self { failure, waiting, incidents, failures, is_overdue, blocked, removed })
+        let ages = std::iter::from_fn(|| reader.varint().ok().map(Duration::from_secs));
+        let times = ages.map(|before| now.back(age.saturating_add(before)));
+        let failed_at = failures.keys().copied().zip(times).collect();
+        Some(Self {
+            failure,
+            waiting,
+            incidents,
+            failures,
+            is_overdue,
+            blocked,
+            removed,
+            failed_at,
+        })
     }
 }

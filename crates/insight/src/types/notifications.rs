@@ -45,10 +45,15 @@ pub enum Effect {
     Ended = 2,
     /// It was due, and the receiver accepted no attempt.
     Dropped = 3,
+    /// It listed the alerts that were still open.
+    Reminded = 4,
+    /// It was a test.
+    Tested = 5,
 }
 
 impl Effect {
-    const ALL: [Self; 4] = [Self::Opened, Self::Raised, Self::Ended, Self::Dropped];
+    const ALL: [Self; 6] =
+        [Self::Opened, Self::Raised, Self::Ended, Self::Dropped, Self::Reminded, Self::Tested];
 
     /// The lower-case name, as in the API.
     pub const fn as_str(self) -> &'static str {
@@ -57,6 +62,8 @@ impl Effect {
             Self::Raised => "raised",
             Self::Ended => "ended",
             Self::Dropped => "dropped",
+            Self::Reminded => "reminded",
+            Self::Tested => "tested",
         }
     }
 

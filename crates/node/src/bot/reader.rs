@@ -7,8 +7,8 @@ use std::time::Duration;
 use canary_core::check_path::StoredBaselines;
 use canary_core::reach::Rules;
 use canary_core::{
-    Labels, MemberList, MemberView, NoTrace, NodeName, NotRemoved, Record, Response, Route,
-    RowEntry, SearchOrder, SentAlerts, Snapshot,
+    CheckLabels, Labels, MemberList, MemberView, NoTrace, NodeName, NotRemoved, Record, Response,
+    Route, RowEntry, SearchOrder, SentAlerts, Snapshot,
 };
 use tokio::sync::{mpsc, oneshot, watch};
 
@@ -198,6 +198,13 @@ impl Reader {
     #[doc(hidden)]
     pub fn set_checks(&self, checks: Vec<CheckSetting>) {
         self.checker.configure(checks);
+    }
+
+    /// Replaces the labels of the checks.
+    #[doc(hidden)]
+    pub async fn set_check_labels(&self, labels: CheckLabels) {
+        // If the driver has ended, nothing needs them.
+        let _ = self.commands.send(Command::CheckLabels(labels)).await;
     }
 
     /// Replaces the reachability rules.

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use canary_core::check_path::UP_ONLY;
 use canary_core::limits::{CHECK_INTERVALS, SERVICE_CHECK_BYTES_MAX, SERVICE_CHECKS_MAX};
 use canary_core::reach::{Side, read_limits};
-use canary_core::{CheckKind, Record, ServiceCheck, stable_hash};
+use canary_core::{CheckKind, Labels, Record, ServiceCheck, stable_hash};
 use canary_net::options::{OptionSpec, OptionValue};
 use canary_net::{files, outbound};
 
@@ -29,14 +29,19 @@ const KINDS: [Kind; 8] = [
     closed::KIND,
     url::KIND,
 ];
-/// The options of all those kinds. `host` only takes the first, and `closed:` the first three.
-const COMMON_OPTIONS: [OptionSpec; 6] = [
+/// The options of all those kinds. `host` only takes the first, and `closed:` the first four.
+const COMMON_OPTIONS: [OptionSpec; 7] = [
     OptionSpec::new(
         "from",
         OptionValue::List,
         "The nodes that run it, by name or as KEY=VALUE. Any one has to match. Default: all",
     ),
     OptionSpec::new("name", OptionValue::Text, "Its name in alerts, reports and the dashboard"),
+    OptionSpec::new(
+        "label",
+        OptionValue::List,
+        "Its labels, as KEY=VALUE, for receivers, silences, reports and metrics",
+    ),
     OptionSpec::new("every", OptionValue::Text, "How often to run it, from 2s to 5m. Default: 10s"),
     OptionSpec::new("rtt", OptionValue::Text, "Warn if the round trip takes longer, such as 20ms"),
     OptionSpec::new("loss", OptionValue::Text, "Warn if more packets are lost, such as 1%"),
@@ -88,6 +93,7 @@ pub struct CheckSetting {
     options: Options,
     /// The nodes that run it. Empty for all.
     from: Vec<Side>,
+    labels: Labels,
 }
 
 impl PartialEq for CheckSetting {
@@ -97,6 +103,7 @@ impl PartialEq for CheckSetting {
             && self.hidden_path == other.hidden_path
             && self.own_options() == other.own_options()
             && self.from == other.from
+            && self.labels == other.labels
     }
 }
 
@@ -130,7 +137,8 @@ impl CheckSetting {
             let mut options = Options::parse(fragment, &Self::options_of(address), false)?;
             let from = take_from(&mut options)?;
             let (text, hidden_path) = (published("host", "")?, String::new());
-            return Ok(Self { text, probe: None, query, hidden_path, options, from });
+            let labels = Labels::default();
+            return Ok(Self { text, probe: None, query, hidden_path, options, from, labels });
         }
         if canary_net::origin::has_login(given) {
             return Err(canary_net::origin::OriginError::UserInfo.to_string());
@@ -141,18 +149,19 @@ impl CheckSetting {
         let mut options =
             Options::parse(fragment, &Self::options_of(address), address.contains("://"))?;
         let from = take_from(&mut options)?;
+        let labels = take_labels(&mut options)?;
         let probe = (kind.parse)(address, &options)?;
         let text = published(&probe.identity(), &common_options(&options)?.join("&"))?;
         let is_hidden = options.all("hide").any(|part| part == "path");
         let hidden_path = if is_hidden { address.to_owned() } else { String::new() };
-        Ok(Self { text, probe: Some(probe), query, hidden_path, options, from })
+        Ok(Self { text, probe: Some(probe), query, hidden_path, options, from, labels })
     }
 
     /// The options that a check of this target takes. For an invalid target, those of every kind.
     pub fn options_of(target: &str) -> Vec<OptionSpec> {
         match kind_of(target) {
             _ if target.eq_ignore_ascii_case("host") => COMMON_OPTIONS[..1].to_vec(),
-            Some(kind) if kind.form == closed::KIND.form => COMMON_OPTIONS[..3].to_vec(),
+            Some(kind) if kind.form == closed::KIND.form => COMMON_OPTIONS[..4].to_vec(),
             Some(kind) => [&COMMON_OPTIONS, kind.options].concat(),
             None => COMMON_OPTIONS
                 .iter()
@@ -165,6 +174,11 @@ impl CheckSetting {
     /// The nodes that run it. Empty for all.
     pub fn from(&self) -> &[Side] {
         &self.from
+    }
+
+    /// Its labels.
+    pub fn labels(&self) -> &Labels {
+        &self.labels
     }
 
     /// Whether this node runs it.
@@ -276,6 +290,20 @@ fn take_from(options: &mut Options) -> Result<Vec<Side>, String> {
     let sides = options.take("from").into_iter().map(|text| Side::parse(&text));
     let advice = "invalid from; use a node's name or one label, such as from=zone=a";
     sides.collect::<Option<_>>().ok_or_else(|| advice.to_owned())
+}
+
+/// Labels say whose a check is, and are no part of what it is either.
+fn take_labels(options: &mut Options) -> Result<Labels, String> {
+    let mut labels = BTreeMap::new();
+    for text in options.take("label") {
+        let Some(Side::Label(key, value)) = Side::parse(&text) else {
+            return Err("invalid label; use one KEY=VALUE each, such as label=team=dba".to_owned());
+        };
+        if labels.insert(key.clone(), value.clone()).is_some_and(|other| other != value) {
+            return Err(format!("the label {key} has two values; keep one"));
+        }
+    }
+    Labels::new(labels).map_err(|error| error.to_string())
 }
 
 /// The common options as they're published. All spellings must give one check, and the name is last.

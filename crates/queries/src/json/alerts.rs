@@ -10,8 +10,8 @@ use super::AlertMessage;
 pub struct Alerts {
     /// Those of the answering bot, and then those of other bots that have got a message.
     pub receivers: Vec<ReceiverAlerts>,
-    /// The latest 256 messages of all bots, oldest first. Tests and repetitions for an Alertmanager
-    /// are left out.
+    /// The latest 256 messages of all bots, oldest first. Repetitions for an Alertmanager are left
+    /// out.
     pub messages: Vec<AlertMessage>,
     /// Whether no bot with a receiver has a data directory, so that a restart of all loses the record.
     pub is_volatile: bool,
@@ -29,8 +29,8 @@ pub struct ReceiverAlerts {
     /// Its name, if it has one, and its URL without the secret parts. If other receivers look the
     /// same, its number in the settings follows.
     pub receiver: String,
-    /// Its `severity` and `wait`, as in a URL. Null if the answering bot does not have this receiver.
-    /// Then `unsent` and `failures` are empty.
+    /// Its `severity`, `wait`, `only`, `except` and `remind`, as in a URL. Null if the answering
+    /// bot does not have this receiver. Then `unsent` and `failures` are empty.
     pub options: Option<String>,
     pub open: Vec<OpenAlert>,
     /// The faults about which it got no message, also those of the last day that are over.
@@ -69,8 +69,8 @@ pub struct UnsentAlert {
     pub severity: String,
     /// When the incident began.
     pub since: Option<String>,
-    /// `waiting`, `sending`, `failed`, `covered`, `silenced`, `excepted`, `below_severity`,
-    /// `too_short` or `batched`.
+    /// `waiting`, `sending`, `failed`, `covered`, `silenced`, `excepted`, `filtered`,
+    /// `below_severity`, `too_short` or `batched`.
     pub reason: String,
     /// The reason in words.
     pub detail: String,
@@ -81,6 +81,9 @@ pub struct FailedDelivery {
     pub node: String,
     /// How it failed, such as `status 500`.
     pub failure: String,
+    /// When it failed. Absent if that bot doesn't say.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub at: Option<String>,
 }
 
 /// The calls of the outside service that pages if they stop.

@@ -8,7 +8,8 @@ use utoipa::ToSchema;
 pub struct AlertMessage {
     /// The id of its alert.
     pub id: String,
-    /// `opened`, `raised` to critical, `ended`, or `dropped` if it was due and never arrived.
+    /// `opened`, `raised` to critical, `ended`, `reminded`, `tested`, or `dropped` if it was due
+    /// and never arrived.
     pub effect: String,
     pub severity: String,
     pub headline: String,

@@ -21,6 +21,9 @@ pub struct Check {
     /// The name from `#name=`. Absent if it has none.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub name: Option<String>,
+    /// Its labels, as far as the answering bot's settings have them. Absent if there are none.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub labels: BTreeMap<String, String>,
     /// `gateway`, `name_server`, `api_server`, `dns`, `ping`, `tcp`, `closed`, `http`, `tls`, `grpc`
     /// or `ntp`. Later releases add kinds.
     pub kind: String,

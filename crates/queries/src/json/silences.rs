@@ -39,6 +39,10 @@ pub struct Silence {
     pub state: String,
     /// Who ended it. Null if no person did.
     pub ended_by: Option<String>,
+    /// The schedule of a maintenance window, such as `Sunday 02:00 Europe/Berlin`. The list has
+    /// each window's current or next occurrence. Absent for any other silence.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub every: Option<String>,
 }
 
 /// The announcement of planned maintenance. Its texts have at most 600 bytes together.

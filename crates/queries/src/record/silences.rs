@@ -7,7 +7,7 @@ use canary_insight::silences;
 
 use crate::convert::event::EventType;
 use crate::convert::silence::SilenceState;
-use crate::json::{Event, Silence};
+use crate::json::{Event, Silence, parse_time, time};
 
 /// The latest state of each silence that has not ended, by its id.
 #[derive(Debug, Default)]
@@ -20,6 +20,10 @@ impl SilenceEvents {
         let mut events = Vec::new();
         for silence in all {
             let state = SilenceState::of(silence, now.time);
+            // A window may be changed before it starts, and would then still count as planned.
+            if state == SilenceState::Scheduled && silence.every.is_some() {
+                continue;
+            }
             let shape = Silence::of(silence, now);
             let former = before.remove(&shape.id).map_or(SilenceState::Ended, |(state, _)| state);
             if state != former {
@@ -31,6 +35,10 @@ impl SilenceEvents {
         }
         for (_, mut forgotten) in before.into_values() {
             forgotten.state = SilenceState::Ended.as_str().to_owned();
+            // A window that is removed from the mesh file ends early.
+            if parse_time(&forgotten.until).is_some_and(|until| until > now.wall) {
+                forgotten.until = time(now.wall);
+            }
             events.push(event(SilenceState::Ended, forgotten, now.wall));
         }
         events

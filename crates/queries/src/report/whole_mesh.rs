@@ -16,6 +16,9 @@ use crate::stored::episodes::Episode;
 use crate::stored::layout::Layout;
 use crate::stored::silences::PastSilence;
 
+/// The most services in one report.
+pub const SERVICES_MAX: usize = 200;
+
 /// The reports about every network and service.
 #[derive(Debug)]
 pub struct WholeMeshReport {
@@ -32,13 +35,20 @@ pub struct WholeMeshReport {
 }
 
 impl WholeMeshReport {
-    /// Makes the reports, for at most `services_max` services.
-    pub async fn read(
-        reading: &Reading,
-        period: (Wall, Wall),
-        services_max: usize,
-        progress: Progress<'_>,
-    ) -> Self {
+    /// Only has one report, and its services.
+    pub fn of(report: NetworkReport, name: String) -> Self {
+        let incidents = report.incidents.clone();
+        Self {
+            networks: vec![(name, report)],
+            services: Vec::new(),
+            services_found: 0,
+            incidents,
+            notes: Vec::new(),
+        }
+    }
+
+    /// Makes the reports.
+    pub async fn read(reading: &Reading, period: (Wall, Wall), progress: Progress<'_>) -> Self {
         let snapshot = reading.source.snapshot();
         let name = reading.source.report().network.clone().unwrap_or_else(|| "main".to_owned());
         let mut networks = vec![(name, make(reading, &[None, None], period, progress).await)];
@@ -63,7 +73,7 @@ impl WholeMeshReport {
         let hosts = Side::of(None, &layout);
         let mut services = Vec::new();
         let all = services_of(&episodes, &snapshot);
-        for service in all.iter().take(services_max) {
+        for service in all.iter().take(SERVICES_MAX) {
             services.push(service_check::make(reading, &hosts, service, &silences, &layout).await);
         }
         services.sort_by(|one, other| one.target.cmp(&other.target));

@@ -101,9 +101,24 @@ impl NetworkReport {
             false => format!("between {source} and {target}"),
         };
         let Some(share) = self.availability_ratio.map(format::share_of_time) else {
+            if self.is_of_services() {
+                return format!(
+                    "Unknown: there's no data for the services with {target} in this \
+                 period."
+                );
+            }
             return format!("Unknown: there's no data for the network {between} in this period.");
         };
         let mut text = match self.check {
+            None if self.is_of_services() => {
+                let services = format::count(self.services.len(), "service");
+                let average = if self.services.len() > 1 { ", on average" } else { "" };
+                let were = format::inflect(self.services.len(), "was", "were");
+                format!(
+                    "The {services} with {target} {were} available for {share} of the \
+                 measured time{average}."
+                )
+            }
             // A web server that returns errors is reachable, but not available.
             Some(ref check) if check.starts_with("http") => {
                 format!("{target} was available to {source} for {share} of the measured time.")
@@ -159,6 +174,10 @@ impl NetworkReport {
     fn figures(&self) -> Vec<Fact> {
         let pairs = self.pairs;
         let mut facts = vec![Fact::new("period", self.period())];
+        facts.extend(self.services.iter().map(|of| Fact::new("service", of.as_service())));
+        if self.is_of_services() {
+            return facts;
+        }
         facts.push(match &self.check {
             Some(check) => Fact::new(
                 "check",
@@ -182,6 +201,22 @@ impl NetworkReport {
             facts.push(Fact::new("notice", format!("{}  {}", time(&notice.since), notice.summary)));
         }
         facts
+    }
+
+    /// The report on a service in one line, for a list of several.
+    fn as_service(&self) -> String {
+        let Some(share) = self.availability_ratio.map(format::share_of_time) else {
+            return format!("{}: no data", self.target);
+        };
+        let mut text = format!("{}: {share} available", self.target);
+        for (seconds, what) in
+            [(self.down_seconds, "downtime"), (self.planned_down_seconds, "planned maintenance")]
+        {
+            if seconds > 0.0 {
+                text += &format!(", {} of {what}", format::downtime(seconds));
+            }
+        }
+        text
     }
 
     /// Its period, in words.

@@ -74,6 +74,9 @@ impl Inbox {
     pub(super) fn take(&mut self, mut message: Message) -> Option<Message> {
         let id = message.alert.incident.id;
         let merges = self.behaviour == Behaviour::Forgetful;
+        if message.alert.kind == MessageKind::Reminder {
+            return Some(message);
+        }
         if message.alert.kind == MessageKind::Ended {
             let was_open = self.open.remove(&id).is_some();
             return (was_open || !merges).then_some(message);

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use canary_alerts::{
-    AlertFilter, Answer, Notification, Receiver, ReceiverKind, Request, Undelivered,
+    AlertFilter, Answer, Notification, Receiver, ReceiverKind, Request, Selection, Undelivered,
 };
 use canary_core::Wall;
 use canary_insight::Severity;
@@ -38,6 +38,10 @@ pub struct Pager {
     pub condition: Condition,
     /// The `wait` of the bots that start from now on. At first it is the default.
     pub wait: Duration,
+    /// What those bots tell it about. At first it's everything.
+    pub selection: Selection,
+    /// How often they remind it of open alerts.
+    pub remind: Option<Duration>,
     /// In the order of their arrival.
     pub messages: Vec<Message>,
     /// The hosts whose connections to it fail at once, because they have no route.
@@ -82,6 +86,8 @@ impl Pager {
         Self {
             condition: Condition::Working,
             wait: AlertFilter::default().wait,
+            selection: Selection::default(),
+            remind: None,
             messages: Vec::new(),
             unrouted: BTreeSet::new(),
             not_configured: BTreeSet::new(),
@@ -132,6 +138,8 @@ impl Pager {
             file_id: self.id ^ self.secret_place,
             kind,
             filter,
+            selection: self.selection.clone(),
+            remind: self.remind,
         }
     }
 

@@ -6,6 +6,7 @@ use std::ops::Range;
 use canary_core::reach::{Rule, RuleKind, Rules};
 use canary_core::{Labels, NodeName, ServiceCheck};
 
+use super::team::Team;
 use crate::bots::Behaviour;
 
 /// The name of the additional network.
@@ -32,6 +33,8 @@ pub(super) struct Company {
     pub(super) checks_gateways: bool,
     pub(super) has_data_directories: bool,
     pub(super) receivers: Vec<Receiver>,
+    /// If it's set, the last receiver is this team's.
+    pub(super) team: Option<Team>,
 }
 
 /// A receiver of alerts.
@@ -130,7 +133,13 @@ impl Company {
             checks_gateways: false,
             has_data_directories: true,
             receivers: vec![Receiver::chat(Attachment::Site(0))],
+            team: None,
         }
+    }
+
+    /// `None` if the receiver hears about everything.
+    pub(super) fn team_of(&self, receiver: usize) -> Option<Team> {
+        self.team.filter(|_| receiver + 1 == self.receivers.len())
     }
 
     pub(super) fn hosts(&self) -> Range<usize> {
@@ -253,6 +262,9 @@ impl fmt::Display for Company {
         write!(f, ", uplinks {} ms", self.uplink_millis)?;
         for Receiver { attachment, behaviour } in &self.receivers {
             write!(f, ", receiver {behaviour:?} at {attachment:?}")?;
+        }
+        if let Some(team) = self.team {
+            write!(f, " for {team:?}")?;
         }
         if let Some(site) = self.devices {
             write!(f, ", devices in {}", site_name(site))?;

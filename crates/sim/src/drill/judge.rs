@@ -59,6 +59,11 @@ pub(super) fn judge(
 ) -> Judgement {
     let judgement = Judgement::default();
     let mut judge = Judge { company, record, receiver, alerts, judgement };
+    // The other rules are about whole faults, of which a team only hears a part.
+    if company.team_of(receiver).is_some() {
+        alerts.iter().for_each(|alert| judge.check_ends(alert));
+        return judge.judgement;
+    }
     for (index, alert) in alerts.iter().enumerate() {
         judge.check_ends(alert);
         judge.check_openings(alert);

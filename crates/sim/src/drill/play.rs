@@ -11,11 +11,11 @@ use canary_insight::{Id, Severity};
 use canary_queries::HistorySource;
 use fastrand::Rng;
 
-use super::Drill;
 use super::company::{Company, STORAGE, Service};
 use super::record::{Fault, ImpactedPaths, Listing, Moment, Record, Stop};
 use super::step::{Damage, Part, Step};
 use super::wiring::{Broken, Path, Wiring};
+use super::{Drill, team};
 use crate::bots::{AdditionalNetwork, Bots, Condition, Pager};
 use crate::trial::Detail;
 use crate::world::{Clock, Effect, HostId, Impairment, Line, Link, Starvation, World};
@@ -99,6 +99,9 @@ fn main_world(company: &Company, seed: u64) -> World {
         let checks = company.services_of(host).into_iter().map(Service::check);
         world.set_checks(HostId(host), checks.collect());
     }
+    for service in company.device_services().into_iter().filter(|_| company.team.is_some()) {
+        world.label_check(&service.check(), &team::labels(service));
+    }
     world
 }
 
@@ -136,6 +139,9 @@ impl<'a> Player<'a> {
         let receivers = company.receivers.iter().zip(0..);
         let pagers = receivers.map(|(of, number)| Pager::new(seed << 8 | number, of.behaviour));
         let mut bots = Bots::new(pagers.collect());
+        if let Some((pager, team)) = bots.pagers.last_mut().zip(company.team) {
+            pager.selection = team.selection(company);
+        }
         bots.find_nothing = is_undiagnosed;
         bots.additional = company.has_storage.then(|| storage_network(company, seed));
         Self {
@@ -487,6 +493,7 @@ impl<'a> Player<'a> {
             from,
             until: from + Duration::from_secs(seconds as u64),
             ended: None,
+            every: None,
         };
         self.bots.monitor(host).expect("the bot runs").add_silence(silence);
     }

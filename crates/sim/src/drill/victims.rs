@@ -18,6 +18,7 @@ use super::company::{Company, Service};
 use super::record::{Moment, Record};
 use super::step::Damage;
 use super::storm::batch_deadline;
+use super::team::Team;
 use super::violation::{Kind, Violation};
 use super::wiring::{Path, Paths};
 use crate::bots::{Behaviour, Message};
@@ -236,7 +237,15 @@ impl Judge<'_> {
         let Some(viewer) = witnesses.rev().max_by_key(|host| moment.side_size(*host)) else {
             return Vec::new();
         };
-        let victims = Victim::all(self.company).into_iter();
+        let team = self.company.team_of(self.receiver);
+        let victims =
+            Victim::all(self.company).into_iter().filter(|victim| match (team, *victim) {
+                (None, _) => true,
+                (Some(team), Victim::Host(host) | Victim::Port(host)) => {
+                    team.has_host(host, self.company)
+                }
+                (Some(team), Victim::Check(service)) => team.has_service(service),
+            });
         victims.filter_map(|victim| self.outage(victim, viewer, at)).collect()
     }
 
@@ -248,8 +257,11 @@ impl Judge<'_> {
         let mut latest = None;
         for impact in moment.impacts.iter().filter(|impact| !impact.paths.is_disjoint(&paths)) {
             let fault = &self.record.faults[impact.fault];
-            // A check that fails because of a cut is a consequence of that cut.
-            let is_consequence = matches!(victim, Victim::Check(_)) && !fault.part.is_service();
+            // A check that fails because of a cut is a consequence of that cut. A team that hears
+            // about no hosts needs a page about the check itself.
+            let is_consequence = matches!(victim, Victim::Check(_))
+                && !fault.part.is_service()
+                && self.company.team_of(self.receiver) != Some(Team::Database);
             if at < fault.silenced_until || is_consequence {
                 return None;
             }

@@ -27,7 +27,7 @@ pub struct Suite {
 }
 
 /// All suites. Those that are fast come first.
-pub const SUITES: [Suite; 14] = [
+pub const SUITES: [Suite; 15] = [
     Suite {
         name: "stories",
         seed: 1,
@@ -60,6 +60,16 @@ pub const SUITES: [Suite; 14] = [
         is_drawn: true,
         checked: 80,
         cases: |seed| Sample::new((seed..seed + 400).map(Drill::draw), drill::scores()),
+    },
+    Suite {
+        name: "filtered",
+        seed: 740_000,
+        is_drawn: true,
+        checked: 40,
+        cases: |seed| {
+            let drills = (seed..seed + 300).map(|seed| Drill::draw(seed).filtered());
+            Sample::new(drills, drill::filtered_scores())
+        },
     },
     Suite {
         name: "past",

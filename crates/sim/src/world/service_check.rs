@@ -8,7 +8,9 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use canary_core::check_path::{self, Measurement, Phase};
-use canary_core::{CheckKind, CheckReport, Failure, PlannedCheck, ServiceCheck, Time, stable_hash};
+use canary_core::{
+    CheckKind, CheckReport, Failure, Labels, PlannedCheck, ServiceCheck, Time, stable_hash,
+};
 use fastrand::Rng;
 
 use super::input::{Checked, Input};
@@ -44,6 +46,15 @@ impl World {
     pub fn set_checks(&mut self, id: HostId, checks: Vec<ServiceCheck>) {
         self.services.checks.insert(id, checks);
         self.plan_checks(id);
+    }
+
+    /// Tells all bots a check's labels, including those that start later.
+    pub fn label_check(&mut self, check: &ServiceCheck, labels: &Labels) {
+        self.check_labels.add(check, labels);
+        for host in Vec::from_iter(self.running()) {
+            let all = self.check_labels.clone();
+            self.tell(host, |core, _| core.set_check_labels(all));
+        }
     }
 
     /// A service fails for a host in this way, or works again.

@@ -43,6 +43,7 @@ fn detail(reason: &Reason, now: Time) -> String {
         Reason::CoveredBy(alert) => format!("it is covered by alert {alert}"),
         Reason::SilencedBy(silence) => silence.clone(),
         Reason::Excepted(exception) => of_exception(*exception).to_owned(),
+        Reason::Filtered => "this receiver's only or except option leaves it out".to_owned(),
         Reason::BelowSeverity => "this receiver only gets critical alerts".to_owned(),
         Reason::Failed(until) => {
             format!("delivery failed, and this bot will retry{}", time_left(*until, now))

@@ -6,12 +6,13 @@ use canary_history::when;
 use canary_insight::format;
 use canary_queries::json::{NetworkReport, ReportZones};
 use canary_queries::reading::Reading;
+use canary_queries::report::make;
 use canary_queries::report::whole_mesh::WholeMeshReport;
 use canary_queries::words::report::overview::{Bar, Row, Tile};
 use canary_queries::words::{lasted, time};
 use http::HeaderMap;
 
-use super::{progress_channel, with_progress};
+use super::{progress_channel, verify_sides, with_progress};
 use crate::html::{self, element, table, text};
 use crate::v2::ApiError;
 use crate::v2::live::spell;
@@ -26,12 +27,21 @@ const LEGEND: &str = "<p class=\"legend\"><span><i class=\"up\"></i>Up</span>\
 
 pub(super) async fn respond(
     reading: Reading,
+    names: [Option<String>; 2],
     period: (Wall, Wall),
     headers: HeaderMap,
 ) -> Result<Response, ApiError> {
+    if names != [None, None] {
+        verify_sides(&reading, &names, period).await?;
+    }
     let (progress, latest) = progress_channel();
     let making = async move {
-        let report = WholeMeshReport::read(&reading, period, ROWS_MAX, &progress).await;
+        let report = if names == [None, None] {
+            WholeMeshReport::read(&reading, period, &progress).await
+        } else {
+            let name = reading.source.report().network.clone().unwrap_or_else(|| "main".to_owned());
+            WholeMeshReport::of(make(&reading, &names, period, &progress).await, name)
+        };
         Sheet(report).html(&reading.source.snapshot())
     };
     if preferred(&headers, &[EVENT_STREAM]) == EVENT_STREAM {
@@ -98,7 +108,7 @@ impl Sheet {
 
     fn networks(&self) -> String {
         let mut html = String::new();
-        for (name, report) in &self.0.networks {
+        for (name, report) in self.0.networks.iter().filter(|(_, of)| !of.is_of_services()) {
             let title = match self.0.networks.len() {
                 1 => "Network".to_owned(),
                 _ => format!("The {name} network"),
@@ -126,10 +136,11 @@ impl Sheet {
     }
 
     fn services(&self) -> String {
-        if self.0.services.is_empty() {
+        let labelled = &self.0.networks[0].1.services;
+        if self.0.services.is_empty() && labelled.is_empty() {
             return String::new();
         }
-        let rows = self.0.services.iter().map(NetworkReport::row);
+        let rows = self.0.services.iter().chain(labelled).map(NetworkReport::row);
         element("h2", "Services") + &bar_table("Service", rows)
     }
 

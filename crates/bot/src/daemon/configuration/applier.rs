@@ -52,6 +52,7 @@ impl Applier {
         for reader in [&self.main].into_iter().chain(&self.additional) {
             reader.set_rules(merged.rules.clone()).await;
         }
+        self.main.set_check_labels(merged.check_labels).await;
         self.main.set_checks(merged.checks);
         self.destinations.swap(destinations);
         applied

@@ -99,6 +99,13 @@ fn warnings(new: &Document, local: &Local, snapshot: &Snapshot) -> Vec<String> {
             "no node would run {checks}, because `from` doesn't match any name or label"
         ));
     }
+    let unmatched = entries::unmatched_names(new, snapshot, &nodes(snapshot));
+    if !unmatched.is_empty() {
+        let names = list(&unmatched);
+        warnings.push(format!(
+            "no node or check matches {names}; check the spelling in only, except and covers"
+        ));
+    }
     // A slip in a secret URL turns a receiver that should move into a second one.
     let (own, theirs) =
         (local.entries(&Live::default()).receivers, Entries::of(new, None).receivers);

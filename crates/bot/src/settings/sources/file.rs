@@ -89,7 +89,10 @@ pub(crate) fn parts(text: &str) -> Vec<Cow<'_, str>> {
 /// The advice about `[check]`, and about a table where none belongs.
 pub(crate) fn not_a_table(key: &str) -> String {
     match key {
-        "check" | "receiver" => format!("each {key} starts with [[{key}]], in double brackets"),
+        "check" | "receiver" | "maintenance" => format!(
+            "each {key} starts with [[{key}]], in \
+         double brackets"
+        ),
         _ => format!("{key} can't be a table"),
     }
 }
@@ -149,7 +152,7 @@ impl Tables {
         *value.get_mut() = DeValue::Array(rest);
         if !lines.is_empty() {
             let origin = Origin::Table(path.to_owned(), subject);
-            self.given.push((subject.key(), Given { values: lines, origin }));
+            self.given.extend(subject.key().map(|key| (key, Given { values: lines, origin })));
         }
         has_tables
     }
@@ -182,6 +185,13 @@ pub(super) fn settings(
         let key = key.into_inner();
         let Some(flag) = FLAGS.iter().find(|flag| flag.name == key && flag.key != Key::Config)
         else {
+            if key == Subject::Maintenance.name() {
+                problem(format!(
+                    "has a maintenance window on line {line}; move it to the mesh \
+                 file"
+                ));
+                continue;
+            }
             let settable = FLAGS.iter().filter(|flag| flag.key != Key::Config);
             let hint = did_you_mean(
                 &key,

@@ -5,6 +5,7 @@ use canary_net::options::{OptionSpec, OptionValue};
 use serde_json::{Map, Value, json};
 
 use super::Subject;
+use crate::settings::windows::WINDOWS_MAX;
 
 /// The schema as text.
 pub(crate) fn text() -> String {
@@ -28,6 +29,12 @@ pub(crate) fn text() -> String {
                 Subject::Receiver,
                 "An Alertmanager or a webhook. Put a secret URL in a ${VARIABLE}",
                 canary_alerts::RECEIVERS_MAX,
+            ),
+            "maintenance": tables(
+                Subject::Maintenance,
+                "When it starts, such as day 02:00, Sunday 02:00 Europe/Berlin or second Tuesday \
+                 02:00",
+                WINDOWS_MAX,
             ),
         },
     });

@@ -11,6 +11,9 @@ use crate::text::escaped;
 /// Stands for a secret that was written out in the file.
 pub(super) const HIDDEN: &str = "(hidden)";
 
+/// The options that read best as a list, even with one value.
+const LISTS: [&str; 6] = ["from", "label", "only", "except", "covers", "to"];
+
 /// A variable may be a secret, but everybody sees a check's URL, and what its content lacks. So a
 /// check gets the option `hide` for the parts that came from a variable.
 pub(super) fn hide_variables(check: &mut Entry) {
@@ -45,6 +48,7 @@ pub(super) fn hide_literal_secrets(subject: Subject, entry: &mut Entry) {
             receiver.url().has_secret_path() && !is_pagerduty
         }),
         Subject::Watchdog => true,
+        Subject::Maintenance => false,
     };
     let Some((server, rest)) = split_url(&entry.address.shown) else { return };
     let (path, query) = rest.split_once('?').unwrap_or((rest, ""));
@@ -112,6 +116,9 @@ pub(crate) fn toml(document: &Document) -> String {
     for receiver in &document.receivers {
         table(Subject::Receiver, receiver, &mut text);
     }
+    for window in &document.windows {
+        table(Subject::Maintenance, window, &mut text);
+    }
     text.trim_start().to_owned()
 }
 
@@ -122,7 +129,7 @@ fn table(subject: Subject, entry: &Entry, text: &mut String) {
     let _ = writeln!(text, "\n[[{}]]", subject.name());
     for (name, values) in keys {
         let value = match values[..] {
-            [only] if name != "from" => quoted(only),
+            [only] if !LISTS.contains(&name) => quoted(only),
             _ => list(values.into_iter()),
         };
         let _ = match name.strip_prefix("json.") {

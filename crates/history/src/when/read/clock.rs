@@ -14,7 +14,7 @@ pub(in crate::when) fn duration(text: &str) -> Option<i64> {
 }
 
 /// A time such as `9:30` or `09:30:15.250`.
-pub(super) fn time_of_day(text: &str) -> Option<i64> {
+pub(in crate::when) fn time_of_day(text: &str) -> Option<i64> {
     let mut parts = text.splitn(3, ':');
     let (hours, minutes) = (two_digits(parts.next()?, 24)?, two_digits(parts.next()?, 59)?);
     let (seconds, fraction) = match parts.next() {

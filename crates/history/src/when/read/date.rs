@@ -81,7 +81,7 @@ fn number_of(names: &str, word: &str) -> Option<i8> {
     Some(index as i8 + 1)
 }
 
-pub(super) fn weekday(word: &str) -> Option<Weekday> {
+pub(in crate::when) fn weekday(word: &str) -> Option<Weekday> {
     Weekday::from_monday_one_offset(number_of(WEEKDAYS, word)?).ok()
 }
 

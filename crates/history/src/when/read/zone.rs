@@ -34,7 +34,7 @@ pub(super) const AMBIGUOUS_ABBREVIATIONS: [(&str, &str); 3] = [
 const ODD_OFFSETS: [i64; 13] = [-570, -210, -150, 210, 270, 330, 345, 390, 525, 570, 630, 765, 825];
 
 /// A zone such as `cet`, `europe/berlin` or `utc+2`.
-pub(super) fn named(word: &str) -> Option<TimeZone> {
+pub(in crate::when) fn named(word: &str) -> Option<TimeZone> {
     for (hours, names) in ABBREVIATIONS {
         if names.split(' ').any(|name| name == word) {
             return fixed(i64::from(hours) * 60);

@@ -39,6 +39,7 @@ pub fn covers_service(entries: &[String], check: &ServiceCheck, snapshot: &Snaps
         from: snapshot.now.time,
         until: snapshot.now.time,
         ended: None,
+        every: None,
     };
     let silences = [&silence];
     let part = SilencedPart::new(&silences, Severity::Critical, snapshot);
@@ -246,7 +247,7 @@ impl<'a> SilencedPart<'a> {
     /// Whether a check is covered, or runs on a covered node.
     fn has_service(&self, check: &ServiceCheck, by: &CheckedBy) -> bool {
         let hosts = by.results.iter().map(|(host, _)| host).chain(&by.others);
-        self.entries().any(|entry| check.is_called(entry))
+        self.entries().any(|entry| self.snapshot.check_labels.matches(entry, check))
             || self.has_host(check.host())
             || hosts.take(RESOLVING_HOSTS_MAX).any(|host| self.resolves_to_covered(host, check))
     }

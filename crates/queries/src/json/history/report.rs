@@ -78,6 +78,11 @@ pub struct NetworkReport {
     /// two days, they're for each hour.
     #[serde(default)]
     pub bars: Vec<ReportBar>,
+    /// If one side is a label of checks, a report on each of those. Unless nodes have that label
+    /// too, `pairs` is 0 and the numbers above are the services' averages. Absent otherwise.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schema(no_recursion)]
+    pub services: Vec<NetworkReport>,
 }
 
 /// The results for one day or hour.
@@ -174,7 +179,7 @@ pub struct ReportDirection {
 }
 
 /// An incident in short. `/api/v2/incidents` has the rest.
-#[derive(Debug, Deserialize, Serialize, ToSchema)]
+#[derive(Clone, Debug, Deserialize, Serialize, ToSchema)]
 pub struct ReportIncident {
     pub id: String,
     pub kind: String,
@@ -213,6 +218,18 @@ impl NetworkReport {
             measured_ratio,median_seconds,worst_seconds,incidents,attempts,failures,retransmissions,\
             lost_packets,loss_ratio,planned_down_seconds,breaks,break_seconds\r\n"
             .to_owned();
+        for report in [self].into_iter().chain(&self.services) {
+            report.add_rows(&mut csv);
+        }
+        csv
+    }
+
+    /// Whether it's only about the checks with a label, and about no paths between nodes.
+    pub fn is_of_services(&self) -> bool {
+        self.pairs == 0 && !self.services.is_empty()
+    }
+
+    fn add_rows(&self, csv: &mut String) {
         let number =
             |number: Option<f64>| number.map(|number| number.to_string()).unwrap_or_default();
         for way in &self.directions {
@@ -246,9 +263,8 @@ impl NetworkReport {
                     .map(number),
                 ),
             );
-            csv += &(cells.join(",") + "\r\n");
+            *csv += &(cells.join(",") + "\r\n");
         }
-        csv
     }
 }
 

@@ -1,0 +1,75 @@
+//! A team whose receiver only hears about a part of the company.
+
+use canary_alerts::Selection;
+use canary_core::Labels;
+use fastrand::Rng;
+
+use super::company::{Company, Service};
+use super::draw::pick;
+
+/// What a receiver selects.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Team {
+    /// Only the database, by its label.
+    Database,
+    /// Everything but the database.
+    ExceptDatabase,
+    /// Only one host, and the database.
+    Host(usize),
+    /// Only the hosts of one site.
+    Site(usize),
+    /// Everything but those hosts.
+    ExceptSite(usize),
+}
+
+impl Team {
+    pub(super) fn draw(rng: &mut Rng, company: &Company) -> Self {
+        let (host, site) = (rng.usize(company.hosts()), rng.usize(..company.sites.len()));
+        let mut teams = vec![Self::Host(host), Self::Site(site), Self::ExceptSite(site)];
+        if company.devices.is_some() {
+            teams.extend([Self::Database, Self::Database, Self::ExceptDatabase]);
+        }
+        pick(rng, &teams)
+    }
+
+    pub(super) fn selection(self, company: &Company) -> Selection {
+        let database = vec!["team=dba".to_owned()];
+        let mut selection = Selection::default();
+        match self {
+            Self::Database => selection.only = database,
+            Self::ExceptDatabase => selection.except = database,
+            Self::Host(host) => selection.only = [database, vec![company.name(host)]].concat(),
+            Self::Site(site) => selection.only = names(site, company),
+            Self::ExceptSite(site) => selection.except = names(site, company),
+        }
+        selection
+    }
+
+    pub(super) fn has_host(self, host: usize, company: &Company) -> bool {
+        match self {
+            Self::Database => false,
+            Self::ExceptDatabase => true,
+            Self::Host(own) => host == own,
+            Self::Site(site) => company.site_of(host) == site,
+            Self::ExceptSite(site) => company.site_of(host) != site,
+        }
+    }
+
+    pub(super) fn has_service(self, service: Service) -> bool {
+        match self {
+            Self::Database | Self::Host(_) => service == Service::Database,
+            Self::ExceptDatabase => service != Service::Database,
+            Self::Site(_) => false,
+            Self::ExceptSite(_) => true,
+        }
+    }
+}
+
+fn names(site: usize, company: &Company) -> Vec<String> {
+    company.hosts_in(site).map(|host| company.name(host)).collect()
+}
+
+pub(super) fn labels(service: Service) -> Labels {
+    let team = if service == Service::Database { "dba" } else { "office" };
+    Labels::new([("team".to_owned(), team.to_owned())]).expect("the label is valid")
+}

@@ -1,0 +1,70 @@
+//! Every bot works out the recurring maintenance windows by itself.
+
+use std::time::Duration;
+
+use canary_alerts::Window;
+use canary_core::Failure;
+use canary_history::when;
+use canary_insight::clock::later;
+use canary_insight::silences::Silence;
+use canary_sim::HostId;
+use canary_sim::bots::Bots;
+
+use super::teams::printer;
+use super::{Mesh, database, headlines};
+
+/// A window for the database starts in one to two minutes, and lasts for ten.
+fn before_window() -> Mesh {
+    let mut mesh = Mesh::start(
+        "a1 a2 a3 b1 \
+     b2",
+        Bots::with_chat(),
+    )
+    .with_checks(&[database(), printer()]);
+    mesh.give_to(&database(), "dba");
+    let start = when::date_time(later(mesh.world.wall(), Duration::from_secs(120)));
+    let every = format!("day {}", &start["2027-01-08 ".len().."2027-01-08 02:00".len()]);
+    let window = Window {
+        covers: vec!["team=dba".to_owned()],
+        reason: "patching".to_owned(),
+        starts: every.parse().unwrap(),
+        every,
+        length: Duration::from_secs(600),
+    };
+    for host in mesh.world.ids() {
+        mesh.bots.monitor(host).unwrap().set_windows(vec![window.clone()]);
+    }
+    mesh
+}
+
+#[test]
+fn a_window_silences_what_it_covers_and_a_fault_that_outlasts_it_pages() {
+    let mut mesh = before_window();
+    // One bot's clock is an hour behind.
+    mesh.world.step_wall_clock(HostId(3), -3_600_000);
+    mesh.pass(125);
+    mesh.set_checks_failing(&[database(), printer()], Some(Failure::Timeout));
+    let during = mesh.pass(520);
+    assert!(headlines(&during).iter().all(|of| !of.contains("database")));
+    assert!(headlines(&during).contains(&"printer is down"), "{:?}", headlines(&during));
+    assert_eq!(headlines(&mesh.pass(120)), ["database is down"]);
+    let next = mesh.bots.monitor(HostId(0)).unwrap().silences();
+    let now = mesh.world.snapshot(HostId(0)).unwrap().now.time;
+    assert!(matches!(&next[..], [next] if next.from.since(now) > Duration::from_secs(23 * 3600)));
+}
+
+#[test]
+fn ending_an_occurrence_on_one_bot_ends_it_on_all() {
+    let mut mesh = before_window();
+    mesh.pass(125);
+    mesh.set_database(Some(Failure::Timeout));
+    assert!(mesh.pass(100).is_empty());
+    let now = mesh.world.snapshot(HostId(0)).unwrap().now.time;
+    let monitor = mesh.bots.monitor(HostId(0)).unwrap();
+    let active = monitor.silences().remove(0);
+    monitor.add_silence(Silence { ended: Some((now, "an operator".to_owned())), ..active });
+    assert_eq!(headlines(&mesh.pass(60)), ["database is down"]);
+    for host in mesh.world.ids() {
+        assert!(mesh.bots.monitor(host).unwrap().silences().iter().all(|of| of.ended.is_some()));
+    }
+}
