@@ -32,6 +32,17 @@ pub enum MessageKind {
     Reminder,
 }
 
+/// What the time from the start of a fault to its resolution means.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Length {
+    /// The bots have seen the fault last this long.
+    Measured,
+    /// No bot was measuring for a part of it.
+    WithGap,
+    /// The alert ends, but the fault doesn't.
+    Unfinished,
+}
+
 /// A notification that a receiver needs.
 #[derive(Clone, Debug)]
 pub struct Notification {
@@ -61,6 +72,8 @@ pub struct Notification {
     /// Whether the alert resolves without a recovery, because its host, check or receiver was
     /// removed.
     pub is_removal: bool,
+    /// How to read the times in a resolution.
+    pub length: Length,
     /// The hosts and checks that this notification adds to its alert.
     pub cover: Cover,
     /// A number for each time the alert became critical, unique among alerts with this id.
@@ -155,6 +168,7 @@ impl Notification {
             is_from_minority: false,
             is_repeated_end: false,
             is_removal: false,
+            length: Length::Measured,
             cover: Cover::default(),
             raises: BTreeSet::new(),
             key_prefixes: BTreeSet::new(),
@@ -165,7 +179,7 @@ impl Notification {
 
     /// The text that follows the headline.
     pub fn details(&self, now: Wall) -> String {
-        wording::details(&self.incident, &self.headline, now)
+        wording::details(self, now)
     }
 
     /// Whether this opens its alert or raises it to critical.

@@ -5,7 +5,7 @@ pub(crate) mod impact;
 use std::slice;
 use std::time::Duration;
 
-use canary_core::{Now, Snapshot, Time, Wall};
+use canary_core::{Now, ServiceCheck, Snapshot, Time, Wall};
 use canary_insight::clock::{later, wall};
 use canary_insight::{Assessment, Culprit, IncidentState};
 
@@ -50,8 +50,7 @@ impl Round<'_> {
             return true;
         }
         if !incident.checks.is_empty() {
-            let zone = self.failing_zone(incident);
-            return incident.checks.iter().any(|check| selection.has_check(check, zone, snapshot));
+            return self.selected_checks(incident).next().is_some();
         }
         match &incident.culprit {
             Culprit::Node(_) | Culprit::Nodes(_) => {
@@ -67,17 +66,16 @@ impl Round<'_> {
         }
     }
 
-    /// The zone from which an incident's checks fail, if they fail from no other.
-    fn failing_zone(&self, incident: &IncidentState) -> Option<&str> {
-        let mut hosts = incident.culprit.nodes().to_vec();
-        // An incident that blames the service itself affects every host that runs the check.
-        if hosts.is_empty() {
-            let mut checks = self.snapshot.checks();
-            for by in incident.checks.iter().filter_map(|check| checks.remove(check)) {
-                hosts.extend(by.results.iter().map(|(host, _)| host.name.clone()));
-            }
-        }
-        only_zone(&hosts, self.snapshot)
+    /// The checks of an incident that the receiver hears about.
+    pub(crate) fn selected_checks<'i>(
+        &'i self,
+        incident: &'i IncidentState,
+    ) -> impl Iterator<Item = &'i ServiceCheck> {
+        let zone = only_zone(&incident.check_hosts, self.snapshot);
+        incident
+            .checks
+            .iter()
+            .filter(move |check| self.selection.has_check(check, zone, self.snapshot))
     }
 
     pub(crate) fn is_diagnosis_stuck(&self) -> bool {

@@ -134,7 +134,7 @@ pub fn latency(seconds: f64) -> String {
 
 /// Rounds a latency to two digits, or to whole milliseconds, so that a sentence does not change with
 /// every measurement.
-pub(crate) fn rounded_latency(latency: Duration) -> String {
+pub fn rounded_latency(latency: Duration) -> String {
     let millis = latency.as_secs_f64() * 1000.0;
     if millis < 1.0 {
         return "less than 1 ms".to_owned();

@@ -74,6 +74,7 @@ pub use types::clock;
 pub use types::deliveries::DeliveryEntry;
 pub use types::facts::Hold;
 pub use types::facts::coverage::{Coverage, Sight};
+pub use types::facts::service_check::Delay;
 pub use types::finding::{check_outage_id, outage_id};
 pub use types::incident::{
     Change, Confidence, Course, Culprit, FailingService, Group, Id, Impairment, IncidentEvent,

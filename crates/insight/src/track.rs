@@ -35,7 +35,7 @@ use crate::types::facts::networks::{NetworkIncident, Origin};
 use crate::types::facts::{Doubt, Hold};
 use crate::types::finding::{Finding, Key};
 use crate::types::incident::{
-    Change, Confidence, Id, IncidentEvent, IncidentState, Pairs, Subkind,
+    Change, Confidence, Id, IncidentEvent, IncidentState, Kind, Pairs, Subkind,
 };
 use crate::wording;
 
@@ -255,6 +255,10 @@ impl Tracker {
         for finding in &mut findings {
             if self.continues_outage(finding, now.time) {
                 finding.key = Key::pairs(Layer::Failing, &finding.culprit);
+            }
+            // A date needs no second confirmation, and a restart mustn't hide it.
+            if finding.kind == Kind::CertificateExpiring && self.is_resumed(&finding.key) {
+                finding.lasts_min = Duration::ZERO;
             }
         }
         keep_one_for_each_key(&mut findings);

@@ -15,6 +15,7 @@ pub(crate) fn summary_parts(subkind: Option<Subkind>, summary: &str, advice: &st
     };
     let latency = summary.split(", ").find(|part| part.contains(" ms instead of "));
     SummaryParts {
+        delay: None,
         lead: String::new(),
         service: None,
         notes: Vec::new(),

@@ -7,11 +7,13 @@ use canary_core::{CheckState, NodeName, ServiceCheck, Snapshot, Time};
 use canary_insight::format::list;
 use canary_insight::service_check::{culprit_of, reason};
 use canary_insight::{
-    Confidence, Course, Culprit, Id, IncidentState, Kind, Pairs, Severity, Subkind,
-    check_outage_id, failure_text, outage_id,
+    Assessment, Confidence, Course, Culprit, FailingService, Id, IncidentState, IncidentText, Kind,
+    Pairs, ServiceSymptom, Severity, Subkind, check_outage_id, failure_text, outage_id,
 };
 
-use super::wording::{add_no_cause, describe_failing_checks, describe_lost_hosts};
+use super::wording::{
+    add_filtered_cause, add_no_cause, describe_failing_checks, describe_lost_hosts,
+};
 use crate::down::isolation::side;
 use crate::round::Round;
 use crate::types::component::{Component, ComponentId};
@@ -45,9 +47,47 @@ pub(crate) fn incidents(
     let down = failures.filter(|failure| failure.goes_on() && failure.component.is_down());
     let mut incidents = describe(down.map(|failure| (&failure.component, failure.began)), round);
     for incident in &mut incidents {
-        add_no_cause(Arc::make_mut(incident));
+        match filtered_cause(incident, round) {
+            Some(cause) => add_filtered_cause(Arc::make_mut(incident), cause),
+            None => add_no_cause(Arc::make_mut(incident)),
+        }
     }
     incidents
+}
+
+/// The incident that the diagnosis blames for these checks, if the receiver doesn't hear about it.
+fn filtered_cause<'a>(checks: &IncidentState, round: &Round<'a>) -> Option<&'a IncidentState> {
+    let Assessment { open, dependent_checks, .. } = round.assessment;
+    let dependent = dependent_checks.iter().find(|of| checks.checks.contains(&of.check))?;
+    let cause = open.iter().find(|incident| incident.id == dependent.cause)?;
+    (!round.is_selected(cause)).then_some(cause)
+}
+
+/// An outage of several checks, without those that the receiver doesn't hear about. `None` if
+/// that's all of them, or none.
+pub(crate) fn narrowed(incident: &IncidentState, round: &Round<'_>) -> Option<IncidentState> {
+    if round.selection.is_everything() || incident.course != Course::Outage {
+        return None;
+    }
+    let checks = Vec::from_iter(round.selected_checks(incident).cloned());
+    if checks.is_empty() || checks.len() == incident.checks.len() {
+        return None;
+    }
+    let symptom =
+        incident.text.parts.service.as_ref().map_or(ServiceSymptom::Failing, |of| of.symptom);
+    let how = errors(&checks, round.snapshot);
+    let mut narrowed = IncidentState {
+        culprit: culprit_of(&checks),
+        checks,
+        text: IncidentText::default(),
+        ..incident.clone()
+    };
+    describe_failing_checks(&mut narrowed, &how, round.now.wall);
+    narrowed.text.parts.service = Some(FailingService::new(&narrowed.checks, symptom));
+    if !incident.culprit.nodes().is_empty() {
+        narrowed.culprit = incident.culprit.clone();
+    }
+    Some(narrowed)
 }
 
 /// Creates incidents for hosts and checks that failed at the given times: one per network, and one

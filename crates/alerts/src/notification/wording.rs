@@ -1,19 +1,21 @@
 //! Words a notification about one or more incidents.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 use std::sync::Arc;
 
 use canary_core::{CheckKind, CheckTarget, NodeName, ServiceCheck, Wall};
 use canary_insight::format::{
-    capitalized, clock, count, inflect, lasted_in_words, list, list_up_to,
+    capitalized, clock, count, inflect, lasted_in_words, list, list_up_to, rounded_latency,
 };
 use canary_insight::impact::Activity;
 use canary_insight::limits::{CHECKS_LISTED, NAMES_LISTED};
 use canary_insight::{
-    Confidence, Course, Culprit, FailingService, IncidentState, IncidentText, Kind, ServiceSymptom,
-    Tense, on_network,
+    Confidence, Course, Culprit, Delay, FailingService, IncidentState, IncidentText, Kind,
+    ServiceSymptom, Tense, on_network,
 };
 
+use super::{Length, Notification};
 use crate::types::component::Component;
 
 /// With longer lists, chat tools would cut off the rest of a notification.
@@ -111,7 +113,8 @@ impl Fault<'_> {
 }
 
 /// The text below an incident's headline: its times, other facts, and what to do.
-pub(crate) fn details(incident: &IncidentState, headline: &str, now: Wall) -> String {
+pub(crate) fn details(notification: &Notification, now: Wall) -> String {
+    let Notification { incident, headline, length, .. } = notification;
     let IncidentText { summary, parts, .. } = &incident.text;
     let Some(closed) = incident.closed.filter(|closed| *closed > incident.since) else {
         return summary.clone();
@@ -120,8 +123,15 @@ pub(crate) fn details(incident: &IncidentState, headline: &str, now: Wall) -> St
     let lasted = lasted_in_words(incident.since, closed);
     let since = clock(incident.since, now);
     let since = since.trim_end_matches(" UTC");
-    let mut sentences =
-        vec![format!("{subject} lasted {lasted} ({since} to {}).", clock(closed, now))];
+    let period = format!("{lasted} ({since} to {})", clock(closed, now));
+    let mut sentences = vec![match length {
+        Length::Measured => format!("{subject} lasted {period}."),
+        Length::WithGap => format!(
+            "{subject} lasted up to {period}, which includes time with no \
+         data."
+        ),
+        Length::Unfinished => format!("The alert was open for {period}."),
+    }];
     if !incident.checks.iter().all(|check| names_check(headline, check)) {
         let checks = list(incident.checks.iter().map(ServiceCheck::title));
         sentences.push(format!(
@@ -258,6 +268,15 @@ pub(crate) fn describe_lost_hosts(incident: &mut IncidentState, now: Wall) {
     incident.text.parts.lead.clone_from(&incident.text.summary);
 }
 
+/// Says that a check has started failing with a fault that the receiver doesn't hear about.
+pub(crate) fn add_filtered_cause(incident: &mut IncidentState, cause: &IncidentState) {
+    incident.text.add_note(format!(
+        "It started when another fault did: \
+     {}.",
+        cause.clause(Tense::Present)
+    ));
+}
+
 /// Describes failing checks that have no incident of their own. `how` has the nodes and their error.
 pub(crate) fn describe_failing_checks(incident: &mut IncidentState, how: &str, now: Wall) {
     let have = inflect(incident.checks.len(), "has", "have");
@@ -335,9 +354,50 @@ pub(crate) fn add_missed(incident: &mut IncidentState, names: &BTreeSet<String>)
 pub(crate) fn add_recovered(incident: &mut IncidentState, headline: &str, all: &[&Component]) {
     if !all.iter().all(|component| names_component(headline, component)) {
         let down = all.iter().filter(|component| !matches!(component, Component::Paths(_)));
-        let names = down.map(ToString::to_string).collect();
+        let names = down.map(|component| in_words(component)).collect();
         incident.text.add_note(format!("Working again: {}.", full_list(&names)));
     }
+}
+
+/// Such as `a1`, `shop` or `the DNS server 10.0.0.2`.
+pub(crate) fn in_words(component: &Component) -> String {
+    match component {
+        Component::Check { check, .. } => {
+            FailingService::new(std::slice::from_ref(check), ServiceSymptom::Down).name
+        }
+        other => other.to_string(),
+    }
+}
+
+/// Gives each host and check of an alert its own length.
+pub(crate) fn add_lengths(incident: &mut IncidentState, outages: &BTreeMap<String, Range<Wall>>) {
+    let mut each = Vec::new();
+    for (name, outage) in outages.iter().take(FULL_LIST_MAX) {
+        each.push(format!("{name} for {}", lasted_in_words(outage.start, outage.end)));
+    }
+    let more = if outages.len() > FULL_LIST_MAX { ", among others" } else { "" };
+    incident.text.add_note(format!("Not all were down that long: {}{more}.", each.join(", ")));
+}
+
+/// Says that the alert stayed open for something else after the end that its resolution gives.
+pub(crate) fn add_milder(incident: &mut IncidentState, milder: Range<Wall>, now: Wall) {
+    let [from, to] = [milder.start, milder.end].map(|at| clock(at, now));
+    let from = from.trim_end_matches(" UTC");
+    incident.text.add_note(format!("The alert also covered a milder problem from {from} to {to}."));
+}
+
+/// Says that latency hasn't come down, and returns the headline.
+pub(crate) fn describe_new_baseline(
+    incident: &mut IncidentState,
+    headline: &str,
+    delay: Delay,
+) -> String {
+    let [took, baseline] = [delay.took, delay.baseline].map(rounded_latency);
+    incident.text.add_note(format!(
+        "Nothing was repaired: latency is still about {took} instead of {baseline}. It has been \
+         high for so long that it's now the baseline, so it won't alert again."
+    ));
+    format!("{headline}, and latency is still high (now the baseline)")
 }
 
 /// Keeps a resolution from reading as an all-clear. The note mustn't name what's still down.

@@ -5,6 +5,7 @@
 //! down. In that case, it lists what has recovered.
 
 use std::collections::BTreeSet;
+use std::ops::Range;
 use std::sync::Arc;
 
 use canary_core::{CheckKind, NodeName, ServiceCheck, Wall, check_path};
@@ -38,15 +39,17 @@ struct OwnComponents<'a> {
     has_rest: bool,
 }
 
-/// The resolution of an alert whose fault lasted `until` this time. `opening` has its first incidents.
+/// The resolution of an alert whose fault lasted for this `period`. `opening` has its first
+/// incidents.
 pub(crate) fn compose(
     alert: &Alert,
     opening: &[Arc<IncidentState>],
-    until: Wall,
+    period: Range<Wall>,
     ending: Ending,
     round: &Round<'_>,
 ) -> Notification {
     let mut end = Notification::of_alert(alert, opening.to_vec(), MessageKind::Ended);
+    let until = period.end;
     let own = OwnComponents::of(alert, round);
     match &alert.summary {
         _ if own.recovered.is_empty() && own.has_rest => {
@@ -72,6 +75,7 @@ pub(crate) fn compose(
         Arc::make_mut(&mut end.incident).checks = checks.into_iter().cloned().collect();
     }
     let rest = lasting_impairments(alert, round);
+    Arc::make_mut(&mut end.incident).since = period.start;
     end.close(until, &rest);
     let is_all_clear = ending == Ending::Recovery && !own.has_rest && rest.is_empty();
     // A bot doesn't track its own host, so it would leave that one out.
@@ -80,7 +84,11 @@ pub(crate) fn compose(
         network: alert.scope.network.clone(),
     };
     let mut recovered = own.recovered;
-    if is_all_clear && alert.cover.lists(me.id()) && !recovered.contains(&&me) {
+    if is_all_clear
+        && alert.cover.lists(me.id())
+        && !recovered.contains(&&me)
+        && !is_bystander(me.id(), alert, round)
+    {
         recovered.push(&me);
     }
     if is_all_clear
@@ -133,6 +141,9 @@ impl<'a> OwnComponents<'a> {
             if matches!(component, Component::Check { check, .. } if removed.contains(check)) {
                 continue;
             }
+            if is_bystander(*id, alert, round) {
+                continue;
+            }
             if round.down.goes_on(*id) || is_dead_spare(component, round) {
                 own.has_rest = true;
             } else if alert.cover.lists(id.as_straggler()) {
@@ -170,13 +181,27 @@ impl<'a> OwnComponents<'a> {
         let mut is_own = false;
         for side in sides {
             let ids = Vec::from_iter(side.iter().map(|name| host_id(name, alert)));
-            if ids.iter().any(|id| round.down.goes_on(*id)) {
+            if ids.iter().any(|id| round.down.goes_on(*id) && !is_bystander(*id, alert, round)) {
                 return false;
             }
             is_own |= ids.iter().all(|id| alert.cover.lists(*id));
         }
         is_own && !self.has_rest
     }
+}
+
+/// Whether a host is only in a partition's alert because the smaller side has lost it too. Its own
+/// later outage has nothing to do with that alert.
+fn is_bystander(host: ComponentId, alert: &Alert, round: &Round<'_>) -> bool {
+    let Some(Summary { culprit: Culprit::Groups { from, to, .. }, .. }) = &alert.summary else {
+        return false;
+    };
+    let (smaller, larger) = if from.nodes.len() < to.nodes.len() { (from, to) } else { (to, from) };
+    let failure = round.down.failures.get(&host).filter(|failure| failure.goes_on());
+    smaller.nodes.len() < larger.nodes.len()
+        && larger.nodes.iter().any(|name| host_id(name, alert) == host)
+        && smaller.nodes.iter().all(|name| alert.cover.lists(host_id(name, alert)))
+        && failure.is_none_or(|failure| round.wall(failure.began) > alert.until)
 }
 
 /// Whether this is a DNS server that only stopped being critical because another one is back.

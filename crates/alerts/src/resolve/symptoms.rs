@@ -114,6 +114,9 @@ impl Symptoms {
         if super::edits::continues(impact, alert, round) {
             return Some(Match::Same);
         }
+        if impact.is_beside(alert) {
+            return None;
+        }
         // A notification has listed the outage's components, so a matching id or paths add nothing.
         let is_listed = alert.is_outage && alert.cover.is_complete && impact.is_of_components;
         let same = if is_listed && round.filter.flapping(incident).is_none() {
@@ -304,8 +307,9 @@ fn is_other_culprit(Impact { incident, scope, .. }: &Impact, alert: &Alert) -> b
 }
 
 /// Whether a later fault that's at least as severe includes all of a symptom's paths.
-fn hides(Impact { incident, scope, .. }: &Impact, symptom: &Scope, alert: &Alert) -> bool {
+fn hides(impact @ Impact { incident, scope, .. }: &Impact, symptom: &Scope, alert: &Alert) -> bool {
     incident.is_open()
+        && !impact.is_beside(alert)
         && Some(incident.severity) >= alert.severity
         && incident.since >= alert.since.back(REPLACED_WITHIN)
         && symptom.is_within(scope)

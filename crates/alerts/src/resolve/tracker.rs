@@ -3,24 +3,25 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use canary_core::{Time, check_path};
+use canary_core::{Time, Wall, check_path};
 use canary_insight::clock::ClockStep;
 use canary_insight::cluster::Clusters;
 use canary_insight::limits::{CLOSE_AFTER, RECOVERY_TIME, RESUMED_WITHIN};
 use canary_insight::{COUNTING_WINDOW, Course, IncidentState, Kind, Severity};
 
+use super::lengths::Lengths;
 use super::resolution::Ending;
 use super::symptoms::{Match, Symptoms};
-use super::{alertmanager, edits, recovery, resolution};
+use super::{alertmanager, baseline, edits, recovery, resolution};
 use crate::down::isolation::Isolation;
 use crate::holds::turn::Turn;
 use crate::ledger::Entry;
 use crate::ledger::alert::Alert;
 use crate::ledger::peers::FaultState;
 use crate::notification::wording::{
-    add_removed, add_removed_checks, add_removed_receiver, add_unknown_end,
+    add_removed, add_removed_checks, add_removed_receiver, add_unknown_end, describe_new_baseline,
 };
-use crate::notification::{MessageKind, Notification, undiagnosed};
+use crate::notification::{Length, MessageKind, Notification, undiagnosed};
 use crate::round::impact::Impact;
 use crate::round::{Round, is_current};
 use crate::types::filter::ReceiverKind;
@@ -63,6 +64,10 @@ pub(crate) struct Tracker {
     members: Vec<Arc<IncidentState>>,
     /// The incidents when the alert was opened or raised. Empty if this bot had no clear view of them.
     opening: Vec<Arc<IncidentState>>,
+    lengths: Lengths,
+    /// Whether all bots were stopped at some time while the alert was open, as far as this one
+    /// knows.
+    has_gap: bool,
     /// The highest severity that the alert's incidents have reached.
     severity_max: Option<Severity>,
     /// When any bot last saw or published that the fault continues.
@@ -81,6 +86,8 @@ impl Tracker {
             symptoms: Symptoms::default(),
             members: Vec::new(),
             opening: Vec::new(),
+            lengths: Lengths::default(),
+            has_gap: false,
             severity_max: None,
             known_at: now,
             lossy_at: None,
@@ -90,7 +97,7 @@ impl Tracker {
     }
 
     pub(crate) fn restored(now: Time) -> Self {
-        Self { phase: Phase::Restored, ..Self::new(now) }
+        Self { phase: Phase::Restored, has_gap: true, ..Self::new(now) }
     }
 
     /// A tracker for an alert that this bot has just opened.
@@ -100,6 +107,7 @@ impl Tracker {
 
     pub(crate) fn follow_clock(&mut self, step: ClockStep) {
         self.symptoms.follow_clock(step);
+        self.lengths.follow_clock(step);
     }
 
     /// The symptoms that haven't recovered. While this bot sees no fault, it has to trust the record.
@@ -138,6 +146,7 @@ impl Tracker {
         if self.phase == Phase::Restored && entry.state_of_others == FaultState::Ongoing {
             self.phase = Phase::Unseen;
         }
+        self.has_gap = self.has_gap && !has_older_peer(round);
         let is_new =
             !is_still_failing && members.iter().any(|impact| began_after_start(impact, round));
         if self.phase == Phase::Outdated || self.phase == Phase::Restored && is_new {
@@ -222,6 +231,7 @@ impl Tracker {
                 alert.scope.add(&impact.scope);
             }
         }
+        self.lengths.update(alert, &self.members, &self.opening, round);
         if members.is_empty() {
             self.members = undiagnosed::incidents(alert.cover.covered(), round);
         }
@@ -289,7 +299,7 @@ impl Tracker {
         let mut end = Notification::of_alert(alert, self.opening.clone(), MessageKind::Ended);
         end.past_headline = alert.summary.as_ref().map(|summary| summary.headline.clone());
         end.close(round.now.wall, &[]);
-        end.is_removal = true;
+        (end.is_removal, end.length) = (true, Length::Unfinished);
         add_removed_receiver(Arc::make_mut(&mut end.incident));
         Some(end.with_rank(rank))
     }
@@ -327,24 +337,36 @@ impl Tracker {
     }
 
     fn end(&self, entry: &Entry, round: &Round<'_>) -> Notification {
-        let mut until = entry.alert.until;
+        let mut period = self.lengths.period(&entry.alert);
         let is_from_file = matches!(self.phase, Phase::Restored | Phase::Outdated);
         let is_unknown =
             entry.state.max(entry.state_of_others) == FaultState::Unknown || is_from_file;
         if is_unknown {
-            until = until.max(round.wall(self.known_at));
+            period.end = entry.alert.until.max(round.wall(self.known_at));
         }
         let removed = recovery::removed_hosts(&entry.alert, round);
         let removed_checks = edits::removed(&entry.alert, round);
         let is_recovery = !is_unknown && removed.is_empty() && removed_checks.is_empty();
         let ending = if is_recovery { Ending::Recovery } else { Ending::Unconfirmed };
-        let mut end = resolution::compose(&entry.alert, &self.opening, until, ending, round);
+        let mut end = resolution::compose(&entry.alert, &self.opening, period, ending, round);
         if self.severity_max > entry.alert.severity {
             // A raise may have arrived even though its sender got no response.
             end.raises.insert(entry.alert.version);
         }
+        if self.has_gap {
+            end.length = Length::WithGap;
+        }
         if is_unknown {
             add_unknown_end(Arc::make_mut(&mut end.incident));
+        } else {
+            self.lengths.explain(Arc::make_mut(&mut end.incident), &entry.alert, round);
+        }
+        let mut delays =
+            self.opening.iter().filter_map(|of| baseline::lasting_delay(of, round.snapshot));
+        if let Some(delay) = delays.next() {
+            end.length = Length::Unfinished;
+            end.headline =
+                describe_new_baseline(Arc::make_mut(&mut end.incident), &end.headline, delay);
         }
         if !removed.is_empty() {
             end.is_removal = true;
@@ -356,6 +378,12 @@ impl Tracker {
         }
         end
     }
+}
+
+/// Whether another bot was already measuring when this one started.
+fn has_older_peer(round: &Round<'_>) -> bool {
+    let started = round.wall(round.started).back(FOUND_AGAIN_WITHIN);
+    round.snapshot.present().any(|peer| Wall::from_unix_millis(peer.record.incarnation.0) < started)
 }
 
 /// Restarted bots need many measurements to find that a service still drops packets or fails at times.
@@ -392,9 +420,11 @@ fn are_as_reported(incidents: &[Arc<IncidentState>], alert: &Alert) -> bool {
         && Some(first.severity) >= alert.severity
 }
 
-/// Impairments don't count, because the first signs of packet loss may come much later.
+/// Impairments don't count, because the first signs of packet loss may come much later. A
+/// certificate has been expiring all along.
 fn began_after_start(Impact { incident, .. }: &Impact, round: &Round<'_>) -> bool {
     incident.course != Course::Impairment
+        && incident.kind != Kind::CertificateExpiring
         && incident.since.since(round.wall(round.started)) > FOUND_AGAIN_WITHIN
 }
 

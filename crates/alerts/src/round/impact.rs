@@ -16,6 +16,7 @@ use crate::down::{Exception, Failure, Suppression};
 use crate::ledger::alert::Alert;
 use crate::ledger::labels::label_of;
 use crate::ledger::scope::{Ends, Scope};
+use crate::notification::undiagnosed;
 use crate::types::component::{Component, ComponentId};
 
 /// An incident, and everything that it affects.
@@ -55,6 +56,10 @@ impl Impact {
             keep_connected(&mut pairs.sources, &pairs.targets, snapshot);
             keep_connected(&mut pairs.targets, &pairs.sources, snapshot);
         }
+        let is_selected = round.is_selected(&incident);
+        if let Some(narrowed) = undiagnosed::narrowed(&incident, round) {
+            incident = Arc::new(narrowed);
+        }
         let components = match incident.subkind {
             Some(Subkind::CheckFailed) => explained_checks(&incident, round),
             _ => explained_hosts(&incident, round),
@@ -63,7 +68,7 @@ impl Impact {
         let is_of_components = incident.course == Course::Outage
             && failures.any(|failure| stands_for(failure, &incident, round));
         let ends = if components.is_empty() { Ends::default() } else { round.lost.ends(&incident) };
-        let (scope, is_selected) = (Scope::of(&incident), round.is_selected(&incident));
+        let scope = Scope::of(&incident);
         Self { scope, incident, components, ends, is_of_components, is_selected }
     }
 
@@ -142,13 +147,27 @@ impl Impact {
             && (alert.id == incident.id || alert.scope.is_same(scope))
     }
 
+    /// Whether some services are down, while the alert is a warning about more than those. Such an
+    /// outage gets an alert of its own, so that each of the two resolves with its own fault.
+    pub(crate) fn is_beside(&self, alert: &Alert) -> bool {
+        let Self { incident, scope, .. } = self;
+        self.is_of_components
+            && !incident.checks.is_empty()
+            && (incident.severity == Severity::Critical || incident.since > alert.until)
+            && alert.severity == Some(Severity::Warning)
+            && !alert.is_outage
+            && !alert.scope.is_within(scope)
+    }
+
     /// Whether the incident started with the alert's fault, and may have the same cause. An outage
     /// in one place and a slow path in another have different causes.
     pub(crate) fn began_with(&self, alert: &Alert, round: &Round<'_>) -> bool {
         let Self { incident, scope, .. } = self;
-        let is_alike = (incident.course == Course::Outage) == alert.is_outage
-            || !scope.has_paths()
-            || !alert.scope.has_paths()
+        let is_outage = incident.course == Course::Outage;
+        // An outage of paths may degrade a check, but a dead service doesn't degrade paths.
+        let impaired = if is_outage { &alert.scope } else { scope };
+        let is_alike = is_outage == alert.is_outage
+            || !impaired.has_paths()
             || scope.has_sides() && alert.scope.has_sides() && scope.resembles(&alert.scope);
         self.began_at(alert.since, round)
             && is_alike

@@ -75,6 +75,7 @@ export interface IncidentRecord {
   charts: { source: string | null; target: string; title: string }[];
   route: Route | null;
   messages: Notification[];
+  occurrences?: { since: string; until: string | null }[];
   silence_covers: string[];
   runbook: string;
   runbook_url: string;
@@ -260,6 +261,7 @@ export interface CheckResult {
 export interface Check {
   check: string;
   name?: string;
+  labels?: Record<string, string>;
   kind: string;
   has_history: boolean;
   state: string;
@@ -283,6 +285,7 @@ export interface Silence {
   from: string;
   until: string;
   state: string;
+  every?: string;
 }
 
 export interface Receiver {
@@ -290,7 +293,7 @@ export interface Receiver {
   options: string | null;
   open: { id: string; severity: string | null; headline: string; since: string }[];
   unsent: { incident: string | null; subject: string; since: string | null; detail: string }[];
-  failures: { node: string; failure: string }[];
+  failures: { node: string; failure: string; at?: string }[];
   dropped: number;
 }
 

@@ -1,10 +1,10 @@
 //! One incident, present or past: all that its page shows, and its route.
 
+mod alerted;
 pub(super) mod search;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::time::Duration;
 
 use axum::extract::rejection::{PathRejection, QueryRejection};
 use axum::extract::{Path, Query, State};
@@ -12,21 +12,19 @@ use axum::response::Response;
 use canary_core::check_path::has_path;
 use canary_core::{Snapshot, Wall};
 use canary_delivery::runbook::Runbook;
-use canary_history::{Record, when};
-use canary_insight::Effect;
-use canary_queries::incidents::events_of;
+use canary_history::when;
 use canary_queries::incidents::search::{Found, Which};
-use canary_queries::json::{AlertMessage, ChartSubject, Incident, IncidentRecord, parse_time};
+use canary_queries::json::{ChartSubject, Incident, IncidentRecord, Occurrence, time};
 use canary_queries::reading::{DAYS_MIN, Reading};
 use canary_queries::route::between;
 use canary_queries::route::recorded::{example, recorded_route, route_of};
 use canary_queries::stored::episodes::Episode;
-use canary_queries::stored::events as stored_events;
 use http::HeaderMap;
 use serde::Deserialize;
 #[cfg(test)]
 use utoipa::IntoParams;
 
+use self::alerted::Alerted;
 use self::search::find;
 use super::period::time_of;
 use super::questions::Questions;
@@ -34,9 +32,6 @@ use super::response::{ApiError, answer};
 use super::silences::victims;
 use crate::source::Source;
 use crate::state::Api;
-
-/// Another bot may send the first message so long before this one dates the begin.
-const MESSAGE_MARGIN: Duration = Duration::from_secs(20);
 
 #[derive(Debug, Default, Deserialize)]
 #[cfg_attr(test, derive(IntoParams))]
@@ -107,8 +102,15 @@ async fn record(
 ) -> Result<IncidentRecord, ApiError> {
     let Found { mut episode, mut records, witness, .. } = find(&reading, bot, id, which).await?;
     let main = reading.source.snapshot();
-    let period = (episode.since, episode.until.unwrap_or(main.now.wall));
-    let messages = messages(&events_of(&reading, &witness, period, 1).await, id, &episode);
+    let Alerted { messages, mut occurrences } =
+        Alerted::read(id, &episode, &witness, &reading, bot).await;
+    let periods = Vec::from_iter(
+        occurrences
+            .iter()
+            .map(|of| Occurrence { since: time(of.since), until: of.until.map(time) }),
+    );
+    // The link in a notification must show the fault as it is now.
+    episode = occurrences.pop().unwrap_or(episode);
     bring_up_to_date(&mut episode, &reading);
     let silence_covers = victims::covers(&episode.incident, &main);
     let Incident { id, network, headline, .. } = episode.incident.clone();
@@ -120,6 +122,7 @@ async fn record(
         reading = own;
         bring_up_to_date(&mut episode, &reading);
     }
+    let since = periods.first().map_or(&episode.incident.since, |first| &first.since).clone();
     let runbook = Runbook::of(&episode.incident);
     Ok(IncidentRecord {
         network,
@@ -130,7 +133,8 @@ async fn record(
         silence_covers,
         runbook: runbook.text().to_owned(),
         runbook_url: runbook.url(),
-        incident: Incident { headline, ..episode.incident },
+        incident: Incident { headline, since, ..episode.incident },
+        occurrences: periods,
     })
 }
 
@@ -144,29 +148,6 @@ fn bring_up_to_date(episode: &mut Episode, reading: &Reading) {
         // The search begins again after a restart.
         episode.incident.lossy_part = episode.incident.lossy_part.take().or(lossy_part);
     }
-}
-
-/// The messages that have named an incident, and the additional ones of their alerts.
-fn messages(records: &[Record], asked_id: &str, episode: &Episode) -> Vec<AlertMessage> {
-    let events = stored_events::events(records);
-    let mut all: Vec<_> = events.filter_map(|(at, event)| Some((at, *event.alert?))).collect();
-    all.sort_by_key(|(at, _)| *at);
-    let mut open = BTreeSet::new();
-    let mut own = Vec::new();
-    for (sent_at, message) in all {
-        let alert = (message.id.clone(), message.receiver.clone());
-        let began = parse_time(&message.since).unwrap_or(sent_at);
-        let is_in_time = sent_at >= episode.since.back(MESSAGE_MARGIN)
-            && episode.until.is_none_or(|until| began <= until);
-        let names_it = message.is_about(asked_id) || message.is_about(&episode.incident.id);
-        if message.effect == Effect::Ended.as_str() {
-            own.extend(open.remove(&alert).then_some(message));
-        } else if is_in_time && names_it {
-            open.insert(alert);
-            own.push(message);
-        }
-    }
-    own
 }
 
 /// Its services, or else one of its pairs.

@@ -149,6 +149,8 @@ pub struct SummaryParts {
     pub loss: Option<String>,
     /// The latency, such as `about 80 ms instead of 1.5 ms`.
     pub latency: Option<String>,
+    /// The same in numbers, if most measurements are slow compared to their baseline.
+    pub delay: Option<super::facts::service_check::Delay>,
     /// The two sides of a fault in both directions, the lost one first, such as `zone b and zone a`.
     pub sides: Option<String>,
     /// Whether the nodes on one side of a cut may be down instead.

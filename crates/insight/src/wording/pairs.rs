@@ -360,12 +360,13 @@ fn way(culprit: &CulpritFacts) -> String {
     }
 }
 
-/// Such as `zone=a (3 nodes)`.
+/// Such as `zone a (3 nodes)`.
 fn side(side: &NamedSide) -> String {
     let nodes = count(side.nodes.len(), "node");
-    match &side.labels[..] {
+    let labels = Vec::from_iter(side.labels.iter().map(|label| label.replacen('=', " ", 1)));
+    match &labels[..] {
         [label] => format!("{label} ({nodes})"),
-        [_, ..] => format!("the {nodes} of {}", side.labels.join(" and ")),
+        [_, ..] => format!("the {nodes} of {}", labels.join(" and ")),
         [] if side.is_rest => format!("the other {nodes}"),
         [] if side.nodes.len() == 1 => list(&side.nodes),
         [] => format!("{nodes} ({})", list(&side.nodes)),
@@ -374,9 +375,8 @@ fn side(side: &NamedSide) -> String {
 
 /// The same for a headline, such as `zone a`.
 fn short_side(named: &NamedSide) -> String {
-    let labels: Vec<_> = named.labels.iter().map(|label| label.replacen('=', " ", 1)).collect();
-    match &labels[..] {
-        [label] => label.clone(),
-        _ => side(&NamedSide { labels, ..named.clone() }),
+    match &named.labels[..] {
+        [label] => label.replacen('=', " ", 1),
+        _ => side(named),
     }
 }

@@ -5,6 +5,7 @@ use super::sentence::{Clause, Draft};
 use crate::format::{nearest, rate, rounded_latency, rounded_percent};
 use crate::model::impact::Tolerance;
 use crate::types::facts::pairs::{BadPairs, CulpritFacts};
+use crate::types::facts::service_check::Delay;
 use crate::types::incident::Way;
 
 /// If a smaller share of the probes is slow, the sentence names it.
@@ -38,6 +39,9 @@ pub(super) fn slow(facts: &BadPairs, way: &str, advice: impl Into<Clause>) -> Dr
     let mut draft = Draft::new(format!("{head} {way} have been taking {latency}"), advice);
     if share < MOSTLY {
         latency += &format!(" in about {} of round trips", tenths(share));
+    } else {
+        let rates = facts.summary.rates;
+        draft.delay = Some(Delay { took: rates.slow, baseline: rates.baseline });
     }
     draft.latency = Some(latency);
     draft

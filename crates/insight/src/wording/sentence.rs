@@ -22,6 +22,7 @@ pub(super) struct Draft {
     /// See [`SummaryParts`].
     pub(super) loss: Option<String>,
     pub(super) latency: Option<String>,
+    pub(super) delay: Option<crate::Delay>,
     pub(super) impairment: Option<Impairment>,
     pub(super) service: Option<FailingService>,
     pub(super) sides: Option<String>,
@@ -66,6 +67,7 @@ impl Draft {
             evidence: Vec::new(),
             loss: None,
             latency: None,
+            delay: None,
             impairment: None,
             service: None,
             sides: None,
@@ -128,6 +130,7 @@ impl Draft {
         let mut parts = SummaryParts {
             loss: self.loss,
             latency: self.latency,
+            delay: self.delay,
             impairment: self.impairment,
             sides: self.sides,
             breaks: self.breaks,

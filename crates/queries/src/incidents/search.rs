@@ -162,7 +162,7 @@ async fn in_events(reading: &Reading, id: &str, which: Which) -> Option<Fault> {
             for fault in &mut faults {
                 fault.until.get_or_insert(sent_at);
             }
-        } else {
+        } else if message.effect != Effect::Reminded.as_str() {
             let AlertMessage { headline, severity, incidents, sender, .. } = *message;
             faults.push(Fault {
                 headline,

@@ -152,6 +152,10 @@ pub struct IncidentRecord {
     pub charts: Vec<ChartSubject>,
     /// The route of one of them during the fault. Null if none is recorded.
     pub route: Option<NodeRoute>,
+    /// If it came back while its alert was open, every occurrence, oldest first. `incident` is then
+    /// the latest one, with the start of the first. Absent otherwise.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub occurrences: Vec<Occurrence>,
     /// The messages about it, oldest first.
     pub messages: Vec<AlertMessage>,
     /// The entries of a silence that covers its victims. Empty if only one of the whole mesh would.
@@ -159,6 +163,14 @@ pub struct IncidentRecord {
     /// The steps for its kind, in Markdown. Links are relative to `runbook_url`.
     pub runbook: String,
     pub runbook_url: String,
+}
+
+/// One of several times that an incident was open.
+#[derive(Debug, Deserialize, Serialize, ToSchema)]
+pub struct Occurrence {
+    pub since: String,
+    /// Null if it's still open.
+    pub until: Option<String>,
 }
 
 /// A pair, or a service.

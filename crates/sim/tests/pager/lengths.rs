@@ -1,11 +1,14 @@
 //! A resolution has the hosts and the length of its own fault.
 
+use std::time::Duration;
+
+use canary_alerts::MessageKind::Ended;
 use canary_core::Failure;
-use canary_sim::bots::{Behaviour, Bots, Message, Pager};
+use canary_sim::bots::{Bots, Message};
 use canary_sim::{Effect, Impairment};
 
 use super::teams::printer;
-use super::{Mesh, database};
+use super::{Mesh, database, pager, texts};
 
 const HOSTS: &str = "a1 a2 a3 b1 b2 c1 c2";
 
@@ -24,68 +27,162 @@ impl Mesh {
 }
 
 fn start(seed: u64) -> Mesh {
-    let bots = Bots::new(vec![
-        Pager::new(seed, Behaviour::Chat),
-        Pager::new(seed + 100, Behaviour::Forgetful),
-    ]);
-    let mut mesh = Mesh::boot(HOSTS, bots, seed).with_checks(&[database(), printer()]);
+    let mut mesh = Mesh::boot(HOSTS, Bots::with_chat(), seed).with_checks(&[database(), printer()]);
     mesh.pass(120);
     mesh
 }
 
-fn show(what: &str, mesh: &mut Mesh, seconds: u64) {
-    eprintln!("  [{}] {what}", mesh.world.elapsed().as_secs());
-    let all: Vec<Message> = mesh.pass(seconds);
-    for m in all {
-        eprintln!(
-            "      {} {:?} {:?} by {:?} {}: {} || \
-         {}",
-            m.arrived.as_secs(),
-            m.alert.kind,
-            m.alert.severity,
-            m.sender,
-            m.alert.incident.id,
-            m.alert.headline,
-            m.alert.details(m.wall)
+/// The headline, the text and the seconds of each resolution.
+fn resolutions(messages: &[Message]) -> Vec<(&str, String, u64)> {
+    let mut all = Vec::new();
+    for Message { alert, wall, .. } in messages.iter().filter(|of| of.alert.kind == Ended) {
+        let length = alert.incident.closed.unwrap().since(alert.incident.since);
+        all.push((&*alert.headline, alert.details(*wall), length.as_secs()));
+    }
+    all
+}
+
+#[test]
+fn a_partition_resolves_with_its_own_hosts_and_length_between_packet_loss_and_a_dead_host() {
+    for seed in 1..3 {
+        let mut mesh = start(seed);
+        let mut messages = Vec::new();
+        for (share, seconds) in [(0.08, 270), (0.0, 240), (1.0, 284), (0.0, 90)] {
+            mesh.lose_at_b(share, false);
+            messages.extend(mesh.pass(seconds));
+        }
+        mesh.kill("c2");
+        messages.extend(mesh.pass(300));
+        let ends = resolutions(&messages);
+        let [(headline, text, 280..=295)] = &ends[..] else { panic!("{ends:?}") };
+        assert!(headline.starts_with("Zone b"), "{headline}");
+        assert!(text.ends_with("Working again: b1 and b2."), "{text}");
+    }
+}
+
+#[test]
+fn a_service_and_packet_loss_that_start_together_resolve_separately() {
+    for seed in [1, 4] {
+        let mut mesh = start(seed);
+        mesh.set_database(Some(Failure::Refused));
+        mesh.lose_at_b(0.08, false);
+        assert_eq!(mesh.pass(65).len(), 2);
+        mesh.set_database(None);
+        let messages = mesh.pass(90);
+        let ends = resolutions(&messages);
+        assert!(matches!(&ends[..], [(of, _, 55..=80)] if of.contains("database")), "{ends:?}");
+        mesh.lose_at_b(0.0, false);
+        let messages = mesh.pass(300);
+        let ends = resolutions(&messages);
+        assert!(matches!(&ends[..], [(of, _, 140..=170)] if of.contains("loss")), "{ends:?}");
+    }
+}
+
+#[test]
+fn a_device_that_fails_after_packet_loss_neither_prolongs_nor_rewords_that_warning() {
+    for is_only_to_services in [false, true] {
+        let mut mesh = start(1);
+        if is_only_to_services {
+            let to_services =
+                (0..8).map(|one| Vec::from_iter((0..8).map(|other| one == 7 || other == 7)));
+            let loss = Impairment {
+                packets: to_services.collect(),
+                effect: Effect::Drop(0.1),
+                share: 1.0,
+            };
+            mesh.world.impair(vec![loss]);
+        } else {
+            mesh.lose_at_b(0.05, true);
+        }
+        assert!(!mesh.pass(360).is_empty());
+        mesh.world.impair(Vec::new());
+        mesh.pass(40);
+        mesh.set_checks_failing(&[printer()], Some(Failure::Timeout));
+        let messages = mesh.pass(600);
+        let ends = resolutions(&messages);
+        assert!(
+            matches!(&ends[..], [(of, _, 300..=400)] if of.contains("loss") || of.contains("lost")),
+            "{ends:?}"
         );
     }
 }
 
 #[test]
-fn scratch() {
-    for seed in 1..5 {
-        eprintln!("N2 {seed}");
-        let mut mesh = start(seed);
-        mesh.lose_at_b(0.08, false);
-        show("lose", &mut mesh, 270);
-        mesh.lose_at_b(0.0, false);
-        show("repair", &mut mesh, 240);
-        mesh.lose_at_b(1.0, false);
-        show("cut", &mut mesh, 284);
-        mesh.lose_at_b(0.0, false);
-        show("repair", &mut mesh, 90);
-        mesh.kill("c2");
-        show("die c2", &mut mesh, 200);
-        mesh.repair("c2");
-        show("repair", &mut mesh, 500);
-        eprintln!("N3 {seed}");
-        let mut mesh = start(seed);
+fn services_that_recover_one_by_one_each_get_their_own_length() {
+    let mut mesh = start(1);
+    mesh.set_checks_failing(&[database(), printer()], Some(Failure::Timeout));
+    mesh.pass(100);
+    mesh.set_database(None);
+    mesh.pass(200);
+    mesh.set_checks_failing(&[printer()], None);
+    let text = texts(&mesh.pass(100)).concat();
+    assert!(
+        text.contains("database for 1 minute")
+            && text.contains(
+                "printer for 5 \
+     minutes"
+            ),
+        "{text}"
+    );
+}
+
+#[test]
+fn a_length_says_so_if_no_bot_ran_for_a_part_of_it() {
+    for (stopped, is_repaired, has_gap) in [
+        ("a1 a2 a3", true, true),
+        (
+            "a1 a2 \
+     a3",
+            false,
+            true,
+        ),
+        ("a1", false, false),
+    ] {
+        let mut mesh = Mesh::start("a1 a2 a3", pager(30));
         mesh.set_database(Some(Failure::Refused));
-        mesh.lose_at_b(0.08, false);
-        show("both", &mut mesh, 65);
+        assert_eq!(mesh.pass(60).len(), 1);
+        for name in stopped.split(' ') {
+            let host = mesh.host(name);
+            mesh.bots.stop(&mut mesh.world, host);
+        }
+        mesh.pass(600);
+        mesh.set_database(Some(Failure::Refused).filter(|_| !is_repaired));
+        mesh.repair(stopped);
+        let mut messages = mesh.pass(100);
         mesh.set_database(None);
-        show("db back", &mut mesh, 90);
-        mesh.lose_at_b(0.0, false);
-        show("repair", &mut mesh, 500);
-        eprintln!("N4 {seed}");
-        let mut mesh = start(seed);
-        mesh.lose_at_b(0.05, true);
-        show("lose", &mut mesh, 360);
-        mesh.lose_at_b(0.0, true);
-        show("repair", &mut mesh, 40);
-        mesh.set_checks_failing(&[printer()], Some(Failure::Timeout));
-        show("printer", &mut mesh, 180);
-        mesh.set_checks_failing(&[printer()], None);
-        show("repair", &mut mesh, 500);
+        messages.extend(mesh.pass(200));
+        let ends = resolutions(&messages);
+        let [(_, text, _)] = &ends[..] else { panic!("{stopped}: {ends:?}") };
+        assert_eq!(text.contains("includes time with no data"), has_gap, "{text}");
     }
+}
+
+#[test]
+fn latency_that_becomes_the_baseline_is_not_called_repaired() {
+    for is_repaired in [false, true] {
+        let mut mesh = Mesh::start("a1 a2 a3", Bots::with_chat()).with_checks(&[]);
+        let packets = (0..4).map(|one| Vec::from_iter((0..4).map(|other| one == 2 && other < 2)));
+        let effect = Effect::Delay(Duration::from_millis(40));
+        mesh.world.impair(vec![Impairment { packets: packets.collect(), effect, share: 1.0 }]);
+        assert_eq!(mesh.pass(300).len(), 1);
+        if is_repaired {
+            mesh.world.impair(Vec::new());
+        }
+        let messages = mesh.pass(if is_repaired { 600 } else { 3 * 3600 });
+        let ends = resolutions(&messages);
+        let [(headline, text, _)] = &ends[..] else { panic!("{ends:?}") };
+        assert_eq!(headline.contains("still high"), !is_repaired, "{headline}");
+        assert_eq!(text.contains("lasted"), is_repaired, "{text}");
+    }
+}
+
+#[test]
+fn a_host_that_is_not_back_from_a_reboot_stays_open_when_all_other_bots_restart() {
+    let mut mesh = Mesh::start("a1 a2 a3 b1 b2", Bots::with_chat());
+    let rebooted = mesh.host("b2");
+    mesh.bots.stop(&mut mesh.world, rebooted);
+    assert_eq!(mesh.pass(1000).len(), 1);
+    mesh.restart();
+    assert!(mesh.pass(400).is_empty());
+    assert_eq!(mesh.bots.assessment(mesh.host("a1")).unwrap().open.len(), 1);
 }

@@ -43,8 +43,10 @@ fn a_window_silences_what_it_covers_and_a_fault_that_outlasts_it_pages() {
     // One bot's clock is an hour behind.
     mesh.world.step_wall_clock(HostId(3), -3_600_000);
     mesh.pass(125);
-    mesh.set_checks_failing(&[database(), printer()], Some(Failure::Timeout));
-    let during = mesh.pass(520);
+    mesh.set_database(Some(Failure::Timeout));
+    mesh.pass(100);
+    mesh.set_checks_failing(&[printer()], Some(Failure::Timeout));
+    let during = mesh.pass(420);
     assert!(headlines(&during).iter().all(|of| !of.contains("database")));
     assert!(headlines(&during).contains(&"printer is down"), "{:?}", headlines(&during));
     assert_eq!(headlines(&mesh.pass(120)), ["database is down"]);

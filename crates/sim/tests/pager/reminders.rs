@@ -41,7 +41,7 @@ fn all_open_alerts_share_one_reminder_per_interval_until_they_resolve() {
 fn a_reminder_leaves_out_what_has_recovered_or_is_silenced() {
     let mut mesh = alerted();
     mesh.set_checks_failing(&[printer()], None);
-    assert_eq!(headlines(&mesh.pass(620)), ["database is down"]);
+    assert_eq!(headlines(&mesh.pass(620)), ["database is failing"]);
     mesh.silence_for("database", Duration::from_secs(1500));
     assert!(mesh.pass(1480).is_empty());
     assert_eq!(mesh.kinds_by_receiver(300)[0], [Reminder]);

@@ -3,7 +3,7 @@
 
 use canary_alerts::MessageKind::{Ended, Opened};
 use canary_alerts::Selection;
-use canary_core::{Failure, Labels, ServiceCheck};
+use canary_core::{Failure, Labels, Release, ServiceCheck};
 use canary_sim::bots::{Behaviour, Bots, Pager};
 
 use super::{Mesh, check, database, headlines, texts};
@@ -166,13 +166,17 @@ fn a_storm_elsewhere_does_not_delay_a_team() {
 fn a_silence_covers_checks_by_their_label() {
     let mut mesh = start(Behaviour::Chat, Selection::default());
     mesh.silence("team=office");
-    mesh.set_checks_failing(&[database(), printer()], Some(Failure::Timeout));
+    mesh.set_checks_failing(&[printer()], Some(Failure::Timeout));
+    assert!(mesh.pass(120).is_empty());
+    mesh.set_database(Some(Failure::Timeout));
     assert_eq!(headlines(&mesh.pass(120)), ["database is down"]);
 }
 
 #[test]
 fn alertmanager_gets_each_check_under_its_own_labels_and_resolves_it_alone() {
     let mut mesh = start(Behaviour::Forgetful, Selection::default());
+    // Without a release, they would look like 0.5.0 bots.
+    mesh.restart_with(HOSTS, |core| core.with_release(Release::new("0.6.0").unwrap()));
     mesh.set_checks_failing(&[database(), printer()], Some(Failure::Timeout));
     mesh.pass(70);
     assert_eq!(mesh.routed(), ["team=dba", "team=office"]);

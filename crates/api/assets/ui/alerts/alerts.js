@@ -90,7 +90,9 @@ function ReceiverEntry({ receiver: { receiver, options, open, unsent, failures, 
       ${last && html`${" · last delivery "}<${Time} at=${last.at} />`}
     </p>
     ${failures.map(
-      (of) => html`<p class="critical">Delivery from ${of.node} failed: ${of.failure}</p>`,
+      ({ node, failure, at }) => html`<p class="critical">
+        Delivery from ${node} failed${at && html`${" at "}<${Time} at=${at} />`}: ${failure}
+      </p>`,
     )}
     ${dropped > 0 && html`<p class="critical">${count(dropped, "notification")} never arrived.</p>`}
     ${open.map(
@@ -116,12 +118,17 @@ function Notifications({ all }) {
     const { at, effect, severity, headline, receiver, sender } = notification;
     let [tone, label] = effect === "ended" ? ["ok", "Resolved"] : [severity, sentence(severity)];
     if (effect === "dropped") [tone, label] = ["critical", "Undelivered"];
+    if (effect === "reminded") [tone, label] = [severity, "Reminder"];
+    if (effect === "tested") [tone, label] = ["unknown", "Test"];
+    const hasIncident = effect !== "reminded" && effect !== "tested";
     return html`<tr>
       <td class="status" title=${describeNotification(notification)}>
         <${Badge} tone=${tone}>${label}<//>
       </td>
       <td class="main">
-        <${Link} to=${address.ofIncident(notification)}>${headline}<//>
+        ${hasIncident
+          ? html`<${Link} to=${address.ofIncident(notification)}>${headline}<//>`
+          : sentence(headline)}
         <div class="small">to <bdi>${receiver}</bdi>, from <bdi>${sender}</bdi></div>
       </td>
       <td class="number"><${Time} at=${at} /></td>

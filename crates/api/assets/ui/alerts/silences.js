@@ -72,7 +72,7 @@ export function Silences() {
 /** @param {{ silence: Silence }} props */
 function Entry({ silence }) {
   const [isEnding, setEnding] = useState(false);
-  const { id, state, from, until, reason, by } = silence;
+  const { id, state, from, until, reason, by, every } = silence;
   const isActive = state === "active";
   return html`<li>
     <div class="head">
@@ -83,6 +83,7 @@ function Entry({ silence }) {
     <p class="small">
       From <${Time} at=${from} /> to <${Time} at=${until} />, set by <bdi>${by}</bdi>. ID: ${id}
     </p>
+    ${every && html`<p class="small">Repeats: <bdi>${every}</bdi>. Ending it only skips this one.</p>`}
     ${isEnding
       ? html`<${EndSilence} silence=${silence} onClose=${() => setEnding(false)} />`
       : html`<p><button type="button" data-key="end" onClick=${() => setEnding(true)}>

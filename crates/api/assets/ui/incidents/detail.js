@@ -59,8 +59,9 @@ function Details({ record, every }) {
   const isOnNetwork = bot.network === network;
   /** @type {Record<string, string>} */
   const service = incident.services && subject ? { target: subject.target } : {};
+  const latest = record.occurrences?.at(-1)?.since ?? incident.since;
   const hasChart = subject && isOnNetwork;
-  const path = hasChart ? pathOf(incident.id, incident.since, "/chart", service) : null;
+  const path = hasChart ? pathOf(incident.id, latest, "/chart", service) : null;
   /** @type {{ data: ?IncidentChart, problem: string }} */
   const chart = useQuery(path, { key: "lines", every: 3 * every });
   const canSilence = !incident.closed_at && !incident.planned && record.silence_covers.length > 0;
@@ -94,14 +95,15 @@ function Details({ record, every }) {
  * Points the matrix at the incident's network and, once it's over, at its time.
  * @param {IncidentRecord} record
  */
-function useMeshOfIncident({ incident, network }) {
+function useMeshOfIncident({ incident, network, occurrences }) {
   const { address, follower } = usePage();
   const isPast = incident.closed_at !== null && incident.pairs.sources.length > 0;
   const hasNetworks = follower.known.main?.verdict.networks?.length;
   const wanted = network ?? (hasNetworks ? MAIN : address.network);
   const isShown = isPast === (address.at !== null) && wanted === address.network;
   useEffect(() => {
-    const at = isPast ? during(incident, follower.now) : null;
+    const since = occurrences?.at(-1)?.since ?? incident.since;
+    const at = isPast ? during({ ...incident, since }, follower.now) : null;
     if (!isShown) address.show({ at, network: wanted }, { replace: true });
   }, [isShown]);
 }

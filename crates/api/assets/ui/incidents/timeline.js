@@ -22,6 +22,8 @@ const NOTES_BEFORE = 900_000;
  */
 export function describeNotification({ effect, severity }) {
   if (effect === "opened") return severity === "critical" ? "Critical alert sent" : "Warning sent";
+  if (effect === "reminded") return "Reminder sent";
+  if (effect === "tested") return "Test sent";
   if (effect === "raised") return "Escalation to critical sent";
   return effect === "ended" ? "Resolution sent" : "Couldn't deliver the notification";
 }
@@ -51,11 +53,14 @@ export function IncidentTimeline({ record, every }) {
  * @param {IncidentRecord} record
  * @param {MeshEvent[]} events
  */
-function entriesOf({ incident, messages }, events) {
+function entriesOf({ incident, messages, occurrences }, events) {
   const { since, closed_at: until, severity } = incident;
   /** @type {Entry[]} */
-  const entries = [{ at: since, type: severity, text: "Started" }];
-  if (until) entries.push({ at: until, type: "ok", text: "Recovered" });
+  const entries = [];
+  for (const one of occurrences ?? [{ since, until }]) {
+    entries.push({ at: one.since, type: severity, text: entries.length ? "Came back" : "Started" });
+    if (one.until) entries.push({ at: one.until, type: "ok", text: "Recovered" });
+  }
   for (const message of messages) {
     const text = html`${describeNotification(message)} to${" "}
       <b><bdi>${message.receiver}</bdi></b>${" "}

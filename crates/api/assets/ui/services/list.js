@@ -31,7 +31,8 @@ export function ServicesView() {
   const { checks } = follower.known;
   const period = address.period && Object.hasOwn(PERIODS, address.period) ? address.period : "1d";
   const found = sorted(checks ?? []).filter((check) => {
-    return matches(address.search, [nameOf(check), check.check, statusOf(check).label]);
+    const texts = [nameOf(check), check.check, statusOf(check).label, ...labelsOf(check)];
+    return matches(address.search, texts);
   });
   const [listed, more] = useShowMore(found, ROWS);
   if (!checks?.length) {
@@ -70,6 +71,12 @@ export function sorted(checks) {
   return [...checks].sort((a, b) => rank(a) - rank(b) || compare(nameOf(a), nameOf(b)));
 }
 
+/**
+ * Such as `team=dba`.
+ * @param {Check} check
+ */
+const labelsOf = ({ labels = {} }) => Object.entries(labels).map((label) => label.join("="));
+
 function NoChecks() {
   return html`<p>
       There are no service checks yet. A check tests anything that doesn't run a bot, such as a URL,
@@ -82,8 +89,9 @@ function NoChecks() {
 export function ServiceName({ check }) {
   const { address, follower } = usePage();
   const to = { ...address.ofChart(null, targetOf(check, follower.known)), network: null };
+  const about = [...(check.name ? [check.check] : []), ...labelsOf(check)].join(" · ");
   return html`<${Link} to=${to}><b>${nameOf(check)}</b><//>
-    ${check.name && html`<div class="small">${check.check}</div>`}`;
+    ${about && html`<div class="small">${about}</div>`}`;
 }
 
 /**

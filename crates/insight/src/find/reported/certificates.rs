@@ -72,7 +72,6 @@ impl NodeCertificate<'_> {
         } else {
             let problem = Reported::CertificateExpires(self.expires);
             Finding {
-                since: Some(self.expires.back(expiry::warning(lifetime))),
                 lasts_min: SETUP_LASTS_MIN,
                 ..Finding::reported(Kind::CertificateExpiring, culprit, problem)
             }

@@ -168,7 +168,6 @@ fn expiring(check: &ServiceCheck, by: &CheckedBy, snapshot: &Snapshot) -> Option
         } else {
             Severity::Warning
         },
-        since: Some(expires.back(expiry::warning(lifetime))),
         lasts_min: SETUP_LASTS_MIN,
         ..Finding::new(Kind::CertificateExpiring, culprit_of([check]), statement)
     })

@@ -122,10 +122,11 @@ pub(crate) struct RequestError {
 
 /// A time that was too long.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Delay {
-    pub(crate) took: Duration,
+pub struct Delay {
+    /// The time now.
+    pub took: Duration,
     /// The baseline time, or the limit of the check.
-    pub(crate) baseline: Duration,
+    pub baseline: Duration,
 }
 
 /// How one check fails.

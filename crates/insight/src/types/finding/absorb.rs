@@ -18,6 +18,7 @@ use crate::model::Layer;
 use crate::model::limits::CHECKS_MISSING_MAX;
 use crate::types::clock::apart;
 use crate::types::facts::reported::Reported;
+use crate::types::facts::service_check::CheckRemark;
 use crate::types::facts::{Remark, Statement};
 use crate::types::incident::{Culprit, Pairs, Subkind};
 
@@ -143,6 +144,7 @@ fn absorbs(absorber: Absorber<'_>, symptom: &Finding) -> bool {
         (ByKnowledge(Knowledge::RecentCut { since }), UnresolvedNames) => {
             symptom.since.is_some_and(|began| apart(began, *since) < CHECKS_MISSING_MAX)
         }
+        (ByFinding(Impairment, loss), UnresolvedNames) => loses_lookups(loss, symptom),
         // The checks name the cause, and notice a repair sooner.
         (ByKnowledge(Knowledge::NoNameServer { hosts }), UnresolvedNames) => {
             symptom.culprit.nodes().iter().any(|node| hosts.contains(node))
@@ -155,6 +157,25 @@ fn absorbs(absorber: Absorber<'_>, symptom: &Finding) -> bool {
         (ByKnowledge(Knowledge::Census { addresses }), _) => blames_any(symptom, addresses),
         _ => false,
     }
+}
+
+/// Whether packet loss is blamed on the side of all hosts whose DNS lookups have since started to
+/// fail.
+fn loses_lookups(loss: &Finding, lookups: &Finding) -> bool {
+    let sides = match &loss.culprit {
+        Culprit::Groups { from, to, .. } => {
+            let smallest = from.nodes.len().min(to.nodes.len());
+            Vec::from_iter(
+                [&from.nodes[..], &to.nodes].into_iter().filter(|of| of.len() == smallest),
+            )
+        }
+        culprit => vec![culprit.nodes()],
+    };
+    let hosts = lookups.culprit.nodes();
+    loss.layer() == Some(Layer::Lossy)
+        && loss.has_no_hold()
+        && lookups.since >= loss.since.map(|since| since.back(CHECKS_MISSING_MAX))
+        && sides.iter().any(|side| hosts.iter().all(|host| side.contains(host)))
 }
 
 fn blames_any(finding: &Finding, addresses: &[String]) -> bool {
@@ -193,6 +214,9 @@ impl Findings {
             if let Some(absorber) = absorber {
                 let pairs = std::mem::take(&mut self.0[position].pairs);
                 self.0[absorber].take_over(pairs);
+                if self.0[position].sort() == Sort::UnresolvedNames {
+                    self.0[absorber].remarks.push(Remark::Check(CheckRemark::LookUpsFail));
+                }
             }
             self.0.remove(position);
             earlier -= usize::from(is_earlier);

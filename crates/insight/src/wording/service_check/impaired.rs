@@ -65,6 +65,7 @@ pub(super) fn describe(ImpairedChecks { impairment, all }: &ImpairedChecks) -> D
             };
             let mut draft = Draft::new(head, advice);
             draft.latency = Some(latency);
+            draft.delay = (!first.has_limit).then_some(delay);
             // The service responds normally to the other nodes, so the headline names the path.
             if *impairment == Impairment::SlowPath && first.scope != CheckLocation::Service {
                 draft.sides = Some(format!("{hosts} and {title}"));
