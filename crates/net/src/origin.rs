@@ -1,4 +1,4 @@
-//! An HTTP server that is given by its URL, and connections to it.
+//! An HTTP or mail server that is given by its URL, and connections to it.
 
 use std::fmt;
 use std::io;
@@ -16,15 +16,18 @@ use rustls::ClientConfig;
 use rustls::pki_types::ServerName;
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
+use tokio_rustls::client::TlsStream;
 
 use crate::Stream;
 use crate::connect::connect_first;
 use crate::tls::Facts;
 
-/// `http://HOST[:PORT][/PATH][#OPTIONS]`, or the same with `https`.
+/// `http://HOST[:PORT][/PATH][#OPTIONS]`, or the same with `https`. Only
+/// [`Origin::of_mail_server`] accepts other schemes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Origin {
     uri: Uri,
+    scheme: &'static str,
     is_secure: bool,
     host: String,
     port: u16,
@@ -45,6 +48,12 @@ pub enum OriginError {
     /// It contains a user or a password.
     #[error("the URL must not contain a user name or password; write any other @ as %40")]
     UserInfo,
+    /// It is meant for e-mail, but doesn't name a mail server.
+    #[error(
+        "e-mail needs a mail server and a recipient, as in \
+         smtp://mail.example.net:587#to=dba@example.net"
+    )]
+    Mail,
 }
 
 /// Why the connection failed.
@@ -91,6 +100,30 @@ impl FromStr for Origin {
     type Err = OriginError;
 
     fn from_str(text: &str) -> Result<Self, OriginError> {
+        Self::parse(text, [("http", 80), ("https", 443)])
+    }
+}
+
+impl Origin {
+    /// Reads `smtp://HOST[:PORT][#OPTIONS]`, or the same with `smtps`. Both are secure, the former by
+    /// STARTTLS, unless it has the option `tls=off`.
+    ///
+    /// # Errors
+    ///
+    /// If the text has another form.
+    pub fn of_mail_server(text: &str) -> Result<Self, OriginError> {
+        let mut server = match Self::parse(text, [("smtp", 587), ("smtps", 465)]) {
+            Ok(server) if server.path() == "/" => server,
+            Err(OriginError::UserInfo) => return Err(OriginError::UserInfo),
+            _ => return Err(OriginError::Mail),
+        };
+        server.is_secure |= server.option("tls") != Some("off");
+        server.hides_path = true;
+        Ok(server)
+    }
+
+    /// `schemes` has the plain scheme and the secure one, each with its default port.
+    fn parse(text: &str, schemes: [(&'static str, u16); 2]) -> Result<Self, OriginError> {
         if has_login(text) {
             return Err(OriginError::UserInfo);
         }
@@ -104,11 +137,10 @@ impl FromStr for Origin {
         }
         .map_err(|_| OriginError::Form)?;
         let authority = uri.authority().ok_or(OriginError::Form)?;
-        let is_secure = match uri.scheme_str() {
-            Some("http") => false,
-            Some("https") => true,
-            _ => return Err(OriginError::Form),
-        };
+        let written = uri.scheme_str().unwrap_or_default();
+        let known = schemes.into_iter().find(|(name, _)| name.eq_ignore_ascii_case(written));
+        let (scheme, default_port) = known.ok_or(OriginError::Form)?;
+        let is_secure = scheme == schemes[1].0;
         let host = authority.host().trim_start_matches('[').trim_end_matches(']').to_owned();
         if host.is_empty() || ServerName::try_from(host.as_str()).is_err() {
             return Err(OriginError::Form);
@@ -117,8 +149,7 @@ impl FromStr for Origin {
         let rest = authority.as_str().strip_prefix(authority.host()).ok_or(OriginError::Form)?;
         let port = match rest.strip_prefix(':') {
             Some(port) => port.parse().ok().filter(|port| *port > 0).ok_or(OriginError::Form)?,
-            None if rest.is_empty() && is_secure => 443,
-            None if rest.is_empty() => 80,
+            None if rest.is_empty() => default_port,
             None => return Err(OriginError::Form),
         };
         let options = fragment.split('&').filter(|option| !option.is_empty()).map(|option| {
@@ -126,21 +157,30 @@ impl FromStr for Origin {
             (name.to_owned(), percent_decode_str(value).decode_utf8_lossy().into_owned())
         });
         let options = options.collect();
-        Ok(Self { is_secure, host, port, uri, address: None, hides_path: false, options })
+        Ok(Self { scheme, is_secure, host, port, uri, address: None, hides_path: false, options })
     }
 }
 
 impl fmt::Display for Origin {
     /// Omits the query, which may contain a key, and a path that is a secret.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let scheme = if self.is_secure { "https" } else { "http" };
         let path = if self.hides_path { "" } else { self.uri.path() };
-        write!(f, "{scheme}://{}{path}", self.authority())
+        write!(f, "{}://{}{path}", self.scheme, self.authority())
     }
 }
 
 impl Origin {
-    /// Whether the scheme is `https`.
+    /// The scheme, in lower case.
+    pub fn scheme(&self) -> &'static str {
+        self.scheme
+    }
+
+    /// Whether it speaks SMTP.
+    pub fn is_mail_server(&self) -> bool {
+        self.scheme.starts_with("smtp")
+    }
+
+    /// Whether connections use TLS.
     pub fn is_secure(&self) -> bool {
         self.is_secure
     }
@@ -229,17 +269,31 @@ impl Origin {
         if !self.is_secure {
             return Ok((self.speak(Box::new(stream)).await?, None));
         }
-        let fail = |source| DialError::Tls { origin: self.to_string(), source };
-        let no_config = || fail(io::Error::other("no certificate authorities are configured"));
-        let mut config = ClientConfig::clone(&*tls.ok_or_else(no_config)?);
-        config.alpn_protocols = vec![b"http/1.1".to_vec()];
-        let name = ServerName::try_from(self.host.clone())
-            .map_err(|error| fail(io::Error::other(error)))?;
-        let stream =
-            TlsConnector::from(Arc::new(config)).connect(name, stream).await.map_err(fail)?;
+        let stream = self.encrypt(stream, tls, &[b"http/1.1"]).await?;
         let certificates = stream.get_ref().1.peer_certificates();
         let facts = certificates.and_then(|all| Facts::of(all.first()?).ok());
         Ok((self.speak(Box::new(stream)).await?, facts))
+    }
+
+    /// Starts TLS on a connection that the caller opened, and offers these `protocols` by ALPN. The
+    /// caller limits the time.
+    ///
+    /// # Errors
+    ///
+    /// If the handshake fails, or the certificate isn't valid for the host.
+    pub async fn encrypt(
+        &self,
+        stream: TcpStream,
+        tls: Option<Arc<ClientConfig>>,
+        protocols: &[&[u8]],
+    ) -> Result<TlsStream<TcpStream>, DialError> {
+        let fail = |source| DialError::Tls { origin: self.to_string(), source };
+        let no_config = || fail(io::Error::other("no certificate authorities are configured"));
+        let mut config = ClientConfig::clone(&*tls.ok_or_else(no_config)?);
+        config.alpn_protocols = protocols.iter().map(|name| name.to_vec()).collect();
+        let name = ServerName::try_from(self.host.clone())
+            .map_err(|error| fail(io::Error::other(error)))?;
+        TlsConnector::from(Arc::new(config)).connect(name, stream).await.map_err(fail)
     }
 
     async fn connect(&self) -> io::Result<TcpStream> {

@@ -24,7 +24,7 @@ pub const FILE_BYTES_MAX: u64 = 64 * 1024;
 pub const TOKEN_FILE: OptionSpec = OptionSpec::new(
     "token-file",
     OptionValue::File,
-    "File with a bearer token, USER:PASSWORD, or PagerDuty's integration key",
+    "File with a bearer token, USER:PASSWORD, or the key for PagerDuty or Telegram",
 );
 
 /// An HTTP proxy.
@@ -55,8 +55,9 @@ impl Proxy {
         };
         let name = if url.is_secure() { "HTTPS_PROXY" } else { "HTTP_PROXY" };
         let exempt = read("NO_PROXY").unwrap_or_default() + ",localhost,127.0.0.0/8,::1";
-        let is_direct =
-            url.address().is_some() || exempt.split([',', ' ']).any(|entry| covers(entry, url));
+        let is_direct = url.address().is_some()
+            || url.is_mail_server()
+            || exempt.split([',', ' ']).any(|entry| covers(entry, url));
         let Some(text) = read(name).filter(|_| !is_direct) else { return Ok(None) };
         let (scheme, rest) = text.trim().split_once("://").unwrap_or(("http", text.trim()));
         let (login, server) = rest.rsplit_once('@').unwrap_or(("", rest));
@@ -207,7 +208,8 @@ pub fn review(url: &Origin, known: &[OptionSpec]) -> Result<Vec<String>, String>
 
 /// The warning about a URL whose credentials travel in plain text.
 pub fn exposed_token(url: &Origin) -> Option<String> {
-    let is_exposed = url.option("token-file").is_some() && !url.is_secure();
+    // A mail server gets no password in plain text, except on loopback.
+    let is_exposed = url.option("token-file").is_some() && url.scheme() == "http";
     is_exposed.then(|| format!("token-file: the secret is sent to {url} in plain text; use https"))
 }
 

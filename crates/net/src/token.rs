@@ -159,6 +159,11 @@ impl Tokens {
         self.0.is_empty()
     }
 
+    /// The one that is sent.
+    pub fn first(&self) -> Option<&Token> {
+        self.0.first()
+    }
+
     /// The header with the first token, for requests to other servers.
     pub fn header(&self) -> Option<http::HeaderValue> {
         let mut header =

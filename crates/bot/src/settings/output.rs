@@ -152,7 +152,7 @@ impl Parser<'_> {
             OriginError::UserInfo => {
                 format!("{error}; put the credentials in a file and add #token-file=PATH")
             }
-            OriginError::Form => format!("invalid URL: {}", parse::why_no_url(&value, &error)),
+            _ => format!("invalid URL: {}", parse::why_no_url(&value, &error)),
         });
         match watchdog.clone().and_then(|watchdog| watchdog.review()) {
             Ok(warnings) => self.warnings.extend(warnings),
@@ -185,7 +185,7 @@ impl Parser<'_> {
     }
 
     fn warn_of_plain_text(&mut self, file: Key, credentials: &TokenSource, origin: &Origin) {
-        if credentials.file.is_some() && !origin.is_secure() {
+        if credentials.file.is_some() && origin.scheme() == "http" {
             self.warnings.push(format!(
                 "--{file}: the credentials are sent to {origin} in plain text; use https"
             ));
@@ -197,6 +197,7 @@ impl Parser<'_> {
         let why = match error {
             OriginError::UserInfo => format!("{error}; pass the credentials with --{file}"),
             OriginError::Form => format!("invalid URL: {}", parse::why_no_url(value, error)),
+            OriginError::Mail => format!("invalid URL: {error}"),
         };
         self.problem(given, why);
     }

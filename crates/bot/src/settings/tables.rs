@@ -83,6 +83,7 @@ fn no_url(line: &str, error: &OriginError) -> String {
     match error {
         OriginError::UserInfo => format!("{error}; put the credentials in a token-file"),
         OriginError::Form => format!("invalid URL: {}", parse::why_no_url(line, error)),
+        OriginError::Mail => format!("invalid URL: {error}"),
     }
 }
 

@@ -117,6 +117,8 @@ impl DeliveryFailure {
             Self::NoAnswer => "no response".to_owned(),
             Self::Refused(200..300) => "the response reports an error".to_owned(),
             Self::Refused(status) => format!("HTTP {status}"),
+            Self::MailDeferred => "deferred by the mail server".to_owned(),
+            Self::MailRefused => "refused by the mail server".to_owned(),
         }
     }
 }

@@ -150,12 +150,16 @@ pub enum DeliveryFailure {
     NoAnswer,
     /// The receiver refused the message in an answer with this HTTP status.
     Refused(u16),
+    /// A mail server asked the bot to try again later.
+    MailDeferred,
+    /// A mail server refused the message for good.
+    MailRefused,
 }
 
 impl DeliveryFailure {
     /// Whether the receiver itself was down, so that the next attempt of any bot may work.
     pub fn is_outage(self) -> bool {
-        matches!(self, Self::Refused(429 | 500..))
+        matches!(self, Self::Refused(429 | 500..) | Self::MailDeferred)
     }
 
     /// The number in a row or a file. It is never 0.
@@ -164,6 +168,8 @@ impl DeliveryFailure {
             Self::NoConnection => 1,
             Self::Credentials => 2,
             Self::NoAnswer => 3,
+            Self::MailDeferred => 4,
+            Self::MailRefused => 5,
             Self::Refused(status) => status,
         }
     }
@@ -174,7 +180,9 @@ impl DeliveryFailure {
             0 => None,
             1 => Some(Self::NoConnection),
             2 => Some(Self::Credentials),
-            3..100 => Some(Self::NoAnswer),
+            4 => Some(Self::MailDeferred),
+            5 => Some(Self::MailRefused),
+            3 | 6..100 => Some(Self::NoAnswer),
             status => Some(Self::Refused(status)),
         }
     }
