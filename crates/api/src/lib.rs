@@ -13,6 +13,7 @@ mod metrics;
 mod page;
 mod pair_matrix;
 mod permit;
+mod runbooks;
 mod server;
 mod source;
 mod state;

@@ -89,7 +89,7 @@ fn put_line(text: &mut String, method: &str, path: &str, about: &str) {
         writeln!(text, "  {:<39} {}", format!("{method:<4} {path}"), about.trim_end_matches('.'));
 }
 
-fn page(html: String) -> Response {
+pub(crate) fn page(html: String) -> Response {
     let headers: [(HeaderName, HeaderValue); 4] = [
         (header::CONTENT_TYPE, HeaderValue::from_static("text/html; charset=utf-8")),
         (header::CONTENT_SECURITY_POLICY, HeaderValue::from_static(POLICY)),

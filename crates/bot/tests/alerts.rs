@@ -238,12 +238,7 @@ fn a_test_alert_tells_what_the_receiver_answers() {
     );
     assert_eq!(test(&format!("http://{address}/hooks/a-secret")), (true, accepted));
     assert_eq!(
-        Vec::from_iter(
-            webhook
-                .texts()
-                .iter()
-                .filter_map(|text| Some(text.split_once(" Runbook: https://")?.0))
-        ),
+        webhook.texts(),
         [
             "Warning: test alert. This is a test alert from canary-bot on owl. Nothing is wrong.",
             "Resolved: test alert. The test alert from canary-bot on owl has ended."

@@ -14,6 +14,7 @@ mod https;
 mod kinds;
 mod local_bot;
 mod logs;
+mod mail;
 mod mesh_file;
 mod mixed;
 mod networks;

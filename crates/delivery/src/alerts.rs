@@ -1,4 +1,4 @@
-//! Brings alerts to Alertmanagers, chat tools, pagers and webhooks.
+//! Brings alerts to Alertmanagers, chat tools, pagers, mailboxes and webhooks.
 //!
 //! [`canary_alerts::Monitor`] decides what is sent, and when. This module carries out its requests.
 //!
@@ -9,10 +9,14 @@
 mod alertmanager;
 mod chat;
 mod delivery;
+mod mail;
+mod markup;
 mod message;
 pub mod receiver;
 mod receivers;
 pub mod released;
+mod service;
+mod telegram;
 #[cfg(test)]
 mod tests;
 pub mod trial;
@@ -120,10 +124,10 @@ impl Courier<'_> {
     }
 
     async fn carry_out(&mut self, receiver: &AlertReceiver, request: &Request) -> Answer {
-        let AlertReceiver { url, tls, .. } = receiver;
+        let url = &receiver.url;
         match request {
             Request::Send(message) => self.send(receiver, message).await,
-            Request::Connect if self.link.connects(url, tls).await => Ok(()),
+            Request::Connect if receiver.connects(&mut self.link).await => Ok(()),
             Request::Connect => {
                 if let Some(left_out) = self.throttle.allows("connect") {
                     tracing::warn!(
@@ -147,7 +151,6 @@ impl Courier<'_> {
         let page = receiver.page().or_else(|| self.own_page(&snapshot));
         let from = Reporter {
             tunnel: self.tunnel().filter(|_| receiver.page().is_none()),
-            checks: snapshot.checks().into_keys().collect(),
             clock_behind_millis: message::behind_millis(snapshot.now, source.report().now),
             ..Reporter::new(&snapshot.me.mesh, &snapshot.me.name, page)
         };
@@ -166,10 +169,11 @@ impl Courier<'_> {
         }
         if !answer.missed.is_empty() && self.throttle.allows("replica").is_some() {
             let why = answer.missed.join("; ");
-            tracing::warn!(
-                receiver = %receiver_label(receiver), why,
-                "one Alertmanager address did not accept an alert; check that replica"
-            );
+            let problem = match receiver.protocol {
+                AlertProtocol::Mail => "a recipient did not get a notification; check the address",
+                _ => "one Alertmanager address did not accept an alert; check that replica",
+            };
+            tracing::warn!(receiver = %receiver_label(receiver), why, "{problem}");
         }
         Ok(())
     }

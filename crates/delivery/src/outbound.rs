@@ -16,6 +16,7 @@ use canary_net::tls::Set;
 use canary_net::{Live, LogThrottle, Token, Tokens};
 use http::{HeaderMap, HeaderValue, Method, Request, StatusCode, header};
 use http_body_util::{BodyExt as _, Full, Limited};
+use tokio::net::TcpStream;
 use tokio::task::JoinHandle;
 use tokio::time::{timeout, timeout_at};
 
@@ -59,6 +60,8 @@ pub(crate) struct PostError {
     pub(crate) why: String,
     /// The status of the answer, if there was one.
     pub(crate) status: Option<StatusCode>,
+    /// The body of that answer, without the secret parts of the URL.
+    pub(crate) body: String,
     /// Whether a retry can succeed.
     pub(crate) is_temporary: bool,
     /// The delay that the receiver requested.
@@ -69,8 +72,13 @@ pub(crate) struct PostError {
 
 impl PostError {
     pub(crate) fn later(kind: &str, why: String) -> Self {
-        let kind = kind.to_owned();
-        Self { kind, why, status: None, is_temporary: true, wait: None, may_be_the_way: true }
+        let (kind, body) = (kind.to_owned(), String::new());
+        Self { kind, why, status: None, body, is_temporary: true, wait: None, may_be_the_way: true }
+    }
+
+    /// A mail server has said no, for now or for good.
+    pub(crate) fn of_mail_server(why: String, is_temporary: bool) -> Self {
+        Self { is_temporary, ..Self::later("mail", why) }
     }
 
     /// The part that bots publish.
@@ -79,6 +87,8 @@ impl PostError {
             (Some(status), _) => DeliveryFailure::Refused(status.as_u16()),
             (None, "dial") => DeliveryFailure::NoConnection,
             (None, "token") => DeliveryFailure::Credentials,
+            (None, "mail") if self.is_temporary => DeliveryFailure::MailDeferred,
+            (None, "mail") => DeliveryFailure::MailRefused,
             (None, _) => DeliveryFailure::NoAnswer,
         }
     }
@@ -173,7 +183,19 @@ impl Link {
         Ok(receiver.speak_over(stream, tls.get().client.clone()).await?.0)
     }
 
-    fn note_failure(&mut self, addresses: &[SocketAddr]) {
+    /// Opens a direct connection, for a protocol other than HTTP.
+    pub(crate) async fn dial(&mut self, server: &Origin) -> Result<TcpStream, PostError> {
+        let connecting = async {
+            let mut addresses = self.look_up(server).await?;
+            addresses.sort_by_key(|address| self.failed_at.iter().position(|at| at == address));
+            connect_first(&addresses).await
+        };
+        let stream = timeout(CONNECT_TIMEOUT, connecting).await;
+        stream.unwrap_or_else(|late| Err(late.into())).map_err(|why| not_connected(server, why))
+    }
+
+    /// Later requests try these addresses last.
+    pub(crate) fn note_failure(&mut self, addresses: &[SocketAddr]) {
         self.failed_at.retain(|failed| !addresses.contains(failed));
         self.failed_at.extend(addresses);
         self.failed_at.drain(..self.failed_at.len().saturating_sub(ADDRESSES_MAX));
@@ -235,6 +257,15 @@ pub(crate) struct Delivered {
     pub(crate) status: StatusCode,
     pub(crate) body: Bytes,
     /// Why other replicas did not accept it.
+    pub(crate) missed: Vec<String>,
+}
+
+/// A receiver has taken a notification, by any protocol.
+#[derive(Debug)]
+pub(crate) struct Accepted {
+    /// Its status code, with the words that go with it.
+    pub(crate) response: String,
+    /// Why some of its replicas or recipients didn't get the notification.
     pub(crate) missed: Vec<String>,
 }
 
@@ -368,22 +399,21 @@ impl Post<'_> {
         if status.is_success() {
             return Ok(Delivered { status, body, missed: Vec::new() });
         }
-        let why = match (moved, String::from_utf8(body.to_vec())) {
-            (Some(moved), _) => format!(
+        let body = without_secret(receiver, String::from_utf8(body.to_vec()).unwrap_or_default());
+        let why = match moved {
+            Some(moved) => format!(
                 "{status}: redirects are not followed; if {} is the receiver, use that URL",
                 words(&moved.to_string())
             ),
-            (None, Ok(text)) if !text.trim().is_empty() => {
-                format!("{status}: {}", words(&without_secret(receiver, text)))
-            }
-            _ => status.to_string(),
+            None if !body.trim().is_empty() => format!("{status}: {}", words(&body)),
+            None => status.to_string(),
         };
         // Without a tunnel, the proxy itself may have answered, with any status. A server that asks
         // for a pause gets it.
         let may_be_the_way =
             proxy.is_some() && !receiver.is_secure() && status != StatusCode::TOO_MANY_REQUESTS;
         let (kind, is_temporary) = (status.to_string(), (self.is_temporary)(status));
-        Err(PostError { kind, why, status: Some(status), is_temporary, wait, may_be_the_way })
+        Err(PostError { kind, why, status: Some(status), body, is_temporary, wait, may_be_the_way })
     }
 }
 

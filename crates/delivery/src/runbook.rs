@@ -4,7 +4,8 @@ use canary_insight::{Kind, Subkind};
 use canary_queries::json::{Culprit, Incident, OrNewer};
 
 const TEXT: &str = include_str!("../../../docs/runbooks.md");
-pub(crate) const URL: &str = "https://github.com/canary-bot/canary-bot/blob/main/docs/runbooks.md";
+/// Where a bot serves the runbooks, on its API port.
+pub const PATH: &str = "/runbooks";
 /// The section about the kinds without one of their own.
 const OTHERS: &str = "Other warnings";
 
@@ -31,17 +32,44 @@ impl Runbook {
         })
     }
 
-    /// The link to it.
-    pub fn url(self) -> String {
-        format!("{URL}#{}", self.0.to_ascii_lowercase().replace(' ', "-"))
+    /// Where a bot serves it.
+    pub fn path(self) -> String {
+        format!("{PATH}#{}", anchor(self.0))
     }
 
     /// Its Markdown, without the heading.
-    pub fn text(self) -> &'static str {
+    pub fn text(self) -> String {
         let sections = TEXT.split("\n## ").filter_map(|section| section.split_once('\n'));
         let mut own = sections.filter(|(heading, _)| heading.trim() == self.0);
-        own.next().unwrap_or_default().1.trim()
+        without_manual_links(own.next().unwrap_or_default().1.trim())
     }
+}
+
+/// The Markdown of all sections.
+pub fn all() -> String {
+    without_manual_links(TEXT)
+}
+
+/// The fragment that leads to a heading.
+pub fn anchor(heading: &str) -> String {
+    heading.to_ascii_lowercase().replace(' ', "-")
+}
+
+/// A bot doesn't serve the rest of the manual, so a link to another page becomes that page's name.
+fn without_manual_links(markdown: &str) -> String {
+    let mut text = String::new();
+    let mut rest = markdown;
+    while let Some((before, after)) = rest.split_once("](")
+        && let Some((prose, label)) = before.rsplit_once('[')
+        && let Some((target, after)) = after.split_once(')')
+    {
+        text += &match target.split('#').next().unwrap_or_default() {
+            "" => format!("{prose}[{label}]({target})"),
+            page => format!("{prose}{label} (`docs/{page}`)"),
+        };
+        rest = after;
+    }
+    text + rest
 }
 
 fn heading(kind: Kind) -> &'static str {

@@ -9,6 +9,7 @@ use axum::middleware::{Next, from_fn, from_fn_with_state, map_response};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{MethodRouter, any, get};
 use axum::{Extension, Json, Router};
+use canary_delivery::runbook;
 use http::{HeaderMap, HeaderValue, StatusCode, header};
 use tower_http::CompressionLevel;
 use tower_http::compression::CompressionLayer;
@@ -21,7 +22,7 @@ use crate::server::refusals::{Dialect, Refusal};
 use crate::server::{auth, https, networks, request_counts, turns};
 use crate::state::{Api, STUCK_AFTER};
 use crate::v1::{self, rpc};
-use crate::{page, v2};
+use crate::{page, runbooks, v2};
 
 /// Level 1 uses fixed Huffman codes, which do not compress latencies. Higher levels derive the
 /// codes from the data.
@@ -43,6 +44,7 @@ fn open() -> Vec<Endpoint> {
     vec![
         endpoint("/", "The dashboard", get(page::index)),
         endpoint("/docs", "The API documentation", get(page::docs)),
+        endpoint(runbook::PATH, "What to do when an alert fires", get(runbooks::serve)),
         endpoint("/openapi.json", "API v2 as OpenAPI 3.1", get(v2::serve_document)),
         endpoint("/v1/api.swagger.json", "API v1 as OpenAPI 2", get(swagger)),
         endpoint(

@@ -128,8 +128,8 @@ async fn record(
         route: recorded_route(&reading, &records, &episode).await,
         messages,
         silence_covers,
-        runbook: runbook.text().to_owned(),
-        runbook_url: runbook.url(),
+        runbook: runbook.text(),
+        runbook_url: runbook.path(),
         incident: Incident { headline, ..episode.incident },
     })
 }

@@ -297,8 +297,9 @@ settings! {
     );
     AlertUrl = many(
         "alert-url", ValueKind::Url, "none",
-        "Where to send alerts: an Alertmanager, such as http://alertmanager:9093, or a webhook. \
-         Slack, Mattermost, Teams, Discord, Google Chat, PagerDuty and ntfy get their native \
+        "Where to send alerts: an Alertmanager, such as http://alertmanager:9093, a mail server, \
+         such as smtp://mail:587#to=ADDRESS, or a webhook. Slack, Mattermost, Teams, Discord, \
+         Google Chat, Telegram, PagerDuty and ntfy get their native \
          formats. Add options after a #, as in #format=ntfy&token-file=PATH&page=URL or \
          #severity=critical&wait=2m. Use #name=oncall to name the receiver in lists, logs and \
          the dashboard. A webhook URL is a secret, so prefer the environment variable or the \

@@ -70,6 +70,12 @@ pub fn otlp() -> Option<Command> {
     tool("opentelemetry-proto", "python/bin/python3").map(Command::new)
 }
 
+/// Python with aiosmtpd, a mail server.
+pub fn aiosmtpd() -> Option<Command> {
+    tool("aiosmtpd", "python/bin/aiosmtpd")?;
+    python()
+}
+
 /// schemathesis, which sends valid and invalid requests according to an OpenAPI document.
 pub fn schemathesis() -> Option<Command> {
     tool("schemathesis", "python/bin/schemathesis").map(Command::new)

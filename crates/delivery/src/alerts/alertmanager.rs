@@ -8,7 +8,8 @@ use canary_core::Wall;
 use canary_queries::json::time;
 use serde_json::{Value, json};
 
-use super::message::{Reporter, runbook_url};
+use super::markup::without_mentions;
+use super::message::Reporter;
 
 /// The clock of the Alertmanager is `ahead_millis` ahead of `now`.
 pub(super) fn body(
@@ -41,7 +42,7 @@ pub(super) fn body(
             let summary =
                 format!("Not resolved, but now {severity}: {}", message.incident.text.summary);
             alert["labels"]["severity"] = json!(before.as_str());
-            alert["annotations"]["summary"] = json!(from.plain(&summary));
+            alert["annotations"]["summary"] = json!(without_mentions(&summary));
             alert["endsAt"] = time_there(now, ahead_millis);
             alerts.push(alert);
         }
@@ -49,7 +50,8 @@ pub(super) fn body(
     Value::Array(alerts)
 }
 
-/// One alert, without its times.
+/// One alert, without its times. Routes and silences match its labels, so those are exact, but
+/// templates pass its sentences on to chat tools.
 fn alert(message: &Notification, routed: &RoutedAlert, from: &Reporter<'_>) -> Value {
     let RoutedAlert { labels, incident, .. } = routed;
     let mut alert = json!({
@@ -59,11 +61,10 @@ fn alert(message: &Notification, routed: &RoutedAlert, from: &Reporter<'_>) -> V
             "incident": message.incident.id.to_string(),
         },
         "annotations": {
-            "summary": from.plain(&incident.text.summary),
-            "description": from.plain(&incident.text.evidence.join("; ")),
+            "summary": without_mentions(&incident.text.summary),
+            "description": without_mentions(&incident.text.evidence.join("; ")),
             "kind": incident.kind_name(),
-            "culprit": from.plain(&incident.culprit.to_string()),
-            "runbook_url": runbook_url(incident),
+            "culprit": incident.culprit.to_string(),
         },
     });
     if !from.mesh.as_str().is_empty() {
@@ -71,8 +72,11 @@ fn alert(message: &Notification, routed: &RoutedAlert, from: &Reporter<'_>) -> V
     }
     for (name, value) in [("node", &labels.node), ("zone", &labels.zone)] {
         if !value.is_empty() {
-            alert["labels"][name] = json!(from.plain(value));
+            alert["labels"][name] = json!(value);
         }
+    }
+    if let Some(link) = from.runbook_url(incident) {
+        alert["annotations"]["runbook_url"] = json!(link);
     }
     if let Some(link) = from.link(message) {
         alert["generatorURL"] = json!(link);

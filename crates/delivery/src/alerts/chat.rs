@@ -5,10 +5,11 @@ use canary_alerts::{MessageKind, Notification};
 use canary_insight::Severity;
 use serde_json::{Value, json};
 
-use super::message::{Reporter, cut, runbook_url};
+use super::markup::{self, Span, markdown, without_mentions};
+use super::message::{Reporter, cut};
 
-/// The longest title and summary, in bytes. With the links, they fit the shortest limit of all
-/// tools: the 2,000 characters of Discord.
+/// The longest title and summary, in bytes. With the links and markup, they fit the 4,096
+/// characters that Discord, Google Chat and Telegram allow.
 const TITLE_BYTES_MAX: usize = 200;
 const SUMMARY_BYTES_MAX: usize = 1300;
 /// The longest summary that PagerDuty accepts.
@@ -58,10 +59,10 @@ impl Urgency {
 pub(super) struct Notice<'a> {
     message: &'a Notification,
     from: &'a Reporter<'a>,
-    title: String,
-    summary: String,
+    pub(super) title: String,
+    pub(super) summary: String,
     /// Each has a text and a URL.
-    links: Vec<(&'static str, String)>,
+    pub(super) links: Vec<(&'static str, String)>,
 }
 
 impl<'a> Notice<'a> {
@@ -74,114 +75,105 @@ impl<'a> Notice<'a> {
             (_, Severity::Warning) => "Warning",
         };
         let subject = &message.headline;
-        let mut summary = cut(from.plain(&message.details(from.now())), SUMMARY_BYTES_MAX);
+        let mut summary = cut(message.details(from.now()), SUMMARY_BYTES_MAX);
         let mut links = Vec::from_iter(from.link(message).map(|link| ("Open dashboard", link)));
         if let Some((command, link)) = from.tunnel(message) {
             let hint = format!(" From outside the cluster, first run: {command}");
             summary = cut(summary, SUMMARY_BYTES_MAX.saturating_sub(hint.len())) + &hint;
             links.push(("Open through port-forward", link));
         }
-        links.push(("Runbook", runbook_url(incident)));
+        links.extend(from.runbook_link(incident).map(|link| ("Runbook", link)));
         Self {
             message,
             from,
-            title: cut(
-                from.plain(&format!("{state}{}: {subject}", from.location())),
-                TITLE_BYTES_MAX,
-            ),
+            title: cut(format!("{state}{}: {subject}", from.location()), TITLE_BYTES_MAX),
             summary,
             links,
         }
     }
 
-    fn links(&self, link: impl Fn(&str, &str) -> String) -> String {
+    pub(super) fn links(&self, link: impl Fn(&str, &str) -> String) -> String {
         self.links.iter().map(|(text, url)| link(text, url)).collect::<Vec<_>>().join(" · ")
     }
 
-    fn text(&self, bold: &str, links: &str) -> String {
-        let (title, summary) = self.without_markdown();
-        format!("{bold}{title}{bold}\n{summary}\n{links}")
-    }
-
-    /// The title and the summary for a tool that reads Markdown.
-    fn without_markdown(&self) -> (String, String) {
-        let title = cut(without_markdown(&self.title), TITLE_BYTES_MAX);
-        (title, cut(without_markdown(&self.summary), SUMMARY_BYTES_MAX))
-    }
-
-    /// Slack shows the blocks, in which names cannot become links. Notifications show `text`.
+    /// Slack shows the blocks, in which names cannot become links. Notifications show `text`, and so
+    /// do the tools that imitate Slack. The links stay outside the attachment, which may be folded.
     pub(super) fn for_slack(&self) -> Value {
         let links = self.links(|text, url| format!("<{url}|{text}>"));
         let plain = |text: &str| json!({ "type": "plain_text", "text": text, "emoji": false });
+        let text = markup::escape(&without_mentions(&format!("{}\n{}", self.title, self.summary)));
+        let mut blocks =
+            vec![json!({ "type": "header", "text": plain(&cut(self.title.clone(), 150)) })];
+        if !links.is_empty() {
+            blocks.push(json!({ "type": "section", "text": { "type": "mrkdwn", "text": links } }));
+        }
         json!({
-            "text": self.text("", &links),
-            "blocks": [{ "type": "header", "text": plain(&cut(self.title.clone(), 150)) }],
+            "text": with_links(&text, &links),
+            "blocks": blocks,
             "attachments": [{
                 "color": Urgency::of(self.message).hex(),
-                "blocks": [
-                    { "type": "section", "text": plain(&self.summary) },
-                    { "type": "section", "text": { "type": "mrkdwn", "text": links } },
-                ],
+                "blocks": [{ "type": "section", "text": plain(&self.summary) }],
             }],
         })
     }
 
+    fn markdown_body(&self) -> String {
+        with_links(&markdown(&self.summary), &self.links(|text, url| format!("[{text}]({url})")))
+    }
+
     pub(super) fn for_mattermost(&self) -> Value {
-        let (title, summary) = self.without_markdown();
-        let links = self.links(|text, url| format!("[{text}]({url})"));
         json!({
-            "text": format!("**{title}**"),
+            "text": format!("**{}**", markdown(&self.title)),
             "attachments": [{
                 "color": Urgency::of(self.message).hex(),
-                "fallback": summary,
-                "text": format!("{summary}\n{links}"),
+                "fallback": self.summary,
+                "text": self.markdown_body(),
             }],
         })
     }
 
     /// Google Chat refuses fields that it does not know.
     pub(super) fn for_google_chat(&self) -> Value {
-        json!({ "text": self.text("*", &self.links(|text, url| format!("<{url}|{text}>"))) })
+        let text = format!("*{}*\n{}", markdown(&self.title), markdown(&self.summary));
+        json!({ "text": with_links(&text, &self.links(|text, url| format!("<{url}|{text}>"))) })
     }
 
     /// Discord shows no previews of the links in an embed.
     pub(super) fn for_discord(&self) -> Value {
-        let (title, summary) = self.without_markdown();
-        let links = self.links(|text, url| format!("[{text}]({url})"));
         json!({
-            "content": format!("**{title}**"),
+            "content": format!("**{}**", markdown(&self.title)),
             "embeds": [{
                 "color": Urgency::of(self.message).rgb(),
-                "description": format!("{summary}\n{links}"),
+                "description": self.markdown_body(),
             }],
             "allowed_mentions": { "parse": [] },
         })
     }
 
-    /// A workflow accepts any JSON, and shows only Adaptive Cards.
+    /// A workflow accepts any JSON, and shows only Adaptive Cards. It reads no Markdown in a text run.
     pub(super) fn for_teams(&self) -> Value {
         let open =
             |(text, url): &(_, _)| json!({ "type": "Action.OpenUrl", "title": text, "url": url });
-        let (title, summary) = self.without_markdown();
+        let title = json!({
+            "type": "TextRun",
+            "text": self.title,
+            "weight": "bolder",
+            "color": Urgency::of(self.message).card_colour(),
+        });
+        let summary = Vec::from_iter(markup::spans(&self.summary).into_iter().map(text_run));
         let card = json!({
             "$schema": "http://adaptivecards.io/schemas/adaptive-card.json",
             "type": "AdaptiveCard",
             "version": "1.2",
             "body": [
-                {
-                    "type": "TextBlock",
-                    "text": title,
-                    "weight": "bolder",
-                    "color": Urgency::of(self.message).card_colour(),
-                    "wrap": true,
-                },
-                { "type": "TextBlock", "text": summary, "wrap": true },
+                { "type": "RichTextBlock", "inlines": [title] },
+                { "type": "RichTextBlock", "inlines": summary },
             ],
             "actions": self.links.iter().map(open).collect::<Vec<_>>(),
         });
         let kind = "application/vnd.microsoft.card.adaptive";
         let attachment = json!({ "contentType": kind, "contentUrl": null, "content": card });
-        json!({ "type": "message", "attachments": [attachment] })
+        json!({ "type": "message", "summary": self.title, "attachments": [attachment] })
     }
 
     /// The event for the first key prefix, and the first raise if there is one.
@@ -198,10 +190,10 @@ impl<'a> Notice<'a> {
             "dedup_key": dedup_key,
             "payload": {
                 "summary": cut(format!("{title}. {summary}"), PAGERDUTY_BYTES_MAX),
-                "source": cut(from.plain(&incident.culprit.to_string()), TITLE_BYTES_MAX),
+                "source": cut(incident.culprit.to_string(), TITLE_BYTES_MAX),
                 "severity": message.severity.as_str(),
                 "class": incident.kind_name(),
-                "custom_details": { "evidence": from.plain(&incident.text.evidence.join("; ")) },
+                "custom_details": { "evidence": incident.text.evidence.join("; ") },
             },
             "links": links.iter().map(link).collect::<Vec<_>>(),
         })
@@ -221,63 +213,47 @@ impl<'a> Notice<'a> {
                 format!("=?UTF-8?B?{}?=", base64::prelude::BASE64_STANDARD.encode(&self.title))
             }
         };
-        let headers = vec![
+        let mut headers = vec![
             ("content-type", "text/plain; charset=utf-8".to_owned()),
             ("title", title),
             ("priority", priority.to_owned()),
             ("tags", tag.to_owned()),
-            ("click", self.links[0].1.clone()),
         ];
-        (headers, self.plain_text())
+        headers.extend(self.links.first().map(|(_, url)| ("click", url.clone())));
+        (headers, self.plain_text(&self.summary))
     }
 
-    fn plain_text(&self) -> String {
-        format!("{}\n{}", self.summary, self.links(|text, url| format!("{text}: {url}")))
+    fn plain_text(&self, text: &str) -> String {
+        with_links(text, &self.links(|text, url| format!("{text}: {url}")))
     }
 
     /// The object for a webhook of an unknown kind. Many chat tools show its `text`.
     pub(super) fn for_webhook(&self) -> Value {
-        let Self { message, from, title, .. } = self;
+        let Self { message, from, title, summary, .. } = self;
+        let text = without_mentions(&format!("{title}. {summary}"));
         let mut incident = canary_queries::json::Incident::of(&message.incident);
         incident.headline.clone_from(&message.headline);
         let has_ended = message.kind == MessageKind::Ended;
         json!({
             // Programs write it as one line of a log.
-            "text": format!("{title}. {}", self.plain_text().replace('\n', " ")),
+            "text": self.plain_text(&text).replace('\n', " "),
             "event": if has_ended { "incident_closed" } else { "incident_opened" },
             "mesh": from.mesh.as_str(),
             "node": from.node.as_str(),
             "incident": incident,
             "page_url": from.link(message),
-            "runbook_url": runbook_url(&message.incident),
+            "runbook_url": from.runbook_url(&message.incident),
         })
     }
 }
 
-/// Replaces the characters of emphasis and code by similar ones. Not all tools know escapes. The URLs
-/// of checks, and an underscore inside a name, have no such meaning and stay.
-fn without_markdown(text: &str) -> String {
-    let mut plain = String::new();
-    for word in text.split_inclusive(' ') {
-        if word.contains("://") {
-            plain += word;
-            continue;
-        }
-        for (at, sign) in word.char_indices() {
-            let is_inside = || {
-                word[..at].ends_with(char::is_alphanumeric)
-                    && word[at + 1..].starts_with(char::is_alphanumeric)
-            };
-            plain.push(match sign {
-                '_' if !is_inside() => '＿',
-                '#' if at == 0 => '＃',
-                '*' => '∗',
-                '`' => 'ˋ',
-                '|' => '｜',
-                '\\' => '＼',
-                sign => sign,
-            });
-        }
+fn with_links(text: &str, links: &str) -> String {
+    if links.is_empty() { text.to_owned() } else { format!("{text}\n{links}") }
+}
+
+fn text_run(span: Span<'_>) -> Value {
+    match span {
+        Span::Prose(text) => json!({ "type": "TextRun", "text": text }),
+        Span::Code(text) => json!({ "type": "TextRun", "text": text, "fontType": "monospace" }),
     }
-    plain
 }

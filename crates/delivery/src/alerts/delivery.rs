@@ -12,9 +12,11 @@ use tokio::time::timeout;
 
 use super::alertmanager;
 use super::chat::Notice;
+use super::mail::{self, Mailer};
 use super::message::Reporter;
 use super::receiver::{ALERTMANAGER_PATH, AlertProtocol, AlertReceiver};
-use crate::outbound::{Delivered, Link, Post, PostError};
+use super::telegram::{self, Chat};
+use crate::outbound::{Accepted, Delivered, Link, Post, PostError};
 use crate::version;
 
 /// The time for an answer. A receiver that is slow has the message, and would show a second one, too.
@@ -30,20 +32,44 @@ const BATCH_MAX: usize = 100;
 const CLOCK_ERROR_MILLIS: u64 = 5000;
 
 impl AlertReceiver {
+    /// Whether a connection can be made, with TLS if the receiver needs that.
+    pub(super) async fn connects(&self, link: &mut Link) -> bool {
+        match self.protocol {
+            AlertProtocol::Mail => mail::connects(&self.url, &self.tls, link).await,
+            _ => link.connects(&self.url, &self.tls).await,
+        }
+    }
+
     pub(super) async fn send(
         &self,
         message: &Notification,
         from: &Reporter<'_>,
         version: &str,
         link: &mut Link,
-    ) -> Result<Delivered, PostError> {
-        match self.protocol {
+    ) -> Result<Accepted, PostError> {
+        let Delivered { status, missed, .. } = match self.protocol {
+            AlertProtocol::Mail => return self.send_mail(message, from, link).await,
+            AlertProtocol::Telegram => {
+                self.post(message, from, version, link).await.map_err(telegram::explain)
+            }
             AlertProtocol::PagerDuty => self.send_to_pagerduty(message, from, version, link).await,
             AlertProtocol::Alertmanager => {
                 self.send_to_alertmanager(message, from, version, link).await
             }
             _ => self.post(message, from, version, link).await,
-        }
+        }?;
+        Ok(Accepted { response: status.to_string(), missed })
+    }
+
+    async fn send_mail(
+        &self,
+        message: &Notification,
+        from: &Reporter<'_>,
+        link: &mut Link,
+    ) -> Result<Accepted, PostError> {
+        let tokens = self.tokens(link).await.map_err(unusable)?;
+        let mailer = Mailer::new(&self.url, tokens.first()).map_err(unusable)?;
+        mailer.send(message, from, &self.tls, link).await
     }
 
     /// Alertmanager notifies at once about an alert that began before its `group_wait`, perhaps before
@@ -148,7 +174,8 @@ impl AlertReceiver {
         version: &str,
         link: &mut Link,
     ) -> Result<Delivered, PostError> {
-        let mut tokens = self.tokens(link).await.map_err(|why| PostError::later("token", why))?;
+        let mut tokens = self.tokens(link).await.map_err(unusable)?;
+        let mut url = self.request_url();
         let notice = Notice::of(message, from);
         let json =
             |body: Value| (vec![("content-type", "application/json".to_owned())], body.to_string());
@@ -158,6 +185,7 @@ impl AlertReceiver {
                 json(alertmanager::body(message, from, now, clock_ahead_millis(link, from)))
             }
             AlertProtocol::Webhook => json(notice.for_webhook()),
+            AlertProtocol::Mail => unreachable!("`send` passes mail to `send_mail`"),
             AlertProtocol::Slack => json(notice.for_slack()),
             AlertProtocol::Mattermost => json(notice.for_mattermost()),
             AlertProtocol::Teams => json(notice.for_teams()),
@@ -170,6 +198,12 @@ impl AlertReceiver {
                 json(notice.for_pagerduty(key.map_or("", |(_, key)| key)))
             }
             AlertProtocol::Ntfy => notice.for_ntfy(),
+            AlertProtocol::Telegram => {
+                // The token belongs in the path, and not in a header.
+                let path = telegram::path(&url, std::mem::take(&mut tokens).first());
+                url = self.url_with(&path.map_err(unusable)?).unwrap_or(url);
+                json(Chat::of(&self.url).map_err(unusable)?.body(&notice))
+            }
         };
         let mut headers = HeaderMap::new();
         for (name, text) in texts {
@@ -180,7 +214,7 @@ impl AlertReceiver {
         let is_alertmanager = self.protocol == AlertProtocol::Alertmanager;
         let post = Post {
             method: http::Method::POST,
-            receiver: &self.request_url(),
+            receiver: &url,
             credentials: &tokens,
             tls: &self.tls,
             version,
@@ -194,19 +228,30 @@ impl AlertReceiver {
         };
         let answer = post.send(link).await?;
         if reports_error(&answer.body) {
-            return Err(PostError::in_body(&self.url, &answer));
+            return Err(PostError::in_body(&url, &answer));
         }
         Ok(answer)
     }
 
     /// The URL for a request. Discord confirms a message only if it is asked to wait.
     fn request_url(&self) -> Origin {
-        let (url, path) = (&self.url, self.url.path());
-        if self.protocol != AlertProtocol::Discord || path.contains("wait=") {
-            return url.clone();
+        if self.protocol != AlertProtocol::Discord {
+            return self.url.clone();
         }
-        let separator = if path.contains('?') { '&' } else { '?' };
-        self.url_with(&format!("{path}{separator}wait=true")).unwrap_or_else(|| url.clone())
+        let mut path = self.discord_path_without_slack().unwrap_or_else(|| self.url.path().into());
+        if !path.contains("wait=") {
+            path += if path.contains('?') { "&wait=true" } else { "?wait=true" };
+        }
+        self.url_with(&path).unwrap_or_else(|| self.url.clone())
+    }
+
+    /// The webhook behind Discord's Slack-compatible URL, which doesn't know Slack's blocks. `None`
+    /// for any other URL.
+    pub(super) fn discord_path_without_slack(&self) -> Option<String> {
+        let whole = self.url.path();
+        let (path, query) = whole.split_at(whole.find('?').unwrap_or(whole.len()));
+        let webhook = path.trim_end_matches('/').strip_suffix("/slack")?;
+        (self.protocol == AlertProtocol::Discord).then(|| format!("{webhook}{query}"))
     }
 
     /// Another path on the same server.
@@ -215,6 +260,11 @@ impl AlertReceiver {
         let url: Origin = format!("{scheme}://{}{path}", self.url.authority()).parse().ok()?;
         Some(url.with_secret_path())
     }
+}
+
+/// The credentials can't be read, or don't suit the receiver.
+fn unusable(why: String) -> PostError {
+    PostError::later("token", why)
 }
 
 /// A notification goes out under its first key prefix and its first raise. This returns a resolution

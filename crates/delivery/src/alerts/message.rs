@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use canary_alerts::{MessageKind, Notification};
-use canary_core::{MeshName, NodeName, Now, ServiceCheck, Wall};
+use canary_core::{MeshName, NodeName, Now, Wall};
 use canary_insight::{Confidence, Culprit, Id, IncidentState, IncidentText};
 use canary_queries::json::{Incident, time};
 
@@ -21,7 +21,6 @@ pub(super) struct Reporter<'a> {
     pub(super) page: Option<String>,
     /// How to reach the page if that URL only works inside a cluster.
     pub(super) tunnel: Option<Tunnel>,
-    pub(super) checks: Vec<ServiceCheck>,
     /// How far the clock of this host is behind that of the mesh, which incidents use.
     pub(super) clock_behind_millis: i64,
 }
@@ -36,7 +35,7 @@ pub(super) struct Tunnel {
 
 impl<'a> Reporter<'a> {
     pub(super) fn new(mesh: &'a MeshName, node: &'a NodeName, page: Option<String>) -> Self {
-        Self { mesh, node, page, tunnel: None, checks: Vec::new(), clock_behind_millis: 0 }
+        Self { mesh, node, page, tunnel: None, clock_behind_millis: 0 }
     }
 
     /// The time on the clock of the mesh.
@@ -61,33 +60,17 @@ impl<'a> Reporter<'a> {
         Some((&tunnel.command, link_on(&tunnel.page, message)))
     }
 
-    /// Makes a text harmless, because hosts choose their names and labels. Characters with which chat
-    /// tools notify people or write links become similar ones, and only the URLs of checks stay URLs.
-    pub(super) fn plain(&self, text: &str) -> String {
-        let is_check = |colon: usize| {
-            let start = text[..colon].trim_end_matches(|c: char| c.is_ascii_alphabetic()).len();
-            self.checks.iter().any(|check| text[start..].starts_with(check.without_name()))
-        };
-        let is_www = |dot: usize| {
-            let before = text[..dot].to_ascii_lowercase();
-            before.ends_with("www") && !before.ends_with("://www")
-        };
-        let plain = |(at, c)| match c {
-            // The arrows of a culprit are our own, and programs compare it.
-            '<' if text[at..].starts_with("<-> ") => c,
-            '>' if text[..at].ends_with('-') && text[at..].starts_with("> ") => c,
-            '<' => '‹',
-            '>' => '›',
-            '@' => '＠',
-            '[' => '［',
-            ']' => '］',
-            '&' => '＆',
-            '~' => '～',
-            ':' if text[at..].starts_with("://") && !is_check(at) => '：',
-            '.' if is_www(at) => '․',
-            c => c,
-        };
-        text.char_indices().map(plain).collect()
+    /// The link to the runbook for an incident, which the bot serves beside its page.
+    pub(super) fn runbook_url(&self, incident: &IncidentState) -> Option<String> {
+        Some(runbook_on(self.page.as_ref()?, incident))
+    }
+
+    /// The same for people, who may need the tunnel.
+    pub(super) fn runbook_link(&self, incident: &IncidentState) -> Option<String> {
+        match &self.tunnel {
+            Some(tunnel) => Some(runbook_on(&tunnel.page, incident)),
+            None => self.runbook_url(incident),
+        }
     }
 }
 
@@ -103,13 +86,12 @@ fn link_on(page: &str, message: &Notification) -> String {
     format!("{page}?incident={}&time={second}Z", incident.id)
 }
 
-/// The link to the steps for the kind of an incident.
-pub(super) fn runbook_url(incident: &IncidentState) -> String {
-    if incident.id == TEST {
-        runbook::URL.to_owned()
-    } else {
-        Runbook::of(&Incident::of(incident)).url()
-    }
+fn runbook_on(page: &str, incident: &IncidentState) -> String {
+    let path = match incident.id {
+        TEST => runbook::PATH.to_owned(),
+        _ => Runbook::of(&Incident::of(incident)).path(),
+    };
+    format!("{}{path}", page.trim_end_matches('/'))
 }
 
 /// How far one wall clock is behind another. They may have been read at different moments.

@@ -12,6 +12,7 @@ use canary_net::tls::Set;
 use canary_net::{Live, Token, Tokens, files, outbound};
 use canary_queries::json::ReceiverTest;
 
+use super::{mail, telegram};
 use crate::outbound::Link;
 
 /// The path of the API that accepts alerts.
@@ -40,6 +41,11 @@ pub const OPTIONS: &[OptionSpec] = &[
         OptionValue::Text,
         "How long a fault must last before it's notified, up to 1h. Default: 30s",
     ),
+    mail::TO,
+    mail::FROM,
+    mail::TLS,
+    telegram::CHAT,
+    telegram::TOPIC,
 ];
 /// Longer names are shortened, because they appear in tables and in every stored notification.
 const NAME_CHARS_MAX: usize = 64;
@@ -68,10 +74,14 @@ pub enum AlertProtocol {
     PagerDuty,
     /// A topic of ntfy.
     Ntfy,
+    /// A chat of Telegram, through its Bot API.
+    Telegram,
+    /// E-mail, through an SMTP server.
+    Mail,
 }
 
 /// The values of the option `format`.
-const FORMATS: [(&str, AlertProtocol); 9] = [
+const FORMATS: [(&str, AlertProtocol); 10] = [
     ("alertmanager", AlertProtocol::Alertmanager),
     ("json", AlertProtocol::Webhook),
     ("slack", AlertProtocol::Slack),
@@ -81,6 +91,7 @@ const FORMATS: [(&str, AlertProtocol); 9] = [
     ("google-chat", AlertProtocol::GoogleChat),
     ("pagerduty", AlertProtocol::PagerDuty),
     ("ntfy", AlertProtocol::Ntfy),
+    ("telegram", AlertProtocol::Telegram),
 ];
 
 const FORMAT_NAMES: [&str; FORMATS.len()] = {
@@ -108,18 +119,14 @@ impl AlertProtocol {
         };
         let teams = [".logic.azure.com", ".logic.azure.us", ".powerplatform.com", ".office.com"];
         match path {
+            // With the chat in its query, Telegram takes the `text` of a plain webhook.
+            _ if host == ".api.telegram.org" && !url.path().contains("chat_id=") => Self::Telegram,
             _ if url.path() == "/" || path.ends_with(ALERTMANAGER_PATH) => Self::Alertmanager,
             // The workflows of Slack have other paths, and take any fields.
             _ if is_in(&[".slack.com", ".slack-gov.com"]) && path.starts_with("/services/") => {
                 Self::Slack
             }
-            _ if is_in(&[".discord.com", ".discordapp.com"]) => {
-                if path.ends_with("/slack") {
-                    Self::Slack
-                } else {
-                    Self::Discord
-                }
-            }
+            _ if is_in(&[".discord.com", ".discordapp.com"]) => Self::Discord,
             _ if is_in(&teams) => Self::Teams,
             _ if is_in(&[".chat.googleapis.com"]) => Self::GoogleChat,
             "/v2/enqueue" if is_in(&[".pagerduty.com"]) => Self::PagerDuty,
@@ -147,14 +154,18 @@ pub struct AlertReceiver {
 impl AlertReceiver {
     /// Reads a URL. If it has no path, or the path of Alertmanager's API, the receiver is an
     /// Alertmanager. Otherwise it is a webhook, whose path counts as a secret. The fragment has
-    /// options, as in `#format=slack&token-file=PATH&page=URL`.
+    /// options, as in `#format=slack&token-file=PATH&page=URL`. For e-mail, use
+    /// `smtp://HOST:PORT#to=ADDRESS`.
     ///
     /// # Errors
     ///
-    /// If the text is no URL of an HTTP server.
+    /// If the text is no URL of an HTTP or mail server.
     pub fn new(url: &str) -> Result<Self, OriginError> {
-        let origin: Origin = url.parse()?;
+        let scheme = url.split(':').next().unwrap_or_default().to_ascii_lowercase();
+        let is_mail = ["smtp", "smtps", "mailto"].contains(&scheme.as_str());
+        let origin = if is_mail { Origin::of_mail_server(url)? } else { url.parse()? };
         let named = origin.option("format").and_then(AlertProtocol::named);
+        let named = if is_mail { Some(AlertProtocol::Mail) } else { named };
         let protocol = named.unwrap_or_else(|| AlertProtocol::of(&origin));
         let url = match protocol {
             AlertProtocol::Alertmanager if origin.path() == "/" => {
@@ -263,6 +274,7 @@ impl AlertReceiver {
             }
             receiver.filter()?;
             let has_token = outbound::token(url)?.is_some() || has_credentials && index == 0;
+            receiver.review_service(has_token)?;
             if receiver.protocol == AlertProtocol::PagerDuty && !has_token {
                 return Err(format!(
                     "{url} needs the integration key; put it in a file, and add #token-file=PATH \
@@ -352,7 +364,14 @@ impl AlertReceiver {
 
     /// Identifies it among the bots. They do not publish the URL, which may be a secret.
     pub(super) fn id(&self) -> u64 {
-        stable_hash(self.url.authority().bytes().chain(self.url.path().bytes()))
+        stable_hash([self.url.authority(), self.url.path(), &self.audience()].concat().bytes())
+    }
+
+    /// Its format in the digest. 0.5.0 sends Slack's format to a Discord URL that ends in `/slack`,
+    /// and must still see the same receiver.
+    fn format_number(&self) -> u8 {
+        let is_slack = self.discord_path_without_slack().is_some();
+        (if is_slack { AlertProtocol::Slack } else { self.protocol }) as u8
     }
 }
 
@@ -420,7 +439,7 @@ pub fn receivers_digest(receivers: Option<&AlertReceiver>) -> u32 {
     let Some(receivers) = receivers else { return 0 };
     let text = |receiver: &AlertReceiver| {
         let AlertFilter { severity_min, wait, .. } = receiver.filter().unwrap_or_default();
-        let (id, format) = (receiver.id(), receiver.protocol as u8);
+        let (id, format) = (receiver.id(), receiver.format_number());
         format!("{id} {format} {} {}", severity_min.as_str(), wait.as_millis())
     };
     let mut texts: Vec<_> = receivers.all().map(text).collect();

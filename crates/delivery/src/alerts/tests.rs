@@ -1,6 +1,8 @@
 //! Tests of the messages, of their delivery and of the URLs of receivers.
 #![allow(clippy::unwrap_used)]
 
+mod services;
+
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::Mutex;
@@ -96,11 +98,8 @@ fn a_webhook_gets_a_text_that_chat_tools_do_not_interpret() {
     let sent = chat::Notice::of(&message, &Reporter::new(&mesh, &name, None)).for_webhook();
     assert_eq!(
         sent["text"],
-        format!(
-            "Warning in prod: test alert. This is a test alert from canary-bot on ‹!channel›. \
-             Nothing is wrong. Runbook: {}",
-            crate::runbook::URL
-        )
+        "Warning in prod: test alert. This is a test alert from canary-bot on ‹!channel>. \
+         Nothing is wrong."
     );
     assert_eq!(
         (&sent["event"], &sent["incident"]["state"]),
@@ -118,7 +117,10 @@ fn the_url_or_its_option_selects_the_format() {
         ("https://prod-1.westeurope.logic.azure.com:443/workflows/1?sig=x", Teams),
         ("https://a.1.environment.api.powerplatform.com/powerautomate/x", Teams),
         ("https://DISCORD.com./api/webhooks/1/x?thread_id=2", Discord),
-        ("https://discord.com/api/webhooks/1/x/slack", Slack),
+        ("https://discord.com/api/webhooks/1/x/slack", Discord),
+        ("https://api.telegram.org", Telegram),
+        ("https://api.telegram.org/bot1:x/sendMessage?chat_id=2", Webhook),
+        ("smtp://mail.example", Mail),
         ("https://notdiscord.com/api/webhooks/1/x", Webhook),
         ("https://chat.googleapis.com/v1/spaces/a/messages?key=x", GoogleChat),
         ("https://events.eu.pagerduty.com/v2/enqueue", PagerDuty),
@@ -258,7 +260,7 @@ fn shown(format: &str, got: &Got) -> String {
             text(&body["content"], 2000) + "\n" + &text(&embed["description"], 4096)
         }
         "teams" => {
-            let body = only(&["type", "attachments"]);
+            let body = only(&["type", "summary", "attachments"]);
             let (attachment, card) = (&body["attachments"][0], &body["attachments"][0]["content"]);
             assert_eq!(attachment["contentType"], "application/vnd.microsoft.card.adaptive");
             assert!(
@@ -268,7 +270,9 @@ fn shown(format: &str, got: &Got) -> String {
             );
             let actions = card["actions"].as_array().unwrap();
             assert!(actions.iter().all(|action| action["type"] == "Action.OpenUrl"));
-            let texts = card["body"].as_array().unwrap().iter().map(|block| &block["text"]);
+            let blocks = card["body"].as_array().unwrap().iter();
+            let runs = blocks.flat_map(|block| block["inlines"].as_array().unwrap());
+            let texts = runs.map(|run| &run["text"]);
             texts
                 .chain(actions.iter().map(|action| &action["url"]))
                 .map(|one| text(one, 9999))
@@ -298,7 +302,7 @@ fn shown(format: &str, got: &Got) -> String {
 }
 
 #[tokio::test]
-async fn each_tool_gets_its_format_with_the_state_first_and_without_the_markup_of_names() {
+async fn each_tool_gets_its_format_with_the_state_first() {
     let name = "@all <!here> [a](https://b.example) www.c.example &#64;d";
     let (mesh, node): (MeshName, NodeName) = ("prod".parse().unwrap(), name.parse().unwrap());
     for format in ["slack", "mattermost", "teams", "discord", "google-chat", "pagerduty", "ntfy"] {
@@ -307,7 +311,7 @@ async fn each_tool_gets_its_format_with_the_state_first_and_without_the_markup_o
             with_token(&format!("http://{address}/x#format={format}&page=https://canary.example"));
         receiver.test(&mesh, &node, "1").await.unwrap();
         let mut long = message::test(MessageKind::Opened, &node, Wall::default());
-        Arc::make_mut(&mut long.incident).text.summary = "ü@".repeat(9000);
+        Arc::make_mut(&mut long.incident).text.summary = "ü @ ".repeat(9000);
         let from = Reporter::new(&mesh, &node, receiver.page());
         receiver.send(&long, &from, "1", &mut Link::default()).await.unwrap();
         let got = got.lock().unwrap();
@@ -318,27 +322,37 @@ async fn each_tool_gets_its_format_with_the_state_first_and_without_the_markup_o
                 text.trim_start_matches('*').starts_with(&format!("{state} in prod: test alert")),
                 "{text}"
             );
-            assert!(
-                text.contains("https://canary.example/") && text.contains(crate::runbook::URL),
-                "{text}"
-            );
-            for markup in ["@", "<!", "[a]", "://b.", "www.", "&"] {
-                assert!(!text.contains(markup), "{format}, {markup}: {text}");
-            }
+            assert!(text.contains("https://canary.example/runbooks"), "{text}");
         }
     }
 }
 
 #[tokio::test]
-async fn emphasis_in_a_name_stays_text_in_tools_that_read_markdown() {
-    let (mesh, node) = (MeshName::default(), "**db** _x_ `y` ||z|| web_1".parse().unwrap());
-    for format in ["mattermost", "teams", "discord", "google-chat"] {
+async fn names_and_addresses_arrive_unchanged_and_mention_nobody() {
+    let name = "www.a.example http://[fd00:100::1]/ @all <!here>";
+    let as_code = "www.a.example `http://[fd00:100::1]/` `@all` `‹!here>`";
+    let (mesh, node) = (MeshName::default(), name.parse().unwrap());
+    for (format, field, expected) in [
+        ("slack", "/attachments/0/blocks/0/text/text", name),
+        ("slack", "/text", "www.a.example http://[fd00:100::1]/ ＠all ‹!here&gt;"),
+        ("mattermost", "/attachments/0/text", as_code),
+        ("discord", "/embeds/0/description", as_code),
+        ("google-chat", "/text", as_code),
+        ("teams", "/attachments/0/content/body/1/inlines/1/text", "http://[fd00:100::1]/"),
+        ("pagerduty", "/payload/summary", name),
+        ("json", "/text", "www.a.example http://[fd00:100::1]/ ＠all ‹!here>"),
+        ("alertmanager", "/0/annotations/summary", "example http://[fd00:100::1]/ ＠all ‹!here>"),
+        ("alertmanager", "/0/labels/node", name),
+    ] {
         let (address, got) = mock(|_| "200 OK".to_owned()).await;
         let receiver = with_token(&format!("http://{address}/x#format={format}"));
-        receiver.test(&mesh, &node, "1").await.unwrap();
+        let mut message = message::test(MessageKind::Opened, &node, Wall::default());
+        message.labels.node = name.to_owned();
+        let from = Reporter::new(&mesh, &node, None);
+        receiver.send(&message, &from, "1", &mut Link::default()).await.unwrap();
         let got = &got.lock().unwrap()[0];
-        let text = shown(format, got);
-        assert!(text.contains("∗∗db∗∗ ＿x＿ ˋyˋ ｜｜z｜｜ web_1"), "{format}: {text}");
+        let text = got.json().pointer(field).unwrap().to_string();
+        assert!(text.contains(expected), "{format}: {text}");
         assert_eq!(got.request == "POST /x?wait=true HTTP/1.1", format == "discord");
     }
 }
@@ -381,15 +395,6 @@ async fn a_test_waits_if_the_receiver_limits_the_rate() {
     let receiver = with_token(&format!("http://{address}/x#format=google-chat"));
     let answers = receiver.test(&MeshName::default(), &"owl".parse().unwrap(), "1").await;
     assert_eq!((answers.unwrap().len(), got.lock().unwrap().len()), (2, 3));
-}
-
-#[test]
-fn only_the_url_of_a_check_stays_a_url() {
-    let (mesh, node) = (MeshName::default(), "owl".parse().unwrap());
-    let checks = vec!["https://www.pay.example/".parse().unwrap()];
-    let from = Reporter { checks, ..Reporter::new(&mesh, &node, None) };
-    let text = from.plain("https://www.pay.example/ fails for https://odd.example/");
-    assert_eq!(text, "https://www.pay.example/ fails for https：//odd.example/");
 }
 
 #[tokio::test]

@@ -9,7 +9,7 @@ use http::StatusCode;
 use super::message::{self, Reporter};
 use super::receiver::{AlertProtocol, AlertReceiver, TestResult};
 use super::receivers::Receivers;
-use crate::outbound::{Delivered, Link, PostError};
+use crate::outbound::{Accepted, Link, PostError};
 use crate::source::AlertSource;
 
 /// The longest time for the test of one receiver. It leaves a slow one the time for an answer.
@@ -56,7 +56,7 @@ impl AlertReceiver {
                 problem
             })?;
             let missed = answer.missed.iter().map(|why| format!(", but {why}"));
-            answers.push(format!("{}{}", answer.status, missed.collect::<String>()));
+            answers.push(format!("{}{}", answer.response, missed.collect::<String>()));
         }
         Ok(answers)
     }
@@ -68,7 +68,7 @@ impl AlertReceiver {
         from: &Reporter<'_>,
         version: &str,
         link: &mut Link,
-    ) -> Result<Delivered, PostError> {
+    ) -> Result<Accepted, PostError> {
         for _ in 0..REPEATS_MAX {
             link.close();
             match self.send(message, from, version, link).await {

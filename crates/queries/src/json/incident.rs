@@ -158,6 +158,7 @@ pub struct IncidentRecord {
     pub silence_covers: Vec<String>,
     /// The steps for its kind, in Markdown. Links are relative to `runbook_url`.
     pub runbook: String,
+    /// The path at which this bot serves those steps as a page.
     pub runbook_url: String,
 }
 

@@ -14,7 +14,7 @@ const NAMES_MAX = 12;
 const ADDRESSES_MAX = 4;
 
 /** @param {{ record: IncidentRecord }} props */
-export function NextStep({ record: { incident, runbook, runbook_url: url } }) {
+export function NextStep({ record: { incident, runbook } }) {
   const { matrix } = usePage().shown;
   const { advice, parts, closed_at: until, subkind, kind } = incident;
   const found = parts?.found && `Diagnosis at the time: ${parts.found}.`;
@@ -22,10 +22,10 @@ export function NextStep({ record: { incident, runbook, runbook_url: url } }) {
   const step = adviceFor(runbook, subkind ?? kind);
   return html`<${Card} id="incident-runbook" title=${until ? "If it happens again" : "What to do"}>
     ${diagnosis && html`<p><b>${diagnosis}</b></p>`}
-    ${step && html`<p>${inline(`${step}.`, url)}</p>`}
+    ${step && html`<p>${inline(`${step}.`)}</p>`}
     <details class="runbook">
       <summary>Full runbook</summary>
-      <${Markdown} text=${runbook} base=${url} />
+      <${Markdown} text=${runbook} />
     </details>
   <//>`;
 }

@@ -7,16 +7,16 @@ import { html } from "./html.js";
 
 /**
  * @param {string} text
- * @param {string} base The URL that links are relative to.
  * @returns {Child[]}
  */
-export function inline(text, base) {
+export function inline(text) {
   return text.split(/(`[^`]+`|\*\*[^*]+\*\*|\[[^\]]+\]\([^)]+\))/).map((part, index) => {
     if (index % 2 === 0) return part;
     if (part.startsWith("`")) return html`<code>${part.slice(1, -1)}</code>`;
     if (part.startsWith("*")) return html`<b>${part.slice(2, -2)}</b>`;
     const [label, target] = part.slice(1, -1).split("](");
-    return html`<a href=${new URL(target, base).href}>${inline(label, base)}</a>`;
+    // Every link leads to another section of the runbooks.
+    return html`<a href=${`runbooks${target}`}>${inline(label)}</a>`;
   });
 }
 
@@ -37,18 +37,18 @@ export function adviceFor(text, kind) {
   return rows.find(([first]) => first?.includes(`\`${kind}\``))?.slice(1).join(": ");
 }
 
-/** @param {{ text: string, base: string }} props */
-export function Markdown({ text, base }) {
+/** @param {{ text: string }} props */
+export function Markdown({ text }) {
   return blocksOf(text).map((block) => {
     const lines = block.split(/\r?\n/);
     if (block.startsWith("```")) {
       return html`<pre><code>${lines.slice(1, -1).join("\n")}</code></pre>`;
     }
-    if (!block.startsWith("|")) return html`<p>${inline(lines.join(" "), base)}</p>`;
+    if (!block.startsWith("|")) return html`<p>${inline(lines.join(" "))}</p>`;
     const [headings, , ...rows] = rowsOf(block);
     return html`<${Table} headings=${headings} isStacked>
       ${rows.map(
-        (row) => html`<tr>${row.map((cell) => html`<td>${inline(cell, base)}</td>`)}</tr>`,
+        (row) => html`<tr>${row.map((cell) => html`<td>${inline(cell)}</td>`)}</tr>`,
       )}
     <//>`;
   });

@@ -74,8 +74,11 @@ impl List {
     fn identity(self, entry: &str) -> Option<String> {
         let address = entry.split('#').next().unwrap_or_default();
         let (key, address) = match self {
-            // The services of a pager differ only in their keys.
-            Self::Receivers => ("token-file=", address.to_owned()),
+            // The services of a pager differ only in their keys, and mailboxes in their recipients.
+            Self::Receivers => {
+                let audience = AlertReceiver::new(entry).map(|receiver| receiver.audience());
+                ("token-file=", format!("{address} {}", audience.unwrap_or_default()))
+            }
             // A list leaves the query out.
             Self::Checks => {
                 ("size=", self.shown(address)? + address.split_once('?').unwrap_or_default().1)
@@ -227,5 +230,14 @@ mod tests {
         assert_eq!(entries, ["https://chat/a#name=team", "https://chat/b#name=oncall"]);
         assert_eq!(List::Receivers.find(&entries, "oncall"), Ok(Some(1)));
         assert_eq!(List::Receivers.find(&entries[..1], "https://chat"), Ok(Some(0)));
+    }
+
+    #[test]
+    fn a_second_team_on_one_mail_server_does_not_replace_the_first() {
+        let mut entries = Vec::new();
+        for url in ["smtp://mail#to=a@x", "smtp://mail#to=b@x", "smtp://mail#to=a@x&wait=1m"] {
+            assert!(List::Receivers.add(&mut entries, url).is_ok());
+        }
+        assert_eq!(entries, ["smtp://mail#to=a@x&wait=1m", "smtp://mail#to=b@x"]);
     }
 }

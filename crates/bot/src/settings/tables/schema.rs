@@ -26,7 +26,7 @@ pub(crate) fn text() -> String {
             "check": tables(Subject::Check, target, MESH_FILE_CHECKS_MAX),
             "receiver": tables(
                 Subject::Receiver,
-                "An Alertmanager or a webhook. Put a secret URL in a ${VARIABLE}",
+                "An Alertmanager, a webhook or a mail server. Put a secret URL in a ${VARIABLE}",
                 canary_alerts::RECEIVERS_MAX,
             ),
         },

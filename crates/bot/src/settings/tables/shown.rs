@@ -122,7 +122,7 @@ fn table(subject: Subject, entry: &Entry, text: &mut String) {
     let _ = writeln!(text, "\n[[{}]]", subject.name());
     for (name, values) in keys {
         let value = match values[..] {
-            [only] if name != "from" => quoted(only),
+            [only] if name != "from" || subject != Subject::Check => quoted(only),
             _ => list(values.into_iter()),
         };
         let _ = match name.strip_prefix("json.") {
