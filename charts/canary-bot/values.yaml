@@ -282,6 +282,8 @@ prometheusRule:
   create: false
   # Labels that your Prometheus uses to select the PrometheusRule.
   labels: {}
+  # URL at which people reach the bots' dashboard. If set, each alert links to its runbook there.
+  runbookBaseUrl: ""
 grafanaDashboard:
   # Create ConfigMaps with the Grafana dashboards, for Grafana's sidecar to load.
   create: false

@@ -25,7 +25,6 @@ tests:
             exp_annotations:
               summary: duck is unreachable
               description: "Reported by 1 of the bots in job canary. Run `canary-bot status` on any of them to see the cause and the evidence."
-              runbook_url: https://github.com/canary-bot/canary-bot/blob/main/docs/runbooks.md#canarynodeunreachable
   # A bot was killed: two others state it, one after the other, and call it differently for a while. One page.
   - interval: 30s
     input_series:
@@ -54,7 +53,6 @@ tests:
             exp_annotations:
               summary: duck is unreachable
               description: "Reported by 2 of the bots in job canary. Run `canary-bot status` on any of them to see the cause and the evidence."
-              runbook_url: https://github.com/canary-bot/canary-bot/blob/main/docs/runbooks.md#canarynodeunreachable
       - { eval_time: 8m, alertname: CanarySamplesStale, exp_alerts: [] }
       - { eval_time: 8m, alertname: CanaryMeshPartitioned, exp_alerts: [] }
       - eval_time: 8m
@@ -64,7 +62,6 @@ tests:
             exp_annotations:
               summary: "Prometheus can't scrape duck"
               description: "If the other nodes can still reach this bot (CanaryNodeUnreachable isn't firing), check its API port, API token and network policy."
-              runbook_url: https://github.com/canary-bot/canary-bot/blob/main/docs/runbooks.md#canarybotdown
   # Every other kind, each for long enough.
   - interval: 30s
     input_series:
@@ -106,7 +103,6 @@ tests:
             exp_annotations:
               summary: "owl can't reach any other node"
               description: "Either the host is cut off, it has a problem with outgoing connections, DNS or ports, or no join target admits it. Run `canary-bot doctor` there. Reported by 1 of the bots in job canary."
-              runbook_url: https://github.com/canary-bot/canary-bot/blob/main/docs/runbooks.md#canarynodecannotreachothers
       - eval_time: 10m
         alertname: CanaryMeshPartitioned
         exp_alerts:
@@ -114,7 +110,6 @@ tests:
             exp_annotations:
               summary: "Network partition: zone=a <-> zone=b"
               description: "Run `canary-bot status` on both sides, because each may know something that the other doesn't. Reported by 1 of the bots in job canary."
-              runbook_url: https://github.com/canary-bot/canary-bot/blob/main/docs/runbooks.md#canarymeshpartitioned
       - eval_time: 10m
         alertname: CanaryConnectionsFailing
         exp_alerts:
@@ -122,7 +117,6 @@ tests:
             exp_annotations:
               summary: "Many connections are failing: zone=b <-> rest"
               description: "Other connections still work, which points to a broken ECMP or LAG member, a flapping link or a duplicate IP address. Run `canary-bot status` to see which. Reported by 1 of the bots in job canary."
-              runbook_url: https://github.com/canary-bot/canary-bot/blob/main/docs/runbooks.md#canaryconnectionsfailing
       - eval_time: 10m
         alertname: CanaryPathFailing
         exp_alerts:
@@ -130,7 +124,6 @@ tests:
             exp_annotations:
               summary: "The path owl -> duck is failing"
               description: "Check the routes and firewall rules between the two nodes. Run `canary-bot status` to see what's known about each end."
-              runbook_url: https://github.com/canary-bot/canary-bot/blob/main/docs/runbooks.md#canarypathfailing
       - eval_time: 10m
         alertname: CanaryLargePacketsLost
         exp_alerts:
@@ -138,7 +131,6 @@ tests:
             exp_annotations:
               summary: "Large packets are being dropped: zone=a <-> zone=d"
               description: "Small packets still get through, so this is an MTU black hole, which makes TLS and database connections hang. Run `canary-bot status` to see the size limit, and check the MTU of each link on the path."
-              runbook_url: https://github.com/canary-bot/canary-bot/blob/main/docs/runbooks.md#canarylargepacketslost
       - eval_time: 10m
         alertname: CanaryCheckFailed
         exp_alerts:
@@ -146,7 +138,6 @@ tests:
             exp_annotations:
               summary: "Service check is failing: name-server:10.0.0.2"
               description: "Run `canary-bot checks` on any node to see which nodes are affected and how the check fails."
-              runbook_url: https://github.com/canary-bot/canary-bot/blob/main/docs/runbooks.md#canarycheckfailed
       - eval_time: 10m
         alertname: CanaryForbiddenConnection
         exp_alerts:
@@ -154,7 +145,6 @@ tests:
             exp_annotations:
               summary: "A forbidden connection is getting through: web-1 -> db-2"
               description: "A `--never` reachability rule forbids this connection. Run `canary-bot status` on any node to see the rule and the paths that violate it."
-              runbook_url: https://github.com/canary-bot/canary-bot/blob/main/docs/runbooks.md#canaryforbiddenconnection
       - eval_time: 10m
         alertname: CanaryPathSlow
         exp_alerts:
@@ -162,7 +152,6 @@ tests:
             exp_annotations:
               summary: "High latency or packet loss: zone=a -> zone=c (group_lossy)"
               description: "The affected paths are worse than their baseline, or exceed a limit in a reachability rule. Run `canary-bot status` on any node for details."
-              runbook_url: https://github.com/canary-bot/canary-bot/blob/main/docs/runbooks.md#canarypathslow
       - eval_time: 10m
         alertname: CanarySamplesStale
         exp_alerts:
@@ -170,7 +159,6 @@ tests:
             exp_annotations:
               summary: "swan is alive but isn't publishing results"
               description: "The other bots haven't received results from this node for 11m 40s, so its data is stale and faults could go unnoticed."
-              runbook_url: https://github.com/canary-bot/canary-bot/blob/main/docs/runbooks.md#canarysamplesstale
       - eval_time: 12m
         alertname: CanaryProberOverloaded
         exp_alerts:
@@ -178,7 +166,6 @@ tests:
             exp_annotations:
               summary: "Probes are starting late on a"
               description: "1% of probes start at least 2.485s late. The host is overloaded or CPU-throttled, so its measurements are unreliable."
-              runbook_url: https://github.com/canary-bot/canary-bot/blob/main/docs/runbooks.md#canaryproberoverloaded
       - eval_time: 90m
         alertname: CanaryCertificateExpiring
         exp_alerts:
@@ -186,17 +173,14 @@ tests:
             exp_annotations:
               summary: "owl's certificate expires in 9d 22h 30m 0s"
               description: "Renew the certificate. The bot reloads the new file automatically, unless it runs as a systemd service, in which case you need to restart it."
-              runbook_url: https://github.com/canary-bot/canary-bot/blob/main/docs/runbooks.md#canarycertificateexpiring
           - exp_labels: { job: canary, node: hen, severity: warning }
             exp_annotations:
               summary: "hen's certificate expires in 1h 0m 0s"
               description: "Renew the certificate. The bot reloads the new file automatically, unless it runs as a systemd service, in which case you need to restart it."
-              runbook_url: https://github.com/canary-bot/canary-bot/blob/main/docs/runbooks.md#canarycertificateexpiring
           - exp_labels: { job: canary, node: hen, severity: critical }
             exp_annotations:
               summary: "hen's certificate expires in 1h 0m 0s"
               description: "Renew the certificate now. Once it expires, all new connections to and from the node will fail."
-              runbook_url: https://github.com/canary-bot/canary-bot/blob/main/docs/runbooks.md#canarycertificateexpiring
   # A host that restarted with an old token is refused, and reports that it cannot reach any other host. An unknown host raises no alert.
   - interval: 30s
     input_series:
@@ -217,12 +201,10 @@ tests:
             exp_annotations:
               summary: "The mesh is refusing to let web-2 join"
               description: "Reported by 2 of the bots in job canary. Run `canary-bot status` on any of them to see whether the problem is the host's mesh token, certificate or mesh name."
-              runbook_url: https://github.com/canary-bot/canary-bot/blob/main/docs/runbooks.md#canarynoderefused
           - exp_labels: { job: canary, culprit: 10.66.1.99, severity: warning }
             exp_annotations:
               summary: "The mesh is refusing to let 10.66.1.99 join"
               description: "Reported by 1 of the bots in job canary. Run `canary-bot status` on any of them to see whether the problem is the host's mesh token, certificate or mesh name."
-              runbook_url: https://github.com/canary-bot/canary-bot/blob/main/docs/runbooks.md#canarynoderefused
       - eval_time: 2m
         alertname: CanaryNodeCannotReachOthers
         exp_alerts:
@@ -230,7 +212,6 @@ tests:
             exp_annotations:
               summary: "web-2 can't reach any other node"
               description: "Either the host is cut off, it has a problem with outgoing connections, DNS or ports, or no join target admits it. Run `canary-bot doctor` there. Reported by 1 of the bots in job canary."
-              runbook_url: https://github.com/canary-bot/canary-bot/blob/main/docs/runbooks.md#canarynodecannotreachothers
   # A host did not come back, and deliveries fail. A mesh without receivers raises no alert.
   - interval: 30s
     input_series:
@@ -249,7 +230,6 @@ tests:
             exp_annotations:
               summary: "swan hasn't come back after a restart"
               description: "Check that the host is up, and then check the bot's log to see why it hasn't started."
-              runbook_url: https://github.com/canary-bot/canary-bot/blob/main/docs/runbooks.md#canarynodenotback
       - { eval_time: 20m, alertname: CanaryCannotAlert, exp_alerts: [] }
       - eval_time: 35m
         alertname: CanaryCannotAlert
@@ -258,7 +238,6 @@ tests:
             exp_annotations:
               summary: "Canary Bot has a configuration problem: delivery_fails"
               description: "Run `canary-bot status` on any node to see which hosts are affected and how to fix it."
-              runbook_url: https://github.com/canary-bot/canary-bot/blob/main/docs/runbooks.md#canarycannotalert
   # No bot can be scraped any more: a wrong token, a network policy, or all are down.
   - interval: 30s
     input_series:
@@ -274,7 +253,6 @@ tests:
             exp_annotations:
               summary: "Prometheus can't scrape a"
               description: "If the other nodes can still reach this bot (CanaryNodeUnreachable isn't firing), check its API port, API token and network policy."
-              runbook_url: https://github.com/canary-bot/canary-bot/blob/main/docs/runbooks.md#canarybotdown
   # Rolling restart, scaling down, one lost packet, a slow moment: nobody is woken, and nobody mailed.
   - interval: 30s
     input_series:
@@ -344,7 +322,6 @@ tests:
             exp_annotations:
               summary: "duck is alive but isn't publishing results"
               description: "The other bots haven't received results from this node for 8m 0s, so its data is stale and faults could go unnoticed."
-              runbook_url: https://github.com/canary-bot/canary-bot/blob/main/docs/runbooks.md#canarysamplesstale
   # A silence covers a dead node for ten minutes, and the fault outlasts it.
   - interval: 30s
     input_series:

@@ -8,7 +8,7 @@ networkPolicy:
   meshFrom: [{ ipBlock: { cidr: 192.0.2.0/24 } }]
   apiFrom: [{ namespaceSelector: { matchLabels: { kubernetes.io/metadata.name: monitoring } } }]
 podMonitor: { create: true, labels: { release: prometheus } }
-prometheusRule: { create: true, labels: { release: prometheus } }
+prometheusRule: { create: true, runbookBaseUrl: "https://canary.example.net/", labels: { release: prometheus } }
 grafanaDashboard: { create: true }
 tolerations: [{ operator: Exists }]
 priorityClassName: system-node-critical

@@ -62,5 +62,9 @@ metadata:
     {{- toYaml . | nindent 4 }}
     {{- end }}
 spec:
-  {{- .Files.Get "files/alerts.yaml" | nindent 2 }}
+  {{- $rules := .Files.Get "files/alerts.yaml" }}
+  {{- with .Values.prometheusRule.runbookBaseUrl }}
+  {{- $rules = replace "# runbook_url: BASE_URL" (print "runbook_url: " (trimSuffix "/" .)) $rules }}
+  {{- end }}
+  {{- $rules | nindent 2 }}
 {{- end }}

@@ -413,7 +413,8 @@ fn tls_dev(matches: &ArgMatches) -> Result<ExitCode, RunError> {
 fn assets(matches: &ArgMatches) -> Result<ExitCode, RunError> {
     let directory = chosen(matches, "directory").unwrap_or(".");
     let kind = chosen(matches, "kind").unwrap_or_default();
-    for path in assets::write(kind, directory.as_ref(), matches.get_flag("force"))? {
+    let base_url = chosen(matches, "runbook-base-url");
+    for path in assets::write(kind, directory.as_ref(), base_url, matches.get_flag("force"))? {
         writeln!(io::stdout(), "{}", path.display()).map_err(RunError::Stdout)?;
     }
     Ok(ExitCode::SUCCESS)

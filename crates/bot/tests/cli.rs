@@ -482,6 +482,11 @@ fn embedded_files_are_written_once_and_replaced_only_by_force() {
     let again = canary_bot(&["assets", "rules", path], &[]);
     assert_exit(&again, 1, &["use --force to overwrite it"]);
     assert!(canary_bot(&["assets", "rules", path, "--force"], &[]).status.success());
+    let rules = format!("{path}/canary-bot-alerts.yaml");
+    assert!(!std::fs::read_to_string(&rules).unwrap().contains("  runbook_url:"));
+    canary_bot(&["assets", "rules", path, "--force", "--runbook-base-url=https://a/"], &[]);
+    let link = "  runbook_url: https://a/runbooks#canarybotdown\n";
+    assert!(std::fs::read_to_string(&rules).unwrap().contains(link));
     assert_eq!(canary_bot(&["assets", "everything", path], &[]).status.code(), Some(2));
 }
 

@@ -1,5 +1,6 @@
 //! The commands and their arguments, as the help shows them.
 
+use canary_net::origin::{Origin, OriginError};
 use clap::builder::PossibleValuesParser;
 use clap::{Arg, Command, value_parser};
 
@@ -199,6 +200,17 @@ fn files() -> Command {
         .arg(kind.value_parser(kinds))
         .arg(directory.help("Output directory"))
         .arg(switch("force", "Overwrite existing files"))
+        .arg(
+            Arg::new("runbook-base-url")
+                .long("runbook-base-url")
+                .value_name("URL")
+                .value_parser(base_url)
+                .help("URL of a bot's dashboard. Each alerting rule links to its runbook there"),
+        )
+}
+
+fn base_url(text: &str) -> Result<String, OriginError> {
+    Ok(text.parse::<Origin>()?.to_string().trim_end_matches('/').to_owned())
 }
 
 fn completion() -> Command {

@@ -62,16 +62,21 @@ pub(crate) fn kinds() -> impl Iterator<Item = &'static str> {
 }
 
 /// Writes all files of a kind into a directory, and returns their paths. It is an error if a file
-/// exists, unless `replaces` is set.
+/// exists, unless `replaces` is set. The alerting rules only link to runbooks if there's a `base_url`.
 pub(crate) fn write(
     kind: &str,
     directory: &Path,
+    base_url: Option<&str>,
     replaces: bool,
 ) -> Result<Vec<PathBuf>, AssetsError> {
     let files = ALL.iter().find(|(known, _)| *known == kind).map_or(&[][..], |(_, files)| files);
     let mut written = Vec::new();
     for File { name, text } in files {
         let path = directory.join(name);
+        let text = match base_url {
+            Some(url) => text.replace("# runbook_url: BASE_URL", &format!("runbook_url: {url}")),
+            None => (*text).to_owned(),
+        };
         let put = || {
             std::fs::create_dir_all(path.parent().unwrap_or(directory))?;
             let mut options = std::fs::OpenOptions::new();
