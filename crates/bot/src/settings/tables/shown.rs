@@ -11,9 +11,6 @@ use crate::text::escaped;
 /// Stands for a secret that was written out in the file.
 pub(super) const HIDDEN: &str = "(hidden)";
 
-/// The options that read best as a list, even with one value.
-const LISTS: [&str; 6] = ["from", "label", "only", "except", "covers", "to"];
-
 /// A variable may be a secret, but everybody sees a check's URL, and what its content lacks. So a
 /// check gets the option `hide` for the parts that came from a variable.
 pub(super) fn hide_variables(check: &mut Entry) {
@@ -129,13 +126,21 @@ fn table(subject: Subject, entry: &Entry, text: &mut String) {
     let _ = writeln!(text, "\n[[{}]]", subject.name());
     for (name, values) in keys {
         let value = match values[..] {
-            [only] if !LISTS.contains(&name) => quoted(only),
+            [only] if !is_list(subject, name) => quoted(only),
             _ => list(values.into_iter()),
         };
         let _ = match name.strip_prefix("json.") {
             Some(field) => writeln!(text, "json.{} = {value}", quoted(field)),
             None => writeln!(text, "{name} = {value}"),
         };
+    }
+}
+
+/// Whether an option reads best as a list, even with one value.
+fn is_list(subject: Subject, name: &str) -> bool {
+    match subject {
+        Subject::Check => ["from", "label"].contains(&name),
+        _ => ["only", "except", "to", "covers"].contains(&name),
     }
 }
 
