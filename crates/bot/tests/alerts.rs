@@ -407,8 +407,8 @@ fn both_sides_of_a_partition_report_it_with_one_id_and_say_where_the_majority_is
     });
     cut(&lab, &[4, 5], &[1, 2, 3]);
     let ends = [
-        "The etcd majority is on the zone=a side (2 of 3 members).",
-        "Only the zone=a side can have the etcd majority (2 of 3 members), but this node can't \
+        "The etcd majority is on the zone a side (2 of 3 members).",
+        "Only the zone a side can have the etcd majority (2 of 3 members), but this node can't \
          confirm it.",
     ];
     let id = |side: &[Bot]| {

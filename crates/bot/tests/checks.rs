@@ -247,7 +247,7 @@ fn three_bots_of_a_zone_measure_a_service_and_all_do_when_it_fails_for_another_z
     for host in [5, 6] {
         lab.iptables(host, "-A OUTPUT -p tcp --dport 8000 -j REJECT");
     }
-    let sources = "zone=b (2 nodes), but nowhere else";
+    let sources = "zone b (2 nodes), but nowhere else";
     only(&bots, &[format!("Connections to {service} have been failing from {sources}")]);
     // The last bot was started without checks, and takes none from the mesh.
     let all: Vec<_> = bots[..6].iter().map(Bot::name).collect();

@@ -11,6 +11,7 @@ use std::time::Duration;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use canary_core::{MeshName, Wall};
+use canary_history::when;
 use canary_mesh_file::{AdminKey, Document, Entry, Header, Revision, Value};
 
 use crate::support::lab::Lab;
@@ -374,4 +375,64 @@ fn apply_refuses_plain_http_and_a_mesh_without_tls_except_on_loopback() {
     assert_exit(&output.unwrap(), 1, &["uses plain HTTP"]);
     assert_eq!(submit(&bot, &signed(1, MeshName::default(), CLOSED, &admin())), 409);
     assert!(in_force(&bot)["revision"].is_null());
+}
+
+#[test]
+fn a_team_hears_about_its_own_checks_except_during_its_maintenance_window() {
+    let _turn = beside_others();
+    let (mesh, dba, everyone) = (Mesh::trusting(3), Webhook::start(), Webhook::start());
+    let mut file = String::new();
+    for (name, port, team) in
+        [("postgres", 9, "dba"), ("printer", 10, "office"), ("backup", 11, "ops")]
+    {
+        file += &(check(name, &format!("tcp:127.0.0.{port}:9"))
+            + &format!(
+                "label = \
+         ['team={team}']\n"
+            ));
+    }
+    let started = when::date_time(canary_net::clock::wall());
+    file += &format!(
+        "[[receiver]]\nname = 'dba'\nurl = 'http://{}/hook'\nwait = '5s'\nonly = ['team=dba', \
+         'team=ops']\n\
+         [[receiver]]\nname = 'all'\nurl = 'http://{}/hook'\nwait = '5s'\n\
+         [[maintenance]]\ncovers = ['team=ops']\nevery = 'day {}'\nfor = '1h'\nreason = \
+         'patching'\n",
+        dba.address,
+        everyone.address,
+        &started["2027-01-08 ".len()..],
+    );
+    assert_contains(&mesh.apply(&file, &[]), &["+ maintenance patching"]);
+
+    eventually!(
+        secs(90),
+        || everyone.texts().concat().contains("printer") && !dba.texts().is_empty(),
+        "{:?}",
+        dba.texts()
+    );
+    let [page] = &dba.texts()[..] else { panic!("{:?}", dba.texts()) };
+    assert!(page.contains("postgres") && !page.contains("printer"), "{page}");
+    mesh.await_output(1, &["alert", "list", "--plain"], "filtered");
+    mesh.await_output(2, &["silence", "list"], "active");
+    mesh.await_output(2, &["events"], "the silence for team=ops by the mesh file lasts until");
+    mesh.await_output(1, &["checks", "--json"], r#""team": "dba""#);
+    mesh.await_output(0, &["report", "team=dba"], "postgres: ");
+    mesh.await_output(0, &["report", "team=dba", "--html"], "postgres");
+    assert_contains(
+        &get(mesh.bots[0].api(), "/metrics").unwrap().body,
+        &[r#"name="postgres",team="dba"} 1"#],
+    );
+
+    let (is_sent, said) = mesh.bots[0].ask(&["alert", "test", "dba"]);
+    assert!(is_sent && dba.texts().len() == 3, "{said}");
+    assert!(!everyone.texts().concat().contains("test alert"));
+    mesh.await_output(1, &["alert", "list"], "tested: test alert");
+    assert_contains(
+        &mesh.bots[0].ask(&["alert", "test", "bda"]).1,
+        &[
+            "no receiver has that \
+     name",
+            "dba",
+        ],
+    );
 }

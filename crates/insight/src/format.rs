@@ -143,6 +143,11 @@ pub fn rounded_latency(latency: Duration) -> String {
     format!("{} ms", (millis / step).round() * step)
 }
 
+/// A label as it appears in a sentence, such as `zone a` for `zone=a`.
+pub fn label(label: &str) -> String {
+    label.replacen('=', " ", 1)
+}
+
 /// A number of percent with a fixed number of decimals, such as `8.0%`.
 pub fn percent(number: f64, decimals: usize) -> String {
     format!("{number:.decimals$}%")

@@ -44,8 +44,8 @@ impl Mesh {
 #[test]
 fn a_partition_names_the_side_that_has_the_majority() {
     for (members, expected) in [
-        (&[1, 2, 5][..], "The etcd majority is on the zone=0 side (2 of 3 members)"),
-        (&[1], "The etcd majority is on the zone=0 side (1 of 1 member)"),
+        (&[1, 2, 5][..], "The etcd majority is on the zone 0 side (2 of 3 members)"),
+        (&[1], "The etcd majority is on the zone 0 side (1 of 1 member)"),
         (&[1, 2, 5, 6], "Neither side has a majority of etcd (2 and 2 of 4 members)"),
         (
             &[1, 5, 6],
@@ -97,10 +97,10 @@ fn a_member_that_reaches_both_sides_counts_for_both() {
     for (members, expected) in [
         (&[1, 3, 5][..], "Both sides can still reach a majority of etcd"),
         (&[3, 5, 6], "All members of etcd are on the same side"),
-        (&[1, 3, 5, 6, 7], "The etcd majority is on the zone=1 side (3 of 5 members)"),
+        (&[1, 3, 5, 6, 7], "The etcd majority is on the zone 1 side (3 of 5 members)"),
         (
             &[1, 3, 5, 6],
-            "A majority of etcd is still reachable from the zone=1 side (3 of 4 members)",
+            "A majority of etcd is still reachable from the zone 1 side (3 of 4 members)",
         ),
     ] {
         let mut mesh = Mesh::with(members);
@@ -118,7 +118,7 @@ fn a_host_may_be_a_member_of_several_quorums() {
     mesh.lose_zone();
     let advice = mesh.advice(Kind::Partition);
     let expected = ". Neither side has a majority of ceph (1 and 1 of 2 members). \
-                    The etcd majority is on the zone=0 side (2 of 3 members)";
+                    The etcd majority is on the zone 0 side (2 of 3 members)";
     assert!(advice.ends_with(expected), "{advice}");
 }
 

@@ -105,8 +105,8 @@ impl FromStr for Origin {
 }
 
 impl Origin {
-    /// Reads `smtp://HOST[:PORT][#OPTIONS]`, or the same with `smtps`. Both are secure, the former by
-    /// STARTTLS, unless it has the option `tls=off`.
+    /// Reads `smtp://HOST[:PORT][#OPTIONS]`, or the same with `smtps`. Both are secure, the former
+    /// by STARTTLS, unless it has the option `tls=off`.
     ///
     /// # Errors
     ///

@@ -13,6 +13,7 @@ use axum::extract::{ConnectInfo, Path, Query, State};
 use axum::response::Response;
 use canary_core::Wall;
 use canary_history::when;
+use canary_insight::rollout::predates_mesh_file;
 use canary_insight::silences::{
     self, AHEAD_MAX, LENGTH_MAX, SILENCES_MAX, TEXT_BYTES_MAX, covers_node, severity,
 };
@@ -86,6 +87,18 @@ pub(super) async fn set(
         return Err(invalid(format!(
             "{entry:?} is not a node, label, check or open incident in this mesh; see canary-bot \
              nodes and canary-bot checks. If the reason has several words, put it in quotes"
+        )));
+    }
+    let old = snapshot
+        .present()
+        .find(|of| of.row.as_deref().is_some_and(predates_mesh_file) && of.takes_part);
+    let of_checks = entries
+        .all()
+        .find(|entry| checks.keys().any(|of| snapshot.check_labels.has_label(entry, of)));
+    if let Some((old, label)) = old.zip(of_checks) {
+        return Err(invalid(format!(
+            "{} runs 0.5.0, and would still alert about the checks with {label}; name them instead",
+            old.record.name
         )));
     }
     let reason =

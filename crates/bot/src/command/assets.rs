@@ -62,7 +62,8 @@ pub(crate) fn kinds() -> impl Iterator<Item = &'static str> {
 }
 
 /// Writes all files of a kind into a directory, and returns their paths. It is an error if a file
-/// exists, unless `replaces` is set. The alerting rules only link to runbooks if there's a `base_url`.
+/// exists, unless `replaces` is set. The alerting rules only link to runbooks if there's a
+/// `base_url`.
 pub(crate) fn write(
     kind: &str,
     directory: &Path,

@@ -97,8 +97,9 @@ impl<'a> Notice<'a> {
         self.links.iter().map(|(text, url)| link(text, url)).collect::<Vec<_>>().join(" · ")
     }
 
-    /// Slack shows the blocks, in which names cannot become links. Notifications show `text`, and so
-    /// do the tools that imitate Slack. The links stay outside the attachment, which may be folded.
+    /// Slack shows the blocks, in which names cannot become links. Notifications show `text`, and
+    /// so do the tools that imitate Slack. The links stay outside the attachment, which may be
+    /// folded.
     pub(super) fn for_slack(&self) -> Value {
         let links = self.links(|text, url| format!("<{url}|{text}>"));
         let plain = |text: &str| json!({ "type": "plain_text", "text": text, "emoji": false });
@@ -151,7 +152,8 @@ impl<'a> Notice<'a> {
         })
     }
 
-    /// A workflow accepts any JSON, and shows only Adaptive Cards. It reads no Markdown in a text run.
+    /// A workflow accepts any JSON, and shows only Adaptive Cards. It reads no Markdown in a text
+    /// run.
     pub(super) fn for_teams(&self) -> Value {
         let open =
             |(text, url): &(_, _)| json!({ "type": "Action.OpenUrl", "title": text, "url": url });

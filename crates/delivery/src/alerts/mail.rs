@@ -72,9 +72,9 @@ impl<'a> Mailer<'a> {
         smtp::send(self.server, self.login.as_ref(), &mail, tls, link).await
     }
 
-    /// All mails about an alert reply to one imaginary mail, whose ID any bot can work out. Their own
-    /// IDs are random: a fault that comes back has the same alert ID, and mailboxes discard a mail
-    /// whose ID they've seen.
+    /// All mails about an alert reply to one imaginary mail, whose ID any bot can work out. Their
+    /// own IDs are random: a fault that comes back has the same alert ID, and mailboxes discard a
+    /// mail whose ID they've seen.
     fn compose(
         &self,
         message: &Notification,

@@ -1,8 +1,8 @@
 //! Keeps names from being read as markup.
 //!
-//! Hosts choose their own names and labels, so a name mustn't be able to mention a channel. But people
-//! also paste names into commands, so host names, addresses and URLs must arrive unchanged. Each
-//! format therefore escapes a text, or shows the doubtful words as code.
+//! Hosts choose their own names and labels, so a name mustn't be able to mention a channel. But
+//! people also paste names into commands, so host names, addresses and URLs must arrive unchanged.
+//! Each format therefore escapes a text, or shows the doubtful words as code.
 
 use canary_net::origin::Origin;
 
@@ -107,9 +107,9 @@ pub(super) fn escape(text: &str) -> String {
     text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;")
 }
 
-/// For a text that may be passed on to any chat tool, so that no escape is known to work. A character
-/// that would start a mention or a disguised link becomes a similar one. Host names, addresses and
-/// URLs have no such characters.
+/// For a text that may be passed on to any chat tool, so that no escape is known to work. A
+/// character that would start a mention or a disguised link becomes a similar one. Host names,
+/// addresses and URLs have no such characters.
 pub(super) fn without_mentions(text: &str) -> String {
     let mut safe = String::new();
     for word in without_tags(text).split_inclusive(char::is_whitespace) {

@@ -80,7 +80,8 @@ fn link_on(page: &str, message: &Notification) -> String {
     let (id, at) = match (message.kind, own.or(message.members.first())) {
         _ if message.incident.id == TEST => return page.to_owned(),
         (MessageKind::Reminder, _) => return format!("{page}?tab=alerts"),
-        // The members of a resolution may only be a list of what has recovered, which no bot records.
+        // The members of a resolution may only be a list of what has recovered, which no bot
+        // records.
         (MessageKind::Ended, _) if own.is_none() => (message.incident.id, message.incident.since),
         (_, Some(member)) => (member.id, member.opened),
         (_, None) => (message.incident.id, message.incident.opened),

@@ -369,7 +369,7 @@ impl Names {
 /// A group by its label, such as `zone a`, or by its nodes.
 fn group_name(group: &Group) -> String {
     match (&group.label, &group.nodes[..]) {
-        (Some(label), _) => label.replacen('=', " ", 1),
+        (Some(label), _) => crate::format::label(label),
         (None, nodes) if group.is_rest => format!("the other {}", count(nodes.len(), "node")),
         (None, [one]) => one.to_string(),
         (None, [one, other]) => format!("{one} and {other}"),

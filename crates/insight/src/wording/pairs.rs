@@ -363,7 +363,7 @@ fn way(culprit: &CulpritFacts) -> String {
 /// Such as `zone a (3 nodes)`.
 fn side(side: &NamedSide) -> String {
     let nodes = count(side.nodes.len(), "node");
-    let labels = Vec::from_iter(side.labels.iter().map(|label| label.replacen('=', " ", 1)));
+    let labels = Vec::from_iter(side.labels.iter().map(|label| crate::format::label(label)));
     match &labels[..] {
         [label] => format!("{label} ({nodes})"),
         [_, ..] => format!("the {nodes} of {}", labels.join(" and ")),
@@ -376,7 +376,7 @@ fn side(side: &NamedSide) -> String {
 /// The same for a headline, such as `zone a`.
 fn short_side(named: &NamedSide) -> String {
     match &named.labels[..] {
-        [label] => label.replacen('=', " ", 1),
+        [label] => crate::format::label(label),
         _ => side(named),
     }
 }

@@ -44,7 +44,7 @@ fn majority(quorum: &Quorum) -> String {
 
 fn side_name(side: &QuorumSide) -> String {
     match &side.label {
-        Some(label) => format!("the {label} side"),
+        Some(label) => format!("the {} side", crate::format::label(label)),
         None => format!("the side with {}", list(&side.nodes)),
     }
 }

@@ -64,3 +64,26 @@ fn a_receiver_in_both_places_counts_once_and_the_local_one_wins_a_conflict() {
         assert!(merged.receivers[0].has_destination_of(&receivers(&[local]).receivers[0]));
     }
 }
+
+#[test]
+fn a_label_is_no_part_of_a_check_and_a_local_copy_gets_those_of_the_file() {
+    for local in
+        ["tcp:db:1#name=db", "tcp:db:1", "tcp:db:2#name=db", "tcp:db:1#name=db&label=os=bsd"]
+    {
+        let mesh = checks(&["tcp:db:1#name=db&label=team=dba"]);
+        let merged = Merged::new(checks(&[local]), mesh, Some(&node()));
+        let [check] = &merged.checks[..] else { panic!("{local}") };
+        assert!(merged.check_labels.has_label("team=dba", check.check()), "{local}");
+        assert_eq!(merged.overridden.is_empty(), local.contains("db:1"), "{local}");
+    }
+}
+
+#[test]
+fn without_a_receiver_for_everything_the_filters_are_ignored() {
+    let team = "https://chat/a#only=team=dba";
+    for (mesh, is_filtered) in [(&["https://chat/b"][..], true), (&[], false)] {
+        let merged = Merged::new(receivers(&[team]), receivers(mesh), Some(&node()));
+        assert_eq!(!merged.receivers[0].selection().is_everything(), is_filtered);
+        assert_eq!(merged.problems.is_empty(), is_filtered);
+    }
+}

@@ -160,3 +160,26 @@ fn a_file_may_have_more_checks_than_a_fleet_has_hosts_but_not_any_number() {
     assert_eq!(document(&file(6000)).unwrap().checks.len(), 6000);
     assert!(document(&file(6001)).unwrap_err().contains("the limit is 6000"));
 }
+
+#[test]
+fn a_mistake_in_labels_filters_reminders_or_windows_is_named() {
+    let window = "[[maintenance]]\ncovers = ['a1']\nreason = 'patching'\n";
+    let chat = "[[receiver]]\nurl = 'https://chat/a'\n";
+    for (text, words) in [
+        ("[[check]]\ntarget = 'ping:a'\nlabel = ['dba']".to_owned(), "KEY=VALUE"),
+        ("[[check]]\ntarget = 'ping:a'\nlabel = ['team=a', 'team=b']".to_owned(), "two values"),
+        (format!("{chat}only = ['team=dba']"), "add one that has neither"),
+        (format!("{chat}except = ['zone=a,zone=b']"), "invalid except"),
+        (format!("{chat}only = ['*']"), "invalid only"),
+        (format!("{chat}remind = '10s'"), "at least 1m"),
+        ("[[receiver]]\nurl = 'http://alerts:9093'\nremind = '4h'".to_owned(), "repeat_interval"),
+        (format!("{window}every = 'Sunday 02:00'"), "needs the key for"),
+        (format!("{window}for = '2h'"), "needs every"),
+        (format!("{window}every = 'Sunday 02:00 CET'\nfor = '2h'"), "Europe/Berlin"),
+        (format!("{window}every = 'day 02:00'\nfor = '24h'"), "never end"),
+        (format!("{window}every = '1st 02:00'\nfor = '8d'"), "at most 7 days"),
+    ] {
+        let problem = document(&text).unwrap_err();
+        assert!(problem.contains(words), "{text}: {problem}");
+    }
+}

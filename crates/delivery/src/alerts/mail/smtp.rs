@@ -27,10 +27,11 @@ use tokio_rustls::client::TlsStream;
 
 use crate::outbound::{Accepted, Link, PostError, words};
 
-/// The time for a whole session. A slow server may still deliver the mail, so a retry could repeat it.
+/// The time for a whole session. A slow server may still deliver the mail, so a retry could repeat
+/// it.
 const TIMEOUT: Duration = Duration::from_secs(60);
-/// The time for the greeting and TLS when there's nothing to send. Some servers delay their greeting
-/// by several seconds to put off spammers.
+/// The time for the greeting and TLS when there's nothing to send. Some servers delay their
+/// greeting by several seconds to put off spammers.
 const GREETING_TIMEOUT: Duration = Duration::from_secs(20);
 /// The mail has been accepted by then, so the goodbye is only a courtesy.
 const QUIT_TIMEOUT: Duration = Duration::from_secs(1);
@@ -165,8 +166,8 @@ async fn greet(
     session.map_err(|error| failure("the connection", &error, None))
 }
 
-/// Sends STARTTLS, and returns the stream when it's ready for the handshake. Whatever else the server
-/// has said in plain text is forgotten, as RFC 3207 requires.
+/// Sends STARTTLS, and returns the stream when it's ready for the handshake. Whatever else the
+/// server has said in plain text is forgotten, as RFC 3207 requires.
 async fn request_tls(
     server: &Origin,
     stream: TcpStream,
@@ -238,8 +239,8 @@ fn broken(error: io::Error) -> PostError {
     PostError::later("broken", error.to_string())
 }
 
-/// A TLS stream for `lettre`, which expects every stream to start with a greeting. After STARTTLS the
-/// server doesn't send another, so this stream supplies it.
+/// A TLS stream for `lettre`, which expects every stream to start with a greeting. After STARTTLS
+/// the server doesn't send another, so this stream supplies it.
 #[derive(Debug)]
 struct Encrypted {
     /// What's left to read before the server's own bytes.
