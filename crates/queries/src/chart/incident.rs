@@ -189,7 +189,7 @@ fn name_of(side: &[String], incident: &Incident) -> String {
     let group = groups.into_iter().find(|group| side.iter().all(|name| group.nodes.contains(name)));
     match (side, group.and_then(|group| group.label.as_ref())) {
         ([only], _) => only.clone(),
-        (_, Some(label)) => canary_insight::format::label(label),
+        (_, Some(label)) => format::label(label),
         ([one, other], None) => format!("{one} and {other}"),
         (_, None) => format::count(side.len(), "node"),
     }
