@@ -8,8 +8,8 @@ use serde_json::{Value, json};
 use crate::support::pki::{Authority, Directory, GOOD};
 use crate::support::tools::{Running, aiosmtpd, said};
 use crate::support::{
-    TOKEN, assert_contains, beside_others, bot_command, eventually, free_port_at, get, mesh_of,
-    own_address, plans_with, secs,
+    Bot, TOKEN, assert_contains, beside_others, bot_command, eventually, free_port_at, get,
+    get_json, mesh_of, own_address, plans_with, secs,
 };
 
 const LOGIN: &str = "bot@example.net:hush: pass word\n";
@@ -162,6 +162,7 @@ fn another_bot_resolves_an_alert_in_the_same_thread_with_the_login_from_the_mesh
     assert_contains(&settings, &["from = \"canary@example.net\""]);
     assert!(!(settings + &bots[sender].logged()).contains("hush"));
 
+    eventually!(secs(30), || bots.iter().all(knows_an_open_alert));
     bots[sender].signal("TERM");
     bots[sender].ended(secs(20)).unwrap();
     let _back = victim.plan.start();
@@ -169,6 +170,12 @@ fn another_bot_resolves_an_alert_in_the_same_thread_with_the_login_from_the_mesh
     let ended = mail_about(&server, "Resolved", victim.name()).unwrap();
     assert!(!ended["body"].as_str().unwrap().trim_end().ends_with(bots[sender].name()));
     assert_eq!(opened["references"].as_str().unwrap(), ended["references"]);
+}
+
+fn knows_an_open_alert(bot: &Bot) -> bool {
+    let alerts = get_json(bot.api(), "/api/v2/alerts").unwrap_or_default();
+    let mut receivers = alerts["receivers"].as_array().into_iter().flatten();
+    receivers.any(|receiver| receiver["open"][0].is_object())
 }
 
 fn mail_about(server: &MailServer, state: &str, node: &str) -> Option<Value> {
