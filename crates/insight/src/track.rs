@@ -24,8 +24,8 @@ use self::brief::BriefOutages;
 use self::same_fault::{FaultFacts, Link, is_same_fault};
 use self::tracked::{Returns, TrackedFinding};
 use crate::model::limits::{
-    CLOSE_AFTER_MAX, CLOSED_KEPT, CLOSED_MAX, EVENTS_MAX, GAP, OPEN_MAX, REOPENED_WITHIN,
-    REPLACED_WITHIN, RESUMED_WITHIN,
+    CLOSE_AFTER_MAX, CLOSED_KEPT, CLOSED_MAX, EVENTS_MAX, GAP, LASTS_MIN, OPEN_MAX,
+    REOPENED_WITHIN, REPLACED_WITHIN, RESUMED_WITHIN,
 };
 use crate::model::{Layer, MODEL};
 use crate::types::assessment::WaitingFinding;
@@ -256,9 +256,11 @@ impl Tracker {
             if self.continues_outage(finding, now.time) {
                 finding.key = Key::pairs(Layer::Failing, &finding.culprit);
             }
-            // A date needs no second confirmation, and a restart mustn't hide it.
-            if finding.kind == Kind::CertificateExpiring && self.is_resumed(&finding.key) {
-                finding.lasts_min = Duration::ZERO;
+            // These follow from a date, so a restart needn't hide them while they're confirmed again.
+            let is_overdue = finding.kind == Kind::CertificateExpiring
+                || finding.subkind == Some(Subkind::NodeNotBack);
+            if is_overdue && self.is_resumed(&finding.key) {
+                finding.lasts_min = LASTS_MIN;
             }
         }
         keep_one_for_each_key(&mut findings);

@@ -138,7 +138,11 @@ pub(super) fn compose(
         Arc::make_mut(&mut notification.incident).id = id;
     } else if raised.is_none() && is_of_smaller_side(first, &notification, round) {
         let incident = Arc::make_mut(&mut notification.incident);
-        incident.id = ids::from_smaller_side(incident.id);
+        // Without a filter, the alert about the partition itself names the checks behind it.
+        incident.id = match round.lone_wait.filter(|_| !round.selection.is_everything()) {
+            Some(_) => ids::from_lone_bot(incident.id),
+            None => ids::from_smaller_side(incident.id),
+        };
     }
     Some(Notification { is_takeover: first.is_takeover, ..notification })
 }

@@ -29,6 +29,11 @@ pub(crate) fn from_smaller_side(incident: Id) -> Id {
     hash(&format!("{incident} from a smaller side"))
 }
 
+/// The same for a bot that's alone. Several bots that still hear each other may be a smaller side too.
+pub(crate) fn from_lone_bot(incident: Id) -> Id {
+    hash(&format!("{incident} from a lone bot"))
+}
+
 /// The late report about failures that recovered while their page waited.
 pub(crate) fn missed_failures() -> Id {
     hash("recovered before its page")

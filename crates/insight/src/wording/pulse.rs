@@ -8,7 +8,7 @@ use canary_core::pulse::{Counter, Hindrance, IdleLimit, Rise};
 
 use super::rates::transfer_speed;
 use super::sentence::Draft;
-use crate::format::{capitalized, clock, count, exact_clock, grouped, list, rate, seconds};
+use crate::format::{self, capitalized, clock, count, exact_clock, grouped, list, rate, seconds};
 use crate::types::facts::pulse::{
     Break, BreakKind, Direction, IdleRoute, LastingFault, Location, PulseRemark, PulseSymptom,
     Repetition,
@@ -20,7 +20,7 @@ const IN_SECONDS_MAX: Duration = Duration::from_secs(120);
 
 /// Where packets travel, such as `to duck`.
 fn way(location: &Location, direction: Direction) -> String {
-    let name = location.label().unwrap_or_else(|| list(location.nodes()));
+    let name = location.label().map_or_else(|| list(location.nodes()), |of| format::label(&of));
     match (location, direction) {
         (Location::Everywhere, _) => "on all paths".to_owned(),
         (Location::Between(key), _) => format!("between all {key}s"),
@@ -35,7 +35,8 @@ fn way(location: &Location, direction: Direction) -> String {
 
 /// The same for a fault that lasts. It may be on the line between two groups with a label.
 fn way_of(fault: &LastingFault) -> String {
-    match (&fault.labels, fault.direction) {
+    let labels = fault.labels.as_ref().map(|both| both.each_ref().map(|of| format::label(of)));
+    match (labels, fault.direction) {
         (None, _) => way(&fault.location, fault.direction),
         (Some([one, other]), Direction::Both) => format!("between {one} and {other}"),
         (Some([one, other]), Direction::From) => format!("from {one} to {other}"),

@@ -183,6 +183,8 @@ fn a_host_that_is_not_back_from_a_reboot_stays_open_when_all_other_bots_restart(
     mesh.bots.stop(&mut mesh.world, rebooted);
     assert_eq!(mesh.pass(1000).len(), 1);
     mesh.restart();
-    assert!(mesh.pass(400).is_empty());
-    assert_eq!(mesh.bots.assessment(mesh.host("a1")).unwrap().open.len(), 1);
+    for seconds in [20, 400] {
+        assert!(mesh.pass(seconds).is_empty());
+        assert_eq!(mesh.bots.assessment(mesh.host("a1")).unwrap().open.len(), 1);
+    }
 }
