@@ -53,7 +53,7 @@ fn between(link: u8) -> String {
 
 /// The words for lost packets in one direction.
 fn sends(from: &str, to: &str) -> Vec<String> {
-    vec![format!("of packets from zone={from} (2 nodes) to zone={to} ")]
+    vec![format!("of packets from zone {from} (2 nodes) to zone {to} ")]
 }
 
 const FAULTS: &[Fault] = &[

@@ -232,7 +232,7 @@ fn groups_are_named_by_all_their_labels() {
         &report,
         &[
             "host-0008",
-            "the 8 nodes of zone=0 and zone=1",
+            "the 8 nodes of zone 0 and zone 1",
             "Check the routes and netmask on host-0008",
         ],
     );

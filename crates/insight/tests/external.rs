@@ -157,7 +157,7 @@ fn the_hosts_for_which_a_service_fails_show_where_the_fault_is() {
     type Fails = fn(usize) -> bool;
     let table: [(Fails, &str, &str, &str); 4] = [
         (|_| true, "all 6 nodes", "Check that the service and its host are up.", SERVER),
-        (|host| host >= 3, "zone=1 (3 nodes), but nowhere else,", CHECK_PATH, "zone=1"),
+        (|host| host >= 3, "zone 1 (3 nodes), but nowhere else,", CHECK_PATH, "zone=1"),
         (
             |host| host == 4,
             "host-0004, but no other node,",

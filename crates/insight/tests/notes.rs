@@ -53,7 +53,7 @@ fn large_packets_that_are_lost_are_one_incident_with_their_size() {
                 lose_large(lab, 4..8, 0..4);
             },
             Kind::Partition,
-            "Packets larger than 1,400 bytes between zone=0 (4 nodes) and",
+            "Packets larger than 1,400 bytes between zone 0 (4 nodes) and",
         ),
     ];
     for (breaks, kind, sentence) in table {

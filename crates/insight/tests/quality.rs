@@ -64,7 +64,7 @@ fn a_lossy_link_is_no_partition_even_if_some_of_its_pairs_always_fail() {
     for _ in 0..60 {
         let report = watch(&mut lab, &mut insight, 1);
         assert_eq!(kinds(&report), [Kind::GroupLossy], "{}", report.verdict);
-        assert!(report.verdict.contains("between zone=3"), "{}", report.verdict);
+        assert!(report.verdict.contains("between zone 3"), "{}", report.verdict);
     }
     // Some rows show the repair later than others.
     lab.lossy.retain(|(source, _)| *source < 45);
@@ -111,8 +111,8 @@ fn packets_that_are_lost_in_one_direction_are_named_with_it() {
         (vec![(1, 6)], vec![1], "of packets from host-0001 to host-0006 have"),
         (vec![(1, 6)], vec![6], "of packets from host-0006 to host-0001 have"),
         (vec![(1, 6)], vec![], "of packets between host-0001 and host-0006 have"),
-        (zones().collect(), (0..4).collect(), "from zone=0 (4 nodes) to"),
-        (zones().collect(), (4..8).collect(), "to zone=0 (4 nodes) have"),
+        (zones().collect(), (0..4).collect(), "from zone 0 (4 nodes) to"),
+        (zones().collect(), (4..8).collect(), "to zone 0 (4 nodes) have"),
         (zones().collect(), vec![], "of packets between"),
     ];
     for (pairs, losing, sentence) in table {
@@ -180,8 +180,8 @@ fn a_delay_is_named_with_its_direction_only_if_the_pairs_agree() {
             |source, _| (source == 1).then_some((0, 10)),
             "from host-0006 to host-0001 are delayed",
         ),
-        (zones, |source, _| Some(there(source < 4)), "Only packets from zone=0 (4 nodes) to"),
-        (zones, |source, _| Some(there(source >= 4)), "to zone=0 (4 nodes) are delayed, by 10 ms"),
+        (zones, |source, _| Some(there(source < 4)), "Only packets from zone 0 (4 nodes) to"),
+        (zones, |source, _| Some(there(source >= 4)), "to zone 0 (4 nodes) are delayed, by 10 ms"),
     ];
     for (pairs, known, sentence) in named {
         let summary = slow_summary(pairs, known);

@@ -43,7 +43,7 @@ fn incident(traces: Vec<Vec<Trace>>, fault: impl Fn(&mut Lab)) -> IncidentState 
 }
 
 fn place(incident: &IncidentState) -> Option<&str> {
-    incident.text.evidence.iter().find_map(|line| line.strip_prefix("from zone=0, "))
+    incident.text.evidence.iter().find_map(|line| line.strip_prefix("from zone 0, "))
 }
 
 #[test]
@@ -125,9 +125,9 @@ fn ports_that_fail_every_time_are_a_broken_link_although_no_probe_happens_to_fai
     // The answer to port 3 is lost on the way back.
     let incident = broken_link(&[failing(3, &[1, 5, 3]), working(4, 5)]);
     let (head, tail) = incident.text.summary.split_once(" since ").unwrap();
-    let (from, to) = ("zone=0 (4 nodes)", "zone=1 (4 nodes)");
+    let (from, to) = ("zone 0 (4 nodes)", "zone 1 (4 nodes)");
     assert_eq!(head, format!("2 of 16 test connections from {from} to {to} have been failing"));
-    let advice = "Packets from zone=0 stop after 10.4.0.1. The same source ports fail every time, \
+    let advice = "Packets from zone 0 stop after 10.4.0.1. The same source ports fail every time, \
                   so one of several parallel links is broken (ECMP or LAG).";
     assert!(tail.ends_with(advice), "{tail}");
     let traced = "5 of 9 traced failing paths stop after 10.4.0.1";

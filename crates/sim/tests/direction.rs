@@ -107,7 +107,7 @@ fn run(Case { fault, location, seconds, .. }: Case, nodes: usize, seed: u64) -> 
         Location::Zone => (0..nodes).partition(|host| *host >= zone),
     };
     let names = first.iter().map(|host| world.name(HostId(*host)).to_string());
-    let zone_name = matches!(location, Location::Zone).then(|| "zone=a".to_owned());
+    let zone_name = matches!(location, Location::Zone).then(|| "zone a".to_owned());
     let names: Vec<_> = names.chain(zone_name).collect();
     let is_outbound = seed.is_multiple_of(2);
     let (senders, receivers) = if is_outbound { (&first, &second) } else { (&second, &first) };

@@ -261,7 +261,7 @@ fn a_low_loss_is_a_warning_on_a_line_that_lost_nothing_before() {
     let mut mesh = Mesh::settled(line(13));
     mesh.pass_where(1500, loss(0.012), |from, to| from < 3 && to >= 3).pass(700, None);
     mesh.assert_told(&[(Warning, 180..300), (Resolved, 1500..2200)]);
-    mesh.assert_first_says(&["from zone=a to zone=b", "estimated 10 Mbit/s"]);
+    mesh.assert_first_says(&["from zone a to zone b", "estimated 10 Mbit/s"]);
     assert!(mesh.disagreed <= 30, "{} s", mesh.disagreed);
 }
 
@@ -270,7 +270,7 @@ fn a_low_loss_is_placed_on_the_line_between_two_of_three_zones() {
     let mut mesh = Mesh::with_zones([0, 0, 1, 1, 2, 2], [line(20); 3]);
     mesh.pass(WARM_UP, None).pass_where(400, loss(0.01), |from, to| from / 2 + to / 2 == 1);
     mesh.assert_told(&[(Warning, 180..330)]);
-    mesh.assert_first_says(&["between zone=a and zone=b"]);
+    mesh.assert_first_says(&["between zone a and zone b"]);
 }
 
 #[test]
@@ -302,11 +302,11 @@ fn a_slow_host_is_the_culprit_even_if_only_its_neighbours_suffer() {
 fn paths_that_change_without_impact_tell_an_uplink_from_the_line_between_two_zones() {
     let uplink: fn(usize, usize) -> bool = |from, to| (from < 2) != (to < 2);
     let between: fn(usize, usize) -> bool = |from, to| from / 2 + to / 2 == 1;
-    for (is_hit, words) in [(uplink, "and the other 4"), (between, "and zone=b")] {
+    for (is_hit, words) in [(uplink, "and the other 4"), (between, "and zone b")] {
         let mut mesh = Mesh::with_zones([0, 0, 1, 1, 2, 2], [line(4), line(4), line(80)]);
         mesh.pass(WARM_UP, None).pass_where(330, longer(25), is_hit);
         mesh.assert_told(&[(Warning, 150..300)]);
-        mesh.assert_first_says(&["zone=a", words]);
+        mesh.assert_first_says(&["zone a", words]);
     }
 }
 

@@ -106,7 +106,7 @@ fn without_a_record_a_low_loss_is_an_incident_on_a_host_and_a_fact_between_zones
     assert_eq!(changes(&mesh.watch(300)).len(), 2);
     let facts = &mesh.insight.pulse().facts;
     assert!(
-        facts.iter().any(|fact| fact.text.contains("between zone=a and zone=b are being lost")),
+        facts.iter().any(|fact| fact.text.contains("between zone a and zone b are being lost")),
         "{facts:?}"
     );
 }

@@ -458,7 +458,7 @@ fn many_failing_pairs_without_a_cause_are_one_incident_that_hides_no_death() {
     mesh.run(17);
     mesh.assert_says("db1", "16 of 30 paths have been failing");
     mesh.run(200);
-    mesh.assert_says("db1", "between tier=web and tier=db");
+    mesh.assert_says("db1", "between tier web and tier db");
     mesh.world.crash(mesh.id("app2"));
     mesh.run(20);
     assert!(mesh.open("db1").iter().any(|incident| incident.ends_with(" app2")));

@@ -113,7 +113,7 @@ fn a_steady_one_way_loss_is_the_same_in_the_incident_and_the_reports() {
         }
         let period = mesh.pass(FAULT_SECONDS);
 
-        assert_percent(&mesh.incident(), "of packets from zone=a", &expected);
+        assert_percent(&mesh.incident(), "of packets from zone a", &expected);
         let [zones, whole] = mesh.reports([[Some("zone=a"), Some("zone=b")], [None; 2]], &period);
         assert_percent(&zones, "of packets from zone=a to zone=b were lost", &expected);
         assert_percent(&whole, "of packets from zone a to zone b were lost", &expected);

@@ -49,6 +49,9 @@ async fn each_check_has_its_results_and_one_without_any_is_not_ok() {
             "canary_check_ok{check=\"https://pay.example/health\"} 0.0",
             "canary_check_ok{check=\"name-server:10.0.0.2\"} 1.0",
             "canary_check_duration_seconds{check=\"name-server:10.0.0.2\"} 0.0008",
+            "canary_check_info{check=\"https://pay.example/health\"} 1.0",
+            "canary_check_info{check=\"name-server:10.0.0.2\"} 1.0",
+            "canary_check_info{check=\"tcp:db.example:5432\"} 1.0",
         ]
     );
     let text = api.text("/metrics/mesh").await;

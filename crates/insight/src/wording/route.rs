@@ -7,7 +7,7 @@ use crate::types::facts::route::{Agreement, FaultyRoute, Onward, RouteEnd};
 pub(super) fn add(route: &FaultyRoute, draft: &mut Draft) {
     match route {
         FaultyRoute::From { label, sources, end, traces, is_culprit } => {
-            let sources = label.clone().unwrap_or_else(|| list(sources));
+            let sources = label.as_deref().map_or_else(|| list(sources), crate::format::label);
             draft.evidence.push(format!("from {sources}, {}", evidence(end, *traces)));
             if *is_culprit {
                 draft.prepend(Clause::Found(format!("packets from {sources} {}", fate(end))));

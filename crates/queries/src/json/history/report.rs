@@ -78,10 +78,10 @@ pub struct NetworkReport {
     /// two days, they're for each hour.
     #[serde(default)]
     pub bars: Vec<ReportBar>,
-    /// If one side is a label of checks, a report on each of those. Unless nodes have that label
+    /// If one side is a label of checks, a report like this on each. Unless nodes have that label
     /// too, `pairs` is 0 and the numbers above are the services' averages. Absent otherwise.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    #[schema(no_recursion)]
+    #[schema(value_type = Vec<Object>)]
     pub services: Vec<NetworkReport>,
 }
 
