@@ -342,7 +342,7 @@ impl Settings {
         parser.distinct_names(&checks, alerts.as_ref().map(|(all, _)| all));
         let admin_key = parser.admin_key();
         if admin_key.is_none() {
-            parser.need_catch_all(alerts.as_ref().map(|(all, _)| all));
+            parser.need_sound_filters(alerts.as_ref().map(|(all, _)| all));
         }
         let is_secure = destinations.iter().any(|receiver| receiver.origin.is_secure())
             || parser.need_trust(&checks)

@@ -206,18 +206,22 @@ impl Driver {
             self.parts.me.send_replace(identity);
         }
         if self.shown_at.elapsed() >= self.pause().max(SNAPSHOT_INTERVAL) {
-            let now = clock::now().time;
-            let unresolved = self.parts.links.unresolved();
-            self.parts.core.handle_unresolved(unresolved.map(|lasting| now.back(lasting)));
-            let snapshot = self.parts.core.snapshot(clock::now());
-            let pause = SNAPSHOT_PAUSE_PER_MEMBER * snapshot.members.len() as u32;
-            self.pause = pause.clamp(SNAPSHOT_INTERVAL, SNAPSHOT_PAUSE_MAX);
-            let tls = self.parts.prober.guard.tls.get();
-            canary_net::tls::expect_peers(&tls, &snapshot.me.mesh, snapshot.present().count());
-            self.parts.snapshots.send_replace(Arc::new(snapshot));
-            self.shown_at = Instant::now();
-            self.unpublished_from = self.parts.core.events().next();
+            self.publish_snapshot();
         }
+    }
+
+    fn publish_snapshot(&mut self) {
+        let now = clock::now().time;
+        let unresolved = self.parts.links.unresolved();
+        self.parts.core.handle_unresolved(unresolved.map(|lasting| now.back(lasting)));
+        let snapshot = self.parts.core.snapshot(clock::now());
+        let pause = SNAPSHOT_PAUSE_PER_MEMBER * snapshot.members.len() as u32;
+        self.pause = pause.clamp(SNAPSHOT_INTERVAL, SNAPSHOT_PAUSE_MAX);
+        let tls = self.parts.prober.guard.tls.get();
+        canary_net::tls::expect_peers(&tls, &snapshot.me.mesh, snapshot.present().count());
+        self.parts.snapshots.send_replace(Arc::new(snapshot));
+        self.shown_at = Instant::now();
+        self.unpublished_from = self.parts.core.events().next();
     }
 
     /// The latest time for the next snapshot. Most snapshots are published while the driver is
@@ -342,7 +346,11 @@ impl Driver {
                 self.parts.core.handle_sent_alerts(alerts, clock::now());
             }
             Command::CheckLabels(labels) => self.parts.core.set_check_labels(labels),
-            Command::Rules(rules) => self.parts.core.handle_rules(rules, clock::now()),
+            Command::Rules(rules) => {
+                self.parts.core.handle_rules(rules, clock::now());
+                // A host that joins right after `config apply` asks for them.
+                self.publish_snapshot();
+            }
             Command::Publish { entry, is_urgent } => {
                 self.parts.core.handle_entry(entry, is_urgent, clock::now());
             }

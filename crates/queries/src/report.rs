@@ -113,7 +113,7 @@ pub async fn check(
             None if *is_label => {
                 return Err(QueryError::NotFound(format!(
                     "no node had the label {name:?} in this period, and no check has it; \
-                     canary-bot nodes and canary-bot checks list the labels"
+                     canary-bot nodes and canary-bot config show list the labels"
                 )));
             }
             Some(node) if name == ALL || has_past(reading, node, layout).await => {}

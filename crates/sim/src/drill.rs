@@ -36,11 +36,10 @@ mod wiring;
 
 use fastrand::Rng;
 
-use self::company::{Attachment, Company, Receiver};
+use self::company::{Attachment, Company, Receiver, Team};
 use self::record::Record;
 use self::step::Step;
 pub use self::stories::{STORIES, Story};
-use self::team::Team;
 pub use self::violation::Kind;
 use self::violation::Violation;
 use crate::bots::Behaviour;

@@ -160,7 +160,7 @@ fn every_bot_names_a_dead_spoke_within_20_seconds_whether_or_not_the_hubs_dial_i
         for name in ["hub1", "hub2", "spoke1"] {
             assert_eq!(mesh.open(name), ["node_unreachable spoke4"], "{stated}, {name}");
         }
-        mesh.assert_says("spoke4", "cut off from hub1 and hub2 (role=hub)");
+        mesh.assert_says("spoke4", "cut off from hub1 and hub2 (role hub)");
         mesh.run(100);
         mesh.world.silence(mesh.id("spoke4"), false);
         mesh.run(40);
@@ -192,7 +192,7 @@ fn each_spoke_says_that_it_is_cut_off_from_the_hubs_if_both_die() {
         for seconds in [20, 100] {
             mesh.run(seconds);
             assert_eq!(mesh.open("spoke3"), ["host_cut_off spoke3"]);
-            mesh.assert_says("spoke3", "cut off from hub1 and hub2 (role=hub)");
+            mesh.assert_says("spoke3", "cut off from hub1 and hub2 (role hub)");
         }
         mesh.restart("hub1");
         mesh.restart("hub2");
@@ -458,7 +458,7 @@ fn many_failing_pairs_without_a_cause_are_one_incident_that_hides_no_death() {
     mesh.run(17);
     mesh.assert_says("db1", "16 of 30 paths have been failing");
     mesh.run(200);
-    mesh.assert_says("db1", "between tier web and tier db");
+    mesh.assert_says("db1", "between tier=web and tier=db");
     mesh.world.crash(mesh.id("app2"));
     mesh.run(20);
     assert!(mesh.open("db1").iter().any(|incident| incident.ends_with(" app2")));

@@ -12,6 +12,8 @@ use crate::types::component::ComponentId;
 const LABEL_SETS_MAX: usize = 256;
 /// A label set with more components lasts until its alert resolves. Rows can't fit longer lists.
 const COMPONENTS_MAX: usize = 16;
+/// The same for a set with the labels of checks: 16 checks that are down in three zones.
+const CHECK_COMPONENTS_MAX: usize = 96;
 
 /// Empty if the alert only has the labels of its subject, like those stored by 0.3.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
@@ -50,11 +52,12 @@ impl LabelSets {
     }
 
     fn insert(&mut self, labels: AlertLabels, new: LabelSet) {
+        let limit = if labels.of_checks.is_empty() { COMPONENTS_MAX } else { CHECK_COMPONENTS_MAX };
         let set = self.all.entry(labels).or_insert_with(|| new.clone());
         let lasts = set.components.is_empty() || new.components.is_empty();
         set.is_over |= new.is_over;
         set.components.extend(new.components);
-        if lasts || set.components.len() > COMPONENTS_MAX {
+        if lasts || set.components.len() > limit {
             set.components.clear();
         }
         // Label sets without a node sort first, so they're kept.

@@ -51,6 +51,12 @@ impl AlertLabels {
         self
     }
 
+    /// Whether a check has exactly the labels that these have from their checks.
+    pub(crate) fn are_of(&self, check: &ServiceCheck, snapshot: &Snapshot) -> bool {
+        let own = self.of_checks.iter().map(|(key, value)| (key.as_str(), value.as_str()));
+        own.eq(snapshot.check_labels.of(check))
+    }
+
     /// The labels of an incident. Each of its checks may have other ones.
     pub(crate) fn of_incident(incident: &IncidentState, snapshot: &Snapshot) -> BTreeSet<Self> {
         let place = Self::of(&incident.culprit, snapshot);

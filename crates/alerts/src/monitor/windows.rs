@@ -28,6 +28,8 @@ pub struct Window {
     pub starts: Recurrence,
     /// How long it lasts.
     pub length: Duration,
+    /// When its mesh file was applied. An earlier outage mustn't turn into planned maintenance.
+    pub applied_at: Wall,
 }
 
 impl Window {
@@ -36,19 +38,13 @@ impl Window {
         let start = self.starts.next_after(now.wall.back(self.length))?;
         let Self { covers, reason, length, .. } = self;
         // Bots of all releases must find the same id.
-        let text = format!(
-            "{} {} {reason} \
-         {}",
-            start.unix_millis(),
-            length.as_secs(),
-            covers.join(" ")
-        );
+        let text = format!("{} {} {}", start.unix_millis(), length.as_secs(), covers.join(" "));
         Some(Silence {
             id: stable_hash(text.bytes()) as u32,
             covers: covers.clone(),
             reason: reason.clone(),
             by: AUTHOR.to_owned(),
-            from: time_of(start, now),
+            from: time_of(start.max(self.applied_at.min(now.wall)), now),
             until: time_of(later(start, *length), now),
             ended: None,
             every: Some(self.every.clone()),

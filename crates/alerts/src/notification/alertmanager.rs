@@ -7,13 +7,13 @@ use std::sync::Arc;
 
 use canary_insight::{IncidentState, Severity};
 
-use super::{Notification, RoutedAlert};
+use super::{Notification, RoutedAlert, undiagnosed};
 use crate::ledger::alert::Alert;
 use crate::ledger::cover::Cover;
 use crate::ledger::label_sets::LabelSet;
 use crate::ledger::labels::AlertLabels;
 use crate::round::Round;
-use crate::types::component::ComponentId;
+use crate::types::component::{Component, ComponentId};
 
 /// Fills in a notification's label sets. `open` is the record of its alert, if that's already open.
 pub(crate) fn route(notification: &mut Notification, open: Option<&Alert>, round: &Round<'_>) {
@@ -28,7 +28,16 @@ pub(crate) fn route(notification: &mut Notification, open: Option<&Alert>, round
     let has_several = label_sets.len() > 1;
     let mut routed = Vec::new();
     for (labels, is_over) in label_sets {
-        let own = own_incident(notification, &labels, round).filter(|_| has_several);
+        let mut own = None;
+        if has_several {
+            own = own_incident(notification, &labels, round);
+            let is_exclusive = own.as_ref().is_some_and(|incident| {
+                incident.checks.iter().all(|check| labels.are_of(check, round.snapshot))
+            });
+            if !is_exclusive && !labels.of_checks.is_empty() {
+                own = own_checks(notification, open, &labels, round).or(own);
+            }
+        }
         let incident = own.unwrap_or_else(|| Arc::clone(&notification.incident));
         routed.push(RoutedAlert {
             is_new: !before.contains_key(&labels),
@@ -71,6 +80,27 @@ fn all_label_sets(
         }
     }
     all
+}
+
+/// Describes only the checks with these labels, so that a team doesn't get another team's text.
+fn own_checks(
+    notification: &Notification,
+    open: Option<&Alert>,
+    labels: &AlertLabels,
+    round: &Round<'_>,
+) -> Option<Arc<IncidentState>> {
+    let mut own = Vec::new();
+    for (id, failure) in &round.down.failures {
+        let Component::Check { check, severity: Severity::Critical, .. } = &failure.component
+        else {
+            continue;
+        };
+        let is_listed = notification.cover.lists(*id) || open.is_some_and(|of| of.cover.lists(*id));
+        if is_listed && labels.are_of(check, round.snapshot) {
+            own.push((&failure.component, failure.began));
+        }
+    }
+    undiagnosed::describe(own.into_iter(), round).pop()
 }
 
 /// Describes the checks and warnings with these labels. Dead hosts all share the notification's

@@ -17,6 +17,7 @@ use super::wording::{
 use crate::down::isolation::side;
 use crate::round::Round;
 use crate::types::component::{Component, ComponentId};
+use crate::types::limits::SAME_FAULT_WITHIN;
 
 /// More errors would bury the rest of a notification.
 const ERRORS_LISTED: usize = 3;
@@ -82,6 +83,16 @@ pub(crate) fn narrowed(incident: &IncidentState, round: &Round<'_>) -> Option<In
         text: IncidentText::default(),
         ..incident.clone()
     };
+    // The incident may have begun with another team's check.
+    let own = round.down.failures.values().filter(|failure| {
+        matches!(&failure.component, Component::Check { check, .. } if narrowed.checks.contains(check))
+    });
+    if let Some(began) = own.map(|failure| round.wall(failure.began)).min()
+        && began.since(incident.since) > SAME_FAULT_WITHIN
+    {
+        narrowed.since = began;
+        narrowed.outages.clear();
+    }
     describe_failing_checks(&mut narrowed, &how, round.now.wall);
     narrowed.text.parts.service = Some(FailingService::new(&narrowed.checks, symptom));
     if !incident.culprit.nodes().is_empty() {

@@ -20,6 +20,8 @@ use crate::types::component::Component;
 
 /// With longer lists, chat tools would cut off the rest of a notification.
 const FULL_LIST_MAX: usize = 20;
+/// Chat tools get 1,300 bytes of a summary, and a reminder must still say how much it leaves out.
+const REMINDER_BYTES_MAX: usize = 1_200;
 
 /// The incidents of one alert.
 #[derive(Clone, Copy, Debug)]
@@ -191,7 +193,7 @@ pub(crate) fn add_removed_checks(incident: &mut IncidentState, checks: &BTreeSet
     let titles = list(checks.iter().map(|check| check.title()));
     incident
         .text
-        .add_note(format!("The {noun} {titles} {were} removed before the problem was fixed."));
+        .add_note(format!("The {noun} {titles} {were} removed before a recovery was confirmed."));
 }
 
 /// Says that an alert resolves because no bot notifies its receiver any more.
@@ -270,11 +272,8 @@ pub(crate) fn describe_lost_hosts(incident: &mut IncidentState, now: Wall) {
 
 /// Says that a check has started failing with a fault that the receiver doesn't hear about.
 pub(crate) fn add_filtered_cause(incident: &mut IncidentState, cause: &IncidentState) {
-    incident.text.add_note(format!(
-        "It started when another fault did: \
-     {}.",
-        cause.clause(Tense::Present)
-    ));
+    let clause = cause.clause(Tense::Present);
+    incident.text.add_note(format!("It started when another fault did: {clause}."));
 }
 
 /// Describes failing checks that have no incident of their own. `how` has the nodes and their error.
@@ -316,15 +315,28 @@ pub(crate) fn describe_reminder(
     faults: &[Arc<IncidentState>],
     now: Wall,
 ) -> String {
-    let mut sentences = Vec::new();
-    for fault in faults.iter().take(FULL_LIST_MAX) {
+    let mut sentences: Vec<String> = Vec::new();
+    for fault in faults {
         let (since, lasted) = (clock(fault.since, now), lasted_in_words(fault.since, now));
-        let headline = fault.headline(Tense::Present);
+        let mut subject = fault.headline(Tense::Present);
+        let checks = fault.checks.iter().map(|check| check.title().to_owned());
+        let mut names: BTreeSet<_> = checks.collect();
+        if names.is_empty() && fault.course == Course::Outage {
+            names.extend(fault.culprit.nodes().iter().map(ToString::to_string));
+        }
+        if names.len() > 1 && !names.iter().all(|name| subject.contains(name)) {
+            subject = format!("{subject}: {}", full_list(&names));
+        }
         let severity = fault.severity.as_str();
-        sentences.push(format!("{headline} ({severity}, for {lasted}, since {since})."));
+        let sentence = format!("{subject} ({severity}, for {lasted}, since {since}).");
+        let bytes: usize = sentences.iter().chain([&sentence]).map(|one| one.len() + 1).sum();
+        if !sentences.is_empty() && bytes > REMINDER_BYTES_MAX {
+            break;
+        }
+        sentences.push(sentence);
     }
-    if faults.len() > FULL_LIST_MAX {
-        let more = faults.len() - FULL_LIST_MAX;
+    if faults.len() > sentences.len() {
+        let more = faults.len() - sentences.len();
         sentences.push(format!("Run `canary-bot alert list` to see {more} more."));
     }
     incident.text = IncidentText { summary: sentences.join(" "), ..IncidentText::default() };
@@ -387,17 +399,13 @@ pub(crate) fn add_milder(incident: &mut IncidentState, milder: Range<Wall>, now:
 }
 
 /// Says that latency hasn't come down, and returns the headline.
-pub(crate) fn describe_new_baseline(
-    incident: &mut IncidentState,
-    headline: &str,
-    delay: Delay,
-) -> String {
+pub(crate) fn describe_new_baseline(incident: &mut IncidentState, delay: Delay) -> String {
     let [took, baseline] = [delay.took, delay.baseline].map(rounded_latency);
     incident.text.add_note(format!(
         "Nothing was repaired: latency is still about {took} instead of {baseline}. It has been \
          high for so long that it's now the baseline, so it won't alert again."
     ));
-    format!("{headline}, and latency is still high (now the baseline)")
+    format!("Latency is still high, and is now the baseline ({})", incident.culprit)
 }
 
 /// Keeps a resolution from reading as an all-clear. The note mustn't name what's still down.

@@ -71,13 +71,17 @@ impl Lengths {
     /// Adds what the length of the `period` leaves out, or hides.
     pub(super) fn explain(&self, end: &mut IncidentState, alert: &Alert, round: &Round<'_>) {
         let period = self.period(alert);
-        let mut outages = self.outages.values();
-        let are_unequal = outages.any(|outage| {
+        let mut outages = self.outages.clone();
+        // What's still down has moved to another alert, and has no length yet.
+        for failure in round.down.failures.values().filter(|failure| failure.goes_on()) {
+            outages.remove(&in_words(&failure.component));
+        }
+        let are_unequal = outages.values().any(|outage| {
             apart(outage.start, period.start).max(apart(outage.end, period.end)) > SAME_FAULT_WITHIN
         });
         let has_seen_all = round.wall(round.started) < period.start;
-        if self.outages.len() > 1 && are_unequal && has_seen_all {
-            add_lengths(end, &self.outages);
+        if outages.len() > 1 && are_unequal && has_seen_all {
+            add_lengths(end, &outages);
         }
         if alert.until.since(period.end) > SAME_FAULT_WITHIN {
             add_milder(end, period.end..alert.until, round.now.wall);

@@ -365,8 +365,7 @@ impl Tracker {
             self.opening.iter().filter_map(|of| baseline::lasting_delay(of, round.snapshot));
         if let Some(delay) = delays.next() {
             end.length = Length::Unfinished;
-            end.headline =
-                describe_new_baseline(Arc::make_mut(&mut end.incident), &end.headline, delay);
+            end.headline = describe_new_baseline(Arc::make_mut(&mut end.incident), delay);
         }
         if !removed.is_empty() {
             end.is_removal = true;

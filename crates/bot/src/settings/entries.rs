@@ -7,7 +7,7 @@ use canary_core::limits::MESH_FILE_CHECKS_MAX;
 use canary_core::reach::{Rule, RuleKind, Rules, Side};
 use canary_core::{CheckLabels, Record, Snapshot, stable_hash};
 use canary_delivery::alerts::watchdog::Watchdog;
-use canary_delivery::alerts::{AlertReceiver, receiver_name};
+use canary_delivery::alerts::{AlertReceiver, receiver_label, receiver_name};
 use canary_mesh_file::{Document, Entry};
 use canary_net::files;
 use canary_node::CheckSetting;
@@ -163,22 +163,34 @@ pub(crate) fn validate(document: &Document) -> Result<(), String> {
             }
         }
     }
-    verify_catch_all(all.receivers.iter())?;
+    verify_filters(all.receivers.iter())?;
     let rules = rules(document).collect::<Result<Vec<_>, _>>()?;
     Rules::new(rules).map(drop).map_err(|why| why.to_string())
 }
 
-/// Says so if some failures would reach none of the receivers.
-pub(crate) fn verify_catch_all<'a>(
+/// Says so if some failures would reach none of the receivers, or if two filters share a
+/// destination. It couldn't tell their alerts apart, so one could resolve the other's.
+pub(crate) fn verify_filters<'a>(
     receivers: impl Iterator<Item = &'a AlertReceiver>,
 ) -> Result<(), String> {
-    let selections = Vec::from_iter(receivers.map(AlertReceiver::selection));
-    if selections.is_empty() || selections.iter().any(canary_alerts::Selection::is_everything) {
-        return Ok(());
+    let all = Vec::from_iter(receivers);
+    let mut filtered = all.clone();
+    filtered.retain(|receiver| !receiver.selection().is_everything());
+    if !all.is_empty() && filtered.len() == all.len() {
+        return Err("every receiver has only or except, so some alerts would reach nobody; add \
+                    one that has neither"
+            .to_owned());
     }
-    Err("every receiver has only or except, so some alerts would reach nobody; add one that has \
-         neither"
-        .to_owned())
+    for receiver in filtered {
+        if all.iter().filter(|other| other.has_destination_of(receiver)).count() > 1 {
+            return Err(format!(
+                "{} has a filter, but shares its destination with another receiver; combine them \
+                 into one",
+                receiver_label(receiver)
+            ));
+        }
+    }
+    Ok(())
 }
 
 /// The values of `only`, `except` and `covers` that match no node or check, such as `team=bda`.
@@ -324,7 +336,7 @@ impl Merged {
             ));
             self.receivers.truncate(RECEIVERS_MAX);
         }
-        if let Err(why) = verify_catch_all(self.receivers.iter()) {
+        if let Err(why) = verify_filters(self.receivers.iter()) {
             self.problems.push(format!("{why}. Until then, they all hear about everything"));
             self.receivers = self.receivers.drain(..).map(AlertReceiver::unfiltered).collect();
         }

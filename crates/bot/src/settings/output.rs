@@ -11,7 +11,7 @@ use canary_delivery::push::PushProtocol;
 use canary_net::origin::{Origin, OriginError};
 use canary_net::tls::{Material, Materials, Mode};
 
-use super::entries::verify_catch_all;
+use super::entries::verify_filters;
 use super::{Destination, LogSettings, Parser, parse, time};
 use crate::settings::certificate_expiry;
 use crate::settings::flags::Key;
@@ -148,8 +148,8 @@ impl Parser<'_> {
     }
 
     /// Only for a bot without a mesh file, which could supply the receiver for everything else.
-    pub(super) fn need_catch_all(&mut self, receivers: Option<&AlertReceiver>) {
-        if let Err(why) = verify_catch_all(receivers.into_iter().flat_map(AlertReceiver::all))
+    pub(super) fn need_sound_filters(&mut self, receivers: Option<&AlertReceiver>) {
+        if let Err(why) = verify_filters(receivers.into_iter().flat_map(AlertReceiver::all))
             && let Some(given) = self.sources.all(Key::AlertUrl).next().cloned()
         {
             self.problem(&given, why);

@@ -1,6 +1,7 @@
 //! Turns a `[[maintenance]]` table of the mesh file into a window.
 
 use canary_alerts::Window;
+use canary_core::Wall;
 use canary_core::joiners::is_unprintable;
 use canary_delivery::alerts::audience;
 use canary_history::when::Recurrence;
@@ -28,19 +29,21 @@ pub(crate) fn window(entry: &Entry) -> Result<Window, String> {
         return Err(format!("it needs the key {}", spec.name));
     }
     let every = entry.address.text.clone();
-    let starts: Recurrence = every.parse().map_err(|why| format!("invalid every; {why}"))?;
+    let starts: Recurrence = every.parse().map_err(|why| format!("invalid `every`; {why}"))?;
     let length = entry.option("for").last().and_then(canary_core::parse_duration);
     let Some(length) = length.filter(|length| !length.is_zero() && *length <= LENGTH_MAX) else {
-        return Err("invalid for; use a duration of at most 7 days, such as 2h".to_owned());
+        return Err("invalid `for`; use a duration of at most 7 days, such as 2h".to_owned());
     };
     if length >= starts.period() {
-        return Err("it would never end, because the next one starts first; shorten for".to_owned());
+        return Err(
+            "it would never end, because the next one starts first; shorten `for`".to_owned()
+        );
     }
     let mut covers = Vec::new();
     for text in entry.option("covers") {
         covers.push(match text {
             EVERYTHING => text.to_owned(),
-            _ => audience::entry(text).map_err(|why| format!("invalid covers; {why}"))?,
+            _ => audience::entry(text).map_err(|why| format!("invalid `covers`; {why}"))?,
         });
     }
     let reason = entry.option("reason").last().unwrap_or_default().trim().to_owned();
@@ -49,9 +52,8 @@ pub(crate) fn window(entry: &Entry) -> Result<Window, String> {
     }
     if covers.join(" ").len() + reason.len() + every.len() > BYTES_MAX {
         return Err(format!(
-            "its texts can total {BYTES_MAX} bytes; use a label, or a shorter \
-         reason"
+            "its texts can total {BYTES_MAX} bytes; use a label, or a shorter reason"
         ));
     }
-    Ok(Window { covers, reason, every, starts, length })
+    Ok(Window { covers, reason, every, starts, length, applied_at: Wall::default() })
 }

@@ -74,6 +74,15 @@ impl FromStr for Recurrence {
             }
             days => days,
         };
+        // "weekly 02:00" names no day, and mustn't become daily.
+        let is_weekly = matches!(days, Days::Weekly(_));
+        let is_monthly = !is_weekly && days != Days::All;
+        let says = text.split_whitespace();
+        if says.clone().any(|word| word == "weekly") && !is_weekly
+            || says.clone().any(|word| word.starts_with("month")) && !is_monthly
+        {
+            return Err(RecurrenceError::Form);
+        }
         Ok(Self { days, time: Time::midnight() + SignedDuration::from_millis(millis), zone })
     }
 }
@@ -108,7 +117,9 @@ impl Days {
             [] | ["day" | "daily"] => Self::All,
             ["last", "day"] => Self::LastOfMonth,
             ["last", name] => Self::WeekdayOfMonth(-1, weekday(name)?),
-            ["day", number] | [number, "day"] => Self::OfMonth(ordinal(number)?),
+            ["day", number] | [number @ ("1st" | "first"), "day"] => {
+                Self::OfMonth(ordinal(number)?)
+            }
             [number, name] => {
                 let nth = ordinal(number).filter(|nth| *nth <= ORDINALS.len() as i8)?;
                 Self::WeekdayOfMonth(nth, weekday(name)?)
@@ -166,6 +177,7 @@ mod tests {
             ("Sun 02:30 Europe/Berlin", "2027-10-25T00:00", "2027-10-31T00:30"),
             ("Sun 02:30 Europe/Berlin", "2027-10-31T00:30", "2027-11-07T01:30"),
             ("Monday 22:00 America/New_York", "2027-01-12T02:00", "2027-01-12T03:00"),
+            ("weekly on Sunday 02:00", "2027-01-08T00:00", "2027-01-10T02:00"),
             ("15th 02:00", "2027-01-16T00:00", "2027-02-15T02:00"),
             ("the 1st of the month at 02:00", "2027-12-02T00:00", "2028-01-01T02:00"),
             ("last day 23:00", "2028-02-01T00:00", "2028-02-29T23:00"),
@@ -184,6 +196,11 @@ mod tests {
             ("Sunday 24:00", RecurrenceError::Form),
             ("Saturday Sunday 02:00", RecurrenceError::Form),
             ("5th Monday 02:00", RecurrenceError::Form),
+            ("weekly 02:00", RecurrenceError::Form),
+            ("weekly on the 2nd at 02:00", RecurrenceError::Form),
+            ("every month 03:00", RecurrenceError::Form),
+            ("monthly on Sunday 02:00", RecurrenceError::Form),
+            ("every 2nd day 02:00", RecurrenceError::Form),
             ("0 2 * * 0", RecurrenceError::Form),
             ("Sunday 02:00 CET", RecurrenceError::Zone),
             ("Sunday 02:00 pm", RecurrenceError::Zone),

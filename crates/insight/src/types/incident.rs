@@ -15,7 +15,7 @@ use canary_core::{NodeName, ServiceCheck, Wall, stable_hash};
 
 pub use self::culprit::{Culprit, Group, Pairs, Way};
 pub use self::failing_service::{FailingService, ServiceSymptom};
-pub use self::impairment::Impairment;
+pub use self::impairment::{Delay, Impairment};
 pub use self::kind::{Confidence, Kind, SUBKINDS, Severity, Subkind};
 pub use self::part::{Part, RouteLoss};
 
@@ -150,7 +150,7 @@ pub struct SummaryParts {
     /// The latency, such as `about 80 ms instead of 1.5 ms`.
     pub latency: Option<String>,
     /// The same in numbers, if most measurements are slow compared to their baseline.
-    pub delay: Option<super::facts::service_check::Delay>,
+    pub delay: Option<Delay>,
     /// The two sides of a fault in both directions, the lost one first, such as `zone b and zone a`.
     pub sides: Option<String>,
     /// Whether the nodes on one side of a cut may be down instead.

@@ -5,8 +5,7 @@ use super::sentence::{Clause, Draft};
 use crate::format::{nearest, rate, rounded_latency, rounded_percent};
 use crate::model::impact::Tolerance;
 use crate::types::facts::pairs::{BadPairs, CulpritFacts};
-use crate::types::facts::service_check::Delay;
-use crate::types::incident::Way;
+use crate::types::incident::{Delay, Way};
 
 /// If a smaller share of the probes is slow, the sentence names it.
 const MOSTLY: f64 = 0.6;

@@ -111,7 +111,10 @@ impl NetworkReport {
         };
         let mut text = match self.check {
             None if self.is_of_services() => {
-                let services = format::count(self.services.len(), "service");
+                let services = match self.services.len() {
+                    1 => "service".to_owned(),
+                    count => format::count(count, "service"),
+                };
                 let average = if self.services.len() > 1 { ", on average" } else { "" };
                 let were = format::inflect(self.services.len(), "was", "were");
                 format!(

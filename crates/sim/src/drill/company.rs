@@ -6,11 +6,25 @@ use std::ops::Range;
 use canary_core::reach::{Rule, RuleKind, Rules};
 use canary_core::{Labels, NodeName, ServiceCheck};
 
-use super::team::Team;
 use crate::bots::Behaviour;
 
 /// The name of the additional network.
 pub(super) const STORAGE: &str = "storage";
+
+/// What a receiver selects.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Team {
+    /// Only the database, by its label.
+    Database,
+    /// Everything but the database.
+    ExceptDatabase,
+    /// Only one host, and the database.
+    Host(usize),
+    /// Only the hosts of one site.
+    Site(usize),
+    /// Everything but those hosts.
+    ExceptSite(usize),
+}
 
 /// One to twelve hosts in up to three sites. Hosts are numbered site by site, and are named `a1`,
 /// `a2`, `b1` and so on.

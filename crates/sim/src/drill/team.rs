@@ -1,26 +1,11 @@
-//! A team whose receiver only hears about a part of the company.
+//! Which part of the company a team's receiver hears about.
 
 use canary_alerts::Selection;
 use canary_core::Labels;
 use fastrand::Rng;
 
-use super::company::{Company, Service};
+use super::company::{Company, Service, Team};
 use super::draw::pick;
-
-/// What a receiver selects.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Team {
-    /// Only the database, by its label.
-    Database,
-    /// Everything but the database.
-    ExceptDatabase,
-    /// Only one host, and the database.
-    Host(usize),
-    /// Only the hosts of one site.
-    Site(usize),
-    /// Everything but those hosts.
-    ExceptSite(usize),
-}
 
 impl Team {
     pub(super) fn draw(rng: &mut Rng, company: &Company) -> Self {

@@ -14,11 +14,10 @@ use std::sync::Arc;
 use canary_insight::{Culprit, IncidentState, Kind as IncidentKind, Severity};
 
 use super::alert::{Alert, blamed_paths, second};
-use super::company::{Company, Service};
+use super::company::{Company, Service, Team};
 use super::record::{Moment, Record};
 use super::step::Damage;
 use super::storm::batch_deadline;
-use super::team::Team;
 use super::violation::{Kind, Violation};
 use super::wiring::{Path, Paths};
 use crate::bots::{Behaviour, Message};

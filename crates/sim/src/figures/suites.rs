@@ -64,7 +64,7 @@ pub const SUITES: [Suite; 15] = [
     Suite {
         name: "filtered",
         seed: 740_000,
-        is_drawn: true,
+        is_drawn: false,
         checked: 40,
         cases: |seed| {
             let drills = (seed..seed + 300).map(|seed| Drill::draw(seed).filtered());

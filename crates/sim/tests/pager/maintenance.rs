@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use canary_alerts::Window;
-use canary_core::Failure;
+use canary_core::{Failure, Wall};
 use canary_history::when;
 use canary_insight::clock::later;
 use canary_insight::silences::Silence;
@@ -15,14 +15,14 @@ use super::{Mesh, database, headlines};
 
 /// A window for the database starts in one to two minutes, and lasts for ten.
 fn before_window() -> Mesh {
-    let mut mesh = Mesh::start(
-        "a1 a2 a3 b1 \
-     b2",
-        Bots::with_chat(),
-    )
-    .with_checks(&[database(), printer()]);
+    with_window(|now| later(now, Duration::from_secs(120)))
+}
+
+fn with_window(start: fn(Wall) -> Wall) -> Mesh {
+    let mut mesh =
+        Mesh::start("a1 a2 a3 b1 b2", Bots::with_chat()).with_checks(&[database(), printer()]);
     mesh.give_to(&database(), "dba");
-    let start = when::date_time(later(mesh.world.wall(), Duration::from_secs(120)));
+    let start = when::date_time(start(mesh.world.wall()));
     let every = format!("day {}", &start["2027-01-08 ".len().."2027-01-08 02:00".len()]);
     let window = Window {
         covers: vec!["team=dba".to_owned()],
@@ -30,6 +30,7 @@ fn before_window() -> Mesh {
         starts: every.parse().unwrap(),
         every,
         length: Duration::from_secs(600),
+        applied_at: mesh.world.wall(),
     };
     for host in mesh.world.ids() {
         mesh.bots.monitor(host).unwrap().set_windows(vec![window.clone()]);
@@ -53,6 +54,16 @@ fn a_window_silences_what_it_covers_and_a_fault_that_outlasts_it_pages() {
     let next = mesh.bots.monitor(HostId(0)).unwrap().silences();
     let now = mesh.world.snapshot(HostId(0)).unwrap().now.time;
     assert!(matches!(&next[..], [next] if next.from.since(now) > Duration::from_secs(23 * 3600)));
+}
+
+#[test]
+fn a_new_window_does_not_reach_into_the_past() {
+    let mut mesh = with_window(|now| now.back(Duration::from_secs(300)));
+    mesh.pass(10);
+    let now = mesh.world.snapshot(HostId(0)).unwrap().now.time;
+    let active = mesh.bots.monitor(HostId(0)).unwrap().silences().remove(0);
+    assert!(active.is_active(now));
+    assert!(now.since(active.from) < Duration::from_secs(12), "{active:?}");
 }
 
 #[test]

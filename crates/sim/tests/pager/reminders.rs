@@ -7,7 +7,7 @@ use canary_core::Failure;
 use canary_sim::bots::{Behaviour, Bots, Condition, Pager};
 
 use super::teams::printer;
-use super::{Mesh, database, headlines, texts};
+use super::{Mesh, check, database, headlines, texts};
 
 /// The first receiver wants a reminder every ten minutes. The database and the printer are down.
 fn alerted() -> Mesh {
@@ -35,6 +35,18 @@ fn all_open_alerts_share_one_reminder_per_interval_until_they_resolve() {
     mesh.set_checks_failing(&[database(), printer()], None);
     mesh.pass(100);
     assert_eq!(mesh.kinds_by_receiver(1300), [vec![], vec![Ended, Ended]]);
+}
+
+#[test]
+fn a_reminder_names_every_check_of_an_alert() {
+    let all = Vec::from_iter((1..=6).map(|n| check(&format!("tcp:10.0.0.{n}:5432#name=pg{n}"))));
+    let mut chat = Pager::new(0, Behaviour::Chat);
+    chat.remind = Some(Duration::from_secs(600));
+    let mut mesh = Mesh::start("a1 a2 a3", Bots::new(vec![chat])).with_checks(&all);
+    mesh.set_checks_failing(&all, Some(Failure::Timeout));
+    mesh.pass(100);
+    let reminder = texts(&mesh.pass(600)).remove(0);
+    assert!(all.iter().all(|check| reminder.contains(check.title())), "{reminder}");
 }
 
 #[test]

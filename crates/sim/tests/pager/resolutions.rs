@@ -58,7 +58,8 @@ fn a_check_that_goes_on_failing_for_one_host_resolves_its_page() {
 
 #[test]
 fn a_check_that_is_removed_before_or_after_its_repair_ends_its_alert() {
-    for repaired_for in [0, 15] {
+    // A removal takes one row to arrive, and must then last for a minute.
+    for (repaired_for, seconds, is_removal) in [(0, 70, true), (15, 80, true), (25, 70, false)] {
         let mut mesh = Mesh::start("a1 a2 a3", pager(30));
         mesh.set_database(Some(Failure::Refused));
         assert_eq!(mesh.pass(60).len(), 1);
@@ -67,7 +68,11 @@ fn a_check_that_is_removed_before_or_after_its_repair_ends_its_alert() {
         for host in mesh.world.ids() {
             mesh.world.set_checks(host, Vec::new());
         }
-        assert_eq!(mesh.pass(70).len(), 1, "after {repaired_for} s");
+        let ends = texts(&mesh.pass(seconds));
+        assert!(
+            matches!(&ends[..], [end] if end.contains("was removed") == is_removal),
+            "after {repaired_for} s: {ends:?}"
+        );
     }
 }
 

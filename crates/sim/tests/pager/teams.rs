@@ -144,9 +144,9 @@ fn an_open_alert_keeps_its_check_if_the_filter_or_the_label_changes() {
 fn a_bot_that_does_not_know_the_labels_of_a_check_sends() {
     let unknown = check("tcp:10.0.0.7:443#name=shop");
     for (only, except, pages) in [("team=dba", "", 1), ("", "team=web", 1), ("database", "", 0)] {
-        let mut mesh =
-            start(Behaviour::Chat, selection(only, except)).with_checks(&[unknown.clone()]);
-        mesh.set_checks_failing(&[unknown.clone()], Some(Failure::Refused));
+        let mut mesh = start(Behaviour::Chat, selection(only, except))
+            .with_checks(std::slice::from_ref(&unknown));
+        mesh.set_checks_failing(std::slice::from_ref(&unknown), Some(Failure::Refused));
         assert_eq!(mesh.pass(90).len(), pages, "only {only}, except {except}");
     }
 }
@@ -185,6 +185,45 @@ fn alertmanager_gets_each_check_under_its_own_labels_and_resolves_it_alone() {
     mesh.set_database(None);
     mesh.pass(130);
     assert_eq!(mesh.routed(), ["team=dba resolved", "team=office"]);
+}
+
+#[test]
+fn a_team_with_many_checks_resolves_alone_in_alertmanager_and_keeps_its_own_text() {
+    let own = Vec::from_iter((1..=6).map(|n| check(&format!("tcp:10.0.0.9:543{n}#name=pg{n}"))));
+    let cart = check("tcp:10.0.0.9:80#name=cart");
+    let all = [&own[..], std::slice::from_ref(&cart)].concat();
+    let bots = Bots::new(vec![Pager::new(0, Behaviour::Forgetful)]);
+    let mut mesh = Mesh::start(HOSTS, bots).with_checks(&all);
+    for check in &all {
+        mesh.give_to(check, if *check == cart { "web" } else { "dba" });
+    }
+    mesh.restart_with(HOSTS, |core| core.with_release(Release::new("0.6.0").unwrap()));
+    mesh.set_checks_failing(&all, Some(Failure::Timeout));
+    mesh.pass(70);
+    let routed = &mesh.bots.pagers[0].confirmed.last().unwrap().alert.routed;
+    let has_cart = routed.iter().map(|of| of.incident.text.summary.contains("cart"));
+    assert_eq!(Vec::from_iter(has_cart), [false, true]);
+    mesh.set_checks_failing(&own, None);
+    mesh.pass(130);
+    assert_eq!(mesh.routed(), ["team=dba resolved", "team=web"]);
+}
+
+#[test]
+fn a_team_gets_the_times_of_its_own_check_on_a_shared_server() {
+    let cart = check("tcp:10.0.0.9:80#name=cart");
+    let mut team = Pager::new(0, Behaviour::Chat);
+    team.selection = selection("database", "");
+    let bots = Bots::new(vec![team, Pager::new(1, Behaviour::Chat)]);
+    let mut mesh = Mesh::start(HOSTS, bots).with_checks(&[database(), cart.clone()]);
+    mesh.set_checks_failing(&[cart], Some(Failure::Timeout));
+    assert!(mesh.pass(600).is_empty());
+    let failed_at = mesh.world.wall();
+    mesh.set_database(Some(Failure::Timeout));
+    let opened = mesh.pass(100);
+    assert!(opened[0].alert.incident.since >= failed_at, "{:?}", texts(&opened));
+    mesh.set_database(None);
+    let ended = texts(&mesh.pass(70));
+    assert!(matches!(&ended[..], [text] if text.contains("lasted 1 minute")), "{ended:?}");
 }
 
 impl Mesh {

@@ -83,7 +83,8 @@ function Entry({ silence }) {
     <p class="small">
       From <${Time} at=${from} /> to <${Time} at=${until} />, set by <bdi>${by}</bdi>. ID: ${id}
     </p>
-    ${every && html`<p class="small">Repeats: <bdi>${every}</bdi>. Ending it only skips this one.</p>`}
+    ${every &&
+    html`<p class="small">Repeats: <bdi>${every}</bdi>. Ending it only skips this one.</p>`}
     ${isEnding
       ? html`<${EndSilence} silence=${silence} onClose=${() => setEnding(false)} />`
       : html`<p><button type="button" data-key="end" onClick=${() => setEnding(true)}>

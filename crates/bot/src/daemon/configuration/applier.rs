@@ -41,6 +41,9 @@ impl Applier {
         let mesh = revision.map(|revision| Entries::of(revision.document(), Some(me)));
         let own = local.entries(&self.outbound.credentials);
         let mut merged = Merged::new(own, mesh.unwrap_or_default(), Some(me));
+        for window in &mut merged.windows {
+            window.applied_at = revision.map(|of| of.header().signed_at).unwrap_or_default();
+        }
         let destinations = self.outbound.destinations(&mut merged);
         let applied = Applied {
             local_checks: merged.local_checks,

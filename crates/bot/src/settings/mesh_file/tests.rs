@@ -169,6 +169,7 @@ fn a_mistake_in_labels_filters_reminders_or_windows_is_named() {
         ("[[check]]\ntarget = 'ping:a'\nlabel = ['dba']".to_owned(), "KEY=VALUE"),
         ("[[check]]\ntarget = 'ping:a'\nlabel = ['team=a', 'team=b']".to_owned(), "two values"),
         (format!("{chat}only = ['team=dba']"), "add one that has neither"),
+        (format!("{chat}{chat}only = ['team=dba']"), "shares its destination"),
         (format!("{chat}except = ['zone=a,zone=b']"), "invalid except"),
         (format!("{chat}only = ['*']"), "invalid only"),
         (format!("{chat}remind = '10s'"), "at least 1m"),

@@ -9,8 +9,7 @@ use canary_core::{Record, ServiceCheck};
 
 use super::search::HostResult;
 use crate::model::recorded::is_slow_answer;
-use crate::types::facts::service_check::Delay;
-use crate::types::incident::Impairment;
+use crate::types::incident::{Delay, Impairment};
 
 /// How the attempts of one check are judged.
 #[derive(Debug)]

@@ -16,9 +16,9 @@ use crate::model::impact::{self, Impact, Tolerance};
 use crate::model::limits::{CHECKS_MISSING_MAX, EXCESS_LASTS_MIN};
 use crate::types::facts::Hold;
 use crate::types::facts::service_check::{
-    CheckLocation, Delay, ImpairedCheck, PathSigns, RecentResults, RequestError,
+    CheckLocation, ImpairedCheck, PathSigns, RecentResults, RequestError,
 };
-use crate::types::incident::Impairment;
+use crate::types::incident::{Delay, Impairment};
 
 /// A round trip can lose the request or the answer.
 const PACKETS: i32 = 2;

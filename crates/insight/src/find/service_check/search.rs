@@ -17,7 +17,7 @@ use canary_core::{NodeName, Record, Time};
 use crate::find::search::fit::{Fit, TimedCount};
 use crate::model::MODEL;
 use crate::model::limits::{CHECK_RESULTS_MAX, CHECKS_MISSING_MAX};
-use crate::types::facts::service_check::Delay;
+use crate::types::incident::Delay;
 
 /// The price in nats of describing hosts by a label, before the choice of its value.
 const LABEL_PRICE: f64 = 1.0;

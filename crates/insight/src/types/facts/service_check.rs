@@ -2,11 +2,10 @@
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
-use std::time::Duration;
 
 use canary_core::{Failure, NodeName, ServiceCheck, Wall};
 
-use crate::types::incident::Impairment;
+use crate::types::incident::{Delay, Impairment};
 
 /// A problem of services outside the mesh.
 #[derive(Clone, Debug)]
@@ -118,15 +117,6 @@ pub(crate) struct RequestError {
     pub(crate) status: Option<u16>,
     /// Whether its connection was accepted.
     pub(crate) is_accepted: bool,
-}
-
-/// A time that was too long.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Delay {
-    /// The time now.
-    pub took: Duration,
-    /// The baseline time, or the limit of the check.
-    pub baseline: Duration,
 }
 
 /// How one check fails.

@@ -1,5 +1,16 @@
 //! The faults of services that still work.
 
+use std::time::Duration;
+
+/// A time that was too long.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Delay {
+    /// The time now.
+    pub took: Duration,
+    /// The baseline time, or the limit of the check.
+    pub baseline: Duration,
+}
+
 /// A way in which a service that works can be bad.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Impairment {

@@ -6,9 +6,9 @@ use super::{error_text, service, site_advice};
 use crate::format::{capitalized, count, list, no_ping_reply, rate, rounded_latency};
 use crate::model::limits::CHECKS_LISTED;
 use crate::types::facts::service_check::{
-    CheckLocation, Delay, ImpairedCheck, ImpairedChecks, RecentResults,
+    CheckLocation, ImpairedCheck, ImpairedChecks, RecentResults,
 };
-use crate::types::incident::Impairment;
+use crate::types::incident::{Delay, Impairment};
 use crate::wording::rates::{SHARE_MAX, packet_loss};
 use crate::wording::sentence::Draft;
 
