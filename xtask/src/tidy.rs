@@ -13,7 +13,7 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("canary-core", &[]),
     ("canary-old-bots", &["canary-core"]),
     ("canary-insight", &["canary-core"]),
-    ("canary-alerts", &["canary-core", "canary-insight"]),
+    ("canary-alerts", &["canary-core", "canary-history", "canary-insight"]),
     ("canary-mesh-file", &["canary-core", "canary-insight"]),
     ("canary-history", &["canary-core", "canary-insight"]),
     ("canary-queries", &["canary-core", "canary-history", "canary-insight"]),

@@ -15,6 +15,7 @@ mod published;
 mod receivers;
 mod resolve;
 mod round;
+mod routing;
 mod scheduler;
 #[cfg(test)]
 mod tests;

@@ -1,7 +1,5 @@
 //! A notification to a receiver.
 
-pub(crate) mod alertmanager;
-pub(crate) mod undiagnosed;
 pub(crate) mod wording;
 
 use std::collections::BTreeSet;

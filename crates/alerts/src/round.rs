@@ -1,19 +1,23 @@
 //! The inputs to one round of the scheduler.
 
 pub(crate) mod impact;
+pub(crate) mod undiagnosed;
 
 use std::slice;
 use std::time::Duration;
 
 use canary_core::{Now, ServiceCheck, Snapshot, Time, Wall};
 use canary_insight::clock::{later, wall};
+use canary_insight::limits::RECOVERY_TIME;
 use canary_insight::{Assessment, Culprit, IncidentState};
 
 use crate::down::Down;
 use crate::down::partition::Partition;
+use crate::ledger::alert::Alert;
 use crate::ledger::labels::only_zone;
 use crate::ledger::peers::Peers;
 use crate::ledger::scope::LostHosts;
+use crate::types::component::ComponentId;
 use crate::types::filter::{AlertFilter, ReceiverKind};
 use crate::types::selection::Selection;
 use crate::types::slot::Slot;
@@ -99,4 +103,11 @@ impl Round<'_> {
 /// Whether an incident is open and doesn't appear to be over.
 pub(crate) fn is_current(incident: &IncidentState) -> bool {
     incident.is_open() && !incident.seems_over
+}
+
+/// Whether a component has worked for its recovery time since the alert was sent.
+pub(crate) fn has_recovered(component: ComponentId, alert: &Alert, round: &Round<'_>) -> bool {
+    let listed_at = alert.cover.listed_at.max(alert.sent_at);
+    let recovered_at = round.down.recovered_at(component).map(|at| round.wall(at));
+    recovered_at >= Some(later(listed_at, RECOVERY_TIME))
 }

@@ -27,7 +27,7 @@ use crate::ledger::labels::AlertLabels;
 use crate::ledger::peers::{PeerAttempts, Peers};
 use crate::ledger::scope::LostHosts;
 use crate::ledger::{Entry, Ledger};
-use crate::notification::{MessageKind, Notification, alertmanager};
+use crate::notification::{MessageKind, Notification};
 use crate::notify::candidates::{Context, MatchedAlerts};
 use crate::notify::late::LateReports;
 use crate::notify::new_failures::NewFailures;
@@ -40,6 +40,7 @@ use crate::resolve::tracker::Tracker;
 use crate::resolve::{edits, stragglers};
 use crate::round::impact::Impact;
 use crate::round::{Round, is_current};
+use crate::routing;
 use crate::types::component::ComponentId;
 use crate::types::filter::{AlertFilter, ReceiverKind};
 use crate::types::limits::REMOVED_AFTER;
@@ -222,7 +223,7 @@ impl AlertScheduler {
             notifications.iter_mut().filter(|_| receiver_kind == ReceiverKind::Alertmanager)
         {
             let open = self.ledger.alert(notification.incident.id).filter(|alert| alert.is_open);
-            alertmanager::route(notification, open, &round);
+            routing::route(notification, open, &round);
         }
         notifications
     }

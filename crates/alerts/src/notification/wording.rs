@@ -286,6 +286,18 @@ pub(crate) fn describe_failing_checks(incident: &mut IncidentState, how: &str, n
     incident.text.parts.service = Some(service);
 }
 
+/// Names a `part` of an incident's checks with the symptom of the `whole`.
+pub(crate) fn keep_symptom(part: &mut IncidentState, whole: &IncidentState) {
+    let symptom =
+        whole.text.parts.service.as_ref().map_or(ServiceSymptom::Failing, |of| of.symptom);
+    part.text.parts.service = Some(FailingService::new(&part.checks, symptom));
+}
+
+/// The latency and the baseline that people were told.
+pub(crate) fn reported_delay(incident: &IncidentState) -> Option<Delay> {
+    incident.text.parts.delay
+}
+
 pub(crate) fn add_no_cause(incident: &mut IncidentState) {
     incident.text.add_note("The cause hasn't been identified.".to_owned());
 }

@@ -8,8 +8,7 @@ use canary_core::CheckKind;
 use crate::down::Failure;
 use crate::down::origin::Origin;
 use crate::ledger::Ledger;
-use crate::resolve::recovery::has_recovered;
-use crate::round::Round;
+use crate::round::{Round, has_recovered};
 use crate::types::component::{Component, ComponentId};
 
 /// The consequences that the next critical notification will name.

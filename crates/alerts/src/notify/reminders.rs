@@ -14,8 +14,8 @@ use canary_insight::{Course, IncidentState, Severity};
 use crate::down::Suppression;
 use crate::holds::turn::{Outcome, Turn};
 use crate::ledger::alert::Alert;
-use crate::notification::{MessageKind, Notification, undiagnosed, wording};
-use crate::round::{Round, is_current};
+use crate::notification::{MessageKind, Notification, wording};
+use crate::round::{Round, is_current, undiagnosed};
 use crate::types::ids;
 
 /// An alert with a fault that continues and isn't silenced.

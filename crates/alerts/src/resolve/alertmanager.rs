@@ -4,14 +4,13 @@ use std::collections::BTreeSet;
 
 use canary_insight::Course;
 
-use super::recovery::has_recovered;
 use crate::down::Failure;
 use crate::ledger::alert::Alert;
 use crate::ledger::cover::Cover;
 use crate::ledger::labels::AlertLabels;
 use crate::notify::alertmanager::of_check;
 use crate::round::impact::Impact;
-use crate::round::{Round, is_current};
+use crate::round::{Round, has_recovered, is_current};
 use crate::types::component::{Component, ComponentId};
 
 /// Resolves the label sets whose components have recovered while others are still down.

@@ -5,13 +5,15 @@ use std::time::Duration;
 use canary_core::{NodeName, Row, Snapshot, State, check_path};
 use canary_insight::{Delay, Impairment, IncidentState};
 
+use crate::notification::wording::reported_delay;
+
 /// A few hosts on each side are enough for a median.
 const HOSTS_MAX: usize = 8;
 
 /// The latency now and the former baseline, if it's still closer to what the `incident` reported.
 pub(super) fn lasting_delay(incident: &IncidentState, snapshot: &Snapshot) -> Option<Delay> {
     let Delay { took, baseline } =
-        incident.text.parts.delay.filter(|_| incident.network.is_none())?;
+        reported_delay(incident).filter(|_| incident.network.is_none())?;
     let mut times = match incident.impairment {
         Some(impairment) if !incident.checks.is_empty() => {
             of_checks(incident, impairment, snapshot)

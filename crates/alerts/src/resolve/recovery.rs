@@ -13,8 +13,8 @@ use super::symptoms::Symptoms;
 use crate::down::{Failure, Suppression};
 use crate::ledger::alert::Alert;
 use crate::ledger::cover::Listing;
-use crate::round::Round;
 use crate::round::impact::Impact;
+use crate::round::{Round, has_recovered};
 use crate::types::component::{Component, ComponentId};
 use crate::types::limits::PEER_TIME_ERROR;
 
@@ -188,13 +188,6 @@ pub(crate) fn heavy_loss_at(alert: &Alert, round: &Round<'_>) -> Option<Time> {
         (is_after_outage && alert.scope.has_main_path(me, &node.record.name)).then_some(at)
     });
     losses.max()
-}
-
-/// Whether a component has worked for its recovery time since the alert was sent.
-pub(crate) fn has_recovered(component: ComponentId, alert: &Alert, round: &Round<'_>) -> bool {
-    let listed_at = alert.cover.listed_at.max(alert.sent_at);
-    let recovered_at = round.down.recovered_at(component).map(|at| round.wall(at));
-    recovered_at >= Some(later(listed_at, RECOVERY_TIME))
 }
 
 /// This host's ids on all its networks.

@@ -15,9 +15,9 @@ use canary_insight::{Course, Culprit, IncidentState, Kind, Severity, Subkind};
 
 use crate::ledger::alert::{Alert, Summary};
 use crate::notification::wording::{add_still_down, describe_earlier_outage, recovery_headline};
-use crate::notification::{MessageKind, Notification, undiagnosed};
+use crate::notification::{MessageKind, Notification};
 use crate::round::impact::Impact;
-use crate::round::{Round, is_current};
+use crate::round::{Round, is_current, undiagnosed};
 use crate::types::component::{Component, ComponentId};
 
 /// Why an alert resolves.

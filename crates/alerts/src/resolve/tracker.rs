@@ -21,9 +21,9 @@ use crate::ledger::peers::FaultState;
 use crate::notification::wording::{
     add_removed, add_removed_checks, add_removed_receiver, add_unknown_end, describe_new_baseline,
 };
-use crate::notification::{Length, MessageKind, Notification, undiagnosed};
+use crate::notification::{Length, MessageKind, Notification};
 use crate::round::impact::Impact;
-use crate::round::{Round, is_current};
+use crate::round::{Round, is_current, undiagnosed};
 use crate::types::filter::ReceiverKind;
 use crate::types::limits::TURNS_MAX;
 

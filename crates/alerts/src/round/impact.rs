@@ -16,7 +16,7 @@ use crate::down::{Exception, Failure, Suppression};
 use crate::ledger::alert::Alert;
 use crate::ledger::labels::label_of;
 use crate::ledger::scope::{Ends, Scope};
-use crate::notification::undiagnosed;
+use crate::round::undiagnosed;
 use crate::types::component::{Component, ComponentId};
 
 /// An incident, and everything that it affects.

@@ -7,14 +7,14 @@ use canary_core::{CheckState, NodeName, ServiceCheck, Snapshot, Time};
 use canary_insight::format::list;
 use canary_insight::service_check::{culprit_of, reason};
 use canary_insight::{
-    Assessment, Confidence, Course, Culprit, FailingService, Id, IncidentState, IncidentText, Kind,
-    Pairs, ServiceSymptom, Severity, Subkind, check_outage_id, failure_text, outage_id,
+    Assessment, Confidence, Course, Culprit, Id, IncidentState, IncidentText, Kind, Pairs,
+    Severity, Subkind, check_outage_id, failure_text, outage_id,
 };
 
-use super::wording::{
-    add_filtered_cause, add_no_cause, describe_failing_checks, describe_lost_hosts,
-};
 use crate::down::isolation::side;
+use crate::notification::wording::{
+    add_filtered_cause, add_no_cause, describe_failing_checks, describe_lost_hosts, keep_symptom,
+};
 use crate::round::Round;
 use crate::types::component::{Component, ComponentId};
 use crate::types::limits::SAME_FAULT_WITHIN;
@@ -74,8 +74,6 @@ pub(crate) fn narrowed(incident: &IncidentState, round: &Round<'_>) -> Option<In
     if checks.is_empty() || checks.len() == incident.checks.len() {
         return None;
     }
-    let symptom =
-        incident.text.parts.service.as_ref().map_or(ServiceSymptom::Failing, |of| of.symptom);
     let how = errors(&checks, round.snapshot);
     let mut narrowed = IncidentState {
         culprit: culprit_of(&checks),
@@ -94,7 +92,7 @@ pub(crate) fn narrowed(incident: &IncidentState, round: &Round<'_>) -> Option<In
         narrowed.outages.clear();
     }
     describe_failing_checks(&mut narrowed, &how, round.now.wall);
-    narrowed.text.parts.service = Some(FailingService::new(&narrowed.checks, symptom));
+    keep_symptom(&mut narrowed, incident);
     if !incident.culprit.nodes().is_empty() {
         narrowed.culprit = incident.culprit.clone();
     }

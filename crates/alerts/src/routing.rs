@@ -7,12 +7,12 @@ use std::sync::Arc;
 
 use canary_insight::{IncidentState, Severity};
 
-use super::{Notification, RoutedAlert, undiagnosed};
 use crate::ledger::alert::Alert;
 use crate::ledger::cover::Cover;
 use crate::ledger::label_sets::LabelSet;
 use crate::ledger::labels::AlertLabels;
-use crate::round::Round;
+use crate::notification::{Notification, RoutedAlert};
+use crate::round::{Round, undiagnosed};
 use crate::types::component::{Component, ComponentId};
 
 /// Fills in a notification's label sets. `open` is the record of its alert, if that's already open.
