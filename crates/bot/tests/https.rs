@@ -5,7 +5,7 @@ use std::process::Command;
 use crate::support::pki::Directory;
 use crate::support::tools::{program, python, said};
 use crate::support::{
-    Bot, TOKEN, assert_contains, beside_others, bot_command, mesh_of, plans_with,
+    Bot, TOKEN, alone, assert_contains, beside_others, bot_command, mesh_of, plans_with,
 };
 
 const MESH_TOKEN: &str = "a-mesh-token-that-is-long-enough-for-shared-tls";
@@ -54,20 +54,25 @@ fn clients_verify_a_bot_by_its_address_or_any_name_with_the_ca_of_its_mesh_only(
     assert!(works, "{text}");
 }
 
-#[test]
-fn chromium_opens_the_dashboard_after_a_warning_about_the_unknown_ca() {
-    let _turn = beside_others();
-    let Some(_) = program("chromium") else { return };
-    let directory = Directory::new();
-    let (bot, _) = start(&directory);
-    let open = |flags: &[&str]| {
-        let mut chromium = Command::new("chromium");
-        chromium.args(["--headless", "--no-sandbox", "--disable-gpu", "--no-proxy-server"]);
-        chromium.args(["--disable-background-networking", "--disable-component-update"]);
-        chromium.arg(format!("--user-data-dir={}", directory.path("profile"))).args(flags);
-        said(chromium.arg("--dump-dom").arg(format!("https://{}/docs", bot.api()))).1
-    };
-    // Unlike other errors, this one has a button to continue.
-    assert_contains(&open(&[]), &["ERR_CERT_AUTHORITY_INVALID"]);
-    assert_contains(&open(&["--ignore-certificate-errors"]), &["/api/v2/verdict"]);
+/// Chromium drops its requests whenever another test changes a network interface.
+mod exclusive {
+    use super::*;
+
+    #[test]
+    fn chromium_opens_the_dashboard_after_a_warning_about_the_unknown_ca() {
+        let _turn = alone();
+        let Some(_) = program("chromium") else { return };
+        let directory = Directory::new();
+        let (bot, _) = start(&directory);
+        let open = |flags: &[&str]| {
+            let mut chromium = Command::new("chromium");
+            chromium.args(["--headless", "--no-sandbox", "--disable-gpu", "--no-proxy-server"]);
+            chromium.args(["--disable-background-networking", "--disable-component-update"]);
+            chromium.arg(format!("--user-data-dir={}", directory.path("profile"))).args(flags);
+            said(chromium.arg("--dump-dom").arg(format!("https://{}/docs", bot.api()))).1
+        };
+        // Unlike other errors, this one has a button to continue.
+        assert_contains(&open(&[]), &["ERR_CERT_AUTHORITY_INVALID"]);
+        assert_contains(&open(&["--ignore-certificate-errors"]), &["/api/v2/verdict"]);
+    }
 }

@@ -54,7 +54,11 @@ scp() {
 
 on_all() { local host; for host in canary-{1,2,3}; do ssh $host "$1" || return; done; }
 to_all() { local host; for host in canary-{1,2,3}; do scp "$1" "$host:${2:-}"; done; }
-files() { ssh "$1" 'find /etc /var/lib | sort; find /etc -type f -exec cksum {} + | sort'; }
+# A bot that has started writes to its own directory at any time.
+files() {
+    ssh "$1" 'find /etc /var/lib -print -name canary-bot -exec test -e {}/lock ";" -prune | sort
+        find /etc -type f -exec cksum {} + | sort'
+}
 # fails HOST WORDS COMMAND: the command fails with these words, and changes no file.
 fails() {
     local before
