@@ -85,7 +85,7 @@ const DECIDES: &[(&str, &[&str])] = &[
         "canary-mesh-file",
         &["aws-lc-rs", "base64", "fastrand", "flate2", "percent-encoding", "thiserror"],
     ),
-    ("canary-history", &["jiff", "thiserror"]),
+    ("canary-history", &["crc32fast", "flate2", "jiff", "thiserror"]),
 ];
 
 /// Texts that are forbidden in crates that make decisions, except in files whose path contains the

@@ -32,7 +32,7 @@ const FILES: &[(&str, &str)] = embed![
     "paths/chart.js" "paths/measurements.js" "paths/panel.js" "paths/record.js" "paths/route.js"
     "paths/trend.js"
     "reports/report.js"
-    "services/availability.js" "services/detail.js" "services/list.js"
+    "services/detail.js" "services/list.js"
     "shared/bars.js" "shared/basics.js" "shared/charts.js" "shared/dom.js" "shared/format.js"
     "shared/html.js" "shared/markdown.js" "shared/network-choice.js" "shared/plot.js"
     "shared/route-graph.js" "shared/route-picture.js" "shared/sparkline.js"

@@ -142,6 +142,8 @@ pub struct HistoryState {
     pub damaged: usize,
     /// Whether the bot has just started, and fetches missing records from other bots.
     pub is_restoring: bool,
+    /// How far back each resolution goes.
+    pub extent: canary_history::Extent,
 }
 
 /// The result of removing a node.

@@ -19,7 +19,7 @@ use canary_core::{LatencyCode, Wall, is_slow};
 use canary_insight::format::capitalized;
 
 pub(crate) use self::breaks::PAUSE_MARGIN;
-pub use self::check_record::CheckHistory;
+pub use self::check_record::{CheckHistory, former_address};
 pub use self::counts::Noticeable;
 use self::record::Fault;
 pub use self::record::{

@@ -1,24 +1,26 @@
-//! Sums up the records of some paths as the points of one line of a chart.
+//! Turns summaries into the points of one line of a chart.
 
-use std::collections::BTreeMap;
-use std::ops::RangeInclusive;
 use std::time::Duration;
 
+use canary_core::ServiceCheck;
 use canary_core::check_path::packet_loss;
-use canary_core::{LatencyCode, ServiceCheck};
 
-use crate::answer::History;
-use crate::minute::Minute;
-use crate::sample::{Sample, lost_share, round_trip_loss};
+use crate::minute::{Cell, DAY, HOUR, Minute, divided};
+use crate::sample::{lost_share, round_trip_loss};
+use crate::summary::{Series, Stats};
 
 /// With more, a point would be narrower than three pixels of a wide chart.
 const POINTS_MAX: u32 = 400;
+/// The lengths that a step may have. Each one fits into an hour or a day, or is a multiple of one.
+const LENGTHS: [u32; 11] =
+    [1, 2, 5, 10, HOUR, 2 * HOUR, 3 * HOUR, 6 * HOUR, 12 * HOUR, DAY, 2 * DAY];
 
 /// The steps of a chart.
 #[derive(Clone, Debug)]
 pub struct Steps {
-    minutes: RangeInclusive<Minute>,
     /// The minutes of each.
+    pub cells: Vec<Cell>,
+    /// The number of minutes in each.
     pub length: u32,
 }
 
@@ -28,117 +30,124 @@ pub struct Step {
     /// Its first minute.
     pub at: Minute,
     /// `None` if nothing was answered.
-    pub latency: Option<Spread>,
+    pub latency: Option<Latencies>,
     /// The share of lost packets. `None` if no measurement shows it.
     pub loss: Option<f64>,
-    /// The share of failed measurements. Each minute has the same weight, because a dead node is
-    /// probed less often.
+    /// The share of the measured time in which the paths failed.
     pub failed: f64,
 }
 
-/// The latencies of a step. A record has the median and the worst one of each minute.
+/// The latencies of a step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Spread {
-    /// The lowest median.
-    pub low: Duration,
-    /// The median of the medians.
+pub struct Latencies {
+    /// The median.
     pub median: Duration,
-    /// The median of the worst ones.
-    pub high: Duration,
-    /// The worst of all.
+    /// The highest.
     pub worst: Duration,
+    /// `None` if only the median and the worst of whole probes were recorded.
+    pub bands: Option<Bands>,
+}
+
+/// How the round trips of a step are spread.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Bands {
+    /// The 5th and the 95th percentile.
+    pub outer: [Duration; 2],
+    /// The 25th and the 75th.
+    pub inner: [Duration; 2],
+    /// The mean difference between successive round trips.
+    pub jitter: Duration,
 }
 
 impl Steps {
-    /// Divides a period.
-    pub fn new(minutes: RangeInclusive<Minute>) -> Self {
-        let count = minutes.end().0.saturating_sub(minutes.start().0) + 1;
-        Self { minutes, length: count.div_ceil(POINTS_MAX) }
+    /// Divides some minutes into steps of at least `length_min` minutes. The first one may start
+    /// earlier, so that it needs no finer data than the others.
+    pub fn new(minutes: &Cell, length_min: u32) -> Self {
+        let mut lengths = LENGTHS.into_iter().filter(|length| *length >= length_min);
+        let length = lengths.find(|length| {
+            (minutes.end.0 - minutes.start.floor(*length).0).div_ceil(*length) <= POINTS_MAX
+        });
+        let length = length.unwrap_or(2 * DAY);
+        Self {
+            cells: divided(&(minutes.start.floor(length)..minutes.end), length).collect(),
+            length,
+        }
     }
 
     /// One direction of some pairs. It also carries the answers to the probes of the way `back`.
-    pub fn of_direction(&self, there: &[History], back: &[History]) -> Vec<Step> {
-        let mut backs = self.divide(back);
+    pub fn of_direction(&self, there: &[Series], back: &[Series]) -> Vec<Step> {
         let mut steps = Vec::new();
-        for (at, own) in self.divide(there) {
-            let back = backs.remove(&at).unwrap_or_default();
-            let has_direction = own.iter().chain(&back).any(|sample| sample.lost != [0; 2]);
-            let lost = match has_direction {
+        for index in 0..self.cells.len() {
+            let [stats, of_back] = [there, back].map(|paths| sum(paths, index));
+            let (own, back) = (stats.counts, of_back.counts);
+            let lost = match own.lost != [0; 2] || back.lost != [0; 2] {
                 // Without probes back, this line stands for both directions.
-                true if back.is_empty() => {
-                    sum(&own, |of| of.lost[0]).max(sum(&own, |of| of.lost[1]))
-                }
-                true => sum(&own, |of| of.lost[0]) + sum(&back, |of| of.lost[1]),
-                false => sum(&own, |of| of.losses),
+                true if of_back.is_empty() => own.lost[0].max(own.lost[1]),
+                true => own.lost[0] + back.lost[1],
+                false => own.losses,
             };
-            let answered = sum(&own, answered) + sum(&back, answered);
-            steps.push(Step::new(at, &own, lost_share(lost, answered as f64)));
+            let loss = lost_share(lost, (own.answered() + back.answered()) as f64);
+            steps.extend(self.step(there, index, &stats, loss));
         }
         steps
     }
 
     /// The paths of several hosts to a service. Without the `check`, they have no loss.
-    pub fn of_paths<'a>(
-        &self,
-        paths: impl IntoIterator<Item = &'a History>,
-        check: Option<&ServiceCheck>,
-    ) -> Vec<Step> {
+    pub fn of_paths(&self, paths: &[Series], check: Option<&ServiceCheck>) -> Vec<Step> {
         let mut steps = Vec::new();
-        for (at, samples) in self.divide(paths) {
-            let lost = sum(&samples, |of| of.losses) + sum(&samples, |of| of.lost[0]);
+        for index in 0..self.cells.len() {
+            let stats = sum(paths, index);
+            let lost = stats.counts.losses + stats.counts.lost[0];
             let loss =
-                check.and_then(|check| round_trip_loss(check, lost, sum(&samples, answered)));
-            steps.push(Step::new(at, &samples, loss.map(packet_loss)));
+                check.and_then(|check| round_trip_loss(check, lost, stats.counts.answered()));
+            steps.extend(self.step(paths, index, &stats, loss.map(packet_loss)));
         }
         steps
     }
 
-    fn divide<'a>(
+    /// `None` if nothing was measured.
+    fn step(
         &self,
-        records: impl IntoIterator<Item = &'a History>,
-    ) -> BTreeMap<Minute, Vec<Sample>> {
-        let mut steps: BTreeMap<_, Vec<_>> = BTreeMap::new();
-        for record in records {
-            for (minute, sample) in record.samples.range(self.minutes.clone()) {
-                let within = (minute.0 - self.minutes.start().0) % self.length;
-                steps.entry(Minute(minute.0 - within)).or_default().push(*sample);
-            }
+        paths: &[Series],
+        index: usize,
+        stats: &Stats,
+        loss: Option<f64>,
+    ) -> Option<Step> {
+        let cell = &self.cells[index];
+        let (mut failing, mut measured) = (0, 0);
+        for path in paths {
+            let [own_failing, own_measured] = path.timeline.failing_and_measured(cell);
+            failing += own_failing;
+            measured += own_measured;
         }
-        steps
-    }
-}
-
-impl Step {
-    fn new(at: Minute, samples: &[Sample], loss: Option<f64>) -> Self {
-        let failed = samples.iter().map(|sample| match sample.is_failed() {
-            true => 1.0,
-            false => f64::from(sample.failures) / f64::from(sample.attempts.max(1)),
-        });
-        let failed = failed.sum::<f64>() / samples.len() as f64;
-        Self { at, latency: Spread::of(samples), loss, failed }
-    }
-}
-
-impl Spread {
-    fn of(samples: &[Sample]) -> Option<Self> {
-        let latencies = samples.iter().filter_map(|sample| sample.latency);
-        let (mut medians, mut worst): (Vec<LatencyCode>, Vec<LatencyCode>) =
-            latencies.map(|latency| (latency.median, latency.worst)).unzip();
-        medians.sort_unstable();
-        worst.sort_unstable();
-        Some(Self {
-            low: medians.first()?.decode(),
-            median: medians[medians.len() / 2].decode(),
-            high: worst[worst.len() / 2].decode(),
-            worst: worst.last()?.decode(),
+        (measured > 0).then(|| Step {
+            at: cell.start,
+            latency: Latencies::of(stats),
+            loss,
+            failed: failing as f64 / measured as f64,
         })
     }
 }
 
-fn answered(sample: &Sample) -> u16 {
-    sample.attempts.saturating_sub(sample.failures)
+impl Latencies {
+    fn of(stats: &Stats) -> Option<Self> {
+        Some(Self { median: stats.median()?, worst: stats.worst()?, bands: Bands::of(stats) })
+    }
 }
 
-fn sum(samples: &[Sample], count: fn(&Sample) -> u16) -> u64 {
-    samples.iter().map(count).map(u64::from).sum()
+impl Bands {
+    fn of(stats: &Stats) -> Option<Self> {
+        let spread = stats.has_spread().then_some(&stats.spread)?;
+        Some(Self {
+            outer: [spread.percentile(0.05)?, spread.percentile(0.95)?],
+            inner: [spread.percentile(0.25)?, spread.percentile(0.75)?],
+            jitter: spread.jitter()?,
+        })
+    }
+}
+
+fn sum(paths: &[Series], index: usize) -> Stats {
+    let mut sum = Stats::default();
+    paths.iter().filter_map(|path| path.cells.get(index)).for_each(|stats| sum.add(stats));
+    sum
 }

@@ -9,12 +9,18 @@ use canary_core::{NodeName, Wall};
 
 use crate::minute::Minute;
 use crate::sample::Sample;
-use crate::segment::{Change, Record, StoredRow, Visitor, Writer};
+use crate::segment::{Change, Ran, Record, StoredRow, Visitor, Writer};
+use crate::spans::overlap;
 
 /// Smaller differences between clocks are ignored. They are within the time of a message.
 const CLOCKS_APART_MIN: i64 = 1_000;
 /// Two bots record the same change with times that differ by less than this.
 const SAME_CHANGE: Duration = Duration::from_secs(2);
+
+/// By how many minutes a row moves if clocks differ by `millis`.
+pub fn whole_minutes(millis: i64) -> i64 {
+    millis.saturating_add(millis.signum() * 30_000) / 60_000
+}
 
 /// Moves a record by `millis`, from the clock of one bot to that of another.
 #[must_use]
@@ -25,7 +31,7 @@ pub fn moved(record: Record, millis: i64) -> Record {
     let wall = |at: Wall| Wall::from_unix_millis(at.unix_millis().saturating_add_signed(millis));
     match record {
         Record::Row(mut row) => {
-            let minutes = (millis + millis.signum() * 30_000) / 60_000;
+            let minutes = whole_minutes(millis);
             row.minute = row.minute.plus(minutes);
             // A gap may go on in the next minute, so it must still reach the end of this one.
             for (_, sample) in &mut row.samples {
@@ -36,6 +42,14 @@ pub fn moved(record: Record, millis: i64) -> Record {
         Record::Change(mut change) => {
             change.at = wall(change.at);
             Record::Change(change)
+        }
+        Record::Spreads(mut spreads) => {
+            spreads.minute = spreads.minute.plus(whole_minutes(millis));
+            Record::Spreads(spreads)
+        }
+        Record::Ran(mut ran) => {
+            ran.time = wall(ran.time.start)..wall(ran.time.end);
+            Record::Ran(ran)
         }
         Record::Nodes(mut nodes) => {
             nodes.at = wall(nodes.at);
@@ -64,7 +78,14 @@ pub struct Moving<'a> {
 
 impl Visitor for Moving<'_> {
     fn record(&mut self, record: Record) {
-        let record = moved(record, self.millis);
+        let mut record = moved(record, self.millis);
+        if let Record::Ran(Ran { time, .. }) = &mut record {
+            *time =
+                overlap(time, &(self.minutes.start().start()..self.minutes.end().plus(1).start()));
+            if time.is_empty() {
+                return;
+            }
+        }
         // The nodes are written when they change, so earlier ones may still be valid.
         let may_be_valid =
             matches!(record, Record::Nodes(_)) && record.minute() <= *self.minutes.end();
@@ -141,7 +162,7 @@ pub fn add(records: &mut Vec<Record>, others: Vec<Record>) {
             !known.contains(&(change.source.clone(), Minute::of(change.at)))
                 || lost.contains(&key(change))
         }
-        Record::Nodes(_) | Record::Event(_) | Record::Members(_) => true,
+        _ => true,
     };
     records.extend(others.into_iter().filter(is_new));
 }

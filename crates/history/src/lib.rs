@@ -6,14 +6,15 @@
 //! * [`Recorder`] turns snapshots into [`Record`]s: once a minute a row for each source, and every
 //!   change of state with its time. A bot records its own row, and copies the rows of the nodes
 //!   whose [keeper](keepers) it is.
-//! * [`Store`] keeps the records in files of an hour, and removes the oldest ones.
+//! * [`Store`] keeps the records in files of an hour. It adds them to hourly and daily
+//!   [`Summary`]s, and answers each query from the coarsest data that can.
 //! * [`read`] and [`Writer`] define the [format](segment) of such a file. A bot answers others in
 //!   the same format.
 //! * [`answer`] decides for one pair whether the network was the cause of a problem. An [`Inquiry`]
 //!   applies the rules and the recorded incidents to that question.
 //! * [`CheckHistory`] is the record of the path to a service. It gets the same inquiry and sums.
-//! * [`Quality`] sums up how good the network was, from a [`Summary`] of each source and day. A pair
-//!   counts during the [`stays`] of both of its nodes.
+//! * [`Quality`] sums up how good the network was, from a summary of each source. A pair counts
+//!   during the [`stays`] of both of its nodes.
 //!
 //! A second without a record is unknown. Nothing in this crate fills such gaps.
 
@@ -35,6 +36,7 @@ mod sample;
 mod seconds;
 mod segment;
 mod spans;
+mod spread;
 mod stays;
 mod store;
 mod summary;
@@ -45,29 +47,30 @@ mod zones;
 
 pub use answer::{
     Answer, BASELINE_MINUTES, CheckHistory, Finding, History, Incident, IncidentKind, Noticeable,
-    Question, answer, first_record, state_at,
+    Question, answer, first_record, former_address, state_at,
 };
-pub use chart::{Spread, Step, Steps};
-pub use gather::{Moving, add, lacking, missing, moved, packed, packed_latest};
+pub use chart::{Bands, Latencies, Step, Steps};
+pub use gather::{Moving, add, lacking, missing, moved, packed, packed_latest, whole_minutes};
 pub use inquiry::{Concern, Inquiry, Party};
 pub use keepers::{Candidate, candidates, is_keeper, keepers, zone};
 pub use members::Members;
-pub use minute::Minute;
+pub use minute::{Cell, DAY, HOUR, Minute, clipped, divided};
 pub use needs::Needs;
 pub use networks::{NetworkAnswer, weigh_networks};
 pub use planned::{Maintenance, Outage, Planned};
-pub use quality::{Breaks, Figures, Quality, Source};
+pub use quality::{Breaks, Figures, Quality};
 pub use recorder::{NODES_EVERY, Recorder};
 pub use sample::{Latency, Sample, lost_share, round_trip_loss};
-pub use seconds::{Seconds, gaps, minutes, period};
+pub use seconds::{Seconds, cell, gaps, minutes, period};
 pub use segment::{
-    Change, FormatError, MAGIC, Nodes, Record, Row, StoredEvent, StoredRow, Visitor, Wanted,
-    Writer, latest_members, read,
+    Change, FormatError, MAGIC, Nodes, Ran, Record, Row, Spreads, StoredEvent, StoredRow, Visitor,
+    Wanted, Writer, latest_members, read,
 };
 pub use spans::{Spans, Times};
+pub use spread::Spread;
 pub use stays::{NodeList, stays};
-pub use store::{Files, Memory, ReadError, RecentFiles, Size, Store};
-pub use summary::{Counts, SUMMARY_MINUTES, Summary, Tally};
+pub use store::{Extent, Files, Memory, ReadError, RecentFiles, Size, Store, Unread};
+pub use summary::{CELLS_MAX, Counts, Selection, Series, Stats, Summary, Tally, Timeline};
 pub use totals::Totals;
 pub use worst_pair::Trouble;
 pub use zones::{ZoneFigures, Zones};

@@ -13,6 +13,12 @@ impl From<PackError> for Malformed {
     }
 }
 
+/// Writes a text with its length.
+pub(crate) fn put_text(out: &mut Vec<u8>, text: &str) {
+    put(out, text.len() as u64);
+    out.extend(text.as_bytes());
+}
+
 /// Maps small numbers of both signs to small positive numbers.
 pub(crate) const fn zigzag(value: i32) -> u32 {
     ((value << 1) ^ (value >> 31)) as u32

@@ -43,13 +43,15 @@ pub struct Outage {
 pub struct Planned {
     silences: BTreeMap<NodeName, Vec<Maintenance>>,
     outages: Vec<Outage>,
-    /// Those of the pairs that have failed, at the end of the previous day.
+    /// Those of the pairs that have failed, at the end of the previous part.
     courses: BTreeMap<[NodeName; 2], Course>,
 }
 
 /// The same for one pair.
 #[derive(Debug, Default)]
 pub(crate) struct PlannedPair {
+    is_ever_silenced: bool,
+    /// Those of the present part.
     silences: Vec<Maintenance>,
     outages: Spans,
     course: Course,
@@ -69,26 +71,31 @@ impl Planned {
         Self { silences, outages, courses: BTreeMap::new() }
     }
 
-    /// Begins the next day of a pair.
-    pub(crate) fn begin(&self, pair @ [one, other]: [&NodeName; 2]) -> PlannedPair {
-        let silences = pair.into_iter().filter_map(|node| self.silences.get(node));
-        let silences: Vec<_> = silences.flatten().cloned().collect();
-        if silences.is_empty() {
+    /// Begins the next `part` of the period for a pair.
+    pub(crate) fn begin(
+        &self,
+        pair @ [one, other]: [&NodeName; 2],
+        part: &Range<Wall>,
+    ) -> PlannedPair {
+        let silences = pair.into_iter().filter_map(|node| self.silences.get(node)).flatten();
+        if silences.clone().next().is_none() {
             return PlannedPair::default();
         }
+        let silences = silences.filter(|of| of.time.during(part).is_some()).cloned().collect();
         let own = self.outages.iter().filter(|Outage { sides: [from, to], .. }| {
             from.contains(one) && to.contains(other) || from.contains(other) && to.contains(one)
         });
         PlannedPair {
+            is_ever_silenced: true,
             silences,
             outages: own.map(|outage| outage.time.clone()).collect(),
             course: self.courses.get(&key(pair)).copied().unwrap_or_default(),
         }
     }
 
-    /// Ends that day.
+    /// Ends that part.
     pub(crate) fn end(&mut self, pair: [&NodeName; 2], state: &PlannedPair) {
-        if state.course.began.is_some() && !state.silences.is_empty() {
+        if state.course.began.is_some() && state.is_ever_silenced {
             self.courses.insert(key(pair), state.course);
         }
     }

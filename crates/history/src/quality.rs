@@ -11,38 +11,27 @@
 //! existed, however many nodes came and went.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::{Range, RangeInclusive};
+use std::ops::Range;
 use std::time::Duration;
 
-use canary_core::{LatencyCode, NodeName, Wall};
+use canary_core::{NodeName, Wall};
 
-use crate::answer::{CheckHistory, PAUSE_MARGIN};
-use crate::minute::Minute;
+use crate::answer::PAUSE_MARGIN;
+use crate::minute::{Cell, Minute};
 use crate::needs::Needs;
 use crate::planned::Planned;
 use crate::sample::lost_share;
-use crate::seconds::{Seconds, minutes};
+use crate::seconds::{Seconds, cell};
 use crate::spans::{Spans, Times, later, overlap};
-use crate::summary::{Counts, SUMMARY_MINUTES, States, Summary};
+use crate::summary::{Counts, States, Stats, Timeline};
 use crate::totals::Totals;
 use crate::worst_pair::{Trouble, WorstPairs};
-use crate::zones::{Medians, Zones};
+use crate::zones::Zones;
 
 /// A bot that restarts is back in the lists of the nodes within this time.
 const RESTART_MAX: Duration = Duration::from_secs(30);
 
 type Runs = Vec<(u32, States)>;
-
-/// A node whose summary a report needs.
-#[derive(Clone, Debug)]
-pub struct Source {
-    /// The node.
-    pub name: NodeName,
-    /// Its target, if it has only one.
-    pub target: Option<NodeName>,
-    /// The minutes of a day in which it has pairs.
-    pub minutes: RangeInclusive<Minute>,
-}
 
 /// Short breaks of the network. Each cuts it into parts, and concerns the pairs between them.
 #[derive(Debug, Default)]
@@ -68,7 +57,7 @@ impl Breaks {
     }
 }
 
-/// Sums up the summaries of all sources, one day after the other.
+/// Sums up the summaries of all sources, one part of the period after the other.
 #[derive(Debug)]
 pub struct Quality {
     sides: [Times; 2],
@@ -79,20 +68,21 @@ pub struct Quality {
     paused: Times,
     /// The first probe of a new pair is due within this time.
     first_probe: Duration,
-    /// Those of the present day.
+    /// Those of the present part.
     breaks: Breaks,
-    /// The first minute of the present day.
-    day: Minute,
+    part: Cell,
     /// Pairs of which one direction has arrived, by the node whose summary is missing.
     waiting: BTreeMap<NodeName, BTreeMap<NodeName, Runs>>,
-    /// The seconds of the day in which any pair was down.
-    any_down: Vec<Seconds>,
-    /// The seconds of the day in which any pair was measured.
-    any_measured: Vec<Seconds>,
+    /// When any pair was down.
+    any_down: Spans,
+    /// When any pair was down during planned maintenance.
+    any_planned: Spans,
+    /// When any pair was measured.
+    any_measured: Spans,
     /// When each host was lost as a whole.
     lost_hosts: Times,
     zones: Zones,
-    medians: Medians,
+    latencies: Stats,
     figures: Figures,
     worst_pairs: WorstPairs,
 }
@@ -116,11 +106,15 @@ pub struct Figures {
     pub broken: Duration,
     /// The seconds in which at least one pair was down.
     pub any_down: u64,
+    /// The same during planned maintenance.
+    pub any_planned_down: u64,
     /// The seconds in which at least one pair was measured.
     pub any_measured: u64,
     /// The seconds in which at least one pair should have been measured.
     pub any_due: u64,
-    /// The median of the hourly medians of all directions.
+    /// Whether the latencies are round trips. If not, they are the times of whole probes.
+    pub has_round_trips: bool,
+    /// The median latency of all directions.
     pub median: Option<Duration>,
     /// The largest latency.
     pub worst: Option<Duration>,
@@ -161,7 +155,7 @@ impl Quality {
     pub fn new(sides: [Times; 2], period: Range<Wall>, needs: Needs) -> Self {
         Self {
             sides,
-            day: Minute::of(period.start),
+            part: cell(&period),
             period,
             needs,
             planned: Planned::default(),
@@ -169,11 +163,12 @@ impl Quality {
             first_probe: Duration::ZERO,
             breaks: Breaks::default(),
             waiting: BTreeMap::new(),
-            any_down: vec![Seconds::NONE; SUMMARY_MINUTES as usize],
-            any_measured: vec![Seconds::NONE; SUMMARY_MINUTES as usize],
+            any_down: Spans::default(),
+            any_planned: Spans::default(),
+            any_measured: Spans::default(),
             lost_hosts: Times::new(),
             zones: Zones::default(),
-            medians: Medians::default(),
+            latencies: Stats::default(),
             figures: Figures::default(),
             worst_pairs: WorstPairs::default(),
         }
@@ -206,7 +201,7 @@ impl Quality {
         Self { zones, ..self }
     }
 
-    /// Their figures, after the last day.
+    /// Their figures, after the last part.
     pub fn zones(&self) -> &Zones {
         &self.zones
     }
@@ -215,11 +210,6 @@ impl Quality {
     #[must_use]
     pub fn with_first_probe(self, first_probe: Duration) -> Self {
         Self { first_probe, ..self }
-    }
-
-    /// Sets the breaks of the present day.
-    pub fn set_breaks(&mut self, breaks: Breaks) {
-        self.breaks = breaks;
     }
 
     /// Whether a node of this side, 0 or 1, must reach a node of the other one.
@@ -238,6 +228,12 @@ impl Quality {
         (one != other && !time.is_empty()).then_some(time)
     }
 
+    /// Whether there is any such time.
+    fn is_across(&self, [one, other]: [&NodeName; 2]) -> bool {
+        let times = self.sides[0].get(one).zip(self.sides[1].get(other)).filter(|_| one != other);
+        times.is_some_and(|(one, other)| one.periods().any(|time| other.during(&time).is_some()))
+    }
+
     /// The time in which a pair belongs to the report.
     fn time_of(&self, [one, other]: [&NodeName; 2]) -> Spans {
         let ways = [[one, other], [other, one]].map(|way| self.time_across(way));
@@ -250,97 +246,72 @@ impl Quality {
         if is_new { later(time.start, self.first_probe)..time.end } else { time }
     }
 
-    /// The parts of the period that have one summary each.
-    pub fn days(&self) -> Vec<RangeInclusive<Minute>> {
-        let (first, last) = minutes(&self.period).into_inner();
-        let firsts = (first.0..=last.0).step_by(SUMMARY_MINUTES as usize).map(Minute);
-        firsts.map(|first| first..=first.plus(i64::from(SUMMARY_MINUTES) - 1).min(last)).collect()
-    }
-
-    /// The nodes whose summaries are needed for one of the [`days`](Self::days).
-    pub fn sources(&self, day: &RangeInclusive<Minute>) -> Vec<Source> {
-        let day = day.start().start()..day.end().plus(1).start();
-        let sides = self.sides.each_ref().map(|side| times_within(side, &day));
+    /// The nodes whose summaries are needed for some minutes, each with the minutes in which it
+    /// has pairs.
+    pub fn sources(&self, minutes: &Cell) -> BTreeMap<NodeName, Cell> {
+        let period = minutes.start.start()..minutes.end.start();
+        let sides = self.sides.each_ref().map(|side| times_within(side, &period));
         let times = sides.each_ref().map(|side| side.values().flat_map(Spans::periods).collect());
-        let names: BTreeSet<_> = sides.iter().flat_map(BTreeMap::keys).collect();
-        names.into_iter().filter_map(|name| self.source(name, &sides, &times)).collect()
+        let names = sides.iter().flat_map(BTreeMap::keys);
+        names.filter_map(|name| Some((name.clone(), self.source(name, &sides, &times)?))).collect()
     }
 
     /// `times` are those in which each side has any node. `None` if the node has no pair.
-    fn source(&self, name: &NodeName, sides: &[Times; 2], times: &[Spans; 2]) -> Option<Source> {
+    fn source(&self, name: &NodeName, sides: &[Times; 2], times: &[Spans; 2]) -> Option<Cell> {
         let mut periods = Vec::new();
-        let mut targets = Vec::new();
         for (side, other) in [(0, 1), (1, 0)] {
             let Some(own) = sides[side].get(name) else { continue };
-            periods.extend(own.and(&times[other]).periods());
-            targets.extend(sides[other].keys().filter(|to| self.is_required(name, to)).take(2));
+            if sides[other].keys().any(|to| self.is_required(name, to)) {
+                periods.extend(own.and(&times[other]).periods());
+            }
         }
-        let first = *targets.first()?;
         let start = periods.iter().map(|period| period.start).min()?;
-        let end = periods.iter().map(|period| period.end).max()?;
-        Some(Source {
-            name: name.clone(),
-            target: targets.iter().all(|other| *other == first).then(|| first.clone()),
-            minutes: minutes(&(start..end)),
-        })
+        Some(cell(&(start..periods.iter().map(|period| period.end).max()?)))
     }
 
-    /// Adds the summary of a source for its minutes of the present day.
-    pub fn add(&mut self, Source { name: source, minutes, .. }: &Source, summary: Summary) {
-        let mut backs = self.waiting.remove(source).unwrap_or_default();
-        let before = minutes.start().0.saturating_sub(self.day.0);
-        for (target, mut pair) in summary.0 {
-            if before > 0 {
-                pair.runs.insert(0, (before, States::default()));
-            }
-            let ways = [[source, &target], [&target, source]];
-            let Some(way) = ways.iter().position(|of| self.time_across(*of).is_some()) else {
-                continue;
-            };
-            if self.needs.excludes(source, &target) {
-                continue;
-            }
-            self.figures.ways[way].add(pair.counts);
-            self.figures.worst = self.figures.worst.max(pair.worst.map(LatencyCode::decode));
-            self.medians.add(&pair.medians);
-            self.zones.add_counts([source, &target], pair.counts);
-            if let Some(zones) = self.zones.of([source, &target]) {
-                zones.medians.add(&pair.medians);
-            }
-            let Counts { failures, losses, .. } = pair.counts;
-            let median_max = pair.medians.iter().max().map(|median| median.decode());
-            let trouble = Trouble { failures, losses, median_max, ..Trouble::default() };
-            self.worst_pairs.add([source, &target], trouble);
-            match backs.remove(&target) {
-                Some(back) => self.count([source, &target], &pair.runs, &back),
-                None => {
-                    self.waiting.entry(target).or_default().insert(source.clone(), pair.runs);
-                }
+    /// Begins the next part of the period, which has these short `breaks`.
+    pub fn begin_part(&mut self, part: Cell, breaks: Breaks) {
+        self.part = part;
+        self.breaks = breaks;
+    }
+
+    /// Adds one direction of a pair to the present part.
+    pub fn add(&mut self, [source, target]: [&NodeName; 2], timeline: &Timeline, stats: &Stats) {
+        let ways = [[source, target], [target, source]];
+        let Some(way) = ways.iter().position(|of| self.is_across(*of)) else { return };
+        if self.needs.excludes(source, target) {
+            return;
+        }
+        self.figures.ways[way].add(stats.counts);
+        self.latencies.add(stats);
+        self.zones.add_stats([source, target], stats);
+        let Counts { failures, losses, .. } = stats.counts;
+        let median_max = stats.slowest_hour();
+        let trouble = Trouble { failures, losses, median_max, ..Trouble::default() };
+        self.worst_pairs.add([source, target], trouble);
+        let runs = timeline.minutes(&self.part);
+        match self.waiting.get_mut(source).and_then(|backs| backs.remove(target)) {
+            Some(back) => self.count([source, target], &runs, &back),
+            None => {
+                drop(self.waiting.entry(target.clone()).or_default().insert(source.clone(), runs))
             }
         }
-        backs.iter().for_each(|(other, back)| self.count([source, other], back, &[]));
     }
 
-    /// Adds one of the [`days`](Self::days) of the paths to a service, and ends it. The service is
-    /// the second side, under its `target_name`.
-    pub fn add_day_of_paths(&mut self, minutes: &RangeInclusive<Minute>, paths: &[CheckHistory]) {
-        for path in paths {
-            let source =
-                Source { name: path.source.clone(), target: None, minutes: minutes.clone() };
-            self.add(&source, Summary::of_service(minutes, path));
-        }
-        self.end_day();
-    }
-
-    /// Ends a day, after the summaries of all sources.
-    pub fn end_day(&mut self) {
+    /// Ends the part, after all of its pairs.
+    pub fn end_part(&mut self) {
         for (target, sources) in std::mem::take(&mut self.waiting) {
             sources.iter().for_each(|(source, runs)| self.count([source, &target], runs, &[]));
         }
-        self.zones.end_day();
-        self.figures.any_down += take_count(&mut self.any_down);
-        self.figures.any_measured += take_count(&mut self.any_measured);
-        self.day = self.day.plus(SUMMARY_MINUTES.into());
+        self.zones.end_part();
+        self.figures.any_down = self.any_down.length().as_secs();
+        self.figures.any_planned_down = self.any_planned.length().as_secs();
+        self.figures.any_measured = self.any_measured.length().as_secs();
+    }
+
+    /// When any pair was measured.
+    pub fn measured(&self) -> &Spans {
+        &self.any_measured
     }
 
     /// Counts the seconds of both directions of a pair.
@@ -348,7 +319,8 @@ impl Quality {
         let time = self.time_of(pair);
         let due: Spans = time.periods().map(|period| self.due(period)).collect();
         let restarts = due.pauses(RESTART_MAX + self.first_probe);
-        let mut silences = self.planned.begin(pair);
+        let mut silences =
+            self.planned.begin(pair, &(self.part.start.start()..self.part.end.start()));
         let planned = silences.time();
         let paused = time_of_either(&self.paused, pair);
         let lost = time_of_either(&self.lost_hosts, pair);
@@ -359,11 +331,10 @@ impl Quality {
         let edges = edges.chain(breaks.iter().cloned());
         let mut edges: Vec<_> = edges.flat_map(|of| [of.start, of.end].map(Minute::of)).collect();
         edges.sort_unstable();
-        let last = *minutes(&self.period).end();
-        let rest = (SUMMARY_MINUTES, States::default());
+        let Range { start: mut minute, end } = self.part;
+        let rest = (end.0 - minute.0, States::default());
         let mut ways = [there, back].map(|runs| runs.iter().copied().chain([rest]));
         let mut runs = [(0, States::default()); 2];
-        let (mut minute, end) = (self.day, self.day.plus(SUMMARY_MINUTES.into()).min(last.plus(1)));
         while minute < end {
             for (run, way) in runs.iter_mut().zip(&mut ways).filter(|(run, _)| run.0 == 0) {
                 *run = way.next().unwrap_or(rest);
@@ -398,10 +369,9 @@ impl Quality {
                     self.figures.broken += broken.end.since(broken.start) * length;
                 }
             }
-            let first = (minute.0 - self.day.0) as usize;
-            let run = first..first + length as usize;
-            add_to_each(&mut self.any_down[run.clone()], down);
-            add_to_each(&mut self.any_measured[run], up | failing);
+            add_seconds(&mut self.any_down, minute, length, down);
+            add_seconds(&mut self.any_planned, minute, length, failing & !down);
+            add_seconds(&mut self.any_measured, minute, length, up | failing);
             runs.iter_mut().for_each(|run| run.0 -= length);
             minute = minute.plus(length.into());
         }
@@ -416,7 +386,7 @@ impl Quality {
         }
     }
 
-    /// The sums over the days that have ended.
+    /// The sums over the parts that have ended.
     pub fn totals(&self) -> Totals {
         let Figures { up, down, broken, ways, .. } = self.figures;
         Totals {
@@ -428,15 +398,20 @@ impl Quality {
         }
     }
 
-    /// The pair that was unavailable for longest, after the last day. Among equal ones, that with
+    /// The pair that was unavailable for longest, after the last part. Among equal ones, that with
     /// the most failed probes and retransmissions, and then the slowest.
     pub fn worst_pair(&self) -> Option<(&[NodeName; 2], &Trouble)> {
         self.worst_pairs.worst()
     }
 
-    /// The figures, after the last day.
+    /// The figures, after the last part.
     pub fn figures(&self) -> Figures {
-        let mut figures = Figures { median: self.medians.median(), ..self.figures };
+        let mut figures = Figures {
+            has_round_trips: self.latencies.has_spread(),
+            median: self.latencies.median(),
+            worst: self.latencies.worst(),
+            ..self.figures
+        };
         let stays = self.stays();
         let mut any_due = Spans::default();
         for (index, (stay, one)) in stays.iter().enumerate() {
@@ -453,9 +428,7 @@ impl Quality {
                 let due = time.within(&meeting).map(|period| self.due(period));
                 for period in due.filter(|period| !period.is_empty()) {
                     figures.seconds += whole_seconds(period.clone());
-                    if !any_due.cover(&period) {
-                        any_due = any_due.periods().chain([period]).collect();
-                    }
+                    any_due.insert(period);
                 }
             }
         }
@@ -482,18 +455,14 @@ fn whole_seconds(period: Range<Wall>) -> u64 {
     period.end.unix_millis().div_ceil(1_000) - period.start.unix_millis() / 1_000
 }
 
-fn add_to_each(minutes: &mut [Seconds], seconds: Seconds) {
-    if seconds == Seconds::NONE {
-        return;
+/// Adds the same seconds of `length` minutes.
+fn add_seconds(spans: &mut Spans, first: Minute, length: u32, seconds: Seconds) {
+    if seconds == Seconds::ALL {
+        spans.insert(first.start()..first.plus(length.into()).start());
+    } else if seconds != Seconds::NONE {
+        let minutes = (0..length).map(|later| first.plus(later.into()));
+        minutes.flat_map(|minute| seconds.periods(minute)).for_each(|part| spans.insert(part));
     }
-    for minute in minutes {
-        *minute = *minute | seconds;
-    }
-}
-
-/// Counts the seconds in `minutes` and clears them.
-fn take_count(minutes: &mut [Seconds]) -> u64 {
-    minutes.iter_mut().map(|seconds| std::mem::take(seconds).count()).sum()
 }
 
 /// The nodes that have a time within a period, each with that time.

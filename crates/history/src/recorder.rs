@@ -21,7 +21,7 @@ use self::service_check::CheckTracks;
 use self::track::{Clock, Pace, Track};
 use crate::keepers::COPIES_ALL_MAX;
 use crate::minute::Minute;
-use crate::segment::{Change, Record};
+use crate::segment::{Change, Record, Spreads};
 
 /// After a longer pause between two snapshots, this bot may have missed changes of other nodes.
 const PAUSE_MAX: Duration = Duration::from_secs(20);
@@ -146,7 +146,10 @@ impl Recorder {
         rows.extend(self.copies.rows(wanted, snapshot, clock, until));
         rows.retain(|row| !row.samples.is_empty() || row.source == *me && only_accepts(snapshot));
         let changes = self.changes.iter().cloned().map(Record::Change);
-        rows.into_iter().map(Record::Row).chain(changes).collect()
+        let all = Vec::from_iter(self.own.spreads().chain(self.checks.spreads(me)));
+        let spreads = Spreads { source: me.clone(), minute: self.minute, all };
+        let spreads = (!spreads.all.is_empty()).then_some(Record::Spreads(spreads));
+        rows.into_iter().map(Record::Row).chain(changes).chain(spreads).collect()
     }
 
     /// Ends the pairs to nodes that left the mesh.

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use canary_core::Wall;
 
-use crate::minute::Minute;
+use crate::minute::{Cell, Minute};
 
 /// A set of seconds of one minute.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -99,6 +99,12 @@ pub fn period(from: Wall, to: Wall) -> Range<Wall> {
 pub fn minutes(period: &Range<Wall>) -> RangeInclusive<Minute> {
     let first = Minute::of(period.start);
     first..=Minute::of(period.end.back(Duration::from_millis(1))).max(first)
+}
+
+/// The same as a cell.
+pub fn cell(period: &Range<Wall>) -> Cell {
+    let (first, last) = minutes(period).into_inner();
+    first..last.plus(1)
 }
 
 /// The parts of a period without a record. `unmeasured` returns those of one minute.

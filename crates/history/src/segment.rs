@@ -3,22 +3,24 @@
 //! `crates/history/FORMAT.md` describes it. A segment is only ever extended. A reader stops
 //! at the first record that is damaged or incomplete, so a crash costs at most the latest record.
 
+mod record;
 mod sample;
 mod visitor;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::RangeInclusive;
 
-use canary_core::{Failure, LatencyCode, NodeName, Status, Wall, check_path, stable_hash};
+use canary_core::{LatencyCode, NodeName, Status, Wall, check_path, stable_hash};
 
-use self::sample::{Before, FAILED_BEFORE, put_sample, read_sample, read_state, state};
-pub(crate) use self::sample::{StoredSample, worst};
+pub use self::record::{Change, Nodes, Ran, Record, Row, Spreads, StoredEvent, Wanted};
+use self::sample::{Before, FAILED_BEFORE, put_sample, read_sample};
+pub(crate) use self::sample::{StoredSample, read_state, state, worst};
 pub use self::visitor::{StoredRow, Visitor};
 use crate::members::Members;
 use crate::minute::Minute;
-use crate::pack::{Malformed, Reader, Values as _, put};
+use crate::pack::{Malformed, Reader, Values as _, put, put_text};
 use crate::sample::Sample;
 use crate::seconds::Seconds;
+use crate::spread::Spread;
 
 /// The first bytes of every segment. The last one is the version of the format.
 pub const MAGIC: &[u8; 8] = b"CANARYH\x01";
@@ -49,127 +51,7 @@ mod kind {
     pub(super) const LOST: u8 = 9;
     /// A row whose targets are services. Earlier releases would take them for nodes.
     pub(super) const SERVICES: u8 = 10;
-}
-
-/// The pairs of one source in one minute, sorted by target.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Row {
-    /// The node that measured.
-    pub source: NodeName,
-    /// The minute.
-    pub minute: Minute,
-    /// The targets with their samples.
-    pub samples: Vec<(NodeName, Sample)>,
-}
-
-/// A change of the state of a pair.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Change {
-    /// When the probe began that showed the new state.
-    pub at: Wall,
-    /// The node that measured.
-    pub source: NodeName,
-    /// The node that was measured.
-    pub target: NodeName,
-    /// How the pair fails since then. `None` if it works.
-    pub failure: Option<Failure>,
-    /// Whether the host accepts connections, although its bot does not answer.
-    pub is_accepted: bool,
-    /// Whether the pair failed before, too, but in another way.
-    pub failed_before: bool,
-}
-
-/// The nodes that the mesh expected at one time.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Nodes {
-    /// Since when.
-    pub at: Wall,
-    /// The nodes, sorted by name.
-    pub nodes: Vec<(NodeName, Status)>,
-}
-
-/// An event: of a node, an incident, or a mark that a person set.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct StoredEvent {
-    /// When it happened.
-    pub at: Wall,
-    /// A JSON object. The API defines its fields.
-    pub text: String,
-}
-
-/// One record of a segment.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Record {
-    /// The pairs of a source in one minute.
-    Row(Row),
-    /// A change of the state of a pair.
-    Change(Change),
-    /// The nodes of the mesh changed.
-    Nodes(Nodes),
-    /// An event.
-    Event(StoredEvent),
-    /// The members of the mesh, for the next run of the bot.
-    Members(Members),
-}
-
-impl Record {
-    /// The node that measured. `None` if the record is no measurement.
-    pub fn source(&self) -> Option<&NodeName> {
-        match self {
-            Self::Row(Row { source, .. }) | Self::Change(Change { source, .. }) => Some(source),
-            Self::Nodes(_) | Self::Event(_) | Self::Members(_) => None,
-        }
-    }
-
-    /// The minute that the record is about.
-    pub fn minute(&self) -> Minute {
-        match self {
-            Self::Row(row) => row.minute,
-            Self::Change(change) => Minute::of(change.at),
-            Self::Nodes(nodes) => Minute::of(nodes.at),
-            Self::Event(event) => Minute::of(event.at),
-            Self::Members(members) => Minute::of(members.at),
-        }
-    }
-}
-
-/// Which records of a segment are wanted.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Wanted {
-    /// The minutes.
-    pub minutes: RangeInclusive<Minute>,
-    /// Only pairs from this node. `None` for all.
-    pub source: Option<NodeName>,
-    /// Only pairs to this node. `None` for all. If it is also the source, the rows show which
-    /// minutes have a record. A pair of the source with itself then has the seconds in which it
-    /// measured nothing.
-    pub target: Option<NodeName>,
-    /// Whether to include events.
-    pub events: bool,
-    /// Whether to include the nodes and the members of the mesh.
-    pub nodes: bool,
-}
-
-impl Wanted {
-    /// Everything that was recorded in these minutes.
-    pub fn all(minutes: RangeInclusive<Minute>) -> Self {
-        Self { minutes, source: None, target: None, events: true, nodes: true }
-    }
-
-    /// Only the events of a node, and the minutes in which it measured. A pair of a node with
-    /// itself has no measurements.
-    pub fn events_of(node: &NodeName, minutes: RangeInclusive<Minute>) -> Self {
-        let node = Some(node.clone());
-        Self { source: node.clone(), target: node, nodes: false, ..Self::all(minutes) }
-    }
-
-    fn is_of_minutes(&self) -> bool {
-        self.target.is_some() && self.target == self.source
-    }
-
-    fn includes(&self, at: Wall) -> bool {
-        self.minutes.contains(&Minute::of(at))
-    }
+    pub(super) const SPREADS: u8 = 11;
 }
 
 /// Why bytes are not a segment of this release.
@@ -224,6 +106,17 @@ impl Writer {
     pub fn put(&mut self, record: &Record) {
         match record {
             Record::Row(row) => self.put_row(row),
+            Record::Ran(ran) => ran.rows().for_each(|row| self.put_row(&row)),
+            Record::Spreads(Spreads { source, minute, all }) => {
+                let mut body = Vec::new();
+                put(&mut body, self.index_of(source).into());
+                put(&mut body, minute.0.into());
+                for (target, spread) in all {
+                    put(&mut body, self.index_of(target).into());
+                    spread.pack(&mut body);
+                }
+                self.append(kind::SPREADS, &body);
+            }
             Record::Change(change) => {
                 let mut body = Vec::new();
                 put(&mut body, change.at.unix_millis());
@@ -321,8 +214,7 @@ impl Writer {
         self.names.insert(name.clone(), index);
         self.services.extend(check_path::is_of_service(name).then_some(index));
         let mut body = Vec::new();
-        put(&mut body, name.as_str().len() as u64);
-        body.extend(name.as_str().as_bytes());
+        put_text(&mut body, name.as_str());
         self.append(kind::NAMES, &body);
         index
     }
@@ -449,6 +341,20 @@ pub(crate) fn members_and_last_row(bytes: &[u8]) -> Result<(Option<Members>, Min
     Ok((latest, last_row))
 }
 
+/// The nodes that have rows in a segment.
+pub(crate) fn sources(bytes: &[u8]) -> Result<BTreeSet<NodeName>, FormatError> {
+    let (mut names, mut numbers) = (Vec::new(), BTreeSet::new());
+    for (kind, body) in records(bytes, Checksums::Skip)? {
+        let mut reader = Reader(body);
+        match kind {
+            kind::NAMES => names.extend(std::iter::from_fn(|| reader.text().ok())),
+            kind::ROW | kind::SERVICES => numbers.extend(reader.number::<usize>().ok()),
+            _ => {}
+        }
+    }
+    Ok(numbers.into_iter().filter_map(|number| names.get(number)?.parse().ok()).collect())
+}
+
 /// The kinds and bodies of all records up to the first one that is damaged. Later records may refer
 /// to it.
 fn records(
@@ -539,6 +445,7 @@ impl<'a> Decoder<'a> {
                     self.row(source, reader, extras, visitor)?;
                 }
             }
+            kind::SPREADS if visitor.sums_up() => self.spreads(reader, visitor)?,
             kind::CHANGES => {
                 let at = Wall::from_unix_millis(reader.number()?);
                 let source = self.name(reader.number()?)?.clone();
@@ -581,6 +488,18 @@ impl<'a> Decoder<'a> {
                 }
             }
             _ => {}
+        }
+        Ok(())
+    }
+
+    fn spreads(&self, mut reader: Reader<'_>, visitor: &mut dyn Visitor) -> Result<(), Malformed> {
+        let (source, minute) = (self.name(reader.number()?)?.clone(), Minute(reader.number()?));
+        if is_wanted(&self.wanted.source, &source) && self.wanted.minutes.contains(&minute) {
+            let mut all = Vec::new();
+            while !reader.0.is_empty() {
+                all.push((self.name(reader.number()?)?.clone(), Spread::unpack(&mut reader)?));
+            }
+            visitor.record(Record::Spreads(Spreads { source, minute, all }));
         }
         Ok(())
     }
@@ -644,7 +563,8 @@ impl<'a> Decoder<'a> {
             let sample = Sample { unmeasured, ..Sample::default() };
             self.samples.push(StoredSample { target: index as usize, sample, above: None });
         }
-        if is_in_time && (is_of_minutes || !self.samples.is_empty()) {
+        let is_wanted = is_of_minutes || visitor.sums_up() || !self.samples.is_empty();
+        if is_in_time && is_wanted {
             visitor.row(StoredRow { source, minute, names: &self.names, samples: &self.samples });
         }
         Ok(())

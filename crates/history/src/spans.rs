@@ -34,6 +34,17 @@ impl Spans {
         Self(periods)
     }
 
+    /// Adds a period.
+    pub fn insert(&mut self, period: Range<Wall>) {
+        let first = self.0.partition_point(|known| known.end < period.start);
+        let end = self.0.partition_point(|known| known.start <= period.end);
+        if first >= end {
+            return self.0.insert(first, period);
+        }
+        self.0[first] = period.start.min(self.0[first].start)..period.end.max(self.0[end - 1].end);
+        self.0.drain(first + 1..end);
+    }
+
     /// Its periods.
     pub fn periods(&self) -> impl Iterator<Item = Range<Wall>> + '_ {
         self.0.iter().cloned()
@@ -82,7 +93,8 @@ impl Spans {
         self.0.get(next).filter(|known| known.start < period.end)
     }
 
-    pub(crate) fn cover(&self, period: &Range<Wall>) -> bool {
+    /// Whether one of its periods includes this one.
+    pub fn cover(&self, period: &Range<Wall>) -> bool {
         self.during(period)
             .is_some_and(|known| known.start <= period.start && period.end <= known.end)
     }

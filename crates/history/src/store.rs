@@ -1,20 +1,32 @@
 //! Stores records in files: on disk if there is a directory, and otherwise in memory.
 //!
 //! Each file is one segment of at most an hour. A file is only extended, once a minute, and never
-//! by a later run of the bot. So there is nothing to repair after a crash. The oldest files are
-//! removed when all of them together exceed the limit.
+//! by a later run of the bot. So there is nothing to repair after a crash. Once a file is complete,
+//! its records are also added to the files of their day, which are much smaller and are kept for
+//! much longer.
+
+mod day_file;
+mod days;
+mod files;
+mod retention;
+mod summaries;
+mod summarising;
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
-use std::fmt;
 use std::io;
 use std::ops::RangeInclusive;
 
 use canary_core::{Wall, stable_hash};
 
+use self::days::Days;
+pub use self::files::{Files, Memory, RecentFiles};
+pub use self::retention::Extent;
+use self::summarising::Job;
 use crate::gather::moved;
 use crate::members::Members;
-use crate::minute::Minute;
+use crate::minute::{Cell, DAY, Minute};
+use crate::pack::Malformed;
 use crate::segment::{self, Checksums, FormatError, Record, Visitor, Wanted, Writer};
 
 /// How many minutes one file covers at most. Reading one minute means reading one file.
@@ -25,80 +37,8 @@ const LATE_MINUTES: i64 = 5;
 const FILE_SHARE: u64 = 8;
 /// After the clock has advanced by this many minutes without a jump, it is taken to be right.
 const STEADY_MINUTES: u32 = 10;
-/// The most bytes of [`RecentFiles`]: two days of all pairs of 50 nodes.
-const RECENT_BYTES_MAX: usize = 16 << 20;
 /// The end of the name of each file.
 const SUFFIX: &str = ".canary-history";
-
-/// The files of a store. An implementation has no rules of its own.
-pub trait Files: fmt::Debug + Send {
-    /// The names and sizes of all files.
-    fn list(&self) -> io::Result<Vec<(String, u64)>>;
-    /// The contents of a file.
-    fn read(&self, name: &str) -> io::Result<Vec<u8>>;
-    /// Writes a new file, and returns when it is stored. Fails if the file exists.
-    fn create(&mut self, name: &str, bytes: &[u8]) -> io::Result<()>;
-    /// Extends a file, and returns when the bytes are stored. Fails if the file does not have
-    /// exactly `len` bytes, because then something else changed it.
-    fn extend(&mut self, name: &str, len: u64, bytes: &[u8]) -> io::Result<()>;
-    /// Removes a file.
-    fn remove(&mut self, name: &str) -> io::Result<()>;
-    /// Fails if no files can be written now.
-    fn test(&mut self) -> io::Result<()> {
-        Ok(())
-    }
-}
-
-/// Files in memory.
-#[derive(Debug, Default)]
-pub struct Memory(BTreeMap<String, Vec<u8>>);
-
-impl Files for Memory {
-    fn list(&self) -> io::Result<Vec<(String, u64)>> {
-        Ok(self.0.iter().map(|(name, bytes)| (name.clone(), bytes.len() as u64)).collect())
-    }
-
-    fn read(&self, name: &str) -> io::Result<Vec<u8>> {
-        self.0.get(name).cloned().ok_or_else(|| io::ErrorKind::NotFound.into())
-    }
-
-    fn create(&mut self, name: &str, bytes: &[u8]) -> io::Result<()> {
-        if self.0.contains_key(name) {
-            return Err(io::ErrorKind::AlreadyExists.into());
-        }
-        self.0.insert(name.to_owned(), bytes.to_vec());
-        Ok(())
-    }
-
-    fn extend(&mut self, name: &str, len: u64, bytes: &[u8]) -> io::Result<()> {
-        let file = self.0.get_mut(name).ok_or(io::ErrorKind::NotFound)?;
-        if file.len() as u64 != len {
-            return Err(io::ErrorKind::InvalidData.into());
-        }
-        // Spare room would exceed the limit of the store.
-        file.reserve_exact(bytes.len());
-        file.extend(bytes);
-        Ok(())
-    }
-
-    fn remove(&mut self, name: &str) -> io::Result<()> {
-        self.0.remove(name).map(drop).ok_or_else(|| io::ErrorKind::NotFound.into())
-    }
-}
-
-/// Files that were read without damage. A report reads each one again for every node.
-#[derive(Debug, Default)]
-pub struct RecentFiles(BTreeMap<String, Vec<u8>>);
-
-impl RecentFiles {
-    fn add(&mut self, name: &str, bytes: Vec<u8>) {
-        self.0.insert(name.to_owned(), bytes);
-        // Questions go from earlier times to later ones.
-        while self.0.values().map(Vec::len).sum::<usize>() > RECENT_BYTES_MAX {
-            self.0.pop_first();
-        }
-    }
-}
 
 /// Files with a limit for their size.
 #[derive(Debug)]
@@ -117,6 +57,9 @@ struct Tier {
     /// The minute of the latest write, and for how many minutes the clock has not jumped.
     written: Minute,
     steady: u32,
+    /// `None` if the files only wait here until the disk works again.
+    days: Option<Days>,
+    job: Option<Job>,
 }
 
 /// The file that is being written.
@@ -140,13 +83,18 @@ impl Tier {
             own: BTreeSet::new(),
             written: Minute::default(),
             steady: 0,
+            days: Some(Days::default()),
+            job: None,
         }
     }
 
     fn list_files(&mut self) -> io::Result<()> {
         self.sizes.clear();
-        let files = self.files.list()?.into_iter();
-        self.sizes = files.filter(|(name, _)| begun(name).is_some()).collect();
+        let files = self.files.list()?;
+        self.sizes = files.iter().filter(|(name, _)| begun(name).is_some()).cloned().collect();
+        if let Some(days) = &mut self.days {
+            days.list(&files, &self.sizes, &*self.files);
+        }
         self.minutes.retain(|name, _| self.sizes.contains_key(name));
         self.verified.get_mut().retain(|name, _| self.sizes.contains_key(name));
         Ok(())
@@ -246,19 +194,26 @@ impl Tier {
         let is_overtaken =
             |name: &&String| begun(name).is_some_and(|begun| before < begun && begun <= minute);
         let overtaken: Vec<_> = self.sizes.keys().filter(is_overtaken).cloned().collect();
-        overtaken.iter().try_for_each(|name| self.remove(name))
+        overtaken.iter().try_for_each(|name| self.withdraw(name))
     }
 
-    /// Removes files until `bytes` more fit: first those of a clock that ran ahead, then the oldest.
-    fn make_room(&mut self, bytes: u64, kept: &str, minute: Minute) -> io::Result<()> {
-        while self.bytes() + bytes > self.bytes_max {
-            let mut others = self.sizes.keys().filter(|name| *name != kept);
-            let is_ahead = |name: &&String| begun(name).is_some_and(|begun| begun > minute);
-            let ahead = others.clone().find(is_ahead);
-            let Some(first) = ahead.or_else(|| others.next()).cloned() else { break };
-            self.remove(&first)?;
+    /// Removes a file whose times are wrong, and what it has added to the files of its days.
+    fn withdraw(&mut self, name: &str) -> io::Result<()> {
+        self.job = None;
+        if self.is_summarised(name) {
+            let (first, last) = self.minutes_of(name).into_inner();
+            self.forget_day(first.floor(DAY))?;
+            self.forget_day(last.floor(DAY))?;
         }
-        Ok(())
+        self.remove(name)
+    }
+
+    /// The minutes that a file may have records of.
+    fn minutes_of(&self, name: &str) -> RangeInclusive<Minute> {
+        let begun = begun(name).unwrap_or_default();
+        let possible =
+            begun.plus(-LATE_MINUTES)..=begun.plus(i64::from(FILE_MINUTES) + LATE_MINUTES);
+        self.minutes.get(name).cloned().unwrap_or(possible)
     }
 
     fn remove(&mut self, name: &str) -> io::Result<()> {
@@ -267,13 +222,14 @@ impl Tier {
             _ => self.sizes.remove(name),
         };
         self.own.remove(name);
+        self.days.iter_mut().for_each(|days| days.forget_file(name));
         self.minutes.remove(name);
         self.verified.get_mut().remove(name);
         Ok(())
     }
 
     fn bytes(&self) -> u64 {
-        self.sizes.values().sum()
+        self.sizes.values().sum::<u64>() + self.days.as_ref().map_or(0, Days::bytes)
     }
 
     /// Returns the contents of the file.
@@ -304,7 +260,7 @@ impl Tier {
         recent: &mut RecentFiles,
     ) -> Result<(), ReadError> {
         let size = self.sizes.get(name).copied();
-        let known = recent.0.get(name).filter(|bytes| size == Some(bytes.len() as u64));
+        let known = recent.get(name).filter(|bytes| size == Some(bytes.len() as u64));
         let Some(bytes) = known else {
             return self.read(name, wanted, visitor).map(|bytes| recent.add(name, bytes));
         };
@@ -315,8 +271,14 @@ impl Tier {
     }
 
     /// The files that may have records of these minutes, oldest first.
-    fn of<'a>(&'a self, wanted: &'a Wanted) -> impl Iterator<Item = &'a String> {
+    fn of_minutes(&self, minutes: &Cell) -> impl Iterator<Item = &String> + use<'_> {
+        self.of(&Wanted { nodes: false, ..Wanted::all(minutes.start..=minutes.end.plus(-1)) })
+    }
+
+    /// The same for the wanted records.
+    fn of(&self, wanted: &Wanted) -> impl Iterator<Item = &String> + use<'_> {
         let (first, last) = (*wanted.minutes.start(), *wanted.minutes.end());
+        let has_nodes = wanted.nodes;
         // The names are in the order of time.
         let earliest = first.plus(-i64::from(FILE_MINUTES) - LATE_MINUTES);
         let names = self.sizes.range(file_name(earliest.start().unix_millis())..);
@@ -324,7 +286,7 @@ impl Tier {
         let names = names.take_while(move |name| begun(name) <= Some(last.plus(LATE_MINUTES)));
         names.filter(move |name| {
             // An earlier list of the nodes may still be valid.
-            let known = self.minutes.get(*name).filter(|_| !wanted.nodes);
+            let known = self.minutes.get(*name).filter(|_| !has_nodes);
             known.is_none_or(|known| *known.start() <= last && first <= *known.end())
         })
     }
@@ -388,12 +350,22 @@ impl Store {
         let tested = disk.list_files().and_then(|()| disk.files.test());
         self.trouble = tested.err().map(|error| error.to_string());
         self.disk = Some(disk);
+        self.memory.days = None;
         self
     }
 
     /// Why records are in memory instead of on disk. `None` if there is no problem.
     pub fn trouble(&self) -> Option<&str> {
         self.trouble.as_deref()
+    }
+
+    /// The tier that has the files of days.
+    fn lasting(&self) -> &Tier {
+        self.disk.as_ref().unwrap_or(&self.memory)
+    }
+
+    fn lasting_mut(&mut self) -> &mut Tier {
+        self.disk.as_mut().unwrap_or(&mut self.memory)
     }
 
     /// Its size.
@@ -460,11 +432,7 @@ impl Store {
 
     /// Passes the wanted records to `visit`, roughly in the order of time. Files that cannot be
     /// read to their end are returned with the reason.
-    pub fn read(
-        &self,
-        wanted: &Wanted,
-        mut visit: &mut dyn FnMut(Record),
-    ) -> Vec<(String, ReadError)> {
+    pub fn read(&self, wanted: &Wanted, mut visit: &mut dyn FnMut(Record)) -> Unread {
         self.visit(wanted, &mut visit, None)
     }
 
@@ -474,10 +442,19 @@ impl Store {
         wanted: &Wanted,
         visitor: &mut dyn Visitor,
         mut recent: Option<&mut RecentFiles>,
-    ) -> Vec<(String, ReadError)> {
+    ) -> Unread {
         let mut unread = Vec::new();
         for tier in self.disk.iter().chain([&self.memory]) {
+            let measurements = Wanted { events: false, nodes: false, ..wanted.clone() };
+            if *wanted != measurements {
+                tier.visit_days(wanted, visitor, &mut unread);
+            }
             for name in tier.of(wanted) {
+                let wanted = match tier.is_summarised(name) {
+                    true if *wanted != measurements && wanted.is_of_minutes() => continue,
+                    true => &measurements,
+                    false => wanted,
+                };
                 let result = match &mut recent {
                     Some(recent) => tier.read_again(name, wanted, visitor, recent),
                     None => tier.read(name, wanted, visitor).map(drop),
@@ -514,6 +491,9 @@ impl Store {
     /// minutes that it may have had.
     pub fn give_up(&mut self, name: &str, error: &ReadError) -> Option<RangeInclusive<Minute>> {
         let disk = self.disk.as_mut()?;
+        if begun(name).is_none() {
+            return disk.give_up_day_file(name);
+        }
         disk.open.take_if(|open| open.name == name);
         if let (ReadError::Damaged { lost, all }, Ok(bytes)) = (error, disk.files.read(name))
             && let Some(whole) = bytes.get(..all - lost)
@@ -552,7 +532,7 @@ impl Store {
                 if tier.read(name, &all, &mut |record| records.push(moved(record, millis))).is_ok()
                 {
                     // A file that stays is removed when its time comes.
-                    let _ = tier.remove(name);
+                    let _ = tier.withdraw(name);
                 }
             }
             self.write(now, &records);
@@ -566,6 +546,15 @@ impl Store {
     }
 }
 
+/// The files that couldn't be read to their end, with the reasons.
+pub type Unread = Vec<(String, ReadError)>;
+
+impl From<Malformed> for ReadError {
+    fn from(_: Malformed) -> Self {
+        Self::Checksum
+    }
+}
+
 /// Why a file was not read.
 #[derive(Debug, thiserror::Error)]
 pub enum ReadError {
@@ -575,6 +564,9 @@ pub enum ReadError {
     /// It is no segment of this release.
     #[error(transparent)]
     Format(#[from] FormatError),
+    /// A file of a day doesn't match its checksums.
+    #[error("its contents don't match their checksum")]
+    Checksum,
     /// A record is damaged or incomplete. The records before it were read.
     #[error("a damaged record makes the last {lost} of its {all} bytes unreadable")]
     Damaged {

@@ -3,6 +3,7 @@
 //! There is one reader for all of them. [`parse`] and [`parse_period`] look back from now, and
 //! [`parse_ahead`] looks forward.
 
+mod calendar;
 mod read;
 mod recurrence;
 mod written;
@@ -14,6 +15,7 @@ use jiff::Timestamp;
 use jiff::civil::Date;
 use jiff::tz::Offset;
 
+pub use self::calendar::Calendar;
 use self::read::{duration, minutes_or_months};
 pub use self::recurrence::{Recurrence, RecurrenceError};
 use self::written::{DAY, Day, HOUR, Written};
@@ -68,6 +70,12 @@ pub enum TimeError {
     /// The text is no month.
     #[error("{0:?} is not a valid month; try 2026-11, November 2026 or last month")]
     Month(String),
+    /// The text is no quarter.
+    #[error("{0:?} is not a valid quarter; try 2026-Q4, this quarter or last quarter")]
+    Quarter(String),
+    /// The text is no year.
+    #[error("{0:?} is not a valid year; try 2026, this year or last year")]
+    Year(String),
     /// A range stands where one time is expected.
     #[error(
         "{0:?} is a range; you can only use it as the start of a period, without a separate end"
@@ -214,6 +222,33 @@ pub fn parse_month(text: &str, now: Wall) -> Result<(Wall, Wall), TimeError> {
         Err(error @ TimeError::Meanings(..)) => Err(error),
         _ => Err(TimeError::Month(shown(text))),
     }
+}
+
+/// Parses a quarter. It ends now at the latest.
+///
+/// # Errors
+///
+/// If the text is no quarter, or the quarter is in the future.
+pub fn parse_quarter(text: &str, now: Wall) -> Result<(Wall, Wall), TimeError> {
+    parse_months(text, 3, now).unwrap_or_else(|| Err(TimeError::Quarter(shown(text))))
+}
+
+/// Parses a year. It ends now at the latest.
+///
+/// # Errors
+///
+/// If the text is no year, or the year is in the future.
+pub fn parse_year(text: &str, now: Wall) -> Result<(Wall, Wall), TimeError> {
+    parse_months(text, 12, now).unwrap_or_else(|| Err(TimeError::Year(shown(text))))
+}
+
+/// `None` if the text doesn't name a period of that many months.
+fn parse_months(text: &str, months: i8, now: Wall) -> Option<Result<(Wall, Wall), TimeError>> {
+    let last = single(text).ok().filter(|time| time.time.is_none())?;
+    let unit = if months == 3 { 'Q' } else { 'y' };
+    let is_right = matches!(last.day, Day::Ago { unit: Some(own), .. } if own == unit)
+        || matches!(last.day, Day::Months { count, .. } if count == months);
+    is_right.then(|| parse_period(Some(text), Some(text), Duration::ZERO, now))
 }
 
 /// Parses a period. `from` may be a range. Without it, the period has the length `default_length`, or is the

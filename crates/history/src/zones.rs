@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use canary_core::{LatencyCode, NodeName};
+use canary_core::NodeName;
 
 use crate::sample::lost_share;
-use crate::summary::Counts;
+use crate::summary::{Counts, Stats};
 use crate::totals::Totals;
 
 /// Sums up pairs by the zones of their nodes.
@@ -24,20 +24,15 @@ pub struct Zones {
 pub struct ZoneFigures {
     /// The seconds in which a pair was up or down, summed over all pairs, without the outages of hosts.
     measured: u64,
-    /// The seconds of the best-measured pair of each day that has ended, and of the current day.
+    /// The seconds of the best-measured pair of each part that has ended, and of the current one.
     covered: u64,
-    covered_today: u64,
+    covered_now: u64,
     /// The part of them in which it was down or had a short break.
     pub(crate) unavailable: Duration,
-    counts: Counts,
+    stats: Stats,
     /// The packets lost from the first zone to the second, and those lost on the way back.
     lost: [u64; 2],
-    pub(crate) medians: Medians,
 }
-
-/// How many hours of a pair had each median.
-#[derive(Debug, Default)]
-pub(crate) struct Medians(BTreeMap<LatencyCode, u64>);
 
 impl Zones {
     /// Takes the zone of each node.
@@ -59,18 +54,18 @@ impl Zones {
     }
 
     /// Adds the probes from one node to another.
-    pub(crate) fn add_counts(&mut self, [source, target]: [&NodeName; 2], counts: Counts) {
+    pub(crate) fn add_stats(&mut self, [source, target]: [&NodeName; 2], stats: &Stats) {
         let is_reversed = self.positions.get(source) > self.positions.get(target);
         let Some(figures) = self.of([source, target]) else { return };
         let forward = usize::from(is_reversed);
-        figures.counts.add(counts);
-        figures.lost[forward] += counts.lost[0];
-        figures.lost[1 - forward] += counts.lost[1];
+        figures.stats.add(stats);
+        figures.lost[forward] += stats.counts.lost[0];
+        figures.lost[1 - forward] += stats.counts.lost[1];
     }
 
-    pub(crate) fn end_day(&mut self) {
+    pub(crate) fn end_part(&mut self) {
         for figures in self.figures.values_mut() {
-            figures.covered += std::mem::take(&mut figures.covered_today);
+            figures.covered += std::mem::take(&mut figures.covered_now);
         }
     }
 
@@ -81,10 +76,10 @@ impl Zones {
 }
 
 impl ZoneFigures {
-    /// Adds the seconds in which one pair was measured on the current day.
+    /// Adds the seconds in which one pair was measured in the current part.
     pub(crate) fn add_measured(&mut self, seconds: u64) {
         self.measured += seconds;
-        self.covered_today = self.covered_today.max(seconds);
+        self.covered_now = self.covered_now.max(seconds);
     }
 
     /// The sums so far.
@@ -93,7 +88,7 @@ impl ZoneFigures {
             measured_seconds: self.measured,
             covered_seconds: self.covered,
             unavailable: self.unavailable,
-            answered: self.counts.attempts.saturating_sub(self.counts.failures),
+            answered: self.stats.counts.answered(),
             lost: self.lost,
         }
     }
@@ -103,40 +98,21 @@ impl ZoneFigures {
         (self.measured > 0).then(|| 1.0 - self.unavailable.as_secs_f64() / self.measured as f64)
     }
 
-    /// The median of the hourly medians.
+    /// The median latency.
     pub fn median(&self) -> Option<Duration> {
-        self.medians.median()
+        self.stats.median()
     }
 
     /// The share of lost packets, on average over both directions. `None` if it is not known.
     pub fn loss(&self) -> Option<f64> {
-        let Counts { attempts, failures, losses, lost: [there, back] } = self.counts;
+        let Counts { attempts, failures, losses, lost: [there, back] } = self.stats.counts;
         let answered = attempts.saturating_sub(failures) as f64;
         lost_share(there + back, 2.0 * answered).filter(|_| losses == 0 || there + back > 0)
     }
 
     /// The packets lost on one way, and their share. Way 0 leads from the first zone to the second.
     pub fn lost(&self, way: usize) -> (u64, Option<f64>) {
-        let answered = self.counts.attempts.saturating_sub(self.counts.failures) as f64;
+        let answered = self.stats.counts.answered() as f64;
         (self.lost[way], self.loss().and(lost_share(self.lost[way], answered)))
-    }
-}
-
-impl Medians {
-    pub(crate) fn add(&mut self, medians: &[LatencyCode]) {
-        for median in medians {
-            *self.0.entry(*median).or_default() += 1;
-        }
-    }
-
-    pub(crate) fn median(&self) -> Option<Duration> {
-        let mut before = self.0.values().sum::<u64>() / 2;
-        for (median, count) in &self.0 {
-            if before < *count {
-                return Some(median.decode());
-            }
-            before -= count;
-        }
-        None
     }
 }

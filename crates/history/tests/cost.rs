@@ -12,7 +12,8 @@ use std::time::Instant;
 
 use canary_core::NodeName;
 use canary_history::{
-    Minute, Needs, Quality, Record, Recorder, Spans, Store, Summary, Tally, Wanted, packed,
+    Breaks, Minute, Needs, Quality, RecentFiles, Record, Recorder, Row, Selection, Spans, Spreads,
+    Store, Wanted, packed,
 };
 use support::{Lab, name};
 
@@ -47,8 +48,11 @@ fn a_full_history_of_200_hosts_needs_10_megabytes_and_its_answers_are_short() {
     for _ in 0..48 * 60 {
         last = last.plus(1);
         for record in &mut rows {
-            if let Record::Row(row) = record {
-                row.minute = last;
+            match record {
+                Record::Row(Row { minute, .. }) | Record::Spreads(Spreads { minute, .. }) => {
+                    *minute = last
+                }
+                _ => {}
             }
         }
         store.write(last.plus(1).start(), &rows);
@@ -79,24 +83,27 @@ fn a_full_history_of_200_hosts_needs_10_megabytes_and_its_answers_are_short() {
 /// `CANARY_TEST_DAYS=30` makes it a month.
 fn report(store: &Store, source: &NodeName, last: Minute) {
     let days = std::env::var("CANARY_TEST_DAYS").map_or(1, |days| days.parse().unwrap());
-    let (day, begun) = (last.plus(-1_439)..=last, Instant::now());
-    let mut tally = Tally::new(&day);
-    store.read(&Wanted::for_summary(source, None, &day), &mut |record| tally.add(record));
-    let (summary, summed) = (tally.finish().pack(), begun.elapsed());
+    let (day, begun) = (last.plus(-1_440)..last, Instant::now());
+    let selection = Selection::all(source.clone(), vec![day]);
+    let (summary, _) = store.summary(&selection, (&[], last), &mut RecentFiles::default());
+    let (bytes, summed) = (summary.pack().len(), begun.elapsed());
     let period = last.plus(-days * 1_440).start()..last.start();
     let time = Spans::from_iter([period.clone()]);
     let zones = [0..100, 100..200].map(|zone| zone.map(|of| (name(of), time.clone())).collect());
     let mut quality = Quality::new(zones, period, Needs::default());
     let (before, mut most, begun) = (memory("Anonymous:").unwrap(), 0, Instant::now());
-    for day in quality.days() {
-        for (number, source) in quality.sources(&day).iter().enumerate() {
-            quality.add(source, Summary::unpack(&summary).unwrap());
+    for day in (0..days).rev().map(|ago| last.plus(-1_440 * (ago + 1))..last.plus(-1_440 * ago)) {
+        quality.begin_part(day.clone(), Breaks::default());
+        for (number, source) in quality.sources(&day).keys().enumerate() {
+            for (target, series) in &summary.series {
+                quality.add([source, target], &series.timeline, &series.cells[0]);
+            }
             // Most pairs wait for their other direction after the first zone.
             most = most.max(if number == 99 { memory("Anonymous:").unwrap() } else { 0 });
         }
-        quality.end_day();
+        quality.end_part();
     }
-    let (bytes, needed) = (summary.len(), most.saturating_sub(before));
+    let needed = most.saturating_sub(before);
     println!("a source sums up a day in {summed:?}, as {bytes} bytes");
     println!("a report of {days} days takes {:?} and {needed} more bytes", begun.elapsed());
     assert!(bytes < 30_000 && quality.figures().up > 0);

@@ -4,11 +4,13 @@
 #![allow(clippy::unwrap_used, clippy::print_stdout)]
 
 mod answers;
+mod disk;
 mod quality;
 mod recorder;
 #[path = "../../bot/tests/support/skip.rs"]
 mod skip;
 mod store;
+mod summaries;
 #[path = "../../insight/tests/support/mod.rs"]
 mod support;
 mod when;

@@ -3,11 +3,11 @@
 use std::ops::Range;
 use std::time::Duration;
 
-use canary_core::check_path::target_name;
+use canary_core::check_path::{is_of_service, target_name};
 use canary_core::{Failure, NodeName, ServiceCheck, Wall};
 use canary_history::{
-    Breaks, Change, CheckHistory, Figures, Maintenance, Minute, Needs, Outage, Planned, Quality,
-    Record, Row, Sample, Seconds, Source, Spans, Summary, Times,
+    Breaks, Change, DAY, Figures, Maintenance, Minute, Needs, Outage, Planned, Quality, Record,
+    Row, Sample, Seconds, Selection, Spans, Summary, Times, cell, divided,
 };
 
 /// 2026-11-01 00:00:00 UTC.
@@ -61,30 +61,59 @@ fn times(nodes: &[&str], time: &Range<u64>) -> Times {
         .collect()
 }
 
-fn quality(sides: [&[&str]; 2], period: Range<u64>) -> Quality {
-    let sides = sides.map(|side| times(side, &period));
-    Quality::new(sides, at(period.start)..at(period.end), Needs::default())
+/// A report that's about to be made.
+struct Report {
+    quality: Quality,
+    period: Range<Wall>,
+    breaks: Breaks,
+}
+
+impl Report {
+    fn with(self, change: impl FnOnce(Quality) -> Quality) -> Self {
+        Self { quality: change(self.quality), ..self }
+    }
+}
+
+fn quality(sides: [&[&str]; 2], period: Range<u64>) -> Report {
+    between(
+        sides.map(|side| times(side, &period)),
+        at(period.start)..at(period.end),
+        Needs::default(),
+    )
+}
+
+fn between(sides: [Times; 2], period: Range<Wall>, needs: Needs) -> Report {
+    Report {
+        quality: Quality::new(sides, period.clone(), needs),
+        period,
+        breaks: Breaks::default(),
+    }
 }
 
 fn figures(sides: [&[&str]; 2], period: Range<u64>, records: &[Record]) -> Figures {
     sum(quality(sides, period), records)
 }
 
-fn sum(quality: Quality, records: &[Record]) -> Figures {
-    filled(quality, records).figures()
+fn sum(report: Report, records: &[Record]) -> Figures {
+    filled(report, records).figures()
 }
 
-fn filled(mut quality: Quality, records: &[Record]) -> Quality {
-    for day in quality.days() {
-        for source in quality.sources(&day) {
-            let wanted = source.minutes.start().plus(-1)..=*source.minutes.end();
-            let own = records.iter().filter(|record| {
-                record.source() == Some(&source.name) && wanted.contains(&record.minute())
-            });
-            let summary = Summary::of(&source.minutes, own.cloned().collect());
-            quality.add(&source, Summary::unpack(&summary.pack()).unwrap());
+fn filled(Report { mut quality, period, mut breaks }: Report, records: &[Record]) -> Quality {
+    for day in divided(&cell(&period), DAY) {
+        quality.begin_part(day.clone(), std::mem::take(&mut breaks));
+        for (source, minutes) in quality.sources(&day) {
+            let selection = Selection::all(source.clone(), vec![minutes]);
+            let own = records.iter().filter(|record| record.source() == Some(&source));
+            let packed = Summary::of(&selection, own.cloned().collect()).pack();
+            for (target, series) in Summary::unpack(&packed, &selection.cells).unwrap().series {
+                let timeline = match is_of_service(&target) {
+                    true => series.timeline.with_equal_failures(),
+                    false => series.timeline,
+                };
+                quality.add([&source, &target], &timeline, &series.cells[0]);
+            }
         }
-        quality.end_day();
+        quality.end_part();
     }
     quality
 }
@@ -160,7 +189,10 @@ fn downtime_is_planned_while_a_silence_lasts_that_was_set_before_it_began() {
         let outage =
             Outage { time: at(60_000)..at(closed), sides: ["a", "b"].map(|of| [name(of)].into()) };
         let planned = Planned::new(silences.into(), vec![outage]);
-        let found = sum(quality([&["a"], &["b"]], from..600_000).with_planned(planned), &records);
+        let found = sum(
+            quality([&["a"], &["b"]], from..600_000).with(|quality| quality.with_planned(planned)),
+            &records,
+        );
         assert_eq!((found.down, found.planned_down), expected, "{node} {set_at} {from}");
     }
 }
@@ -172,10 +204,10 @@ fn a_short_break_counts_once_and_only_while_the_probes_worked() {
     let times = [59_800..60_300, 60_000..60_500, 200_000..201_000, 320_000..322_000];
     let parts = |parts: [&str; 4]| parts.map(|part| Some(part.to_owned())).to_vec();
     let mut quality = quality([&["a"], &["b"]], 0..600_000);
-    quality.set_breaks(Breaks {
+    quality.breaks = Breaks {
         times: times.map(|time| at(time.start)..at(time.end)).to_vec(),
         parts: [(name("a"), parts(["x"; 4])), (name("b"), parts(["y", "y", "x", "y"]))].into(),
-    });
+    };
     let found = sum(quality, &records);
     assert_eq!((found.broken, found.down), (Duration::from_millis(700), 60));
 }
@@ -203,18 +235,16 @@ fn the_worst_pair_is_that_of_the_whole_period_and_of_both_directions() {
 fn the_worst_pair_is_found_among_more_troubled_pairs_than_are_kept() {
     let names: Vec<_> = (0..200).map(|number| format!("n{number:03}")).collect();
     let all: Vec<_> = names.iter().map(String::as_str).collect();
-    let mut quality = quality([&all, &all], 0..60_000);
+    let mut rows = Vec::new();
     for source in &all {
         let sample = |target: &&str| {
             let losses = if [*source, *target] == ["n000", "n199"] { 9 } else { 1 };
             (name(target), Sample { attempts: 20, losses, ..Sample::default() })
         };
         let samples = all.iter().filter(|target| *target != source).map(sample).collect();
-        let row = Record::Row(Row { source: name(source), minute: BEGIN, samples });
-        let source = Source { name: name(source), target: None, minutes: BEGIN..=BEGIN };
-        quality.add(&source, Summary::of(&(BEGIN..=BEGIN), vec![row]));
+        rows.push(Record::Row(Row { source: name(source), minute: BEGIN, samples }));
     }
-    quality.end_day();
+    let quality = filled(quality([&all, &all], 0..60_000), &rows);
     let (nodes, trouble) = quality.worst_pair().unwrap();
     assert_eq!((nodes, trouble.losses), (&["n000", "n199"].map(name), 10));
 }
@@ -258,12 +288,7 @@ fn service_after_gap(changes: &[(u64, Option<Failure>, bool)]) -> (u64, u64) {
             failed_before,
         }));
     }
-    let mut quality = quality([&["a"], &[target.as_str()]], 0..60_000);
-    let paths = [CheckHistory::of(&records, &name("a"), &check)];
-    for day in quality.days() {
-        quality.add_day_of_paths(&day, &paths);
-    }
-    let Figures { down, up, .. } = quality.figures();
+    let Figures { down, up, .. } = figures([&["a"], &[target.as_str()]], 0..60_000, &records);
     (down, up)
 }
 

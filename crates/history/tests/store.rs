@@ -10,11 +10,13 @@ use canary_core::{
     NodeName, Status, Target, Wall,
 };
 use canary_history::{
-    Change, Files, FormatError, Latency, MAGIC, Members, Memory, Minute, Nodes, ReadError,
-    RecentFiles, Record, Row, Sample, Seconds, Store, StoredEvent, Summary, Tally, Wanted, Writer,
-    latest_members, packed, packed_latest, read,
+    Change, DAY, Files, FormatError, Latency, MAGIC, Members, Minute, Nodes, ReadError,
+    RecentFiles, Record, Row, Sample, Seconds, Selection, Store, StoredEvent, Summary, Tally,
+    Wanted, Writer, latest_members, packed, packed_latest, read,
 };
 use std::time::Duration;
+
+use crate::disk::Disk;
 
 /// 2026-12-22 09:00:00 UTC.
 const BEGIN: Minute = Minute(29_965_500);
@@ -162,47 +164,6 @@ fn files_of_others_and_of_later_releases_are_refused() {
     assert_eq!(refused(b"CANARYH\x02"), FormatError::Later(2));
 }
 
-/// Files that outlive their store, on a disk that can fail.
-#[derive(Clone, Debug, Default)]
-struct Disk(Arc<Mutex<(Memory, Option<io::ErrorKind>)>>);
-
-impl Disk {
-    /// The store of a new run of the bot.
-    fn open(&self) -> Store {
-        Store::new(1 << 20).with_disk(Box::new(self.clone()), 1 << 20)
-    }
-
-    fn fail(&self, how: Option<io::ErrorKind>) {
-        self.0.lock().unwrap().1 = how;
-    }
-
-    fn write<T>(&self, write: impl FnOnce(&mut Memory) -> io::Result<T>) -> io::Result<T> {
-        let (files, fails) = &mut *self.0.lock().unwrap();
-        match fails {
-            Some(kind) => Err((*kind).into()),
-            None => write(files),
-        }
-    }
-}
-
-impl Files for Disk {
-    fn list(&self) -> io::Result<Vec<(String, u64)>> {
-        self.0.lock().unwrap().0.list()
-    }
-    fn read(&self, name: &str) -> io::Result<Vec<u8>> {
-        self.0.lock().unwrap().0.read(name)
-    }
-    fn create(&mut self, name: &str, bytes: &[u8]) -> io::Result<()> {
-        self.write(|files| files.create(name, bytes))
-    }
-    fn extend(&mut self, name: &str, len: u64, bytes: &[u8]) -> io::Result<()> {
-        self.write(|files| files.extend(name, len, bytes))
-    }
-    fn remove(&mut self, name: &str) -> io::Result<()> {
-        self.write(|files| files.remove(name))
-    }
-}
-
 #[test]
 fn a_later_run_reads_the_records_of_earlier_ones() {
     let disk = Disk::default();
@@ -237,6 +198,11 @@ impl Files for Killed {
     }
     fn read(&self, name: &str) -> io::Result<Vec<u8>> {
         self.0.read(name)
+    }
+    fn replace(&mut self, name: &str, bytes: &[u8]) -> io::Result<()> {
+        self.part(bytes)
+            .filter(|part| *part == bytes)
+            .map_or(Ok(()), |_| self.0.replace(name, bytes))
     }
     fn create(&mut self, name: &str, bytes: &[u8]) -> io::Result<()> {
         self.part(bytes).map_or(Ok(()), |part| self.0.create(name, part))
@@ -432,9 +398,10 @@ fn files_of_a_clock_that_ran_ahead_go_first_at_the_limit() {
     let mut store = open();
     let full = store.size().disk;
     write_minutes(&mut store, 0, &written);
-    let files = disk.list().unwrap();
-    let name = |minute| format!("{:014}", at(minute, 0).unix_millis());
-    assert!(full > 5_000 && files.iter().all(|(file, _)| *file < name(later)), "{files:?}");
+    let mut files = disk.list().unwrap();
+    files.retain(|(file, _)| !file.ends_with(".canary-progress"));
+    let ahead = format!("{:014}", BEGIN.plus(later.into()).floor(DAY).start().unix_millis());
+    assert!(full > 5_000 && files.iter().all(|(file, _)| *file < ahead), "{files:?}");
 }
 
 #[test]
@@ -454,7 +421,11 @@ fn the_oldest_records_are_removed_at_the_limit() {
     let (first, last) = (*minutes.keys().next().unwrap(), *minutes.keys().last().unwrap());
     assert_eq!(last, BEGIN.plus(24 * 60 - 1));
     assert_eq!(minutes.len() as u32, last.0 - first.0 + 1);
-    assert!(minutes.len() > 300 && minutes.values().all(|rows| *rows == 2), "{}", minutes.len());
+    assert!(minutes.len() > 200 && minutes.values().all(|rows| *rows == 2), "{}", minutes.len());
+    // The rest of the room has the hours of all the time.
+    let whole = Selection::all(name(0), vec![BEGIN..last.plus(1)]);
+    let (summary, _) = store.summary(&whole, (&[], last), &mut RecentFiles::default());
+    assert_eq!(summary.ran.measured().length(), Duration::from_secs(24 * 3600));
 }
 
 /// 200 hosts have eight keepers each, so a bot writes nine rows a minute.
@@ -645,7 +616,7 @@ fn a_summary_of_recent_files_equals_that_of_their_records_while_the_files_grow()
     let mut store = Store::new(1 << 20);
     let mut recent = RecentFiles::default();
     let mut random = fastrand::Rng::with_seed(3);
-    let day = BEGIN.plus(10)..=BEGIN.plus(140);
+    let day = BEGIN.plus(10)..BEGIN.plus(141);
     for (minute, mut records) in (0..).zip(minutes(150, 3, 6, 1)) {
         for record in &mut records {
             let Record::Row(row) = record else { continue };
@@ -654,12 +625,12 @@ fn a_summary_of_recent_files_equals_that_of_their_records_while_the_files_grow()
             }
         }
         store.write(at(minute + 1, 0), &records);
-        let wanted = Wanted::for_summary(&name(minute as usize % 3), None, &day);
-        let mut tally = Tally::new(&day);
+        let selection = Selection::all(name(minute as usize % 3), vec![day.clone()]);
+        let (wanted, mut tally) = (selection.wanted(), Tally::new(selection.clone()));
         assert!(store.visit(&wanted, &mut tally, Some(&mut recent)).is_empty());
         let mut stored = Vec::new();
         store.read(&wanted, &mut |record| stored.push(record));
-        assert_eq!(tally.finish(), Summary::of(&day, stored), "{minute}");
+        assert_eq!(tally.finish(), Summary::of(&selection, stored), "{minute}");
     }
 }
 

@@ -4,21 +4,24 @@ pub mod incident;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
+use std::ops::Range;
 use std::slice;
 
 use canary_core::{NodeName, Wall};
-use canary_history::{CheckHistory, History, Step, Steps, Times, Wanted, zone};
+use canary_history::{
+    DAY, Extent, HOUR, Minute, Selection, Series, Spans, Step, Steps, Times, cell, zone,
+};
 use canary_insight::silences::{EVERYTHING, covers_service};
 
 use crate::error::QueryError;
 use crate::incidents::{OPEN_BEFORE, events_of, followed};
 use crate::json::{Chart, ChartLine, ChartPoint, ChartSilence, time};
 use crate::nodes::unknown;
-use crate::period::minutes;
 use crate::reading::Reading;
 use crate::report::brief;
-use crate::service_check::{measuring, recall_by_name, records_among};
+use crate::service_check::measuring;
 use crate::service_name::Service;
+use crate::service_paths::{Path, ServicePaths};
 use crate::stored::episodes::{Episode, View};
 use crate::stored::layout::Layout;
 use crate::stored::silences::PastSilence;
@@ -56,7 +59,8 @@ impl Drawing {
         let silences = PastSilence::all(&records, &layout.period);
         let episodes =
             followed(&reading, &mut records, period.1, View::Worst, |of| of.overlaps(period)).await;
-        let steps = Steps::new(minutes(period));
+        let steps =
+            Steps::new(&cell(&layout.period), step_min(&layout.period, reading.source.extent()));
         Self { reading, layout, steps, episodes, silences, lines: Vec::new(), zones_left_out: 0 }
     }
 
@@ -93,7 +97,7 @@ impl Drawing {
             step_seconds: u64::from(self.steps.length) * 60,
             lines: self.lines,
             zones_left_out: self.zones_left_out,
-            incidents: self.episodes.into_iter().map(|of| brief(of, &self.silences)).collect(),
+            incidents: self.episodes.iter().map(|of| brief(of, &self.silences)).collect(),
             silences,
         }
     }
@@ -105,7 +109,7 @@ impl Drawing {
             [(&source, &target, &there, &back), (&target, &source, &back, &there)]
         {
             let node = self.layout.node(from, self.layout.period.end);
-            if node.is_none() && there.samples.is_empty() && back.samples.is_empty() {
+            if node.is_none() && there.timeline.is_empty() && back.timeline.is_empty() {
                 return Err(unknown(from.as_str()));
             }
             self.add_direction([from, to], slice::from_ref(own), slice::from_ref(other));
@@ -116,12 +120,7 @@ impl Drawing {
         Ok(())
     }
 
-    fn add_direction(
-        &mut self,
-        [from, to]: [impl Display; 2],
-        there: &[History],
-        back: &[History],
-    ) {
+    fn add_direction(&mut self, [from, to]: [impl Display; 2], there: &[Series], back: &[Series]) {
         self.lines.push(ChartLine {
             label: format!("{from} → {to}"),
             points: points(self.steps.of_direction(there, back)),
@@ -130,10 +129,10 @@ impl Drawing {
         });
     }
 
-    async fn direction(&self, source: &NodeName, target: &NodeName) -> History {
-        let minutes = canary_history::minutes(&self.layout.period);
-        let wanted = Wanted::for_summary(source, Some(target.clone()), &minutes);
-        History::of(&self.reading.recall(wanted).await.records, source, target)
+    async fn direction(&self, source: &NodeName, target: &NodeName) -> Series {
+        let (targets, cells) = (vec![target.to_string()], self.steps.cells.clone());
+        let selection = Selection { source: source.clone(), targets, cells };
+        self.reading.summarize(selection).await.series.remove(target).unwrap_or_default()
     }
 
     async fn add_service(&mut self, service: &Service, host: Option<NodeName>) {
@@ -146,14 +145,17 @@ impl Drawing {
         let zones = self.zones(&measuring(&service.check, &snapshot));
         self.zones_left_out = zones.len().saturating_sub(ZONES_MAX);
         let Self { reading, layout: Layout { period, .. }, episodes, steps, lines, .. } = self;
+        let episodes = Vec::from_iter(episodes.iter());
         for (label, nodes) in zones.into_iter().take(ZONES_MAX) {
-            let paths = records_among(reading, &nodes, service, period, episodes).await.chosen;
-            lines.push(line(label, &paths, steps));
+            let all =
+                ServicePaths::of(reading, service, nodes.keys(), &steps.cells, &episodes).await;
+            lines.push(line(label, all.to(service, &nodes).chosen, service, steps));
         }
         lines.sort_by(|one, other| one.label.cmp(&other.label));
         if let Some(host) = host {
-            let path = recall_by_name(reading, &host, service, period, episodes).await;
-            lines.push(line(host.to_string(), &[path], steps));
+            let nodes = Times::from([(host.clone(), Spans::from_iter([period.clone()]))]);
+            let all = ServicePaths::of(reading, service, nodes.keys(), &steps.cells, &[]).await;
+            lines.push(line(host.to_string(), all.to(service, &nodes).chosen, service, steps));
         }
     }
 
@@ -181,25 +183,49 @@ impl Drawing {
     }
 }
 
-fn line(label: String, paths: &[CheckHistory], steps: &Steps) -> ChartLine {
-    let check = paths.first().map(|path| &path.check);
+/// The shortest step that a period has data for.
+fn step_min(period: &Range<Wall>, extent: Extent) -> u32 {
+    // A time before all history has no data at any resolution.
+    let first = Some(Minute::of(period.start)).max(extent.days);
+    match first {
+        _ if first < extent.hours => DAY,
+        _ if first < extent.minutes => HOUR,
+        _ => 1,
+    }
+}
+
+fn line(label: String, paths: Vec<Path>, service: &Service, steps: &Steps) -> ChartLine {
+    let (mut network, mut server, mut look_up) = (Vec::new(), Vec::new(), Vec::new());
+    for path in paths {
+        network.push(path.network);
+        server.push(path.server);
+        look_up.push(path.look_up);
+    }
     ChartLine {
         label,
-        points: points(steps.of_paths(paths.iter().map(|path| &path.network), check)),
-        server_points: points(steps.of_paths(paths.iter().map(|path| &path.server), None)),
-        look_up_points: points(steps.of_paths(paths.iter().map(|path| &path.look_up), None)),
+        points: points(steps.of_paths(&network, Some(&service.check))),
+        server_points: points(steps.of_paths(&server, None)),
+        look_up_points: points(steps.of_paths(&look_up, None)),
     }
 }
 
 fn points(steps: Vec<Step>) -> Vec<ChartPoint> {
-    let points = steps.into_iter().map(|Step { at, latency, loss, failed }| ChartPoint {
+    steps.into_iter().map(point).collect()
+}
+
+fn point(Step { at, latency, loss, failed }: Step) -> ChartPoint {
+    let bands = latency.and_then(|latency| latency.bands);
+    let outer = latency.map(|of| of.bands.map_or([of.median, of.worst], |bands| bands.outer));
+    ChartPoint {
         at: time(at.start()),
-        low_seconds: latency.map(|spread| spread.low.as_secs_f64()),
-        median_seconds: latency.map(|spread| spread.median.as_secs_f64()),
-        high_seconds: latency.map(|spread| spread.high.as_secs_f64()),
-        worst_seconds: latency.map(|spread| spread.worst.as_secs_f64()),
+        low_seconds: outer.map(|[low, _]| low.as_secs_f64()),
+        p25_seconds: bands.map(|bands| bands.inner[0].as_secs_f64()),
+        median_seconds: latency.map(|latency| latency.median.as_secs_f64()),
+        p75_seconds: bands.map(|bands| bands.inner[1].as_secs_f64()),
+        high_seconds: outer.map(|[_, high]| high.as_secs_f64()),
+        worst_seconds: latency.map(|latency| latency.worst.as_secs_f64()),
+        jitter_seconds: bands.map(|bands| bands.jitter.as_secs_f64()),
         packet_loss_ratio: loss,
         failure_ratio: failed,
-    });
-    points.collect()
+    }
 }

@@ -4,7 +4,7 @@ pub(crate) mod concern;
 pub mod search;
 
 use canary_core::{NodeName, Snapshot, Wall};
-use canary_history::{BASELINE_MINUTES, Minute, Record, Seconds, Wanted};
+use canary_history::{BASELINE_MINUTES, Minute, Record, Wanted};
 
 use crate::json::Gap;
 use crate::period::minutes;
@@ -64,9 +64,19 @@ pub async fn incidents_of(
     period: (Wall, Wall),
     others: &[&NodeName],
 ) -> (Vec<Episode>, Vec<Gap>) {
+    let records = events_of(reading, &reading.source.snapshot().me.name, period, OPEN_BEFORE).await;
+    incidents_in(reading, records, period, others).await
+}
+
+/// The same from this bot's `records`, which start [`OPEN_BEFORE`] the period.
+pub(crate) async fn incidents_in(
+    reading: &Reading,
+    mut records: Vec<Record>,
+    period: (Wall, Wall),
+    others: &[&NodeName],
+) -> (Vec<Episode>, Vec<Gap>) {
     let snapshot = reading.source.snapshot();
     let now = snapshot.now.wall;
-    let mut records = events_of(reading, &snapshot.me.name, period, OPEN_BEFORE).await;
     let gaps = gaps(&records, period, now);
     for other in others.iter().filter(|other| ***other != snapshot.me.name) {
         records.append(&mut events_of(reading, other, period, BASELINE_MINUTES).await);
@@ -110,15 +120,13 @@ pub fn witnesses(snapshot: &Snapshot) -> Vec<&NodeName> {
 }
 
 fn gaps(records: &[Record], (from, to): (Wall, Wall), now: Wall) -> Vec<Gap> {
-    let measured = measured(records);
-    let unmeasured = |minute: Minute| match measured.get(&minute) {
-        Some(idle) => *idle,
-        // The present minute is not over.
-        None if minute >= Minute::of(now) => Seconds::NONE,
-        None => Seconds::ALL,
-    };
-    canary_history::gaps(&canary_history::period(from, to), unmeasured)
-        .iter()
-        .map(Gap::of)
-        .collect()
+    let mut measured = measured(records);
+    // The present minute is not over.
+    let present = Minute::of(now).start()..Wall::from_unix_millis(u64::MAX);
+    if measured.within(&present).next().is_none() {
+        measured.insert(present);
+    } else {
+        measured.insert(Minute::of(now).plus(1).start()..present.end);
+    }
+    measured.gaps(&canary_history::period(from, to)).periods().map(|gap| Gap::of(&gap)).collect()
 }

@@ -23,6 +23,7 @@ pub mod route;
 mod sentences;
 pub mod service_check;
 pub mod service_name;
+mod service_paths;
 mod source;
 pub mod stored;
 pub mod words;

@@ -38,7 +38,7 @@ pub(crate) fn additional(
     let mut all: BTreeMap<_, _> = shared.iter().map(|name| (name.clone(), None)).collect();
     for (name, source) in reading.source.network_histories() {
         if let Some(source) = source {
-            all.insert(name, Some(Reading { source, permit: Arc::clone(&reading.permit) }));
+            all.insert(name, Some(Reading::new(source, Arc::clone(&reading.permit))));
         }
     }
     let all = all.into_iter();

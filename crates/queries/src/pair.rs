@@ -134,6 +134,10 @@ impl PairQuery {
         let (mut finding, others) = judge(reading, &inquiry).await;
         pulse.remark(&mut finding.sentence);
         inquiry.state_limits(&mut finding, snapshot.now.wall);
+        if reading.has_estimates_from(Minute::of(inquiry.period.start)) {
+            finding.sentence += " Outages are exact, but packet loss and latency come from hourly \
+                or daily summaries, which may hide a brief burst.";
+        }
         for note in [&self.source, &self.target]
             .iter()
             .filter_map(|name| namesakes(name.as_str(), &snapshot))

@@ -8,8 +8,7 @@ use std::time::Duration;
 use canary_core::check_path::{self, server_name, target_name};
 use canary_core::{CheckKind, NodeName, ServiceCheck, Site, Snapshot, Wall};
 use canary_history::{
-    BASELINE_MINUTES, CheckHistory, Minute, Record, SUMMARY_MINUTES, Source, Spans, Times, Wanted,
-    zone,
+    BASELINE_MINUTES, CheckHistory, Minute, Record, Selection, Spans, Times, Wanted, cell, zone,
 };
 
 use crate::incidents::FOLLOWED_FOR;
@@ -17,14 +16,11 @@ use crate::incidents::concern::times_apart;
 use crate::nodes::{node, row_of};
 use crate::reading::Reading;
 use crate::service_name::Service;
-use crate::stored::episodes::{Episode, parse_all};
+use crate::stored::episodes::Episode;
 use crate::stored::layout::Layout;
 
-/// One question reads the records of at most so many nodes, and for so many times its period.
-const SOURCES_MAX: usize = 64;
-const PERIODS_MAX: u32 = 12;
-/// It also reads those of so many nodes that incidents blame.
-const VICTIMS_MAX: usize = 6;
+/// One query reads the records of at most so many other nodes.
+const SOURCES_MAX: usize = 12;
 /// In a longer period, a node that does not measure now is only read for a time without a record.
 const SHORT_PERIOD: Duration = Duration::from_secs(24 * 3600);
 /// A shorter gap of a node that measures a service is no sign that it has left this to others.
@@ -83,7 +79,7 @@ async fn recall(
 }
 
 /// The same, with the records of the addresses that the service had before.
-pub async fn recall_by_name(
+async fn recall_by_name(
     reading: &Reading,
     source: &NodeName,
     service: &Service,
@@ -143,63 +139,33 @@ async fn former_check(
     None
 }
 
-/// The records of some nodes.
-#[derive(Default)]
-pub struct Records {
-    /// Of those that were chosen to measure the service.
-    pub(crate) chosen: Vec<CheckHistory>,
-    /// Of those that did so only at their start and during faults.
-    pub(crate) others: Vec<CheckHistory>,
-}
-
-/// Reads the records of `nodes`. Some that the `episodes` blame come first, and then those that measure now.
-pub async fn records_among(
+/// Reads the records of those of the `nodes` that were chosen to measure a service, and not only at
+/// their start and during faults.
+async fn records_among(
     reading: &Reading,
-    nodes: &Times,
+    nodes: BTreeSet<NodeName>,
     service: &Service,
     period: &Range<Wall>,
-    episodes: &[Episode],
-) -> Records {
+) -> Vec<CheckHistory> {
     let now = measuring(&service.check, &reading.source.snapshot());
-    let own =
-        episodes.iter().filter(|of| of.affected.checks.iter().any(|check| service.was(check)));
-    let victims: BTreeSet<NodeName> = parse_all(own.flat_map(|of| of.incident.blamed_nodes()));
-    let victims = victims.iter().filter(|name| nodes.contains_key(name) && !now.contains(name));
-    let victims: BTreeSet<_> = victims.take(VICTIMS_MAX).collect();
     let mut nodes = Vec::from_iter(nodes);
-    nodes.sort_by_key(|(name, _)| (!victims.contains(name), !now.contains(name)));
+    nodes.sort_by_key(|name| !now.contains(name));
     let whole = period.end.since(period.start);
-    let mut budget = whole * (PERIODS_MAX + victims.len() as u32);
     let mut lacking = Spans::from_iter([period.clone()]);
     let mut read = Vec::new();
-    for (source, time) in nodes {
-        let Some(stay) = time.periods().reduce(|first, later| first.start..later.end) else {
-            continue;
-        };
-        let stayed = stay.end.since(stay.start);
-        let is_covered = Spans::from_iter(lacking.within(&stay)).length() * 2 < stayed;
-        if whole > SHORT_PERIOD && is_covered && !now.contains(source) && !victims.contains(source)
+    for source in nodes {
+        let is_covered = lacking.length() * 2 < whole;
+        if read.len() < SOURCES_MAX
+            && (whole <= SHORT_PERIOD || !is_covered || now.contains(&source))
         {
-            continue;
-        }
-        if stayed > budget || read.len() == SOURCES_MAX {
-            break;
-        }
-        budget -= stayed;
-        let history = recall_by_name(reading, source, service, &stay, episodes).await;
-        lacking = lacking.and(&history.gaps(period));
-        read.push((history, stayed));
-    }
-    let longest = read.iter().map(|(path, _)| path.measured(period)).max().unwrap_or_default();
-    let mut records = Records::default();
-    for (path, stayed) in read {
-        if path.measured(period) * 2 > longest.min(stayed) {
-            records.chosen.push(path);
-        } else {
-            records.others.push(path);
+            let history = recall_by_name(reading, &source, service, period, &[]).await;
+            lacking = lacking.and(&history.gaps(period));
+            read.push(history);
         }
     }
-    records
+    let longest = read.iter().map(|path| path.measured(period)).max().unwrap_or_default();
+    read.retain(|path| path.measured(period) * 2 > longest);
+    read
 }
 
 /// The record of a source. If it left the check to others of its zone, they fill its gaps.
@@ -220,9 +186,8 @@ pub async fn record_for(
     if is_chosen || gaps.is_empty() {
         return own;
     }
-    let near = neighbours(source, &service.check, &snapshot).into_iter();
-    let near = near.map(|node| (node, Spans::from_iter([period.clone()]))).collect();
-    let others = records_among(reading, &near, service, period, &[]).await.chosen;
+    let near = neighbours(source, &service.check, &snapshot);
+    let others = records_among(reading, near, service, period).await;
     let mut apart = Times::new();
     for other in &others {
         let pair = [source, &other.source];
@@ -250,22 +215,19 @@ async fn connected(
     working(reading, one, None, times).await.and(&working(reading, other, None, times).await)
 }
 
-/// When the probes of a node worked, to one target or to any. It reads a day at a time.
+/// When the probes of a node worked, to one target or to any.
 async fn working(
     reading: &Reading,
     name: &NodeName,
     target: Option<&NodeName>,
     times: &Spans,
 ) -> Spans {
-    let end = times.periods().last().unwrap_or_default().end;
-    let mut periods = Vec::new();
-    let mut next = times.periods().next();
-    while let Some(time) = next {
-        let first = Minute::of(time.start);
-        let last = first.plus(i64::from(SUMMARY_MINUTES) - 1).min(Minute::of(end));
-        let source = Source { name: name.clone(), target: target.cloned(), minutes: first..=last };
-        periods.extend(reading.summarize(&source).await.working(first).periods());
-        next = times.within(&(last.plus(1).start()..end)).next();
+    let whole = times.periods().reduce(|first, later| first.start..later.end);
+    let mut selection = Selection::all(name.clone(), Vec::from_iter(whole.as_ref().map(cell)));
+    if let Some(target) = target {
+        selection.targets = vec![target.to_string()];
     }
-    Spans::from_iter(periods)
+    let all = reading.summarize(selection).await.series.into_iter();
+    let of_nodes = all.filter(|(target, _)| !check_path::is_of_service(target));
+    of_nodes.flat_map(|(_, series)| Vec::from_iter(series.timeline.working().periods())).collect()
 }

@@ -1,11 +1,10 @@
 //! Where queries get their data. The daemon and the simulator implement these traits.
 
-use std::ops::RangeInclusive;
 use std::pin::Pin;
 use std::sync::Arc;
 
 use canary_core::{NoTrace, NodeName, Route, Snapshot, Wall};
-use canary_history::{Minute, Record, StoredEvent, Summary, Wanted};
+use canary_history::{Cell, Extent, Record, Selection, StoredEvent, Summary, Wanted};
 use canary_insight::Assessment;
 use canary_insight::silences::Silence;
 
@@ -34,15 +33,20 @@ pub trait HistorySource: MeshSource {
         Box::pin(async { Recalled::default() })
     }
 
-    /// Sums up the measurements of a node in at most a day.
-    fn summarize(
-        &self,
-        source: NodeName,
-        minutes: RangeInclusive<Minute>,
-        permit: &Permit,
-    ) -> Summarizing {
-        let recalling = self.recall(Wanted::for_summary(&source, None, &minutes), permit);
-        Box::pin(async move { Summary::of(&minutes, recalling.await.records) })
+    /// Sums up the measurements of a node, from the records of this bot and of others.
+    fn summarize(&self, selection: Selection, permit: &Permit) -> Summarizing {
+        let recalling = self.recall(selection.wanted(), permit);
+        Box::pin(async move { Summary::of(&selection, recalling.await.records) })
+    }
+
+    /// How far back this bot's history goes.
+    fn extent(&self) -> Extent {
+        Extent::default()
+    }
+
+    /// The bytes that this bot's events of some minutes take when they're read.
+    fn event_bytes(&self, _minutes: &Cell) -> u64 {
+        0
     }
 
     /// Records events.

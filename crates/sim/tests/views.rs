@@ -84,8 +84,8 @@ impl Mesh {
 
 fn report(reading: &Reading, sides: [Option<&str>; 2], period: &Range<Wall>) -> NetworkReport {
     let names = sides.map(|side| side.map(str::to_owned));
-    let period = (period.start, period.end);
-    let mut making = pin!(canary_queries::report::make(reading, &names, period, &drop));
+    let request = canary_queries::report::Request::new(names, (period.start, period.end));
+    let mut making = pin!(canary_queries::report::make(reading, &request, &drop));
     loop {
         if let Poll::Ready(report) = making.as_mut().poll(&mut Context::from_waker(Waker::noop())) {
             return report;

@@ -104,9 +104,12 @@ export interface Route {
 export interface ChartPoint {
   at: string;
   low_seconds: number | null;
+  p25_seconds: number | null;
   median_seconds: number | null;
+  p75_seconds: number | null;
   high_seconds: number | null;
   worst_seconds: number | null;
+  jitter_seconds: number | null;
   packet_loss_ratio: number | null;
   failure_ratio: number;
 }
@@ -328,6 +331,7 @@ export interface Bar {
 export interface ReportRow {
   name: string;
   availability: string;
+  planned: string;
   latency: string;
   loss: string;
   bars: Bar[];
@@ -341,8 +345,16 @@ export interface Report {
     tiles: { label: string; value: string; detail: string }[];
     overall: ReportRow;
     zones: ReportRow[];
+    services: ReportRow[];
   };
-  report: { from: string; to: string; incidents: BriefIncident[]; incident_gaps: object[] };
+  report: {
+    from: string;
+    to: string;
+    pairs: number;
+    incidents: BriefIncident[];
+    incident_gaps: object[];
+    services?: { check: string; target: string }[];
+  };
   csv: string;
 }
 

@@ -14,6 +14,7 @@ use super::of_mesh::described;
 use super::process::Process;
 use super::{Scrape, check_labels, counters, gauges, histograms};
 use crate::HistoryState;
+use canary_history::Extent;
 
 pub(super) fn bot(scrape: &Scrape, out: &mut Exposition) {
     guarding(&scrape.guard, out);
@@ -154,6 +155,13 @@ fn history(history: &HistoryState, out: &mut Exposition) {
     let help =
         "Whether measurements can be stored in --data-dir. If not (0), they are kept in memory.";
     gauges(out, "canary_history_disk_ok", help, None, works);
+    let Extent { minutes, hours, days, .. } = history.extent;
+    let starts = [("minute", minutes), ("hour", hours), ("day", days)].into_iter();
+    let starts = starts.filter_map(|(resolution, first)| {
+        Some((vec![("resolution", resolution)], (first?.start().unix_millis() / 1_000) as f64))
+    });
+    let help = "When the oldest history of each resolution starts: minute, hour or day.";
+    gauges(out, "canary_history_start_timestamp", help, Some("seconds"), starts);
     let help = "History files found to be damaged since the bot started. The log names them.";
     gauges(out, "canary_history_damaged_files", help, None, [(vec![], history.damaged as f64)]);
 }

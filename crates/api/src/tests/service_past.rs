@@ -271,7 +271,7 @@ async fn the_chart_of_a_pair_puts_lost_answers_on_the_way_back() {
     let losses = [0, 1].map(|way| chart["lines"][way]["points"][0]["packet_loss_ratio"].as_f64());
     assert_eq!(losses, [Some(0.0), canary_history::lost_share(8, 12.0)]);
     let month = api.get("/api/v2/chart?source=owl&target=duck&from=-31d").await;
-    assert_eq!(month["step_seconds"], 112 * 60);
+    assert_eq!(month["step_seconds"], 2 * 3600);
 }
 
 const INCIDENT: &str = "/api/v2/incidents/00000000000000aa";

@@ -8,7 +8,7 @@ use axum::extract::{Path, Query, State};
 use axum::response::Response;
 use canary_queries::chart::{draw, incident};
 use canary_queries::nodes::unknown;
-use canary_queries::reading::{DAYS_MIN, days};
+use canary_queries::reading::{LARGE_QUERY, SMALL_QUERY};
 use canary_queries::service_name::Service;
 use http::HeaderMap;
 use serde::Deserialize;
@@ -17,7 +17,7 @@ use utoipa::IntoParams;
 
 use super::history::DEFAULT_PERIOD;
 use super::incident::search::find_in_own_network;
-use super::period::period_of;
+use super::period::long_period_of;
 use super::questions::Questions;
 use super::response::{ApiError, answer};
 use crate::state::Api;
@@ -42,7 +42,7 @@ pub(crate) struct Filter {
 /// Latency, its spread and loss over time, for a pair or a service check.
 ///
 /// A pair has one line per direction, and a service check has one per zone. Each line has at most
-/// 400 points.
+/// 400 points, and the period may be up to 400 days long.
 #[cfg_attr(test, utoipa::path(
     get,
     path = "/api/v2/chart",
@@ -61,12 +61,13 @@ pub(crate) async fn chart(
 ) -> Result<Response, ApiError> {
     let Query(Filter { target, source, from, to }) = filter?;
     let now = api.source.snapshot().now.wall;
-    let period = period_of(from.as_deref(), to.as_deref(), DEFAULT_PERIOD, now)?;
+    let period = long_period_of(from.as_deref(), to.as_deref(), DEFAULT_PERIOD, now)?;
     let source = source.map(|name| name.parse().map_err(|_| unknown(&name))).transpose()?;
+    let size = if source.is_some() { SMALL_QUERY } else { LARGE_QUERY };
     let work = |reading| async move {
         Ok(answer(&headers, &draw(reading, source, &target, period).await?))
     };
-    questions.ask(days(period), work).await
+    questions.ask_about(period, size, work).await
 }
 
 #[derive(Debug, Default, Deserialize)]
@@ -113,5 +114,5 @@ pub(crate) async fn incident_chart(
         let (reading, found) = find_in_own_network(reading, &*api.source, &id, which).await?;
         Ok(answer(&headers, &incident::draw(reading, &found.episode, service.as_ref()).await))
     };
-    questions.ask(DAYS_MIN, work).await
+    questions.ask(SMALL_QUERY, work).await
 }

@@ -11,7 +11,7 @@ use canary_core::Wall;
 use canary_core::joiners::is_unprintable;
 use canary_queries::incidents::events_of;
 use canary_queries::json::{Event, Events, NewMark, parse_time};
-use canary_queries::reading::{Reading, days};
+use canary_queries::reading::{Reading, SMALL_QUERY};
 use canary_queries::stored::events as stored_events;
 use canary_queries::stored::events::{MARK_CHARS_MAX, is_label};
 use http::{HeaderMap, StatusCode};
@@ -21,7 +21,7 @@ use utoipa::IntoParams;
 
 use super::live::{Live, Marked, Topic};
 use super::paging::Limit;
-use super::period::period_of;
+use super::period::long_period_of;
 use super::questions::Questions;
 use super::response::{ApiError, answer};
 use crate::state::Api;
@@ -77,11 +77,11 @@ pub(super) async fn events(
     }
     if from.is_some() || to.is_some() {
         let now = api.source.snapshot().now.wall;
-        let period = period_of(from.as_deref(), to.as_deref(), DEFAULT_PERIOD, now)?;
+        let period = long_period_of(from.as_deref(), to.as_deref(), DEFAULT_PERIOD, now)?;
         let work = |reading| async move {
             Ok(answer(&headers, &recorded(&reading, &live, period, after, &topics, limit).await))
         };
-        return questions.ask(days(period), work).await;
+        return questions.ask_about(period, SMALL_QUERY, work).await;
     }
     let stored = live.after(after);
     let wanted = stored.iter().filter(|event| topics.contains(&Topic::of(event)));

@@ -19,7 +19,7 @@ use canary_queries::incidents::search::{Found, Which};
 use canary_queries::json::{PairChanged, parse_time};
 use canary_queries::nodes::node;
 use canary_queries::pair::{Answered, PairQuery};
-use canary_queries::reading::{REPORT_DAYS, Reading};
+use canary_queries::reading::{LARGE_QUERY, Reading};
 use canary_queries::route::recorded::{example, recorded_route};
 use canary_queries::service_name::Service;
 use canary_queries::stored::episodes::Episode;
@@ -61,7 +61,7 @@ pub(super) async fn export(
 ) -> Result<Response, ApiError> {
     let (Path(id), Query(filter)) = (id?, filter?);
     let which = filter.which(api.source.snapshot().now.wall)?;
-    questions.ask(REPORT_DAYS, |reading| file(reading, Arc::clone(&api.source), id, which)).await
+    questions.ask(LARGE_QUERY, |reading| file(reading, Arc::clone(&api.source), id, which)).await
 }
 
 async fn file(

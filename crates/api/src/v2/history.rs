@@ -12,7 +12,7 @@ use canary_history::when;
 use canary_queries::nodes::unknown;
 use canary_queries::pair::PairQuery;
 use canary_queries::period::{count, minutes};
-use canary_queries::reading::days;
+use canary_queries::reading::path_query;
 use http::HeaderMap;
 use serde::Deserialize;
 #[cfg(test)]
@@ -54,7 +54,8 @@ pub(super) struct Filter {
 /// The history of one pair, and whether the network caused a problem.
 ///
 /// The bot combines its own records with the source's, or with other bots' copies if the source
-/// doesn't respond. `answer` starts with "Not the network", "It was the network" or "Unknown". If
+/// doesn't respond. `answer` starts with "Not the network", "It was the network" or "Unknown", or
+/// with "It was the service" for the outage of a service in a period with gaps. If
 /// the reachability rules only require the opposite direction, the response covers that direction,
 /// with `source` and `target` swapped. If `target` is a service check that the source left to other
 /// nodes for the whole period, `source` in the response is another node in its zone. Without
@@ -96,7 +97,7 @@ pub(super) async fn history(
         };
         Ok(answer(&headers, &view))
     };
-    questions.ask(days(period), work).await
+    questions.ask(path_query(period), work).await
 }
 
 fn step_of(text: &str, minutes: u32) -> Result<u32, ApiError> {

@@ -15,7 +15,7 @@ use canary_delivery::runbook::Runbook;
 use canary_history::when;
 use canary_queries::incidents::search::{Found, Which};
 use canary_queries::json::{ChartSubject, Incident, IncidentRecord, Occurrence, time};
-use canary_queries::reading::{DAYS_MIN, Reading};
+use canary_queries::reading::{Reading, SMALL_QUERY};
 use canary_queries::route::between;
 use canary_queries::route::recorded::{example, recorded_route, route_of};
 use canary_queries::stored::episodes::Episode;
@@ -91,7 +91,7 @@ pub(super) async fn incident(
     let work = |reading| async move {
         Ok(answer(&headers, &record(reading, &*api.source, &id, which).await?))
     };
-    questions.ask(DAYS_MIN, work).await
+    questions.ask(SMALL_QUERY, work).await
 }
 
 async fn record(
@@ -209,5 +209,5 @@ pub(super) async fn incident_route(
             .ok_or_else(|| ApiError::not_found("this bot recorded no route for this incident"))?;
         Ok(answer(&headers, &route))
     };
-    questions.ask(DAYS_MIN, work).await
+    questions.ask(SMALL_QUERY, work).await
 }

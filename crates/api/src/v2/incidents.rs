@@ -9,7 +9,7 @@ use axum::response::Response;
 use canary_queries::incidents::incidents_of;
 use canary_queries::json::{Gap, Incident, Incidents, WaitingFinding};
 use canary_queries::moment::{Past, incidents_at};
-use canary_queries::reading::{DAYS_MIN, days};
+use canary_queries::reading::SMALL_QUERY;
 use canary_queries::stored::episodes::Episode;
 use http::HeaderMap;
 use serde::Deserialize;
@@ -17,7 +17,7 @@ use serde::Deserialize;
 use utoipa::{IntoParams, ToSchema};
 
 use super::past_verdict;
-use super::period::{period_of, time_of};
+use super::period::{long_period_of, time_of};
 use super::questions::Questions;
 use super::response::{ApiError, answer};
 use super::views::verdict_of;
@@ -94,7 +94,7 @@ pub(super) async fn verdict(
         let work = |reading| async move {
             Ok(answer(&headers, &past_verdict::verdict(&Past::at(&reading, at).await, &snapshot)))
         };
-        return questions.ask(DAYS_MIN, work).await;
+        return questions.ask(SMALL_QUERY, work).await;
     }
     let verdict = verdict_of(&api.source.report(), &snapshot, api.source.history());
     Ok(answer(&headers, &verdict))
@@ -136,10 +136,10 @@ pub(super) async fn incidents(
             incidents.iter_mut().for_each(|episode| episode.incident.write_headline(true));
             Ok(answer(&headers, &recorded(incidents, gaps)))
         };
-        return questions.ask(DAYS_MIN, work).await;
+        return questions.ask(SMALL_QUERY, work).await;
     }
     if from.is_some() || to.is_some() {
-        let period = period_of(from.as_deref(), to.as_deref(), DEFAULT_PERIOD, now)?;
+        let period = long_period_of(from.as_deref(), to.as_deref(), DEFAULT_PERIOD, now)?;
         let work = |reading| async move {
             let (mut incidents, gaps) = incidents_of(&reading, period, &[]).await;
             incidents.retain(|incident| match state {
@@ -149,7 +149,7 @@ pub(super) async fn incidents(
             });
             Ok(answer(&headers, &recorded(incidents, gaps)))
         };
-        return questions.ask(days(period), work).await;
+        return questions.ask_about(period, SMALL_QUERY, work).await;
     }
     let report = api.source.report();
     let (open, closed) = match state {

@@ -15,7 +15,7 @@ use canary_queries::json::Matrix;
 use canary_queries::json::{Column, Head, Row, Slower, time};
 use canary_queries::moment::{Past, PastCell};
 use canary_queries::nodes::node;
-use canary_queries::reading::DAYS_MIN;
+use canary_queries::reading::SMALL_QUERY;
 use http::{HeaderMap, header};
 use serde::Deserialize;
 #[cfg(test)]
@@ -292,7 +292,7 @@ pub(super) async fn matrix(
                 let past = Past::measured(&reading, at).await;
                 Ok(respond(Shown::Past(past), &snapshot, metric, is_packed))
             };
-            questions.ask(DAYS_MIN, work).await
+            questions.ask(SMALL_QUERY, work).await
         }
     }
 }

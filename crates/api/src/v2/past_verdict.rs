@@ -39,6 +39,7 @@ pub(super) fn verdict(past: &Past, snapshot: &Snapshot) -> Verdict {
         },
         incidents: IncidentCounts { critical, warning: past.open.len() - critical },
         left: Vec::new(),
+        history_since: None,
         history_problem: None,
         checks: None,
         reach: None,

@@ -7,9 +7,9 @@ use canary_history::{Minute, when};
 
 use super::response::ApiError;
 
-/// The longest period of one request. A store rarely has more. A month has one more hour if the
-/// clocks are set back in it.
-const PERIOD_MAX: Duration = Duration::from_secs((31 * 24 + 1) * 3600);
+/// The most days of a request that needs the minutes of a path, and of any other.
+const PATH_DAYS_MAX: u64 = 31;
+const DAYS_MAX: u64 = 400;
 
 /// A time or a period from the query, which must not be in the future.
 pub(crate) fn time_of(text: &str, now: Wall) -> Result<Wall, ApiError> {
@@ -22,21 +22,41 @@ pub(crate) fn time_of(text: &str, now: Wall) -> Result<Wall, ApiError> {
     Ok(at.min(now))
 }
 
-/// A period from the query. Without a begin, it has the length `default`. Without an end, it ends
-/// now.
+/// A period from the query, of up to a month. Without a begin, it has the length `default`. Without
+/// an end, it ends now.
 pub(crate) fn period_of(
     from: Option<&str>,
     to: Option<&str>,
     default: Duration,
     now: Wall,
 ) -> Result<(Wall, Wall), ApiError> {
-    let refused = |why: String| ApiError::bad_request(why);
-    let (from, to) =
-        when::parse_period(from, to, default, now).map_err(|error| refused(error.to_string()))?;
-    if to.back(PERIOD_MAX) > from {
-        return Err(refused(
-            "a period can be at most 31 days long; request a shorter one".to_owned(),
-        ));
+    parsed(from, to, default, now).and_then(|period| limited(period, PATH_DAYS_MAX))
+}
+
+/// The same for up to 13 months.
+pub(crate) fn long_period_of(
+    from: Option<&str>,
+    to: Option<&str>,
+    default: Duration,
+    now: Wall,
+) -> Result<(Wall, Wall), ApiError> {
+    parsed(from, to, default, now).and_then(|period| limited(period, DAYS_MAX))
+}
+
+fn parsed(
+    from: Option<&str>,
+    to: Option<&str>,
+    default: Duration,
+    now: Wall,
+) -> Result<(Wall, Wall), ApiError> {
+    when::parse_period(from, to, default, now).map_err(|why| ApiError::bad_request(why.to_string()))
+}
+
+fn limited((from, to): (Wall, Wall), days: u64) -> Result<(Wall, Wall), ApiError> {
+    // A month has one more hour if the clocks are set back in it.
+    if to.since(from) > Duration::from_secs((days * 24 + 1) * 3600) {
+        let detail = format!("a period can be at most {days} days long; request a shorter one");
+        return Err(ApiError::bad_request(detail));
     }
     Ok((from, to))
 }

@@ -6,9 +6,10 @@ use std::sync::Arc;
 
 use axum::extract::{FromRef, FromRequestParts};
 use axum::response::{IntoResponse, Response};
+use canary_core::Wall;
 use canary_queries::HistorySource;
 use canary_queries::budget::MemoryBudget;
-use canary_queries::reading::Reading;
+use canary_queries::reading::{Reading, verify_room};
 use http::request::Parts;
 use http::{StatusCode, header};
 use tokio::runtime::Handle;
@@ -55,16 +56,30 @@ where
 }
 
 impl Questions {
-    /// Answers a question that counts for so many days, or refuses it.
-    pub(crate) async fn ask<F>(
+    /// Like [`ask`](Self::ask), for a query that reads the events of a whole period.
+    pub(crate) async fn ask_about<F>(
         &self,
-        days: u32,
+        period: (Wall, Wall),
+        megabytes: u32,
         work: impl FnOnce(Reading) -> F,
     ) -> Result<Response, ApiError>
     where
         F: Future<Output = Result<Response, ApiError>> + Send + 'static,
     {
-        let Some(permit) = self.budget.admit(days).map(Arc::new) else {
+        verify_room(&*self.source, period)?;
+        self.ask(megabytes, work).await
+    }
+
+    /// Answers a query that needs so many megabytes, or refuses it.
+    pub(crate) async fn ask<F>(
+        &self,
+        megabytes: u32,
+        work: impl FnOnce(Reading) -> F,
+    ) -> Result<Response, ApiError>
+    where
+        F: Future<Output = Result<Response, ApiError>> + Send + 'static,
+    {
+        let Some(permit) = self.budget.admit(megabytes).map(Arc::new) else {
             let detail = "this bot is handling too many history queries; try again in a few \
                 seconds, or query a different bot";
             let refusal = ApiError::new(StatusCode::TOO_MANY_REQUESTS, detail);

@@ -11,10 +11,10 @@ use axum::extract::rejection::QueryRejection;
 use axum::extract::{Query, State};
 use axum::response::{IntoResponse, Response};
 use canary_core::Wall;
-use canary_history::when;
+use canary_history::when::{self, Calendar};
 use canary_queries::json::ReportProgress;
-use canary_queries::reading::{REPORT_DAYS, Reading};
-use canary_queries::report::{check, make};
+use canary_queries::reading::{LARGE_QUERY, Reading};
+use canary_queries::report::{Request, check, make};
 use canary_queries::stored::layout::Layout;
 use canary_queries::words::report::ReportWords;
 use futures_util::{StreamExt as _, stream};
@@ -25,7 +25,7 @@ use tokio::sync::watch;
 use utoipa::IntoParams;
 
 use super::live::spell;
-use super::period::period_of;
+use super::period::long_period_of;
 use super::questions::{Questions, in_own_thread};
 use super::response::{ApiError, CSV, EVENT_STREAM, answer, preferred};
 use crate::state::Api;
@@ -42,19 +42,23 @@ const REPEATED_AFTER: Duration = Duration::from_secs(2);
 pub(crate) struct Filter {
     /// One side: a node, or the nodes that had a label in the period, such as `zone=a`. Default: all nodes.
     source: Option<String>,
-    /// The other side, or service checks by name, definition or label. Default: all nodes.
+    /// The other side, or service checks by name, definition or label. `all services` leaves out the
+    /// paths between nodes. Default: all nodes and all services.
     target: Option<String>,
     /// A month, such as `2026-11` or `2026-11 Europe/Berlin`, in place of `from` and `to`.
     #[cfg_attr(test, param(example = "now/M"))]
     month: Option<String>,
+    /// A quarter, such as `2026-Q4` or `last quarter`, in place of `from` and `to`.
+    quarter: Option<String>,
+    /// A year, such as `2026` or `last year`, in place of `from` and `to`.
+    year: Option<String>,
     /// The start of the period, as for `/api/v2/history`. Default: a day before the end.
     #[cfg_attr(test, param(example = "-2h"))]
     from: Option<String>,
     /// The end of the period. Default: now.
     #[cfg_attr(test, param(example = "now"))]
     to: Option<String>,
-    /// Return one HTML page instead. Without `source` and `target`, it covers all networks and
-    /// services.
+    /// Return one HTML page instead. Without `source` and `target`, it covers all networks.
     #[serde(default)]
     #[cfg_attr(test, param(required = false))]
     printable: bool,
@@ -82,49 +86,60 @@ pub(crate) async fn report(
     headers: HeaderMap,
     filter: Result<Query<Filter>, QueryRejection>,
 ) -> Result<Response, ApiError> {
-    let Query(Filter { source, target, month, from, to, printable }) = filter?;
-    if month.is_some() && (from.is_some() || to.is_some()) {
-        return Err(ApiError::bad_request("give either a month, or from and to"));
-    }
-    let now = api.source.snapshot().now.wall;
-    let period = match month {
-        Some(month) => when::parse_month(&month, now)
-            .map_err(|error| ApiError::bad_request(error.to_string()))?,
-        None => period_of(from.as_deref(), to.as_deref(), DEFAULT_PERIOD, now)?,
+    let Query(filter) = filter?;
+    let is_printable = filter.printable;
+    let request = filter.request(api.source.snapshot().now.wall)?;
+    let period = request.period;
+    let work = |reading| async move {
+        verify_sides(&reading, &request.names, period).await?;
+        match is_printable {
+            true => Ok(printable::respond(reading, request, headers).await),
+            false => Ok(respond(reading, request, headers).await),
+        }
     };
-    if printable {
-        return questions
-            .ask(REPORT_DAYS, |reading| {
-                printable::respond(reading, [source, target], period, headers)
-            })
-            .await;
-    }
-    questions.ask(REPORT_DAYS, |reading| respond(reading, [source, target], period, headers)).await
+    questions.ask_about(period, LARGE_QUERY, work).await
 }
 
-async fn respond(
-    reading: Reading,
-    names: [Option<String>; 2],
-    period: (Wall, Wall),
-    headers: HeaderMap,
-) -> Result<Response, ApiError> {
-    verify_sides(&reading, &names, period).await?;
+impl Filter {
+    fn request(self, now: Wall) -> Result<Request, ApiError> {
+        let Self { source, target, month, quarter, year, from, to, .. } = self;
+        let whole = match (&month, &quarter, &year, from.as_ref().or(to.as_ref())) {
+            (None, None, None, _) => None,
+            (Some(month), None, None, None) => Some(when::parse_month(month, now)),
+            (None, Some(quarter), None, None) => Some(when::parse_quarter(quarter, now)),
+            (None, None, Some(year), None) => Some(when::parse_year(year, now)),
+            _ => {
+                let detail = "give either a month, a quarter or a year, or from and to";
+                return Err(ApiError::bad_request(detail));
+            }
+        };
+        let period = match whole {
+            Some(whole) => whole.map_err(|error| ApiError::bad_request(error.to_string()))?,
+            None => long_period_of(from.as_deref(), to.as_deref(), DEFAULT_PERIOD, now)?,
+        };
+        let times = [month, quarter, year, from, to];
+        let calendar = Calendar::of(times.iter().filter_map(Option::as_deref));
+        Ok(Request { names: [source, target], period, calendar })
+    }
+}
+
+async fn respond(reading: Reading, request: Request, headers: HeaderMap) -> Response {
     let (progress, latest) = progress_channel();
     let kind = preferred(&headers, &[CSV, EVENT_STREAM]);
     if kind != EVENT_STREAM {
-        let report = make(&reading, &names, period, &progress).await;
-        return Ok(match kind {
+        let report = make(&reading, &request, &progress).await;
+        return match kind {
             CSV => {
                 ([(header::CONTENT_TYPE, "text/csv; charset=utf-8")], report.csv()).into_response()
             }
             _ => answer(&headers, &report),
-        });
+        };
     }
-    Ok(with_progress(latest, async move {
-        let report = make(&reading, &names, period, &progress).await;
+    with_progress(latest, async move {
+        let report = make(&reading, &request, &progress).await;
         let words = spell("words", None, &ReportWords::new(&report));
         words + &spell("report", None, &report) + &spell("csv", None, &report.csv())
-    }))
+    })
 }
 
 async fn verify_sides(

@@ -171,6 +171,7 @@ pub(crate) fn verdict_of(
         coverage: coverage_of(&report.coverage),
         incidents: IncidentCounts { critical, warning },
         left: departures(snapshot),
+        history_since: canary_queries::json::HistorySince::of(history.extent),
         history_problem: history.trouble,
         checks: check_counts(&checks, report),
         reach: Some(&*report.reach)

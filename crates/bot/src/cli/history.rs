@@ -58,27 +58,30 @@ fn report() -> Command {
     let side = |name: &'static str, help| Arg::new(name).value_name(name.to_uppercase()).help(help);
     let month =
         option("month", "MONTH", "A whole month, such as 2026-11 or \"2026-11 Europe/Berlin\"");
+    let quarter =
+        option("quarter", "QUARTER", "A whole quarter, such as 2026-Q4 or \"last quarter\"");
+    let year = option("year", "YEAR", "A whole year, such as 2026 or \"last year\"");
     Command::new("report")
         .about("Report on network quality: availability, latency, packet loss and incidents")
         .arg(side(
             "source",
             "A node, or the nodes and checks with a label such as zone=a [default: all nodes]",
         ))
-        .arg(side("target", "The other side, or the name of a service check [default: all nodes]"))
-        .arg(month.conflicts_with_all(["from", "to"]))
+        .arg(side("target", "The other side, a service check, or \"all services\" [default: all nodes and services]"))
+        .args([month, quarter, year].map(|whole| whole.conflicts_with_all(["from", "to"])))
+        .group(clap::ArgGroup::new("whole").args(["month", "quarter", "year"]))
         .args(period())
         .args([switch("json", "Print JSON").conflicts_with("csv"), switch("csv", "Print CSV")])
         .arg(
             switch(
                 "html",
-                "Generate a printable HTML report [default: on all networks and \
-             services]",
+                "Print an HTML page that's ready for printing",
             )
             .conflicts_with_all(["json", "csv"]),
         )
         .args(network_args())
         .after_help(
-            "By default, the report covers the last 24 hours.\n\n\
+            "By default, the report covers the last 24 hours. A period can be up to 400 days long.\n\n\
              Availability is the share of the measured time in which a path or service was up. \
              A path is down while a probe in either direction gets no response, or is refused \
              although the target's bot is running. Brief interruptions between probes count as \
@@ -168,7 +171,7 @@ fn name_other_networks(server: &Client) {
 fn run_report(matches: &ArgMatches) -> Result<ExitCode, RunError> {
     let server = server(matches, Access::Read)?;
     let sides = ["source", "target"].map(|key| node_name(matches, key));
-    let period = ["month", "from", "to"].map(|key| (key, chosen(matches, key)));
+    let period = ["month", "quarter", "year", "from", "to"].map(|key| (key, chosen(matches, key)));
     if matches.get_flag("html") {
         let html = request(printable_report(&server, sides, period))?;
         print(|out| html.lines().try_for_each(|line| writeln!(out, "{}", printable(line))))?;

@@ -1,9 +1,13 @@
 //! The requests that commands can make.
 
+use std::io::{self, IsTerminal as _, Write as _};
+use std::time::Duration;
+
 use bytes::Bytes;
 use canary_queries::json::{NewMark, Verdict};
-use http::{Method, StatusCode};
+use http::{Method, Response, StatusCode, header};
 use http_body_util::BodyExt as _;
+use hyper::body::Incoming;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
@@ -11,6 +15,16 @@ use super::error::AskError;
 use super::{Client, RESPONSE_BYTES_MAX};
 use crate::text::printable;
 use crate::url::{encoded, query};
+
+/// How long a command waits for a bot that's handling too many queries.
+const BUSY_WAIT_MAX: Duration = Duration::from_secs(60);
+
+/// When to repeat a request that the bot had no room for.
+fn retry_after(response: &Response<Incoming>) -> Option<Duration> {
+    let seconds: u16 = response.headers().get(header::RETRY_AFTER)?.to_str().ok()?.parse().ok()?;
+    let is_busy = response.status() == StatusCode::TOO_MANY_REQUESTS;
+    is_busy.then(|| Duration::from_secs(seconds.max(1).into()))
+}
 
 /// A response of a bot.
 #[derive(Debug)]
@@ -65,8 +79,7 @@ impl Client {
         accept: &'static str,
         mut arrived: impl FnMut(&mut Vec<u8>),
     ) -> Result<Vec<u8>, AskError> {
-        let response =
-            self.within_timeout(self.send(Method::GET, path, Bytes::new(), Some(accept))).await?;
+        let response = self.send_patiently(Method::GET, path, Bytes::new(), Some(accept)).await?;
         let mut body = self.expect_status(response, StatusCode::OK).await?;
         let mut text = Vec::new();
         while let Some(frame) = self.within_timeout(async { Ok(body.frame().await) }).await? {
@@ -128,10 +141,30 @@ impl Client {
         expected: StatusCode,
     ) -> Result<Bytes, AskError> {
         let body = body.map(|body| Bytes::from(body.to_string())).unwrap_or_default();
-        self.within_timeout(async {
-            self.read_body(self.send(method, path, body, None).await?, expected).await
-        })
-        .await
+        let response = self.send_patiently(method, path, body, None).await?;
+        self.within_timeout(self.read_body(response, expected)).await
+    }
+
+    /// Sends a request again while the bot is too busy for it, and says when to come back.
+    async fn send_patiently(
+        &self,
+        method: Method,
+        path: &str,
+        body: Bytes,
+        accept: Option<&str>,
+    ) -> Result<Response<Incoming>, AskError> {
+        let mut waited = Duration::ZERO;
+        loop {
+            let sending = self.send(method.clone(), path, body.clone(), accept);
+            let response = self.within_timeout(sending).await?;
+            let pause = retry_after(&response).filter(|pause| waited + *pause <= BUSY_WAIT_MAX);
+            let Some(pause) = pause.filter(|_| method == Method::GET) else { return Ok(response) };
+            if waited.is_zero() && io::stderr().is_terminal() {
+                let _ = writeln!(io::stderr(), "canary-bot: waiting for the bot's other queries");
+            }
+            tokio::time::sleep(pause).await;
+            waited += pause;
+        }
     }
 
     async fn within_timeout<T>(

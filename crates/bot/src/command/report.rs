@@ -25,7 +25,7 @@ impl Report {
     pub(crate) async fn of(
         server: &Client,
         sides: [Option<String>; 2],
-        period: [(&str, Option<&str>); 3],
+        period: [(&str, Option<&str>); 5],
     ) -> Result<Self, AskError> {
         let path = path(server, sides, &period).await?;
         let json = receive(server, &path, "report").await?;
@@ -70,7 +70,7 @@ async fn path(
 pub(crate) async fn printable_report(
     server: &Client,
     sides: [Option<String>; 2],
-    period: [(&str, Option<&str>); 3],
+    period: [(&str, Option<&str>); 5],
 ) -> Result<String, AskError> {
     let path = path(server, sides, &[&period[..], &[("printable", Some("true"))]].concat()).await?;
     String::deserialize(receive(server, &path, "html").await?).map_err(|why| server.unreadable(why))

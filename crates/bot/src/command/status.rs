@@ -258,6 +258,20 @@ impl Status {
                 "clock      the bot's clock shows {then} UTC, which differs from this host's"
             )?;
         }
+        if let Some(since) = &verdict.history_since {
+            let [minutes, hours, days] = [&since.minutes, &since.hours, &since.days]
+                .map(|at| printable(at.split('T').next().unwrap_or_default()));
+            // A new mesh has nothing to say here.
+            if parse_time(&since.days)
+                .zip(parse_time(&verdict.as_of))
+                .is_some_and(|(first, now)| now.since(first).as_secs() >= 86_400)
+            {
+                writeln!(
+                    out,
+                    "history    minutes since {minutes}, hours since {hours}, days since {days}"
+                )?;
+            }
+        }
         if let Some(problem) = &verdict.history_problem {
             writeln!(out, "history    not being saved to disk: {}", printable(problem))?;
         }

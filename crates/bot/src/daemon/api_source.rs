@@ -1,6 +1,5 @@
 //! Connects a bot with its API.
 
-use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -13,7 +12,7 @@ use canary_api::{
 };
 use canary_core::{MemberView, NodeName, NotRemoved, Snapshot};
 use canary_delivery::AlertSource;
-use canary_history::{Minute, StoredEvent, Summary, Wanted};
+use canary_history::{Cell, Extent, Selection, StoredEvent, Summary, Wanted};
 use canary_insight::networks::silences_in;
 use canary_insight::roll::NETWORKS_MAX;
 use canary_insight::setup::DeliveryFailure;
@@ -138,6 +137,7 @@ pub(crate) async fn serve(
     for archive in &archives {
         tasks.spawn(Arc::clone(archive).follow_marks());
         tasks.spawn(Arc::clone(archive).complete_copies());
+        tasks.spawn(Arc::clone(archive).copy_summaries());
         tasks.spawn(Arc::clone(archive).restore());
         tasks.spawn(Arc::clone(archive).resume_open_incidents());
     }
@@ -210,16 +210,19 @@ impl HistorySource for ReaderSource {
         })
     }
 
-    fn summarize(
-        &self,
-        source: NodeName,
-        minutes: RangeInclusive<Minute>,
-        _: &canary_queries::budget::Permit,
-    ) -> Summarizing {
+    fn summarize(&self, selection: Selection, _: &canary_queries::budget::Permit) -> Summarizing {
         match self.archive.clone() {
-            Some(archive) => Box::pin(archive.summarize(source, minutes)),
+            Some(archive) => Box::pin(async move { archive.summarize(&selection).await }),
             None => Box::pin(async { Summary::default() }),
         }
+    }
+
+    fn extent(&self) -> Extent {
+        self.archive.as_ref().map(|archive| archive.state().extent).unwrap_or_default()
+    }
+
+    fn event_bytes(&self, minutes: &Cell) -> u64 {
+        self.archive.as_ref().map_or(0, |archive| archive.event_bytes(minutes))
     }
 
     fn remember(&self, events: Vec<StoredEvent>) {

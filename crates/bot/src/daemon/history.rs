@@ -2,6 +2,7 @@
 //! so that a slow disk never delays a measurement or the API.
 
 mod answerer;
+mod copied_summaries;
 mod files;
 mod former_name;
 mod keeper;
@@ -10,9 +11,9 @@ mod missed_copies;
 mod missed_marks;
 mod open_incidents;
 mod restore;
+mod summaries;
 
 use std::collections::BTreeMap;
-use std::ops::RangeInclusive;
 use std::sync::mpsc::{SyncSender, TrySendError, sync_channel};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -20,8 +21,7 @@ use std::time::Duration;
 use canary_api::{HistoryConfig, HistoryState};
 use canary_core::{MemberView, NodeName, Snapshot};
 use canary_history::{
-    Candidate, Minute, Record, SUMMARY_MINUTES, StoredEvent, Summary, Tally, Wanted, add,
-    candidates, keepers, missing,
+    Candidate, Cell, DAY, Minute, Record, StoredEvent, Wanted, add, candidates, keepers, missing,
 };
 use canary_node::{Reader, Recall, RecallError};
 use canary_queries::PeerMark;
@@ -121,6 +121,12 @@ impl Archive {
         canary_net::lock(&self.shared).state.clone()
     }
 
+    /// The bytes that the events of some minutes take when they're read.
+    pub(crate) fn event_bytes(&self, minutes: &Cell) -> u64 {
+        let days = minutes.start.floor(DAY)..minutes.end.max(minutes.start);
+        canary_net::lock(&self.shared).event_bytes.range(days).map(|(_, bytes)| bytes).sum()
+    }
+
     /// Stores events. If the disk hangs for long, the latest ones are lost.
     pub(crate) fn record_events(&self, events: Vec<StoredEvent>) {
         let waiting = &mut canary_net::lock(&self.shared).events;
@@ -153,7 +159,8 @@ impl Archive {
         let (mut records, mut unanswered, failed) =
             (Vec::new(), BTreeMap::new(), Failed::default());
         // The recording goes on between two days, and only one day of each copy is in memory.
-        for day in parts(&wanted, SUMMARY_MINUTES) {
+        let length = if wanted.is_of_minutes() { REQUEST_MINUTES_MAX } else { DAY };
+        for day in parts(&wanted, length) {
             let (mut found, missing) = self.recall_day(day, &failed).await;
             records.append(&mut found);
             unanswered.extend(missing);
@@ -284,61 +291,6 @@ impl Archive {
             false => format!("{name} is down, and no other node has its record{of} for that time"),
         });
         (name, records, Some(why))
-    }
-
-    /// Sums up the measurements of a node in at most a day. The bot that has most of them does it.
-    pub(crate) async fn summarize(
-        self: Arc<Self>,
-        source: NodeName,
-        minutes: RangeInclusive<Minute>,
-    ) -> Summary {
-        let snapshot = self.reader.snapshot();
-        let origin = snapshot.member(&source).filter(|member| can_ask(&snapshot, member));
-        // The keepers change with the mesh, so some of them may have no copies.
-        let asked = if origin.is_some() { KEEPERS_ASKED / 2 } else { KEEPERS_ASKED };
-        let others = copies(&snapshot, &source).into_iter().take(asked).map(Some);
-        let count = minutes.end().0 - minutes.start().0 + 1;
-        let mut best = Summary::default();
-        // `None` stands for this bot.
-        for holder in origin.map(Some).into_iter().chain([None]).chain(others) {
-            let summary = match holder {
-                Some(member) => self.request_summary(member, &source, &minutes).await.ok(),
-                None => {
-                    self.order(|reply| Order::Sum(source.clone(), minutes.clone(), 0, reply)).await
-                }
-            };
-            best = std::cmp::max_by_key(summary.unwrap_or_default(), best, Summary::minutes);
-            // The minutes around a restart are missing everywhere. Another copy may lack fewer.
-            let lacking_max = if origin.is_some() || source == snapshot.me.name { 2 } else { 0 };
-            if best.minutes() >= count.saturating_sub(lacking_max).max(1) {
-                break;
-            }
-        }
-        best
-    }
-
-    async fn request_summary(
-        &self,
-        member: &MemberView,
-        source: &NodeName,
-        minutes: &RangeInclusive<Minute>,
-    ) -> Result<Summary, RecallError> {
-        let wanted = Wanted::for_summary(source, None, minutes);
-        let asked = Wanted { minutes: minutes.clone(), ..wanted.clone() };
-        if minutes.end().0 - minutes.start().0 >= ROW_MINUTES_MAX
-            && let Some(summary) = Summary::unpack(&self.segment(member, source, &asked).await?)
-        {
-            return Ok(summary);
-        }
-        // The time is short, the summary is too long, or the bot is of an earlier release.
-        let mut tally = Tally::new(minutes);
-        for hour in parts(&wanted, ROW_MINUTES_MAX) {
-            self.request(member, source, &hour)
-                .await?
-                .into_iter()
-                .for_each(|record| tally.add(record));
-        }
-        Ok(tally.finish())
     }
 
     /// Like [`request`](Self::request), unless the member has failed before.

@@ -8,6 +8,15 @@ const headers = { Authorization: `Bearer ${token}` };
 const works = (node) => ({ node, state: "ok", rtt_seconds: 0.0008 });
 const fails = (node) => ({ node, state: "failed", failure: "protocol", status: 503 });
 
+/** The events of a report in which every check was up. */
+function reportOn(checks) {
+  const services = checks.map(({ check, name }) => ({ check, target: name ?? check }));
+  const row = { availability: "100%", planned: "", bars: [{ state: "up", text: "Up" }] };
+  const events = { words: { services: checks.map(() => row) }, report: { services } };
+  const spell = ([name, data]) => `event: ${name}\ndata: ${JSON.stringify(data)}\n\n`;
+  return Object.entries(events).map(spell).join("");
+}
+
 /** Opens the Services view, and collects the query of each report that it requests. */
 async function withChecks(given) {
   const checks = given.map((check) => ({ has_history: true, ...check }));
@@ -19,8 +28,7 @@ async function withChecks(given) {
     await tab.route("**/api/v2/mesh", (route) => route.fulfill({ json: mesh }));
     await tab.route("**/api/v2/report?*", (route) => {
       reports.push(new URL(route.request().url()).searchParams);
-      // The real bot has no such check, so it reports on the mesh instead.
-      return route.continue({ url: `${home.url}/api/v2/report?from=-1d` });
+      return route.fulfill({ contentType: "text/event-stream", body: reportOn(checks) });
     });
   });
   await go(page, "services");
@@ -44,16 +52,15 @@ await step("a failing service comes first, and says which node sees it fail", as
   await page.context().close();
 });
 
-await step("among 200 services, only the visible rows load their history", async () => {
+await step("one report has the history of 200 services", async () => {
   const checks = Array.from({ length: 200 }, (_, index) => {
     return { check: `tcp:db-${index}:5432`, kind: "tcp", state: "ok", results: [works("duck")] };
   });
   const { page, reports } = await withChecks(checks);
-  await page.locator("#checks tbody tr:nth-child(10) .bars").waitFor();
-  await page.locator("#checks tbody tr:last-child").scrollIntoViewIfNeeded();
   await page.locator("#checks tbody tr:last-child .bars").waitFor();
-  assert.ok(reports.length < 60, `${reports.length} reports`);
-  assert.ok(reports.every((query) => query.get("from") === "-1d"));
-  assert.ok(reports.every((query) => query.get("target") !== "tcp:db-100:5432"));
+  assert.equal(await page.locator("#checks tbody .bars").count(), 200);
+  // The bars are loaded again at each full minute.
+  assert.ok(reports.length <= 2, `${reports.length} reports`);
+  assert.equal(String(reports[0]), "target=all+services&from=-1d");
   await page.context().close();
 });

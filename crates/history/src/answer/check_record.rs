@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 use std::time::Duration;
 
-use canary_core::check_path::{look_up_name, result_max, round_trips, server_name, target_name};
+use canary_core::check_path::{look_up_name, round_trips, server_name, target_name};
 use canary_core::{NodeName, ServiceCheck, Wall};
 
 use super::breaks::{self, PAUSE_MARGIN};
@@ -99,25 +99,6 @@ impl CheckHistory {
         }
     }
 
-    /// Adds to the records of the `chosen` nodes those of `others` that had an outage of their own. These
-    /// measured only during faults, so a chosen node stands in for the rest of their time.
-    pub fn add_victims(chosen: &mut Vec<Self>, others: Vec<Self>, period: &Range<Wall>) {
-        let failing: Vec<_> = chosen.iter().map(|path| path.failing(period)).collect();
-        let known: Spans = failing.iter().flat_map(Spans::periods).collect();
-        let best = chosen.iter().min_by_key(|path| path.failing(period).length());
-        let mut states = best.map(|best| best.network.clone()).unwrap_or_default();
-        for sample in states.samples.values_mut() {
-            *sample = sample.less(*sample);
-        }
-        for mut other in others {
-            let known = Spans::new(known.periods(), result_max(&other.check));
-            if other.failing(period).periods().any(|own| !known.cover(&own)) {
-                other.network.fill(&states, &Spans::default());
-                chosen.push(other);
-            }
-        }
-    }
-
     /// The time in which its node was `apart`, and its outages that began then. A failure holds until the
     /// next measurement.
     fn own_time(&self, apart: &Times, period: &Range<Wall>) -> Spans {
@@ -156,13 +137,13 @@ impl CheckHistory {
                 "{source}{at_times} left this check to other nodes, so{time} the data comes from {first}{others} in its zone. A fault that only affected {source} may be missing."
             ));
         }
-        for other in BTreeSet::from_iter(former) {
-            sentences.push(format!(
-                "This includes the time when {} pointed to {}.",
-                check.title(),
-                other.without_name()
-            ));
-        }
+        sentences
+            .extend(BTreeSet::from_iter(former).into_iter().map(|of| former_address(check, of)));
         sentences
     }
+}
+
+/// Says that the record of a check includes that of a `former` one with the same name.
+pub fn former_address(check: &ServiceCheck, former: &ServiceCheck) -> String {
+    format!("This includes the time when {} pointed to {}.", check.title(), former.without_name())
 }

@@ -48,15 +48,19 @@ impl Noticeable {
         // A pair may be measured less than once a minute.
         let known = history.samples.range(minutes.clone()).count() as f64;
         let interval = Duration::from_secs(60).div_f64(f64::from(fewest).min(attempts / known));
-        let baseline = baseline_loss(minutes, history);
-        let is_noticed = |lost: &f64| weigh(*lost, attempts, baseline, 1.0) > Weight::Chance;
-        let fault = (1..attempts as u32).map(f64::from).find(is_noticed).unwrap_or(attempts);
-        let loss_ratio = expected_for(fault) / (packets * attempts);
         Some(Self {
             break_of: Duration::from_secs((interval + RETRY).as_secs() + 1),
-            // People see a tenth of a percent.
-            loss_ratio: ((loss_ratio * 1_000.0).ceil() / 1_000.0).min(1.0),
+            loss_ratio: Self::loss(attempts, baseline_loss(minutes, history), packets),
         })
+    }
+
+    /// The smallest packet loss that so many `attempts` show, beside a `baseline` share of attempts
+    /// that lose one anyway.
+    pub fn loss(attempts: f64, baseline: f64, packets: f64) -> f64 {
+        let is_noticed = |lost: &f64| weigh(*lost, attempts, baseline, 1.0) > Weight::Chance;
+        let fault = (1..attempts as u32).map(f64::from).find(is_noticed).unwrap_or(attempts);
+        // People see a tenth of a percent.
+        ((expected_for(fault) / (packets * attempts) * 1_000.0).ceil() / 1_000.0).min(1.0)
     }
 }
 

@@ -60,6 +60,16 @@ impl CheckHistory {
             return (Answer::Network, sentence);
         }
         let unknown = faults.iter().find(|fault| fault.cause == Answer::Unknown);
+        let is_own_outage =
+            unknown.is_none() && !finding.failing.is_zero() && self.stand_ins.is_empty();
+        if let Some(fault) = faults.first().filter(|_| is_own_outage && !finding.gaps.is_empty()) {
+            let sentence = format!(
+                "It was the service: {}.{quoted} {source} didn't check it {}, so the network isn't cleared for that time.",
+                fault.words,
+                spell(question, &finding.gaps)
+            );
+            return (Answer::NotNetwork, sentence);
+        }
         let doubt = match unknown {
             Some(fault) => Some(fault.words.clone()),
             None if !finding.gaps.is_empty() => {

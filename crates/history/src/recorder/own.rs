@@ -2,14 +2,16 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 use canary_core::{
-    Failure, FailureDetail, LatencyCode, MemberView, NodeName, Pair, Snapshot, Time, Wall,
+    Failure, FailureDetail, LatencyCode, MemberView, NodeName, Pair, Snapshot, Time, Timing, Wall,
 };
 
 use super::track::{Clock, Pace, ProbeResult, Tracks, read_baselines, to_row};
 use crate::sample::Sample;
 use crate::segment::{Change, Row};
+use crate::spread::Spread;
 
 #[derive(Debug, Default)]
 pub(super) struct OwnPairs {
@@ -36,6 +38,10 @@ impl OwnPairs {
 
     pub(super) fn row(&self, snapshot: &Snapshot, clock: Clock, until: Wall) -> Row {
         to_row(&snapshot.me.name, &self.tracks, snapshot, clock, until)
+    }
+
+    pub(super) fn spreads(&self) -> impl Iterator<Item = (NodeName, Spread)> {
+        self.tracks.iter().filter_map(|(target, track)| track.spread(target))
     }
 
     pub(super) fn read(&mut self, snapshot: &Snapshot, clock: Clock, changes: &mut Vec<Change>) {
@@ -70,6 +76,11 @@ impl OwnPairs {
         let attempts = counters.add_increase(&before, &mut track.sample);
         let Some(mut result) = latest_result(&member.pair, clock) else { return };
         let pace = Pace::of(snapshot, None, Some(member)).times(attempts);
+        if let Some(timing) = member.pair.latest().and_then(|(attempt, _)| attempt.timing())
+            && counters.successes != before.successes
+        {
+            track.add_round_trip(round_trip(&timing));
+        }
 
         if result.failure.is_none()
             && let Some(failure) = counters.failure_since(&before)
@@ -92,6 +103,19 @@ impl OwnPairs {
             changes.push(result.to_change(&snapshot.me.name, target, had_failed, clock));
         }
     }
+}
+
+/// One round trip of a probe, as ping would report it. A step that had to repeat a packet includes
+/// a timeout, so the fastest one counts then.
+fn round_trip(timing: &Timing) -> Duration {
+    let request = timing.request.unwrap_or(timing.connect);
+    let has_loss = timing.kernel.is_some_and(|kernel| kernel.retransmissions > 0)
+        || timing.both_ends.is_some_and(|ends| ends.peer_retransmissions > 0);
+    if !has_loss {
+        return request;
+    }
+    let smoothed = timing.kernel.map(|kernel| kernel.rtt).filter(|rtt| !rtt.is_zero());
+    request.min(timing.connect).min(smoothed.unwrap_or(request))
 }
 
 fn latest_result(pair: &Pair, clock: Clock) -> Option<ProbeResult> {

@@ -15,6 +15,7 @@ use super::presence::is_silent;
 use super::request_errors::RequestErrors;
 use super::track::{Clock, Pace, ProbeResult, Track};
 use crate::segment::{Change, Record, Row};
+use crate::spread::Spread;
 
 /// The paths of this bot, and those of the nodes whose rows it copies.
 #[derive(Debug, Default)]
@@ -58,6 +59,12 @@ struct Target {
 impl Target {
     fn new(name: NodeName) -> Self {
         Self { name, track: Track::default() }
+    }
+
+    fn add_round_trip(&mut self, timed: Option<Timed>) {
+        if let Some(timed) = timed {
+            self.track.add_round_trip(timed.took.decode());
+        }
     }
 
     fn add_losses(&mut self, count: u8) {
@@ -263,6 +270,13 @@ impl CheckTracks {
         }
     }
 
+    /// The latencies of this bot's own attempts. DNS lookups have none, to save room.
+    pub(super) fn spreads(&self, me: &NodeName) -> impl Iterator<Item = (NodeName, Spread)> {
+        let paths = self.0.get(me).into_iter().flat_map(|source| source.paths.values());
+        let targets = paths.flat_map(|path| [&path.network, &path.server]);
+        targets.filter_map(|Target { name, track }| track.spread(name))
+    }
+
     /// Begins a new minute. Only the sources that are `kept` have their paths in it.
     pub(super) fn clear(&mut self, is_kept: impl Fn(&NodeName) -> bool) {
         self.0.retain(|name, _| is_kept(name));
@@ -312,6 +326,10 @@ impl Source {
                 track.network.track.valid_from = None;
             }
             for attempt in path.since(read) {
+                if node.name == snapshot.me.name && !attempt.is_repeat() {
+                    track.network.add_round_trip(attempt.round_trip);
+                    track.server.add_round_trip(attempt.answer);
+                }
                 track.read(attempt, &node.name, (pace, clock), changes);
             }
             track.note_frame(clock.now.time.back(row.frame_age(clock.now.time)), snapshot);

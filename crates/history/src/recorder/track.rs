@@ -12,6 +12,7 @@ use crate::minute::Minute;
 use crate::sample::{Latency, Sample};
 use crate::seconds::{Seconds, period};
 use crate::segment::{Change, Row};
+use crate::spread::Spread;
 
 /// The most latencies of a pair and minute from which the median is taken. Pairs are measured at
 /// most once a second.
@@ -122,9 +123,21 @@ pub(super) struct Track {
     pub(super) valid_from: Option<Time>,
     /// Whether this bot may have stalled, or missed rows of the source, since the latest result.
     pub(super) is_stalled: bool,
+    /// The round trips of this bot's own probes, and the latest one.
+    spread: Spread,
+    round_trip: Option<Duration>,
 }
 
 impl Track {
+    pub(super) fn add_round_trip(&mut self, took: Duration) {
+        self.spread.count(took, self.round_trip.replace(took));
+    }
+
+    /// `None` without a round trip in this minute.
+    pub(super) fn spread(&self, target: &NodeName) -> Option<(NodeName, Spread)> {
+        (!self.spread.is_empty()).then(|| (target.clone(), self.spread.clone()))
+    }
+
     /// Whether the latest result is a failure.
     pub(super) fn has_failed(&self) -> bool {
         self.latest.is_some_and(|latest| latest.failure.is_some())
@@ -208,6 +221,7 @@ impl Track {
         self.sample = Sample::default();
         self.measured = Seconds::NONE;
         self.latencies.clear();
+        self.spread = Spread::default();
     }
 }
 

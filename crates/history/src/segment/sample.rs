@@ -137,12 +137,12 @@ pub(super) const FAILED_BEFORE: u8 = 1 << 7;
 const FAILURE: u8 = (1 << 6) - 1;
 
 /// 0 if the pair works, or else 1 plus the code of the failure.
-pub(super) fn state(failure: Option<Failure>, is_accepted: bool) -> u8 {
+pub(crate) fn state(failure: Option<Failure>, is_accepted: bool) -> u8 {
     let accepted = if is_accepted { ACCEPTED } else { 0 };
     failure.map_or(0, |failure| (failure.code() + 1) | accepted)
 }
 
-pub(super) fn read_state(state: u8) -> (Option<Failure>, bool) {
+pub(crate) fn read_state(state: u8) -> (Option<Failure>, bool) {
     let code = (state & FAILURE).checked_sub(1);
     (code.map(|code| Failure::from_code(code.into())), state & ACCEPTED != 0)
 }

@@ -14,6 +14,11 @@ pub trait Visitor {
     fn row(&mut self, row: StoredRow<'_>) {
         self.record(Record::Row(row.to_row()));
     }
+
+    /// Whether it builds a summary. It then gets empty rows and the spreads of latencies, too.
+    fn sums_up(&self) -> bool {
+        false
+    }
 }
 
 impl<F: FnMut(Record)> Visitor for F {

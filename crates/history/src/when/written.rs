@@ -40,6 +40,12 @@ pub(super) enum Day {
         month: i8,
         day: Option<i8>,
     },
+    /// A quarter or a year.
+    Months {
+        year: i16,
+        first: i8,
+        count: i8,
+    },
 }
 
 /// A time as it was written.
@@ -163,6 +169,9 @@ impl Written {
                     None => self.latest(date, length, 1.year(), now),
                 }
             }
+            Day::Months { year, first, count } => {
+                self.period(Date::new(year, first, 1).ok()?, count.months())
+            }
             Day::Ago { months, millis, unit } => {
                 let earlier = today?.checked_sub(Span::new().try_months(months).ok()?).ok()?;
                 let days = today?.duration_since(earlier).as_hours() / 24;
@@ -189,7 +198,7 @@ impl Written {
         }
     }
 
-    /// The minute, hour, day, week or month that contains `at`.
+    /// The minute, hour, day, week, month, quarter or year that contains `at`.
     fn rounded(&self, at: i64, unit: Option<char>) -> Option<Range<i64>> {
         let date = self.date_at(at)?;
         let since_monday = date.weekday().to_monday_zero_offset().days();
@@ -200,6 +209,12 @@ impl Written {
             Some('d') => self.period(date, 1.day()),
             Some('w') => self.period(date.checked_sub(since_monday).ok()?, 1.week()),
             Some('M') => self.period(date.first_of_month(), 1.month()),
+            Some('Q') => {
+                let first =
+                    Date::new(date.year(), date.month() - (date.month() - 1) % 3, 1).ok()?;
+                self.period(first, 3.months())
+            }
+            Some('y') => self.period(date.first_of_year(), 1.year()),
             Some(_) => None,
         }
     }

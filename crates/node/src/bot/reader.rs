@@ -95,6 +95,25 @@ impl Reader {
         self.recaller.recall(snapshot.me.instance, snapshot.now.time, member, request).await
     }
 
+    /// Requests a summary from another bot. Both it and the `selection` are packed.
+    ///
+    /// # Errors
+    ///
+    /// If the bot has no summaries, or did not answer.
+    #[doc(hidden)]
+    pub async fn summarize(
+        &self,
+        member: &MemberView,
+        selection: Vec<u8>,
+    ) -> Result<Vec<u8>, RecallError> {
+        let snapshot = self.snapshot();
+        if snapshot.is_restricted {
+            return Err(RecallError::Restricted(member.record.name.clone()));
+        }
+        let now = canary_net::clock::now();
+        self.recaller.summarize(snapshot.me.instance, now, member, selection).await
+    }
+
     /// Sends a mark to another bot.
     ///
     /// # Errors

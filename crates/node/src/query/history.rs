@@ -4,7 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use canary_core::{Instance, MemberView, NodeName, Record, Time};
+use canary_core::{Instance, MemberView, NodeName, Now, Record, Time};
 use tokio::runtime::Handle;
 use tokio::sync::Semaphore;
 
@@ -46,6 +46,12 @@ pub(crate) struct Recaller {
     under_way: Arc<Semaphore>,
 }
 
+fn timeout_for(member: &MemberView, now: Time) -> Duration {
+    let failing_since = member.pair.failing_since();
+    let is_cut_off = failing_since.is_some_and(|since| now.since(since) >= CUT_OFF_AFTER);
+    if is_cut_off { CUT_OFF_TIMEOUT } else { TIMEOUT }
+}
+
 impl Recaller {
     pub(crate) fn new(links: Arc<Links>, runtime: Handle) -> Self {
         Self { links, runtime, under_way: Arc::new(Semaphore::new(UNDER_WAY_MAX)) }
@@ -59,11 +65,22 @@ impl Recaller {
         member: &MemberView,
         request: Recall,
     ) -> Result<Vec<u8>, RecallError> {
-        let failing_since = member.pair.failing_since();
-        let is_cut_off = failing_since.is_some_and(|since| now.since(since) >= CUT_OFF_AFTER);
-        let timeout = if is_cut_off { CUT_OFF_TIMEOUT } else { TIMEOUT };
-        self.ask(&member.record, timeout, async move |links, record| {
+        self.ask(&member.record, timeout_for(member, now), async move |links, record| {
             links.recall(&record, from, &request).await
+        })
+        .await
+    }
+
+    /// Requests a summary from a member.
+    pub(crate) async fn summarize(
+        &self,
+        from: Instance,
+        now: Now,
+        member: &MemberView,
+        selection: Vec<u8>,
+    ) -> Result<Vec<u8>, RecallError> {
+        self.ask(&member.record, timeout_for(member, now.time), async move |links, record| {
+            links.summarize(&record, from, selection, now.wall).await
         })
         .await
     }

@@ -42,6 +42,21 @@ impl Links {
         answer.map(|answer| answer.segment).map_err(|error| Unanswered::Failed(error.to_string()))
     }
 
+    /// Requests a summary from `member`. This bot's clock shows `now`.
+    pub(crate) async fn summarize(
+        &self,
+        member: &Record,
+        from: Instance,
+        selection: Vec<u8>,
+        now: Wall,
+    ) -> Result<Vec<u8>, Unanswered> {
+        let (from, to, now_unix_ms) = (from.0, member.instance.0, now.unix_millis());
+        let request = pb::SummarizeRequest { from, to, selection, now_unix_ms };
+        let answer = self.ask_member(member, Kind::History, "Summarize", framed(&request)).await?;
+        let answer = pb::SummarizeResponse::decode_from_slice(&answer);
+        answer.map(|answer| answer.summary).map_err(|error| Unanswered::Failed(error.to_string()))
+    }
+
     /// Sends a mark to `member`.
     pub(crate) async fn mark(
         &self,
@@ -99,6 +114,15 @@ impl MeshService {
         };
         let segment = self.historian()?.recall(recall).await.ok_or_else(busy)?;
         Ok(pb::RecallResponse { segment }.encode_to_bytes())
+    }
+
+    pub(super) async fn summarize(&self, call: &Call) -> Result<Bytes, ConnectError> {
+        let request: pb::SummarizeRequest = call.request()?;
+        self.asked_by_member(&call.context, request.from, request.to)?;
+        let now = Wall::from_unix_millis(request.now_unix_ms);
+        let summary =
+            self.historian()?.summarize(&request.selection, now).await.ok_or_else(busy)?;
+        Ok(pb::SummarizeResponse { summary }.encode_to_bytes())
     }
 
     pub(super) fn mark(&self, call: &Call) -> Result<Bytes, ConnectError> {

@@ -22,8 +22,6 @@ const MARGIN_MAX: Duration = Duration::from_secs(24 * 3600);
 const PERIOD_MAX: Duration = Duration::from_secs(31 * 24 * 3600);
 /// One path has too few packets for a steady line, so a line combines up to this many.
 const PATHS_MAX: usize = 9;
-/// Fewer paths are read for a long incident, so that together they cover at most this time.
-const READ_MAX: Duration = Duration::from_secs(3 * 24 * 3600);
 /// The paths are chosen among this many nodes of each side.
 const CANDIDATES_MAX: usize = 64;
 
@@ -87,7 +85,7 @@ fn metrics_of(episode: &Episode) -> Vec<ChartMetric> {
 async fn of_paths(
     mut drawing: Drawing,
     episode: &Episode,
-    (from, to): (Wall, Wall),
+    (_, to): (Wall, Wall),
     metrics: Vec<ChartMetric>,
 ) -> IncidentChart {
     let snapshot = drawing.reading.source.snapshot();
@@ -99,8 +97,7 @@ async fn of_paths(
     if is_reversed {
         sides.reverse();
     }
-    let count = (READ_MAX.div_duration_f64(to.since(from)) as usize).clamp(1, PATHS_MAX);
-    let paths = sample(sides, count, &drawing, &snapshot);
+    let paths = sample(sides, &drawing, &snapshot);
     let (there, back) = tokio::join!(
         join_all(paths.iter().map(|[from, to]| drawing.direction(from, to))),
         join_all(paths.iter().map(|[from, to]| drawing.direction(to, from))),
@@ -141,12 +138,7 @@ async fn of_paths(
 
 /// Some measured paths between two sides, spread over their nodes. It prefers those from live nodes,
 /// and those between zones, because a fault that all zones share spares the paths within each.
-fn sample(
-    sides: [&Vec<String>; 2],
-    count: usize,
-    drawing: &Drawing,
-    snapshot: &Snapshot,
-) -> Vec<[NodeName; 2]> {
+fn sample(sides: [&Vec<String>; 2], drawing: &Drawing, snapshot: &Snapshot) -> Vec<[NodeName; 2]> {
     let [sources, targets] = sides.map(|names| {
         let spread = names.iter().step_by(names.len().div_ceil(CANDIDATES_MAX).max(1));
         Vec::from_iter(parse_all::<NodeName>(spread))
@@ -168,7 +160,7 @@ fn sample(
     paths.sort_by_cached_key(|[source, _]| {
         snapshot.member(source).is_some_and(|member| !member.status.is_present())
     });
-    paths.truncate(count);
+    paths.truncate(PATHS_MAX);
     paths
 }
 

@@ -67,20 +67,30 @@ pub struct ChartLine {
     pub look_up_points: Vec<ChartPoint>,
 }
 
-/// One step. Its latencies are null if nothing was answered.
+/// One step. Its latencies are single round trips, and are null if nothing was answered.
+///
+/// A step without `p25_seconds` only has a median and a worst latency. For a path between nodes,
+/// they're then the times of whole probes. That's the case for data from 0.5.0, and for copies of a
+/// node that's gone.
 #[derive(Debug, Deserialize, Serialize, ToSchema)]
 pub struct ChartPoint {
     /// Its begin.
     pub at: String,
-    /// The lowest median of a minute.
+    /// The 5th percentile, or else the median.
     pub low_seconds: Option<f64>,
+    /// The 25th percentile.
+    pub p25_seconds: Option<f64>,
     pub median_seconds: Option<f64>,
-    /// The median of the worst latencies of all minutes.
+    /// The 75th percentile.
+    pub p75_seconds: Option<f64>,
+    /// The 95th percentile, or else the worst latency.
     pub high_seconds: Option<f64>,
     pub worst_seconds: Option<f64>,
+    /// The mean difference between successive round trips.
+    pub jitter_seconds: Option<f64>,
     /// The share of lost packets. Null if no measurement shows it.
     pub packet_loss_ratio: Option<f64>,
-    /// The share of failed measurements.
+    /// The share of the measured time in which probes failed.
     pub failure_ratio: f64,
 }
 

@@ -271,7 +271,7 @@ pub struct ExplainedPairs {
 }
 
 /// A period without a record.
-#[derive(Debug, Deserialize, Serialize, ToSchema)]
+#[derive(Clone, Debug, Deserialize, Serialize, ToSchema)]
 pub struct Gap {
     pub from: String,
     pub to: String,

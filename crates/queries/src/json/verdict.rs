@@ -2,9 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use canary_history::Extent;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use super::time;
 use super::{RulesState, SetupProblem};
 
 /// The state of the mesh.
@@ -37,6 +39,9 @@ pub struct Verdict {
     pub left: Vec<Gone>,
     /// Why the answering bot cannot store its history on disk. Null if there is no problem.
     pub history_problem: Option<String>,
+    /// How far back the answering bot's history goes. Absent until it has stored a minute.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub history_since: Option<HistorySince>,
     /// Counts of the checks of services outside the mesh. Absent if no node has any.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub checks: Option<CheckCounts>,
@@ -237,4 +242,24 @@ pub struct JoinTarget {
     pub joined: bool,
     /// Why the target did not accept this bot. Null if it did, or before the first attempt.
     pub problem: Option<String>,
+}
+
+/// When each resolution of a bot's history starts.
+#[derive(Debug, Deserialize, Serialize, ToSchema)]
+pub struct HistorySince {
+    pub minutes: String,
+    pub hours: String,
+    /// Outages, incidents, silences and marks are kept to the second from then on.
+    pub days: String,
+}
+
+impl HistorySince {
+    /// `None` for an empty history.
+    pub fn of(Extent { minutes, hours, days, .. }: Extent) -> Option<Self> {
+        Some(Self {
+            minutes: time(minutes?.start()),
+            hours: time(hours?.start()),
+            days: time(days?.start()),
+        })
+    }
 }

@@ -1,24 +1,47 @@
 //! Collects a report's results for each day, while the report is being made.
 
 use std::collections::BTreeMap;
-use std::ops::{Range, RangeInclusive};
+use std::ops::Range;
 use std::time::Duration;
 
 use canary_core::Wall;
-use canary_history::{Minute, Quality, Totals};
+use canary_history::when::Calendar;
+use canary_history::{Cell, DAY, HOUR, Quality, Totals, cell, divided};
 
 use crate::json::{ReportBar, time};
 
 /// With more pairs of zones, their bars would take too much memory.
 const ZONE_PAIRS_MAX: usize = 300;
+/// A period of up to this length isn't divided at midnight.
+const SHORT_PERIOD: Duration = Duration::from_secs(48 * 3600);
+
+/// The minutes of the bars of paths between nodes.
+pub(super) fn of_network(period: &Range<Wall>, calendar: &Calendar) -> Vec<Cell> {
+    let minutes = cell(period);
+    if period.end.since(period.start) > SHORT_PERIOD {
+        return calendar.divide(&minutes);
+    }
+    // A period such as `-1d` ends with part of a minute, which joins the day before it.
+    let second_day = minutes.start.plus(DAY.into());
+    match second_day.plus(1) < minutes.end {
+        true => vec![minutes.start..second_day, second_day..minutes.end],
+        false => vec![minutes],
+    }
+}
+
+/// The minutes of the bars of a service.
+pub(super) fn of_service(period: &Range<Wall>, calendar: &Calendar) -> Vec<Cell> {
+    match period.end.since(period.start) > SHORT_PERIOD {
+        true => calendar.divide(&cell(period)),
+        false => divided(&cell(period), HOUR).collect(),
+    }
+}
 
 /// The bars of a whole report, and of each pair of zones.
 #[derive(Default)]
 pub(super) struct Bars {
     overall: Row,
     zones: BTreeMap<[String; 2], Row>,
-    /// Where the last bar ends.
-    end: Option<Wall>,
 }
 
 #[derive(Default)]
@@ -28,19 +51,9 @@ struct Row {
 }
 
 impl Bars {
-    /// Adds the day that `quality` has just ended.
-    pub(super) fn add_day(
-        &mut self,
-        quality: &Quality,
-        day: &RangeInclusive<Minute>,
-        period: &Range<Wall>,
-    ) {
-        let to = day.end().plus(1).start().min(period.end);
-        // A period such as `-7d` ends with part of a minute, which joins the day before it.
-        if to < period.end && period.end.since(to) <= Duration::from_secs(60) {
-            return;
-        }
-        let bar = self.end.replace(to).unwrap_or(period.start)..to;
+    /// Adds the part that `quality` has just ended.
+    pub(super) fn add(&mut self, quality: &Quality, part: &Cell, period: &Range<Wall>) {
+        let bar = part.start.start().max(period.start)..part.end.start().min(period.end);
         if quality.zones().all().count() > ZONE_PAIRS_MAX {
             self.zones.clear();
         } else {

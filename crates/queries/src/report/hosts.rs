@@ -27,13 +27,13 @@ struct Outages {
 
 impl Lost {
     pub(crate) fn new(
-        episodes: &[Episode],
+        episodes: &[&Episode],
         nodes: &BTreeSet<NodeName>,
         silences: &[PastSilence],
         layout: &Layout,
     ) -> Self {
         let mut hosts: BTreeMap<NodeName, Outages> = BTreeMap::new();
-        for episode @ Episode { incident, .. } in episodes {
+        for episode @ Episode { incident, .. } in episodes.iter().copied() {
             // A host whose bot refuses connections is up.
             if !matches!(incident.known_kind(), Some(Kind::NodeUnreachable | Kind::HostCutOff)) {
                 continue;

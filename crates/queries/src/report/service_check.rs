@@ -2,86 +2,126 @@
 
 use std::collections::BTreeSet;
 use std::ops::Range;
-use std::time::Duration;
 
-use canary_core::check_path::target_name;
-use canary_core::{ServiceCheck, Wall};
+use canary_core::check_path::{round_trips, target_name};
+use canary_core::{NodeName, ServiceCheck, Snapshot, Wall};
 use canary_history::{
-    CheckHistory, Counts, History, Needs, Planned, Quality, Spans, Times, minutes, round_trip_loss,
+    Breaks, Cell, Counts, DAY, Needs, Noticeable, Planned, Quality, Series, Spans, Stats, Summary,
+    Times, cell, divided, former_address, round_trip_loss,
 };
 use canary_insight::{Impairment, format};
 
-use super::bars::Bars;
-use super::{ALL, Side};
-use crate::incidents::incidents_of;
+use super::bars::{self, Bars};
+use super::past::Past;
+use super::scope::Side;
 use crate::json::{NetworkReport, ReportBar, ReportDirection, ReportTime};
 use crate::nodes::away;
-use crate::period::around;
 use crate::reading::Reading;
-use crate::service_check::{Records, record_for, records_among};
+use crate::service_check::record_for;
 use crate::service_name::Service;
+use crate::service_paths::{Path, Paths, ServicePaths};
 use crate::stored::episodes::{AffectedChecks, Episode};
-use crate::stored::layout::Layout;
-use crate::stored::silences::{PastSilence, planned};
+use crate::stored::silences::planned;
 
-/// A period of up to this length gets a bar for each hour.
-const HOURLY_BARS_MAX: Duration = Duration::from_secs(48 * 3600);
+/// The minutes of one node's path are read for at most so many at a time.
+const READ_AT_ONCE: u32 = 32 * DAY;
 const COUNTING: &str = "A service counts as down for a node from a failed check, whatever the \
     reason, until the next scheduled check succeeds. If the retries show that fewer requests fail, \
     each failure counts for less. Availability is the share of measured time that the service was \
     up, for the nodes assigned to check it and any that saw an outage of their own. Planned \
     maintenance (a silence set before the outage) isn't counted.";
 
-pub(crate) async fn make(
-    reading: &Reading,
-    hosts: &Side,
-    service: &Service,
-    silences: &[PastSilence],
-    layout: &Layout,
-) -> NetworkReport {
-    let (snapshot, check) = (reading.source.snapshot(), &service.check);
-    let ends = (layout.period.start, layout.period.end);
-    let period = &canary_history::period(ends.0, ends.1);
-    let host = hosts.nodes.first().filter(|_| !hosts.is_label && hosts.name != ALL);
-    let (mut incidents, _) = incidents_of(reading, around(ends), host.as_slice()).await;
-    let paths = match host {
-        Some(host) => vec![record_for(reading, host, service, period, &incidents, layout).await],
-        None => {
-            let Records { mut chosen, others } =
-                records_among(reading, &hosts.times, service, period, &incidents).await;
-            CheckHistory::add_victims(&mut chosen, others, period);
-            chosen
-        }
-    };
-    let nodes = paths.iter().flat_map(|path| &path.stand_ins).chain(&hosts.nodes);
-    incidents.retain(|episode| {
-        let AffectedChecks { checks, hosts } = &episode.affected;
-        episode.overlaps(ends)
-            && checks.iter().any(|check| service.was(check))
-            && hosts.as_ref().is_none_or(|hosts| nodes.clone().any(|node| hosts.contains(node)))
-    });
-    let whole = Spans::from_iter([period.clone()]);
-    let planned = planned(silences, &hosts.nodes, &paths, &incidents, layout, &snapshot);
-    let (quality, mut bars) = sum_up(check, &paths, period, planned.clone());
-    if period.end.since(period.start) <= HOURLY_BARS_MAX {
-        bars.clear();
-        for hour in hours(period) {
-            bars.extend(sum_up(check, &paths, &hour, planned.clone()).1);
+/// The measurements behind a report on a service.
+pub(super) struct Measured {
+    paths: Vec<Path>,
+    former: Vec<ServiceCheck>,
+    /// The nodes that took the measurements.
+    measurers: Vec<NodeName>,
+    /// Sentences about measurements that came from elsewhere.
+    origins: BTreeSet<String>,
+}
+
+impl Measured {
+    /// Takes those of a group of nodes.
+    pub(super) fn among(all: &ServicePaths, hosts: &Side, service: &Service) -> Self {
+        let mut paths = all.to(service, &hosts.times);
+        paths.add_victims(&service.check);
+        let Paths { chosen, former, .. } = paths;
+        Self {
+            measurers: chosen.iter().map(|path| path.source.clone()).collect(),
+            origins: former.iter().map(|former| former_address(&service.check, former)).collect(),
+            paths: chosen,
+            former,
         }
     }
+
+    /// Reads those of one node. Where it left the check to others, they stand in for it.
+    pub(super) async fn of_host(
+        reading: &Reading,
+        host: &NodeName,
+        service: &Service,
+        past: &Past,
+    ) -> Self {
+        let period = &past.period();
+        let (mut all, mut former) = (ServicePaths::default(), BTreeSet::new());
+        let (mut measurers, mut origins) = (BTreeSet::new(), BTreeSet::new());
+        let minutes = cell(period);
+        let is_short = minutes.end.0 - minutes.start.0 <= READ_AT_ONCE;
+        for part in divided(&minutes, if is_short { u32::MAX } else { READ_AT_ONCE }) {
+            let time = part.start.start().max(period.start)..part.end.start().min(period.end);
+            let history =
+                record_for(reading, host, service, &time, &past.episodes, &past.layout).await;
+            all.take_totals(host, &mut Summary::of_service(&part, &history));
+            origins.extend(history.origins());
+            measurers.insert(history.measurer().clone());
+            measurers.extend(history.stand_ins);
+            former.extend(history.former);
+        }
+        let whole = Times::from([(host.clone(), Spans::from_iter([period.clone()]))]);
+        let Paths { mut chosen, others, .. } = all.to(service, &whole);
+        chosen.extend(others);
+        Self {
+            paths: chosen,
+            former: Vec::from_iter(former),
+            measurers: Vec::from_iter(measurers),
+            origins,
+        }
+    }
+}
+
+/// `episodes` are those about the service.
+pub(super) fn make(
+    measured: Measured,
+    hosts: &Side,
+    (check, mut episodes): (&ServiceCheck, Vec<&Episode>),
+    past: &Past,
+    snapshot: &Snapshot,
+) -> NetworkReport {
+    let Measured { paths, former, measurers, origins } = measured;
+    let period = &past.period();
+    episodes.retain(|Episode { affected: AffectedChecks { hosts: affected, .. }, .. }| {
+        let mut nodes = measurers.iter().chain(&hosts.nodes);
+        affected.as_ref().is_none_or(|affected| nodes.any(|node| affected.contains(node)))
+    });
+    let sources = paths.iter().map(|path| path.source.clone()).collect();
+    let checks = [vec![check.clone()], former].concat();
+    let planned = planned(&past.silences, &sources, &checks, &episodes, &past.layout, snapshot);
+    let (quality, bars) =
+        sum_up(check, &paths, period, &bars::of_service(period, &past.calendar), planned);
     let figures = quality.figures();
-    let Counts { attempts, failures, losses, lost: [unanswered, _] } = figures.ways[0];
+    let counts @ Counts { attempts, failures, losses, lost: [unanswered, _] } = figures.ways[0];
     let lost_packets = losses + unanswered;
     // The nodes take turns, so only the time that none has measured is missing.
-    let lacking = paths.iter().fold(whole.clone(), |common, path| common.and(&path.gaps(period)));
+    let lacking = quality.measured().gaps(period);
     let mut report = NetworkReport {
         source: hosts.name.clone(),
         target: check.title().to_owned(),
         check: Some(check.to_string()),
         counting: COUNTING.to_owned(),
-        measured_ratio: 1.0 - lacking.length().div_duration_f64(whole.length()),
-        look_up: time_of(paths.iter().map(|path| &path.look_up), period),
-        server: time_of(paths.iter().map(|path| &path.server), period),
+        measured_ratio: 1.0 - lacking.length().div_duration_f64(period.end.since(period.start)),
+        missing: past.missing(&lacking),
+        look_up: time_of(paths.iter().map(|path| &path.look_up)),
+        server: time_of(paths.iter().map(|path| &path.server)),
         directions: vec![ReportDirection {
             source: hosts.name.clone(),
             target: check.title().to_owned(),
@@ -90,12 +130,13 @@ pub(crate) async fn make(
             failures,
             retransmissions: losses,
             lost_packets,
-            loss_ratio: round_trip_loss(check, lost_packets, attempts.saturating_sub(failures)),
+            loss_ratio: round_trip_loss(check, lost_packets, counts.answered()),
         }],
-        away: away(&snapshot, paths.iter().map(CheckHistory::measurer)),
-        note: note(&paths, &incidents, period),
+        away: away(snapshot, &measurers),
+        note: note(check, &paths, origins, &episodes),
+        whole_probes: false,
         bars,
-        ..NetworkReport::of(&figures, incidents, silences, &layout.period)
+        ..NetworkReport::of(&figures, &episodes, past)
     };
     // Without round trips, the time until the answer is the latency.
     if let Some(server) = report.server.take_if(|_| figures.median.is_none()) {
@@ -105,49 +146,53 @@ pub(crate) async fn make(
     report
 }
 
-/// The results of a period, and a bar for each of its days.
+/// The results of a period, and a bar for each of its `parts`.
 fn sum_up(
     check: &ServiceCheck,
-    paths: &[CheckHistory],
+    paths: &[Path],
     period: &Range<Wall>,
+    parts: &[Cell],
     planned: Planned,
 ) -> (Quality, Vec<ReportBar>) {
-    let whole = Spans::from_iter([period.clone()]);
+    let (whole, target) = (Spans::from_iter([period.clone()]), target_name(check));
     let sources = paths.iter().map(|path| (path.source.clone(), whole.clone())).collect();
-    let sides = [sources, Times::from([(target_name(check), whole)])];
+    let sides = [sources, Times::from([(target.clone(), whole)])];
     let mut quality = Quality::new(sides, period.clone(), Needs::default()).with_planned(planned);
-    let mut days = Bars::default();
-    for day in quality.days() {
-        quality.add_day_of_paths(&day, paths);
-        days.add_day(&quality, &day, period);
+    let mut rest = Vec::new();
+    for Path { source, network, .. } in paths {
+        rest.push((source, network.timeline.with_equal_failures(), network.total()));
     }
-    let mut bars = days.take_overall();
-    // A check counts its lost packets by round trips, which these sums don't know.
+    let mut all = Bars::default();
+    for part in parts {
+        quality.begin_part(part.clone(), Breaks::default());
+        // The bars show no counts, so those of the whole period go into the first part.
+        for (source, timeline, stats) in &mut rest {
+            quality.add([source, &target], timeline, &std::mem::take(stats));
+        }
+        quality.end_part();
+        all.add(&quality, part, period);
+    }
+    let mut bars = all.take_overall();
     for bar in &mut bars {
         (bar.lost_packets, bar.loss_ratio) = (0, None);
     }
     (quality, bars)
 }
 
-/// Divides a period at each full hour.
-fn hours(period: &Range<Wall>) -> impl Iterator<Item = Range<Wall>> {
-    const HOUR_MILLIS: u64 = 3_600_000;
-    let all =
-        period.start.unix_millis() / HOUR_MILLIS..period.end.unix_millis().div_ceil(HOUR_MILLIS);
-    all.map(|hour| {
-        let [start, end] = [hour, hour + 1].map(|at| Wall::from_unix_millis(at * HOUR_MILLIS));
-        start.max(period.start)..end.min(period.end)
-    })
-}
-
 /// Says whose measurements the figures have, and their limit.
-fn note(paths: &[CheckHistory], incidents: &[Episode], period: &Range<Wall>) -> Option<String> {
-    let origins: BTreeSet<_> = paths.iter().flat_map(CheckHistory::origins).collect();
+fn note(
+    check: &ServiceCheck,
+    paths: &[Path],
+    origins: BTreeSet<String>,
+    episodes: &[&Episode],
+) -> Option<String> {
     let mut notes = Vec::from_iter(origins);
-    let noticeable = paths.iter().filter_map(|path| path.noticeable(period));
-    let loss = noticeable.map(|noticeable| noticeable.loss_ratio).fold(1.0, f64::min);
+    let attempts = paths.iter().map(|path| path.network.total().counts.attempts).max();
+    let attempts = attempts.filter(|attempts| *attempts > 0);
+    let loss =
+        attempts.map_or(1.0, |of| Noticeable::loss(of as f64, 0.0, round_trips(check).into()));
     // That is the limit of one host. An incident has the measurements of all.
-    if loss < 1.0 && incidents.iter().all(|of| of.impairment() != Some(Impairment::Loss)) {
+    if loss < 1.0 && episodes.iter().all(|of| of.impairment() != Some(Impairment::Loss)) {
         notes.push(format!(
             "There were too few probes to reliably detect packet loss below {}.",
             format::rate(loss, 1.0)
@@ -157,15 +202,11 @@ fn note(paths: &[CheckHistory], incidents: &[Episode], period: &Range<Wall>) -> 
 }
 
 /// One time of the requests of all hosts.
-fn time_of<'a>(
-    records: impl Iterator<Item = &'a History> + Clone,
-    period: &Range<Wall>,
-) -> Option<ReportTime> {
-    let minutes = minutes(period);
-    let mut medians: Vec<_> = records.clone().filter_map(|of| of.median(&minutes)).collect();
-    medians.sort_unstable();
+fn time_of<'a>(all: impl Iterator<Item = &'a Series>) -> Option<ReportTime> {
+    let mut sum = Stats::default();
+    all.for_each(|series| sum.add(&series.total()));
     Some(ReportTime {
-        median_seconds: medians.get(medians.len() / 2)?.decode().as_secs_f64(),
-        worst_seconds: records.filter_map(|of| of.worst(&minutes)).max()?.decode().as_secs_f64(),
+        median_seconds: sum.median()?.as_secs_f64(),
+        worst_seconds: sum.worst()?.as_secs_f64(),
     })
 }

@@ -6,7 +6,7 @@ use std::str::FromStr;
 use std::time::Duration;
 
 use canary_core::{NodeName, ServiceCheck, Wall};
-use canary_history::{Minute, Record, Seconds, StoredEvent, when};
+use canary_history::{Minute, Record, Spans, StoredEvent, when};
 use canary_insight::{Assessment, Impairment, Kind, Subkind};
 use serde::{Deserialize, Serialize};
 
@@ -54,6 +54,10 @@ pub(crate) struct Note {
 
 /// The incident in an event or a note.
 pub(crate) fn state_of(stored: &StoredEvent) -> Option<Incident> {
+    // Most events are about something else, and need not be parsed.
+    if !stored.text.contains("\"culprit\"") {
+        return None;
+    }
     match serde_json::from_str::<Event>(&stored.text) {
         Ok(event) => Some(*event.incident?),
         Err(_) => Some(serde_json::from_str::<Note>(&stored.text).ok()?.state),
@@ -260,9 +264,10 @@ pub fn episodes(
     // The end of an incident is missing if its run crashed, or its file is damaged. It then ended
     // at an unknown time after the last measurement.
     let measured = measured(records);
-    let minutes = measured.keys().zip(measured.keys().skip(1));
-    let gaps =
-        minutes.filter(|(one, next)| one.plus(1) < **next).map(|(one, _)| one.plus(1).start());
+    let gaps = measured.periods().zip(measured.periods().skip(1)).filter_map(|(one, next)| {
+        let end = Minute::at_or_after(one.end);
+        (end < Minute::of(next.start)).then(|| end.start())
+    });
     let ends: BTreeSet<_> = gaps.map(Wall::unix_millis).chain(starts).collect();
     for (episode, latest) in &mut episodes {
         let end = ends.range(latest.unix_millis().saturating_add(1)..).next();
@@ -350,16 +355,19 @@ pub(crate) fn events(records: &[Record]) -> impl Iterator<Item = &StoredEvent> {
     })
 }
 
-/// The minutes with measurements, each with the seconds that have none.
-pub fn measured(records: &[Record]) -> BTreeMap<Minute, Seconds> {
-    let mut measured = BTreeMap::new();
+/// When the bot of some records measured.
+pub fn measured(records: &[Record]) -> Spans {
+    let mut measured = Spans::default();
     for record in records {
-        let Record::Row(row) = record else { continue };
-        let each = row.samples.iter().map(|(_, sample)| sample.unmeasured);
-        let idle = each.reduce(|one, other| one & other).unwrap_or_default();
-        // A bot that was restarted has two rows of one minute.
-        let known = measured.entry(row.minute).or_insert(Seconds::ALL);
-        *known = *known & idle;
+        match record {
+            Record::Row(row) => {
+                let each = row.samples.iter().map(|(_, sample)| sample.unmeasured);
+                let idle = each.reduce(|one, other| one & other).unwrap_or_default();
+                (!idle).periods(row.minute).for_each(|period| measured.insert(period));
+            }
+            Record::Ran(ran) => measured.insert(ran.time.clone()),
+            _ => {}
+        }
     }
     measured
 }

@@ -5,10 +5,11 @@ use std::time::Duration;
 
 use canary_core::joiners::is_unprintable;
 use canary_core::{NodeName, Wall};
-use canary_history::{Record, StoredEvent};
+use canary_history::{Record, StoredEvent, cell, divided};
 use canary_insight::Id;
+use canary_insight::clock::apart;
 
-use super::episodes::{Episode, state_of};
+use super::episodes::{Episode, measured, state_of};
 use super::layout;
 use crate::PeerMark;
 use crate::convert::event::EventType;
@@ -51,10 +52,9 @@ pub fn open_at_end(records: &[Record], now: Wall) -> BTreeMap<Id, Wall> {
     let mut events: Vec<_> = events(records).collect();
     events.sort_by_key(|(at, _)| *at);
     // A run without events has measurements, too.
-    let measured = records.iter().filter_map(|record| match record {
-        Record::Row(row) => Some(row.minute.start()),
-        _ => None,
-    });
+    let ran = measured(records);
+    let minutes = ran.periods().flat_map(|period| divided(&cell(&period), 1));
+    let measured = minutes.map(|minute| minute.start.start());
     let active: BTreeSet<Wall> = measured.chain(events.iter().map(|(at, _)| *at)).collect();
     let has_lasted = |begun: Wall, until: Wall| {
         let last = active.range(..until).next_back();
@@ -99,6 +99,22 @@ pub fn marks(records: &[Record], bot: &NodeName) -> Vec<PeerMark> {
         Some(PeerMark { at, node, text })
     };
     events(records).filter_map(mark).collect()
+}
+
+/// Like [`missing_events`], with the marks too. They are no news, so they're only stored.
+pub fn lost_events(own: &[Record], theirs: Vec<Record>, bot: &NodeName) -> Vec<Record> {
+    let known = marks(own, bot);
+    let mut lost = Vec::new();
+    for (at, mut event) in events(&theirs).filter(|(_, event)| event.is(EventType::Mark)) {
+        let mut alike = known.iter().filter(|mark| Some(&mark.text) == event.text.as_ref());
+        if !alike.any(|mark| apart(mark.at, at) < SAME_EVENT) {
+            event.node.get_or_insert_with(|| bot.to_string());
+            let text = serde_json::to_string(&event).expect("an event is texts and numbers");
+            lost.push(Record::Event(StoredEvent { at, text }));
+        }
+    }
+    lost.extend(missing_events(own, theirs));
+    lost
 }
 
 /// The events of incidents and nodes, and the layouts, that another bot has recorded and this one

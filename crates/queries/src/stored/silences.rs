@@ -4,15 +4,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use canary_core::check_path::target_name;
-use canary_core::{NodeName, Record, Snapshot, Wall};
-use canary_history::{CheckHistory, Maintenance, Outage, Planned, Spans};
+use canary_core::{NodeName, Record, ServiceCheck, Snapshot, Wall};
+use canary_history::{Maintenance, Outage, Planned, Spans};
 use canary_insight::silences::{covers_node, covers_service, severity};
 use canary_insight::{Impairment, Subkind};
 
-use super::episodes::{Episode, FAILING, parse_all};
-use super::events;
+use super::episodes::{Episode, FAILING, events, parse_all};
 use super::layout::Layout;
-use crate::json::{Silence, parse_time};
+use crate::json::{Event, Silence, parse_time};
 
 /// A recorded silence.
 pub struct PastSilence {
@@ -40,7 +39,11 @@ impl PastSilence {
     /// Those that apply in a period.
     pub(crate) fn all(records: &[canary_history::Record], period: &Range<Wall>) -> Vec<Self> {
         let mut all: BTreeMap<String, Self> = BTreeMap::new();
-        for (at, event) in events::events(records) {
+        // Most events are about something else, and need not be parsed.
+        for stored in events(records).filter(|stored| stored.text.contains("\"silence\":{")) {
+            let (at, Ok(event)) = (stored.at, serde_json::from_str::<Event>(&stored.text)) else {
+                continue;
+            };
             let Some(silence) = event.silence else { continue };
             let [from, until] = [&silence.from, &silence.until].map(|at| parse_time(at));
             let (Some(from), Some(until)) = (from, until) else { continue };
@@ -69,18 +72,17 @@ impl PastSilence {
     }
 }
 
-/// The silences of some nodes and of the service of some `paths`, in the period of the layout.
+/// The silences of some nodes, in the period of the layout. For a service, `checks` are its present
+/// check and its former ones.
 pub fn planned(
     silences: &[PastSilence],
     nodes: &BTreeSet<NodeName>,
-    paths: &[CheckHistory],
-    episodes: &[Episode],
+    checks: &[ServiceCheck],
+    episodes: &[&Episode],
     layout: &Layout,
     snapshot: &Snapshot,
 ) -> Planned {
-    let service = paths.first().map(|path| target_name(&path.check));
-    let checks: BTreeSet<_> =
-        paths.iter().flat_map(|of| of.former.iter().chain([&of.check])).collect();
+    let service = checks.first().map(target_name);
     let mut covered: BTreeMap<NodeName, Vec<Maintenance>> = BTreeMap::new();
     for silence @ PastSilence { whole, .. } in silences {
         let all = nodes.iter().map(|node| (node.clone(), whole.time.clone())).collect();
@@ -94,7 +96,7 @@ pub fn planned(
     }
     let mut outages = Vec::new();
     for episode @ Episode { incident, affected, .. } in
-        episodes.iter().filter(|of| has_failures(of))
+        episodes.iter().copied().filter(|of| has_failures(of))
     {
         let sides = match &service {
             Some(name) => [affected.hosts.as_ref().unwrap_or(nodes).clone(), [name.clone()].into()],

@@ -12,11 +12,14 @@ use serde::Serialize;
 use self::overview::{Row, Tile};
 use super::{Fact, time};
 use crate::json::{
-    NetworkReport, ReportDirection, ReportHost, ReportIncident, ReportLoss, ReportZones,
+    MissingReason, NetworkReport, ReportDirection, ReportHost, ReportIncident, ReportLoss,
+    ReportMissing, ReportZones,
 };
 
 /// The most incidents, hosts, zones and notices that are listed. The JSON has all.
 const LISTED_MAX: usize = 20;
+/// The most times without data that are named.
+const MISSING_LISTED_MAX: usize = 5;
 /// The most pairs of zones that the dashboard gets.
 const ZONE_ROWS_MAX: usize = 300;
 /// The conclusion leaves out lower packet loss, which healthy networks have too.
@@ -33,6 +36,8 @@ pub struct ReportWords {
     tiles: Vec<Tile>,
     overall: Row,
     zones: Vec<Row>,
+    /// In the order of the report's `services`.
+    services: Vec<Row>,
 }
 
 impl ReportWords {
@@ -45,6 +50,7 @@ impl ReportWords {
             tiles: report.tiles(),
             overall: report.row(),
             zones: report.worst_zones(ZONE_ROWS_MAX).into_iter().map(ReportZones::row).collect(),
+            services: report.services.iter().map(NetworkReport::row).collect(),
         }
     }
 
@@ -88,6 +94,13 @@ impl NetworkReport {
     /// The availability, and what it leaves out.
     pub fn sentences(&self) -> Vec<String> {
         let mut sentences = vec![self.availability()];
+        sentences.extend(self.missing.iter().take(MISSING_LISTED_MAX).map(ToString::to_string));
+        if let Some(more) = self.missing.len().checked_sub(MISSING_LISTED_MAX + 1) {
+            sentences.push(format!(
+                "The JSON report lists {} without data.",
+                format::count(more + 1, "more period")
+            ));
+        }
         sentences.extend(self.worst_loss());
         sentences.extend(self.note.clone());
         sentences
@@ -100,12 +113,13 @@ impl NetworkReport {
             true => format!("between {source}"),
             false => format!("between {source} and {target}"),
         };
+        let with = if target.contains('=') { format!(" with {target}") } else { String::new() };
+        if self.is_of_services() && source == target {
+            return "There are no paths between nodes to report on, only services.".to_owned();
+        }
         let Some(share) = self.availability_ratio.map(format::share_of_time) else {
             if self.is_of_services() {
-                return format!(
-                    "Unknown: there's no data for the services with {target} in this \
-                 period."
-                );
+                return format!("Unknown: there's no data for the services{with} in this period.");
             }
             return format!("Unknown: there's no data for the network {between} in this period.");
         };
@@ -118,7 +132,7 @@ impl NetworkReport {
                 let average = if self.services.len() > 1 { ", on average" } else { "" };
                 let were = format::inflect(self.services.len(), "was", "were");
                 format!(
-                    "The {services} with {target} {were} available for {share} of the \
+                    "The {services}{with} {were} available for {share} of the \
                  measured time{average}."
                 )
             }
@@ -175,12 +189,16 @@ impl NetworkReport {
     }
 
     fn figures(&self) -> Vec<Fact> {
-        let pairs = self.pairs;
         let mut facts = vec![Fact::new("period", self.period())];
-        facts.extend(self.services.iter().map(|of| Fact::new("service", of.as_service())));
-        if self.is_of_services() {
-            return facts;
+        if !self.is_of_services() {
+            self.add_figures(&mut facts);
         }
+        facts.extend(self.services.iter().map(|of| Fact::new("service", of.as_service())));
+        facts
+    }
+
+    fn add_figures(&self, facts: &mut Vec<Fact>) {
+        let pairs = self.pairs;
         facts.push(match &self.check {
             Some(check) => Fact::new(
                 "check",
@@ -190,10 +208,10 @@ impl NetworkReport {
         });
         facts.extend(self.away.iter().map(|away| Fact::new("note", away)));
         if self.availability_ratio.is_none() {
-            return facts;
+            return;
         }
-        self.add_downtime(&mut facts);
-        self.add_latency(&mut facts);
+        self.add_downtime(facts);
+        self.add_latency(facts);
         facts.extend(self.directions.iter().map(|way| Fact::new("packets", self.packets(way))));
         facts.extend(
             self.worst_zones(LISTED_MAX).iter().map(|of| Fact::new("zones", of.to_string())),
@@ -203,7 +221,6 @@ impl NetworkReport {
         for notice in self.notices.iter().rev().take(LISTED_MAX).rev() {
             facts.push(Fact::new("notice", format!("{}  {}", time(&notice.since), notice.summary)));
         }
-        facts
     }
 
     /// The report on a service in one line, for a list of several.
@@ -212,9 +229,10 @@ impl NetworkReport {
             return format!("{}: no data", self.target);
         };
         let mut text = format!("{}: {share} available", self.target);
-        for (seconds, what) in
-            [(self.down_seconds, "downtime"), (self.planned_down_seconds, "planned maintenance")]
-        {
+        for (seconds, what) in [
+            (self.down_seconds, "downtime"),
+            (self.any_planned_down_seconds as f64, "planned maintenance"),
+        ] {
             if seconds > 0.0 {
                 text += &format!(", {} of {what}", format::downtime(seconds));
             }
@@ -246,11 +264,14 @@ impl NetworkReport {
             ));
         }
         if self.planned_down_seconds > 0.0 {
-            let planned = format::downtime(self.planned_down_seconds);
-            facts.push(Fact::new(
-                "planned",
-                format!("{planned} of planned maintenance, which isn't counted"),
-            ));
+            let planned = format::downtime(self.any_planned_down_seconds as f64);
+            let mut text = format!("{planned} of planned maintenance, which isn't counted");
+            if self.pairs > 1 {
+                let each = if self.check.is_some() { "node" } else { "path" };
+                let average = format::downtime(self.planned_down_seconds);
+                text += &format!("; {average} per {each} on average");
+            }
+            facts.push(Fact::new("planned", text));
         }
         facts.extend(
             self.hosts.iter().take(LISTED_MAX).map(|host| Fact::new("host", host.to_string())),
@@ -268,7 +289,11 @@ impl NetworkReport {
     fn add_latency(&self, facts: &mut Vec<Fact>) {
         if let Some((median, worst)) = self.median_seconds.zip(self.worst_seconds) {
             let [median, worst] = [median, worst].map(format::latency);
-            let part = if self.server.is_some() { " (round trip)" } else { "" };
+            let part = match self.server {
+                Some(_) => " (round trip)",
+                None if self.whole_probes => " (whole probes, which take several round trips)",
+                None => "",
+            };
             facts.push(Fact::new("latency", format!("{median} median, {worst} worst{part}")));
         }
         for (label, time) in [("DNS lookup", &self.look_up), ("server", &self.server)] {
@@ -386,6 +411,22 @@ impl fmt::Display for ReportZones {
             self.packet_loss().map(|loss| format!("packet loss {loss}")),
         ];
         write!(f, "{}: {}", self.name(), Vec::from_iter(figures.into_iter().flatten()).join(", "))
+    }
+}
+
+impl fmt::Display for ReportMissing {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let why = match self.reason {
+            MissingReason::BeforeHistory => "the history starts later",
+            MissingReason::Removed => "it was removed to stay within --history-size",
+            MissingReason::NotMeasured => "nothing was measured, or its bots couldn't be asked",
+        };
+        write!(
+            f,
+            "There's no data from {} to {} UTC, because {why}.",
+            time(&self.from),
+            time(&self.to)
+        )
     }
 }
 

@@ -3753,6 +3753,231 @@ impl ::buffa::Message for RecallResponse {
     }
 }
 #[derive(Clone, PartialEq, Default)]
+pub struct SummarizeRequest {
+    /// Instance that asks.
+    ///
+    /// Field 1: `from`
+    pub from: u64,
+    /// Instance that is meant; another answers FAILED_PRECONDITION.
+    ///
+    /// Field 2: `to`
+    pub to: u64,
+    /// A selection, as crates/history/FORMAT.md describes it.
+    ///
+    /// Field 3: `selection`
+    pub selection: ::buffa::alloc::vec::Vec<u8>,
+    /// The time of the caller's clock, as in RecallRequest.
+    ///
+    /// Field 4: `now_unix_ms`
+    pub now_unix_ms: u64,
+}
+impl ::core::fmt::Debug for SummarizeRequest {
+    fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
+        f.debug_struct("SummarizeRequest")
+            .field("from", &self.from)
+            .field("to", &self.to)
+            .field("selection", &self.selection)
+            .field("now_unix_ms", &self.now_unix_ms)
+            .finish()
+    }
+}
+impl SummarizeRequest {
+    /// Protobuf type URL for this message, for use with `Any::pack` and
+    /// `Any::unpack_if`.
+    ///
+    /// Format: `type.googleapis.com/<fully.qualified.TypeName>`
+    pub const TYPE_URL: &'static str = "type.googleapis.com/mesh.v2.SummarizeRequest";
+}
+::buffa::impl_default_instance!(SummarizeRequest);
+impl ::buffa::MessageName for SummarizeRequest {
+    const PACKAGE: &'static str = "mesh.v2";
+    const NAME: &'static str = "SummarizeRequest";
+    const FULL_NAME: &'static str = "mesh.v2.SummarizeRequest";
+    const TYPE_URL: &'static str = "type.googleapis.com/mesh.v2.SummarizeRequest";
+}
+impl ::buffa::Message for SummarizeRequest {
+    /// Returns the total encoded size in bytes.
+    ///
+    /// Accumulates in `u64` (which cannot overflow for in-memory
+    /// data) and saturates to `u32` at return, so a message whose
+    /// encoded size exceeds the 2 GiB protobuf limit yields a value
+    /// above [`::buffa::MAX_MESSAGE_BYTES`] that the encode entry
+    /// points reject, never a silently wrapped size.
+    #[allow(clippy::let_and_return)]
+    fn compute_size(&self, _cache: &mut ::buffa::SizeCache) -> u32 {
+        #[allow(unused_imports)]
+        use ::buffa::Enumeration as _;
+        let mut size = 0u64;
+        if self.from != 0u64 {
+            size += 1u64 + ::buffa::types::FIXED64_ENCODED_LEN as u64;
+        }
+        if self.to != 0u64 {
+            size += 1u64 + ::buffa::types::FIXED64_ENCODED_LEN as u64;
+        }
+        if !self.selection.is_empty() {
+            size += 1u64 + ::buffa::types::bytes_encoded_len(&self.selection) as u64;
+        }
+        if self.now_unix_ms != 0u64 {
+            size += 1u64 + ::buffa::types::uint64_encoded_len(self.now_unix_ms) as u64;
+        }
+        ::buffa::saturate_size(size)
+    }
+    fn write_to(
+        &self,
+        _cache: &mut ::buffa::SizeCache,
+        buf: &mut impl ::buffa::EncodeSink,
+    ) {
+        #[allow(unused_imports)]
+        use ::buffa::Enumeration as _;
+        if self.from != 0u64 {
+            ::buffa::types::put_fixed64_field(1u32, self.from, buf);
+        }
+        if self.to != 0u64 {
+            ::buffa::types::put_fixed64_field(2u32, self.to, buf);
+        }
+        if !self.selection.is_empty() {
+            ::buffa::types::put_shared_bytes_field(3u32, &self.selection, buf);
+        }
+        if self.now_unix_ms != 0u64 {
+            ::buffa::types::put_uint64_field(4u32, self.now_unix_ms, buf);
+        }
+    }
+    fn merge_field(
+        &mut self,
+        tag: ::buffa::encoding::Tag,
+        buf: &mut impl ::buffa::bytes::Buf,
+        ctx: ::buffa::DecodeContext<'_>,
+    ) -> ::core::result::Result<(), ::buffa::DecodeError> {
+        #[allow(unused_imports)]
+        use ::buffa::bytes::Buf as _;
+        #[allow(unused_imports)]
+        use ::buffa::Enumeration as _;
+        match tag.field_number() {
+            1u32 => {
+                ::buffa::encoding::check_wire_type(
+                    tag,
+                    ::buffa::encoding::WireType::Fixed64,
+                )?;
+                self.from = ::buffa::types::decode_fixed64(buf)?;
+            }
+            2u32 => {
+                ::buffa::encoding::check_wire_type(
+                    tag,
+                    ::buffa::encoding::WireType::Fixed64,
+                )?;
+                self.to = ::buffa::types::decode_fixed64(buf)?;
+            }
+            3u32 => {
+                ::buffa::encoding::check_wire_type(
+                    tag,
+                    ::buffa::encoding::WireType::LengthDelimited,
+                )?;
+                ::buffa::types::merge_bytes(&mut self.selection, buf)?;
+            }
+            4u32 => {
+                ::buffa::encoding::check_wire_type(
+                    tag,
+                    ::buffa::encoding::WireType::Varint,
+                )?;
+                self.now_unix_ms = ::buffa::types::decode_uint64(buf)?;
+            }
+            _ => {
+                ::buffa::encoding::skip_field_depth(tag, buf, ctx.depth())?;
+            }
+        }
+        ::core::result::Result::Ok(())
+    }
+    fn clear(&mut self) {
+        self.from = 0u64;
+        self.to = 0u64;
+        self.selection.clear();
+        self.now_unix_ms = 0u64;
+    }
+}
+#[derive(Clone, PartialEq, Default)]
+pub struct SummarizeResponse {
+    /// A summary, as crates/history/FORMAT.md describes it. Empty if it would be too long.
+    ///
+    /// Field 1: `summary`
+    pub summary: ::buffa::alloc::vec::Vec<u8>,
+}
+impl ::core::fmt::Debug for SummarizeResponse {
+    fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
+        f.debug_struct("SummarizeResponse").field("summary", &self.summary).finish()
+    }
+}
+impl SummarizeResponse {
+    /// Protobuf type URL for this message, for use with `Any::pack` and
+    /// `Any::unpack_if`.
+    ///
+    /// Format: `type.googleapis.com/<fully.qualified.TypeName>`
+    pub const TYPE_URL: &'static str = "type.googleapis.com/mesh.v2.SummarizeResponse";
+}
+::buffa::impl_default_instance!(SummarizeResponse);
+impl ::buffa::MessageName for SummarizeResponse {
+    const PACKAGE: &'static str = "mesh.v2";
+    const NAME: &'static str = "SummarizeResponse";
+    const FULL_NAME: &'static str = "mesh.v2.SummarizeResponse";
+    const TYPE_URL: &'static str = "type.googleapis.com/mesh.v2.SummarizeResponse";
+}
+impl ::buffa::Message for SummarizeResponse {
+    /// Returns the total encoded size in bytes.
+    ///
+    /// Accumulates in `u64` (which cannot overflow for in-memory
+    /// data) and saturates to `u32` at return, so a message whose
+    /// encoded size exceeds the 2 GiB protobuf limit yields a value
+    /// above [`::buffa::MAX_MESSAGE_BYTES`] that the encode entry
+    /// points reject, never a silently wrapped size.
+    #[allow(clippy::let_and_return)]
+    fn compute_size(&self, _cache: &mut ::buffa::SizeCache) -> u32 {
+        #[allow(unused_imports)]
+        use ::buffa::Enumeration as _;
+        let mut size = 0u64;
+        if !self.summary.is_empty() {
+            size += 1u64 + ::buffa::types::bytes_encoded_len(&self.summary) as u64;
+        }
+        ::buffa::saturate_size(size)
+    }
+    fn write_to(
+        &self,
+        _cache: &mut ::buffa::SizeCache,
+        buf: &mut impl ::buffa::EncodeSink,
+    ) {
+        #[allow(unused_imports)]
+        use ::buffa::Enumeration as _;
+        if !self.summary.is_empty() {
+            ::buffa::types::put_shared_bytes_field(1u32, &self.summary, buf);
+        }
+    }
+    fn merge_field(
+        &mut self,
+        tag: ::buffa::encoding::Tag,
+        buf: &mut impl ::buffa::bytes::Buf,
+        ctx: ::buffa::DecodeContext<'_>,
+    ) -> ::core::result::Result<(), ::buffa::DecodeError> {
+        #[allow(unused_imports)]
+        use ::buffa::bytes::Buf as _;
+        #[allow(unused_imports)]
+        use ::buffa::Enumeration as _;
+        match tag.field_number() {
+            1u32 => {
+                ::buffa::encoding::check_wire_type(
+                    tag,
+                    ::buffa::encoding::WireType::LengthDelimited,
+                )?;
+                ::buffa::types::merge_bytes(&mut self.summary, buf)?;
+            }
+            _ => {
+                ::buffa::encoding::skip_field_depth(tag, buf, ctx.depth())?;
+            }
+        }
+        ::core::result::Result::Ok(())
+    }
+    fn clear(&mut self) {
+        self.summary.clear();
+    }
+}
+#[derive(Clone, PartialEq, Default)]
 pub struct MarkRequest {
     /// Instance that asks.
     ///

@@ -33,6 +33,10 @@ impl Files for Disk {
         self.files().get(name).cloned().ok_or_else(|| io::ErrorKind::NotFound.into())
     }
 
+    fn replace(&mut self, name: &str, bytes: &[u8]) -> io::Result<()> {
+        self.create(name, bytes)
+    }
+
     fn create(&mut self, name: &str, bytes: &[u8]) -> io::Result<()> {
         self.files().insert(name.to_owned(), bytes.to_vec());
         Ok(())

@@ -292,8 +292,7 @@ fn report(
     let names = sides.map(|name| Some(name.to_string()));
     ready(canary_queries::report::make(
         &Reading::alone(bot),
-        &names,
-        (period.start, period.end),
+        &canary_queries::report::Request::new(names, (period.start, period.end)),
         &drop,
     ))
 }

@@ -1,12 +1,15 @@
-// The charts and incidents of one path or service, from an hour to a month.
+// The charts and incidents of one path or service, from an hour to a year.
 
 import { useQuery } from "../data/query.js";
 import { IncidentTable } from "../incidents/list.js";
 import { Card, Link, Loading, ViewHeader } from "../shared/basics.js";
-import { Charts, chosenRange, RangeChoice } from "../shared/charts.js";
+import { Charts, chosenRange, RangeChoice, zoomed } from "../shared/charts.js";
 import { html, usePage } from "../shared/html.js";
 
 /** @import { Chart } from "../types.js" */
+
+/** The bot only judges a period of up to this many days. */
+const JUDGED_DAYS_MAX = 31;
 
 export function PathView() {
   const { address } = usePage();
@@ -19,20 +22,26 @@ export function PathView() {
 
 /** @param {{ source: ?string, target: string }} props A service may have no source. */
 export function Trend({ source, target }) {
-  const { period, every } = chosenRange(usePage());
+  const page = usePage();
+  const { period, every, days } = chosenRange(page);
+  const isJudged = source && days <= JUDGED_DAYS_MAX;
+  /** @type {import("../shared/plot.js").Zoom} */
+  const onZoom = (from, to) => page.address.show({ chart: zoomed(from, to), at: null });
   const query = new URLSearchParams({ ...(source && { source }), target, ...period });
   /** @type {{ data: ?Chart, problem: string }} */
   const chart = useQuery(`chart?${query}`, { key: "lines", every });
   // The bot only has room for one query about a whole month at a time.
-  const historyPath = source && chart.data ? `history?${query}` : null;
+  const historyPath = isJudged && chart.data ? `history?${query}` : null;
   const history = useQuery(historyPath, { key: "answer", every });
   const incidents = chart.data?.incidents ?? [];
-  return html`${source && html`<${Card} id="trend-answer" title="Was it the network?">
+  return html`${isJudged && html`<${Card} id="trend-answer" title="Was it the network?">
       ${history.data
         ? html`<p>${history.data.answer}</p>`
         : html`<${Loading} problem=${history.problem || chart.problem} />`}
     <//>`}
-    <div id="trend-charts" class="card charts"><${Charts} query=${chart} /></div>
+    <div id="trend-charts" class="card charts">
+      <${Charts} query=${chart} onZoom=${onZoom} note="Drag across a chart to zoom in." />
+    </div>
     ${incidents.length > 0 && html`<${Card} id="trend-incidents" title="Incidents in this period">
       <${IncidentTable} incidents=${incidents} />
     <//>`}`;

@@ -1,10 +1,7 @@
 // How good was the network last week, or last month?
 
-import { hasHistory } from "../data/checks.js";
 import { fetchReport, lastDays, useReport } from "../data/report.js";
 import { IncidentTable } from "../incidents/list.js";
-import { useServiceReport } from "../services/availability.js";
-import { History, ServiceName, sorted } from "../services/list.js";
 import { BarLegend, Bars } from "../shared/bars.js";
 import { Card, Empty, Facts, Loading, Table, Tile } from "../shared/basics.js";
 import { useShowMore, ViewHeader } from "../shared/basics.js";
@@ -13,9 +10,9 @@ import { date, messageOf, percent, sentence } from "../shared/format.js";
 import { html, useEffect, useMemo, usePage, useState, valueOf } from "../shared/html.js";
 import { NetworkChoice } from "../shared/network-choice.js";
 
-/** @import { Check, Child, Report, ReportRow } from "../types.js" */
+/** @import { Child, Report, ReportRow } from "../types.js" */
 
-const MONTHS_OFFERED = 4;
+const MONTHS_OFFERED = 13;
 /** Every node contributes to a report, so a larger mesh only runs one when asked. */
 const AUTOMATIC_NODES_MAX = 50;
 const ROWS = 25;
@@ -37,6 +34,10 @@ function periodsAt(now) {
     const month = date(first.getTime()).slice(0, 7);
     const label = first.toLocaleString("en", { month: "long", year: "numeric", timeZone: "UTC" });
     periods.set(month, { label, query: `month=${month}` });
+  }
+  for (const key of ["this quarter", "last quarter", "this year", "last year"]) {
+    const query = `${key.split(" ")[1]}=${encodeURIComponent(key)}`;
+    periods.set(key, { label: sentence(key), query });
   }
   return periods;
 }
@@ -63,12 +64,12 @@ export function ReportsView() {
   return html`<${ViewHeader} title="Network report" about=${period.label}>
       <${NetworkChoice} />
       <button type="button" disabled=${!data} onClick=${saveCsv}>Download CSV</button>
-      <${PrintButton} name=${key} period=${period.query} />
+      <${PrintButton} name=${key} query=${query} />
     <//>
     <${Filter} periods=${periods} chosen=${key} onRun=${() => setVersion(version + 1)} />
     <div id="report" class="view">
       ${data
-        ? html`<${Results} data=${data} period=${period.query} isWhole=${!String(sides)} />`
+        ? html`<${Results} data=${data} />`
         : html`<div class="card">${content}</div>`}
     </div>`;
 }
@@ -118,8 +119,8 @@ function Filter({ periods, chosen, onRun }) {
   </form>`;
 }
 
-/** @param {{ name: string, period: string }} props */
-function PrintButton({ name, period }) {
+/** @param {{ name: string, query: string }} props */
+function PrintButton({ name, query }) {
   const { bot } = usePage();
   const [progress, setProgress] = useState(/** @type {?number} */ (null));
   const [problem, setProblem] = useState("");
@@ -128,7 +129,7 @@ function PrintButton({ name, period }) {
     setProblem("");
     try {
       const { signal } = new AbortController();
-      const file = await fetchReport(bot, `${period}&printable=true`, signal, setProgress);
+      const file = await fetchReport(bot, `${query}&printable=true`, signal, setProgress);
       save(`report-${name}.html`, "text/html", file.html);
     } catch (error) {
       setProblem(messageOf(error));
@@ -136,37 +137,34 @@ function PrintButton({ name, period }) {
     setProgress(null);
   }
   return html`<button id="report-print" type="button" disabled=${progress !== null}
-      onClick=${onClick} title="One file that covers all networks and services">
+      onClick=${onClick}>
       ${progress === null ? "Download for printing" : `Preparing… ${percent(progress)}`}
     </button>
     ${problem && html`<span class="error" role="alert">${problem}</span>`}`;
 }
 
-/** @param {{ data: Report, period: string, isWhole: boolean }} props */
-function Results({ data: { words, report }, period, isWhole }) {
-  const { checks, verdict } = usePage().follower.known;
+/** @param {{ data: Report }} props */
+function Results({ data: { words, report } }) {
   const [zones, moreZones] = useShowMore(words.zones, ROWS);
-  const [services, moreServices] = useShowMore(sorted(checks ?? []).filter(hasHistory), ROWS);
+  const [services, moreServices] = useShowMore(words.services, ROWS);
   const worstPath = words.trouble.filter(({ label }) => label === "worst path");
   const details = [...worstPath, ...words.figures].map((of) => [sentence(of.label), of.text]);
-  const hasServices = isWhole && !verdict.network && services.length > 0;
+  const hasPaths = report.pairs > 0 || services.length === 0;
   const [conclusion, ...caveats] = words.sentences;
   return html`<p class="lead">${conclusion} <span class="small">${caveats.join(" ")}</span></p>
     <div class="tiles">${words.tiles.map((tile) => html`<${Tile} ...${tile} />`)}</div>
-    <${Card} id="report-paths" title="Network">
+    ${hasPaths && html`<${Card} id="report-paths" title="Network">
       <${Table} headings=${["Paths", "History", ...FIGURES]} isStacked>
-        ${[words.overall, ...zones].map((row) => html`<${PathsRow} row=${row} />`)}
+        ${[words.overall, ...zones].map((row) => html`<${Row} row=${row} />`)}
       <//>
       ${moreZones}<${BarLegend} />
       ${zones.length > 0 && html`<p class="small">
         The rows for zones leave out the time when a single host was unreachable.
       </p>`}
-    <//>
-    ${hasServices && html`<${Card} id="report-services" title="Services">
+    <//>`}
+    ${services.length > 0 && html`<${Card} id="report-services" title="Services">
       <${Table} headings=${["Service", "History", ...FIGURES]} isStacked>
-        ${services.map(
-          (check) => html`<${ServiceRow} key=${check.check} check=${check} period=${period} />`,
-        )}
+        ${services.map((row) => html`<${Row} row=${row} />`)}
       <//>
       ${moreServices}
     <//>`}
@@ -181,25 +179,13 @@ function Results({ data: { words, report }, period, isWhole }) {
     <details class="card"><summary>All numbers</summary><${Facts} rows=${details} /></details>`;
 }
 
-/** @param {ReportRow} [row] */
-const figures = (row) => html`
-  <td class="number" data-label="Availability">${row?.availability ?? "–"}</td>
-  <td class="number" data-label="Network latency">${row?.latency ?? "–"}</td>
-  <td class="number" data-label="Packet loss">${row?.loss ?? "–"}</td>`;
-
 /** @param {{ row: ReportRow }} props */
-const PathsRow = ({ row }) => html`<tr>
+const Row = ({ row }) => html`<tr>
   <td class="main"><b><bdi>${row.name}</bdi></b></td>
   <td class="history"><${Bars} bars=${row.bars} /></td>
-  ${figures(row)}
+  <td class="number" data-label="Availability">
+    ${row.availability}${row.planned && html`<div class="small">${row.planned}</div>`}
+  </td>
+  <td class="number" data-label="Network latency">${row.latency}</td>
+  <td class="number" data-label="Packet loss">${row.loss}</td>
 </tr>`;
-
-/** @param {{ check: Check, period: string }} props */
-function ServiceRow({ check, period }) {
-  const report = useServiceReport(check, period);
-  return html`<tr ref=${report.element}>
-    <td class="main"><${ServiceName} check=${check} /></td>
-    <td class="history"><${History} check=${check} report=${report} /></td>
-    ${figures(report.data?.words.overall)}
-  </tr>`;
-}

@@ -1,15 +1,17 @@
 // Which service checks are up?
 
 import { failureOf, hasHistory, isFailed, nameOf, statusOf, targetOf } from "../data/checks.js";
-import { lastDays } from "../data/report.js";
+import { lastDays, useReport } from "../data/report.js";
 import { BarLegend, Bars } from "../shared/bars.js";
 import { Badge, Choice, Empty, Link, Loading, matches, Scroll } from "../shared/basics.js";
 import { Search, Table, useShowMore, ViewHeader } from "../shared/basics.js";
 import { count, duration, grouped, millis } from "../shared/format.js";
 import { html, usePage, useState } from "../shared/html.js";
-import { useServiceReport } from "./availability.js";
 
-/** @import { Check, CheckResult } from "../types.js" */
+/**
+ * @import { ReportState } from "../data/report.js"
+ * @import { Check, CheckResult, Report, ReportRow } from "../types.js"
+ */
 
 /** @type {Record<string, { label: string }>} */
 const PERIODS = {
@@ -21,6 +23,8 @@ const LAYOUTS = { list: { label: "List" }, nodes: { label: "By node" } };
 const TONES = ["critical", "warning", "unknown", "ok"];
 const NUMBERS = [">Availability", ">Response time", ">Working from"];
 const ROWS = 200;
+/** The bars are loaded again this often. */
+const REFRESH = 60_000;
 /** Each node may have its own gateway, so the table by node could get very wide. */
 const COLUMNS_MAX = 32;
 const EXAMPLE = "sudo canary-bot config add --check 'https://shop.example.com/health#name=shop'";
@@ -35,6 +39,9 @@ export function ServicesView() {
     return matches(address.search, texts);
   });
   const [listed, more] = useShowMore(found, ROWS);
+  const days = period === "1d" ? "from=-1d" : lastDays(parseInt(period), follower.now);
+  const version = address.paused ? 0 : Math.floor(follower.now / REFRESH);
+  const report = useReport(checks?.length ? `target=all+services&${days}` : null, version);
   if (!checks?.length) {
     return html`<${ViewHeader} title="Services" />
       <div id="checks" class="card">${checks ? html`<${NoChecks} />` : html`<${Loading} />`}</div>`;
@@ -42,7 +49,7 @@ export function ServicesView() {
 
   const up = checks.filter((check) => statusOf(check).tone === "ok").length;
   const list = html`<${Table} headings=${["Status", "Service", "History", ...NUMBERS]} isStacked>
-      ${listed.map((check) => html`<${Row} key=${check.check} check=${check} period=${period} />`)}
+      ${listed.map((check) => html`<${Row} key=${check.check} check=${check} report=${report} />`)}
     <//>
     ${more}<${BarLegend} />`;
   const byNode = html`<${ByNode} checks=${found.slice(0, COLUMNS_MAX)} />`;
@@ -64,7 +71,7 @@ export function ServicesView() {
  * Problems first, then the checks that have a name.
  * @param {Check[]} checks
  */
-export function sorted(checks) {
+function sorted(checks) {
   /** @param {Check} check */
   const rank = (check) => 2 * TONES.indexOf(statusOf(check).tone) + Number(!check.name);
   const { compare } = new Intl.Collator(undefined, { numeric: true });
@@ -86,7 +93,7 @@ function NoChecks() {
 }
 
 /** @param {{ check: Check }} props */
-export function ServiceName({ check }) {
+function ServiceName({ check }) {
   const { address, follower } = usePage();
   const to = { ...address.ofChart(null, targetOf(check, follower.known)), network: null };
   const about = [...(check.name ? [check.check] : []), ...labelsOf(check)].join(" · ");
@@ -95,35 +102,45 @@ export function ServiceName({ check }) {
 }
 
 /**
- * @param {{ check: Check, report: import("../data/report.js").ReportState }} props
+ * A check's row in a report. A report follows a check by its name if its address has changed.
+ * @param {Check} check
+ * @param {?Report} data
  */
-export function History({ check, report: { data, problem, progress } }) {
-  if (data) return html`<${Bars} bars=${data.words.overall.bars} />`;
+function rowOf({ check, name }, data) {
+  const services = data?.report.services ?? [];
+  const named = services.filter((service) => service.target === name);
+  const texts = [check, `${check}#name=${name}`];
+  const exact = services.find((service) => texts.includes(service.check));
+  const service = exact ?? (named.length === 1 ? named[0] : undefined);
+  return service && data?.words.services[services.indexOf(service)];
+}
+
+/** @param {{ check: Check, row?: ReportRow, report: ReportState }} props */
+function History({ check, row, report: { data, problem } }) {
+  if (row) return html`<${Bars} bars=${row.bars} />`;
   if (!hasHistory(check)) {
     return html`<span class="small">Not recorded for this kind of check</span>`;
   }
   if (problem) return html`<span class="small">Couldn't load the history. ${problem}</span>`;
   return html`<div class="bars-pending small">
-    ${progress === null ? "Waiting…" : html`<progress aria-label="Loading the history"></progress>`}
+    ${data ? "No data yet" : html`<progress aria-label="Loading the history"></progress>`}
   </div>`;
 }
 
-/** @param {{ check: Check, period: string }} props */
-function Row({ check, period }) {
-  const { now } = usePage().follower;
-  const query = period === "1d" ? "from=-1d" : lastDays(parseInt(period), now);
-  const report = useServiceReport(check, query);
+/** @param {{ check: Check, report: ReportState }} props */
+function Row({ check, report }) {
+  const row = rowOf(check, report.data);
   const { tone, label, detail } = statusOf(check);
   const working = check.results.filter((result) => !isFailed(result)).length;
-  return html`<tr ref=${report.element}>
+  return html`<tr>
     <td class="status"><${Badge} tone=${tone}>${label}<//></td>
     <td class="main">
       <${ServiceName} check=${check} />
       ${detail && html`<div class="small ${tone === "ok" ? "" : tone}">${detail}</div>`}
     </td>
-    <td class="history"><${History} check=${check} report=${report} /></td>
+    <td class="history"><${History} check=${check} row=${row} report=${report} /></td>
     <td class="number" data-label="Availability">
-      ${report.data?.words.overall.availability ?? "–"}
+      ${row?.availability ?? "–"}${row?.planned && html`<div class="small">${row.planned}</div>`}
     </td>
     <td class="number" data-label="Response time">
       ${duration(check.total_seconds ?? check.rtt_seconds)}

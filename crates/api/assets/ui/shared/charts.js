@@ -7,7 +7,7 @@ import { Plot, seconds } from "./plot.js";
 
 /**
  * @import { Chart, Page } from "../types.js"
- * @import { Mark, Metric } from "./plot.js"
+ * @import { Mark, Metric, Zoom } from "./plot.js"
  */
 
 const TIME = /** @type {const} */ ({ field: "median_seconds", unit: "seconds" });
@@ -18,6 +18,7 @@ const METRICS = {
   failures: { ...RATIO, title: "Failed probes", field: "failure_ratio" },
   server: { ...TIME, title: "Server response time", part: "server_points", topMin: 0.005 },
   latency: { ...TIME, title: "Network latency", part: "points", topMin: 0.0005 },
+  jitter: { ...TIME, title: "Jitter", part: "points", field: "jitter_seconds", topMin: 0.0002 },
   loss: { ...RATIO, title: "Packet loss", field: "packet_loss_ratio" },
   look_up: { ...TIME, title: "DNS lookup time", part: "look_up_points", topMin: 0.02 },
 };
@@ -30,8 +31,10 @@ const MARKS = { warning: "Warning", critical: "Critical incident", silence: "Sil
  * @param {{ data: ?Chart, problem: string }} props.query
  * @param {string[]} [props.metrics] By default, all those that have data.
  * @param {string} [props.note]
+ * @param {Zoom} [props.onZoom] Gets the period that the user drags across.
  */
-export function Charts({ query: { data: chart, problem }, metrics = Object.keys(METRICS), note }) {
+export function Charts({ query, metrics = Object.keys(METRICS), note, onZoom }) {
+  const { data: chart, problem } = query;
   if (!chart) return html`<${Loading} problem=${problem} />`;
   if (!chart.lines.length) {
     return html`<${Empty}>No data for this period. Measurements are recorded once a minute.<//>`;
@@ -45,7 +48,7 @@ export function Charts({ query: { data: chart, problem }, metrics = Object.keys(
     </div>
     ${shown.map(
       (metric) => html`<${Plot} key=${metric.title} metric=${metric} chart=${chart}
-        marks=${marks} />`,
+        marks=${marks} onZoom=${onZoom} />`,
     )}
     <p class="small">${problem || [note, footnote(chart)].filter(Boolean).join(" ")}</p>`;
 }
@@ -88,11 +91,19 @@ function marksOf({ incidents, silences, to }) {
 }
 
 /** @param {Chart} chart */
-function footnote({ step_seconds: step, zones_left_out: more }) {
+function footnote({ step_seconds: step, zones_left_out: more, lines, check }) {
   const each = step === 60 ? "one minute" : lasted(step);
-  const rest = more ? ` Not shown: ${count(more, "more zone")}.` : "";
-  const latency = "Latency is the median, and grey shading reaches up to the worst result.";
-  return `Each step is ${each}, in UTC. A gap means no data. ${latency}${rest}`;
+  const notes = [`Each step is ${each}, in UTC. A gap means no data.`];
+  const points = lines.flatMap((line) => line.points).filter((of) => of.median_seconds !== null);
+  if (points.some((point) => point.p25_seconds !== null)) {
+    notes.push("Latency is the median round trip, and its bands hold 50% and 90% of the probes.");
+  }
+  if (points.some((point) => point.p25_seconds === null)) {
+    const what = check ? "" : " of whole probes, which take several round trips";
+    notes.push(`Where the shading is grey, there's only the median and the worst time${what}.`);
+  }
+  if (more) notes.push(`Not shown: ${count(more, "more zone")}.`);
+  return notes.join(" ");
 }
 
 /**
@@ -105,22 +116,45 @@ const RANGES = {
   "1d": { label: "24 hours", every: 120_000 },
   "7d": { label: "7 days", every: 600_000 },
   "31d": { label: "31 days", every: 600_000 },
+  "365d": { label: "1 year", every: 600_000 },
 };
 /** An earlier time is shown with this much before and after it. */
 const AROUND = 1_800_000;
 
+/** A chart can't be zoomed in further, in seconds. */
+const ZOOM_MIN = 600;
+
 /**
- * The period that the URL selects.
+ * The period that the URL selects. A zoomed chart has its start and end, in seconds.
  * @param {Page} page
- * @returns {{ range: string, every: number, period: Record<string, string> }}
+ * @returns {{ range: string, every: number, days: number, period: Record<string, string> }}
  */
 export function chosenRange({ address, follower }) {
+  const [, start, end] = /^(\d{1,11})-(\d{1,11})$/.exec(address.chart ?? "") ?? [];
+  if (start) {
+    const [from, to] = [start, end].map((time) => new Date(1000 * Number(time)).toISOString());
+    const days = (Number(end) - Number(start)) / 86_400;
+    return { range: "", every: 600_000, days, period: { from, to } };
+  }
   const range = address.chart && Object.hasOwn(RANGES, address.chart) ? address.chart : "1h";
   const { every } = RANGES[range];
   const at = Date.parse(address.at ?? "");
-  if (!(at + AROUND < follower.now)) return { range, every, period: { from: `-${range}` } };
+  if (!(at + AROUND < follower.now)) {
+    const days = range.endsWith("d") ? parseInt(range) : 0;
+    return { range, every, days, period: { from: `-${range}` } };
+  }
   const [from, to] = [at - AROUND, at + AROUND].map((time) => new Date(time).toISOString());
-  return { range, every, period: { from, to } };
+  return { range, every, days: 0, period: { from, to } };
+}
+
+/**
+ * The value of `chart` in the URL for a period in seconds.
+ * @param {number} from
+ * @param {number} to
+ */
+export function zoomed(from, to) {
+  const end = Math.ceil(to / 60) * 60;
+  return `${Math.min(Math.floor(from / 60) * 60, end - ZOOM_MIN)}-${end}`;
 }
 
 export function RangeChoice() {

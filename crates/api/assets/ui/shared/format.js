@@ -78,10 +78,14 @@ export const sentence = (text) =>
 /** @param {number} seconds */
 export function lasted(seconds) {
   if (seconds < 90) return `${Math.max(0, Math.round(seconds))} s`;
-  if (seconds < 5400) return `${Math.round(seconds / 60)} min`;
-  if (seconds < 172_800) return `${Math.round(seconds / 3600)} h`;
-  return `${Math.round(seconds / 86_400)} days`;
+  const [minutes, hours] = [Math.round(seconds / 60), Math.round(seconds / 3600)];
+  if (minutes < 60) return `${minutes} min`;
+  if (hours < 48) return `${Math.floor(minutes / 60)} h${rest(minutes % 60, "min")}`;
+  return `${Math.floor(hours / 24)} days${rest(hours % 24, "h")}`;
 }
+
+/** @type {(number: number, unit: string) => string} */
+const rest = (number, unit) => (number ? ` ${number} ${unit}` : "");
 
 /**
  * How long an incident lasted, or has lasted so far.

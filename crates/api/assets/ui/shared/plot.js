@@ -9,10 +9,11 @@ import { html, useEffect, useElement, useMemo, useState, useWidth } from "./html
  * @typedef {object} Metric
  * @property {string} title
  * @property {ChartPart} part
- * @property {"median_seconds" | "packet_loss_ratio" | "failure_ratio"} field
+ * @property {"median_seconds" | "jitter_seconds" | "packet_loss_ratio" | "failure_ratio"} field
  * @property {"seconds" | "ratio"} unit
  * @property {number} topMin The lowest top of the scale, so that noise stays small.
  * @typedef {{ from: number, to: number, kind: string, text: string }} Mark Times are in seconds.
+ * @typedef {(from: number, to: number) => void} Zoom Times are in seconds.
  * @typedef {{ label: string, steps: (ChartPoint | undefined)[] }} Row
  * @typedef {{ metric: Metric, chart: Chart, marks: Mark[], times: number[], rows: Row[] }} Data
  */
@@ -22,12 +23,14 @@ const SPREAD_MAX = 3;
 /** @type {Record<string, string>} */
 const MARK_COLOURS = { critical: "--failed", warning: "--slowest", silence: "--dim" };
 const DAY = 86_400;
+/** A drag of fewer pixels is a click. */
+const DRAG_MIN = 6;
 
 /** @param {string} time */
 export const seconds = (time) => Date.parse(time) / 1000;
 
-/** @param {{ metric: Metric, chart: Chart, marks: Mark[] }} props */
-export function Plot({ metric, chart, marks }) {
+/** @param {{ metric: Metric, chart: Chart, marks: Mark[], onZoom?: Zoom }} props */
+export function Plot({ metric, chart, marks, onZoom }) {
   const area = useElement();
   const width = useWidth(area);
   const scheme = useColourScheme();
@@ -39,7 +42,7 @@ export function Plot({ metric, chart, marks }) {
     let plot = null;
     let isWanted = width > 0;
     void loadPlotLibrary().then((uPlot) => {
-      if (uPlot && isWanted) plot = draw(uPlot, area.current, data, setPointedAt);
+      if (uPlot && isWanted) plot = draw(uPlot, area.current, data, setPointedAt, onZoom);
     });
     return () => {
       isWanted = false;
@@ -76,7 +79,7 @@ function useColourScheme() {
  * @returns {Data}
  */
 function align(metric, chart, marks) {
-  const first = Math.floor(seconds(chart.from) / 60) * 60;
+  const first = Math.floor(seconds(chart.from) / chart.step_seconds) * chart.step_seconds;
   const length = Math.ceil((seconds(chart.to) - first) / chart.step_seconds) + 1;
   const times = Array.from({ length }, (_, index) => first + index * chart.step_seconds);
   const rows = chart.lines.map((line) => {
@@ -91,6 +94,7 @@ function topOf({ metric, rows }) {
   const points = rows.flatMap((row) => row.steps);
   const highest = Math.max(metric.topMin, ...points.map((point) => point?.[metric.field] ?? 0));
   if (metric.unit === "ratio") return Math.min(1, 1.2 * highest);
+  if (metric.field !== "median_seconds") return 1.2 * highest;
   const spread = Math.max(highest, ...points.map((point) => point?.high_seconds ?? 0));
   return 1.2 * Math.min(spread, SPREAD_MAX * highest);
 }
@@ -100,8 +104,9 @@ function topOf({ metric, rows }) {
  * @param {HTMLElement} area
  * @param {Data} data
  * @param {(step: number) => void} onPoint
+ * @param {Zoom} [onZoom]
  */
-function draw(uPlot, area, data, onPoint) {
+function draw(uPlot, area, data, onPoint, onZoom) {
   const { metric, chart, times, rows } = data;
   const series = rows.map((_, index) => ({
     stroke: colour(`--line-${index}`),
@@ -115,12 +120,20 @@ function draw(uPlot, area, data, onPoint) {
     const at = plot.posToVal(plot.cursor.left, "x");
     onPoint(plot.cursor.left < 0 ? -1 : Math.floor((at - times[0]) / chart.step_seconds));
   }
+  /** @param {any} plot */
+  function onSelect(plot) {
+    const { left, width } = plot.select;
+    // The other plots get the same selection, but no event.
+    if (width < DRAG_MIN || !plot.cursor.event) return;
+    onZoom?.(plot.posToVal(left, "x"), plot.posToVal(left + width, "x"));
+  }
+  const drag = { x: Boolean(onZoom), setScale: false };
   const options = {
     width: area.clientWidth,
     height: area.clientHeight,
     padding: [10, 18, 0, 0],
     legend: { show: false },
-    cursor: { y: false, points: { show: false }, drag: { x: false }, sync: { key: "plots" } },
+    cursor: { y: false, points: { show: false }, drag, sync: { key: "plots" } },
     tzDate: (/** @type {number} */ at) => uPlot.tzDate(new Date(at * 1000), "Etc/UTC"),
     scales: {
       x: { range: [seconds(chart.from), seconds(chart.to)] },
@@ -131,6 +144,7 @@ function draw(uPlot, area, data, onPoint) {
     hooks: {
       drawAxes: [(/** @type {any} */ plot) => paintBackground(plot, data)],
       setCursor: [onCursor],
+      setSelect: [onSelect],
     },
   };
   const values = rows.map((row) => row.steps.map((point) => point?.[metric.field] ?? null));
@@ -174,10 +188,12 @@ function paintBackground(plot, { metric, chart, marks, times, rows }) {
       const value = point?.[metric.field] ?? null;
       if (!point || value === null) return;
       const period = [times[position], times[position] + chart.step_seconds];
-      if (metric.unit === "seconds") {
-        for (const high of [point.high_seconds, point.worst_seconds]) {
-          fill(plot, period, [point.low_seconds ?? value, high ?? value], grey, 0.1 / rows.length);
-        }
+      if (metric.field === "median_seconds") {
+        const outer = [point.low_seconds ?? value, point.high_seconds ?? value];
+        const inner = [point.p25_seconds ?? value, point.p75_seconds ?? value];
+        const hasBands = point.p25_seconds !== null;
+        fill(plot, period, outer, hasBands ? own : grey, 0.16);
+        if (hasBands) fill(plot, period, inner, own, 0.28);
       }
       // uPlot ends a line at the start of its last step.
       const isLast = (steps[position + 1]?.[metric.field] ?? null) === null;
@@ -221,8 +237,10 @@ function readout({ metric, chart, marks, times, rows }, step) {
   const values = rows.map(({ label, steps }) => {
     const value = steps[step]?.[metric.field] ?? null;
     let text = value === null ? "no data" : withUnit(value, metric.unit);
-    if (value !== null && metric.unit === "seconds") {
-      text += ` (worst ${duration(steps[step]?.worst_seconds)})`;
+    const point = steps[step];
+    if (point && value !== null && metric.field === "median_seconds") {
+      const high = point.p25_seconds === null ? "" : `p95 ${duration(point.high_seconds)}, `;
+      text += ` (${high}worst ${duration(point.worst_seconds)})`;
     }
     return html`${" · "}<bdi>${label}</bdi>: ${text}`;
   });

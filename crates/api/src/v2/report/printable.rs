@@ -1,20 +1,19 @@
 //! The report about all networks and services, as one page to print.
 
 use axum::response::Response;
-use canary_core::{Snapshot, Wall};
+use canary_core::Snapshot;
 use canary_history::when;
 use canary_insight::format;
 use canary_queries::json::{NetworkReport, ReportZones};
 use canary_queries::reading::Reading;
-use canary_queries::report::make;
+use canary_queries::report::Request;
 use canary_queries::report::whole_mesh::WholeMeshReport;
 use canary_queries::words::report::overview::{Bar, Row, Tile};
 use canary_queries::words::{lasted, time};
 use http::HeaderMap;
 
-use super::{progress_channel, verify_sides, with_progress};
+use super::{progress_channel, with_progress};
 use crate::html::{self, element, table, text};
-use crate::v2::ApiError;
 use crate::v2::live::spell;
 use crate::v2::response::{EVENT_STREAM, preferred};
 
@@ -25,29 +24,17 @@ const LEGEND: &str = "<p class=\"legend\"><span><i class=\"up\"></i>Up</span>\
     <span><i class=\"down\"></i>Down for a minute or more</span>\
     <span><i class=\"partial\"></i>Little data</span><span><i class=\"none\"></i>No data</span></p>\n";
 
-pub(super) async fn respond(
-    reading: Reading,
-    names: [Option<String>; 2],
-    period: (Wall, Wall),
-    headers: HeaderMap,
-) -> Result<Response, ApiError> {
-    if names != [None, None] {
-        verify_sides(&reading, &names, period).await?;
-    }
+pub(super) async fn respond(reading: Reading, request: Request, headers: HeaderMap) -> Response {
     let (progress, latest) = progress_channel();
+    let name = format!("report-{}", when::date(request.period.0));
     let making = async move {
-        let report = if names == [None, None] {
-            WholeMeshReport::read(&reading, period, &progress).await
-        } else {
-            let name = reading.source.report().network.clone().unwrap_or_else(|| "main".to_owned());
-            WholeMeshReport::of(make(&reading, &names, period, &progress).await, name)
-        };
+        let report = WholeMeshReport::read(&reading, &request, &progress).await;
         Sheet(report).html(&reading.source.snapshot())
     };
     if preferred(&headers, &[EVENT_STREAM]) == EVENT_STREAM {
-        return Ok(with_progress(latest, async { spell("html", None, &making.await) }));
+        return with_progress(latest, async { spell("html", None, &making.await) });
     }
-    Ok(html::download(&format!("report-{}", when::date(period.0)), making.await))
+    html::download(&name, making.await)
 }
 
 /// The page.
@@ -55,7 +42,6 @@ struct Sheet(WholeMeshReport);
 
 impl Sheet {
     fn html(mut self, snapshot: &Snapshot) -> String {
-        self.0.notes.extend(left_out(self.0.services_found, "services"));
         let main = &self.0.networks[0].1;
         let mut body = element("small", &main.period()) + &self.summary();
         if !main.incident_gaps.is_empty() {
@@ -83,7 +69,7 @@ impl Sheet {
             snapshot.me.name,
             when::date_time(snapshot.now.wall)
         );
-        let of_services = self.0.services.first().map(|report| report.counting.as_str());
+        let of_services = main.services.first().map(|report| report.counting.as_str());
         for note in [&main.counting, paths].into_iter().chain(of_services).chain([&*author]) {
             body += &format!("<p>{}</p>", element("small", note));
         }
@@ -110,6 +96,7 @@ impl Sheet {
         let mut html = String::new();
         for (name, report) in self.0.networks.iter().filter(|(_, of)| !of.is_of_services()) {
             let title = match self.0.networks.len() {
+                1 if report.check.is_some() => "Service".to_owned(),
                 1 => "Network".to_owned(),
                 _ => format!("The {name} network"),
             };
@@ -136,11 +123,11 @@ impl Sheet {
     }
 
     fn services(&self) -> String {
-        let labelled = &self.0.networks[0].1.services;
-        if self.0.services.is_empty() && labelled.is_empty() {
+        let services = &self.0.networks[0].1.services;
+        if services.is_empty() {
             return String::new();
         }
-        let rows = self.0.services.iter().chain(labelled).map(NetworkReport::row);
+        let rows = services.iter().map(NetworkReport::row);
         element("h2", "Services") + &bar_table("Service", rows)
     }
 
@@ -172,14 +159,19 @@ fn bar_table(subject: &str, rows: impl Iterator<Item = Row>) -> String {
         "<table class=\"results\"><thead><tr><th>{subject}<th>History<th>Availability<th>Latency\
          <th>Packet loss<tbody>"
     );
-    for Row { name, availability, latency, loss, bars } in rows {
+    for Row { name, availability, planned, latency, loss, bars } in rows {
         html += &format!("\n<tr><td class=\"long\">{}<td><div class=\"bars\">", text(&name));
         for Bar { state, text: title } in bars {
             html += &format!("<i class=\"{state}\" title=\"{}\"></i>", text(&title));
         }
         let [latency, loss] = [latency, loss].map(|cell| text(&cell));
+        let planned = if planned.is_empty() {
+            planned
+        } else {
+            format!("<br>{}", element("small", &planned))
+        };
         html += &format!(
-            "</div><td>{availability}<td class=\"long\">{latency}<td class=\"long\">{loss}"
+            "</div><td>{availability}{planned}<td class=\"long\">{latency}<td class=\"long\">{loss}"
         );
     }
     html + "</table>\n"

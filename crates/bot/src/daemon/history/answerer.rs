@@ -3,7 +3,8 @@
 use std::sync::mpsc::SyncSender;
 use std::sync::{Arc, Mutex};
 
-use canary_history::{Minute, Record, SUMMARY_MINUTES, Wanted, moved, packed, packed_latest};
+use canary_core::Wall;
+use canary_history::{Minute, Record, Selection, Wanted, moved, packed, packed_latest};
 use canary_net::{Boxed, clock};
 use canary_node::{Historian, Mark, Recall};
 use canary_queries::PeerMark;
@@ -16,8 +17,7 @@ use super::marks::Marks;
 const ANSWER_BYTES_MAX: usize = 384 << 10;
 /// One request covers at most this many minutes, so that its answer is short enough.
 pub(super) const REQUEST_MINUTES_MAX: u32 = 7 * 24 * 60;
-/// The same for a request for all pairs of a source, which needs much more memory. The answer about
-/// a longer time is a summary.
+/// The same for a request for all pairs of a source, which needs much more memory.
 pub(super) const ROW_MINUTES_MAX: u32 = 60;
 
 /// It does not keep the bot alive, because the bot owns it.
@@ -35,21 +35,19 @@ fn measurements_first(records: Vec<Record>) -> Vec<Record> {
     measurements.into_iter().chain(events.into_iter().rev()).collect()
 }
 
+/// By how many milliseconds this host's clock is ahead of another.
+fn ahead_of(other: Wall) -> i64 {
+    let [own, other] = [clock::wall(), other].map(|at| i64::try_from(at.unix_millis()));
+    own.unwrap_or(i64::MAX) - other.unwrap_or(i64::MAX)
+}
+
 impl Historian for Answerer {
     fn recall(&self, request: Recall) -> Boxed<Option<Vec<u8>>> {
-        let ahead = i64::try_from(clock::wall().unix_millis()).unwrap_or(i64::MAX)
-            - i64::try_from(request.now.unix_millis()).unwrap_or(i64::MAX);
+        let ahead = ahead_of(request.now);
         let (first, last) = request.minutes;
         if request.target.is_none() && last.saturating_sub(first) >= ROW_MINUTES_MAX {
-            let minutes =
-                Minute(first)..=Minute(last.min(first.saturating_add(SUMMARY_MINUTES - 1)));
-            let (reply, answer) = oneshot::channel();
-            let _ = self.orders.try_send(Order::Sum(request.source, minutes, ahead, reply));
-            // After an empty answer, the other bot requests the rows.
-            let fits = |packed: &Vec<u8>| packed.len() <= ANSWER_BYTES_MAX;
-            return Box::pin(async move {
-                Some(Some(answer.await.ok()?.pack()).filter(fits).unwrap_or_default())
-            });
+            // After an empty answer, the other bot requests fewer rows.
+            return Box::pin(async { Some(Vec::new()) });
         }
         let last = last.min(first.saturating_add(REQUEST_MINUTES_MAX));
         let shift = ahead / 60_000;
@@ -72,6 +70,17 @@ impl Historian for Answerer {
                 true => packed_latest(records, ANSWER_BYTES_MAX),
                 false => packed(&measurements_first(records), ANSWER_BYTES_MAX),
             })
+        })
+    }
+
+    fn summarize(&self, selection: &[u8], now: Wall) -> Boxed<Option<Vec<u8>>> {
+        let (reply, answer) = oneshot::channel();
+        if let Some(selection) = Selection::unpack(selection) {
+            let _ = self.orders.try_send(Order::Sum(selection, ahead_of(now), reply));
+        }
+        Box::pin(async move {
+            let packed = answer.await.ok()?.pack();
+            Some(if packed.len() <= ANSWER_BYTES_MAX { packed } else { Vec::new() })
         })
     }
 
@@ -134,7 +143,6 @@ mod tests {
             now: clock::wall(),
             notes: false,
         }));
-        let Ok(Order::Sum(_, minutes, ..)) = received.try_recv() else { panic!("rows are read") };
-        assert_eq!(minutes, Minute(1_000)..=Minute(999 + SUMMARY_MINUTES));
+        assert!(received.try_recv().is_err(), "rows are read");
     }
 }

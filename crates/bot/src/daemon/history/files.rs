@@ -1,7 +1,8 @@
 //! The files of the history, in a directory on disk.
 
 use std::fs::{self, File, OpenOptions};
-use std::io::{self, Read as _, Write as _};
+use std::io::{self, Read as _, Seek as _, SeekFrom, Write as _};
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 
 use canary_history::Files;
@@ -90,6 +91,28 @@ impl Files for Directory {
         let mut bytes = Vec::new();
         File::open(self.path.join(name))?.take(FILE_BYTES_MAX).read_to_end(&mut bytes)?;
         Ok(bytes)
+    }
+
+    fn read_part(&self, name: &str, part: Range<usize>) -> io::Result<Vec<u8>> {
+        let mut file = File::open(self.path.join(name))?;
+        let len = (part.len() as u64).min(file.metadata()?.len());
+        file.seek(SeekFrom::Start(part.start as u64))?;
+        let mut bytes = Vec::with_capacity(len as usize);
+        file.take(len).read_to_end(&mut bytes)?;
+        Ok(bytes)
+    }
+
+    fn replace(&mut self, name: &str, bytes: &[u8]) -> io::Result<()> {
+        self.own()?;
+        // One name for all, so that a crash leaves at most one such file behind.
+        let unfinished = self.path.join("unfinished.canary-new");
+        let written = File::create(&unfinished)
+            .and_then(|mut file| file.write_all(bytes).and_then(|()| file.sync_all()))
+            .and_then(|()| fs::rename(&unfinished, self.path.join(name)));
+        if written.is_err() {
+            let _ = fs::remove_file(&unfinished);
+        }
+        written.and_then(|()| File::open(&self.path)?.sync_all())
     }
 
     fn create(&mut self, name: &str, bytes: &[u8]) -> io::Result<()> {

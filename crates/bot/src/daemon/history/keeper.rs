@@ -1,5 +1,7 @@
 //! The thread that records the snapshots of a bot, and owns its store.
 
+mod summarising;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::{Range, RangeInclusive};
 use std::path::PathBuf;
@@ -10,14 +12,15 @@ use std::time::{Duration, Instant};
 use canary_api::{HistoryConfig, HistoryState};
 use canary_core::{NodeName, Now, Snapshot, Wall};
 use canary_history::{
-    FormatError, Members, Minute, Moving, ReadError, RecentFiles, Record, Recorder, Store,
-    StoredEvent, Summary, Tally, Visitor, Wanted, moved, packed,
+    Cell, FormatError, Members, Minute, Moving, ReadError, RecentFiles, Record, Recorder,
+    Selection, Store, StoredEvent, Summary, Visitor, Wanted, moved, packed,
 };
 use canary_net::LogThrottle;
 use canary_node::Reader;
 use tokio::sync::oneshot;
 use tracing::{info, warn};
 
+use self::summarising::Summarising;
 use super::files::Directory;
 use super::former_name::FormerName;
 use crate::daemon::diagnosis::Explained;
@@ -39,11 +42,21 @@ const CHECKED_AT_ONCE: usize = 4;
 pub(super) enum Order {
     Read(Wanted, oneshot::Sender<Vec<Record>>),
     /// Sum up the measurements of a node, for a bot whose clock is so many milliseconds behind.
-    Sum(NodeName, RangeInclusive<Minute>, i64, oneshot::Sender<Summary>),
+    Sum(Selection, i64, oneshot::Sender<Summary>),
+    /// Store summaries and events of other bots. The answer is whether there's no room for more days.
+    Keep(Copies, oneshot::Sender<bool>),
     /// Store records of other bots. The answer is whether the store is full.
     Write(Vec<Record>, oneshot::Sender<bool>),
     /// Write everything, and end.
     Close(oneshot::Sender<()>),
+}
+
+/// What other bots have stored about whole hours or days.
+#[derive(Debug, Default)]
+pub(super) struct Copies {
+    /// Each has one cell, and one source.
+    pub(super) summaries: Vec<(Cell, NodeName, Summary)>,
+    pub(super) events: Vec<Record>,
 }
 
 /// The data that the thread shares with the tasks of the API.
@@ -52,6 +65,8 @@ pub(super) struct Shared {
     /// Events for the thread. They are no orders, so that requests cannot crowd them out.
     pub(super) events: Vec<StoredEvent>,
     pub(super) state: HistoryState,
+    /// The bytes that each day's events take when they're read.
+    pub(super) event_bytes: BTreeMap<Minute, u64>,
     /// Whether the store is open, and `lost` has the times before this run.
     pub(super) is_open: bool,
     /// Periods whose records other bots may have, and this one does not.
@@ -86,6 +101,9 @@ pub(super) struct Keeper {
     damaged: BTreeSet<String>,
     /// The first minute of the files that were checked.
     checked_from: Option<Minute>,
+    /// When the next snapshot is due.
+    record_at: Instant,
+    summarising: Summarising,
 }
 
 /// The wall-clock time at which the monotonic clock began. It changes if the wall clock is set.
@@ -125,6 +143,8 @@ impl Keeper {
             unchecked,
             damaged,
             checked_from: None,
+            record_at: Instant::now(),
+            summarising: Summarising::default(),
         }
     }
 
@@ -136,8 +156,9 @@ impl Keeper {
             canary_net::lock(&self.shared).is_without_files = true;
         }
         self.find_lost();
-        let mut due = Instant::now();
         loop {
+            let due =
+                self.summarising.next_step().map_or(self.record_at, |at| at.min(self.record_at));
             // A request may have been cancelled.
             match orders.recv_timeout(due.saturating_duration_since(Instant::now())) {
                 Ok(Order::Read(wanted, reply)) => {
@@ -145,11 +166,13 @@ impl Keeper {
                     self.read(&wanted, 0, &mut |record| records.push(record));
                     let _ = reply.send(records);
                 }
-                Ok(Order::Sum(source, minutes, ahead, reply)) if !reply.is_closed() => {
-                    let mut tally = Tally::new(&minutes);
-                    let wanted = Wanted::for_summary(&source, None, &minutes);
-                    self.read(&wanted, ahead, &mut tally);
-                    let _ = reply.send(tally.finish());
+                Ok(Order::Sum(selection, ahead, reply)) if !reply.is_closed() => {
+                    let summary = self.sum_up(&selection, ahead, &reply);
+                    let _ = reply.send(summary);
+                }
+                Ok(Order::Keep(copies, reply)) => {
+                    self.keep_copies(copies);
+                    let _ = reply.send(self.store.has_enough_days());
                 }
                 Ok(Order::Write(records, reply)) => {
                     let records: Vec<_> =
@@ -169,7 +192,8 @@ impl Keeper {
                 Err(RecvTimeoutError::Disconnected) => return,
             }
             // Requests must not delay the recording, however many there are.
-            if Instant::now() < due {
+            if Instant::now() < self.record_at {
+                self.summarise_next();
                 continue;
             }
             if self.reader.is_over() {
@@ -178,7 +202,7 @@ impl Keeper {
             self.record();
             self.check_files();
             self.recent = RecentFiles::default();
-            due = Instant::now() + RECORD_INTERVAL;
+            self.record_at = Instant::now() + RECORD_INTERVAL;
         }
     }
 
@@ -280,6 +304,7 @@ impl Keeper {
         self.keep(records);
         if is_new_minute {
             self.write();
+            self.summarising.resume();
         }
     }
 
@@ -356,17 +381,18 @@ impl Keeper {
         }
         // The records of this minute are not in the store.
         if *wanted.minutes.end() >= Minute::of(self.now()).plus(-1) || !self.waiting.is_empty() {
-            let is_wanted = |record: &Record| {
-                record.source().zip(wanted.source.as_ref()).is_none_or(|(of, wanted)| of == wanted)
-            };
-            let so_far = self.recorder.so_far_of(wanted.source.as_ref(), &self.latest);
-            let so_far = so_far.into_iter().map(|of| moved(of, self.behind));
-            let latest: Vec<_> =
-                self.waiting.iter().cloned().chain(so_far).filter(is_wanted).collect();
-            // This release packs them, so it can also read them.
-            let segment = packed(&latest, usize::MAX);
+            let segment = self.unwritten(wanted.source.as_ref());
             let _ = canary_history::read(&segment, wanted, &mut |record| moving.record(record));
         }
+    }
+
+    /// A segment with the records that aren't in the store yet, of one source or of all.
+    fn unwritten(&self, source: Option<&NodeName>) -> Vec<u8> {
+        let so_far = self.recorder.so_far_of(source, &self.latest);
+        let so_far = so_far.into_iter().map(|of| moved(of, self.behind));
+        let mut latest = Vec::from_iter(self.waiting.iter().cloned().chain(so_far));
+        latest.retain(|record| record.source().zip(source).is_none_or(|(of, source)| of == source));
+        packed(&latest, usize::MAX)
     }
 
     fn write(&mut self) {
@@ -376,9 +402,11 @@ impl Keeper {
 
     /// Publishes the size of the store and its problem, and logs a new problem.
     fn report(&self) {
-        let trouble = self.store.trouble().map(str::to_owned);
+        let trouble = self.store.trouble().or(self.summarising.trouble()).map(str::to_owned);
         let size = self.store.size();
-        let state = &mut canary_net::lock(&self.shared).state;
+        let mut shared = canary_net::lock(&self.shared);
+        shared.event_bytes = self.store.event_bytes();
+        let state = &mut shared.state;
         if trouble != state.trouble {
             let directory = self.directory.as_deref().unwrap_or(std::path::Path::new("")).display();
             match &trouble {
@@ -396,6 +424,7 @@ impl Keeper {
             bytes: size.disk + size.memory,
             trouble,
             damaged: self.damaged.len(),
+            extent: self.store.extent(),
             ..*state
         };
     }

@@ -106,7 +106,7 @@ impl Archive {
     }
 
     /// Waits until this bot can afford further requests.
-    async fn give_way(&self) {
+    pub(super) async fn give_way(&self) {
         while must_wait(&self.reader.snapshot()) {
             tokio::time::sleep(RECORD_INTERVAL).await;
         }
@@ -130,6 +130,12 @@ impl Archive {
         lost.extend(canary_net::lock(&self.shared).lost.drain(..).map(|period| (period, 0)));
         for (period, tries) in std::mem::take(lost) {
             let mut fetched = Fetched { may_put_off: put_off.is_some(), ..Fetched::default() };
+            // Summaries come first, because they say the most for their size.
+            match self.restore_days(&period, &witnesses).await {
+                Ok(0) => {}
+                Ok(days) => info!(days, "fetched missing history summaries from other nodes"),
+                Err(error) => fetched.error = Some(error),
+            }
             self.fetch(&period, &witnesses, &snapshot, &mut fetched).await;
             let Fetched { records, error, has_put_off, .. } = fetched;
             if has_put_off && let Some(put_off) = put_off {

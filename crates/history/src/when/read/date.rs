@@ -11,6 +11,9 @@ const WEEKDAYS: &str = "monday tuesday wednesday thursday friday saturday sunday
 
 /// Parses the words that name a day. If they are ambiguous, `meanings` says how to write each one.
 pub(super) fn parse(words: &[&str], meanings: &mut Option<String>) -> Option<Day> {
+    if let Some(quarter) = quarter(words) {
+        return Some(quarter);
+    }
     match words {
         [] => Some(Day::Any),
         ["today" | "tonight"] => Some(Day::DaysAgo(0)),
@@ -21,12 +24,24 @@ pub(super) fn parse(words: &[&str], meanings: &mut Option<String>) -> Option<Day
         [name] | ["this", name] if weekday(name).is_some() => {
             Some(Day::Weekday { weekday: weekday(name)?, nth: None })
         }
+        [word] if year(word).is_some() => {
+            Some(Day::Months { year: year(word)?, first: 1, count: 12 })
+        }
         [date] if date.contains(char::is_alphabetic) => {
             with_month_name(&Vec::from_iter(date.split('-')))
         }
         [date] => numeric(date, meanings),
         _ => with_month_name(words),
     }
+}
+
+/// A quarter such as `2026-q4`, `2026q4` or `q4 2026`.
+fn quarter(words: &[&str]) -> Option<Day> {
+    let text = words.concat().replace(['-', '/'], "");
+    let (before, after) = text.split_once('q')?;
+    let (digit, after) = after.split_at_checked(1)?;
+    let first = 3 * number(digit, 4).filter(|number| *number > 0)? - 2;
+    Some(Day::Months { year: year(&[before, after].concat())?, first, count: 3 })
 }
 
 /// A date such as `dec 21st 2026`, in any order. The day and the year are optional.

@@ -17,6 +17,10 @@ pub(super) fn parse(text: &str, meanings: &mut Option<String>) -> Option<Day> {
         "last week" => return Some(ago(0, 7 * DAY, Some('w'))),
         "this month" => return Some(ago(0, 0, Some('M'))),
         "last month" => return Some(ago(1, 0, Some('M'))),
+        "this quarter" => return Some(ago(0, 0, Some('Q'))),
+        "last quarter" => return Some(ago(3, 0, Some('Q'))),
+        "this year" => return Some(ago(0, 0, Some('y'))),
+        "last year" => return Some(ago(12, 0, Some('y'))),
         _ => {}
     }
     let recent = lower.strip_prefix("last ").filter(|length| duration(length).is_some());

@@ -31,6 +31,7 @@ enum MeshMethod {
     IndirectProbe,
     Describe,
     Recall,
+    Summarize,
     Mark,
     Trace,
     SyncFile,
@@ -38,7 +39,7 @@ enum MeshMethod {
 }
 
 /// Each method with its name on the wire.
-const NAMES: [(MeshMethod, &str); 11] = [
+const NAMES: [(MeshMethod, &str); 12] = [
     (MeshMethod::Probe, "Probe"),
     (MeshMethod::Identify, "Identify"),
     (MeshMethod::Join, "Join"),
@@ -46,6 +47,7 @@ const NAMES: [(MeshMethod, &str); 11] = [
     (MeshMethod::IndirectProbe, "IndirectProbe"),
     (MeshMethod::Describe, "Describe"),
     (MeshMethod::Recall, "Recall"),
+    (MeshMethod::Summarize, "Summarize"),
     (MeshMethod::Mark, "Mark"),
     (MeshMethod::Trace, "Trace"),
     (MeshMethod::SyncFile, "SyncFile"),
@@ -86,6 +88,7 @@ impl Calls for MeshService {
                     (Kind::IndirectProbe, self.indirect_probe(&call).await?)
                 }
                 MeshMethod::Recall => (Kind::History, self.recall(&call).await?),
+                MeshMethod::Summarize => (Kind::History, self.summarize(&call).await?),
                 MeshMethod::Mark => (Kind::History, self.mark(&call)?),
                 MeshMethod::Trace => (Kind::Route, self.trace(&call).await?),
                 MeshMethod::SyncFile => (Kind::MeshFile, self.sync_file(&call).await?),

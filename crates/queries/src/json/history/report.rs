@@ -35,11 +35,21 @@ pub struct NetworkReport {
     pub break_seconds: f64,
     /// How long at least one pair was down.
     pub any_down_seconds: u64,
+    /// The same during planned maintenance.
+    #[serde(default)]
+    pub any_planned_down_seconds: u64,
     /// The measured share of the time in which the pairs belonged to the mesh.
     pub measured_ratio: f64,
-    /// The median of the hourly medians of all pairs.
+    /// The times of an hour or more without any data. Absent if there are none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub missing: Vec<ReportMissing>,
+    /// The median round trip of all pairs.
     pub median_seconds: Option<f64>,
     pub worst_seconds: Option<f64>,
+    /// True if the latencies are those of whole probes, with the connection and the TLS handshake,
+    /// because most of the period was recorded without round trips. Absent otherwise.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub whole_probes: bool,
     /// The time of the look-ups of a service. Absent if it needs none.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub look_up: Option<ReportTime>,
@@ -74,18 +84,41 @@ pub struct NetworkReport {
     /// The paths between each two zones, and within each. Absent unless there are several.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub zones: Vec<ReportZones>,
-    /// The results for each 24 hours from the start of the period. For a service and a period of up to
-    /// two days, they're for each hour.
+    /// The results for each day, which starts at midnight in the time zone of the request. A period
+    /// of more than 32 days has weeks instead, and one of more than 190 has months. Up to two days,
+    /// there's one for each 24 hours or, for a service, for each hour.
     #[serde(default)]
     pub bars: Vec<ReportBar>,
-    /// If one side is a label of checks, a report like this on each. Unless nodes have that label
-    /// too, `pairs` is 0 and the numbers above are the services' averages. Absent otherwise.
+    /// A report like this on each service of the period, unless both sides are nodes. If the report
+    /// has no paths between nodes, `pairs` is 0 and the numbers above are the services' averages.
+    /// Absent if there are none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schema(value_type = Vec<Object>)]
     pub services: Vec<NetworkReport>,
 }
 
-/// The results for one day or hour.
+/// A time without data.
+#[derive(Clone, Debug, Deserialize, Serialize, ToSchema)]
+pub struct ReportMissing {
+    pub from: String,
+    pub to: String,
+    pub reason: MissingReason,
+}
+
+/// Why a time has no data. Later releases may add more.
+#[derive(Clone, Copy, Debug, Deserialize, PartialEq, Eq, Serialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum MissingReason {
+    /// The history starts later.
+    BeforeHistory,
+    /// It was removed to stay within `--history-size`.
+    Removed,
+    /// No bot that could be asked has measurements of it.
+    #[serde(other)]
+    NotMeasured,
+}
+
+/// The results for one hour, day, week or month.
 #[derive(Clone, Debug, Default, Deserialize, Serialize, ToSchema)]
 pub struct ReportBar {
     pub from: String,
@@ -189,6 +222,9 @@ pub struct ReportIncident {
     pub headline: String,
     /// The silence that covers it. Null if none was set before it began.
     pub planned: Option<String>,
+    /// True if it's about service checks. Absent otherwise.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub of_services: bool,
 }
 
 /// How far a report is. It is the data of the event `progress`.
@@ -212,7 +248,7 @@ impl NetworkReport {
         )
     }
 
-    /// The report as CSV (RFC 4180), with one line for each direction.
+    /// The report as CSV (RFC 4180), with one line for each direction, service and pair of zones.
     pub fn csv(&self) -> String {
         let mut csv = "source,target,from,to,pairs,availability_ratio,down_seconds,any_down_seconds,\
             measured_ratio,median_seconds,worst_seconds,incidents,attempts,failures,retransmissions,\
@@ -221,17 +257,26 @@ impl NetworkReport {
         for report in [self].into_iter().chain(&self.services) {
             report.add_rows(&mut csv);
         }
+        self.zones.iter().for_each(|zones| self.add_zone_row(zones, &mut csv));
         csv
     }
 
-    /// Whether it's only about the checks with a label, and about no paths between nodes.
+    /// Whether it's only about several services, and about no paths between nodes.
     pub fn is_of_services(&self) -> bool {
         self.pairs == 0 && !self.services.is_empty()
     }
 
+    /// Only some columns apply to a pair of zones.
+    fn add_zone_row(&self, zones: &ReportZones, csv: &mut String) {
+        let names = zones.zones.iter().map(|zone| text_cell(&format!("zone={zone}")));
+        let [availability, median, loss] =
+            [zones.availability_ratio, zones.median_seconds, zones.loss_ratio].map(number);
+        let [from, to] = [&self.from, &self.to].map(|at| time_cell(at));
+        let names = Vec::from_iter(names).join(",");
+        *csv += &format!("{names},{from},{to},,{availability},,,,{median},,,,,,,{loss},,,\r\n");
+    }
+
     fn add_rows(&self, csv: &mut String) {
-        let number =
-            |number: Option<f64>| number.map(|number| number.to_string()).unwrap_or_default();
         for way in &self.directions {
             let [down, any_down] = [self.down_seconds, self.any_down_seconds as f64]
                 .map(|seconds| self.availability_ratio.and(Some(seconds)));
@@ -246,9 +291,7 @@ impl NetworkReport {
             let counts =
                 [incidents, way.attempts, way.failures, way.retransmissions, way.lost_packets];
             let mut cells = [&way.source, &way.target].map(|name| text_cell(name)).to_vec();
-            cells.extend(
-                [&self.from, &self.to].map(|at| at.replace(|c| !"0123456789-:.TZ".contains(c), "")),
-            );
+            cells.extend([&self.from, &self.to].map(|at| time_cell(at)));
             cells.extend(
                 figures.into_iter().chain([self.median_seconds, self.worst_seconds]).map(number),
             );
@@ -266,6 +309,14 @@ impl NetworkReport {
             *csv += &(cells.join(",") + "\r\n");
         }
     }
+}
+
+fn number(number: Option<f64>) -> String {
+    number.map(|number| number.to_string()).unwrap_or_default()
+}
+
+fn time_cell(at: &str) -> String {
+    at.replace(|c| !"0123456789-:.TZ".contains(c), "")
 }
 
 /// A name as a cell. An apostrophe keeps a spreadsheet from reading it as a formula, a number, a

@@ -35,6 +35,8 @@ pub struct Row {
     pub name: String,
     /// Such as `99.97%`.
     pub availability: String,
+    /// The planned maintenance that this leaves out. Empty if there was none.
+    pub planned: String,
     /// The median.
     pub latency: String,
     /// The packet loss, with its direction if it has one.
@@ -55,13 +57,14 @@ pub struct Bar {
 impl NetworkReport {
     /// Its key numbers.
     pub fn tiles(&self) -> Vec<Tile> {
-        let Row { availability, .. } = self.row();
+        let Row { availability, planned, .. } = self.row();
         let each = if self.check.is_some() { "node" } else { "path" };
         let downtime = match self.availability_ratio {
             None => "no data".to_owned(),
             Some(_) if self.down_seconds == 0.0 => "no downtime".to_owned(),
             Some(_) => format!("{} down per {each}", format::downtime(self.down_seconds)),
         };
+        let downtime = if planned.is_empty() { downtime } else { format!("{downtime}, {planned}") };
         let (loss, location) = match self.highest_loss() {
             Some((0.0, _, _)) => ("0%".to_owned(), "none measured".to_owned()),
             Some((ratio, lost, location)) => (format::rate(ratio, lost as f64), location),
@@ -95,12 +98,25 @@ impl NetworkReport {
         if let Some(server) = &self.server {
             latency += &format!(" + {} server", format::latency(server.median_seconds));
         }
+        if self.whole_probes {
+            latency += " (whole probe)";
+        }
+        let planned = (self.any_planned_down_seconds > 0).then(|| {
+            format!(
+                "without {} of planned maintenance",
+                format::downtime(self.any_planned_down_seconds as f64)
+            )
+        });
+        let incidents = self.incidents.iter().filter(|of| self.check.is_some() || !of.of_services);
+        let incidents =
+            Vec::from_iter(incidents.filter(|of| of.planned.is_none()).filter_map(span));
         Row {
             name,
+            planned: planned.unwrap_or_default(),
             availability: or_dash(self.availability_ratio.map(format::share_of_time)),
             latency,
             loss: or_dash(loss),
-            bars: self.bars.iter().map(|bar| Bar::new(bar, &self.incidents)).collect(),
+            bars: self.bars.iter().map(|bar| Bar::new(bar, &incidents)).collect(),
         }
     }
 }
@@ -110,6 +126,7 @@ impl ReportZones {
     pub fn row(&self) -> Row {
         let loss = self.packet_loss().or(self.loss_ratio.map(|ratio| format::rate(ratio, 1.0)));
         Row {
+            planned: String::new(),
             name: self.name().replacen("within ", "Within ", 1),
             availability: or_dash(self.availability_ratio.map(format::share_of_time)),
             latency: or_dash(self.median_seconds.map(format::latency)),
@@ -120,7 +137,7 @@ impl ReportZones {
 }
 
 impl Bar {
-    fn new(bar: &ReportBar, incidents: &[ReportIncident]) -> Self {
+    fn new(bar: &ReportBar, incidents: &[Range<Wall>]) -> Self {
         let [from, to] = [&bar.from, &bar.to].map(|at| parse_time(at).unwrap_or_default());
         let start = time(&bar.from);
         let start = start.rsplit_once(':').map_or(&*start, |(minute, _)| minute);
@@ -132,8 +149,7 @@ impl Bar {
         if let Some(ratio) = loss {
             facts.push(format!("{} packet loss", format::rate(ratio, bar.lost_packets as f64)));
         }
-        let incidents =
-            incidents.iter().filter(|of| of.planned.is_none() && overlaps(of, from..to)).count();
+        let incidents = incidents.iter().filter(|of| of.start < to && of.end > from).count();
         if incidents > 0 {
             facts.push(format::count(incidents, "incident"));
         }
@@ -154,10 +170,9 @@ impl Bar {
     }
 }
 
-fn overlaps(incident: &ReportIncident, period: Range<Wall>) -> bool {
+fn span(incident: &ReportIncident) -> Option<Range<Wall>> {
     let until = incident.closed_at.as_deref().and_then(parse_time);
-    parse_time(&incident.since).is_some_and(|since| since < period.end)
-        && until.is_none_or(|until| until > period.start)
+    Some(parse_time(&incident.since)?..until.unwrap_or(Wall::from_unix_millis(u64::MAX)))
 }
 
 /// Such as `1 critical, 2 warnings`.
