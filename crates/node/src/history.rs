@@ -36,8 +36,8 @@ pub struct Mark {
 pub trait Historian: Debug + Send + Sync {
     /// Returns a segment with the requested records. `None` if too many requests are waiting.
     fn recall(&self, request: Recall) -> Boxed<Option<Vec<u8>>>;
-    /// Returns the packed summary for a packed selection, from a bot whose clock shows `now`. `None`
-    /// if too many requests are waiting, or the selection is malformed.
+    /// Returns the packed summary for a packed selection, from a bot whose clock shows `now`.
+    /// `None` if too many requests are waiting, or the selection is malformed.
     fn summarize(&self, selection: &[u8], now: Wall) -> Boxed<Option<Vec<u8>>>;
     /// Stores a mark that was set at another bot. Returns whether there was room for it.
     fn mark(&self, mark: Mark) -> bool;

@@ -28,8 +28,8 @@ impl Default for MemoryBudget {
 }
 
 impl MemoryBudget {
-    /// A separate budget for dashboards, so that open tabs can't use up this one. The spare memory is
-    /// shared.
+    /// A separate budget for dashboards, so that open tabs can't use up this one. The spare memory
+    /// is shared.
     #[must_use]
     pub fn for_dashboards(&self) -> Self {
         let admitted = Arc::new(Semaphore::new(DASHBOARD_MAX as usize));

@@ -68,8 +68,8 @@ pub(crate) fn may_be_service(target: &NodeName) -> bool {
 }
 
 impl ServicePaths {
-    /// Reads one service. In a large mesh, the nodes that incidents blame come first, and then those
-    /// that measure it now.
+    /// Reads one service. In a large mesh, the nodes that incidents blame come first, and then
+    /// those that measure it now.
     pub(crate) async fn of(
         reading: &Reading,
         service: &Service,

@@ -42,8 +42,8 @@ const REPEATED_AFTER: Duration = Duration::from_secs(2);
 pub(crate) struct Filter {
     /// One side: a node, or the nodes that had a label in the period, such as `zone=a`. Default: all nodes.
     source: Option<String>,
-    /// The other side, or service checks by name, definition or label. `all services` leaves out the
-    /// paths between nodes. Default: all nodes and all services.
+    /// The other side, or service checks by name, definition or label. `all services` leaves out
+    /// the paths between nodes. Default: all nodes and all services.
     target: Option<String>,
     /// A month, such as `2026-11` or `2026-11 Europe/Berlin`, in place of `from` and `to`.
     #[cfg_attr(test, param(example = "now/M"))]

@@ -67,21 +67,23 @@ fn report() -> Command {
             "source",
             "A node, or the nodes and checks with a label such as zone=a [default: all nodes]",
         ))
-        .arg(side("target", "The other side, a service check, or \"all services\" [default: all nodes and services]"))
+        .arg(side(
+            "target",
+            "The other side, a service check, or \"all services\" [default: all \
+         nodes and services]",
+        ))
         .args([month, quarter, year].map(|whole| whole.conflicts_with_all(["from", "to"])))
         .group(clap::ArgGroup::new("whole").args(["month", "quarter", "year"]))
         .args(period())
         .args([switch("json", "Print JSON").conflicts_with("csv"), switch("csv", "Print CSV")])
         .arg(
-            switch(
-                "html",
-                "Print an HTML page that's ready for printing",
-            )
-            .conflicts_with_all(["json", "csv"]),
+            switch("html", "Print an HTML page that's ready for printing")
+                .conflicts_with_all(["json", "csv"]),
         )
         .args(network_args())
         .after_help(
-            "By default, the report covers the last 24 hours. A period can be up to 400 days long.\n\n\
+            "By default, the report covers the last 24 hours. A period can be up to 400 days \
+             long.\n\n\
              Availability is the share of the measured time in which a path or service was up. \
              A path is down while a probe in either direction gets no response, or is refused \
              although the target's bot is running. Brief interruptions between probes count as \

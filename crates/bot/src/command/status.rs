@@ -258,19 +258,15 @@ impl Status {
                 "clock      the bot's clock shows {then} UTC, which differs from this host's"
             )?;
         }
-        if let Some(since) = &verdict.history_since {
+        if let Some(since) =
+            verdict.history_since.as_ref().filter(|of| of.has_a_day(&verdict.as_of))
+        {
             let [minutes, hours, days] = [&since.minutes, &since.hours, &since.days]
                 .map(|at| printable(at.split('T').next().unwrap_or_default()));
-            // A new mesh has nothing to say here.
-            if parse_time(&since.days)
-                .zip(parse_time(&verdict.as_of))
-                .is_some_and(|(first, now)| now.since(first).as_secs() >= 86_400)
-            {
-                writeln!(
-                    out,
-                    "history    minutes since {minutes}, hours since {hours}, days since {days}"
-                )?;
-            }
+            writeln!(
+                out,
+                "history    minutes since {minutes}, hours since {hours}, days since {days}"
+            )?;
         }
         if let Some(problem) = &verdict.history_problem {
             writeln!(out, "history    not being saved to disk: {}", printable(problem))?;

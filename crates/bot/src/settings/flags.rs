@@ -247,7 +247,8 @@ settings! {
     );
     HistorySize = one(
         "history-size", ValueKind::Other("SIZE"), "256MB in a directory, 8MB in memory",
-        "Maximum size of the history, such as 500MB. The oldest measurements are removed first",
+        "Maximum size of the history, such as 500MB. Old minutes go first, and their summaries \
+         stay",
     );
     Network = many(
         "network", ValueKind::Network, "none",

@@ -64,7 +64,8 @@ impl CheckHistory {
             unknown.is_none() && !finding.failing.is_zero() && self.stand_ins.is_empty();
         if let Some(fault) = faults.first().filter(|_| is_own_outage && !finding.gaps.is_empty()) {
             let sentence = format!(
-                "It was the service: {}.{quoted} {source} didn't check it {}, so the network isn't cleared for that time.",
+                "It was the service: {}.{quoted} {source} didn't check it {}, so the network \
+                 isn't cleared for that time.",
                 fault.words,
                 spell(question, &finding.gaps)
             );

@@ -162,7 +162,8 @@ impl Wanted {
         Self { source: node.clone(), target: node, nodes: false, ..Self::all(minutes) }
     }
 
-    /// The measurements of a pair in some minutes, and in the one before, which shows how they begin.
+    /// The measurements of a pair in some minutes, and in the one before, which shows how they
+    /// begin.
     pub fn of_pair([source, target]: [&NodeName; 2], minutes: &RangeInclusive<Minute>) -> Self {
         let minutes = minutes.start().plus(-1)..=*minutes.end();
         let [source, target] = [source, target].map(|name| Some(name.clone()));

@@ -6,8 +6,8 @@ use canary_history::Extent;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use super::time;
 use super::{RulesState, SetupProblem};
+use super::{parse_time, time};
 
 /// The state of the mesh.
 #[derive(Debug, Deserialize, Serialize, ToSchema)]
@@ -254,6 +254,12 @@ pub struct HistorySince {
 }
 
 impl HistorySince {
+    /// Whether it goes back at least a day from `now`.
+    pub fn has_a_day(&self, now: &str) -> bool {
+        let times = parse_time(&self.days).zip(parse_time(now));
+        times.is_some_and(|(first, now)| now.since(first).as_secs() >= 86_400)
+    }
+
     /// `None` for an empty history.
     pub fn of(Extent { minutes, hours, days, .. }: Extent) -> Option<Self> {
         Some(Self {

@@ -155,7 +155,8 @@ pub async fn check(
     if !quality.is_required_from(0) && !quality.is_required_from(1) {
         let (one, other) = (&one.name, &other.name);
         return Err(QueryError::Invalid(format!(
-            "the reachability rules require no path between {one} and {other}, so nothing was measured; canary-bot reach shows the rules"
+            "the reachability rules require no path between {one} and {other}, so nothing was \
+             measured; canary-bot reach shows the rules"
         )));
     }
     Ok(())

@@ -43,7 +43,8 @@ pub(super) enum Order {
     Read(Wanted, oneshot::Sender<Vec<Record>>),
     /// Sum up the measurements of a node, for a bot whose clock is so many milliseconds behind.
     Sum(Selection, i64, oneshot::Sender<Summary>),
-    /// Store summaries and events of other bots. The answer is whether there's no room for more days.
+    /// Store summaries and events of other bots. The answer is whether there's no room for more
+    /// days.
     Keep(Copies, oneshot::Sender<bool>),
     /// Store records of other bots. The answer is whether the store is full.
     Write(Vec<Record>, oneshot::Sender<bool>),
