@@ -78,7 +78,10 @@ fn main() -> ExitCode {
                     &root(),
                     &["bench", "-p", "canary-bot", "--bench", "budgets", "--bench", "added_error"],
                 )
-                & cargo(&root(), &["bench", "-p", "canary-bot", "--bench", "fleet"])
+                & cargo(
+                    &root(),
+                    &["bench", "-p", "canary-bot", "--bench", "fleet", "--bench", "history"],
+                )
         }
         _ => {
             eprintln!("{USAGE}");

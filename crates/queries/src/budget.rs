@@ -7,7 +7,7 @@ use tokio::sync::{OnceCell, OwnedSemaphorePermit, Semaphore};
 /// All queries together are admitted for so many megabytes.
 const ADMITTED_MAX: u32 = 60;
 /// Dashboards have a budget of their own. It has room for a month of one path, and two small queries.
-const DASHBOARD_MAX: u32 = 36;
+const DASHBOARD_MAX: u32 = 40;
 /// Queries that read more than they were admitted for share so many more.
 pub(crate) const SPARE_MAX: u32 = 64;
 

@@ -23,7 +23,7 @@ const EVENT_OVERHEAD: u64 = 3;
 
 /// The megabytes of a query that holds the minutes of one path in a period.
 pub fn path_query((from, to): (Wall, Wall)) -> u32 {
-    SMALL_QUERY + (to.since(from).as_secs() / 86_400).min(31) as u32 * 3 / 4
+    SMALL_QUERY + (to.since(from).as_secs() / 86_400).min(31) as u32
 }
 
 /// Refuses a period whose events wouldn't fit into memory.
