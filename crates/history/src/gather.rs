@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use canary_core::{NodeName, Wall};
 
-use crate::minute::Minute;
+use crate::minute::{Cell, Minute};
 use crate::sample::Sample;
 use crate::segment::{Change, Ran, Record, StoredRow, Visitor, Writer};
 use crate::spans::overlap;
@@ -17,8 +17,13 @@ const CLOCKS_APART_MIN: i64 = 1_000;
 /// Two bots record the same change with times that differ by less than this.
 const SAME_CHANGE: Duration = Duration::from_secs(2);
 
+/// Moves a cell like a row.
+pub fn moved_cell(cell: &Cell, millis: i64) -> Cell {
+    cell.start.plus(whole_minutes(millis))..cell.end.plus(whole_minutes(millis))
+}
+
 /// By how many minutes a row moves if clocks differ by `millis`.
-pub fn whole_minutes(millis: i64) -> i64 {
+fn whole_minutes(millis: i64) -> i64 {
     millis.saturating_add(millis.signum() * 30_000) / 60_000
 }
 

@@ -50,7 +50,7 @@ pub use answer::{
     Question, answer, first_record, former_address, state_at,
 };
 pub use chart::{Bands, Latencies, Step, Steps};
-pub use gather::{Moving, add, lacking, missing, moved, packed, packed_latest, whole_minutes};
+pub use gather::{Moving, add, lacking, missing, moved, moved_cell, packed, packed_latest};
 pub use inquiry::{Concern, Inquiry, Party};
 pub use keepers::{Candidate, candidates, is_keeper, keepers, zone};
 pub use members::Members;

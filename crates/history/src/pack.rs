@@ -39,6 +39,7 @@ pub(crate) trait Values<'a> {
 }
 
 impl<'a> Values<'a> for Reader<'a> {
+    #[inline]
     fn number<T: TryFrom<i64>>(&mut self) -> Result<T, Malformed> {
         // No number in a segment needs more than 63 bits, so the sum of two cannot overflow.
         let number = i64::try_from(self.varint()?).map_err(|_| Malformed)?;

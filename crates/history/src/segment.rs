@@ -497,7 +497,10 @@ impl<'a> Decoder<'a> {
         if is_wanted(&self.wanted.source, &source) && self.wanted.minutes.contains(&minute) {
             let mut all = Vec::new();
             while !reader.0.is_empty() {
-                all.push((self.name(reader.number()?)?.clone(), Spread::unpack(&mut reader)?));
+                let (target, mut spread) =
+                    (self.name(reader.number()?)?.clone(), Spread::default());
+                spread.unpack(&mut reader)?;
+                all.push((target, spread));
             }
             visitor.record(Record::Spreads(Spreads { source, minute, all }));
         }

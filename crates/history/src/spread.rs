@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use crate::pack::{Malformed, Reader, Values as _, put};
 
-/// Each bucket ends this many times higher than it starts. Its middle is then within 3.9% of every
+/// Each bucket ends this many times higher than it starts. Its middle is then within 4.8% of every
 /// latency in it.
-const GROWTH: f64 = 1.08;
+const GROWTH: f64 = 1.1;
 /// The bucket of 1,000 s. The first one starts at a microsecond.
-const BUCKET_MAX: u16 = 270;
+const BUCKET_MAX: u16 = 217;
 
 /// A histogram of latencies, and their jitter.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -75,6 +75,9 @@ impl Spread {
     }
 
     fn add_buckets(&mut self, buckets: &[Bucket]) {
+        if self.buckets.is_empty() {
+            return self.buckets.extend(buckets);
+        }
         let mut place = 0;
         for bucket in buckets {
             while self.buckets.get(place).is_some_and(|own| own.index < bucket.index) {
@@ -84,6 +87,7 @@ impl Spread {
                 Some(own) => own.count = own.count.saturating_add(bucket.count),
                 None => self.buckets.insert(place, *bucket),
             }
+            place += 1;
         }
     }
 
@@ -109,19 +113,24 @@ impl Spread {
         }
     }
 
-    pub(crate) fn unpack(reader: &mut Reader<'_>) -> Result<Self, Malformed> {
-        let jitter_micros = reader.number()?;
+    pub(crate) fn clear(&mut self) {
+        self.buckets.clear();
+        self.jitter_micros = 0;
+    }
+
+    /// Fills an empty one from its packed form.
+    pub(crate) fn unpack(&mut self, reader: &mut Reader<'_>) -> Result<(), Malformed> {
+        self.jitter_micros = reader.number()?;
         let len: u16 = reader.number()?;
-        let mut buckets = Vec::with_capacity(len.min(BUCKET_MAX).into());
         let mut next = 0_u16;
         for _ in 0..len {
             let number: u64 = reader.number()?;
             let skipped = if number & 1 == 1 { reader.number()? } else { 0 };
             let index = next.checked_add(skipped).filter(|index| *index <= BUCKET_MAX);
             let index = index.ok_or(Malformed)?;
-            buckets.push(Bucket { index, count: (number >> 1).min(u32::MAX.into()) });
+            self.buckets.push(Bucket { index, count: (number >> 1).min(u32::MAX.into()) });
             next = index + 1;
         }
-        Ok(Self { buckets, jitter_micros })
+        Ok(())
     }
 }

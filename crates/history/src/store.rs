@@ -25,7 +25,7 @@ pub use self::retention::Extent;
 use self::summarising::Job;
 use crate::gather::moved;
 use crate::members::Members;
-use crate::minute::{Cell, DAY, Minute};
+use crate::minute::{Cell, Minute};
 use crate::pack::Malformed;
 use crate::segment::{self, Checksums, FormatError, Record, Visitor, Wanted, Writer};
 
@@ -202,8 +202,7 @@ impl Tier {
         self.job = None;
         if self.is_summarised(name) {
             let (first, last) = self.minutes_of(name).into_inner();
-            self.forget_day(first.floor(DAY))?;
-            self.forget_day(last.floor(DAY))?;
+            self.forget(&(first..last.plus(1)))?;
         }
         self.remove(name)
     }
@@ -289,6 +288,19 @@ impl Tier {
             let known = self.minutes.get(*name).filter(|_| !has_nodes);
             known.is_none_or(|known| *known.start() <= last && first <= *known.end())
         })
+    }
+}
+
+/// Takes all records, with the spreads of latencies.
+struct Everything(Vec<Record>);
+
+impl Visitor for Everything {
+    fn record(&mut self, record: Record) {
+        self.0.push(record);
+    }
+
+    fn sums_up(&self) -> bool {
+        true
     }
 }
 
@@ -527,15 +539,14 @@ impl Store {
             own.append(&mut tier.own);
         }
         for name in own.iter().filter(|_| millis != 0) {
-            let mut records = Vec::new();
+            let mut records = Everything(Vec::new());
             for tier in self.disk.iter_mut().chain([&mut self.memory]) {
-                if tier.read(name, &all, &mut |record| records.push(moved(record, millis))).is_ok()
-                {
+                if tier.read(name, &all, &mut records).is_ok() {
                     // A file that stays is removed when its time comes.
                     let _ = tier.withdraw(name);
                 }
             }
-            self.write(now, &records);
+            self.write(now, &Vec::from_iter(records.0.into_iter().map(|of| moved(of, millis))));
         }
     }
 

@@ -39,12 +39,19 @@ pub struct Selection {
     pub targets: Vec<String>,
     /// In the order of time, and without overlaps.
     pub cells: Vec<Cell>,
+    /// Whether the latencies of all cells may be put into one, which is much quicker.
+    pub pools_latencies: bool,
 }
 
 impl Selection {
+    /// Selects some targets.
+    pub fn new(source: NodeName, targets: Vec<String>, cells: Vec<Cell>) -> Self {
+        Self { source, targets, cells, pools_latencies: false }
+    }
+
     /// Selects all targets.
     pub fn all(source: NodeName, cells: Vec<Cell>) -> Self {
-        Self { source, targets: vec!["*".to_owned()], cells }
+        Self::new(source, vec!["*".to_owned()], cells)
     }
 
     /// Asks which sources a store has. The summary has each one as a target, with the whole days
@@ -60,7 +67,7 @@ impl Selection {
     /// The same source and targets in other cells.
     #[must_use]
     pub fn with_cells(&self, cells: Vec<Cell>) -> Self {
-        Self { source: self.source.clone(), targets: self.targets.clone(), cells }
+        Self { source: self.source.clone(), targets: self.targets.clone(), cells, ..*self }
     }
 
     pub(crate) fn includes(&self, target: &str) -> bool {
@@ -86,6 +93,8 @@ pub struct Summary {
     /// The minutes of the longest stored cell that had to be divided, or 0. The counts of such a
     /// cell are shared out by time.
     pub coarsest: u32,
+    /// See [`Selection::pools_latencies`].
+    pub(crate) pools_latencies: bool,
 }
 
 /// The measurements of one target.
@@ -100,10 +109,14 @@ pub struct Series {
 impl Summary {
     /// Adds a summary of other times. Whatever it has outside the `cells` is left out.
     pub fn add(&mut self, cells: &[Cell], other: Self, other_cells: &[Cell]) {
+        if *self == Self::default() && cells == other_cells {
+            *self = other;
+            return;
+        }
         self.add_ran(cells, &other.ran);
         self.coarsest = self.coarsest.max(other.coarsest);
-        for (target, series) in other.series {
-            self.add_series(cells, &target, series, other_cells);
+        for (target, series) in &other.series {
+            self.add_series(cells, target, series, other_cells);
         }
     }
 
@@ -115,14 +128,15 @@ impl Summary {
         &mut self,
         cells: &[Cell],
         target: &NodeName,
-        other: Series,
+        other: &Series,
         other_cells: &[Cell],
     ) {
+        let pools = self.pools_latencies;
         let coarsest = if let Some(series) = self.series.get_mut(target) {
-            series.add(cells, other, other_cells)
+            series.add(cells, other, other_cells, pools)
         } else {
             let mut series = Series::default();
-            let coarsest = series.add(cells, other, other_cells);
+            let coarsest = series.add(cells, other, other_cells, pools);
             if !series.is_empty() && self.series.len() < TARGETS_MAX {
                 self.series.insert(target.clone(), series);
             }
@@ -194,7 +208,7 @@ impl Series {
     }
 
     /// Returns the minutes of the longest of the `other_cells` that it had to divide.
-    fn add(&mut self, cells: &[Cell], other: Self, other_cells: &[Cell]) -> u32 {
+    fn add(&mut self, cells: &[Cell], other: &Self, other_cells: &[Cell], pools: bool) -> u32 {
         self.cells.resize_with(cells.len(), Stats::default);
         self.timeline.fill_cells(&other.timeline, cells);
         let mut coarsest = 0;
@@ -202,17 +216,22 @@ impl Series {
             for index in overlapping(cells, stored) {
                 let cell = &cells[index];
                 if cell.start <= stored.start && stored.end <= cell.end {
-                    self.cells[index].add(stats);
+                    self.add_stats(index, stats, pools);
                     continue;
                 }
                 let Some((part, all)) = other.share(stored, cell) else { continue };
                 if part.end - part.start < all {
                     coarsest = coarsest.max(stored.end.0 - stored.start.0);
                 }
-                self.cells[index].add(&stats.share(part, all));
+                self.add_stats(index, &stats.share(part, all), pools);
             }
         }
         coarsest
+    }
+
+    fn add_stats(&mut self, index: usize, stats: &Stats, pools: bool) {
+        self.cells[index].counts.add(stats.counts);
+        self.cells[if pools { 0 } else { index }].add_latencies(stats);
     }
 
     /// Which of the measured seconds of a `stored` cell lie in another one, and how many there are.

@@ -286,6 +286,61 @@ fn a_damaged_summary_is_reported_and_built_again_from_its_minutes() {
     }
 }
 
+#[test]
+fn a_damaged_day_is_built_again_from_its_hours_and_damaged_events_from_their_minutes() {
+    let mesh = Mesh::draw(9, 3, 30 * HOUR);
+    let selection = Selection::all(name(2), vec![BEGIN.cell(DAY)]);
+    let mut disk = written(&mesh);
+    let whole = stored(&summarised(&disk, mesh.end()), &selection);
+    let [day, events] =
+        ["day", "events"].map(|of| format!("{:014}.canary-{of}", BEGIN.start().unix_millis()));
+    disk.replace(&events, b"CANARYE\x01 damaged events").unwrap();
+    let mut store = summarised(&disk, mesh.end());
+    store.keep_events(mesh.events()[..1].to_vec()).unwrap();
+    assert_eq!(store.take_repaired(), [(events, BEGIN.cell(DAY))]);
+    assert_eq!(stored_events(&summarised(&disk, mesh.end())), mesh.events());
+
+    disk.replace(&day, b"CANARYD\x01 a damaged day").unwrap();
+    let mut store = without(disk, &[".canary-history"]);
+    let (_, unread) = store.summary(&selection, (&[], NEVER), &mut RecentFiles::default());
+    store.give_up(&unread[0].0, &unread[0].1);
+    assert_eq!(stored(&store, &selection), whole);
+}
+
+#[test]
+fn a_day_of_a_later_release_is_left_alone_and_holds_up_no_other() {
+    let mesh = Mesh::draw(9, 2, 60 * HOUR);
+    let mut disk = written(&mesh);
+    let later = format!("{:014}.canary-hours", BEGIN.start().unix_millis());
+    disk.replace(&later, b"CANARYD\x02 from the future").unwrap();
+    let store = summarised(&disk, mesh.end());
+    assert_eq!(disk.read(&later).unwrap(), b"CANARYD\x02 from the future");
+    assert_eq!(store.backlog(mesh.end().start()), 0);
+    let third = Selection::all(name(0), vec![BEGIN.plus(2 * i64::from(DAY)).cell(DAY)]);
+    assert_eq!(
+        stored(&without(disk, &[".canary-history"]), &third).ran,
+        mesh.of_minutes(&third).ran
+    );
+}
+
+#[test]
+fn a_corrected_clock_moves_the_round_trips_of_its_run_and_keeps_the_rest_of_the_day() {
+    let mesh = Mesh::draw(4, 2, 8 * HOUR);
+    let disk = written(&Mesh { minutes: mesh.minutes[..180].to_vec(), ..Mesh::draw(4, 2, 0) });
+    summarised(&disk, mesh.end());
+    let mut store = without(disk, &[".canary-history"]);
+    for (later, records) in (1..).zip(&mesh.minutes).skip(300) {
+        store.write(BEGIN.plus(later).start(), records);
+        while store.summarise_next(BEGIN.plus(later).start()).unwrap() {}
+    }
+    let selection = Selection::all(name(0), vec![BEGIN.cell(DAY)]);
+    let before = stored(&store, &selection).series[&name(1)].total();
+    store.move_own(mesh.end().plus(60).start(), 3_600_000);
+    while store.summarise_next(mesh.end().plus(60).start()).unwrap() {}
+    let after = stored(&store, &selection).series[&name(1)].total();
+    assert_eq!((after.counts, after.spread), (before.counts, before.spread));
+}
+
 /// The files of a process that dies after so many changes.
 #[derive(Debug)]
 struct Dying(Disk, Arc<AtomicUsize>);

@@ -131,7 +131,7 @@ impl Drawing {
 
     async fn direction(&self, source: &NodeName, target: &NodeName) -> Series {
         let (targets, cells) = (vec![target.to_string()], self.steps.cells.clone());
-        let selection = Selection { source: source.clone(), targets, cells };
+        let selection = Selection::new(source.clone(), targets, cells);
         self.reading.summarize(selection).await.series.remove(target).unwrap_or_default()
     }
 

@@ -2,10 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
+use std::time::Duration;
 
 use canary_core::check_path::{self, look_up_name, server_name, target_name};
 use canary_core::{CheckTarget, NodeName, ServiceCheck, Snapshot, Wall};
-use canary_history::{Cell, Selection, Series, Spans, Stats, Summary, Times};
+use canary_history::{Cell, Selection, Series, Spans, Stats, Summary, Timeline, Times};
 use futures_util::{StreamExt as _, stream};
 
 use crate::reading::Reading;
@@ -15,7 +16,9 @@ use crate::stored::episodes::{Episode, parse_all};
 
 /// So many nodes sum up their measurements at the same time.
 pub(crate) const AT_ONCE: usize = 8;
-/// A query about one service asks at most so many nodes.
+/// A node that measured for so long while no chosen one did was chosen then.
+const TURN_MIN: Duration = Duration::from_secs(3600);
+/// A line of a chart has at most so many nodes.
 const SOURCES_MAX: usize = 64;
 /// The names of the targets that stand for services start with one of these.
 const PREFIXES: [&str; 2] = ["check:", "server:"];
@@ -83,14 +86,12 @@ impl ServicePaths {
         );
         let mut nodes = Vec::from_iter(nodes.cloned());
         nodes.sort_by_key(|name| (!blamed.contains(name), !now.contains(name)));
-        nodes.truncate(SOURCES_MAX);
+        if cells.len() > 1 {
+            nodes.truncate(SOURCES_MAX);
+        }
         let mut selections = Vec::new();
         for source in nodes {
-            selections.push(Selection {
-                source,
-                targets: targets_of(service),
-                cells: cells.to_vec(),
-            });
+            selections.push(Selection::new(source, targets_of(service), cells.to_vec()));
         }
         let asking = stream::iter(selections)
             .map(|of| async { (of.source.clone(), reading.summarize(of).await) });
@@ -176,11 +177,27 @@ impl ServicePaths {
             let group = if is_chosen { &mut paths.chosen } else { &mut paths.others };
             group.push(Path { source: source.clone(), network, server, look_up });
         }
+        paths.add_earlier_turns();
         paths
     }
 }
 
 impl Paths {
+    /// A check may have moved to other nodes during a long period.
+    fn add_earlier_turns(&mut self) {
+        let mut covered = Timeline::default();
+        self.chosen.iter().for_each(|path| covered.fill(&path.network.timeline));
+        for other in std::mem::take(&mut self.others) {
+            let own = other.network.timeline.measured();
+            if own.length() >= own.and(&covered.measured()).length() + TURN_MIN {
+                covered.fill(&other.network.timeline);
+                self.chosen.push(other);
+            } else {
+                self.others.push(other);
+            }
+        }
+    }
+
     /// Counts other nodes as chosen if they had an outage of their own. They only measured during
     /// faults, so the best chosen node stands in for the rest of their time.
     pub(crate) fn add_victims(&mut self, check: &ServiceCheck) {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::io::{Read as _, Write as _};
-use std::ops::Range;
+use std::ops::{Range, RangeInclusive};
 
 use canary_core::NodeName;
 use crc32fast::hash;
@@ -208,20 +208,28 @@ struct Block {
 }
 
 impl SummaryFile {
-    /// Damaged blocks are left out.
     pub(super) fn read(files: &dyn Files, name: &str) -> Result<Self, ReadError> {
+        let (file, is_whole) = Self::salvage(files, name)?;
+        if is_whole { Ok(file) } else { Err(ReadError::Checksum) }
+    }
+
+    /// Leaves out damaged blocks. Also returns whether there were none.
+    pub(super) fn salvage(files: &dyn Files, name: &str) -> Result<(Self, bool), ReadError> {
         let (index, bytes) = (Index::read(files, name)?, files.read(name)?);
         let mut file = Self { names: Names::unpack(&mut Reader(&index))?, ..Self::default() };
-        for Entry { source, hour, rank, bytes: part, checksum } in Index::of(&index)?.entries {
+        let entries = Index::of(&index)?.entries;
+        let count = entries.len();
+        for Entry { source, hour, rank, bytes: part, checksum } in entries {
             if let Some(bytes) = bytes.get(part).filter(|bytes| hash(bytes) == checksum) {
                 file.blocks.insert((source, hour), Block { rank, bytes: bytes.to_vec() });
             }
         }
-        Ok(file)
+        let is_whole = file.blocks.len() == count;
+        Ok((file, is_whole))
     }
 
-    pub(super) fn is_empty(&self) -> bool {
-        self.blocks.is_empty()
+    pub(super) fn remove_hours(&mut self, hours: RangeInclusive<u8>) {
+        self.blocks.retain(|(_, hour), _| !hours.contains(hour));
     }
 
     /// Stores a summary of one cell, unless the file has a better one.

@@ -56,7 +56,9 @@ pub(super) struct Days {
     pub(super) event_bytes: BTreeMap<Minute, u64>,
     /// The files of minutes whose records they have, with the size that those had then.
     summarised: BTreeMap<String, u64>,
-    /// The files of minutes that this run couldn't read.
+    /// The files that were found damaged while they were being changed, with their minutes.
+    pub(super) repaired: Vec<(String, Cell)>,
+    /// The files of minutes that couldn't be summarised. They're tried again once an hour.
     pub(super) unreadable: BTreeSet<String>,
     /// The days before this one were removed to make room.
     pub(super) removed_until: Minute,
@@ -72,6 +74,7 @@ impl Days {
         files: &dyn Files,
     ) {
         let before = std::mem::take(&mut self.sizes);
+        self.unreadable.clear();
         for (name, size) in all {
             let Some((kind, day)) = Kind::of(name) else { continue };
             self.sizes[kind as usize].insert(day, *size);
@@ -147,20 +150,31 @@ impl Tier {
         self.days.as_ref().is_some_and(|days| days.of(kind).contains_key(&day))
     }
 
-    /// Reads a file that is about to be replaced. A missing or damaged one is empty.
+    /// Reads a file that is about to be replaced. A missing one is empty, and a damaged one is
+    /// repaired first.
     pub(super) fn load<T: Default>(
-        &self,
+        &mut self,
         kind: Kind,
         day: Minute,
-        read: impl FnOnce(&dyn Files, &str) -> Result<T, ReadError>,
+        read: fn(&dyn Files, &str) -> Result<T, ReadError>,
     ) -> io::Result<T> {
-        match read(&*self.files, &kind.file_name(day)) {
+        let name = kind.file_name(day);
+        match read(&*self.files, &name) {
             Ok(contents) => Ok(contents),
-            Err(ReadError::Io(error)) if error.kind() != io::ErrorKind::NotFound => Err(error),
-            Err(ReadError::Format(later @ FormatError::Later(_))) => {
-                Err(io::Error::other(format!("{}: {later}", kind.file_name(day))))
+            Err(ReadError::Io(error)) if error.kind() == io::ErrorKind::NotFound => {
+                Ok(T::default())
             }
-            Err(_) => Ok(T::default()),
+            Err(ReadError::Io(error)) => Err(error),
+            Err(ReadError::Format(later @ FormatError::Later(_))) => {
+                Err(io::Error::new(io::ErrorKind::Unsupported, format!("{name}: {later}")))
+            }
+            Err(_) => {
+                self.repair(kind, day)?;
+                self.days
+                    .iter_mut()
+                    .for_each(|days| days.repaired.push((name.clone(), day.cell(DAY))));
+                Ok(read(&*self.files, &name).unwrap_or_default())
+            }
         }
     }
 
@@ -188,28 +202,36 @@ impl Tier {
         Ok(())
     }
 
-    /// Removes the files of a day, so that they are built again from the minutes that remain.
-    pub(super) fn forget_day(&mut self, day: Minute) -> io::Result<()> {
-        self.summarise_again(day)?;
-        Kind::ALL.into_iter().try_for_each(|kind| self.remove_day_file(kind, day))
-    }
-
-    fn summarise_again(&mut self, day: Minute) -> io::Result<()> {
+    /// Has the files of these minutes summarised once more.
+    pub(super) fn summarise_again(&mut self, minutes: &Cell) -> io::Result<()> {
         self.job = None;
-        let names = Vec::from_iter(self.of_minutes(&day.cell(DAY)).cloned());
+        let names = Vec::from_iter(self.of_minutes(minutes).cloned());
         let Some(days) = &mut self.days else { return Ok(()) };
         names.iter().for_each(|name| days.forget_file(name));
         days.write_progress(&mut *self.files)
     }
 
-    /// Keeps what is left of a damaged file. Returns the minutes of its day.
+    /// Repairs a damaged file of a day. Returns the minutes of that day.
     pub(super) fn give_up_day_file(&mut self, name: &str) -> Option<RangeInclusive<Minute>> {
         let (kind, day) = Kind::of(name)?;
-        self.summarise_again(day).ok()?;
-        match SummaryFile::read(&*self.files, name) {
-            Ok(rest) if !rest.is_empty() => self.write_day_file(kind, day, &rest.pack()).ok()?,
-            _ => self.remove_day_file(kind, day).ok()?,
-        }
+        self.repair(kind, day).ok()?;
         Some(day..=day.plus(DAY.into()))
+    }
+
+    /// Keeps what is left of a file, and builds the rest again from hours and minutes.
+    fn repair(&mut self, kind: Kind, day: Minute) -> io::Result<()> {
+        self.summarise_again(&day.cell(DAY))?;
+        if kind == Kind::Events {
+            return self.remove_day_file(kind, day);
+        }
+        let mut rest = self.salvaged(kind, day);
+        if kind == Kind::Day {
+            self.salvaged(Kind::Hours, day).sum_up(&day.cell(DAY), &mut rest);
+        }
+        self.write_day_file(kind, day, &rest.pack())
+    }
+
+    fn salvaged(&self, kind: Kind, day: Minute) -> SummaryFile {
+        SummaryFile::salvage(&*self.files, &kind.file_name(day)).unwrap_or_default().0
     }
 }

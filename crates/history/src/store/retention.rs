@@ -92,7 +92,7 @@ impl Tier {
     fn remove_day(&mut self, day: Minute, now: Minute) -> io::Result<()> {
         Kind::ALL.into_iter().try_for_each(|kind| self.remove_day_file(kind, day))?;
         let Some(days) = self.days.as_mut().filter(|_| day <= now) else { return Ok(()) };
-        days.removed_until = day.plus(DAY.into());
+        days.removed_until = days.removed_until.max(day.plus(DAY.into()));
         days.write_progress(&mut *self.files)
     }
 

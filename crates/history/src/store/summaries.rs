@@ -36,7 +36,8 @@ impl Store {
         unwritten: (&[u8], Minute),
         recent: &mut RecentFiles,
     ) -> (Summary, Unread) {
-        let (summary, unread) = Default::default();
+        let summary = Summary { pools_latencies: selection.pools_latencies, ..Summary::default() };
+        let unread = Vec::new();
         let targets = Targets::new(selection);
         let mut query =
             Query { store: self, selection, unwritten, targets, recent, summary, unread };
@@ -77,7 +78,7 @@ impl Query<'_> {
             self.summary.add_ran(cells, &timeline);
             if let Some(source) = source.parse().ok().filter(|_| self.selection.includes(source)) {
                 let series = Series { timeline: timeline.clone(), cells: Vec::new() };
-                self.summary.add_series(cells, &source, series, &[]);
+                self.summary.add_series(cells, &source, &series, &[]);
             }
         }
         Ok(())
@@ -224,8 +225,7 @@ impl Tier {
         let Some(source) = wanted.source.as_ref().filter(|_| wanted.is_of_minutes()) else {
             return;
         };
-        let selection =
-            Selection { source: source.clone(), targets: Vec::new(), cells: vec![minutes] };
+        let selection = Selection::new(source.clone(), Vec::new(), vec![minutes]);
         let mut summary = Summary::default();
         for day in days.within(Kind::Day, &selection.cells[0]) {
             let name = Kind::Day.file_name(day);

@@ -11,6 +11,7 @@ use canary_core::{NodeName, Wall};
 
 use super::day_file::{SummaryFile, pack_events, unpack_events};
 use super::days::Kind;
+use super::files::Files;
 use super::{ReadError, Store, Tier, begun};
 use crate::gather::packed;
 use crate::minute::{Cell, DAY, HOUR, Minute, divided};
@@ -42,6 +43,16 @@ impl Store {
     /// How many complete files of minutes are still to be summarised.
     pub fn backlog(&self, now: Wall) -> usize {
         self.lasting().due(Minute::of(now), "").count()
+    }
+
+    /// The files of days that were repaired since the previous call, with the minutes that they may
+    /// have lost.
+    pub fn take_repaired(&mut self) -> Vec<(String, Cell)> {
+        self.lasting_mut()
+            .days
+            .as_mut()
+            .map(|days| std::mem::take(&mut days.repaired))
+            .unwrap_or_default()
     }
 
     /// Stores summaries from other bots where they are better than this bot's. Each has one cell,
@@ -122,24 +133,67 @@ impl Tier {
     /// Does one step of the job. After an error, the job starts again.
     fn work(&mut self) -> io::Result<()> {
         let Some(mut job) = self.job.take() else { return Ok(()) };
-        let Some(hour) = job.hours.pop_first() else { return self.finish(job) };
-        let names = Vec::from_iter(self.of_minutes(&(hour.plus(-1)..hour.cell(HOUR).end)));
-        let files = names.iter().filter_map(|name| self.files.read(name).ok());
-        let sources = files.flat_map(|bytes| segment::sources(&bytes).unwrap_or_default());
+        let names = Vec::from_iter(job.files.iter().map(|(name, _)| name.clone()));
+        let outcome = match job.hours.pop_first() {
+            Some(hour) => self.add_hour(hour, &mut job).map(|()| self.job = Some(job)),
+            None => self.finish(job),
+        };
+        match (outcome, &mut self.days) {
+            // A later release has written this day's files. That mustn't hold up the other days.
+            (Err(error), Some(days)) if error.kind() == io::ErrorKind::Unsupported => {
+                days.unreadable.extend(names);
+                Ok(())
+            }
+            (outcome, _) => outcome,
+        }
+    }
+
+    fn add_hour(&mut self, hour: Minute, job: &mut Job) -> io::Result<()> {
+        let names = Vec::from_iter(self.of_minutes(&(hour.plus(-1)..hour.cell(HOUR).end)).cloned());
+        let mut sources = BTreeSet::new();
+        for name in &names {
+            match self.files.read(name) {
+                Ok(bytes) => sources.extend(segment::sources(&bytes).unwrap_or_default()),
+                Err(_) => drop(job.unreadable.insert(name.clone())),
+            }
+        }
         // One source at a time needs the least memory.
-        for source in BTreeSet::from_iter(sources) {
+        for source in sources {
             let selection = Selection::all(source.clone(), vec![hour.cell(HOUR)]);
             let (wanted, mut tally) = (selection.wanted(), Tally::new(selection));
             for name in &names {
                 if self.read(name, &wanted, &mut tally).is_err_and(|error| may_pass(&error)) {
-                    job.unreadable.insert((*name).clone());
+                    job.unreadable.insert(name.clone());
                 }
             }
             let (summary, file) =
                 (tally.finish(), self.opened(&mut job.changed, Kind::Hours, hour)?);
             file.offer(&source, hour_of_day(hour), &summary, summary.rank());
         }
-        self.job = Some(job);
+        Ok(())
+    }
+
+    /// Takes the hours and events of some minutes out of the files of their days. Whatever other
+    /// files of minutes have of that time is added again.
+    pub(super) fn forget(&mut self, minutes: &Cell) -> io::Result<()> {
+        let hours = minutes.start.floor(HOUR)..minutes.end.plus(-1).cell(HOUR).end;
+        self.summarise_again(&hours)?;
+        for part in divided(&hours, DAY) {
+            let day = part.start.floor(DAY);
+            if self.has_day_file(Kind::Hours, day) {
+                let (mut file, mut whole) =
+                    (self.load(Kind::Hours, day, SummaryFile::read)?, SummaryFile::default());
+                file.remove_hours(hour_of_day(part.start)..=hour_of_day(part.end.plus(-1)));
+                file.sum_up(&day.cell(DAY), &mut whole);
+                self.write_day_file(Kind::Hours, day, &file.pack())?;
+                self.write_day_file(Kind::Day, day, &whole.pack())?;
+            }
+            if self.has_day_file(Kind::Events, day) {
+                let mut records = self.load(Kind::Events, day, read_events)?;
+                records.retain(|record| !minutes.contains(&record.minute()));
+                self.replace_events(day, &records)?;
+            }
+        }
         Ok(())
     }
 
@@ -170,7 +224,7 @@ impl Tier {
 
     /// The file of a minute's day among those that are `open`.
     fn opened<'a>(
-        &self,
+        &mut self,
         open: &'a mut BTreeMap<Minute, SummaryFile>,
         kind: Kind,
         minute: Minute,
@@ -202,21 +256,30 @@ impl Tier {
             by_day.entry(record.minute().floor(DAY)).or_default().push(record);
         }
         for (day, new) in by_day {
-            let stored =
-                self.load(Kind::Events, day, |files, name| unpack_events(&files.read(name)?))?;
-            let mut records = Vec::new();
-            let all = Wanted::all(Minute(0)..=Minute(u32::MAX));
-            let _ = segment::read(&stored, &all, &mut |record| records.push(record));
-            let segment = packed(&merged(records, new), usize::MAX);
-            if segment != stored {
-                self.write_day_file(Kind::Events, day, &pack_events(&segment))?;
-                if let Some(days) = &mut self.days {
-                    days.event_bytes.insert(day, segment.len() as u64);
-                }
+            let stored = self.load(Kind::Events, day, read_events)?;
+            let known = stored.len();
+            let records = merged(stored, new);
+            if records.len() > known || !self.has_day_file(Kind::Events, day) {
+                self.replace_events(day, &records)?;
             }
         }
         Ok(())
     }
+
+    fn replace_events(&mut self, day: Minute, records: &[Record]) -> io::Result<()> {
+        let segment = packed(records, usize::MAX);
+        self.write_day_file(Kind::Events, day, &pack_events(&segment))?;
+        if let Some(days) = &mut self.days {
+            days.event_bytes.insert(day, segment.len() as u64);
+        }
+        Ok(())
+    }
+}
+
+fn read_events(files: &dyn Files, name: &str) -> Result<Vec<Record>, ReadError> {
+    let (all, mut records) = (Wanted::all(Minute(0)..=Minute(u32::MAX)), Vec::new());
+    segment::read(&unpack_events(&files.read(name)?)?, &all, &mut |record| records.push(record))?;
+    Ok(records)
 }
 
 /// Whether a later attempt, or a later release, may be able to read more of a file.

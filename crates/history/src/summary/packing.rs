@@ -15,6 +15,9 @@ const TARGET_TEXTS_MAX: usize = 64;
 /// A selection covers at most this many minutes, which is more than any query asks for.
 const MINUTES_MAX: u32 = 500 * DAY;
 
+/// Each target of a block may copy the runs of its source, so a short block could need much memory.
+const SHARED_RUNS_MAX: usize = 1 << 20;
+
 /// Names, numbered in the order in which they were first needed.
 #[derive(Debug, Default)]
 pub(crate) struct Names {
@@ -82,13 +85,23 @@ pub(crate) fn unpack_block(
     let mut reader = Reader(block);
     let ran = Timeline::unpack(&mut reader)?;
     summary.add_ran(cells, &ran);
+    let mut shared_runs = 0;
+    let mut series = Series { cells: vec![Stats::default(); stored.len()], ..Series::default() };
     while !reader.0.is_empty() {
         let (number, head) = (reader.number()?, reader.number::<usize>()?);
         let mut body = Reader(reader.take(head >> 1)?);
         let Some(target) = name_of(number) else { continue };
-        let timeline = if head & 1 == 1 { Timeline::unpack(&mut body)? } else { ran.clone() };
-        let stats = stored.iter().map(|_| Stats::unpack(&mut body)).collect::<Result<_, _>>()?;
-        summary.add_series(cells, &target, Series { timeline, cells: stats }, stored);
+        shared_runs += ran.runs();
+        if shared_runs > SHARED_RUNS_MAX {
+            return Err(Malformed);
+        }
+        if head & 1 == 1 {
+            series.timeline = Timeline::unpack(&mut body)?;
+        } else if series.timeline != ran {
+            series.timeline = ran.clone();
+        }
+        series.cells.iter_mut().try_for_each(|stats| stats.unpack(&mut body))?;
+        summary.add_series(cells, &target, &series, stored);
     }
     Ok(())
 }
@@ -120,6 +133,7 @@ impl Selection {
     pub fn pack(&self) -> Vec<u8> {
         let mut out = Vec::new();
         put_text(&mut out, self.source.as_str());
+        out.push(self.pools_latencies.into());
         put(&mut out, self.targets.len() as u64);
         self.targets.iter().for_each(|text| put_text(&mut out, text));
         put(&mut out, self.cells.len() as u64);
@@ -136,6 +150,7 @@ impl Selection {
     pub fn unpack(bytes: &[u8]) -> Option<Self> {
         let mut reader = Reader(bytes);
         let source = reader.name().ok()?;
+        let pools_latencies = reader.byte().ok()? == 1;
         let mut targets = Vec::new();
         for _ in 0..reader.number().ok().filter(|count| *count <= TARGET_TEXTS_MAX)? {
             targets.push(reader.text().ok()?.to_owned());
@@ -146,6 +161,11 @@ impl Selection {
             end = start.checked_add(reader.number().ok().filter(|length| *length > 0)?)?;
             cells.push(Minute(start)..Minute(end));
         }
-        (end - cells.first()?.start.0 <= MINUTES_MAX).then_some(Self { source, targets, cells })
+        (end - cells.first()?.start.0 <= MINUTES_MAX).then_some(Self {
+            source,
+            targets,
+            cells,
+            pools_latencies,
+        })
     }
 }

@@ -128,6 +128,10 @@ impl Stats {
     /// Adds those of another time or path.
     pub fn add(&mut self, other: &Self) {
         self.counts.add(other.counts);
+        self.add_latencies(other);
+    }
+
+    pub(super) fn add_latencies(&mut self, other: &Self) {
         self.spread.add(&other.spread);
         other.medians.iter().for_each(|(median, hours)| self.add_median(*median, *hours));
         self.worst = self.worst.max(other.worst);
@@ -172,27 +176,31 @@ impl Stats {
         }
     }
 
-    pub(super) fn unpack(reader: &mut Reader<'_>) -> Result<Self, Malformed> {
-        let (parts, mut stats) = (reader.byte()?, Self::default());
+    /// Replaces it with packed stats. Queries read millions, so this keeps its memory.
+    pub(super) fn unpack(&mut self, reader: &mut Reader<'_>) -> Result<(), Malformed> {
+        let parts = reader.byte()?;
+        (self.counts, self.worst) = Default::default();
         let fields = if parts & part::TROUBLE == 0 { 1 } else { 5 };
-        for count in stats.counts.fields().into_iter().take(fields) {
+        for count in self.counts.fields().into_iter().take(fields) {
             // Many counts can then be added without an overflow.
             *count = reader.number::<u32>()?.into();
         }
+        self.medians.clear();
         if parts & part::LATENCY != 0 {
             let median: u16 = reader.number()?;
-            stats.worst = Some(code(median.saturating_add(reader.number()?))?);
+            self.worst = Some(code(median.saturating_add(reader.number()?))?);
             let hours: u32 = if parts & part::HOURS == 0 { 1 } else { reader.number()? };
-            stats.medians.push((code(median)?, hours.into()));
+            self.medians.push((code(median)?, hours.into()));
         }
-        stats.slowest_hour = match parts & part::SLOWEST_HOUR {
-            0 => stats.median_code(),
+        self.slowest_hour = match parts & part::SLOWEST_HOUR {
+            0 => self.median_code(),
             _ => Some(code(reader.number()?)?),
         };
+        self.spread.clear();
         if parts & part::SPREAD != 0 {
-            stats.spread = Spread::unpack(reader)?;
+            self.spread.unpack(reader)?;
         }
-        Ok(stats)
+        Ok(())
     }
 }
 

@@ -79,6 +79,10 @@ impl Timeline {
         self.0.is_empty()
     }
 
+    pub(super) fn runs(&self) -> usize {
+        self.0.len()
+    }
+
     /// When the path was measured.
     pub fn measured(&self) -> Spans {
         self.0.iter().map(|run| run.period()).collect()

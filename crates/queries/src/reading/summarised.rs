@@ -102,16 +102,22 @@ impl Reading {
 
 fn selection(source: &NodeName, wanted: &Wanted, cells: Vec<Cell>) -> Selection {
     let target = wanted.target.as_ref().map_or_else(|| "*".to_owned(), NodeName::to_string);
-    Selection { source: source.clone(), targets: vec![target], cells }
+    Selection::new(source.clone(), vec![target], cells)
 }
 
 /// The parts of some minutes, each within one hour, in which a source has no row.
 fn lacking(records: &[Record], source: &NodeName, minutes: &Cell) -> Vec<Cell> {
     let rows = records.iter().filter(|of| matches!(of, Record::Row(row) if row.source == *source));
     let known: BTreeSet<_> = rows.map(Record::minute).collect();
-    // Minutes are removed from the oldest on. Any later gap is in the summaries too.
-    let end = known.first().map_or(minutes.end, |first| minutes.end.min(*first));
-    divided(&(minutes.start..end), HOUR).collect()
+    let mut lacking = Vec::new();
+    for hour in divided(minutes, HOUR) {
+        // Minutes are removed from the oldest on. A gap after the first one is in the summary too.
+        let first = known.range(hour.clone()).next();
+        let is_edge = first.is_none() || first == known.first();
+        let gap = hour.start..first.copied().unwrap_or(hour.end);
+        lacking.extend((is_edge && !gap.is_empty()).then_some(gap));
+    }
+    lacking
 }
 
 /// The positions of the cells with the most failures and lost packets.

@@ -26,7 +26,7 @@ use crate::stored::pulse::PastPulse;
 use crate::stored::silences::planned;
 
 /// A node is asked for as many bars at once as make this many cells of all paths.
-const CELLS_AT_ONCE: usize = 20_000;
+const CELLS_AT_ONCE: usize = 60_000;
 /// With more nodes on a side, a node is asked for all of its targets.
 const TARGETS_NAMED_MAX: usize = 32;
 const COUNTING: &str = "A path counts as down while probes in either direction get no response, or \
@@ -121,7 +121,7 @@ impl Pass<'_> {
             let mut selections = Vec::new();
             for (source, minutes) in sources {
                 let (targets, cells) = (self.targets.clone(), clipped(parts, &minutes));
-                selections.push(Selection { source, targets, cells });
+                selections.push(Selection { source, targets, cells, pools_latencies: true });
             }
             let reading = self.reading;
             let asking = stream::iter(selections)

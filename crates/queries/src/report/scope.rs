@@ -164,11 +164,11 @@ pub async fn check(
 
 /// Whether a node is known, or this bot measured it in the period.
 async fn has_past(reading: &Reading, node: &NodeName, layout: &Layout) -> bool {
-    let selection = Selection {
-        source: reading.source.snapshot().me.name.clone(),
-        targets: vec![node.to_string()],
-        cells: vec![cell(&layout.period)],
-    };
+    let selection = Selection::new(
+        reading.source.snapshot().me.name.clone(),
+        vec![node.to_string()],
+        vec![cell(&layout.period)],
+    );
     layout.node(node, layout.period.end).is_some()
         || !reading.summarize(selection).await.series.is_empty()
 }

@@ -117,7 +117,7 @@ async fn read(reading: &Reading, hosts: &Side, progress: Progress<'_>) -> Servic
     for (source, time) in &hosts.times {
         let stay = time.periods().reduce(|first, later| first.start..later.end);
         let cells = Vec::from_iter(stay.as_ref().map(cell));
-        selections.push(Selection { source: source.clone(), targets: all_targets(), cells });
+        selections.push(Selection::new(source.clone(), all_targets(), cells));
     }
     let (mut done, all) = (0, selections.len());
     let asking = stream::iter(selections)

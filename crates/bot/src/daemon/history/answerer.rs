@@ -14,7 +14,7 @@ use super::keeper::Order;
 use super::marks::Marks;
 
 /// The longest answer to another bot in bytes. A message of the mesh holds more.
-const ANSWER_BYTES_MAX: usize = 384 << 10;
+pub(super) const ANSWER_BYTES_MAX: usize = 384 << 10;
 /// One request covers at most this many minutes, so that its answer is short enough.
 pub(super) const REQUEST_MINUTES_MAX: u32 = 7 * 24 * 60;
 /// The same for a request for all pairs of a source, which needs much more memory.

@@ -55,7 +55,7 @@ pub(super) enum Order {
 /// What other bots have stored about whole hours or days.
 #[derive(Debug, Default)]
 pub(super) struct Copies {
-    /// Each has one cell, and one source.
+    /// Each has one cell and one source, and the times of the store.
     pub(super) summaries: Vec<(Cell, NodeName, Summary)>,
     pub(super) events: Vec<Record>,
 }
@@ -66,6 +66,8 @@ pub(super) struct Shared {
     /// Events for the thread. They are no orders, so that requests cannot crowd them out.
     pub(super) events: Vec<StoredEvent>,
     pub(super) state: HistoryState,
+    /// Milliseconds by which the clock of this host is behind that of the store.
+    pub(super) behind: i64,
     /// The bytes that each day's events take when they're read.
     pub(super) event_bytes: BTreeMap<Minute, u64>,
     /// Whether the store is open, and `lost` has the times before this run.
@@ -291,6 +293,7 @@ impl Keeper {
         let snapshot = self.reader.snapshot();
         let is_new_minute = Minute::of(snapshot.now.wall) != Minute::of(self.latest.now.wall);
         self.follow_clock(&snapshot);
+        canary_net::lock(&self.shared).behind = self.behind;
         if is_new_minute {
             let (minute, missed) =
                 (Minute::of(self.latest.now.wall), &mut canary_net::lock(&self.shared).missed);

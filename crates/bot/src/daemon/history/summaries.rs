@@ -18,6 +18,15 @@ impl Archive {
     /// Sums up the measurements of a node. The node itself has the best record. This bot and the
     /// node's other keepers fill its gaps.
     pub(crate) async fn summarize(&self, selection: &Selection) -> Summary {
+        self.try_summarize(selection).await.unwrap_or_default()
+    }
+
+    /// The same, but it fails if it found nothing because a bot didn't respond.
+    pub(super) async fn try_summarize(
+        &self,
+        selection: &Selection,
+    ) -> Result<Summary, RecallError> {
+        let mut failure = None;
         let (snapshot, Selection { source, cells, .. }) = (self.reader.snapshot(), selection);
         let origin = snapshot.member(source).filter(|member| can_ask(&snapshot, member));
         let is_live = origin.is_some() || *source == snapshot.me.name;
@@ -36,14 +45,17 @@ impl Archive {
                     if matches!(answer, Err(RecallError::None(_))) {
                         holders.push(Holder::WithoutSummaries(member));
                     }
-                    answer.ok()
+                    answer.map_err(|error| failure = Some(error)).ok()
                 }
                 Holder::WithoutSummaries(member) => self.sum_up_rows(member, &part).await.ok(),
             };
             summary.add(cells, found.unwrap_or_default(), &part.cells);
             lacking = summary.lacking(cells, if is_live { RESTART_MINUTES } else { 0 });
         }
-        summary
+        match failure {
+            Some(error @ RecallError::Unanswered(..)) if summary.ran.is_empty() => Err(error),
+            _ => Ok(summary),
+        }
     }
 
     /// Requests a summary, in as many parts as it takes to keep each response short enough.

@@ -1,19 +1,18 @@
 //! The history thread's work on summaries: building them in the background, and reading them.
 
+use std::io;
 use std::time::Instant;
 
-use canary_history::{
-    Cell, DAY, Minute, Selection, Summary, clipped, divided, moved, whole_minutes,
-};
+use canary_history::{DAY, Minute, Selection, Summary, clipped, divided, moved, moved_cell};
 use tokio::sync::oneshot;
-use tracing::info;
+use tracing::{info, warn};
 
 use super::{CLOCK_EXACT, Copies, Keeper, RECORD_INTERVAL};
 
 /// From so many files on, people are told that they are being summarised.
 const BACKLOG_NOTED: usize = 24;
 /// A long query pauses for the recording after this many minutes.
-const SUMMED_AT_ONCE: u32 = 8 * DAY;
+const SUMMED_AT_ONCE: u32 = 64 * DAY;
 
 /// The background work.
 #[derive(Debug)]
@@ -66,18 +65,28 @@ impl Keeper {
         if matches!(outcome, Ok(false)) && std::mem::take(&mut self.summarising.is_noted) {
             info!("the history is summarised");
         }
+        self.end_step(outcome.map(drop));
+    }
+
+    fn end_step(&mut self, outcome: io::Result<()>) {
+        for (file, minutes) in self.store.take_repaired() {
+            warn!(
+                file,
+                "a history file is corrupt; fetching its records from other nodes; check the disk"
+            );
+            self.damaged.insert(file);
+            let lost = minutes.start.start()..minutes.end.start().min(self.now());
+            canary_net::lock(&self.shared).lost.push(lost);
+        }
         self.summarising.trouble = outcome.err().map(|error| error.to_string());
         self.report();
     }
 
-    pub(super) fn keep_copies(&mut self, Copies { mut summaries, events }: Copies) {
-        // With a wrong clock, the hours of this host aren't those of the store.
-        summaries.retain(|_| self.behind == 0);
+    pub(super) fn keep_copies(&mut self, Copies { summaries, events }: Copies) {
         let events = events.into_iter().map(|event| moved(event, self.behind)).collect();
         let kept =
             self.store.keep_summaries(&summaries).and_then(|()| self.store.keep_events(events));
-        self.summarising.trouble = kept.err().map(|error| error.to_string());
-        self.report();
+        self.end_step(kept);
     }
 
     /// Sums up measurements, with the times of a clock that is so many milliseconds behind this
@@ -90,8 +99,7 @@ impl Keeper {
     ) -> Summary {
         let shift = self.behind.saturating_add(ahead);
         let shift = if shift.unsigned_abs() > CLOCK_EXACT / 2 { shift } else { 0 };
-        let cells =
-            Vec::from_iter(asked.cells.iter().map(|cell| later(cell, whole_minutes(shift))));
+        let cells = Vec::from_iter(asked.cells.iter().map(|cell| moved_cell(cell, shift)));
         let mut summary = Summary::default();
         let Some((first, last)) = cells.first().zip(cells.last()) else { return summary };
         for part in
@@ -121,8 +129,4 @@ impl Keeper {
         unread.into_iter().for_each(|(file, error)| self.unreadable(file, &error));
         summary
     }
-}
-
-fn later(cell: &Cell, minutes: i64) -> Cell {
-    cell.start.plus(minutes)..cell.end.plus(minutes)
 }
