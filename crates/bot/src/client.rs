@@ -56,6 +56,8 @@ pub(crate) struct Client {
     warnings: Vec<String>,
     /// The longest time until a response is complete.
     timeout: Duration,
+    /// How long to keep repeating a request that the server is too busy for.
+    busy_wait: Duration,
     /// The additional network that all requests are about.
     network: Option<String>,
 }
@@ -75,6 +77,7 @@ impl Client {
             is_unverified: false,
             warnings: Vec::new(),
             timeout: TIMEOUT,
+            busy_wait: requests::BUSY_WAIT_MAX,
             network: None,
         }
     }
@@ -153,6 +156,11 @@ impl Client {
     #[must_use]
     pub(crate) fn with_timeout(self, timeout: Duration) -> Self {
         Self { timeout, ..self }
+    }
+
+    /// Returns a 429 at once, for a caller that repeats requests in its own way.
+    pub(crate) fn without_retries(self) -> Self {
+        Self { busy_wait: Duration::ZERO, ..self }
     }
 
     /// The URL in use, for messages.

@@ -17,7 +17,7 @@ use crate::text::printable;
 use crate::url::{encoded, query};
 
 /// How long a command waits for a bot that's handling too many queries.
-const BUSY_WAIT_MAX: Duration = Duration::from_secs(60);
+pub(super) const BUSY_WAIT_MAX: Duration = Duration::from_secs(60);
 
 /// When to repeat a request that the bot had no room for.
 fn retry_after(response: &Response<Incoming>) -> Option<Duration> {
@@ -157,7 +157,7 @@ impl Client {
         loop {
             let sending = self.send(method.clone(), path, body.clone(), accept);
             let response = self.within_timeout(sending).await?;
-            let pause = retry_after(&response).filter(|pause| waited + *pause <= BUSY_WAIT_MAX);
+            let pause = retry_after(&response).filter(|pause| waited + *pause <= self.busy_wait);
             let Some(pause) = pause.filter(|_| method == Method::GET) else { return Ok(response) };
             if waited.is_zero() && io::stderr().is_terminal() {
                 let _ = writeln!(io::stderr(), "canary-bot: waiting for the bot's other queries");

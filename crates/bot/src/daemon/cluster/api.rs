@@ -95,7 +95,7 @@ impl Api {
             .map_err(|error| format!("{path}: {error}"))?;
         let server = Client::named(&self.url)
             .map_err(|_| format!("{} is not a valid API server address", self.url))?;
-        let server = server.trusting(vec![Material::File(self.ca.clone())]);
+        let server = server.trusting(vec![Material::File(self.ca.clone())]).without_retries();
         Ok(server.with_token(Some(token), "rejected the pod's service account token".to_owned()))
     }
 
