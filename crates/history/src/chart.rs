@@ -33,7 +33,7 @@ pub struct Step {
     pub latency: Option<Latencies>,
     /// The share of lost packets. `None` if no measurement shows it.
     pub loss: Option<f64>,
-    /// The share of the measured time in which the paths failed.
+    /// The share of failed probes, as the mean of the paths.
     pub failed: f64,
 }
 
@@ -114,17 +114,13 @@ impl Steps {
         loss: Option<f64>,
     ) -> Option<Step> {
         let cell = &self.cells[index];
-        let (mut failing, mut measured) = (0, 0);
-        for path in paths {
-            let [own_failing, own_measured] = path.timeline.failing_and_measured(cell);
-            failing += own_failing;
-            measured += own_measured;
-        }
-        (measured > 0).then(|| Step {
+        let shares =
+            Vec::from_iter(paths.iter().filter_map(|path| failed_share(path, index, cell)));
+        (!shares.is_empty()).then(|| Step {
             at: cell.start,
             latency: Latencies::of(stats),
             loss,
-            failed: failing as f64 / measured as f64,
+            failed: shares.iter().sum::<f64>() / shares.len() as f64,
         })
     }
 }
@@ -143,6 +139,18 @@ impl Bands {
             inner: [spread.percentile(0.25)?, spread.percentile(0.75)?],
             jitter: spread.jitter()?,
         })
+    }
+}
+
+/// `None` if the path wasn't measured. Between two probes, it has the result of the earlier one.
+fn failed_share(path: &Series, index: usize, cell: &Cell) -> Option<f64> {
+    let [failing, measured] = path.timeline.failing_and_measured(cell);
+    match path.cells.get(index).map(|stats| stats.counts) {
+        _ if measured == 0 => None,
+        Some(counts) if counts.attempts > 0 => {
+            Some(counts.failures as f64 / counts.attempts as f64)
+        }
+        _ => Some(failing as f64 / measured as f64),
     }
 }
 

@@ -263,6 +263,16 @@ async fn the_chart_of_a_service_has_the_loss_and_the_failures_of_each_step() {
 }
 
 #[tokio::test]
+async fn the_failure_ratio_of_a_chart_counts_probes() {
+    let api = api_with(&[DB]);
+    api.measure("owl", DB, -40..0, -15..-14, Sample { attempts: 8, failures: 2, ..FAILS });
+    let chart = api.get(&format!("/api/v2/chart?target=db&{PERIOD}")).await;
+    let points = chart["lines"][0]["points"].as_array().unwrap();
+    let point = points.iter().find(|point| point["at"] == time(-15));
+    assert_eq!(point.unwrap()["failure_ratio"], 0.25, "{chart}");
+}
+
+#[tokio::test]
 async fn the_chart_of_a_pair_puts_lost_answers_on_the_way_back() {
     let api = api_with(&[]);
     api.measure("owl", "duck", -40..0, -30..-29, Sample { losses: 8, lost: [0, 8], ..WORKS });

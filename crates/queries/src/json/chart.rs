@@ -90,7 +90,7 @@ pub struct ChartPoint {
     pub jitter_seconds: Option<f64>,
     /// The share of lost packets. Null if no measurement shows it.
     pub packet_loss_ratio: Option<f64>,
-    /// The share of the measured time in which probes failed.
+    /// The share of failed measurements.
     pub failure_ratio: f64,
 }
 
