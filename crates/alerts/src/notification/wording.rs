@@ -196,6 +196,12 @@ pub(crate) fn add_removed_checks(incident: &mut IncidentState, checks: &BTreeSet
         .add_note(format!("The {noun} {titles} {were} removed before a recovery was confirmed."));
 }
 
+/// Says the same without their names.
+pub(crate) fn add_no_check_left(incident: &mut IncidentState) {
+    let why = "No bot runs this alert's checks any more. The problem may still be there.";
+    incident.text.add_note(why.to_owned());
+}
+
 /// Says that an alert resolves because no bot notifies its receiver any more.
 pub(crate) fn add_removed_receiver(incident: &mut IncidentState) {
     let why = "This receiver was removed, so it won't hear any more about this. The problem may \

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use canary_core::{ServiceCheck, Time};
 use canary_insight::limits::RESUMED_WITHIN;
-use canary_insight::{COUNTING_WINDOW, Course, Severity};
+use canary_insight::{COUNTING_WINDOW, Course, Severity, Subkind};
 
 use crate::down::edits::{Followed, Replacement};
 use crate::ledger::alert::Alert;
@@ -41,14 +41,31 @@ fn is_found_again(Impact { incident, .. }: &Impact, alert: &Alert, round: &Round
     if incident.course != Course::Outage || round.now.time.since(round.started) > RESUMED_WITHIN {
         return false;
     }
-    incident.checks.iter().filter(|check| !alert.scope.has_check(check)).any(|check| {
-        let nodes = round.snapshot.nodes().map(|node| &node.record).chain([&round.snapshot.me]);
-        let zones: BTreeSet<_> = nodes.filter_map(|node| node.labels.value("zone")).collect();
-        let mut ids = zones
-            .into_iter()
-            .chain([""])
-            .map(|zone| ComponentId::of_check(check, zone, incident.severity));
-        ids.any(|id| alert.cover.covers(id))
+    let mut edited = incident.checks.iter().filter(|check| !alert.scope.has_check(check));
+    edited.any(|check| ids(check, incident.severity, round).any(|id| alert.cover.covers(id)))
+}
+
+/// The ids that a check may have in the mesh's zones.
+fn ids(
+    check: &ServiceCheck,
+    severity: Severity,
+    round: &Round<'_>,
+) -> impl Iterator<Item = ComponentId> {
+    let nodes = round.snapshot.nodes().map(|node| &node.record).chain([&round.snapshot.me]);
+    let zones: BTreeSet<_> = nodes.filter_map(|node| node.labels.value("zone")).collect();
+    zones.into_iter().chain([""]).map(move |zone| ComponentId::of_check(check, zone, severity))
+}
+
+/// Whether the alert is about failing checks, and no member has any of them. That's all a bot knows
+/// of a removal if it started too late to see them fail.
+pub(crate) fn has_no_check_left(alert: &Alert, round: &Round<'_>) -> bool {
+    let subkind = alert.summary.as_ref().and_then(|summary| summary.subkind);
+    if subkind != Some(Subkind::CheckFailed) || alert.scope.has_paths() {
+        return false;
+    }
+    !round.snapshot.checks().keys().any(|check| {
+        let mut own = Severity::ALL.into_iter().flat_map(|severity| ids(check, severity, round));
+        alert.scope.has_check(check) || own.any(|id| alert.cover.lists(id))
     })
 }
 

@@ -19,7 +19,8 @@ use crate::ledger::Entry;
 use crate::ledger::alert::Alert;
 use crate::ledger::peers::FaultState;
 use crate::notification::wording::{
-    add_removed, add_removed_checks, add_removed_receiver, add_unknown_end, describe_new_baseline,
+    add_no_check_left, add_removed, add_removed_checks, add_removed_receiver, add_unknown_end,
+    describe_new_baseline,
 };
 use crate::notification::{Length, MessageKind, Notification};
 use crate::round::impact::Impact;
@@ -346,7 +347,12 @@ impl Tracker {
         }
         let removed = recovery::removed_hosts(&entry.alert, round);
         let removed_checks = edits::removed(&entry.alert, round);
-        let is_recovery = !is_unknown && removed.is_empty() && removed_checks.is_empty();
+        let is_removed_unseen = self.phase == Phase::Unseen
+            && !is_unknown
+            && removed_checks.is_empty()
+            && edits::has_no_check_left(&entry.alert, round);
+        let is_recovery =
+            !is_unknown && removed.is_empty() && removed_checks.is_empty() && !is_removed_unseen;
         let ending = if is_recovery { Ending::Recovery } else { Ending::Unconfirmed };
         let mut end = resolution::compose(&entry.alert, &self.opening, period, ending, round);
         if self.severity_max > entry.alert.severity {
@@ -374,6 +380,10 @@ impl Tracker {
         if !removed_checks.is_empty() {
             end.is_removal = true;
             add_removed_checks(Arc::make_mut(&mut end.incident), &removed_checks);
+        }
+        if is_removed_unseen {
+            end.is_removal = true;
+            add_no_check_left(Arc::make_mut(&mut end.incident));
         }
         end
     }

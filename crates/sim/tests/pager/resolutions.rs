@@ -225,6 +225,26 @@ fn a_removed_host_ends_as_removed_even_if_the_sender_never_saw_it() {
     assert!(matches!(&ends[..], [end] if end.alert.is_removal), "{:?}", texts(&ends));
 }
 
+#[test]
+fn a_removed_check_ends_as_removed_even_if_the_sender_never_saw_it_fail() {
+    let mut notes = String::new();
+    for name in ["a1", "a2", "a3"] {
+        let mut mesh = Mesh::start("a1 a2 a3", pager(30));
+        mesh.set_database(Some(Failure::Refused));
+        assert_eq!(mesh.pass(60).len(), 1);
+        for host in mesh.world.ids() {
+            mesh.world.set_checks(host, Vec::new());
+        }
+        assert!(mesh.pass(5).is_empty());
+        mesh.kill(name);
+        mesh.repair(name);
+        let ends = mesh.pass(600);
+        assert!(matches!(&ends[..], [end] if end.alert.is_removal), "{name}: {:?}", texts(&ends));
+        notes += &ends[0].alert.details(ends[0].wall);
+    }
+    assert!(notes.contains("No bot runs this alert's checks any more."), "{notes}");
+}
+
 /// After lost packets, bots measure faster. A timeout then looks like a rate limit, so they pause.
 #[test]
 fn a_relapse_that_leaves_no_results_for_a_while_is_not_resolved() {
