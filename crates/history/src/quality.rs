@@ -293,7 +293,7 @@ impl Quality {
         match self.waiting.get_mut(source).and_then(|backs| backs.remove(target)) {
             Some(back) => self.count([source, target], &runs, &back),
             None => {
-                drop(self.waiting.entry(target.clone()).or_default().insert(source.clone(), runs))
+                self.waiting.entry(target.clone()).or_default().insert(source.clone(), runs);
             }
         }
     }

@@ -50,7 +50,7 @@ fn a_full_history_of_200_hosts_needs_10_megabytes_and_its_answers_are_short() {
         for record in &mut rows {
             match record {
                 Record::Row(Row { minute, .. }) | Record::Spreads(Spreads { minute, .. }) => {
-                    *minute = last
+                    *minute = last;
                 }
                 _ => {}
             }

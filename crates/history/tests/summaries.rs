@@ -76,7 +76,7 @@ impl Mesh {
                     failed_before: false,
                 }));
             }
-            let route = if minute.0 / 500 % 2 == 0 { 300.0 } else { 18_000.0 };
+            let route = if (minute.0 / 500).is_multiple_of(2) { 300.0 } else { 18_000.0 };
             let answered = if failure.is_some() { 0 } else { 12 };
             let probes = (0..answered).map(|_| route / (0.02 + rng.f64()).powf(0.4) / 1e6);
             let probes = Vec::from_iter(probes.map(Duration::from_secs_f64));

@@ -107,7 +107,10 @@ impl ServicePaths {
 
     /// Takes the services out of a summary, each with the sum of its cells.
     pub(crate) fn take_totals(&mut self, source: &NodeName, summary: &mut Summary) {
-        for (target, series) in summary.series.extract_if(.., |target, _| may_be_service(target)) {
+        let all = std::mem::take(&mut summary.series).into_iter();
+        let (services, nodes) = all.partition(|(target, _)| may_be_service(target));
+        summary.series = nodes;
+        for (target, series) in services {
             self.add(source, target, Series { cells: vec![series.total()], ..series });
         }
     }
