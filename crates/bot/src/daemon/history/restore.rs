@@ -25,6 +25,8 @@ const LOOK_INTERVALS: (Duration, Duration) = (Duration::from_millis(100), Durati
 /// A rolling upgrade replaces the next bot when this one is ready. So it is not ready while it
 /// fetches, but at most for this time.
 const UNREADY_MAX: Duration = Duration::from_secs(60);
+/// How long after its start a bot waits for the rows that say which peers have summaries.
+const ROWS_WAIT_MAX: Duration = Duration::from_secs(3);
 /// So many bots are asked for the hours that have records.
 const WITNESSES: usize = 3;
 /// For so long after its start, a bot puts off the records that it need not have yet. It is short,
@@ -76,6 +78,10 @@ fn named(records: &[Record]) -> BTreeMap<NodeName, RangeInclusive<Minute>> {
     named
 }
 
+fn lacks_rows(snapshot: &Snapshot) -> bool {
+    snapshot.nodes().any(|member| can_ask(snapshot, member) && member.row.is_none())
+}
+
 impl Archive {
     /// Fetches lost records whenever there are some. Never returns.
     pub(crate) async fn restore(self: Arc<Self>) {
@@ -84,6 +90,9 @@ impl Archive {
         let mut backlog = Backlog { put_off: Some(Vec::new()), ..Backlog::default() };
         let first = async {
             while !self.reader.snapshot().settled || !canary_net::lock(&self.shared).is_open {
+                alarm.after(LOOK_INTERVALS.0).await;
+            }
+            while started.elapsed() < ROWS_WAIT_MAX && lacks_rows(&self.reader.snapshot()) {
                 alarm.after(LOOK_INTERVALS.0).await;
             }
             self.fetch_lost(&mut backlog).await;

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use canary_core::MemberView;
 use canary_history::{Cell, DAY, HOUR, Minute, Selection, Summary, Wanted, clipped, divided};
+use canary_insight::rollout::predates_mesh_file;
 use canary_node::RecallError;
 
 use super::keeper::Order;
@@ -64,6 +65,10 @@ impl Archive {
         member: &MemberView,
         selection: &Selection,
     ) -> Result<Summary, RecallError> {
+        // A 0.5.0 bot would count the unknown call as a malformed message.
+        if member.row.as_deref().is_some_and(predates_mesh_file) {
+            return Err(RecallError::None(member.record.name.clone()));
+        }
         let (mut summary, mut parts) = (Summary::default(), vec![selection.cells.clone()]);
         while let Some(cells) = parts.pop() {
             let part = selection.with_cells(cells);
