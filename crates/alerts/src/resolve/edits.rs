@@ -56,11 +56,12 @@ fn ids(
     zones.into_iter().chain([""]).map(move |zone| ComponentId::of_check(check, zone, severity))
 }
 
-/// Whether the alert is about failing checks, and no member has any of them. That's all a bot knows
-/// of a removal if it started too late to see them fail.
+/// Whether the alert is about failing checks that this bot has never seen working, and no member has
+/// any of them. That's all a bot knows of a removal if it started around that time.
 pub(crate) fn has_no_check_left(alert: &Alert, round: &Round<'_>) -> bool {
     let subkind = alert.summary.as_ref().and_then(|summary| summary.subkind);
-    if subkind != Some(Subkind::CheckFailed) || alert.scope.has_paths() {
+    let has_worked = alert.cover.components.keys().any(|id| round.down.has_worked(*id));
+    if subkind != Some(Subkind::CheckFailed) || alert.scope.has_paths() || has_worked {
         return false;
     }
     !round.snapshot.checks().keys().any(|check| {

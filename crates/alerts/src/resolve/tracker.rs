@@ -347,8 +347,7 @@ impl Tracker {
         }
         let removed = recovery::removed_hosts(&entry.alert, round);
         let removed_checks = edits::removed(&entry.alert, round);
-        let is_removed_unseen = self.phase == Phase::Unseen
-            && !is_unknown
+        let is_removed_unseen = !is_unknown
             && removed_checks.is_empty()
             && edits::has_no_check_left(&entry.alert, round);
         let is_recovery =
