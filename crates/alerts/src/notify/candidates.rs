@@ -176,8 +176,9 @@ impl Context<'_> {
         let has_lasted = failure.down.end.max(failure.down.start) >= lasts_at;
         let learned_at = self.round.started + LEARNING_TIME;
         // When a check is down, its warning goes out with the critical notification.
-        let is_minor =
-            impact.is_some_and(|of| self.impacts[of].incident.severity > failure.severity());
+        let is_minor = impact.map(|position| &self.impacts[position]).is_some_and(|impact| {
+            impact.incident.severity > failure.severity() && !impact.has_silenced_page(self.round)
+        });
         let facts = Facts {
             status,
             covered_by: self.covering_alert(id),

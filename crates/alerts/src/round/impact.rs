@@ -107,6 +107,16 @@ impl Impact {
         found.cloned()
     }
 
+    /// Whether everything that makes the incident critical is silenced, so no page will name the
+    /// rest of it.
+    pub(crate) fn has_silenced_page(&self, round: &Round<'_>) -> bool {
+        let failures = self.components.iter().map(|component| &round.down.failures[component]);
+        let mut down = failures.filter(|of| of.component.is_down() && of.goes_on()).peekable();
+        self.is_of_components
+            && down.peek().is_some()
+            && down.all(|failure| matches!(failure.suppression, Some(Suppression::Silence(_))))
+    }
+
     /// Whether this is an outage on an additional network whose hosts this bot doesn't see as down.
     pub(crate) fn has_unseen_components(&self) -> bool {
         self.incident.network.is_some()

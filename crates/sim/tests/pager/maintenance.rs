@@ -2,16 +2,19 @@
 
 use std::time::Duration;
 
-use canary_alerts::Window;
-use canary_core::{Failure, Wall};
+use canary_alerts::MessageKind::{Ended, Opened};
+use canary_alerts::{MessageKind, Window};
+use canary_core::{Failure, ServiceCheck, Wall};
 use canary_history::when;
+use canary_insight::Severity;
+use canary_insight::Severity::{Critical, Warning};
 use canary_insight::clock::later;
 use canary_insight::silences::Silence;
 use canary_sim::HostId;
-use canary_sim::bots::Bots;
+use canary_sim::bots::{Bots, Message};
 
 use super::teams::printer;
-use super::{Mesh, database, headlines};
+use super::{Mesh, check, database, headlines};
 
 /// A window for the database starts in one to two minutes, and lasts for ten.
 fn before_window() -> Mesh {
@@ -80,4 +83,37 @@ fn ending_an_occurrence_on_one_bot_ends_it_on_all() {
     for host in mesh.world.ids() {
         assert!(mesh.bots.monitor(host).unwrap().silences().iter().all(|of| of.ended.is_some()));
     }
+}
+
+/// The database is silenced and down, and its server drops the large pings of another check.
+fn with_warning_beside_silenced_outage() -> (Mesh, ServiceCheck) {
+    let large = check("ping:10.0.0.9#name=large&size=5000");
+    let mut mesh = Mesh::start("a1 a2 a3 b1 b2", Bots::with_chat());
+    mesh = mesh.with_checks(&[database(), large.clone()]);
+    mesh.silence_for("database", Duration::from_secs(600));
+    mesh.set_database(Some(Failure::Refused));
+    mesh.set_checks_failing(std::slice::from_ref(&large), Some(Failure::TooLarge));
+    let messages = mesh.pass(120);
+    assert_eq!(kinds_and_severities(&messages), [(Opened, Warning)]);
+    assert!(headlines(&messages)[0].contains("large"), "{:?}", headlines(&messages));
+    (mesh, large)
+}
+
+fn kinds_and_severities(messages: &[Message]) -> Vec<(MessageKind, Severity)> {
+    messages.iter().map(|message| (message.alert.kind, message.alert.severity)).collect()
+}
+
+#[test]
+fn a_warning_beside_a_silenced_outage_of_its_server_resolves_by_itself() {
+    let (mut mesh, large) = with_warning_beside_silenced_outage();
+    mesh.set_checks_failing(&[large], None);
+    assert_eq!(kinds_and_severities(&mesh.pass(120)), [(Ended, Warning)]);
+    assert_eq!(headlines(&mesh.pass(450)), ["database is down"]);
+}
+
+#[test]
+fn an_outage_that_outlasts_its_silence_pages_beside_a_warning_about_its_server() {
+    let (mut mesh, _) = with_warning_beside_silenced_outage();
+    assert!(mesh.pass(450).is_empty());
+    assert_eq!(kinds_and_severities(&mesh.pass(120)), [(Opened, Critical)]);
 }
