@@ -69,10 +69,10 @@ pub(super) fn packets_lost(
     let (ratio, meaning) = match impact.direction {
         LossDirection::Unknown => (
             packet_loss(bad_share, impact.packets / 2.0),
-            Some("That's for round trips, as ping counts them"),
+            Some("The rate is for round trips, as ping counts them"),
         ),
         LossDirection::OneWay => (loss, None),
-        LossDirection::BothWays => (loss, Some("That's in each direction")),
+        LossDirection::BothWays => (loss, Some("The rate is the loss in each direction")),
     };
     let text = rate_or_range(ratio, impact.stalled + impact.failed);
     let mut draft = Draft::new(format!("About {text} of packets {way} have been lost"), advice);
@@ -90,11 +90,11 @@ pub(super) fn packets_lost(
     draft
 }
 
-/// Such as `That limits a TCP transfer to an estimated 10 Mbit/s`. `None` on a short path.
+/// Such as `The loss limits a TCP transfer to an estimated 10 Mbit/s`. `None` on a short path.
 pub(super) fn transfer_speed(loss: f64, tolerance: Tolerance) -> Option<String> {
     let megabits = tolerance.transfer_bits_per_second(loss)? / 1e6;
     let megabits = nearest(&SPEED_STEPS, |step| step.ln() - megabits.ln());
-    Some(format!("That limits a TCP transfer to an estimated {megabits} Mbit/s"))
+    Some(format!("The loss limits a TCP transfer to an estimated {megabits} Mbit/s"))
 }
 
 /// The packet loss at which a share of the attempts loses at least one of its `packets`.
