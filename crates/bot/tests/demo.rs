@@ -33,4 +33,6 @@ fn the_shop_fails_on_its_content_and_an_edited_mesh_file_adds_a_check() {
     assert_contains(&stdout(&applied), &["+ check    payments", "revision 2 on all 3 nodes"]);
     let checks = || stdout(&ask(&["checks"]));
     eventually!(secs(60), || checks().contains("\"DOWN\" instead of \"UP\""), "{}", checks());
+    let status = stdout(&ask(&["status"]));
+    assert!(!status.contains("mesh file, and"), "every bot stores the file: {status}");
 }

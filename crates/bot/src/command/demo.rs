@@ -7,7 +7,6 @@ mod services;
 
 use std::fmt;
 use std::io::{self, IsTerminal as _, Write};
-use std::path::Path;
 use std::time::{Duration, Instant};
 
 use tokio::signal::unix::{SignalKind, signal};
@@ -23,6 +22,7 @@ use crate::command::error::RunError;
 use crate::daemon::error::DaemonError;
 use crate::daemon::log;
 use crate::render::matrix::Grid;
+use crate::text::shell_quoted;
 
 /// The most bots of a demonstration. More do not fit a terminal.
 pub(crate) const BOTS_MAX: usize = 20;
@@ -57,7 +57,13 @@ pub(crate) async fn run(demo: Demo) -> Result<bool, RunError> {
     let services = Services::start().await.map_err(listen_error)?;
     let (api_token, mesh_token) = (new_token()?, new_token()?);
     let files = Files::create(&services, &api_token).map_err(RunError::Demo)?;
-    let common = Common { api_token, mesh_token, admin_key: files.key.public(), fault: demo.fault };
+    let common = Common {
+        api_token,
+        mesh_token,
+        admin_key: files.key.public(),
+        fault: demo.fault,
+        directory: files.directory.clone(),
+    };
     let begun = Instant::now();
     let (way, ways) = watch::channel(Way::Open);
     let mut bots: Vec<Shown> = Vec::new();
@@ -79,9 +85,7 @@ pub(crate) async fn run(demo: Demo) -> Result<bool, RunError> {
     let applied = bots[0].mesh_file.submit(revision.reveal().to_vec(), false).await;
     applied.map_err(|(_, why)| RunError::Demo(why))?;
     let mut screen = Screen::new(io::stdout());
-    screen
-        .introduce(&bots, hanging.is_some(), &common, &files.directory)
-        .map_err(RunError::Stdout)?;
+    screen.introduce(&bots, hanging.is_some(), &common).map_err(RunError::Stdout)?;
     let deadline = demo.duration.map(|duration| begun + duration);
     let mut breaks_at = demo.fault.map(|fault| (begun + fault.after(), fault));
     let mut tick = tokio::time::interval(REDRAW);
@@ -155,8 +159,7 @@ impl<W: Write> Screen<W> {
         &mut self,
         bots: &[Shown],
         one_hangs: bool,
-        Common { api_token: token, fault, .. }: &Common,
-        directory: &Path,
+        Common { api_token: token, fault, directory, .. }: &Common,
     ) -> io::Result<()> {
         let count = bots.len() + usize::from(one_hangs);
         writeln!(
@@ -179,10 +182,13 @@ impl<W: Write> Screen<W> {
             writeln!(self.out, "  curl -H \"Authorization: Bearer $TOKEN\" {url}{path}")?;
         }
         let program = std::env::args_os().next().unwrap_or_else(|| "canary-bot".into());
-        let (program, directory) = (program.display(), directory.display());
+        let program = program.to_string_lossy();
+        // Only a NUL can't be quoted, and no argument has one.
+        let program = shlex::try_quote(&program).unwrap_or_default();
+        let directory = shell_quoted(&directory.to_string_lossy());
         writeln!(
             self.out,
-            "  DEMO='{directory}'\n  \
+            "  DEMO={directory}\n  \
              export CANARY_SERVER={url} CANARY_TOKEN_FILE=\"$DEMO/{TOKEN_FILE}\"\n  \
              {program} top\n\n\
              To change the checks on all bots, edit $DEMO/{MESH_FILE} and apply it:\n  \

@@ -2,7 +2,7 @@
 
 use std::io;
 use std::net::SocketAddr;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use canary_api::MeshFileSource;
@@ -34,6 +34,8 @@ pub(super) struct Common {
     pub(super) mesh_token: Token,
     pub(super) admin_key: PublicKey,
     pub(super) fault: Option<Fault>,
+    /// Each bot stores the mesh file below it.
+    pub(super) directory: PathBuf,
 }
 
 impl Common {
@@ -50,8 +52,9 @@ impl Common {
         );
         let mut problems = Vec::new();
         let sources = Sources::of_text(Path::new("demo.toml"), &text, &mut problems);
-        let settings = Settings::parse(&sources, problems)
+        let mut settings = Settings::parse(&sources, problems)
             .map_err(|problems| RunError::Demo(problems[0].to_string()))?;
+        settings.content.history.directory = Some(self.directory.join(name));
         let local = Local::new(&settings, &sources);
         Ok((settings, local))
     }
