@@ -219,9 +219,11 @@ pub(super) fn init(matches: &ArgMatches) -> Result<ExitCode, RunError> {
             admin_key::PATH
         );
     }
-    if done.written.iter().any(|path| path == MESH_TOKEN) {
-        text += "\nThis is the first host of a new mesh.";
-    }
+    let others = if done.written.iter().any(|path| path == MESH_TOKEN) {
+        "This is the first host of a new mesh.\nOn every other host, run:"
+    } else {
+        "To add a host to the mesh, run this there:"
+    };
     let mut mesh = match done.settings.config.mesh_name.as_str() {
         "" => String::new(),
         name => format!(" --mesh-name {}", shell_quoted(name)),
@@ -231,7 +233,7 @@ pub(super) fn init(matches: &ArgMatches) -> Result<ExitCode, RunError> {
     mesh.extend(rules.iter().map(|rule| format!(" {}", rule_flag(rule))));
     let own = own_target(&done.settings).to_string();
     let host = own.strip_suffix(&format!(":{}", Key::ListenPort.flag().default)).unwrap_or(&own);
-    let _ = write!(text, "\nOn every other host, run:\n\n  sudo canary-bot join {host}{mesh}\n\n");
+    let _ = write!(text, "\n{others}\n\n  sudo canary-bot join {host}{mesh}\n\n");
     if !rules.is_empty() {
         text += "Add --label KEY=VALUE for each label that the reachability rules use to match \
             that host.\n\
