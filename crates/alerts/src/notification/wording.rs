@@ -128,11 +128,10 @@ pub(crate) fn details(notification: &Notification, now: Wall) -> String {
     let period = format!("{lasted} ({since} to {})", clock(closed, now));
     let mut sentences = vec![match length {
         Length::Measured => format!("{subject} lasted {period}."),
-        Length::WithGap => format!(
-            "{subject} lasted up to {period}, which includes time with no \
-         data."
-        ),
-        Length::Unfinished => format!("The alert was open for {period}."),
+        Length::WithGap => {
+            format!("{subject} lasted up to {period}, which includes time with no data.")
+        }
+        Length::Unfinished => format!("The fault had gone on for {period} when its alert ended."),
     }];
     if !incident.checks.iter().all(|check| names_check(headline, check)) {
         let checks = list(incident.checks.iter().map(ServiceCheck::title));
