@@ -386,10 +386,7 @@ fn a_team_hears_about_its_own_checks_except_during_its_maintenance_window() {
         [("postgres", 9, "dba"), ("printer", 10, "office"), ("backup", 11, "ops")]
     {
         file += &(check(name, &format!("tcp:127.0.0.{port}:9"))
-            + &format!(
-                "label = \
-         ['team={team}']\n"
-            ));
+            + &format!("label = ['team={team}']\n"));
     }
     let started = when::date_time(canary_net::clock::wall());
     file += &format!(
@@ -429,10 +426,6 @@ fn a_team_hears_about_its_own_checks_except_during_its_maintenance_window() {
     mesh.await_output(1, &["alert", "list"], "tested: test alert");
     assert_contains(
         &mesh.bots[0].ask(&["alert", "test", "bda"]).1,
-        &[
-            "no receiver has that \
-     name",
-            "dba",
-        ],
+        &["no receiver has that name", "dba"],
     );
 }

@@ -177,13 +177,8 @@ impl Outbox {
             let at = advanced(self.scheduler.now, now).wall;
             let test =
                 Notification::new(Arc::new(IncidentState::unknown(Id(0), at)), MessageKind::Opened);
-            let notification = Notification {
-                headline: "test \
-             alert"
-                    .to_owned(),
-                members: Vec::new(),
-                ..test
-            };
+            let notification =
+                Notification { headline: "test alert".to_owned(), members: Vec::new(), ..test };
             self.finished.push(Finished { notification, effect: Effect::Tested, at: now });
         }
     }

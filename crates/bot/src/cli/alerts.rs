@@ -98,10 +98,7 @@ fn message_row(message: AlertMessage) -> Vec<String> {
             or_dash(None),
             or_dash(None),
             sender,
-            format!(
-                "{effect}: \
-         {headline}"
-            ),
+            format!("{effect}: {headline}"),
         ];
     }
     vec![seconds(&at), id, severity, sender, format!("{effect}: {headline}")]

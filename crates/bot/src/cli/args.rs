@@ -133,10 +133,11 @@ fn alerting() -> Command {
             "Have the running bot send a test alert and its resolution to each receiver, and \
              ping its watchdog",
         )
-        .arg(Arg::new("receiver").value_name("RECEIVER").help(
-            "Only test the receiver with this \
-         name",
-        ))
+        .arg(
+            Arg::new("receiver")
+                .value_name("RECEIVER")
+                .help("Only test the receiver with this name"),
+        )
         .arg(option("server", "URL", server).env("CANARY_SERVER"))
         .args(settings())
         .after_help(

@@ -36,10 +36,12 @@ pub(super) fn commands() -> [Command; 4] {
     let by = "Who is making this change, as shown on every node [default: USER at HOST]";
     let apply = Command::new("apply")
         .about("Set the checks, receivers and reachability rules of the whole mesh from one file")
-        .arg(Arg::new("file").required(true).value_name("FILE").help(
-            "The mesh file, such as \
-         mesh.toml",
-        ))
+        .arg(
+            Arg::new("file")
+                .required(true)
+                .value_name("FILE")
+                .help("The mesh file, such as mesh.toml"),
+        )
         .arg(switch("dry-run", "Only show what would change"))
         .arg(switch("yes", "Don't ask before removing every receiver, or splitting the mesh"))
         .arg(option("key-file", "PATH", key))

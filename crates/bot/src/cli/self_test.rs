@@ -65,10 +65,7 @@ pub(super) fn alert(matches: &ArgMatches) -> Result<ExitCode, RunError> {
         Err(error) => test_here(
             settings,
             name,
-            &format!(
-                "the bot on this host couldn't be queried \
-             ({error})"
-            ),
+            &format!("the bot on this host couldn't be queried ({error})"),
         ),
     }
 }

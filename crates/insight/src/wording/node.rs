@@ -155,17 +155,8 @@ fn cut_off(node: &NodeFacts, summary: &FailureSummary) -> Draft {
     let is_refused = summary.main_failure() == Some(Failure::Refused);
     let firewall = format!("a firewall is refusing connections from {name}");
     if let Some(peers) = &node.peers {
-        let label = peers
-            .labels
-            .first()
-            .map(|label| {
-                format!(
-                    " \
-         ({})",
-                    crate::format::label(label)
-                )
-            })
-            .unwrap_or_default();
+        let label = peers.labels.first().map(|label| crate::format::label(label));
+        let label = label.map(|label| format!(" ({label})")).unwrap_or_default();
         let are = inflect(peers.nodes.len(), "that node is", "those nodes are");
         let otherwise = if is_refused { firewall } else { format!("{name} has lost its network") };
         return Draft::new(

@@ -208,11 +208,9 @@ fn hosts(checks: &FailingChecks) -> String {
             format!("{}, the only node that checks it,", hosts[0])
         }
         CheckLocation::Host => format!("{}, but no other node,", hosts[0]),
-        CheckLocation::Label(label) => format!(
-            "{} ({number}), but nowhere \
-         else,",
-            crate::format::label(label)
-        ),
+        CheckLocation::Label(label) => {
+            format!("{} ({number}), but nowhere else,", crate::format::label(label))
+        }
         CheckLocation::Way if checks.all.len() == 1 => {
             format!("{} of {measured} nodes ({})", hosts.len(), list(hosts))
         }

@@ -117,27 +117,16 @@ fn services_that_recover_one_by_one_each_get_their_own_length() {
     mesh.set_checks_failing(&[printer()], None);
     let text = texts(&mesh.pass(100)).concat();
     assert!(
-        text.contains("database for 1 minute")
-            && text.contains(
-                "printer for 5 \
-     minutes"
-            ),
+        text.contains("database for 1 minute") && text.contains("printer for 5 minutes"),
         "{text}"
     );
 }
 
 #[test]
 fn a_length_says_so_if_no_bot_ran_for_a_part_of_it() {
-    for (stopped, is_repaired, has_gap) in [
-        ("a1 a2 a3", true, true),
-        (
-            "a1 a2 \
-     a3",
-            false,
-            true,
-        ),
-        ("a1", false, false),
-    ] {
+    for (stopped, is_repaired, has_gap) in
+        [("a1 a2 a3", true, true), ("a1 a2 a3", false, true), ("a1", false, false)]
+    {
         let mut mesh = Mesh::start("a1 a2 a3", pager(30));
         mesh.set_database(Some(Failure::Refused));
         assert_eq!(mesh.pass(60).len(), 1);

@@ -89,10 +89,9 @@ pub(crate) fn parts(text: &str) -> Vec<Cow<'_, str>> {
 /// The advice about `[check]`, and about a table where none belongs.
 pub(crate) fn not_a_table(key: &str) -> String {
     match key {
-        "check" | "receiver" | "maintenance" => format!(
-            "each {key} starts with [[{key}]], in \
-         double brackets"
-        ),
+        "check" | "receiver" | "maintenance" => {
+            format!("each {key} starts with [[{key}]], in double brackets")
+        }
         _ => format!("{key} can't be a table"),
     }
 }
@@ -187,8 +186,7 @@ pub(super) fn settings(
         else {
             if key == Subject::Maintenance.name() {
                 problem(format!(
-                    "has a maintenance window on line {line}; move it to the mesh \
-                 file"
+                    "has a maintenance window on line {line}; move it to the mesh file"
                 ));
                 continue;
             }
