@@ -1,5 +1,7 @@
 //! Tests that running bots say when they could not alert, and that the commands ask them.
 
+use std::io::{Read as _, Write as _};
+use std::net::TcpStream;
 use std::os::unix::fs::PermissionsExt as _;
 use std::process::Output;
 use std::time::Duration;
@@ -8,7 +10,7 @@ use crate::support::pki::Directory;
 use crate::support::webhook::Webhook;
 use crate::support::{
     Bot, Plan, TOKEN, assert_contains, assert_exit, bot_command, eventually, free_port_at, mesh_of,
-    own_address, plans, secs, stderr, stdout,
+    own_address, plans, secs, status_of, stderr, stdout,
 };
 
 const LIMIT: Duration = secs(30);
@@ -131,6 +133,35 @@ fn only_an_operator_or_the_user_of_the_bot_can_send_a_test_alert() {
     std::fs::remove_file(&key).unwrap();
     assert_exit(&test(&reader), 1, &["needs an operator token"]);
     assert_exit(&test(&operator), 0, &["sent by the running bot"]);
+}
+
+#[test]
+fn a_malformed_test_alert_is_a_bad_request() {
+    let directory = Directory::new();
+    let operator = directory.write("operator", "the-token-of-the-operator");
+    let mut plan = plans(1).remove(0);
+    plan.add(&["--operator-token-file", &operator]);
+    let bot = plan.start();
+    eventually!(LIMIT, || bot.ask(&["nodes"]).0);
+    for (query, body, status) in [
+        ("", "", 403),
+        ("", "null", 403),
+        ("", r#"{"key":"a-guess"}"#, 403),
+        ("", r#"{"key":1}"#, 400),
+        ("", "key=a-guess", 400),
+        ("?reciever=chat", "", 400),
+    ] {
+        let mut stream = TcpStream::connect(bot.api()).unwrap();
+        let request = format!(
+            "POST /api/v2/alerts/test{query} HTTP/1.0\r\nAuthorization: Bearer {TOKEN}\r\n\
+             Content-Length: {}\r\n\r\n{body}",
+            body.len()
+        );
+        stream.write_all(request.as_bytes()).unwrap();
+        let mut response = String::new();
+        stream.read_to_string(&mut response).unwrap();
+        assert_eq!(status_of(&response).unwrap(), status, "{query} {body}: {response}");
+    }
 }
 
 #[test]

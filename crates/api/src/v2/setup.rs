@@ -81,7 +81,8 @@ pub(super) async fn test_alert(
     tested: Result<Query<Tested>, QueryRejection>,
     body: Result<Bytes, BytesRejection>,
 ) -> Result<Json<AlertTest>, ApiError> {
-    if !is_operator(&api, &headers) && !body.is_ok_and(|body| has_test_key(&api, &body)) {
+    let Query(Tested { receiver: name }) = tested?;
+    if !is_operator(&api, &headers) && !has_test_key(&api, body)? {
         let detail = "a test alert can page someone, so it needs an operator token; pass one with \
             --token-file, or run the command on the bot's host, with sudo or as its user";
         return Err(ApiError::new(StatusCode::FORBIDDEN, detail));
@@ -93,7 +94,6 @@ pub(super) async fn test_alert(
         ));
     };
     let configured = receivers.configured.get();
-    let Query(Tested { receiver: name }) = tested?;
     if let Some(name) = &name {
         AlertReceiver::verify_name(configured.receivers.as_ref(), name)
             .map_err(ApiError::not_found)?;
@@ -107,7 +107,13 @@ pub(super) async fn test_alert(
     Ok(Json(AlertTest { receivers, watchdog }))
 }
 
-fn has_test_key(api: &Api, body: &[u8]) -> bool {
-    let Ok(NewAlertTest { key }) = serde_json::from_slice(body) else { return false };
-    api.test_key.as_ref().is_some_and(|own| own.key.is(key.trim()))
+fn has_test_key(api: &Api, body: Result<Bytes, BytesRejection>) -> Result<bool, ApiError> {
+    let body = body.map_err(|rejection| ApiError::bad_request(rejection.body_text()))?;
+    if body.is_empty() {
+        return Ok(false);
+    }
+    let test: Option<NewAlertTest> = serde_json::from_slice(&body)
+        .map_err(|error| ApiError::bad_request(format!("invalid body: {error}")))?;
+    let keys = test.zip(api.test_key.as_ref());
+    Ok(keys.is_some_and(|(test, own)| own.key.is(test.key.trim())))
 }
