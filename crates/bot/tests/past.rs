@@ -287,6 +287,8 @@ fn a_disk_that_fails_stops_the_storing_and_not_the_bot() {
     let _ = std::fs::write(&filler, vec![1; 1 << 20]);
     let is_full = || problem().is_some_and(|problem| problem.contains("space"));
     eventually!(WRITTEN, is_full, "{:?}", problem());
+    // The bot's other files can fail and recover before the history's next minute is due.
+    eventually!(WRITTEN, || bots[0].logged().contains("cannot write history to disk"));
     std::fs::remove_file(&filler).unwrap();
     eventually!(WRITTEN, || problem().is_none(), "{:?}", problem());
 
