@@ -95,9 +95,13 @@ fn the_unit_is_valid_and_exposes_little() {
         })
         .flat_map(|line| [line, "\n"])
         .collect();
-    for text in [&config, &all] {
+    // A bot with a receiver refuses to run in an open mesh.
+    let mesh_token = folder.write("mesh-token", "a-mesh-token-for-the-sample");
+    let closed = ["--mesh-token-file", &mesh_token, "--tls", "shared"];
+    for (text, flags) in [(&config, &[][..]), (&all, &closed)] {
         let path = folder.write("config.toml", text);
-        let (done, why) = said(bot_command().args(["run", "--config", &path, "--dry-run"]));
+        let (done, why) =
+            said(bot_command().args(["run", "--config", &path, "--dry-run"]).args(flags));
         assert!(done, "{why}\n{text}");
     }
     assert!(
