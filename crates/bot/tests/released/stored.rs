@@ -15,7 +15,7 @@ use crate::support::pki::Directory;
 use crate::support::{Bot, Plan, TOKEN, bot_command, own_address, unix_now};
 
 /// The folders in `stored`, each with the formats that its release introduced.
-const FIXTURES: [(&str, &str); 7] = [
+const FIXTURES: [(&str, &str); 8] = [
     ("ca1d42b", "history version 1"),
     ("df1bd405-init", "brief interruptions, silences and the files of `init`"),
     ("df1bd405-join", "the files of `join`"),
@@ -23,6 +23,7 @@ const FIXTURES: [(&str, &str); 7] = [
     ("79a596d5", "the history of services, and ledger format 1"),
     ("309c8fcd", "the journal of notifications, and check baselines"),
     ("0dc43224", "silences that only cover warnings"),
+    ("a36fde1c", "the mesh file, the summaries of a day, reminders and tests of receivers"),
 ];
 
 fn fixture(name: &str) -> PathBuf {
