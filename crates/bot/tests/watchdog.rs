@@ -68,7 +68,7 @@ fn the_calls_stop_if_the_pager_refuses_a_page_for_five_minutes() {
     assert!(wait_at_rest(patience(secs(180)), 3, has_stopped).is_some(), "{}", listed(&bots[0]));
     assert_no_call(&watchdog);
     let [pager, chat] = [format!("{}: 0 open", pager.address), format!("{}: 1 open", chat.address)];
-    assert_contains(&listed(&bots[1]), &[&pager, &chat, "(HTTP 403)"]);
+    assert_contains(&listed(&bots[1]), &[&pager, &chat, "(HTTP 403 at "]);
 }
 
 #[test]
