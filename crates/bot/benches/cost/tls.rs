@@ -78,6 +78,8 @@ pub(crate) fn look(programs: &[PathBuf]) {
         });
         println!("{}", program.display());
         print(work, floor);
+        let [plain, tls, ..] = all[index].mean(|bot| bot.memory_kb("VmRSS:") as f64 / 1024.0);
+        println!("  resident memory: {plain:.0} MB plain, {tls:.0} MB with TLS");
     }
     match exporter() {
         Some(cpu) => println!("{EXPORTER}, without its target: {:.2} ms of CPU", cpu * 1000.0),
