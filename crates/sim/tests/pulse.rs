@@ -11,7 +11,7 @@ use canary_sim::{Clock, Effect, HostId, Impairment, Link, Starvation, World};
 
 const HOSTS: usize = 8;
 
-/// Two zones of four hosts, as the first host sees them.
+/// Zones of four hosts, as the first host sees them.
 struct Mesh {
     world: World,
     insight: Insight,
@@ -19,9 +19,13 @@ struct Mesh {
 
 impl Mesh {
     fn start(link: Link) -> Self {
+        Self::start_with(HOSTS, link)
+    }
+
+    fn start_with(hosts: usize, link: Link) -> Self {
         let mut world = World::new(1, Config::default(), link);
         world.start_pulses(1);
-        for host in 0..HOSTS {
+        for host in 0..hosts {
             let labels =
                 Labels::new([("zone".to_owned(), ["a", "b"][host / 4].to_owned())]).unwrap();
             let id = world.add_labelled(&format!("h{host}"), labels, &world.seeds_of(HostId(host)));
@@ -49,7 +53,11 @@ impl Mesh {
 
     /// Loses all packets to a host for 300 ms.
     fn interrupt(&mut self, host: usize) {
-        self.lose(1.0, |_, to| to == host);
+        self.interrupt_paths(|_, to| to == host);
+    }
+
+    fn interrupt_paths(&mut self, is_on_way: impl Fn(usize, usize) -> bool) {
+        self.lose(1.0, is_on_way);
         self.world.run(Duration::from_millis(300));
         self.world.impair(Vec::new());
     }
@@ -91,6 +99,24 @@ fn the_third_break_opens_one_incident_whatever_the_clocks_say() {
     }
     assert!(mesh.breaks()[3].contains("Its bot kept running. This is the 4th time today"));
     assert_eq!(changes(&mesh.watch(70)), [Change::Opened, Change::Closed]);
+}
+
+/// Two connections that have just begun to lose many packets stall like this by chance.
+#[test]
+fn stalls_in_quick_succession_need_more_than_one_path_to_be_repeated_breaks() {
+    let path: fn(usize, usize) -> bool = |from, to| matches!((from, to), (1, 3) | (3, 1));
+    let host: fn(usize, usize) -> bool = |_, to| to == 3;
+    for (is_on_way, seconds_apart, breaks) in [(path, 2, 1), (path, 5, 3), (host, 2, 3)] {
+        let mut mesh = Mesh::start_with(4, Link::default());
+        for _ in 0..3 {
+            mesh.interrupt_paths(is_on_way);
+            mesh.watch(seconds_apart);
+        }
+        let report = mesh.watch(20);
+        assert_eq!(mesh.breaks().len(), breaks, "{seconds_apart} s apart: {:#?}", mesh.breaks());
+        let is_open = report.verdict.contains("stalled repeatedly");
+        assert_eq!(is_open, breaks == 3, "{}", report.verdict);
+    }
 }
 
 #[test]
