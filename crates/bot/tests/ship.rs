@@ -96,7 +96,7 @@ fn the_unit_is_valid_and_exposes_little() {
         .flat_map(|line| [line, "\n"])
         .collect();
     // A bot with a receiver refuses to run in an open mesh.
-    let mesh_token = folder.write("mesh-token", "a-mesh-token-for-the-sample");
+    let mesh_token = folder.write("mesh-token", "a-mesh-token-that-is-long-enough-for-tls");
     let closed = ["--mesh-token-file", &mesh_token, "--tls", "shared"];
     for (text, flags) in [(&config, &[][..]), (&all, &closed)] {
         let path = folder.write("config.toml", text);
