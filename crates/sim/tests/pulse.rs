@@ -103,19 +103,20 @@ fn the_third_break_opens_one_incident_whatever_the_clocks_say() {
 
 /// Two connections that have just begun to lose many packets stall like this by chance.
 #[test]
-fn stalls_in_quick_succession_need_more_than_one_path_to_be_repeated_breaks() {
+fn a_few_seconds_of_stalls_on_one_path_are_no_flapping_link() {
     let path: fn(usize, usize) -> bool = |from, to| matches!((from, to), (1, 3) | (3, 1));
     let host: fn(usize, usize) -> bool = |_, to| to == 3;
-    for (is_on_way, seconds_apart, breaks) in [(path, 2, 1), (path, 5, 3), (host, 2, 3)] {
+    for (is_on_way, count, seconds_apart, is_flapping) in
+        [(path, 3, 2, false), (path, 7, 2, true), (path, 3, 6, true), (host, 3, 2, true)]
+    {
         let mut mesh = Mesh::start_with(4, Link::default());
-        for _ in 0..3 {
+        for _ in 0..count {
             mesh.interrupt_paths(is_on_way);
             mesh.watch(seconds_apart);
         }
-        let report = mesh.watch(20);
-        assert_eq!(mesh.breaks().len(), breaks, "{seconds_apart} s apart: {:#?}", mesh.breaks());
-        let is_open = report.verdict.contains("stalled repeatedly");
-        assert_eq!(is_open, breaks == 3, "{}", report.verdict);
+        let verdict = mesh.watch(20).verdict;
+        assert_eq!(mesh.breaks().len(), count, "{:#?}", mesh.breaks());
+        assert_eq!(verdict.contains("stalled repeatedly"), is_flapping, "{verdict}");
     }
 }
 

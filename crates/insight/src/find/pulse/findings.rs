@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 use canary_core::{NodeName, Snapshot, Time};
 
@@ -13,6 +14,9 @@ use crate::types::facts::pulse::{Break, BreakKind, Location, PulseRemark};
 use crate::types::facts::{Remark, Statement};
 use crate::types::finding::{Finding, Key};
 use crate::types::incident::{Culprit, Group, Kind, Pairs, Subkind};
+
+/// After this time, a connection with heavy loss has counted some, or has stalled by itself.
+const LOSS_SHOWS_WITHIN: Duration = Duration::from_secs(10);
 
 /// A finding with the key that the probes give to a loss there, so that both are one incident.
 pub(super) fn finding(
@@ -149,7 +153,7 @@ fn series_finding(
         latest.time.since(one.time) <= REPEATS_WITHIN
             && explanations.incidents_of(one).all(|id| own.contains(&id))
     });
-    if !goes_on(&series, judged) || !has_impact(&series, matrix, snapshot) {
+    if !goes_on(&series, judged) || may_be_loss(&series) || !has_impact(&series, matrix, snapshot) {
         return None;
     }
     if series.iter().flat_map(|one| explanations.incidents_of(one)).any(|id| id == outage.id()) {
@@ -160,6 +164,15 @@ fn series_finding(
     let shown = series.into_iter().rev().take(REPEATS_MIN).collect();
     finding.remarks.push(Remark::Pulse(PulseRemark::Breaks(shown)));
     Some(finding)
+}
+
+/// Whether a series may be the start of heavy packet loss, which stalls the two connections of one
+/// path together by chance. A connection counts no losses around a stall, so it looks steady at first.
+fn may_be_loss(series: &[Arc<Break>]) -> bool {
+    let [first, .., last] = series else { return false };
+    last.kind == BreakKind::Stalled
+        && series.iter().all(|one| one.pairs.len() <= 2)
+        && last.time.since(first.time) < LOSS_SHOWS_WITHIN
 }
 
 /// Whether the latest breaks of a series have a lasting impact. On a short path, any series does.

@@ -6,7 +6,6 @@
 
 use std::collections::BTreeSet;
 use std::ops::Range;
-use std::time::Duration;
 
 use canary_core::Time;
 use canary_core::pulse::{BEAT, Stall, StallKind};
@@ -24,11 +23,6 @@ use crate::types::facts::pulse::BreakKind;
 const STALLS_BY_LOSS: f64 = 40.0;
 /// No connection is taken to be steadier than the average of the mesh, up to this probability.
 const SHARED_CHANCE_MAX: f64 = 0.01;
-/// A connection counts no losses during a stall and for over a second after it, so heavy loss can
-/// look like none. For this long after a stall, it isn't taken to be steady.
-const UNSTEADY_FOR: Duration = Duration::from_secs(2);
-/// The least probability that it stalls again by chance in that time.
-const UNSTEADY_CHANCE_MIN: f64 = 0.01;
 
 /// The results of the search in one period.
 pub(super) struct StallBreaks {
@@ -184,19 +178,9 @@ fn trials_in(moment: &[EdgeStall], graph: &ConnectionGraph<'_>, chances: &[f64])
         }
     }
     for stalled in moment {
-        let mut chance = chances[stalled.edge];
-        if is_unsteady(&graph.direct[stalled.edge], stalled.stall.at) {
-            chance = chance.max(UNSTEADY_CHANCE_MIN);
-        }
-        trials[stalled.edge] = Trials::one_bad(chance);
+        trials[stalled.edge] = Trials::one_bad(chances[stalled.edge]);
     }
     trials
-}
-
-/// Whether an earlier stall of a connection ended just before this time.
-fn is_unsteady(edge: &Edge<'_>, at: Time) -> bool {
-    let mut earlier = edge.connection.stalls.iter().filter(|stall| stall.at < at);
-    earlier.any(|stall| at < stall.at + stall.length + UNSTEADY_FOR)
 }
 
 /// Whether a connection sends no beats at this time, because it is stalled or its sender is paused.
