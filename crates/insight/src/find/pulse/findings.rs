@@ -171,7 +171,7 @@ fn series_finding(
 fn may_be_loss(series: &[Arc<Break>]) -> bool {
     let [first, .., last] = series else { return false };
     last.kind == BreakKind::Stalled
-        && series.iter().all(|one| one.pairs.len() <= 2)
+        && matches!(last.location, Location::Path(_))
         && last.time.since(first.time) < LOSS_SHOWS_WITHIN
 }
 
