@@ -257,6 +257,22 @@ fn a_full_store_drops_minutes_only_after_summarising_them() {
 }
 
 #[test]
+fn every_file_of_a_store_counts_towards_its_limit() {
+    let mesh = Mesh::draw(3, 3, DAY);
+    let (disk, limit) = (Disk::default(), 100_000);
+    let open = || Store::new(0).with_disk(Box::new(disk.clone()), limit);
+    let on_disk = || disk.list().unwrap().iter().map(|(_, size)| size).sum::<u64>();
+    let mut store = open();
+    for (later, records) in (1..).zip(&mesh.minutes) {
+        store.write(BEGIN.plus(later).start(), records);
+        assert_eq!(store.size().disk, on_disk(), "minute {later}");
+        assert!(on_disk() <= limit, "minute {later}");
+    }
+    assert!(store.extent().minutes > Some(BEGIN.plus(HOUR.into())), "the store never filled");
+    assert_eq!(open().size().disk, on_disk());
+}
+
+#[test]
 fn a_full_store_whose_clock_is_behind_keeps_the_minutes_that_it_has_not_summarised() {
     let mesh = Mesh::draw(3, 3, 6 * HOUR);
     let disk = written(&mesh);

@@ -56,6 +56,8 @@ pub(super) struct Days {
     pub(super) event_bytes: BTreeMap<Minute, u64>,
     /// The files of minutes whose records they have, with the size that those had then.
     summarised: BTreeMap<String, u64>,
+    /// The size of the file that lists them.
+    progress_bytes: u64,
     /// The files that were found damaged while they were being changed, with their minutes.
     pub(super) repaired: Vec<(String, Cell)>,
     /// The files of minutes that couldn't be summarised. They're tried again once an hour.
@@ -77,6 +79,8 @@ impl Days {
     ) {
         let before = std::mem::take(&mut self.sizes);
         self.unreadable.clear();
+        let progress = all.iter().find(|(name, _)| name == PROGRESS);
+        self.progress_bytes = progress.map_or(0, |(_, size)| *size);
         for (name, size) in all {
             let Some((kind, day)) = Kind::of(name) else { continue };
             self.sizes[kind as usize].insert(day, *size);
@@ -107,14 +111,17 @@ impl Days {
         Ok(())
     }
 
-    pub(super) fn write_progress(&self, files: &mut dyn Files) -> io::Result<()> {
+    pub(super) fn write_progress(&mut self, files: &mut dyn Files) -> io::Result<()> {
         let mut body = Vec::new();
         put(&mut body, self.removed_until.0.into());
         for (name, size) in &self.summarised {
             put_text(&mut body, name);
             put(&mut body, *size);
         }
-        files.replace(PROGRESS, &day_file::pack_progress(&body))
+        let bytes = day_file::pack_progress(&body);
+        files.replace(PROGRESS, &bytes)?;
+        self.progress_bytes = bytes.len() as u64;
+        Ok(())
     }
 
     pub(super) fn of(&self, kind: Kind) -> &BTreeMap<Minute, u64> {
@@ -128,7 +135,7 @@ impl Days {
     }
 
     pub(super) fn bytes(&self) -> u64 {
-        self.sizes.iter().flat_map(BTreeMap::values).sum()
+        self.sizes.iter().flat_map(BTreeMap::values).sum::<u64>() + self.progress_bytes
     }
 
     pub(super) fn note_summarised(&mut self, name: String, size: u64) {
