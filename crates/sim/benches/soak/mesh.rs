@@ -78,6 +78,8 @@ impl Mesh {
         self.world.run(duration);
         self.bots.observe(&mut self.world);
         self.messages.extend(self.bots.pagers[0].messages.drain(..).map(|message| message.alert));
+        // The receiver is on the same heap as the bots.
+        self.bots.pagers[0].confirmed.clear();
         self.record();
     }
 
