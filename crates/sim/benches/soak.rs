@@ -21,7 +21,7 @@ use std::time::Duration;
 use canary_alerts::{MessageKind, Notification};
 use canary_core::{Config, NodeName, Wall};
 use canary_history::{Answer, History, Question, Wanted, answer, minutes};
-use canary_insight::Culprit;
+use canary_insight::{Culprit, Group};
 use canary_sim::HostId;
 use fastrand::Rng;
 use mesh::{Fault, Mesh, RENAMED, RESTARTING, ZONES};
@@ -176,8 +176,8 @@ impl Soak {
             self.fail(&format!("lost alert: no end for {fault:?}"));
         }
         self.mesh.messages = [opened, ended].concat();
-        if fault == Fault::Zones && self.lost.is_some() {
-            self.take_split_alerts();
+        if fault == Fault::Zones {
+            self.take_alerts_about_hosts();
         }
         self.expect_calm(&format!("{fault:?}"));
     }
@@ -199,19 +199,31 @@ impl Soak {
         sent.len()
     }
 
-    /// If a third of a zone is dead, its label may not join the other hosts. Each of them then gets
-    /// an alert of its own when the zone is cut off. These are true, and only printed.
-    fn take_split_alerts(&mut self) {
-        for host in [RESTARTING, RENAMED] {
-            let name = self.mesh.world.name(host).clone();
-            if !self.take_one_about(&name, MessageKind::Opened) {
-                continue;
-            }
-            println!("note: {name} has an alert of its own for the cut of its zone");
-            if !self.take_one_about(&name, MessageKind::Ended) {
-                self.fail(&format!("lost alert: no end for {name}"));
-            }
+    /// With probes this far apart, one host of a zone that is cut off may get an incident before the
+    /// other's failures show. Alerts then name the hosts instead of the zone, together or one by one.
+    /// They are true, and only printed.
+    fn take_alerts_about_hosts(&mut self) {
+        let mut nodes = [RESTARTING, RENAMED].map(|host| self.mesh.world.name(host).clone());
+        nodes.sort();
+        let both = Culprit::Nodes(Group { label: None, is_rest: false, nodes: nodes.to_vec() });
+        if self.take_instead_of_zone(&both) {
+            return;
         }
+        for node in nodes {
+            self.take_instead_of_zone(&Culprit::Node(node));
+        }
+    }
+
+    /// Returns whether there was such an alert. It needs an end.
+    fn take_instead_of_zone(&mut self, culprit: &Culprit) -> bool {
+        if !self.take_one_about(culprit, MessageKind::Opened) {
+            return false;
+        }
+        println!("note: an alert names {culprit} instead of the zone that was cut off");
+        if !self.take_one_about(culprit, MessageKind::Ended) {
+            self.fail(&format!("lost alert: no end for {culprit}"));
+        }
+        true
     }
 
     /// A host dies, and another one with a new name and a new address takes its place.
@@ -222,7 +234,7 @@ impl Soak {
         let retained_until = self.mesh.world.elapsed() + Config::default().retain_nodes;
         self.mesh.world.crash(RENAMED);
         self.pass(ALERT_MAX);
-        if !self.take_one_about(&name, MessageKind::Opened) {
+        if !self.take_one_about(&Culprit::Node(name.clone()), MessageKind::Opened) {
             self.fail(&format!("lost alert: none for {name}"));
         }
         self.lost = Some(Lost { name, retained_until });
@@ -232,16 +244,15 @@ impl Soak {
 
     fn end_retention(&mut self, name: &NodeName) {
         self.wait_for_message(END_MAX);
-        if !self.take_one_about(name, MessageKind::Ended) {
+        if !self.take_one_about(&Culprit::Node(name.clone()), MessageKind::Ended) {
             self.fail(&format!("lost alert: no end for {name}"));
         }
         self.pass(MINUTE);
     }
 
-    fn take_one_about(&mut self, name: &NodeName, kind: MessageKind) -> bool {
-        let culprit = Culprit::Node(name.clone());
+    fn take_one_about(&mut self, culprit: &Culprit, kind: MessageKind) -> bool {
         let is_it =
-            |message: &Notification| message.kind == kind && message.incident.culprit == culprit;
+            |message: &Notification| message.kind == kind && message.incident.culprit == *culprit;
         let at = self.mesh.messages.iter().position(is_it);
         at.map(|at| self.mesh.messages.remove(at)).is_some()
     }
