@@ -23,7 +23,8 @@ const RESOURCES: [Resource; 7] = [
             let files: usize = mesh.archives.iter().map(|archive| archive.disk.bytes()).sum();
             (heap::bytes() - files) / 1000
         },
-        max: 3_000,
+        // With full lists, the mesh holds about 3,600, and single readings are up to 400 higher.
+        max: 4_500,
         growth_max: 5,
     },
     Resource {
