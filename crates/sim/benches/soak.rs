@@ -21,7 +21,7 @@ use std::time::Duration;
 use canary_alerts::{MessageKind, Notification};
 use canary_core::{Config, NodeName, Wall};
 use canary_history::{Answer, History, Question, Wanted, answer, minutes};
-use canary_insight::{Culprit, Group};
+use canary_insight::{Culprit, Group, Id};
 use canary_sim::HostId;
 use fastrand::Rng;
 use mesh::{Fault, Mesh, RENAMED, RESTARTING, ZONES};
@@ -81,6 +81,7 @@ fn main() -> ExitCode {
 /// A node that never comes back. Its alert is open until its retention ends.
 struct Lost {
     name: NodeName,
+    alert: Option<Id>,
     retained_until: Duration,
 }
 
@@ -105,7 +106,7 @@ impl Soak {
             // The end of an alert needs a closer look.
             let now = self.mesh.world.elapsed();
             if let Some(lost) = self.lost.take_if(|lost| lost.retained_until < now + MINUTE * 2) {
-                self.end_retention(&lost.name);
+                self.end_retention(&lost);
             }
         }
         // The last minute is not stored yet.
@@ -171,8 +172,14 @@ impl Soak {
             // The repair may come between the alerts of the two sides.
             opened.extend(ended.extract_if(.., |message| message.kind == MessageKind::Opened));
         }
-        self.take_right(&mut opened, fault, MessageKind::Opened);
-        if self.take_right(&mut ended, fault, MessageKind::Ended) == 0 {
+        let alerts = take_right(&mut opened, fault, |message| {
+            message.kind == MessageKind::Opened && self.mesh.is_about(message, fault)
+        });
+        // An end belongs to the alert with its id, and may describe the fault in other words.
+        let ends = take_right(&mut ended, fault, |message| {
+            message.kind == MessageKind::Ended && alerts.contains(&message.incident.id)
+        });
+        if ends.is_empty() || ends != alerts {
             self.fail(&format!("lost alert: no end for {fault:?}"));
         }
         self.mesh.messages = [opened, ended].concat();
@@ -180,23 +187,6 @@ impl Soak {
             self.take_alerts_about_hosts();
         }
         self.expect_calm(&format!("{fault:?}"));
-    }
-
-    /// Removes the messages of one kind that a fault calls for, and returns their number.
-    fn take_right(
-        &self,
-        messages: &mut Vec<Notification>,
-        fault: Fault,
-        kind: MessageKind,
-    ) -> usize {
-        // Each side of a partition sends the alert. A warning that becomes critical is sent again.
-        let senders = if fault == Fault::Zones { 2 } else { 1 };
-        let mut sent = BTreeSet::new();
-        messages.retain(|message| {
-            let is_right = message.kind == kind && self.mesh.is_about(message, fault);
-            !(is_right && (0..senders).any(|copy| sent.insert((message.severity, copy))))
-        });
-        sent.len()
     }
 
     /// With probes this far apart, one host of a zone that is cut off may get an incident before the
@@ -216,11 +206,9 @@ impl Soak {
 
     /// Returns whether there was such an alert. It needs an end.
     fn take_instead_of_zone(&mut self, culprit: &Culprit) -> bool {
-        if !self.take_one_about(culprit, MessageKind::Opened) {
-            return false;
-        }
+        let Some(alert) = self.take_alert_about(culprit) else { return false };
         println!("note: an alert names {culprit} instead of the zone that was cut off");
-        if !self.take_one_about(culprit, MessageKind::Ended) {
+        if !self.take_end_of(alert) {
             self.fail(&format!("lost alert: no end for {culprit}"));
         }
         true
@@ -234,27 +222,35 @@ impl Soak {
         let retained_until = self.mesh.world.elapsed() + Config::default().retain_nodes;
         self.mesh.world.crash(RENAMED);
         self.pass(ALERT_MAX);
-        if !self.take_one_about(&Culprit::Node(name.clone()), MessageKind::Opened) {
+        let alert = self.take_alert_about(&Culprit::Node(name.clone()));
+        if alert.is_none() {
             self.fail(&format!("lost alert: none for {name}"));
         }
-        self.lost = Some(Lost { name, retained_until });
+        self.lost = Some(Lost { name, alert, retained_until });
         self.mesh.rename(true);
         self.pass(MINUTE);
     }
 
-    fn end_retention(&mut self, name: &NodeName) {
+    fn end_retention(&mut self, lost: &Lost) {
         self.wait_for_message(END_MAX);
-        if !self.take_one_about(&Culprit::Node(name.clone()), MessageKind::Ended) {
-            self.fail(&format!("lost alert: no end for {name}"));
+        if !lost.alert.is_some_and(|alert| self.take_end_of(alert)) {
+            self.fail(&format!("lost alert: no end for {}", lost.name));
         }
         self.pass(MINUTE);
     }
 
-    fn take_one_about(&mut self, culprit: &Culprit, kind: MessageKind) -> bool {
-        let is_it =
-            |message: &Notification| message.kind == kind && message.incident.culprit == *culprit;
-        let at = self.mesh.messages.iter().position(is_it);
-        at.map(|at| self.mesh.messages.remove(at)).is_some()
+    fn take_alert_about(&mut self, culprit: &Culprit) -> Option<Id> {
+        let mut alerts = self.mesh.messages.extract_if(.., |message| {
+            message.kind == MessageKind::Opened && message.incident.culprit == *culprit
+        });
+        Some(alerts.next()?.incident.id)
+    }
+
+    fn take_end_of(&mut self, alert: Id) -> bool {
+        let mut ends = self.mesh.messages.extract_if(.., |message| {
+            message.kind == MessageKind::Ended && message.incident.id == alert
+        });
+        ends.next().is_some()
     }
 
     /// Fails if a message is left, or if a bot has another incident than that of the lost host.
@@ -303,4 +299,19 @@ impl Soak {
         println!("FAILED after {hours:.2} hours: {failure}");
         self.failures += 1;
     }
+}
+
+/// Removes as many right messages as a fault calls for, and returns the ids of their alerts.
+fn take_right(
+    messages: &mut Vec<Notification>,
+    fault: Fault,
+    is_right: impl Fn(&Notification) -> bool,
+) -> BTreeSet<Id> {
+    // Each side of a partition sends the alert. A warning that becomes critical is sent again.
+    let senders = if fault == Fault::Zones { 2 } else { 1 };
+    let mut sent = BTreeSet::new();
+    let taken = messages.extract_if(.., |message| {
+        is_right(message) && (0..senders).any(|copy| sent.insert((message.severity, copy)))
+    });
+    taken.map(|message| message.incident.id).collect()
 }
