@@ -229,7 +229,8 @@ impl Tier {
     }
 
     fn bytes(&self) -> u64 {
-        self.sizes.values().sum::<u64>() + self.days.as_ref().map_or(0, Days::bytes)
+        let of_days = self.days.as_ref().map_or(0, |days| days.bytes() + days.progress_bytes);
+        self.sizes.values().sum::<u64>() + of_days
     }
 
     /// Returns the contents of the file.

@@ -273,6 +273,30 @@ fn every_file_of_a_store_counts_towards_its_limit() {
 }
 
 #[test]
+fn a_lower_limit_removes_no_more_than_it_must() {
+    let disk = Disk::default();
+    let open = |limit| Store::new(0).with_disk(Box::new(disk.clone()), limit);
+    let write = |store: &mut Store, hour: u32| {
+        let minute = BEGIN.plus((hour * HOUR).into());
+        let samples = vec![(name(1), Sample { attempts: 12, ..Sample::default() })];
+        let row = Record::Row(Row { source: name(0), minute, samples });
+        store.write(minute.plus(1).start(), &[row]);
+    };
+    let (mut store, hours) = (open(u64::MAX), 20 * 24);
+    (0..hours).for_each(|hour| write(&mut store, hour));
+    while store.summarise_next(BEGIN.plus((hours * HOUR).into()).start()).unwrap() {}
+
+    let limit = store.size().disk * 2 / 3;
+    let mut store = open(limit);
+    write(&mut store, hours);
+    let size = store.size().disk;
+    assert!(size > limit / 100 * 98, "{size} of {limit}");
+    // The room goes to records, and not to the names of removed files, which take 32 bytes each.
+    let progress = disk.read("summarised.canary-progress").unwrap().len();
+    assert!(progress < 35 * store.files().len(), "{progress} for {} files", store.files().len());
+}
+
+#[test]
 fn a_full_store_whose_clock_is_behind_keeps_the_minutes_that_it_has_not_summarised() {
     let mesh = Mesh::draw(3, 3, 6 * HOUR);
     let disk = written(&mesh);

@@ -57,7 +57,7 @@ pub(super) struct Days {
     /// The files of minutes whose records they have, with the size that those had then.
     summarised: BTreeMap<String, u64>,
     /// The size of the file that lists them.
-    progress_bytes: u64,
+    pub(super) progress_bytes: u64,
     /// The files that were found damaged while they were being changed, with their minutes.
     pub(super) repaired: Vec<(String, Cell)>,
     /// The files of minutes that couldn't be summarised. They're tried again once an hour.
@@ -135,7 +135,7 @@ impl Days {
     }
 
     pub(super) fn bytes(&self) -> u64 {
-        self.sizes.iter().flat_map(BTreeMap::values).sum::<u64>() + self.progress_bytes
+        self.sizes.iter().flat_map(BTreeMap::values).sum()
     }
 
     pub(super) fn note_summarised(&mut self, name: String, size: u64) {

@@ -71,12 +71,26 @@ impl Store {
 impl Tier {
     /// Removes files until `bytes` more fit. Minutes are summarised before they go.
     pub(super) fn make_room(&mut self, bytes: u64, kept: &str, now: Minute) -> io::Result<()> {
+        let mut lists_removed_files = false;
         while self.bytes() + bytes > self.bytes_max {
+            let excess = self.bytes() + bytes - self.bytes_max;
+            // A shorter progress file may be enough.
+            if let Some(days) = &mut self.days
+                && lists_removed_files
+                && excess <= days.progress_bytes
+            {
+                days.write_progress(&mut *self.files)?;
+                lists_removed_files = false;
+                continue;
+            }
             match self.surplus(kept, now) {
                 Some(Surplus::Minutes(name)) if self.is_needed(&name, kept, now) => {
                     self.summarise_next(now, kept)?;
                 }
-                Some(Surplus::Minutes(name)) => self.remove(&name)?,
+                Some(Surplus::Minutes(name)) => {
+                    self.remove(&name)?;
+                    lists_removed_files = true;
+                }
                 Some(Surplus::Hours(day)) => self.remove_day_file(Kind::Hours, day)?,
                 Some(Surplus::Paths(day)) => self.sample_day(day)?,
                 Some(Surplus::Day(day)) => self.remove_day(day, now)?,
