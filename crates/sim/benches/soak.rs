@@ -175,7 +175,7 @@ impl Soak {
         let alerts = take_right(&mut opened, fault, |message| {
             message.kind == MessageKind::Opened && self.mesh.is_about(message, fault)
         });
-        // An end belongs to the alert with its id, and may describe the fault in other words.
+        // A resolution belongs to the alert with its id, and may describe the fault in other words.
         let ends = take_right(&mut ended, fault, |message| {
             message.kind == MessageKind::Ended && alerts.contains(&message.incident.id)
         });
@@ -183,7 +183,7 @@ impl Soak {
             self.fail(&format!("lost alert: no end for {fault:?}"));
         }
         self.mesh.messages = [opened, ended].concat();
-        if fault == Fault::Zones {
+        if fault == Fault::Zones && alerts.len() < 2 {
             self.take_alerts_about_hosts();
         }
         self.expect_calm(&format!("{fault:?}"));
@@ -204,7 +204,7 @@ impl Soak {
         }
     }
 
-    /// Returns whether there was such an alert. It needs an end.
+    /// Returns whether there was such an alert. It needs a resolution.
     fn take_instead_of_zone(&mut self, culprit: &Culprit) -> bool {
         let Some(alert) = self.take_alert_about(culprit) else { return false };
         println!("note: an alert names {culprit} instead of the zone that was cut off");

@@ -23,7 +23,7 @@ const RESOURCES: [Resource; 7] = [
             let files: usize = mesh.archives.iter().map(|archive| archive.disk.bytes()).sum();
             (heap::bytes() - files) / 1000
         },
-        // With full lists, the mesh holds about 3,600, and single readings are up to 400 higher.
+        // With full lists, the mesh holds about 3,600 kB. Single readings are up to 400 kB higher.
         max: 4_500,
         growth_max: 5,
     },
