@@ -200,7 +200,7 @@ fn arrows(root: &Path) -> Vec<String> {
 
 /// Checks the length and the width of the files of the page and their tests.
 fn scripts(root: &Path) -> Vec<String> {
-    let folders = ["crates/api/assets/ui", "crates/api/tests", "crates/bot/tests/page"];
+    let folders = ["crates/api/assets/ui", "crates/api/tests", "crates/bot/tests/dashboard"];
     let of = |extension: &&str| files_below(root, &folders, extension);
     let files = ["js", "mjs", "css", "html"].iter().flat_map(of);
     let mut problems = Vec::new();

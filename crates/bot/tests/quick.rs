@@ -3,18 +3,36 @@
 
 #![allow(clippy::unwrap_used, clippy::print_stdout, clippy::print_stderr)]
 
-mod api;
-mod chart;
-mod cli;
-mod corpus;
-mod exposure;
-mod hostile;
-mod reach;
 mod released;
-mod screens;
-mod secrets;
-mod setup;
-mod shared;
 mod support;
-mod terminal;
-mod values;
+
+mod alerts {
+    mod readiness;
+}
+
+mod api {
+    mod endpoints;
+}
+
+mod commands {
+    mod output;
+    mod reach;
+    mod terminal;
+    mod usage;
+}
+
+mod configuration {
+    mod setting_syntax;
+}
+
+mod deploy {
+    mod chart;
+}
+
+mod security {
+    mod exposure;
+    mod fuzz_corpus;
+    mod hostile_messages;
+    mod invalid_secrets;
+    mod shared_tls;
+}

@@ -3,44 +3,77 @@
 
 #![allow(clippy::unwrap_used, clippy::print_stdout, clippy::print_stderr)]
 
-mod alertmanager;
-mod alerts;
-mod checks;
-mod clients;
-mod demo;
-mod durability;
-mod expected;
-mod flood;
-mod guide;
-mod https;
-mod kinds;
-mod local_bot;
-mod logs;
-mod mail;
-mod mesh_file;
-mod mixed;
-mod networks;
-mod old_bots;
-mod old_bots_load;
-mod operations;
-mod packets;
-mod page;
-mod pager;
-mod past;
-mod places;
-mod proxies;
-mod pulse;
-mod push;
-mod quickstart;
-mod refused;
-mod resources;
-mod routes;
-mod shapes;
-mod ship;
-mod silences;
-mod stories;
-mod strangers;
+mod dashboard;
 mod support;
-mod tls;
-mod tls_clients;
-mod watchdog;
+
+mod alerts {
+    mod alertmanager;
+    mod delivery;
+    mod mail;
+    mod overlapping_faults;
+    mod silences;
+    mod watchdog;
+}
+
+mod api {
+    mod clients;
+    mod pushed_metrics;
+}
+
+mod checks {
+    mod protocols;
+    mod services;
+}
+
+mod commands {
+    mod demo;
+    mod local_bot;
+}
+
+mod compatibility {
+    mod go_false_reports;
+    mod go_load;
+    mod go_mixed_mesh;
+}
+
+mod configuration {
+    mod mesh_file;
+}
+
+mod deploy {
+    pub(crate) mod host_guides;
+    mod packaged_files;
+    mod quickstart;
+}
+
+mod history {
+    mod durability;
+    mod recovery;
+}
+
+mod mesh {
+    mod expected_nodes;
+    mod host_changes;
+    mod logs;
+    mod membership;
+    mod proxies;
+}
+
+mod network {
+    mod additional_networks;
+    mod fault_location;
+    mod packets;
+    mod pulse;
+    mod reachability_rules;
+    mod routes;
+}
+
+mod security {
+    mod flood;
+    mod https;
+    mod refused_nodes;
+    mod resource_limits;
+    mod strangers;
+    mod tls;
+    mod tls_clients;
+}

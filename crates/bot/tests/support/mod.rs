@@ -312,7 +312,7 @@ impl Plan {
     }
 }
 
-/// Whether a log reports a dead node. `logs.rs` checks these messages.
+/// Whether a log reports a dead node. `mesh/logs.rs` checks these messages.
 pub fn calls_dead(log: &str) -> bool {
     log.contains("a node is dead") || log.contains("nodes are dead at once")
 }

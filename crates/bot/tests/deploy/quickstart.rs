@@ -7,7 +7,7 @@ use crate::support::pki::Directory;
 use crate::support::tools::{program, said};
 use crate::support::{beside_others, without_settings};
 
-const PAGE: &str = include_str!("../../../docs/start/quickstart.md");
+const PAGE: &str = include_str!("../../../../docs/start/quickstart.md");
 
 /// Returns the page's code blocks in one language.
 fn blocks(language: &str) -> Vec<&'static str> {

@@ -5,7 +5,7 @@ use std::net::{SocketAddr, TcpListener};
 use std::process::Command;
 use std::time::Duration;
 
-use crate::alerts::configure;
+use super::delivery::configure;
 use crate::support::pki::Directory;
 use crate::support::tools::{Running, program, said};
 use crate::support::webhook::Webhook;

@@ -9,7 +9,7 @@ use crate::support::tools::{Running, node_with, program, said};
 use crate::support::zones::{Zones, on_link};
 use crate::support::{Bot, TOKEN, alone, free_ports, mesh_of, plans_with};
 
-const SCRIPT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/page/page.mjs");
+const SCRIPT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/dashboard/page.mjs");
 const OPERATOR_TOKEN: &str = "a-token-of-an-operator";
 
 /// The manual's recipe for single sign-on, without TLS. A second server stands in for oauth2-proxy,
@@ -187,6 +187,12 @@ mod exclusive {
         let script = SCRIPT.replace("page.mjs", "incidents.mjs");
         let step =
             format!("'{}' '{script}' '{plan}' \"${{pids[@]}}\"", node.get_program().display());
-        crate::guide::run_on(&hosts, zones.0[0].network, "incidents", &[&step], "all links last");
+        crate::deploy::host_guides::run_on(
+            &hosts,
+            zones.0[0].network,
+            "incidents",
+            &[&step],
+            "all links last",
+        );
     }
 }

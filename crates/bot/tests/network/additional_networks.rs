@@ -181,7 +181,7 @@ fn counts_name_their_network_and_the_page_shows_the_one_with_the_fault() {
         "fault": format!("ip -n {} addr del {address}", lab.hosts[2]),
         "repair": format!("ip -n {} addr add {address}", lab.hosts[2]),
     });
-    let script = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/page/networks.mjs");
+    let script = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/dashboard/networks.mjs");
     // Chromium ends all requests when an address of its host changes. Other tests change those of
     // this machine all the time, and none changes those of host-4.
     let mut browser = Command::new("ip");

@@ -1,6 +1,6 @@
 //! Real bots take their checks and receivers from a mesh file, and from their own files, while they
 //! run.
-//! `guide.rs` does the same with hosts from `init` and `join`.
+//! `deploy/host_guides.rs` does the same with hosts from `init` and `join`.
 
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;

@@ -5,7 +5,7 @@
 
 mod config;
 mod security;
-mod values;
+mod value_syntax;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;

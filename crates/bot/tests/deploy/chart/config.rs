@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::values::{manifests, render_values, settings};
+use super::value_syntax::{manifests, render_values, settings};
 use super::{CHART, config_file, of_kind, tools_are_there, workload};
 use crate::support::pki::Directory;
 use crate::support::tools::{python, run_with_input, said};

@@ -22,7 +22,7 @@ fn every_kind_of_check_judges_real_servers() {
     let directory = Directory::new();
     let mut command = Command::new("ip");
     command.args(["netns", "exec", &lab.hosts[0]]).arg(python.get_program());
-    command.arg(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/kinds/compare.py"));
+    command.arg(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/checks/protocols/compare.py"));
     command.arg(env!("CARGO_BIN_EXE_canary-bot")).current_dir(&directory.0);
     without_settings(&mut command);
     let (agrees, text) = said(&mut command);

@@ -223,7 +223,7 @@ fn metrics_hold_the_whole_table_and_the_two_families_of_old_bots() {
         &["content-type: application/openmetrics-text; version=1.0.0"],
     );
     assert!(answer.body.ends_with("# EOF\n"));
-    let explained = include_str!("../../../docs/security.md");
+    let explained = include_str!("../../../../docs/security.md");
     let refused = "canary_mesh_refused_total{reason=\"";
     let reasons =
         answer.body.lines().filter_map(|line| line.strip_prefix(refused)?.split('"').next());

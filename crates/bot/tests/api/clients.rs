@@ -328,7 +328,7 @@ fn prometheus_scrapes_with_the_token_and_answers_the_dashboard_of_old_bots() {
 
 #[test]
 fn the_protocols_of_old_bots_are_unchanged() {
-    let frozen = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/old_protocols");
+    let frozen = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/api/clients/old_protocols");
     let Some(_) = buf() else { return };
     let breaking = |input: &str| {
         let rules = r#"{"version":"v2","breaking":{"use":["FILE","WIRE_JSON"]}}"#;

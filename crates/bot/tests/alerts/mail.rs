@@ -30,7 +30,7 @@ impl MailServer {
         let (certificate, key) = authority.issue("mail", &[&host], GOOD);
         directory.write("ca.pem", &authority.pem());
         directory.write("login", LOGIN);
-        python.arg(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/mail/server.py"));
+        python.arg(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/alerts/mail/server.py"));
         python.args([&host, &address.port().to_string(), mode]);
         python.args([directory.write("cert.pem", &certificate), directory.write("key.pem", &key)]);
         let process = Running::start(python.arg(directory.write("mailbox", "")));

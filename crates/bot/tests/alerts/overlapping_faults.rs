@@ -178,7 +178,7 @@ fn a_host_that_dies_after_a_warning_triggers_a_new_key_at_pagerduty() {
         "--alert-url=http://{}/v2/enqueue#format=pagerduty&token-file={key}",
         pager.address
     );
-    let _bots = crate::alerts::in_zones(&lab, 4, |_| vec![url.clone()]);
+    let _bots = super::delivery::in_zones(&lab, 4, |_| vec![url.clone()]);
     lab.iptables(4, &format!("-A INPUT ! -i lo {} -j DROP", one_packet_in(11)));
     // A busy machine may cause further warnings.
     let warning = || {

@@ -137,7 +137,7 @@ fn a_bot_on_loopback_is_found_and_gets_no_token_that_is_not_its_own() {
 #[test]
 fn the_first_look_of_the_manual_runs() {
     let _turn = beside_others();
-    let page = include_str!("../../../docs/guides/install-other.md");
+    let page = include_str!("../../../../docs/guides/install-other.md");
     let (_, page) = page.split_once("## Two bots on one host").unwrap();
     let block = |begin: &str| {
         let (_, rest) = page.split_once(begin).unwrap();

@@ -44,7 +44,11 @@ fn a_mixed_mesh_heals_after_a_partition() {
     settle(&bots);
     let mut command = Command::new("ip");
     command.args(["netns", "exec", &lab.hosts[2]]).arg(std::env::current_exe().unwrap());
-    command.args(["packets::a_mixed_mesh_heals_after_a_partition", "--exact", "--ignored"]);
+    command.args([
+        "network::packets::a_mixed_mesh_heals_after_a_partition",
+        "--exact",
+        "--ignored",
+    ]);
     let directory = Directory::new();
     let (own, seed, file) = (lab.address(3), lab.address(1), directory.path("has-dropped"));
     command.env("CANARY_TEST_OLD_BOT", format!("{own}:8081 {seed}:8081 {file}"));

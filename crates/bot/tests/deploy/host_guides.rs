@@ -37,14 +37,14 @@ fn hosts_are_set_up_by_two_commands_each_as_the_installation_guide_and_the_readm
     assert_eq!(guide[..2], [format!("{package}\n{init}\n"), format!("{package}\n{join}\n")]);
 
     let commands = format!("package='{package}' init='{init}' join='{join}'");
-    run("init", &[&commands, include_str!("guide/init.sh")], "all hosts are set up");
+    run("init", &[&commands, include_str!("host_guides/init.sh")], "all hosts are set up");
 }
 
 #[test]
 #[ignore = "full tier: another test covers the wiring"]
 fn one_command_on_each_host_sets_up_receivers_and_checks_in_any_order() {
     let _turn = beside_others();
-    run("fleet", &[include_str!("guide/fleet.sh")], "the fleet is set up");
+    run("fleet", &[include_str!("host_guides/fleet.sh")], "the fleet is set up");
 }
 
 #[test]
@@ -52,7 +52,8 @@ fn one_file_configures_hosts_from_init_and_join_through_a_partition_and_restarts
     let _turn = beside_others();
     let Some(lab) = Lab::build(3) else { return };
     let pager = Webhook::start_at(lab.address(254), None);
-    let steps = [&format!("RECEIVER=http://{}", pager.address), include_str!("guide/mesh_file.sh")];
+    let steps =
+        [&format!("RECEIVER=http://{}", pager.address), include_str!("host_guides/mesh_file.sh")];
     run_on(&lab.hosts, lab.network, "file", &steps, "one file configures the mesh");
     // The partition and the restarts are real faults, and may have alerts of their own.
     let texts = pager.texts();
@@ -66,32 +67,32 @@ fn one_file_configures_hosts_from_init_and_join_through_a_partition_and_restarts
 #[test]
 fn hosts_that_no_other_can_dial_join_without_flags_if_the_mesh_file_allows_them() {
     let _turn = beside_others();
-    run("file-rules", &[include_str!("guide/mesh_rules.sh")], "the rules of the file hold");
+    run("file-rules", &[include_str!("host_guides/mesh_rules.sh")], "the rules of the file hold");
 }
 
 #[test]
 fn a_new_mesh_serves_https_with_a_ca_that_outlasts_the_mesh_token() {
     let _turn = beside_others();
-    run("https", &[include_str!("guide/https.sh")], "the API has HTTPS");
+    run("https", &[include_str!("host_guides/https.sh")], "the API has HTTPS");
 }
 
 #[test]
 fn an_upgrade_of_the_package_stops_before_a_bot_that_could_not_start_again() {
     let _turn = beside_others();
-    run("upgrade", &[include_str!("guide/upgrade.sh")], "the package checks first");
+    run("upgrade", &[include_str!("host_guides/upgrade.sh")], "the package checks first");
 }
 
 #[test]
 fn hosts_find_their_mesh_again_after_addresses_have_changed() {
     let _turn = beside_others();
-    run("addresses", &[include_str!("guide/addresses.sh")], "all hosts are found");
+    run("addresses", &[include_str!("host_guides/addresses.sh")], "all hosts are found");
 }
 
 #[test]
 #[ignore = "full tier: another test covers the wiring"]
 fn hosts_that_no_other_can_dial_join_by_the_command_that_init_prints() {
     let _turn = beside_others();
-    run("rules", &[include_str!("guide/rules.sh")], "the rules hold");
+    run("rules", &[include_str!("host_guides/rules.sh")], "the rules hold");
 }
 
 #[test]
@@ -103,7 +104,11 @@ fn hosts_with_shared_tls_change_their_mesh_token_as_the_manual_says() {
         for host in canary-{2,3}; do ssh $host canary-bot join $NETWORK.1 < invitation & jobs+=($!); done
         wait ${jobs[@]}";
     let rotate = rotation("## Rotate the mesh token");
-    run("rotation", &[install, &rotate, include_str!("guide/rotation.sh")], "the token is new");
+    run(
+        "rotation",
+        &[install, &rotate, include_str!("host_guides/rotation.sh")],
+        "the token is new",
+    );
 }
 
 #[test]
@@ -122,7 +127,7 @@ fn hosts_with_certificates_are_installed_and_change_their_secrets_as_the_manual_
         configure[0], configure[1]
     );
     let api_token = rotation("## Rotate the API token") + "mv new-token api-token";
-    let renew = operate("## Renew certificates").remove(0) + include_str!("guide/renew.sh");
+    let renew = operate("## Renew certificates").remove(0) + include_str!("host_guides/renew.sh");
     let steps = [&package, &tls, &start, "check_mesh", &api_token, &renew, &renew, "check_end"];
     run("certificates", &steps, "all secrets are new");
 }
@@ -148,10 +153,10 @@ pub(crate) fn run_on(hosts: &[String], network: [u8; 3], name: &str, steps: &[&s
         "",
     )
     .unwrap();
-    let script = format!("{}\nset -x\n{}", include_str!("guide/hosts.sh"), steps.join("\n"));
+    let script = format!("{}\nset -x\n{}", include_str!("host_guides/hosts.sh"), steps.join("\n"));
     let [a, b, c] = network;
     // This folder has a stand-in for systemctl.
-    let stand_ins = format!("{ROOT}/crates/bot/tests/guide");
+    let stand_ins = format!("{ROOT}/crates/bot/tests/deploy/host_guides");
     let path = format!("{}:{stand_ins}:{}", package.display(), std::env::var("PATH").unwrap());
     let mut command = Command::new("bash");
     command.args(["-c", &script]).current_dir(&folder).env("PATH", path);

@@ -242,7 +242,7 @@ fn a_mesh_token_keeps_old_bots_outside_and_the_log_reports_them() {
 #[ignore = "full tier: another test covers the wiring"]
 fn the_commands_of_the_guide_run() {
     let _turn = beside_others();
-    let guide = include_str!("../../../docs/guides/migrate.md").replace("\\\n", " ");
+    let guide = include_str!("../../../../docs/guides/migrate.md").replace("\\\n", " ");
     let commands: Vec<_> = guide.lines().filter(|line| line.starts_with("canary-bot ")).collect();
     assert_eq!(commands.len(), 2);
     let ports = free_ports("127.0.0.1".parse().unwrap(), 4);
