@@ -20,7 +20,7 @@ pub(crate) fn problems(root: &Path) -> Vec<String> {
         }
         if is_orphan(&path) {
             problems.push(format!(
-                "{shown} never runs: add it as a `mod` to the file beside it that lists the others"
+                "{shown} never runs: add it as a `mod` to the file that lists the others in its folder"
             ));
         }
     }
@@ -63,24 +63,49 @@ fn unexplained_ignores(source: &str) -> Vec<usize> {
 /// Whether a file is in a crate's `tests` directory, but not part of any test program. Crates that
 /// link their tests together turn off Cargo's own discovery, so such a file would go unnoticed.
 fn is_orphan(path: &Path) -> bool {
-    let Some(folder) = path.parent().filter(|folder| folder.ends_with("tests")) else {
+    let Some(tests) = path.ancestors().find(|folder| has_listed_programs(folder)) else {
         return false;
     };
-    let manifest = fs::read_to_string(folder.with_file_name("Cargo.toml")).unwrap_or_default();
-    let name = path.file_stem().unwrap_or_default().to_string_lossy();
-    if !manifest.contains("autotests = false")
-        || manifest.contains(&format!("[[test]]\nname = \"{name}\""))
-    {
+    let module = path.with_extension("");
+    let module = if module.ends_with("mod") { module.parent().unwrap_or(tests) } else { &module };
+    let folder = module.parent().unwrap_or(tests);
+    let name = module.file_name().unwrap_or_default().to_string_lossy();
+    let manifest = fs::read_to_string(tests.with_file_name("Cargo.toml")).unwrap_or_default();
+    if folder == tests && manifest.contains(&format!("[[test]]\nname = \"{name}\"")) {
         return false;
     }
     let declaration = format!("mod {name};");
-    for sibling in fs::read_dir(folder).into_iter().flatten().flatten() {
-        let source = fs::read_to_string(sibling.path()).unwrap_or_default();
-        if source.lines().any(|line| line == declaration) {
-            return false;
-        }
+    let source = source_of_module(folder, tests);
+    !source.lines().any(|line| line.ends_with(&declaration) && !line.contains("//"))
+}
+
+/// Whether this is the `tests` directory of a crate whose manifest lists its test programs.
+fn has_listed_programs(folder: &Path) -> bool {
+    let manifest = folder.with_file_name("Cargo.toml");
+    folder.ends_with("tests")
+        && fs::read_to_string(manifest).is_ok_and(|text| text.contains("autotests = false"))
+}
+
+/// Returns all code that can declare the files of a folder: the module's own file, and its inline
+/// blocks in the test programs.
+fn source_of_module(folder: &Path, tests: &Path) -> String {
+    let mut source = String::new();
+    for file in [folder.with_extension("rs"), folder.join("mod.rs")] {
+        source += &fs::read_to_string(file).unwrap_or_default();
     }
-    true
+    let opening = format!("mod {} {{", folder.file_name().unwrap_or_default().display());
+    for program in fs::read_dir(tests).into_iter().flatten().flatten() {
+        let program = fs::read_to_string(program.path()).unwrap_or_default();
+        let lines = program.lines();
+        let lines: Vec<_> = if folder == tests {
+            lines.filter(|line| !line.starts_with(' ')).collect()
+        } else {
+            lines.skip_while(|line| *line != opening).take_while(|line| *line != "}").collect()
+        };
+        source += &lines.join("\n");
+        source.push('\n');
+    }
+    source
 }
 
 #[cfg(test)]
@@ -104,14 +129,18 @@ mod tests {
     fn a_test_file_that_no_program_includes_is_an_orphan() {
         let package = std::env::temp_dir().join(format!("xtask-tiers-{}", std::process::id()));
         let tests = package.join("tests");
-        fs::create_dir_all(&tests).unwrap();
+        fs::create_dir_all(tests.join("mesh")).unwrap();
         let manifest = "autotests = false\n[[test]]\nname = \"all\"\n";
         fs::write(package.join("Cargo.toml"), manifest).unwrap();
-        fs::write(tests.join("all.rs"), "mod listed;\n// mod forgotten;\n").unwrap();
+        let program = "mod listed;\n// mod forgotten;\nmod mesh {\n    mod joins;\n}\n";
+        fs::write(tests.join("all.rs"), program).unwrap();
+        fs::write(tests.join("mesh/joins.rs"), "pub(crate) mod refusals;\n").unwrap();
 
-        let orphans =
-            ["all.rs", "listed.rs", "forgotten.rs"].map(|name| is_orphan(&tests.join(name)));
+        let included = ["all.rs", "listed.rs", "mesh/joins.rs", "mesh/joins/refusals.rs"];
+        let orphans = ["forgotten.rs", "joins.rs", "mesh/listed.rs", "mesh/joins/forgotten.rs"];
+        let mut found = [included, orphans].concat();
+        found.retain(|name| is_orphan(&tests.join(name)));
         fs::remove_dir_all(&package).unwrap();
-        assert_eq!(orphans, [false, false, true]);
+        assert_eq!(found, orphans);
     }
 }
