@@ -4,6 +4,7 @@
 
 mod checks;
 mod hosts;
+mod identities;
 mod mesh;
 mod network;
 mod setup;
