@@ -15,9 +15,11 @@ const FLAPPING_LINK: &str = "link of a node flaps";
 /// Simulates faults in small meshes, with and without labels.
 fn score(wanted: impl Fn(&Fault) -> bool) {
     let mut wrong = Vec::new();
+    let mut played = 0;
     for fault in all().filter(|fault| !fault.is_long && wanted(fault)) {
         for (nodes, labelled) in [(8, true), (20, false)] {
             let Some(outcome) = Scorer::new(nodes, 7, labelled).play(fault) else { continue };
+            played += 1;
             let bound = if fault.is_intermittent { STEADY_WITHIN } else { CLOSED_WITHIN };
             let is_late =
                 fault.needs_warmth && outcome.closed.last().is_some_and(|taken| *taken > bound);
@@ -33,7 +35,14 @@ fn score(wanted: impl Fn(&Fault) -> bool) {
             }
         }
     }
+    assert!(played > 0, "the filter selects no fault that fits these meshes");
     assert!(wrong.is_empty(), "{}", wrong.join("\n\n"));
+}
+
+#[test]
+#[should_panic(expected = "selects no fault")]
+fn scoring_no_fault_at_all_fails() {
+    score(|_| false);
 }
 
 #[test]
