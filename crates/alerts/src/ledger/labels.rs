@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 
 use canary_core::{NodeName, Reader, ServiceCheck, Snapshot, ZONE};
-use canary_insight::rollout::predates_mesh_file;
 use canary_insight::{Culprit, Group, IncidentState, packed};
 
 /// The labels that say where a fault is. Alertmanager routes by them, and treats different labels
@@ -40,14 +39,10 @@ impl AlertLabels {
         Self::of(&Culprit::Node(name.clone()), snapshot)
     }
 
-    /// Adds a check's own labels. A 0.5.0 bot couldn't repeat or resolve an alert that has them.
+    /// Adds a check's own labels.
     pub(crate) fn with_check(mut self, check: &ServiceCheck, snapshot: &Snapshot) -> Self {
         let labels = snapshot.check_labels.of(check);
         self.of_checks = labels.map(|(key, value)| (key.to_owned(), value.to_owned())).collect();
-        let mut rows = snapshot.present().filter_map(|member| member.row.as_deref());
-        if !self.of_checks.is_empty() && rows.any(predates_mesh_file) {
-            self.of_checks.clear();
-        }
         self
     }
 

@@ -15,6 +15,7 @@ use canary_history::when;
 use canary_mesh_file::{AdminKey, Document, Entry, Header, Revision, Value};
 
 use crate::support::lab::Lab;
+use crate::support::old_bot::OldBot;
 use crate::support::pki::Directory;
 use crate::support::webhook::Webhook;
 use crate::support::{
@@ -122,6 +123,22 @@ fn signed(number: u32, mesh: MeshName, target: &str, key: &AdminKey) -> Vec<u8> 
     let check = Entry { title: "only".into(), address: Value::public(target), ..Entry::default() };
     let document = Document { checks: vec![check], ..Document::default() };
     Revision::sign(header, document, key).unwrap().reveal().to_vec()
+}
+
+#[test]
+fn a_go_bot_does_not_keep_a_file_from_the_other_bots() {
+    let _turn = beside_others();
+    let mesh = Mesh::trusting(2);
+    let plan = &mesh.bots[0].plan;
+    let go_bot = OldBot::start_on("go", plan.address, &[plan.target()]);
+    eventually!(SOON, || mesh.bots[0].measured_pairs().iter().any(|(source, _)| source == "go"));
+
+    let output = mesh.applying(0, &check("db", CLOSED)).output().unwrap();
+    assert!(stdout(&output).contains("go: the bot needs an upgrade"), "{output:?}");
+    for bot in &mesh.bots {
+        eventually!(SOON, || in_force(bot)["revision"]["number"] == 1);
+    }
+    go_bot.assert_well();
 }
 
 #[test]

@@ -3,8 +3,9 @@
 
 use canary_alerts::MessageKind::{Ended, Opened};
 use canary_alerts::Selection;
-use canary_core::{Failure, Labels, Release, ServiceCheck};
+use canary_core::{Config, Failure, Labels, ServiceCheck};
 use canary_sim::bots::{Behaviour, Bots, Pager};
+use canary_sim::{Link, World};
 
 use super::{Mesh, check, database, headlines, texts};
 
@@ -175,8 +176,6 @@ fn a_silence_covers_checks_by_their_label() {
 #[test]
 fn alertmanager_gets_each_check_under_its_own_labels_and_resolves_it_alone() {
     let mut mesh = start(Behaviour::Forgetful, Selection::default());
-    // Without a release, they would look like 0.5.0 bots.
-    mesh.restart_with(HOSTS, |core| core.with_release(Release::new("0.6.0").unwrap()));
     mesh.set_checks_failing(&[database(), printer()], Some(Failure::Timeout));
     mesh.pass(70);
     assert_eq!(mesh.routed(), ["team=dba", "team=office"]);
@@ -185,6 +184,23 @@ fn alertmanager_gets_each_check_under_its_own_labels_and_resolves_it_alone() {
     mesh.set_database(None);
     mesh.pass(130);
     assert_eq!(mesh.routed(), ["team=dba resolved", "team=office"]);
+}
+
+#[test]
+fn a_go_bot_in_the_mesh_does_not_take_the_labels_off_a_check() {
+    let world = World::new(1, Config::default(), Link::default()).with_old_bots();
+    let bots = Bots::new(vec![Pager::new(0, Behaviour::Forgetful)]);
+    let mut mesh = Mesh::boot_in(world, HOSTS, bots);
+    mesh.give_to(&database(), "dba");
+    let go_bot = mesh.world.add_stopped("go", Labels::default());
+    mesh.world.start_old_bot(go_bot, &[mesh.host("a1")]);
+    mesh.pass(60);
+    let snapshot = mesh.world.snapshot(mesh.host("a1")).unwrap();
+    assert!(snapshot.present().any(|node| !node.takes_part && node.row.is_some()));
+
+    mesh.fail_from(HOSTS, &database(), Some(Failure::Timeout));
+    mesh.pass(70);
+    assert_eq!(mesh.routed(), ["team=dba"]);
 }
 
 #[test]
@@ -197,7 +213,6 @@ fn a_team_with_many_checks_resolves_alone_in_alertmanager_and_keeps_its_own_text
     for check in &all {
         mesh.give_to(check, if *check == cart { "web" } else { "dba" });
     }
-    mesh.restart_with(HOSTS, |core| core.with_release(Release::new("0.6.0").unwrap()));
     mesh.set_checks_failing(&all, Some(Failure::Timeout));
     mesh.pass(70);
     let routed = &mesh.bots.pagers[0].confirmed.last().unwrap().alert.routed;

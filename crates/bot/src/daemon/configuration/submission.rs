@@ -6,8 +6,7 @@ use canary_core::limits::SERVICE_CHECKS_MAX;
 use canary_core::reach::{Need, Rules};
 use canary_core::{NodeName, Record, Snapshot};
 use canary_delivery::alerts::receiver_label;
-use canary_insight::format::{inflect, list};
-use canary_insight::rollout::predates_mesh_file;
+use canary_insight::format::list;
 use canary_mesh_file::{Change, Document, OpenError, Refusal, Replica, Revision, difference};
 use canary_net::Live;
 use canary_node::Reader;
@@ -33,7 +32,6 @@ pub(super) fn review(
             "this mesh has no TLS, so it can't carry the file's secrets; see docs/security.md";
         return Err((StatusCode::CONFLICT, why.to_owned()));
     }
-    check_releases(&snapshot).map_err(|why| (StatusCode::CONFLICT, why))?;
     check_counts(new, &snapshot).map_err(|why| (StatusCode::UNPROCESSABLE_ENTITY, why))?;
     let empty = Document::default();
     let old = replica.revision().map_or(&empty, |revision| revision.document());
@@ -136,17 +134,6 @@ fn refused(why: Refusal) -> Refused {
         Refusal::Outdated { .. } => StatusCode::CONFLICT,
     };
     (status, why.to_string())
-}
-
-fn check_releases(snapshot: &Snapshot) -> Result<(), String> {
-    let old =
-        snapshot.present().filter(|member| member.row.as_deref().is_some_and(predates_mesh_file));
-    let names = Vec::from_iter(old.map(|member| &member.record.name));
-    if names.is_empty() {
-        return Ok(());
-    }
-    let runs = inflect(names.len(), "runs", "run");
-    Err(format!("{} still {runs} 0.5.0 or earlier; upgrade every bot first", list(names)))
 }
 
 fn check_counts(document: &Document, snapshot: &Snapshot) -> Result<(), String> {
