@@ -88,7 +88,7 @@ struct CopySummary {
     state: FaultState,
     /// `None` if the copy lists no components. A row may be out of room for them.
     components_digest: Option<u64>,
-    /// `None` if the copy has no key prefixes, as with 0.5.0.
+    /// `None` if the copy has no key prefixes.
     keys_digest: Option<u64>,
 }
 

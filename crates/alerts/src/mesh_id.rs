@@ -9,10 +9,12 @@
 
 use std::collections::BTreeMap;
 
-use canary_core::{MemberView, Reader, RowEntry, Snapshot, Status, Time, Topic, put_varint};
+use canary_core::{MemberView, Reader, RowEntry, Snapshot, Time, Topic, put_varint};
 use canary_insight::{Latest, Output};
 
 pub(crate) const FILE: &str = "mesh-id";
+/// 0.6.0 expects this flag after the ID, in a row and in the file.
+const IS_USED: bool = true;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct MeshId {
@@ -27,19 +29,17 @@ impl MeshId {
         Self { created_at: snapshot.me.incarnation.0, number: snapshot.me.instance.0 }
     }
 
-    /// A member's ID, and whether its keys have it.
-    fn published_by(member: &MemberView) -> Option<(Self, bool)> {
+    fn published_by(member: &MemberView) -> Option<Self> {
         let (packed, _) = member.row.as_ref()?.entry(Topic::MeshId, Time::ZERO)?;
         let mut reader = Reader(packed);
-        let id = Self { created_at: reader.varint().ok()?, number: reader.varint().ok()? };
-        Some((id, reader.varint().ok()? != 0))
+        Some(Self { created_at: reader.varint().ok()?, number: reader.varint().ok()? })
     }
 
-    fn entry(self, is_used: bool) -> Option<RowEntry> {
+    fn entry(self) -> Option<RowEntry> {
         let mut packed = Vec::new();
         put_varint(&mut packed, self.created_at);
         put_varint(&mut packed, self.number);
-        put_varint(&mut packed, is_used.into());
+        put_varint(&mut packed, IS_USED.into());
         RowEntry::new(Topic::MeshId, packed)
     }
 }
@@ -48,9 +48,7 @@ impl MeshId {
 #[derive(Debug, Default)]
 pub(crate) struct Agreement {
     id: Option<MeshId>,
-    /// False while a member may run 0.5.0, which would resolve alerts by keys without the ID.
-    is_used: bool,
-    published: Latest<Option<(MeshId, bool)>>,
+    published: Latest<Option<MeshId>>,
     stored: Latest<String>,
 }
 
@@ -60,7 +58,8 @@ impl Agreement {
         let mut fields = text.split_whitespace();
         let number = u64::from_str_radix(fields.next()?, 16).ok()?;
         let created_at = fields.next()?.parse().ok()?;
-        self.is_used = fields.next()?.parse().ok()?;
+        // Without the flag, the time may have been cut short.
+        fields.next()?.parse::<bool>().ok()?;
         self.id = Some(MeshId { created_at, number });
         self.stored.replace(text.to_owned());
         Some(())
@@ -70,28 +69,17 @@ impl Agreement {
     pub(crate) fn exchange(&mut self, snapshot: &Snapshot, outputs: &mut Vec<Output>) {
         let own = self.id.unwrap_or_else(|| MeshId::new(snapshot));
         let mut votes = BTreeMap::from([(own, 1_usize)]);
-        let mut users = 0;
-        for (id, is_used) in snapshot.present().filter_map(MeshId::published_by) {
+        for id in snapshot.present().filter_map(MeshId::published_by) {
             *votes.entry(id).or_default() += 1;
-            users += usize::from(is_used);
         }
-        let voters: usize = votes.values().sum();
         let winner = votes.into_iter().max_by_key(|(id, count)| (*count, *id));
         let id = winner.map_or(own, |(id, _)| id);
         self.id = Some(id);
 
-        if snapshot.nodes().any(needs_keys_without_id) {
-            self.is_used = false;
-        } else if snapshot.settled {
-            // Most of the others may still know the release of a node that's dead by now.
-            let do_most_use_it = 2 * users >= voters;
-            self.is_used |= do_most_use_it || !snapshot.nodes().any(has_unknown_release);
+        if self.published.replace(Some(id)) {
+            outputs.extend(Output::entry(id.entry(), false));
         }
-
-        if self.published.replace(Some((id, self.is_used))) {
-            outputs.extend(Output::entry(id.entry(self.is_used), false));
-        }
-        let text = format!("{:016x} {} {}\n", id.number, id.created_at, self.is_used);
+        let text = format!("{:016x} {} {IS_USED}\n", id.number, id.created_at);
         if self.stored.replace(text.clone()) {
             outputs.push(Output::File { name: FILE.to_owned(), text });
         }
@@ -100,22 +88,9 @@ impl Agreement {
     /// The part of a new alert's key that identifies the mesh.
     pub(crate) fn key_prefix(&self, snapshot: &Snapshot) -> String {
         let name = snapshot.me.mesh.as_str();
-        match self.id.filter(|_| self.is_used) {
+        match self.id {
             Some(id) => format!("{name}/{:016x}", id.number),
             None => name.to_owned(),
         }
     }
-}
-
-/// Whether a node runs 0.5.0, or will when it's back.
-fn needs_keys_without_id(member: &MemberView) -> bool {
-    let Some(row) = &member.row else { return false };
-    let is_gone =
-        member.status == Status::Left && row.entry(Topic::Returning, Time::ZERO).is_none();
-    !is_gone && row.frame().release().is_some_and(|release| release.as_str().starts_with("0.5."))
-}
-
-/// A bot doesn't have the row of a node that died before its own start.
-fn has_unknown_release(member: &MemberView) -> bool {
-    member.status == Status::Dead && member.takes_part && member.row.is_none()
 }

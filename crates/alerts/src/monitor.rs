@@ -276,7 +276,7 @@ impl Monitor {
 
     /// The row entries and files that have changed since the last call.
     pub fn take_outputs(&mut self, now: Now) -> Vec<Output> {
-        // A row with a legacy list but no entry for silences would look like 0.1 to a 0.5.0 bot.
+        // A bot can't send before its first observation, so it mustn't claim a turn yet.
         if self.latest.is_some() {
             self.alerts.write(now.time, &mut self.outputs);
         }

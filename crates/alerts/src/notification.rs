@@ -77,7 +77,7 @@ pub struct Notification {
     /// A number for each time the alert became critical, unique among alerts with this id.
     pub raises: BTreeSet<u64>,
     /// For a pager, what precedes the alert's id in its key. There are several if bots with different
-    /// mesh IDs have opened the alert, and none if 0.5.0 has, which only uses the mesh name.
+    /// mesh IDs have opened the alert, and none if 0.5.0 stored it with only the mesh name.
     pub key_prefixes: BTreeSet<String>,
     /// The alerts that Alertmanager gets. If this is empty, it gets a single alert with `labels`.
     pub routed: Vec<RoutedAlert>,

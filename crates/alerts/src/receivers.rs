@@ -280,7 +280,6 @@ impl Alerts {
         let Some(first) = self.outboxes.first() else { return };
         let group = first.scheduler.slot.group;
         outputs.extend(self.outboxes.iter_mut().flat_map(Outbox::files));
-        // The ledger goes first, because 0.5.0 takes a row with only the legacy list for 0.2.
         outputs.extend(self.ledger_entry(now));
         let list =
             sent_alerts(group, self.outboxes.iter().flat_map(|of| of.scheduler.legacy_list()));

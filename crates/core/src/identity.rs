@@ -129,9 +129,6 @@ pub struct Target {
     port: u16,
 }
 
-/// The host of [`Target::unknown`].
-const UNKNOWN_HOST: &str = "unknown.invalid";
-
 /// Why a text is not a valid [`Target`].
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum TargetError {
@@ -171,17 +168,6 @@ impl Target {
             return Err(TargetError::Host);
         }
         Ok(Self { host: host.to_ascii_lowercase().into(), port })
-    }
-
-    /// The target of a node of which only the name is known. No real host can have this host name
-    /// (RFC 6761 section 6.4).
-    pub fn unknown() -> Self {
-        Self { host: UNKNOWN_HOST.into(), port: 1 }
-    }
-
-    /// Whether this is [`Target::unknown`].
-    pub fn is_unknown(&self) -> bool {
-        &*self.host == UNKNOWN_HOST
     }
 
     /// Host name or address, IPv6 without brackets.

@@ -186,7 +186,6 @@ impl NeverTests {
                 });
             }
         }
-        nodes.retain(|node| !node.record.target.is_unknown());
         nodes
     }
 

@@ -284,41 +284,6 @@ fn deliver_row(core: &mut Core, source: &Record, names: &[&str], ends: &[End], n
 }
 
 #[test]
-fn a_peer_that_knows_only_the_name_of_a_removed_node_is_told_of_its_end() {
-    let goose = record("goose");
-    for is_back in [false, true] {
-        // This bot removed the goose, which had been dead for hours.
-        let (mut old, members) = drained_core(&["owl", "duck"]);
-        members
-            .iter()
-            .for_each(|member| deliver(&mut old, member, reporting_missing(&goose), at(1)));
-        deliver(&mut old, &members[0], silent_for(&goose, HOUR * 2), at(2));
-        old.remove_node(&goose.name, "ops at owl", at(3)).unwrap();
-        let mut now = 26 * 3_600_000;
-        idle(&mut old, [now, now + 1100]);
-        now += 2200;
-        assert_eq!(listed(&old, &goose, now), None);
-        if is_back {
-            admit(&mut old, &next_run(&goose), at(now));
-            run(&mut old, now, now + 20_000, without(&goose, Failure::Refused));
-            now += 20_000;
-            assert_eq!(listed(&old, &goose, now), Some(Status::Dead));
-        }
-        // 0.5.0 makes such a record for a name that it finds in the rows of others.
-        let found = Arc::new(edited(&goose, |record| {
-            record.target = Target::unknown();
-            record.incarnation = Incarnation(0);
-            record.instance = Instance(99);
-        }));
-        let asked = answer(&mut old, &members[0], reporting_missing(&found), now);
-        assert_eq!(asked.wants_records, [found.instance]);
-        let reply = answer(&mut old, &members[0], silent_for(&found, HOUR / 4), now + 10);
-        let is_end = |entry: &Entry| entry.instance == found.instance && entry.line.left;
-        assert_eq!(reply.entries.iter().any(is_end), !is_back, "is back: {is_back}");
-    }
-}
-
-#[test]
 fn the_reason_for_the_end_of_a_node_may_arrive_late_even_if_the_node_died_long_ago() {
     let (owl, goose) = (record("owl"), record("goose"));
     let mut core = stored::restarted(&[&owl, &goose], HOUR * 30);

@@ -243,7 +243,7 @@ fn behind_proxies_an_expiring_certificate_is_blamed_on_the_host_that_presented_i
     let now = lab.now().wall.unix_millis() / 1000;
     let days = |host: usize| if host == 3 { 5 } else { 300 };
     lab.presented = (0..5).map(|host| now + days(host) * 24 * 3600).collect();
-    // Each bot also publishes the earliest certificate of its peers, as released bots do.
+    // A bot without a certificate publishes the earliest one of its peers as its own.
     let earliest = |host: usize| lab.presented[if host == 3 { 0 } else { 3 }];
     let secured = |host| Some(Secured { version: 0x0304, group: 0, expires: earliest(host) });
     lab.secured_of = (0..5).map(secured).collect();

@@ -44,8 +44,8 @@ const PEER_EXPIRY_KEPT: Duration = Duration::from_secs(300);
 /// How often the driver closes idle connections and reports refused hosts.
 const SWEEP_INTERVAL: Duration = Duration::from_secs(5);
 
-/// How long a bot that ends lets its own probes and those of its peers finish. Released bots count
-/// an abandoned one as a failure, even after the goodbye.
+/// How long a bot that ends lets its own probes and those of its peers finish, so that it abandons
+/// no handshake.
 const FINISH: Duration = Duration::from_millis(250);
 
 /// Transport counters, which the core does not have.

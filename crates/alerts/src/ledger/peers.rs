@@ -22,7 +22,7 @@ pub(crate) enum FaultState {
     Ongoing,
 }
 
-/// Starts every row entry. Without it, 0.5.0 takes the bot for one that lists no components.
+/// Starts every row entry, as in 0.6.0. It's too short for an alert, so readers skip it.
 pub(crate) const LISTS_COMPONENTS: [u8; 2] = [1, 1];
 
 /// The alerts of all receivers in a row entry, or of one receiver in a file.

@@ -8,7 +8,7 @@ use base64::engine::general_purpose::STANDARD;
 use canary_core::{Instance, Now, RowEntry, Snapshot, Time, Topic};
 use canary_insight::clock::apart;
 use canary_insight::restarts::Restarts;
-use canary_insight::silences::{Silence, Silences, member_with_0_5};
+use canary_insight::silences::{Silence, Silences};
 use canary_insight::{Latest, Output};
 
 pub(super) const SILENCES_FILE: &str = "silences";
@@ -22,8 +22,6 @@ const EXCHANGE_PAUSE_MAX: Duration = Duration::from_secs(2);
 pub(super) struct SilenceList {
     pub(super) silences: Silences,
     published: Latest<Option<BTreeSet<(u32, bool)>>>,
-    /// A 0.5.0 bot needs a shorter entry.
-    is_read_by_0_5: Latest<bool>,
     stored: Latest<Vec<Silence>>,
     stored_at: Option<Now>,
     exchanged_at: Time,
@@ -51,9 +49,7 @@ impl SilenceList {
         // The first entry only says that this bot supports silences.
         let is_urgent = self.published.value().is_some();
         let published = self.silences.exchange(snapshot);
-        let is_read_by_0_5 = !published.is_empty() && member_with_0_5(snapshot).is_some();
-        let has_other_readers = self.is_read_by_0_5.replace(is_read_by_0_5);
-        let has_changed = self.published.replace(Some(published)) || has_other_readers;
+        let has_changed = self.published.replace(Some(published));
         // A restricted bot ignores the others' silences, so it mustn't become their keeper.
         if !has_changed || snapshot.is_restricted {
             return None;

@@ -2,7 +2,8 @@
 
 use canary_core::{CheckResult, CheckState, HostChecks, ServiceCheck, addresses};
 use canary_insight::Group;
-use canary_insight::silences::{Excess, Limits, Silence, is_passed_on};
+use canary_insight::silences::limits::{Excess, excess};
+use canary_insight::silences::{Silence, is_passed_on};
 
 use super::*;
 
@@ -276,11 +277,9 @@ fn the_most_silences_that_a_mesh_allows_reach_every_bot_and_so_do_their_ends() {
     };
     let mut all = Vec::from_iter((0..499).map(|id| of_hosts(id, id..id + 1)));
     all.push(of_hosts(499, 0..350));
-    assert_eq!(Limits::CURRENT.excess(&all), None);
-    assert_eq!(Limits::CURRENT.excess(all.iter().chain([&all[0]])), Some(Excess::Count));
-    assert_eq!(Limits::CURRENT.excess([&all[499]; 4]), Some(Excess::Bytes));
-    assert_eq!(Limits::RELEASE_0_5.excess(&all[..21]), Some(Excess::Count));
-    assert_eq!(Limits::RELEASE_0_5.excess(&all[499..]), Some(Excess::BytesEach));
+    assert_eq!(excess(&all), None);
+    assert_eq!(excess(all.iter().chain([&all[0]])), Some(Excess::Count));
+    assert_eq!(excess([&all[499]; 4]), Some(Excess::Bytes));
 
     all.iter().for_each(|silence| play.bots[0].silences.add(silence.clone()));
     play.pass(3);

@@ -13,10 +13,8 @@ use axum::response::Response;
 use axum::{Extension, Json};
 use canary_core::Wall;
 use canary_history::when;
-use canary_insight::rollout::predates_mesh_file;
-use canary_insight::silences::{
-    self, AHEAD_MAX, Excess, LENGTH_MAX, Limits, covers_node, severity,
-};
+use canary_insight::silences::limits::{BYTES_EACH_MAX, BYTES_MAX, COUNT_MAX, Excess, excess};
+use canary_insight::silences::{self, AHEAD_MAX, LENGTH_MAX, covers_node, severity};
 use canary_insight::{Severity, networks};
 use canary_queries::json::{NewSilence, Silence, Silences};
 use canary_queries::nodes::nodes;
@@ -34,7 +32,7 @@ use crate::token::is_operator;
 const PASSING_ON_MAX: Duration = Duration::from_secs(4);
 
 /// Room for the longest silence, as JSON.
-pub(super) const BODY_BYTES_MAX: usize = 2 * Limits::CURRENT.bytes_each;
+pub(super) const BODY_BYTES_MAX: usize = 2 * BYTES_EACH_MAX;
 
 /// Active and scheduled silences.
 #[cfg_attr(test, utoipa::path(get, path = "/api/v2/silences", responses((status = 200, body = canary_queries::json::Silences), super::views::Refusals)))]
@@ -128,18 +126,6 @@ fn validate(
         }
         return Err(invalid(detail));
     }
-    let old = snapshot
-        .present()
-        .find(|of| of.row.as_deref().is_some_and(predates_mesh_file) && of.takes_part);
-    let of_checks = entries
-        .all()
-        .find(|entry| checks.keys().any(|of| snapshot.check_labels.has_label(entry, of)));
-    if let Some((old, label)) = old.zip(of_checks) {
-        return Err(invalid(format!(
-            "{} runs 0.5.0, and would still alert about the checks with {label}; name them instead",
-            old.record.name
-        )));
-    }
     let reason =
         reason.replace(char::is_whitespace, " ").replace(canary_core::joiners::is_unprintable, "");
     let reason = reason.trim().to_owned();
@@ -171,31 +157,24 @@ fn validate(
 
 /// Refuses a silence that the mesh has no room for.
 fn check_room(api: &Api, new: &silences::Silence) -> Result<(), ApiError> {
-    let snapshot = api.source.snapshot();
-    let old_node = silences::member_with_0_5(&snapshot);
-    let limits = if old_node.is_some() { Limits::RELEASE_0_5 } else { Limits::CURRENT };
-    let Some(excess) = limits.excess(api.source.silences().iter().chain([new])) else {
-        return Ok(());
-    };
-    let Limits { count, bytes_each, bytes } = limits;
-    let until = old_node.map(|node| format!(" while {node} runs 0.5.0")).unwrap_or_default();
-    Err(match excess {
-        Excess::BytesEach if limits.excess([new]).is_some() => ApiError::new(
+    let Some(limit) = excess(api.source.silences().iter().chain([new])) else { return Ok(()) };
+    Err(match limit {
+        Excess::BytesEach if excess([new]).is_some() => ApiError::new(
             StatusCode::UNPROCESSABLE_ENTITY,
             format!(
-                "the names, reason and author can total at most {bytes_each} bytes{until}; use a \
+                "the names, reason and author can total at most {BYTES_EACH_MAX} bytes; use a \
                  label, or a shorter reason"
             ),
         ),
         Excess::Count => ApiError::new(
             StatusCode::CONFLICT,
-            format!("a mesh can have at most {count} silences{until}; end one first"),
+            format!("a mesh can have at most {COUNT_MAX} silences; end one first"),
         ),
         Excess::Bytes | Excess::BytesEach => ApiError::new(
             StatusCode::CONFLICT,
             format!(
-                "the texts of all silences can total at most {bytes} bytes{until}, and \
-                 {bytes_each} each; end one first, or use labels"
+                "the texts of all silences can total at most {BYTES_MAX} bytes, and \
+                 {BYTES_EACH_MAX} each; end one first, or use labels"
             ),
         ),
     })

@@ -21,7 +21,7 @@ use tokio_rustls::TlsAcceptor;
 use crate::support::own_address;
 use crate::support::puppet::{self, Message, Puppet, fingerprint};
 
-/// A fast probe of a released bot.
+/// A fast probe as the previous release sends it.
 const FAST_PROBE: &[u8] = include_bytes!("../../tests/released/messages/flight-request");
 /// The bytes at the start and at the end that all fast probes have in common.
 const FAST_PROBE_ENDS: (usize, usize) = (45, 14);

@@ -122,8 +122,8 @@ impl CalmMesh {
         CalmEntry { has_fixed_rate: self.has_fixed_rate, interval }
     }
 
-    /// Decides whether the mesh is calm. Released bots would take the older results for a sign of
-    /// overload, so the sources of all `rows` must take part.
+    /// Decides whether the mesh is calm. A bot that doesn't take part would take the older results
+    /// for a sign of overload, so the sources of all `rows` must take part.
     pub(crate) fn update<'a>(
         &mut self,
         takes_part: bool,

@@ -14,7 +14,7 @@ pub(crate) fn dial_dead(slot: Slot, cx: &mut Context) {
     let Some(member) = cx.members.get(slot) else { return };
     let is_dead = member.liveness.status() == Status::Dead;
     let may_return = member.removed && !member.is_present();
-    if !(is_dead || may_return) || member.record.target.is_unknown() || !member.is_dialled {
+    if !(is_dead || may_return) || !member.is_dialled {
         return;
     }
     let spread = 0.9 + 0.2 * cx.rng.f64();

@@ -248,11 +248,7 @@ impl Membership {
         let left = member.filter(|member| member.liveness.status() == Status::Left);
         let forgotten = self.expected.ended.get(&all_runs(&record.name)).copied();
         let ended_at = left.map(|member| member.liveness.evidence_at()).max(forgotten);
-        // 0.5.0 may know only the name, and not when the node died. So every end counts, unless the
-        // node came back after it.
-        let is_back = member.is_some() && left.is_none();
-        let has_time = !record.target.is_unknown();
-        ended_at.is_some_and(|at| if has_time { at > evidence_at } else { !is_back })
+        ended_at.is_some_and(|at| at > evidence_at)
     }
 
     /// Starts to hold a missing node. It is dialled soon, so that this bot can report how its own

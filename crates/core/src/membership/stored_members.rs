@@ -219,8 +219,7 @@ impl Membership {
 
     /// Asks some stored nodes to admit this bot.
     pub(super) fn ask_stored(&mut self, nodes: &[(Arc<Record>, Time)], cx: &mut Context) {
-        let known = nodes.iter().filter(|(record, _)| !record.target.is_unknown());
-        let dialled: Vec<_> = known.filter(|(record, _)| cx.members.dials(record)).collect();
+        let dialled: Vec<_> = nodes.iter().filter(|(record, _)| cx.members.dials(record)).collect();
         for (record, _) in dialled.into_iter().take(ASKED_MAX) {
             if cx.joins.allows(Priority::Join, cx.now.time) {
                 self.ask_to_join(record.target.clone(), None, cx);

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use canary_core::{Release, Row, Snapshot};
+use canary_core::{Row, Snapshot};
 
 pub use crate::types::facts::setup::Lag;
 pub use crate::types::revision::{KeyId, NAMED_MAX, RevisionEntry, Stamp};
@@ -34,7 +34,7 @@ pub fn lag(row: Option<&Row>, is_live: bool, wanted: Stamp) -> Option<Lag> {
     Some(match row {
         _ if !is_live => Lag::Down,
         None => Lag::Pending,
-        Some(row) if predates_mesh_file(row) => Lag::OlderRelease,
+        Some(row) if is_of_old_bot(row) => Lag::OlderRelease,
         _ if entry.key.is_none() => Lag::NoKey,
         _ if entry.key != Some(wanted.signer) => Lag::OtherKey,
         _ if entry.lacks_tls => Lag::NoTls,
@@ -43,14 +43,7 @@ pub fn lag(row: Option<&Row>, is_live: bool, wanted: Stamp) -> Option<Lag> {
     })
 }
 
-/// Whether a row is from 0.5.0 or earlier, or from an old (Go) bot.
-pub fn predates_mesh_file(row: &Row) -> bool {
-    let release = row.frame().release();
-    RevisionEntry::of(row).is_none()
-        && release.is_none_or(|release| minor(release).is_some_and(|minor| minor < 6))
-}
-
-/// The minor version of a release before 1.0.
-fn minor(release: &Release) -> Option<u32> {
-    release.as_str().strip_prefix("0.")?.split('.').next()?.parse().ok()
+/// An old (Go) bot publishes neither a release nor a revision.
+fn is_of_old_bot(row: &Row) -> bool {
+    row.frame().release().is_none() && RevisionEntry::of(row).is_none()
 }

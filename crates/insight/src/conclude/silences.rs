@@ -8,7 +8,7 @@
 //! Only the file of a bot depends on a wall clock. So bots remember which silences have expired, and
 //! end a copy that comes back.
 
-mod limits;
+pub mod limits;
 mod marker;
 pub(crate) mod networks;
 pub mod severity;
@@ -17,9 +17,9 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
+use canary_core::limits::SILENCES_BYTES_MAX;
 use canary_core::{NodeName, Now, Snapshot, Time, Topic, Wall, is_invisible, joiners, stable_hash};
 
-pub use self::limits::{Excess, Limits, member_with_0_5};
 pub use self::marker::{ActiveSilences, EVERYTHING, SilenceMarker, covers_node, covers_service};
 
 /// The longest silence. One that is forgotten must not hide faults for long.
@@ -29,7 +29,7 @@ pub const AHEAD_MAX: Duration = Duration::from_secs(31 * 24 * 3600);
 /// The most bytes of the name of the person who ended a silence.
 const PERSON_BYTES_MAX: usize = 600;
 /// The most silences that a bot keeps, with those of both sides of a partition and ended ones.
-const KEPT_MAX: usize = 4 * Limits::CURRENT.count;
+const KEPT_MAX: usize = 4 * limits::COUNT_MAX;
 /// How many bots publish all silences.
 const KEEPERS: usize = 3;
 /// The first line of the packed form. A bot without silences publishes it, too, which shows that it
@@ -73,7 +73,7 @@ impl Silence {
 
     /// Whether its texts are lines within the limit.
     pub fn has_valid_texts(&self) -> bool {
-        self.text_bytes() <= Limits::CURRENT.bytes_each
+        self.text_bytes() <= limits::BYTES_EACH_MAX
             && self.covers.iter().chain([&self.by]).all(|text| is_line(text))
             && !self.reason.contains(joiners::is_unprintable)
             && self.ended.as_ref().is_none_or(|(_, by)| by.len() <= PERSON_BYTES_MAX && is_line(by))
@@ -322,14 +322,12 @@ impl Silences {
         self.add(silence);
     }
 
-    /// The entry for the row of this bot.
+    /// The entry for the row of this bot. The oldest ends are left out if they don't fit.
     pub fn entry(&self, snapshot: &Snapshot) -> Vec<u8> {
-        let all = self.all();
-        let room = limits::room_in_row(&all, snapshot);
         let mut packed = FORMAT.to_owned();
-        for silence in all.iter().filter(|one| self.published.contains(&one.state())) {
+        for silence in self.all().iter().filter(|one| self.published.contains(&one.state())) {
             let line = silence.pack(snapshot.now.time);
-            if packed.len() + line.len() <= room {
+            if packed.len() + line.len() <= SILENCES_BYTES_MAX {
                 packed.push_str(&line);
             }
         }

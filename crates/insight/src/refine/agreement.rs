@@ -16,7 +16,7 @@ use crate::types::incident::Id;
 const RECEIVER_BITS: u64 = 0xff;
 
 /// Removes the holds of findings for which another bot has an open incident. `published` has the ids
-/// that the bots list. Those of release 0.2 list only the incidents with an alert.
+/// that the bots list. An incident with an open alert counts too.
 pub(crate) fn follow_others(
     findings: &mut [Finding],
     published: impl Iterator<Item = Id>,

@@ -30,7 +30,7 @@ pub struct DeliveryEntry {
     pub blocked: u16,
     /// One bit for each receiver that was removed, and that this bot only keeps to end its alerts.
     pub removed: u16,
-    /// When each of the `failures` happened. A 0.5.0 bot doesn't say.
+    /// When each of the `failures` happened.
     pub failed_at: BTreeMap<u8, Time>,
 }
 
@@ -94,12 +94,7 @@ impl DeliveryEntry {
         }
         let waiting = if age < WAITING_MAX { waiting } else { 0 };
         let is_overdue = reader.byte().is_ok_and(|flag| flag != 0);
-        let blocked = match reader.varint() {
-            Ok(bits) => bits.try_into().ok()?,
-            // Released bots do not say to which receiver they cannot connect.
-            Err(_) if failure == Some(DeliveryFailure::NoConnection) => u16::MAX,
-            Err(_) => 0,
-        };
+        let blocked = reader.varint().unwrap_or(0).try_into().ok()?;
         let removed = reader.varint().unwrap_or(0).try_into().ok()?;
         let ages = std::iter::from_fn(|| reader.varint().ok().map(Duration::from_secs));
         let times = ages.map(|before| now.back(age.saturating_add(before)));

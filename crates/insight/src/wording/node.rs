@@ -59,10 +59,7 @@ pub(super) fn describe(facts: &BadPairs, node: &NodeFacts, finding: &Finding) ->
 
 /// Such as `duck (10.0.0.1)`.
 fn with_address(NodeFacts { name, host, .. }: &NodeFacts) -> String {
-    match host {
-        Some(host) if host != name.as_str() => format!("{name} ({host})"),
-        _ => name.to_string(),
-    }
+    if host == name.as_str() { name.to_string() } else { format!("{name} ({host})") }
 }
 
 /// Such as `to duck`. `None` stands for both directions.

@@ -1928,7 +1928,7 @@ pub struct Section {
     /// certificate expires, or 0; the length of the text. The text follows, and a byte: 1 if the service works again after it failed
     /// on the source, or 0. More bytes may follow in later releases.
     /// 273, in a frame: the extension. It is a list of entries, each a varint kind, a varint length and so many bytes. All kinds after 273 are only
-    /// entries. An earlier kind becomes an entry if the frame would otherwise have more than eight sections that released bots carry on.
+    /// entries. An earlier kind becomes an entry if the frame would otherwise have more than eight sections that bots of 0.6.0 carry on.
     /// 274: the scheduled probes since the previous frame, as varints: their time span in ticks of 125 ms, their number, how often the source woke up
     /// for one or for gossip, and how often more than 5 ms late. At most 96 probes that went wrong follow, each with a varint index of the target, a varint of ticks
     /// before the frame, and a byte: 0 packets were retransmitted, 2 and above failed as in 5, 1 slow. A slow one continues with the latency codes of

@@ -177,7 +177,7 @@ impl Fabric {
         Record::new(
             MeshName::default(),
             name(host),
-            Target::unknown(),
+            Target::new("unused.invalid", 1).expect("this is a target"),
             Labels::new(rack).expect("this is a label"),
             Incarnation(1),
             Instance(1),

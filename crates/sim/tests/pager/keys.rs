@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 
 use canary_alerts::MessageKind;
-use canary_core::Release;
 
 use super::{Mesh, pager};
 
@@ -28,10 +27,6 @@ impl Mesh {
         for name in names.split(' ') {
             self.bots.give_directory(self.host(name));
         }
-    }
-
-    fn run_release(&mut self, names: &str, version: &str) {
-        self.restart_with(names, |core| core.with_release(Release::new(version).unwrap()));
     }
 }
 
@@ -84,33 +79,6 @@ fn an_alert_is_resolved_by_its_own_key_after_the_id_has_changed() {
     mesh.repair("a4");
     assert_eq!(mesh.next_keys(MessageKind::Ended), first);
     assert_ne!(mesh.keys_of_outage("a4"), first);
-}
-
-#[test]
-fn keys_have_no_id_until_the_last_bot_is_upgraded() {
-    let without_id = BTreeSet::from([String::new()]);
-    let mut mesh = Mesh::start("a1 a2 a3 a4", pager(30));
-    mesh.run_release("a3", "0.5.0");
-    assert_eq!(mesh.keys_of_outage("a4"), without_id);
-
-    mesh.kill("a4");
-    assert_eq!(mesh.next_keys(MessageKind::Opened), without_id);
-    mesh.run_release("a3", "0.6.0");
-    mesh.repair("a4");
-    assert_eq!(mesh.next_keys(MessageKind::Ended), without_id);
-    assert_ne!(mesh.keys_of_outage("a4"), without_id);
-}
-
-#[test]
-fn a_dead_bot_that_has_not_been_upgraded_still_counts_after_a_restart() {
-    let mut mesh = Mesh::start("a1 a2 a3 a4", pager(30));
-    mesh.run_release("a3", "0.5.0");
-    mesh.kill("a3");
-    let without_id = mesh.next_keys(MessageKind::Opened);
-    mesh.restart();
-    assert!(mesh.pass(90).is_empty());
-    mesh.kill("a4");
-    assert_eq!(mesh.next_keys(MessageKind::Opened), without_id);
 }
 
 #[test]

@@ -171,7 +171,7 @@ impl Watch {
             }
         }
         let mut entry = Entry::default();
-        // Released bots read no aliases, and cannot change their identity. So theirs comes first.
+        // The identity that the other bots already use comes first, and our own is then an alias.
         let mut identities = others.into_iter().chain([self.cluster]);
         entry.cluster = identities.next().unwrap_or(self.cluster);
         entry.aliases = identities.rev().collect();

@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use canary_api::Unstored;
 use canary_core::rendezvous;
-use canary_insight::rollout::predates_mesh_file;
 use canary_node::OperatorAction;
 use tokio::sync::{Notify, oneshot, watch};
 use tokio::task::JoinSet;
@@ -148,8 +147,6 @@ impl Archive {
     async fn is_stored_elsewhere(&self, action: &OperatorAction) -> bool {
         let snapshot = self.reader.snapshot();
         let mut members = Vec::from_iter(snapshot.present().filter(|of| can_ask(&snapshot, of)));
-        // A 0.5.0 bot would count the unknown call as a malformed message.
-        members.retain(|member| member.row.as_deref().is_some_and(|row| !predates_mesh_file(row)));
         members.sort_by_key(|member| rendezvous(&snapshot.me.name, &member.record.name));
         let mut asking = JoinSet::new();
         for member in members.into_iter().take(ASKED_MAX) {

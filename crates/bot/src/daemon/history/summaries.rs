@@ -1,10 +1,7 @@
 //! Puts a summary together from the bots that have its parts.
 
-use std::collections::BTreeSet;
-
 use canary_core::MemberView;
-use canary_history::{Cell, DAY, HOUR, Minute, Selection, Summary, Wanted, clipped, divided};
-use canary_insight::rollout::predates_mesh_file;
+use canary_history::{Cell, DAY, HOUR, Selection, Summary, divided};
 use canary_node::RecallError;
 
 use super::keeper::Order;
@@ -12,8 +9,6 @@ use super::{Archive, KEEPERS_ASKED, can_ask, copies};
 
 /// The minutes around a restart are missing everywhere, so nobody else is asked for so few.
 const RESTART_MINUTES: u32 = 2;
-/// Bots without summaries keep at most so many minutes that a query may ask for.
-const MINUTES_OF_OLDER_BOTS: u32 = 32 * DAY;
 
 impl Archive {
     /// Sums up the measurements of a node. The node itself has the best record. This bot and the
@@ -35,20 +30,19 @@ impl Archive {
         let asked = if origin.is_some() { KEEPERS_ASKED / 2 } else { KEEPERS_ASKED };
         let others = copies(&snapshot, source).into_iter().take(asked).map(Holder::Peer);
         let first = origin.map(Holder::Peer).into_iter().chain([Holder::This]);
-        let mut holders = Vec::from_iter(first.chain(others));
+        let holders = Vec::from_iter(first.chain(others));
         let (mut summary, mut lacking) = (Summary::default(), cells.clone());
-        while !holders.is_empty() && !lacking.is_empty() {
+        for holder in holders {
+            if lacking.is_empty() {
+                break;
+            }
             let part = selection.with_cells(lacking);
-            let found = match holders.remove(0) {
+            let found = match holder {
                 Holder::This => self.order(|reply| Order::Sum(part.clone(), 0, reply)).await,
                 Holder::Peer(member) => {
                     let answer = self.request_summary(member, &part).await;
-                    if matches!(answer, Err(RecallError::None(_))) {
-                        holders.push(Holder::WithoutSummaries(member));
-                    }
                     answer.map_err(|error| failure = Some(error)).ok()
                 }
-                Holder::WithoutSummaries(member) => self.sum_up_rows(member, &part).await.ok(),
             };
             summary.add(cells, found.unwrap_or_default(), &part.cells);
             lacking = summary.lacking(cells, if is_live { RESTART_MINUTES } else { 0 });
@@ -65,10 +59,6 @@ impl Archive {
         member: &MemberView,
         selection: &Selection,
     ) -> Result<Summary, RecallError> {
-        // A 0.5.0 bot would count the unknown call as a malformed message.
-        if member.row.as_deref().is_some_and(predates_mesh_file) {
-            return Err(RecallError::None(member.record.name.clone()));
-        }
         let (mut summary, mut parts) = (Summary::default(), vec![selection.cells.clone()]);
         while let Some(cells) = parts.pop() {
             let part = selection.with_cells(cells);
@@ -85,37 +75,11 @@ impl Archive {
         }
         Ok(summary)
     }
-
-    /// Sums up the rows of a 0.5.0 bot, so that reports are complete while a mesh is upgraded.
-    async fn sum_up_rows(
-        &self,
-        member: &MemberView,
-        selection: &Selection,
-    ) -> Result<Summary, RecallError> {
-        let (source, (first, last)) = (&selection.source, selection.wanted().minutes.into_inner());
-        let oldest =
-            Minute::of(self.reader.snapshot().now.wall).plus(-i64::from(MINUTES_OF_OLDER_BOTS));
-        let listing =
-            Wanted { events: false, ..Wanted::events_of(source, first.max(oldest)..=last) };
-        let rows = self.request(member, source, &listing).await?;
-        let hours: BTreeSet<_> = rows.iter().map(|row| row.minute().floor(HOUR)).collect();
-        let mut summary = Summary::default();
-        for hour in hours {
-            let part = selection.with_cells(clipped(&selection.cells, &hour.cell(HOUR)));
-            if !part.cells.is_empty() {
-                let records = self.request(member, source, &part.wanted()).await?;
-                summary.add(&selection.cells, Summary::of(&part, records), &part.cells);
-            }
-        }
-        Ok(summary)
-    }
 }
 
-#[derive(Clone, Copy)]
 enum Holder<'a> {
     This,
     Peer(&'a MemberView),
-    WithoutSummaries(&'a MemberView),
 }
 
 /// Divides cells between two requests. `None` if they're within one hour.

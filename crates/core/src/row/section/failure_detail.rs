@@ -1,7 +1,7 @@
 //! Details of a failure that its kind does not show. They are published together with the cells.
 //!
-//! [`Failure`](crate::Failure) cannot get new variants, because other programs match it
-//! exhaustively. A note adds the details instead.
+//! [`Failure`](crate::Failure) is the same in every release, and metrics use it as a label. A note
+//! adds the details instead, and a bot ignores those that it doesn't know.
 
 use std::iter::Peekable;
 

@@ -52,8 +52,8 @@ pub(crate) fn problem(
     })
 }
 
-/// Names a bot that has an incident in a network, and that this one does not see there. Bots of
-/// release 0.2 do not publish the incident itself.
+/// Names a bot that has an incident in a network, and that this one does not see there. The
+/// verdict mustn't be green until this bot has adopted that incident.
 fn reported(network: &str, additional: &[MeasuredNetwork<'_>], main: &Snapshot) -> Option<Verdict> {
     let own = additional.iter().find(|own| own.name == network);
     let mut unseen = main.present().filter(|one| own.is_none_or(|own| !own.sees(&one.record.name)));

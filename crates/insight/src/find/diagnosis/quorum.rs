@@ -59,7 +59,7 @@ pub(super) fn majorities(
     snapshot: &Snapshot,
 ) -> Option<PairsRemark> {
     let matrix = evidence.matrix;
-    if evidence.layer != Layer::Failing || culprit.is_shared() || !knows_all(matrix, snapshot) {
+    if evidence.layer != Layer::Failing || culprit.is_shared() || !knows_all(snapshot) {
         return None;
     }
     let mut quorums = quorums(matrix);
@@ -90,12 +90,9 @@ pub(super) fn majorities(
     Some(PairsRemark::Quorums { more: quorums.len() - listed.len(), listed })
 }
 
-/// A bot that does not know all nodes would take a minority for all members. Of some missing nodes
-/// it only knows the name.
-fn knows_all(matrix: &Matrix, snapshot: &Snapshot) -> bool {
-    snapshot.settled
-        && snapshot.unconfirmed == 0
-        && matrix.nodes().all(|(_, node)| !node.record.target.is_unknown())
+/// A bot that does not know all nodes would take a minority for all members.
+fn knows_all(snapshot: &Snapshot) -> bool {
+    snapshot.settled && snapshot.unconfirmed == 0
 }
 
 /// The members of each quorum.

@@ -1,6 +1,6 @@
 //! Certificates of nodes that expire soon, or have expired.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use canary_core::{Failure, NodeName, Snapshot, Wall};
 
@@ -103,18 +103,12 @@ impl NodeCertificate<'_> {
 /// which the proxy presented one report it.
 fn certificates(matrix: &Matrix) -> Vec<NodeCertificate<'_>> {
     let presented = presented_by_proxies(matrix);
-    let of_proxies: BTreeSet<_> = presented.values().collect();
     let mut certificates = Vec::new();
     for (index, node) in matrix.nodes() {
         let row = &node.row_data;
         let own = if row.presented.is_none() { row.expires } else { None };
-        let expires_seconds = match (own, presented.get(node.name())) {
-            (Some(own), _) if row.counts_attempts => own,
-            (_, Some(presented)) => *presented,
-            // A released bot without a certificate publishes the earliest one of its peers as its own.
-            (Some(own), None) if !of_proxies.contains(&own) => own,
-            _ => continue,
-        };
+        let of_proxy = presented.get(node.name()).copied();
+        let Some(expires_seconds) = own.or(of_proxy) else { continue };
         let expires = Wall::from_unix_millis(expires_seconds.saturating_mul(1000));
         certificates.push(NodeCertificate { index, node, expires });
     }

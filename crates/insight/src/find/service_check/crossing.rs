@@ -192,8 +192,7 @@ fn can_cause_failure(check: &FailingCheck<'_>, fault: &Finding, now: Now) -> boo
     }
 }
 
-/// Whether a loss under which few connections fail is heavy enough for the failures of a check. The
-/// pings of released bots then fail every time.
+/// Whether a loss under which few connections fail is heavy enough for the failures of a check.
 fn follows_from_loss(check: &FailingCheck<'_>, loss: &Finding) -> bool {
     let Statement::Pairs(pairs) = &loss.statement else { return false };
     if check.is_impaired() {

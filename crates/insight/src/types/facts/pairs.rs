@@ -123,8 +123,8 @@ pub(crate) enum CulpritFacts {
 #[derive(Clone, Debug)]
 pub(crate) struct NodeFacts {
     pub(crate) name: NodeName,
-    /// The host of its address. `None` if only its name is known.
-    pub(crate) host: Option<String>,
+    /// The host of its address.
+    pub(crate) host: String,
     /// The direction of the bad pairs. `None` if it is both.
     pub(crate) way: Option<Way>,
     pub(crate) status: Status,

@@ -29,7 +29,7 @@ pub enum ProblemDetail {
 pub enum Lag {
     /// It's dead, or has left.
     Down,
-    /// Its release doesn't know the mesh file.
+    /// It's an old (Go) bot, which doesn't know the mesh file.
     OlderRelease,
     /// It has no administrator's key.
     NoKey,

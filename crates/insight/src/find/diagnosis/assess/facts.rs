@@ -85,7 +85,7 @@ impl Scene<'_> {
             others.filter(|other| evidence.matrix.required().has(*other, index)).collect();
         let mut facts = NodeFacts {
             name: name.clone(),
-            host: (!node.record.target.is_unknown()).then(|| node.record.target.host().to_owned()),
+            host: node.record.target.host().to_owned(),
             way: match block.to.count_ones(..) {
                 _ if block.both => None,
                 1 => Some(Way::To),
