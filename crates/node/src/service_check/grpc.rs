@@ -4,11 +4,15 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
+use buffa::{Enumeration as _, Message as _};
 use bytes::Bytes;
 use canary_core::check_path::Phase;
-use canary_core::{Failure, Target, put_varint};
+use canary_core::{Failure, Target};
 use canary_net::Stream;
 use canary_net::options::{OptionSpec, OptionValue};
+use canary_rpc::client::{framed, message_of};
+use canary_rpc::messages::health::health_check_response::ServingStatus;
+use canary_rpc::messages::health::{HealthCheckRequest, HealthCheckResponse};
 use futures_util::future::BoxFuture;
 use http::{Request, StatusCode, Version, header};
 use http_body_util::{BodyExt as _, Full, Limited};
@@ -22,9 +26,7 @@ use super::problem::{MeasureError, quoted, timed, until, works};
 
 /// A response has seven bytes.
 const RESPONSE_BYTES_MAX: usize = 4096;
-/// The tags of `HealthCheckRequest.service` and `HealthCheckResponse.status`.
-const SERVICE_TAG: u8 = 0x0a;
-const STATUS_TAG: u8 = 0x08;
+const NOT_GRPC: &str = "its response is not valid gRPC";
 
 pub(super) const KIND: Kind = Kind {
     schemes: &["grpc:"],
@@ -126,7 +128,7 @@ impl Health {
             )));
         }
         let body = Limited::new(response.body_mut(), RESPONSE_BYTES_MAX).collect().await;
-        let body = body.map_err(|_| MeasureError::unexpected("its response is not valid gRPC"))?;
+        let body = body.map_err(|_| MeasureError::unexpected(NOT_GRPC))?;
         // A call that fails at once has its status among the headers.
         let code = body.trailers().unwrap_or(response.headers()).get("grpc-status");
         let code = code.and_then(|code| code.to_str().ok()?.parse().ok());
@@ -134,10 +136,7 @@ impl Health {
     }
 
     fn request(&self, has_tls: bool) -> Result<Request<Full<Bytes>>, http::Error> {
-        let mut message = vec![SERVICE_TAG];
-        put_varint(&mut message, self.service.len() as u64);
-        message.extend(self.service.bytes());
-        let frame = [&[0][..], &(message.len() as u32).to_be_bytes(), &message].concat();
+        let frame = framed(&HealthCheckRequest { service: self.service.clone() });
         let scheme = if has_tls { "https" } else { "http" };
         let authority = self.server_name.clone().unwrap_or_else(|| self.target.to_string());
         Request::post(format!("{scheme}://{authority}/grpc.health.v1.Health/Check"))
@@ -159,21 +158,24 @@ fn is_mismatch(outcome: &Outcome) -> bool {
 
 /// Judges the status code of a call, and its response.
 pub(super) fn verdict(code: Option<u8>, frame: &[u8], service: &str) -> Result<(), String> {
-    let status = match (code, frame) {
-        (Some(0), [0, _, _, _, _, STATUS_TAG, 1, ..]) => return Ok(()),
-        (Some(0), [0, _, _, _, _, STATUS_TAG, 2, ..]) => "NOT_SERVING",
-        (Some(0), [0, _, _, _, _, STATUS_TAG, 3, ..]) => "SERVICE_UNKNOWN",
-        (Some(0), [0, _, _, _, _, ..]) => "UNKNOWN",
-        (Some(0) | None, _) => return Err("its response is not valid gRPC".to_owned()),
-        (Some(5), _) => {
-            return Err(format!("it responds, but doesn't know the service {}", quoted(service)));
-        }
-        (Some(12), _) => return Err("it responds, but has no health service".to_owned()),
-        (Some(code), _) => {
-            return Err(format!("it responds, but the call fails with gRPC status {code}"));
-        }
-    };
-    Err(format!("it responds, but its status is {status} instead of SERVING"))
+    match code.ok_or(NOT_GRPC)? {
+        0 => match status(frame).ok_or(NOT_GRPC)? {
+            ServingStatus::SERVING => Ok(()),
+            other => {
+                let name = other.proto_name();
+                Err(format!("it responds, but its status is {name} instead of SERVING"))
+            }
+        },
+        5 => Err(format!("it responds, but doesn't know the service {}", quoted(service))),
+        12 => Err("it responds, but has no health service".to_owned()),
+        code => Err(format!("it responds, but the call fails with gRPC status {code}")),
+    }
+}
+
+/// `None` if the response is malformed. A status that we don't know is `UNKNOWN`.
+fn status(frame: &[u8]) -> Option<ServingStatus> {
+    let response = HealthCheckResponse::decode_from_slice(message_of(frame).ok()?).ok()?;
+    Some(response.status.as_known().unwrap_or_default())
 }
 
 impl Probe for Health {
@@ -197,6 +199,29 @@ impl Probe for Health {
             Some(true) => TlsUse::Always,
             Some(false) => TlsUse::Never,
             None => TlsUse::Possible,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_well_formed_serving_passes() {
+        assert_eq!(verdict(Some(0), &[0, 0, 0, 0, 2, 8, 1], ""), Ok(()));
+        for (frame, problem) in [
+            (&[0, 0, 0, 0, 2, 8, 2][..], "is NOT_SERVING instead"),
+            (&[0, 0, 0, 0, 2, 8, 3], "is SERVICE_UNKNOWN instead"),
+            (&[0, 0, 0, 0, 2, 8, 9], "is UNKNOWN instead"),
+            (&[0, 0, 0, 0, 0], "is UNKNOWN instead"),
+            (&[1, 0, 0, 0, 2, 8, 1], NOT_GRPC),
+            (&[], NOT_GRPC),
+        ] {
+            assert!(
+                verdict(Some(0), frame, "").is_err_and(|why| why.contains(problem)),
+                "{frame:?}"
+            );
         }
     }
 }
