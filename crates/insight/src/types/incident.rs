@@ -6,6 +6,7 @@ mod impairment;
 mod kind;
 pub mod packed;
 mod part;
+mod severity;
 
 use std::fmt;
 use std::ops::Range;
@@ -16,8 +17,9 @@ use canary_core::{NodeName, ServiceCheck, Wall, stable_hash};
 pub use self::culprit::{Culprit, Group, Pairs, Way};
 pub use self::failing_service::{FailingService, ServiceSymptom};
 pub use self::impairment::{Delay, Impairment};
-pub use self::kind::{Confidence, Kind, SUBKINDS, Severity, Subkind};
+pub use self::kind::{Kind, SUBKINDS, Subkind};
 pub use self::part::{Part, RouteLoss};
+pub use self::severity::{Confidence, Severity};
 
 /// An incident at one time. Code reads its fields, and only people read its `text`.
 #[derive(Clone, Debug, PartialEq, Eq)]
