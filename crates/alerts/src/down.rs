@@ -186,9 +186,7 @@ pub(crate) struct Inputs<'a> {
 impl Inputs<'_> {
     fn is_starved(&self, host: &NodeName) -> bool {
         self.assessment.open.iter().any(|incident| {
-            // Subkinds, such as a wrong clock, don't stop a bot from measuring.
-            let is_busy = incident.kind == Kind::ObserverUnreliable && incident.subkind.is_none();
-            is_busy && incident.culprit.nodes().contains(host)
+            incident.kind == Kind::ObserverUnreliable && incident.culprit.nodes().contains(host)
         })
     }
 }

@@ -211,7 +211,6 @@ impl Notification {
     pub(crate) fn summary(&self) -> Summary {
         Summary {
             kind: self.incident.kind,
-            subkind: self.incident.subkind,
             culprit: self.incident.culprit.clone(),
             headline: self.headline_in_past().chars().take(HEADLINE_CHARS_MAX).collect(),
             labels: self.labels.clone(),

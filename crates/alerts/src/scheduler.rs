@@ -16,7 +16,7 @@ use std::time::Duration;
 use canary_core::{Now, Snapshot, Time};
 use canary_insight::clock::{ClockStep, advanced};
 use canary_insight::cluster::pod_network_id;
-use canary_insight::{Assessment, Course, Id, Kind, Severity};
+use canary_insight::{Assessment, Course, Id, PathSymptom, Severity};
 
 use crate::down::{Down, Exception};
 use crate::holds::reason::{Decision, Reason};
@@ -338,8 +338,8 @@ impl AlertScheduler {
                     false => found < Match::Inside,
                 };
                 // Losing a host that was only overloaded is a separate fault.
-                let kind = entry.alert.summary.as_ref().map(|summary| summary.kind);
-                let is_busy = kind == Some(Kind::ObserverUnreliable)
+                let symptom = entry.alert.summary.as_ref().map(|summary| summary.kind.symptom());
+                let is_busy = symptom == Some(PathSymptom::Unreliable)
                     && impact.incident.course == Course::Outage;
                 if is_same_impact && !is_busy && severity == Some(Severity::Warning) {
                     matched.warning = Some(id);

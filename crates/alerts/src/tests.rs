@@ -13,7 +13,7 @@ use canary_insight::cluster::{self, pod_network_id};
 use canary_insight::silences::{SilenceMarker, Silences};
 use canary_insight::{
     Assessment, Confidence, Coverage, Culprit, Id, IncidentState, IncidentText, Kind, Pairs,
-    Severity, Sight, Subkind,
+    Severity, Sight,
 };
 
 use crate::holds::turn::Outcome;
@@ -437,9 +437,9 @@ fn a_better_culprit_of_the_same_fault_needs_no_second_alert() {
     assert_eq!(next(&[], &[better(false), first(false)]), [(1, Ended, "culprit 1".to_owned())]);
     assert_eq!(next(&[], &[better(false), first(false)]), []);
     // The node only asks to join after it has lost the others.
-    let (since, subkind) = (Wall::from_unix_millis(5000), Some(Subkind::NodeRefused));
+    let (since, kind) = (Wall::from_unix_millis(5000), Kind::NodeRefused);
     let refused =
-        IncidentState { since, opened: since, subkind, ..IncidentState::clone(&better(true)) };
+        IncidentState { since, opened: since, kind, ..IncidentState::clone(&better(true)) };
     assert_eq!(next(&[first(true)], &[]).len(), 1);
     assert_eq!(next(&[Arc::new(refused)], &[first(false)]), []);
 }

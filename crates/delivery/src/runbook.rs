@@ -1,6 +1,6 @@
 //! The section of the runbooks for each kind of incident.
 
-use canary_insight::{Kind, Subkind};
+use canary_insight::{Cut, Kind, PathSymptom};
 use canary_queries::json::{Culprit, Incident, OrNewer};
 
 const TEXT: &str = include_str!("../../../docs/runbooks.md");
@@ -17,18 +17,18 @@ impl Runbook {
     /// The section for an incident.
     pub fn of(incident: &Incident) -> Self {
         let is_of_groups = matches!(incident.culprit, OrNewer::Known(Culprit::Groups { .. }));
-        Self(match incident.known_subkind() {
-            Some(Subkind::NodeRefused) => "CanaryNodeRefused",
-            Some(Subkind::NodeNotBack) => "CanaryNodeNotBack",
-            Some(Subkind::LargePacketsLost) => "CanaryLargePacketsLost",
-            Some(Subkind::CheckFailed) => "CanaryCheckFailed",
-            Some(Subkind::ForbiddenConnection) => "CanaryForbiddenConnection",
-            Some(Subkind::SomeConnectionsFail | Subkind::AddressConflict) => {
-                "CanaryConnectionsFailing"
-            }
-            Some(Subkind::NamesNotResolved) if is_of_groups => "CanaryMeshPartitioned",
-            Some(Subkind::NamesNotResolved | Subkind::ClockWrong) => OTHERS,
-            _ => incident.known_kind().map_or(OTHERS, heading),
+        let Some(kind) = incident.known_kind() else { return Self(OTHERS) };
+        Self(match kind {
+            Kind::NodeRefused => "CanaryNodeRefused",
+            Kind::NodeNotBack => "CanaryNodeNotBack",
+            Kind::LargePacketsLost(_) => "CanaryLargePacketsLost",
+            Kind::CheckFailed => "CanaryCheckFailed",
+            Kind::ForbiddenConnection => "CanaryForbiddenConnection",
+            Kind::SomeConnectionsFail(_) | Kind::AddressConflict => "CanaryConnectionsFailing",
+            Kind::NamesNotResolved if is_of_groups => "CanaryMeshPartitioned",
+            Kind::ObserverUnreliable => "CanaryProberOverloaded",
+            Kind::CertificateExpiring => "CanaryCertificateExpiring",
+            _ => heading(kind.symptom()),
         })
     }
 
@@ -72,43 +72,30 @@ fn without_manual_links(markdown: &str) -> String {
     text + rest
 }
 
-fn heading(kind: Kind) -> &'static str {
-    match kind {
-        Kind::BotDown | Kind::NodeUnreachable | Kind::InboundBroken => "CanaryNodeUnreachable",
-        Kind::OutboundBroken | Kind::HostCutOff => "CanaryNodeCannotReachOthers",
-        Kind::Partition | Kind::OneWay => "CanaryMeshPartitioned",
-        Kind::PathFailing => "CanaryPathFailing",
-        Kind::NodeLossy
-        | Kind::GroupLossy
-        | Kind::PathLossy
-        | Kind::NodeSlow
-        | Kind::GroupSlow
-        | Kind::PathSlow => "CanaryPathSlow",
-        Kind::ObserverUnreliable => "CanaryProberOverloaded",
-        Kind::CertificateExpiring => "CanaryCertificateExpiring",
-        _ => OTHERS,
+fn heading(symptom: PathSymptom) -> &'static str {
+    match symptom {
+        PathSymptom::Failing(Cut::Bot | Cut::Node | Cut::Inbound) => "CanaryNodeUnreachable",
+        PathSymptom::Failing(Cut::Outbound | Cut::ThisHost) => "CanaryNodeCannotReachOthers",
+        PathSymptom::Failing(Cut::Partition | Cut::OneWay) => "CanaryMeshPartitioned",
+        PathSymptom::Failing(Cut::Path) => "CanaryPathFailing",
+        PathSymptom::Lossy(_) | PathSymptom::Slow(_) => "CanaryPathSlow",
+        PathSymptom::Unreliable | PathSymptom::None => OTHERS,
     }
 }
 
 #[cfg(test)]
 mod tests {
     use canary_core::Wall;
-    use canary_insight::{Id, IncidentState, SUBKINDS};
+    use canary_insight::{Id, IncidentState};
 
     use super::*;
 
     #[test]
     fn each_kind_has_a_section() {
         for kind in Kind::all() {
-            for subkind in SUBKINDS.iter().copied().map(Some).chain([None]) {
-                let state = IncidentState {
-                    kind,
-                    subkind,
-                    ..IncidentState::unknown(Id(1), Wall::default())
-                };
-                let text = Runbook::of(&Incident::of(&state)).text();
-                assert!(text.len() > 100 && !text.contains("## "), "{kind:?} {subkind:?}: {text}");
-            }
+            let state = IncidentState { kind, ..IncidentState::unknown(Id(1), Wall::default()) };
+            let text = Runbook::of(&Incident::of(&state)).text();
+            assert!(text.len() > 100 && !text.contains("## "), "{kind:?}: {text}");
         }
     }
 }

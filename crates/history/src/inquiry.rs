@@ -12,7 +12,7 @@ use std::ops::{Range, RangeInclusive};
 
 use canary_core::check_path::target_name;
 use canary_core::{CheckTarget, NodeName, ServiceCheck, Target, Wall};
-use canary_insight::{Impairment, Kind, Subkind};
+use canary_insight::{Impairment, Kind};
 
 use crate::answer::{Answer, CheckHistory, Finding, History, Incident, IncidentKind, Question};
 use crate::answer::{answer, first_record};
@@ -35,8 +35,6 @@ pub struct Party {
 pub struct Concern {
     /// `None` if a later release has recorded a kind that this one does not know.
     pub kind: Option<Kind>,
-    /// Its subkind, if it has a known one.
-    pub subkind: Option<Subkind>,
     /// Whether its culprit is a node of the pair, or a group with one.
     pub blames_party: bool,
     /// Whether its culprit is an address.
@@ -185,10 +183,10 @@ impl Inquiry {
         if let Some(path) = &self.service {
             return meaning_for_service(path, concern);
         }
-        if concern.subkind == Some(Subkind::CheckFailed) {
+        if concern.kind == Some(Kind::CheckFailed) {
             return self.meaning_of_checks(concern);
         }
-        let kind = IncidentKind::of(concern.kind, concern.subkind);
+        let kind = concern.kind.map_or(IncidentKind::Other, IncidentKind::of);
         // The incident of a host that only dials out may list none of its pairs.
         let is_silent = self.required == Required::OneWay && kind == IncidentKind::NodeUnreachable;
         let is_of_host = is_silent || matches!(kind, IncidentKind::Host | IncidentKind::Busy);
@@ -196,7 +194,7 @@ impl Inquiry {
             false => None,
             true if !concern.is_scattered => Some(kind),
             // It may be about other pairs, so it neither blames nor acquits this one.
-            true if concern.subkind == Some(Subkind::LimitExceeded) => Some(IncidentKind::LowLoss),
+            true if concern.kind.is_some_and(Kind::exceeds_limit) => Some(IncidentKind::LowLoss),
             true => self.has_failed().then_some(kind),
         }
     }
@@ -268,7 +266,7 @@ impl Inquiry {
 /// An incident concerns a path if it has its check and a node whose measurements the record has, or if
 /// all paths of the source lose packets.
 fn meaning_for_service(path: &CheckHistory, concern: &Concern) -> Option<IncidentKind> {
-    if concern.kind == Some(Kind::NodeLossy) && concern.subkind.is_none() {
+    if concern.kind == Some(Kind::NodeLossy) {
         return concern.blames_party.then_some(IncidentKind::Degraded);
     }
     let own: Vec<_> = path.former.iter().chain([&path.check]).map(target_name).collect();

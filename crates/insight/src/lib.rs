@@ -76,9 +76,9 @@ pub use types::facts::Hold;
 pub use types::facts::coverage::{Coverage, Sight};
 pub use types::finding::{check_outage_id, outage_id};
 pub use types::incident::{
-    Change, Confidence, Course, Culprit, Delay, FailingService, Group, Id, Impairment,
-    IncidentEvent, IncidentState, IncidentText, Kind, Pairs, SUBKINDS, ServiceSymptom, Severity,
-    Subkind, SummaryParts, Way, packed,
+    Change, Confidence, Course, Culprit, Cut, Delay, FailingService, Group, Id, Impairment,
+    IncidentEvent, IncidentState, IncidentText, Kind, Pairs, PathSymptom, ServiceSymptom, Severity,
+    Spread, SummaryParts, Way, packed,
 };
 pub use types::notifications::{Effect, HEADLINE_CHARS_MAX, INCIDENTS_MAX, NotificationRecord};
 pub use types::output::{Latest, Output};

@@ -34,9 +34,7 @@ use crate::types::clock::ClockSteps;
 use crate::types::facts::networks::{NetworkIncident, Origin};
 use crate::types::facts::{Doubt, Hold};
 use crate::types::finding::{Finding, Key};
-use crate::types::incident::{
-    Change, Confidence, Id, IncidentEvent, IncidentState, Kind, Pairs, Subkind,
-};
+use crate::types::incident::{Change, Confidence, Id, IncidentEvent, IncidentState, Kind, Pairs};
 use crate::wording;
 
 /// Why the finding of an open incident is gone.
@@ -257,8 +255,8 @@ impl Tracker {
                 finding.key = Key::pairs(Layer::Failing, &finding.culprit);
             }
             // These follow from a date, so a restart needn't hide them while they're confirmed again.
-            let is_overdue = finding.kind == Kind::CertificateExpiring
-                || finding.subkind == Some(Subkind::NodeNotBack);
+            let is_overdue =
+                finding.kind == Kind::CertificateExpiring || finding.kind == Kind::NodeNotBack;
             if is_overdue && self.is_resumed(&finding.key) {
                 finding.lasts_min = LASTS_MIN;
             }
@@ -317,7 +315,7 @@ impl Tracker {
         }
         let mut earlier: Vec<_> = self.with_incident().map(TrackedFinding::facts).collect();
         for ClosedIncident { at, key, incident, .. } in &self.closed {
-            let is_large = incident.subkind == Some(Subkind::LargePacketsLost);
+            let is_large = matches!(incident.kind, Kind::LargePacketsLost(_));
             if is_large && *at > recently && *key != finding.key && !incident.is_replaced {
                 let facts = FaultFacts::from(&**incident);
                 earlier.push(FaultFacts { layer: Some(Layer::Large), ..facts });

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use crate::support::{Lab, name, watch};
 use canary_core::{Failure, FailureDetail, Secured, Status};
-use canary_insight::{Assessment, Confidence, Culprit, Insight, Kind, Severity, Subkind};
+use canary_insight::{Assessment, Confidence, Culprit, Cut, Insight, Kind, PathSymptom, Severity};
 
 /// Returns a healthy mesh after its start.
 fn settled(nodes: usize, zones: usize) -> (Lab, Insight) {
@@ -42,8 +42,7 @@ fn a_host_that_still_sends_heartbeats_is_not_called_down() {
         bar(&mut lab, host, inbound, outbound);
         let report = watch(&mut lab, &mut insight, 15);
         let [incident] = &report.open[..] else { panic!("{:?}", report.open) };
-        assert_eq!(incident.kind, Kind::InboundBroken, "{}", report.verdict);
-        assert_eq!(incident.subkind, Some(Subkind::NoNewConnections));
+        assert_eq!(incident.kind, Kind::NoNewConnections, "{}", report.verdict);
         let who = format!("{} (host-{host})", name(host));
         let head = format!("{who} is up, but no new connection to or from it has worked");
         contains(&report, &[&head, advice]);
@@ -56,18 +55,17 @@ fn a_host_that_cannot_open_connections_for_lack_of_ports_is_exhausted() {
     lab.failing.extend([0, 1, 2, 3, 5].map(|target| (4, target, Failure::Local)));
     let report = watch(&mut lab, &mut insight, 15);
     let [incident] = &report.open[..] else { panic!("{:?}", report.open) };
-    assert_eq!(incident.kind, Kind::OutboundBroken, "{}", report.verdict);
-    assert_eq!(incident.subkind, Some(Subkind::HostExhausted));
+    assert_eq!(incident.kind, Kind::HostExhausted(Cut::Outbound), "{}", report.verdict);
 }
 
 #[test]
 fn a_host_that_reports_a_lack_of_ports_is_exhausted_although_it_wakes_up_late() {
     let cases = [
-        (Some(FailureDetail::Exhausted), Kind::OutboundBroken, Some(Subkind::HostExhausted)),
+        (Some(FailureDetail::Exhausted), Kind::HostExhausted(Cut::Outbound)),
         // Its probes were too late, or its release does not publish the detail.
-        (None, Kind::ObserverUnreliable, None),
+        (None, Kind::ObserverUnreliable),
     ];
-    for (detail, kind, subkind) in cases {
+    for (detail, kind) in cases {
         let (mut lab, mut insight) = (Lab::new(6, 0), Insight::new());
         lab.counted = Some(Vec::new());
         lab.loaded.insert(4);
@@ -78,7 +76,7 @@ fn a_host_that_reports_a_lack_of_ports_is_exhausted_although_it_wakes_up_late() 
         }
         let report = watch(&mut lab, &mut insight, 15);
         let [incident] = &report.open[..] else { panic!("{:?}", report.open) };
-        assert_eq!((incident.kind, incident.subkind), (kind, subkind), "{}", report.verdict);
+        assert_eq!(incident.kind, kind, "{}", report.verdict);
     }
 }
 
@@ -126,9 +124,9 @@ fn bots_that_died_independently_are_no_partition() {
         lab.lose(4, failures[0]);
         lab.lose(5, failures[1]);
         let report = watch(&mut lab, &mut insight, 20);
-        let kinds: Vec<_> = report.events.iter().map(|event| event.incident.kind).collect();
+        let kinds: Vec<_> = report.events.iter().map(|event| event.incident.kind_name()).collect();
         assert_eq!(kinds.len(), 2, "{failures:?}: {:?}", report.events);
-        assert!(!kinds.contains(&Kind::Partition), "{}", report.verdict);
+        assert!(!kinds.contains(&"partition"), "{}", report.verdict);
         contains(&report, &["2 nodes are down", "host-0004 and host-0005"]);
     }
 }
@@ -147,7 +145,7 @@ fn connections_that_fail_at_times_are_critical_and_shown_in_per_cent() {
         let report = watch(&mut lab, &mut insight, 45);
         let [incident] = &report.open[..] else { panic!("{:?}", report.open) };
         assert_eq!(incident.culprit.to_string(), culprit, "{}", report.verdict);
-        assert_eq!(incident.subkind, Some(Subkind::SomeConnectionsFail));
+        assert!(matches!(incident.kind, Kind::SomeConnectionsFail(_)), "{incident:?}");
         assert_eq!(incident.severity, Severity::Critical);
         let (share, _) = report.verdict.split_once("% of connections").unwrap();
         let percent: f64 = share.strip_prefix("About ").unwrap().parse().unwrap();
@@ -169,8 +167,8 @@ fn a_wrong_clock_is_reported_and_changes_no_other_times() {
         lab.lose(5, Failure::Refused);
         let report = watch(&mut lab, &mut insight, 15);
         let found = |kind: Kind| report.open.iter().find(|incident| incident.kind == kind).unwrap();
-        let clock = found(Kind::ObserverUnreliable);
-        assert_eq!((clock.subkind, clock.severity), (Some(Subkind::ClockWrong), Severity::Warning));
+        let clock = found(Kind::ClockWrong);
+        assert_eq!(clock.severity, Severity::Warning);
         let head = format!("The clock on {} has been 1 h ahead", name(host));
         assert!(clock.text.summary.starts_with(&head), "{}", clock.text.summary);
         let since = found(Kind::BotDown).since.unix_millis();
@@ -189,10 +187,10 @@ fn two_machines_at_one_address_are_named_as_such() {
             bar(&mut lab, 4, Failure::Refused, Failure::Timeout);
         }
         let report = watch(&mut lab, &mut insight, 1);
-        said.extend(report.open.iter().map(|incident| (incident.kind, incident.subkind)));
+        said.extend(report.open.iter().map(|incident| incident.kind));
     }
     said.dedup();
-    assert_eq!(said, [(Kind::NodeLossy, Some(Subkind::AddressConflict))]);
+    assert_eq!(said, [Kind::AddressConflict]);
 }
 
 #[test]
@@ -251,7 +249,7 @@ fn names_that_are_not_resolved_are_reported_though_every_pair_works() {
         let (mut lab, mut insight) = settled(6, 0);
         lab.unresolved = hosts.into_iter().map(|host| (host, Duration::from_secs(20))).collect();
         let report = watch(&mut lab, &mut insight, 12);
-        assert_eq!(report.open[0].subkind, Some(Subkind::NamesNotResolved), "{}", report.verdict);
+        assert_eq!(report.open[0].kind_name(), "names_not_resolved", "{}", report.verdict);
         contains(&report, &["DNS lookups have been failing", place, advice]);
         lab.unresolved.clear();
         assert!(watch(&mut lab, &mut insight, 40).open.is_empty());
@@ -330,7 +328,8 @@ fn the_evidence_says_why_the_confidence_is_not_high() {
 fn among_pairs_that_fail_at_times_a_path_is_named_only_if_it_keeps_failing() {
     let paths = |report: &Assessment| {
         let opened = report.events.iter().map(|event| &event.incident);
-        let paths = opened.filter(|incident| incident.kind == Kind::PathFailing);
+        let paths =
+            opened.filter(|incident| incident.kind.symptom() == PathSymptom::Failing(Cut::Path));
         paths.map(|incident| incident.culprit.to_string()).collect::<Vec<_>>()
     };
     // The path fails from the start, or after it has failed at times like the others.
@@ -375,7 +374,7 @@ fn two_paths_of_a_node_that_fail_at_times_and_then_for_good_are_never_green() {
         assert!(!watch(&mut lab, &mut insight, 1).is_green, "after {second} s");
     }
     let report = watch(&mut lab, &mut insight, 1);
-    let failing = report.open.iter().filter(|incident| incident.kind != Kind::PathLossy);
+    let failing = report.open.iter().filter(|incident| incident.kind_name() != "path_lossy");
     let pairs: usize = failing.map(|incident| incident.pairs.explained).sum();
     assert_eq!(pairs, 2, "{:?}", report.open);
 }
@@ -433,6 +432,6 @@ fn the_renewal_of_a_certificate_opens_no_incident_about_its_failures() {
     watch(&mut lab, &mut insight, 3);
     lab.published_every = 1_000;
     let report = watch(&mut lab, &mut insight, 10);
-    let is_expiry = |kind| matches!(kind, Kind::InboundBroken | Kind::CertificateExpiring);
+    let is_expiry = |kind| matches!(kind, Kind::CertificateExpired | Kind::CertificateExpiring);
     assert!(report.events.iter().all(|event| is_expiry(event.incident.kind)), "{report:#?}");
 }

@@ -11,7 +11,7 @@ use canary_core::{
     CheckNote, CheckResult, CheckState, Failure, FailureDetail, HostChecks, JoinFailure, RowEntry,
     Secured, ServiceCheck, Wall, stable_hash,
 };
-use canary_insight::{Assessment, Culprit, IncidentState, Insight, Kind, Severity, Subkind, Tense};
+use canary_insight::{Assessment, Culprit, IncidentState, Insight, Kind, Severity, Tense};
 
 const WORKS: CheckState = CheckState::Ok(None);
 const TIMEOUT: CheckState = CheckState::Failed(Failure::Timeout);
@@ -182,10 +182,7 @@ fn the_hosts_for_which_a_service_fails_show_where_the_fault_is() {
         let head = format!("{HEAD} {nodes} since");
         assert!(verdict.starts_with(&head) && verdict.ends_with(tail), "{verdict}");
         assert_eq!(incident.culprit.to_string(), culprit);
-        assert_eq!(
-            (incident.kind, incident.subkind, incident.kind_name()),
-            (Kind::TargetUnanswered, Some(Subkind::CheckFailed), "check_failed")
-        );
+        assert_eq!((incident.kind, incident.kind_name()), (Kind::CheckFailed, "check_failed"));
         let is_one = matches!(incident.culprit, Culprit::Node(_));
         assert_eq!(incident.severity == Severity::Warning, is_one);
         // The hosts notice the end one after the other.

@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use crate::support::{Lab, watch};
 use canary_core::{Failure, FailureDetail};
-use canary_insight::{Change, Insight, Kind, Subkind};
+use canary_insight::{Change, Cut, Insight, Kind};
 
 /// Drops packets larger than 1,400 bytes from the hosts in `from` to those in `to`.
 fn lose_large(lab: &mut Lab, from: Range<usize>, to: Range<usize>) {
@@ -150,7 +150,7 @@ fn a_path_that_accepts_connections_is_not_blamed_before_large_packets_are_tried(
     lose_large(&mut lab, 1..2, 4..5);
     let report = watch(&mut lab, &mut insight, 30);
     let [event] = &report.events[..] else { panic!("{:#?}", report.events) };
-    assert_eq!(event.incident.subkind, Some(Subkind::LargePacketsLost));
+    assert_eq!(event.incident.kind, Kind::LargePacketsLost(Cut::Path));
 }
 
 #[test]

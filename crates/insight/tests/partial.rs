@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use canary_alerts::{AlertFilter, AlertScheduler, MessageKind};
 use canary_core::{Failure, stable_hash};
-use canary_insight::{Insight, Kind};
+use canary_insight::Insight;
 
 use crate::support::{Lab, watch};
 
@@ -30,7 +30,7 @@ fn messages(cuts: &[Cut], death: Option<u64>) -> Vec<MessageKind> {
         let snapshot = lab.second();
         for message in scheduler.due(&snapshot, &insight.assess(&snapshot)) {
             scheduler.sent(&message, snapshot.now.time);
-            sent.extend((message.incident.kind == Kind::Partition).then_some(message.kind));
+            sent.extend((message.incident.kind_name() == "partition").then_some(message.kind));
         }
     }
     sent

@@ -6,7 +6,7 @@ use crate::support::{Lab, name, watch};
 use canary_core::{
     Client, Failure, JoinFailure, RefusedFor, RefusedHost, Secured, Snapshot, Status, Target, Wall,
 };
-use canary_insight::{Assessment, IncidentState, Insight, Kind, Severity, Subkind};
+use canary_insight::{Assessment, IncidentState, Insight, Kind, Severity};
 
 fn refused(lab: &Lab, address: &str, why: RefusedFor, node: Option<usize>) -> RefusedHost {
     RefusedHost {
@@ -37,10 +37,7 @@ fn a_host_that_left_and_is_refused_is_one_critical_incident_for_all_until_it_is_
     lab.refused[2] = vec![refused(&lab, "10.66.1.12", RefusedFor::TokenWrong, None)];
     let report = watch(&mut lab, &mut insight, 2);
     let incident = only(&report);
-    assert_eq!(
-        (incident.kind, incident.subkind),
-        (Kind::TargetUnanswered, Some(Subkind::NodeRefused))
-    );
+    assert_eq!(incident.kind, Kind::NodeRefused);
     assert_eq!(incident.severity, Severity::Critical);
     assert_eq!(
         report.verdict,
@@ -128,7 +125,7 @@ fn a_dead_host_that_is_refused_is_not_blamed_twice() {
     for _ in 0..30 {
         let report = watch(&mut lab, &mut insight, 1);
         let [first, ..] = &report.open[..] else { panic!("{}", report.verdict) };
-        assert_eq!(first.subkind, Some(Subkind::NodeRefused), "{}", report.verdict);
+        assert_eq!(first.kind, Kind::NodeRefused, "{}", report.verdict);
     }
     let report = watch(&mut lab, &mut insight, 1);
     assert_eq!(only(&report).pairs.targets, [name(3)]);
@@ -152,10 +149,7 @@ fn an_expired_certificate_explains_the_failed_connections_of_its_node() {
     let incident = only(&report);
     assert_eq!(incident.severity, Severity::Critical);
     // Critical alerts ask for the kind.
-    assert_eq!(
-        (incident.kind_name(), incident.subkind),
-        ("inbound_broken", Some(Subkind::CertificateExpired))
-    );
+    assert_eq!((incident.kind_name(), incident.kind), ("inbound_broken", Kind::CertificateExpired));
     assert!(
         report.verdict.starts_with("The certificate for host-0003 has expired"),
         "{}",

@@ -15,7 +15,7 @@ use crate::incidents::reported_at;
 use crate::json::{Culprit, Gap, OrNewer};
 use crate::nodes::away;
 use crate::reading::Reading;
-use crate::stored::episodes::{Episode, FAILING};
+use crate::stored::episodes::{Episode, fails_probes};
 use crate::stored::layout::Layout;
 
 /// TCP waits at least 200 ms before it sends a segment again. Part of that may be hidden in jitter.
@@ -252,7 +252,7 @@ impl Past {
 
     /// Whether the incident is about pairs that fail, and all of them with a record worked.
     fn contradicts(&self, Episode { incident, .. }: &Episode) -> bool {
-        let is_failing = incident.known_kind().is_some_and(|kind| FAILING.contains(&kind));
+        let is_failing = incident.known_kind().is_some_and(fails_probes);
         if !is_failing || incident.subkind.is_some() || incident.network.is_some() {
             return false;
         }

@@ -4,13 +4,13 @@
 
 use std::net::IpAddr;
 
-use canary_insight::{Subkind, SummaryParts};
+use canary_insight::{Kind, SummaryParts};
 
 /// The parts of a summary that was stored without them.
-pub(crate) fn summary_parts(subkind: Option<Subkind>, summary: &str, advice: &str) -> SummaryParts {
+pub(crate) fn summary_parts(kind: Option<Kind>, summary: &str, advice: &str) -> SummaryParts {
     let mut clauses = advice.split("; ");
-    let found = match subkind {
-        Some(Subkind::NodeRefused) => clauses.next(),
+    let found = match kind {
+        Some(Kind::NodeRefused) => clauses.next(),
         _ => clauses.find(|clause| has_address(clause)),
     };
     let latency = summary.split(", ").find(|part| part.contains(" ms instead of "));

@@ -415,7 +415,7 @@ fn named(
                 claim.observer == *observer
                     && claim.at > begun
                     && claim.change != Change::Closed
-                    && kinds.contains(&claim.incident.kind)
+                    && expect::allows(kinds, claim.incident.kind)
                     && mesh.is_blamed(blame, &claim.incident, expect)
             });
             if let Some(claim) = right {
@@ -434,7 +434,8 @@ fn wrong(mesh: &Mesh, expect: &Expect) -> Vec<(String, usize, Confidence)> {
     for claim in mesh.claims.iter().filter(|claim| claim.change != Change::Closed) {
         let said = expect.blames.iter().chain(&expect.also);
         if said.into_iter().any(|(blame, kinds)| {
-            kinds.contains(&claim.incident.kind) && mesh.is_blamed(blame, &claim.incident, expect)
+            expect::allows(kinds, claim.incident.kind)
+                && mesh.is_blamed(blame, &claim.incident, expect)
         }) {
             continue;
         }

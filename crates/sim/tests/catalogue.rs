@@ -14,7 +14,7 @@ use std::sync::LazyLock;
 use std::thread;
 
 use canary_alerts::MessageKind;
-use canary_insight::{Kind, SUBKINDS, Severity};
+use canary_insight::{Kind, Severity};
 use canary_sim::bots::Message;
 
 use self::mesh::{Design, Mesh};
@@ -106,15 +106,12 @@ struct Example {
 }
 
 impl Example {
-    /// The subkind of each incident, or its kind if it has none.
+    /// The kind of each incident.
     fn kinds(&self) -> BTreeSet<&'static str> {
         let mut kinds = BTreeSet::new();
         for Message { alert, .. } in &self.messages {
             for incident in alert.members.iter().chain([&alert.incident]) {
-                kinds.insert(match incident.subkind {
-                    Some(subkind) => subkind.as_str(),
-                    None => incident.kind.as_str(),
-                });
+                kinds.insert(incident.kind.as_str());
             }
         }
         kinds
@@ -167,9 +164,8 @@ fn the_notifications_read_as_in_the_catalogue() {
 }
 
 #[test]
-fn every_kind_and_subkind_has_an_example_that_opens_and_resolves() {
+fn every_kind_has_an_example_that_opens_and_resolves() {
     let mut missing = BTreeSet::from_iter(Kind::all().map(Kind::as_str));
-    missing.extend(SUBKINDS.iter().map(|subkind| subkind.as_str()));
     let mut unresolved = Vec::new();
     for example in EXAMPLES.iter().flatten() {
         missing = &missing - &example.kinds();

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use canary_core::reach::{Rule, RuleKind, Rules};
 use canary_core::{Config, Labels};
-use canary_insight::{Assessment, Headline, IncidentState, Insight, Kind, Tense};
+use canary_insight::{Assessment, IncidentState, Insight, Kind, Tense};
 use canary_sim::{Clock, Effect, HostId, Impairment, Line, Link, World};
 
 const FLAT: &[&str] = &[];
@@ -148,10 +148,8 @@ fn a_cut_is_named_by_the_side_that_is_lost() {
     ] {
         let mut company = Company::new(hosts, FLAT, 0, has_zones, 1);
         company.lose("b", 100).pass(30);
-        let IncidentState { kind, subkind, culprit, text, .. } = &*company.latest[0].open[0];
-        let headline =
-            Headline { kind: Some(*kind), subkind: *subkind, culprit, parts: &text.parts };
-        let headline = headline.text(Tense::Present).unwrap();
+        let incident = &company.latest[0].open[0];
+        let (headline, text) = (incident.headline(Tense::Present), &incident.text);
         assert!(headline.starts_with(&format!("{sides} are cut off")), "{headline}");
         let named = text.summary.strip_prefix("Connections between ").unwrap();
         assert!(named.find('b') < named.find(" and "), "{}", text.summary);

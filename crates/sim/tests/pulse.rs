@@ -167,7 +167,7 @@ fn short_pauses_of_a_bot_are_no_fault_of_its_links() {
     }
     let report = mesh.watch(40);
     let mut incidents = report.events.iter().map(|event| &event.incident);
-    assert!(incidents.all(|of| !of.kind.degrades_paths(of.subkind)), "{:?}", report.events);
+    assert!(incidents.all(|of| !of.kind.degrades_paths()), "{:?}", report.events);
 }
 
 #[test]

@@ -6,7 +6,7 @@ use std::time::Duration;
 use canary_core::reach::{Rule, RuleKind, Rules};
 use canary_core::{Config, Failure, Labels, NodeName, Status, Target};
 use canary_insight::reach::{LabelledNode, suggest};
-use canary_insight::{Assessment, Change, Insight, Severity, Subkind};
+use canary_insight::{Assessment, Change, Insight, Severity};
 use canary_sim::{HostId, Link, World};
 
 const TIERS: &str = "tier=web->tier=app, tier=app->tier=db, same:tier";
@@ -91,7 +91,7 @@ impl Mesh {
     fn open(&self, name: &str) -> Vec<String> {
         let open = self.on(name).open.iter();
         open.map(|incident| {
-            let kind = incident.subkind.map_or(incident.kind.as_str(), Subkind::as_str);
+            let kind = incident.kind.as_str();
             format!("{kind} {}", incident.culprit)
         })
         .collect()

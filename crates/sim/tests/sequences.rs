@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use canary_core::{Config, Failure};
-use canary_insight::{Assessment, Culprit, IncidentState, Insight, Kind};
+use canary_insight::{Assessment, Culprit, IncidentState, Insight, PathSymptom, Spread};
 use canary_sim::{Clock, HostId, Link, World};
 use fastrand::Rng;
 
@@ -61,7 +61,7 @@ impl Mesh {
 
     fn is_outage_of(&self, host: HostId, incident: &IncidentState) -> bool {
         incident.culprit == Culprit::Node(self.world.name(host).clone())
-            && incident.kind != Kind::NodeLossy
+            && incident.kind.symptom() != PathSymptom::Lossy(Spread::Node)
     }
 
     /// Lets at most these seconds pass. Returns whether the reports of all bots were `done`.

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use canary_core::{Reader, Wall, put_varint};
 use canary_insight::clock::apart;
-use canary_insight::{Culprit, Id, IncidentState, Kind, Severity, Subkind, packed};
+use canary_insight::{Culprit, Id, IncidentState, Kind, Severity, packed};
 
 use super::cover::{ComponentList, Cover};
 use super::label_sets::PartialLabelSets;
@@ -55,7 +55,6 @@ pub(crate) struct Alert {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Summary {
     pub(crate) kind: Kind,
-    pub(crate) subkind: Option<Subkind>,
     pub(crate) culprit: Culprit,
     /// In the past tense.
     pub(crate) headline: String,
@@ -122,7 +121,6 @@ impl Alert {
         incident.network.clone_from(&self.scope.network);
         if let Some(summary) = &self.summary {
             incident.kind = summary.kind;
-            incident.subkind = summary.subkind;
             incident.culprit = summary.culprit.clone();
         }
         incident
@@ -191,17 +189,15 @@ impl Alert {
 
 impl Summary {
     fn pack(&self, out: &mut Vec<u8>) {
-        packed::put_kind(out, self.kind, self.subkind);
+        packed::put_kind(out, self.kind);
         packed::put_culprit(out, &self.culprit, NAMES_MAX);
         packed::put_text(out, &self.headline);
         self.labels.pack(out);
     }
 
     fn read(reader: &mut Reader<'_>) -> Option<Self> {
-        let (kind, subkind) = packed::read_kind(reader)?;
         Some(Self {
-            kind,
-            subkind,
+            kind: packed::read_kind(reader)?,
             culprit: packed::read_culprit(reader)?,
             headline: packed::read_text(reader)?.to_owned(),
             labels: AlertLabels::read(reader)?,

@@ -87,7 +87,6 @@ fn copy_of(sent: Sent) -> impl Strategy<Value = Alert> {
     learned.prop_map(move |(cover, scope, until, raises, key_prefixes)| {
         let summary = Summary {
             kind: Kind::NodeUnreachable,
-            subkind: None,
             culprit: Culprit::Node(host(0)),
             headline: format!("{sent:?}"),
             labels: AlertLabels::default(),

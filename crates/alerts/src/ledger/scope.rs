@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 
 use canary_core::{NodeName, Reader, ServiceCheck, put_varint, stable_hash};
-use canary_insight::{Culprit, IncidentState, Pairs, Subkind, packed};
+use canary_insight::{Culprit, IncidentState, Kind, Pairs, packed};
 
 use crate::down::Down;
 use crate::types::component::Component;
@@ -154,10 +154,10 @@ impl Scope {
     pub(crate) fn of(incident: &IncidentState) -> Self {
         let IncidentState { culprit, pairs, checks, network, .. } = incident;
         let empty = Self { network: network.clone(), ..Self::default() };
-        match incident.subkind {
+        match incident.kind {
             // These paths don't match the intended design, but nothing has broken.
-            Some(Subkind::ForbiddenConnection | Subkind::NeverWorked) => empty,
-            Some(Subkind::CheckFailed) => {
+            Kind::ForbiddenConnection | Kind::NeverWorked => empty,
+            Kind::CheckFailed => {
                 let hosts = Sample::of_nodes(culprit.nodes());
                 Self { checks: Sample::of_checks(checks), hosts, ..empty }
             }

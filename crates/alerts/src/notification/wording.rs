@@ -12,7 +12,7 @@ use canary_insight::impact::Activity;
 use canary_insight::limits::{CHECKS_LISTED, NAMES_LISTED};
 use canary_insight::{
     Confidence, Course, Culprit, Delay, FailingService, IncidentState, IncidentText, Kind,
-    ServiceSymptom, Tense, on_network,
+    PathSymptom, ServiceSymptom, Tense, on_network,
 };
 
 use super::{Length, Notification};
@@ -60,17 +60,16 @@ impl Fault<'_> {
         let first = &self.members[0];
         let Culprit::Nodes(group) = self.culprit else { return None };
         let of_paths = self.members.iter().filter(|member| member.checks.is_empty());
-        let mut kinds = of_paths.map(|member| member.subkind.is_none().then_some(member.kind));
+        let mut kinds = of_paths.map(|member| member.kind);
         let names = list(&group.nodes);
         let on = first.network.as_deref().map(on_network).unwrap_or_default();
         let are = tense.verb("are", "were");
         if *self.culprit == first.culprit {
             None
-        } else if kinds.clone().all(|kind| kind == Some(Kind::BotDown)) {
+        } else if kinds.clone().all(|kind| kind == Kind::BotDown) {
             Some(format!("The bots on {names} {are} down"))
         } else {
-            let is_lost =
-                kinds.all(|kind| kind.is_some_and(|of| of.is_down() || of == Kind::Partition));
+            let is_lost = kinds.all(|kind| kind.is_down() || kind == Kind::Partition);
             is_lost.then(|| format!("{names} {are} unreachable{on}"))
         }
     }
@@ -156,9 +155,7 @@ fn is_brief(incident: &IncidentState) -> bool {
 fn is_outage(incident: &IncidentState) -> bool {
     let is_open_port = incident.checks.iter().any(|check| check.kind() == CheckKind::Closed);
     // A sender that didn't see the incident, such as the host that was down, only knows its kind.
-    let was_down = incident.subkind.is_none()
-        && matches!(incident.kind, Kind::NodeUnreachable | Kind::BotDown);
-    (incident.course == Course::Outage || was_down) && !is_open_port
+    (incident.course == Course::Outage || incident.kind.is_down()) && !is_open_port
 }
 
 fn has_word(headline: &str, name: &str) -> bool {
@@ -221,8 +218,8 @@ fn is_in_doubt(incident: &IncidentState) -> bool {
 
 /// A headline that leads with the measured symptom, and gives the diagnosis as its likely cause.
 fn hedged_headline(incident: &IncidentState, tense: Tense) -> String {
-    let symptom = match incident.kind {
-        Kind::NodeSlow | Kind::GroupSlow | Kind::PathSlow => "slow",
+    let symptom = match incident.kind.symptom() {
+        PathSymptom::Slow(_) => "slow",
         _ if incident.course == Course::Outage => "failing",
         _ if incident.text.parts.loss.is_some() => "stalling",
         _ => "stalling or failing",

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use canary_core::{ServiceCheck, Time};
 use canary_insight::limits::RESUMED_WITHIN;
-use canary_insight::{COUNTING_WINDOW, Course, Severity, Subkind};
+use canary_insight::{COUNTING_WINDOW, Course, Kind, Severity};
 
 use crate::down::edits::{Followed, Replacement};
 use crate::ledger::alert::Alert;
@@ -29,7 +29,8 @@ pub(crate) fn continues(impact: &Impact, alert: &Alert, round: &Round<'_>) -> bo
     if is_found_again(impact, alert, round) {
         return true;
     }
-    let is_same_problem = alert.summary.as_ref().is_some_and(|of| of.subkind == incident.subkind);
+    let is_same_problem =
+        alert.summary.as_ref().is_some_and(|of| of.kind.detail() == incident.kind.detail());
     is_same_problem
         && !impact.is_of_components
         && successors(alert, round).any(|(successor, _)| incident.checks.contains(successor))
@@ -59,9 +60,9 @@ fn ids(
 /// Whether the alert is about failing checks that this bot has never seen working, and no member has
 /// any of them. That's all a bot knows of a removal if it started around that time.
 pub(crate) fn has_no_check_left(alert: &Alert, round: &Round<'_>) -> bool {
-    let subkind = alert.summary.as_ref().and_then(|summary| summary.subkind);
+    let kind = alert.summary.as_ref().map(|summary| summary.kind);
     let has_worked = alert.cover.components.keys().any(|id| round.down.has_worked(*id));
-    if subkind != Some(Subkind::CheckFailed) || alert.scope.has_paths() || has_worked {
+    if kind != Some(Kind::CheckFailed) || alert.scope.has_paths() || has_worked {
         return false;
     }
     !round.snapshot.checks().keys().any(|check| {

@@ -11,7 +11,7 @@ use std::sync::Arc;
 use canary_core::{CheckKind, NodeName, ServiceCheck, Wall, check_path};
 use canary_insight::limits::RECOVERY_TIME;
 use canary_insight::service_check::culprit_of;
-use canary_insight::{Course, Culprit, IncidentState, Kind, Severity, Subkind};
+use canary_insight::{Course, Culprit, IncidentState, Kind, Severity};
 
 use crate::ledger::alert::{Alert, Summary};
 use crate::notification::wording::{add_still_down, describe_earlier_outage, recovery_headline};
@@ -71,7 +71,7 @@ pub(crate) fn compose(
         }
     }
     let checks = own.checks();
-    if end.incident.subkind == Some(Subkind::CheckFailed) && !checks.is_empty() {
+    if end.incident.kind == Kind::CheckFailed && !checks.is_empty() {
         Arc::make_mut(&mut end.incident).checks = checks.into_iter().cloned().collect();
     }
     let rest = lasting_impairments(alert, round);
@@ -99,7 +99,7 @@ pub(crate) fn compose(
         end.headline = headline;
     }
     // A bot that was cut off listed all other nodes, even though they may have been healthy.
-    if end.incident.kind != Kind::HostCutOff {
+    if !end.incident.kind.is_cut_off() {
         end.note_recovered(&[recovered, own.stragglers].concat());
     }
     if own.has_rest {
@@ -110,10 +110,9 @@ pub(crate) fn compose(
 
 /// Whether an incident blames hosts or services themselves, and not the paths to them.
 fn was_down(incident: &IncidentState) -> bool {
-    match incident.subkind {
-        None => matches!(incident.kind, Kind::NodeUnreachable | Kind::BotDown),
-        Some(Subkind::CheckFailed) => matches!(incident.culprit, Culprit::Target(_)),
-        Some(_) => false,
+    match incident.kind {
+        Kind::CheckFailed => matches!(incident.culprit, Culprit::Target(_)),
+        kind => kind.is_down(),
     }
 }
 
@@ -173,8 +172,8 @@ impl<'a> OwnComponents<'a> {
     fn fit(&self, summary: &Summary, alert: &Alert, round: &Round<'_>) -> bool {
         let sides = match &summary.culprit {
             Culprit::Target(_) => return summary.culprit == culprit_of(self.checks()),
-            _ if summary.subkind == Some(Subkind::CheckFailed) => return true,
-            _ if summary.kind == Kind::HostCutOff && !self.has_rest => return true,
+            _ if summary.kind == Kind::CheckFailed => return true,
+            _ if summary.kind.is_cut_off() && !self.has_rest => return true,
             Culprit::Groups { from, to, .. } => vec![&from.nodes[..], &to.nodes[..]],
             culprit => vec![culprit.nodes()],
         };

@@ -8,7 +8,7 @@ use std::time::Duration;
 use canary_core::Wall;
 use canary_insight::clock::{ClockStep, apart, later};
 use canary_insight::limits::{OPEN_MAX, RECOVERY_TIME, REPLACED_WITHIN};
-use canary_insight::{Course, Hold, Id, Impairment, IncidentState, Kind, WaitingFinding};
+use canary_insight::{Course, Hold, Id, Impairment, IncidentState, WaitingFinding};
 
 use crate::ledger::alert::Alert;
 use crate::ledger::scope::Scope;
@@ -266,7 +266,7 @@ fn is_rest_of_outage(Impact { incident, .. }: &Impact, alert: &Alert, round: &Ro
 /// than the alert, whose incident may only have started with the latest outage.
 fn is_view_of_flapping(Impact { incident, .. }: &Impact, alert: &Alert, round: &Round<'_>) -> bool {
     // A lone bot's alert lists all other hosts, so it doesn't say where the fault is.
-    if alert.summary.as_ref().is_some_and(|summary| summary.kind == Kind::HostCutOff) {
+    if alert.summary.as_ref().is_some_and(|summary| summary.kind.is_cut_off()) {
         return false;
     }
     let me = ComponentId::of_host(&round.snapshot.me.name, incident.network.as_deref());

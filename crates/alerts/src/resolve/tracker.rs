@@ -423,9 +423,7 @@ fn complete_record(alert: &mut Alert, members: &[&Impact], round: &Round<'_>) {
 /// Whether the incidents have the kind and severity that the alert reported.
 fn are_as_reported(incidents: &[Arc<IncidentState>], alert: &Alert) -> bool {
     let (Some(first), Some(summary)) = (incidents.first(), &alert.summary) else { return false };
-    first.kind == summary.kind
-        && first.subkind == summary.subkind
-        && Some(first.severity) >= alert.severity
+    first.kind == summary.kind && Some(first.severity) >= alert.severity
 }
 
 /// Impairments don't count, because the first signs of packet loss may come much later. A
@@ -443,5 +441,5 @@ fn is_of_other_network(alert: &Alert, round: &Round<'_>) -> bool {
 }
 
 fn blames_this_bot(incident: &IncidentState, round: &Round<'_>) -> bool {
-    incident.kind == Kind::HostCutOff && incident.culprit.nodes().contains(&round.snapshot.me.name)
+    incident.kind.is_cut_off() && incident.culprit.nodes().contains(&round.snapshot.me.name)
 }

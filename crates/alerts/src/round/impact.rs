@@ -9,7 +9,7 @@ use canary_core::reach::{Need, Role};
 use canary_core::{NodeName, Snapshot, Wall};
 use canary_insight::clock::apart;
 use canary_insight::limits::RECOVERY_TIME;
-use canary_insight::{Course, IncidentState, Pairs, STARTED_TOGETHER, Severity, Subkind};
+use canary_insight::{Course, IncidentState, Kind, Pairs, STARTED_TOGETHER, Severity};
 
 use super::{Round, is_current};
 use crate::down::{Exception, Failure, Suppression};
@@ -51,7 +51,7 @@ impl Impact {
     pub(crate) fn new(incident: &Arc<IncidentState>, round: &Round<'_>) -> Self {
         let snapshot = round.snapshot;
         let mut incident = Arc::clone(incident);
-        if !snapshot.rules.is_empty() && incident.subkind != Some(Subkind::ForbiddenConnection) {
+        if !snapshot.rules.is_empty() && incident.kind != Kind::ForbiddenConnection {
             let pairs = &mut Arc::make_mut(&mut incident).pairs;
             keep_connected(&mut pairs.sources, &pairs.targets, snapshot);
             keep_connected(&mut pairs.targets, &pairs.sources, snapshot);
@@ -60,8 +60,8 @@ impl Impact {
         if let Some(narrowed) = undiagnosed::narrowed(&incident, round) {
             incident = Arc::new(narrowed);
         }
-        let components = match incident.subkind {
-            Some(Subkind::CheckFailed) => explained_checks(&incident, round),
+        let components = match incident.kind {
+            Kind::CheckFailed => explained_checks(&incident, round),
             _ => explained_hosts(&incident, round),
         };
         let mut failures = components.iter().map(|component| &round.down.failures[component]);
@@ -214,12 +214,12 @@ fn stands_for(failure: &Failure, incident: &IncidentState, round: &Round<'_>) ->
 /// The hosts on one side of an incident's paths, if they've all failed.
 fn explained_hosts(incident: &IncidentState, round: &Round<'_>) -> Vec<ComponentId> {
     let mut sides = Vec::new();
-    if matches!(incident.subkind, Some(Subkind::NodeRefused | Subkind::CertificateExpired)) {
+    if matches!(incident.kind, Kind::NodeRefused | Kind::CertificateExpired) {
         sides.push(incident.culprit.nodes());
     }
     let is_outage = incident.severity == Severity::Critical
         && incident.course != Course::Impairment
-        && incident.subkind != Some(Subkind::ForbiddenConnection);
+        && incident.kind != Kind::ForbiddenConnection;
     if is_outage {
         let Pairs { sources, targets, .. } = &incident.pairs;
         // This bot's own side only counts as lost if all paths fail.

@@ -8,7 +8,7 @@ use canary_insight::format::list;
 use canary_insight::service_check::{culprit_of, reason};
 use canary_insight::{
     Assessment, Confidence, Course, Culprit, Id, IncidentState, IncidentText, Kind, Pairs,
-    Severity, Subkind, check_outage_id, failure_text, outage_id,
+    Severity, check_outage_id, failure_text, outage_id,
 };
 
 use crate::down::isolation::side;
@@ -146,7 +146,7 @@ fn of_checks(checks: Group<ServiceCheck>, round: &Round<'_>) -> Option<IncidentS
     let id = check_outage_id(checks.members.first()?);
     let culprit = culprit_of(&checks.members);
     let mut incident = IncidentState {
-        subkind: Some(Subkind::CheckFailed),
+        kind: Kind::CheckFailed,
         checks: Vec::from_iter(checks.members),
         ..outage(id, culprit, checks.since, round)
     };

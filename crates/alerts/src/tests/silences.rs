@@ -244,7 +244,7 @@ fn a_silence_of_a_host_covers_its_checks_under_any_name_or_address() {
         }
         let mut assessment = report(now, &[incident(true, play.severity)], &[]);
         let fault = Arc::make_mut(&mut assessment.open[0]);
-        fault.subkind = Some(Subkind::CheckFailed);
+        fault.kind = Kind::CheckFailed;
         fault.culprit = Culprit::Target(check.to_string());
         fault.checks = vec![check.clone()];
         let silences = [play.silence("bot-1", 600)];

@@ -4,7 +4,7 @@ use canary_core::reach::RuleKind;
 use canary_core::{BUCKETS_SECONDS, Record, Snapshot, Status, Unmeasured};
 use canary_insight::setup::{self, ProblemKind};
 use canary_insight::silences::{covers_node, severity};
-use canary_insight::{Coverage, IncidentState, Kind, Severity, Subkind};
+use canary_insight::{Coverage, IncidentState, Kind, Severity};
 
 use super::{Nodes, Scrape, counters, gauges, histograms};
 use crate::Messages;
@@ -118,13 +118,15 @@ pub(super) fn setup(snapshot: &Snapshot, out: &mut Exposition) {
 pub(super) fn incidents(scrape: &Scrape, out: &mut Exposition) {
     let Scrape { snapshot, report, .. } = scrape;
     let forbids = snapshot.rules.all().iter().any(|rule| rule.kind() == RuleKind::Never);
-    let kinds = Kind::all().map(|kind| (kind.as_str(), kind.severity()));
-    let subkinds = Subkind::KINDS.iter().filter_map(|kind| match kind {
-        Subkind::ForbiddenConnection => forbids.then_some((kind.as_str(), Severity::Critical)),
-        _ => Some((kind.as_str(), Severity::Warning)),
-    });
-    let mut counts: Vec<(&str, Severity, f64)> =
-        kinds.chain(subkinds).map(|(kind, severity)| (kind, severity, 0.0)).collect();
+    let mut counts: Vec<(&str, Severity, f64)> = Vec::new();
+    for kind in Kind::all().filter(|kind| kind.listed_subkind().is_none()) {
+        let severity = match kind {
+            Kind::ForbiddenConnection if !forbids => continue,
+            Kind::ForbiddenConnection => Severity::Critical,
+            _ => kind.severity(),
+        };
+        counts.push((kind.as_str(), severity, 0.0));
+    }
     for incident in &report.open {
         let of = (incident.kind_name(), incident.severity);
         match counts.iter_mut().find(|(kind, severity, _)| (*kind, *severity) == of) {

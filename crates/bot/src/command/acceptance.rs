@@ -1,6 +1,6 @@
 //! The acceptance test of a mesh: enough nodes are there, and all that is declared was measured.
 
-use canary_insight::{Kind, Subkind, format};
+use canary_insight::{Kind, format};
 use canary_queries::json::{Incident, Nodes, Pairs, RuleState};
 
 use crate::client::Client;
@@ -63,10 +63,10 @@ pub(crate) fn missing(status: &Status, nodes_min: usize) -> Vec<String> {
 
 /// Whether an open incident contradicts the rules.
 fn blocks(incident: &Incident) -> bool {
-    let is = |name: &str| incident.kind == name || incident.subkind.as_deref() == Some(name);
-    let is_about_pairs =
-        !is(Subkind::CheckFailed.as_str()) && !is(Kind::CertificateExpiring.as_str());
-    is(Subkind::LimitExceeded.as_str()) || incident.severity == "critical" && is_about_pairs
+    match incident.known_kind() {
+        Some(Kind::CheckFailed | Kind::CertificateExpiring) => false,
+        kind => kind.is_some_and(Kind::exceeds_limit) || incident.is_critical(),
+    }
 }
 
 /// Names the nodes and the pairs behind the counts of [`missing`], if the bot answers. These lists

@@ -7,7 +7,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use canary_alerts::MessageKind;
 use canary_bot::fuzz::monitor::{Effects, play};
-use canary_insight::{IncidentState, Kind, Subkind};
+use canary_insight::{IncidentState, Kind, PathSymptom, Spread};
 
 fn corpus(target: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../../fuzz/corpus").join(target)
@@ -36,8 +36,8 @@ const EFFECTS: &[(&str, Effect)] = &[
     ("alerts-in-row", ends_the_alert_about_swan),
     ("cluster", |effects| blames(effects, "node-7")),
     ("flows", |effects| incidents(effects).any(|incident| incident.lossy_part.is_some())),
-    ("goodbye-for-restart", |effects| has_subkind(effects, Subkind::NodeNotBack)),
-    ("paths-of-check", |effects| has_subkind(effects, Subkind::CheckFailed)),
+    ("goodbye-for-restart", |effects| has_kind(effects, Kind::NodeNotBack)),
+    ("paths-of-check", |effects| has_kind(effects, Kind::CheckFailed)),
     ("published-incident", |effects| incidents(effects).any(|incident| incident.network.is_some())),
     ("pulse-loss-on-clean-paths", has_lossy_group),
     ("pulse-stall", |effects| {
@@ -59,12 +59,12 @@ fn blames(effects: &Effects, node: &str) -> bool {
     incidents(effects).any(|incident| incident.culprit.to_string() == node)
 }
 
-fn has_subkind(effects: &Effects, subkind: Subkind) -> bool {
-    incidents(effects).any(|incident| incident.subkind == Some(subkind))
+fn has_kind(effects: &Effects, kind: Kind) -> bool {
+    incidents(effects).any(|incident| incident.kind == kind)
 }
 
 fn has_lossy_group(effects: &Effects) -> bool {
-    incidents(effects).any(|incident| incident.kind == Kind::GroupLossy)
+    incidents(effects).any(|incident| incident.kind.symptom() == PathSymptom::Lossy(Spread::Group))
 }
 
 fn has_the_silence(effects: &Effects) -> bool {

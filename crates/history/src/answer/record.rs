@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::{Range, RangeInclusive};
 
 use canary_core::{Failure, LatencyCode, NodeName, Wall};
-use canary_insight::{Kind, Subkind};
+use canary_insight::{Cut, Kind, PathSymptom};
 
 use crate::minute::Minute;
 use crate::partial_minutes::PartialMinutes;
@@ -207,31 +207,27 @@ pub enum IncidentKind {
 impl IncidentKind {
     /// The meaning of an incident of the diagnosis for its pairs. Whether a check concerns a pair
     /// depends on its address, so the caller decides that.
-    pub fn of(kind: Option<Kind>, subkind: Option<Subkind>) -> Self {
-        match subkind {
-            Some(Subkind::NodeRefused | Subkind::CertificateExpired | Subkind::HostExhausted) => {
-                return Self::Host;
+    pub fn of(kind: Kind) -> Self {
+        match kind {
+            Kind::NodeRefused | Kind::CertificateExpired | Kind::HostExhausted(_) => Self::Host,
+            Kind::MachinePaused(_) | Kind::OriginalStuck => Self::Host,
+            Kind::LargePacketsLost(_) | Kind::BeatsLost(_) | Kind::TransfersSlow(_) => {
+                Self::LargeLost
             }
-            Some(Subkind::MachinePaused) => return Self::Host,
-            Some(Subkind::LargePacketsLost | Subkind::BeatsLost | Subkind::TransfersSlow) => {
-                return Self::LargeLost;
-            }
-            Some(subkind) if Subkind::KINDS.contains(&subkind) => return Self::Other,
-            _ => {}
-        }
-        kind.map_or(Self::Other, |kind| match kind {
             Kind::ObserverUnreliable => Self::Busy,
-            Kind::OriginalStuck => Self::Host,
-            Kind::BotDown => Self::BotDown,
-            Kind::NodeUnreachable => Self::NodeUnreachable,
-            Kind::HostCutOff => Self::HostCutOff,
-            Kind::InboundBroken | Kind::OutboundBroken => Self::NodeFailing,
-            Kind::PathFailing | Kind::OneWay | Kind::Partition => Self::PathsFailing,
-            Kind::NodeLossy | Kind::GroupLossy | Kind::PathLossy => Self::Degraded,
-            Kind::NodeSlow | Kind::GroupSlow | Kind::PathSlow => Self::Degraded,
-            Kind::CertificateExpiring | Kind::VersionSkew => Self::Other,
-            Kind::NameConflict | Kind::TargetUnanswered => Self::Other,
-        })
+            Kind::PathsNotResolved(_) => Self::Other,
+            _ => match kind.symptom() {
+                PathSymptom::Failing(Cut::Bot) => Self::BotDown,
+                PathSymptom::Failing(Cut::Node) => Self::NodeUnreachable,
+                PathSymptom::Failing(Cut::ThisHost) => Self::HostCutOff,
+                PathSymptom::Failing(Cut::Inbound | Cut::Outbound) => Self::NodeFailing,
+                PathSymptom::Failing(Cut::Path | Cut::OneWay | Cut::Partition) => {
+                    Self::PathsFailing
+                }
+                PathSymptom::Lossy(_) | PathSymptom::Slow(_) => Self::Degraded,
+                PathSymptom::Unreliable | PathSymptom::None => Self::Other,
+            },
+        }
     }
 }
 

@@ -18,7 +18,7 @@ pub(crate) fn name_incidents(assessment: &mut Assessment, network: &str, main: M
         incident.id = incident.id.translate(network);
         let main_works = incident.is_open() && main.works_for(incident, network);
         // Only the main network shows the state of a host and of its bot.
-        if matches!(incident.kind, Kind::BotDown | Kind::HostCutOff) && incident.subkind.is_none() {
+        if matches!(incident.kind, Kind::BotDown | Kind::HostCutOff) {
             incident.kind = Kind::NodeUnreachable;
         }
         wording::add_to_incident(network, main_works, now, incident);

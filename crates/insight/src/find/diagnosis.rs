@@ -44,7 +44,7 @@ use crate::types::clock::apart;
 use crate::types::facts::pulse::Fact;
 use crate::types::facts::{Doubt, Hold, Remark};
 use crate::types::finding::{Finding, Key, MatrixCause};
-use crate::types::incident::{Confidence, Kind, Pairs, Subkind};
+use crate::types::incident::{Confidence, Kind, Pairs, PathSymptom};
 
 /// The state that one observation of the matrix passes on to the next.
 #[derive(Debug, Default)]
@@ -226,7 +226,7 @@ impl Diagnosis {
         });
         self.first_day = None;
         // An open pattern goes on while its pairs are repaired one after the other.
-        let is_open = tracker.is_open(&Key::pattern(Subkind::NeverWorked));
+        let is_open = tracker.is_open(&Key::pattern(Kind::NeverWorked));
         if (1..=COMPARED_PAIRS_MAX).contains(&pairs.len()) && !is_open {
             let evidence = Evidence::from_failures(matrix, Layer::Failing, |source, pair| {
                 if pairs.has(source, pair) { Treat::Count } else { Treat::Ignore }
@@ -272,7 +272,7 @@ impl Diagnosis {
             let since = snapshot.now.time.back(lasting.unwrap_or_default());
             let mut block = cause.block(evidence);
             // The failures of the others arrive only after the repair.
-            block.both |= finding.kind == Kind::HostCutOff;
+            block.both |= finding.kind.is_cut_off();
             if is_behind_dead_nodes(&block, evidence) && !tracker.is_open(&finding.key) {
                 continue;
             }
@@ -478,8 +478,8 @@ fn doubt_coincidences(findings: &mut [Finding], within: Duration) {
 fn coincides(finding: &Finding, other: &Finding, within: Duration) -> bool {
     let (Some(since), Some(other_since)) = (finding.since, other.since) else { return false };
     // A starved host is its own witness.
-    finding.kind != Kind::ObserverUnreliable
-        && other.kind != Kind::ObserverUnreliable
+    finding.kind.symptom() != PathSymptom::Unreliable
+        && other.kind.symptom() != PathSymptom::Unreliable
         && finding.layer() == other.layer()
         && apart(since, other_since) <= within
         && 2 * other.pairs.explained >= finding.pairs.explained

@@ -34,7 +34,7 @@ use crate::types::facts::links::LossSearch;
 pub use crate::types::facts::links::{LossyPart, Part, RouteLoss, Unplaced};
 use crate::types::facts::{Remark, Statement};
 use crate::types::finding::Finding;
-use crate::types::incident::{Id, Kind, Pairs, Subkind};
+use crate::types::incident::{Id, Kind, Pairs, PathSymptom, Spread};
 
 /// How often the counts are compared. Bots publish them about every 10 s.
 const JUDGED_EVERY: Duration = Duration::from_secs(5);
@@ -73,7 +73,9 @@ impl Links {
             let search = match self.results.get(&id) {
                 Some(Ok(part)) => LossSearch::Found(part.clone()),
                 Some(Err(why)) => LossSearch::Unplaced(why.clone()),
-                None if finding.kind == Kind::NodeLossy && is_loss(finding) => {
+                None if finding.kind.symptom() == PathSymptom::Lossy(Spread::Node)
+                    && is_loss(finding) =>
+                {
                     LossSearch::Unplaced(Unplaced::OwnNetwork)
                 }
                 None => continue,
@@ -87,7 +89,7 @@ impl Links {
     /// There is one search at a time.
     fn search(&mut self, tracker: &Tracker, snapshot: &Snapshot) {
         let mut open = tracker.open();
-        open.retain(|incident| incident.kind == Kind::GroupLossy);
+        open.retain(|incident| incident.kind.symptom() == PathSymptom::Lossy(Spread::Group));
         self.results.retain(|id, _| open.iter().any(|one| one.id == *id));
         open.retain(|one| {
             self.results.contains_key(&one.id)
@@ -139,11 +141,11 @@ fn still_loses(known: &LossyPart, found: &LossyPart) -> bool {
 fn is_loss(finding: &Finding) -> bool {
     match &finding.statement {
         Statement::Pairs(facts) => {
-            matches!(finding.subkind, None | Some(Subkind::SomeConnectionsFail))
+            (finding.kind.is_plain() || matches!(finding.kind, Kind::SomeConnectionsFail(_)))
                 && facts.impacted.is_none()
                 && facts.summary.rates.same_ports.is_none()
         }
-        _ => finding.subkind == Some(Subkind::BeatsLost),
+        _ => matches!(finding.kind, Kind::BeatsLost(_)),
     }
 }
 

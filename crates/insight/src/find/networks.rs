@@ -91,7 +91,7 @@ impl Candidate<'_> {
     }
 
     fn is_outage(&self) -> bool {
-        self.finding.course() == Course::Outage && self.finding.subkind.is_none()
+        self.finding.course() == Course::Outage && self.finding.kind.is_plain()
     }
 
     /// Whether both are one incident, or this one says why the bot of the other is alone.

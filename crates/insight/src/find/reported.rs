@@ -20,7 +20,7 @@ use crate::model::limits::{REPORTED_LASTS_MIN, SETUP_LASTS_MIN, SKEW_LASTS_MIN, 
 use crate::read::matrix::Matrix;
 use crate::types::facts::reported::{Reported, UnansweredJoins};
 use crate::types::finding::{Finding, Key};
-use crate::types::incident::{Culprit, Kind, Subkind};
+use crate::types::incident::{Culprit, Kind};
 
 /// All findings of this source, apart from the [`known_reasons`].
 pub(crate) fn findings(
@@ -135,10 +135,9 @@ fn unresolved_names(snapshot: &Snapshot) -> Option<Finding> {
     let problem = Reported::UnresolvedNames { reporting: rows.len() };
     Some(Finding {
         key: Key::unresolved_names(),
-        subkind: Some(Subkind::NamesNotResolved),
         since: Some(since),
         lasts_min: REPORTED_LASTS_MIN,
-        ..Finding::reported(Kind::ObserverUnreliable, culprit, problem)
+        ..Finding::reported(Kind::NamesNotResolved, culprit, problem)
     })
 }
 

@@ -11,7 +11,7 @@ pub use self::list::Restarts;
 use crate::model::limits::{RESTART_WAIT, SETUP_LASTS_MIN};
 use crate::types::facts::reported::Reported;
 use crate::types::finding::{Finding, Key};
-use crate::types::incident::{Culprit, Kind, Subkind};
+use crate::types::incident::{Culprit, Kind};
 
 /// Whether any node has announced a restart, and is neither back nor overdue.
 pub(crate) fn is_any_expected(snapshot: &Snapshot) -> bool {
@@ -47,16 +47,11 @@ pub(crate) fn findings(earlier: &[Finding], snapshot: &Snapshot) -> Vec<Finding>
         let away = group[0].away;
         findings.push(Finding {
             key: Key::not_back(&group[0].name),
-            subkind: Some(Subkind::NodeNotBack),
             since: Some(snapshot.now.wall.back(away)),
             // The end of the wait. A bot that has just started may not have heard yet that the node
             // is back.
             lasts_min: SETUP_LASTS_MIN,
-            ..Finding::reported(
-                Kind::TargetUnanswered,
-                Culprit::from_nodes(nodes),
-                Reported::NotBack,
-            )
+            ..Finding::reported(Kind::NodeNotBack, Culprit::from_nodes(nodes), Reported::NotBack)
         });
     }
     findings

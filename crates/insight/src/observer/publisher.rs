@@ -13,7 +13,7 @@ use crate::find::networks::MeasuredNetwork;
 use crate::find::published::{self, PublishedIncident};
 use crate::find::roll::Participant;
 use crate::model::limits::OPEN_MAX;
-use crate::types::incident::{Course, Id, IncidentState, Kind, Severity};
+use crate::types::incident::{Course, Id, IncidentState, PathSymptom, Severity};
 use crate::types::output::{Latest, Output};
 
 /// So many bots list an incident, so that it has no gap when one of them stops.
@@ -40,7 +40,7 @@ pub(super) struct Publisher {
 #[derive(Debug, PartialEq, Eq)]
 struct UrgentFacts {
     id: Id,
-    kind: Kind,
+    symptom: PathSymptom,
     severity: Severity,
     is_planned: bool,
 }
@@ -73,7 +73,7 @@ impl Publisher {
                 let IncidentState { id, kind, severity, .. } = **incident;
                 urgent.push(UrgentFacts {
                     id,
-                    kind,
+                    symptom: kind.symptom(),
                     severity,
                     is_planned: incident.silence.is_some(),
                 });

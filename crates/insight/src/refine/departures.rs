@@ -7,7 +7,7 @@ use crate::read::removals::is_removed;
 use crate::track::{MissingFinding, Tracker};
 use crate::types::facts::{Remark, Statement};
 use crate::types::finding::Finding;
-use crate::types::incident::{Culprit, Kind, Subkind};
+use crate::types::incident::{Culprit, Kind};
 
 /// The findings of open incidents whose node has left, until it is back or removed. The same holds
 /// for a node that cannot be seen, because the only way to it led over one that has left.
@@ -38,7 +38,7 @@ pub(crate) fn findings(
 fn blamed(finding: &Finding) -> Vec<&NodeName> {
     let is_of_pairs = matches!(finding.statement, Statement::Pairs(_));
     let is_of_network = is_of_pairs && finding.kind != Kind::ObserverUnreliable
-        || finding.subkind == Some(Subkind::CheckFailed);
+        || finding.kind == Kind::CheckFailed;
     match &finding.culprit {
         Culprit::Node(node) if is_of_network => vec![node],
         Culprit::Path { source, target, .. } if is_of_network => vec![source, target],

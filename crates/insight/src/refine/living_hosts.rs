@@ -19,9 +19,7 @@ pub(crate) fn add_remarks(findings: &mut [Finding], additional: &[MeasuredNetwor
 
 /// Whether a finding is about an unreachable host that has answered on this network since.
 fn answers(finding: &Finding, network: &MeasuredNetwork<'_>, now: Now) -> bool {
-    let (Kind::NodeUnreachable, None, Culprit::Node(node)) =
-        (finding.kind, finding.subkind, &finding.culprit)
-    else {
+    let (Kind::NodeUnreachable, Culprit::Node(node)) = (finding.kind, &finding.culprit) else {
         return false;
     };
     let Some(alive) = network.snapshot.member(node).filter(|of| of.status == Status::Alive) else {

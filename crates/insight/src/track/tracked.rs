@@ -19,7 +19,9 @@ use crate::types::facts::networks::NetworkIncident;
 use crate::types::facts::service_check::{CheckLocation, CheckProblem};
 use crate::types::facts::{Hold, Statement};
 use crate::types::finding::Finding;
-use crate::types::incident::{Change, Course, Impairment, IncidentState, Kind, Severity, Subkind};
+use crate::types::incident::{
+    Change, Course, Cut, Impairment, IncidentState, Kind, PathSymptom, Severity,
+};
 use crate::wording;
 
 /// The length of a brief outage. Between hosts that probe each other, it would have an incident.
@@ -65,7 +67,6 @@ pub(super) struct Returns {
 #[derive(Clone, Copy, Debug)]
 struct PendingChange {
     kind: Kind,
-    subkind: Option<Subkind>,
     since: Time,
 }
 
@@ -104,7 +105,7 @@ fn fails_everywhere(finding: &Finding) -> bool {
 fn shows_lost_hosts(finding: &Finding) -> bool {
     finding.network().is_none()
         && finding.has_no_hold()
-        && matches!(finding.kind, Kind::NodeUnreachable | Kind::Partition)
+        && matches!(finding.kind.symptom(), PathSymptom::Failing(Cut::Node | Cut::Partition))
 }
 
 fn is_brief(outage: &Range<Wall>) -> bool {
@@ -174,7 +175,9 @@ impl TrackedFinding {
         }
         match self.incident.replace(incident) {
             None => Some(Change::Opened),
-            Some(before) if before.kind != self.finding.kind => Some(Change::Changed),
+            Some(before) if before.kind.symptom() != self.finding.kind.symptom() => {
+                Some(Change::Changed)
+            }
             Some(before) if before.severity != self.finding.severity => Some(Change::Changed),
             Some(_) => None,
         }
@@ -241,24 +244,24 @@ impl TrackedFinding {
     /// Whether a finding with another kind or culprit than the incident is still ignored. At the
     /// beginning and the end of a fault, old and new rows are mixed. So a change must last.
     fn delays_change(&mut self, finding: &Finding, now: Time) -> bool {
-        let Finding { kind, subkind, .. } = *finding;
+        let kind = finding.kind;
         let pending = self.change.take();
         // The tracker of an additional network has waited already.
         let Some(incident) = self.incident.as_ref().filter(|one| one.network.is_none()) else {
             return false;
         };
         let has_other_culprit = finding.cause.is_some() && incident.culprit != finding.culprit;
-        if incident.kind == kind && incident.subkind == subkind && !has_other_culprit {
+        if incident.kind == kind && !has_other_culprit {
             return false;
         }
         let since = match pending {
-            Some(change) if change.kind == kind && change.subkind == subkind => change.since,
+            Some(change) if change.kind == kind => change.since,
             _ => now,
         };
         if now.since(since) >= finding.lasts_min.max(LASTS_MIN) * 2 {
             return false;
         }
-        self.change = Some(PendingChange { kind, subkind, since });
+        self.change = Some(PendingChange { kind, since });
         true
     }
 
@@ -286,7 +289,6 @@ impl TrackedFinding {
         IncidentState {
             id: finding.key.id(),
             kind: finding.kind,
-            subkind: finding.subkind,
             culprit: finding.culprit.clone(),
             since: self.since,
             last_sign: self.last_sign,
@@ -317,7 +319,7 @@ impl TrackedFinding {
         if self.incident.is_some() || self.seen_at != now.time {
             return None;
         }
-        let Finding { key, kind, subkind, culprit, holds, .. } = &self.finding;
+        let Finding { key, kind, culprit, holds, .. } = &self.finding;
         let mut holds = holds.clone();
         if !self.has_lasted(now.time) {
             holds.push(Hold::TooNew);
@@ -332,7 +334,6 @@ impl TrackedFinding {
             checks_with_errors,
             id: key.id(),
             kind: *kind,
-            subkind: *subkind,
             culprit: culprit.clone(),
             pairs: self.finding.pairs.clone(),
             network: None,

@@ -10,7 +10,7 @@ use crate::types::facts::coverage::{Coverage, Sight};
 use crate::types::facts::declared::State;
 use crate::types::facts::pulse::View;
 use crate::types::facts::reach::ReachState;
-use crate::types::incident::{Culprit, Id, IncidentEvent, IncidentState, Kind, Pairs, Subkind};
+use crate::types::incident::{Culprit, Id, IncidentEvent, IncidentState, Kind, Pairs};
 
 /// A costly search pauses the diagnosis for less than this.
 const AGE_MAX: Duration = Duration::from_secs(180);
@@ -107,8 +107,6 @@ pub struct WaitingFinding {
     pub id: Id,
     /// The kind of problem.
     pub kind: Kind,
-    /// The exact problem; `None` if the kind is specific enough.
-    pub subkind: Option<Subkind>,
     /// The node, path or address that it would blame.
     pub culprit: Culprit,
     /// The pairs that it would explain.
@@ -131,7 +129,6 @@ impl WaitingFinding {
         Self {
             id: incident.id,
             kind: incident.kind,
-            subkind: incident.subkind,
             culprit: incident.culprit.clone(),
             pairs: incident.pairs.clone(),
             checks_with_errors: Vec::new(),
@@ -144,6 +141,6 @@ impl WaitingFinding {
 
     /// The name of its kind, as in metrics and APIs.
     pub fn kind_name(&self) -> &'static str {
-        self.kind.name_with(self.subkind)
+        self.kind.listed_name()
     }
 }

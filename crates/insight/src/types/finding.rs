@@ -19,7 +19,7 @@ use super::facts::reported::Reported;
 use super::facts::service_check::CheckProblem;
 use super::facts::{Doubt, Hold, Remark, Statement};
 use super::incident::{
-    Confidence, Course, Culprit, Impairment, IncidentState, Kind, Pairs, Severity, Subkind, Way,
+    Confidence, Course, Culprit, Impairment, IncidentState, Kind, Pairs, Severity, Way,
 };
 use crate::model::Layer;
 
@@ -30,8 +30,6 @@ pub(crate) struct Finding {
     /// `None` if the present matrix does not show it.
     pub(crate) cause: Option<MatrixCause>,
     pub(crate) kind: Kind,
-    /// A more exact kind, if `kind` is only the closest one.
-    pub(crate) subkind: Option<Subkind>,
     pub(crate) severity: Severity,
     pub(crate) confidence: Confidence,
     /// Why the confidence is not higher.
@@ -65,7 +63,6 @@ impl Finding {
             key: Key::kind(kind, &culprit),
             cause: None,
             kind,
-            subkind: None,
             severity: kind.severity(),
             confidence: Confidence::High,
             doubts: Vec::new(),
@@ -87,11 +84,10 @@ impl Finding {
 
     /// The finding that lists an incident of an additional network.
     pub(crate) fn of_network(state: IncidentState, origin: Origin) -> Self {
-        let IncidentState { id, kind, subkind, severity, confidence, since, last_sign, .. } = state;
+        let IncidentState { id, kind, severity, confidence, since, last_sign, .. } = state;
         let culprit = state.culprit.clone();
         Self {
             key: Key::of_network(id),
-            subkind,
             severity,
             confidence,
             since: Some(since),
@@ -187,11 +183,11 @@ impl Finding {
     /// The one direction in which packets are lost or late, if that is known.
     pub(crate) fn way(&self) -> Option<Way> {
         match &self.statement {
-            Statement::Pairs(pairs) if self.subkind == Some(Subkind::SomeConnectionsFail) => {
+            Statement::Pairs(pairs) if matches!(self.kind, Kind::SomeConnectionsFail(_)) => {
                 pairs.impacted
             }
             // Connections fail whichever direction loses their packets.
-            Statement::Pairs(_) if self.subkind.is_some() => None,
+            Statement::Pairs(_) if !self.kind.is_plain() => None,
             Statement::Pairs(_) if self.kind == Kind::ObserverUnreliable => None,
             Statement::Pairs(pairs) => pairs.lost.or(pairs.delay.map(|delay| delay.way)),
             Statement::LastingPulse(fault) => match fault.direction {

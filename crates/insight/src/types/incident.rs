@@ -7,6 +7,7 @@ mod kind;
 pub mod packed;
 mod part;
 mod severity;
+mod symptom;
 
 use std::fmt;
 use std::ops::Range;
@@ -17,9 +18,10 @@ use canary_core::{NodeName, ServiceCheck, Wall, stable_hash};
 pub use self::culprit::{Culprit, Group, Pairs, Way};
 pub use self::failing_service::{FailingService, ServiceSymptom};
 pub use self::impairment::{Delay, Impairment};
-pub use self::kind::{Kind, SUBKINDS, Subkind};
+pub use self::kind::Kind;
 pub use self::part::{Part, RouteLoss};
 pub use self::severity::{Confidence, Severity};
+pub use self::symptom::{Cut, PathSymptom, Spread};
 
 /// An incident at one time. Code reads its fields, and only people read its `text`.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -28,8 +30,6 @@ pub struct IncidentState {
     pub id: Id,
     /// The kind of problem.
     pub kind: Kind,
-    /// The exact problem; `None` if the kind is specific enough.
-    pub subkind: Option<Subkind>,
     /// The node, path or address to blame.
     pub culprit: Culprit,
     /// When the network broke: the time of the first bad attempt, not when this bot noticed it.
@@ -83,7 +83,6 @@ impl IncidentState {
         Self {
             id,
             kind: Kind::TargetUnanswered,
-            subkind: None,
             culprit: Culprit::unknown(),
             since,
             last_sign: since,
@@ -111,7 +110,7 @@ impl IncidentState {
 
     /// The name of its kind, as in metrics and APIs.
     pub fn kind_name(&self) -> &'static str {
-        self.kind.name_with(self.subkind)
+        self.kind.listed_name()
     }
 
     /// Whether the incident is open.
@@ -200,7 +199,7 @@ impl fmt::Display for Id {
 pub enum Change {
     /// It was opened, or came back.
     Opened,
-    /// Its kind or severity changed.
+    /// Its symptom or severity changed.
     Changed,
     /// It was closed.
     Closed,

@@ -3,7 +3,7 @@
 use crate::format::{capitalized, count, inflect, list, list_up_to};
 use crate::model::limits::NAMES_LISTED;
 use crate::types::incident::{
-    Culprit, FailingService, Group, Impairment, IncidentState, Kind, ServiceSymptom, Subkind,
+    Culprit, FailingService, Group, Impairment, IncidentState, Kind, ServiceSymptom, Spread,
     SummaryParts,
 };
 
@@ -31,10 +31,8 @@ impl Tense {
 /// The facts of a headline. Stored incidents have them, too.
 #[derive(Clone, Copy, Debug)]
 pub struct Headline<'a> {
-    /// `None` if it is not known. Then the subkind must be.
-    pub kind: Option<Kind>,
-    /// It decides if there is one.
-    pub subkind: Option<Subkind>,
+    /// The kind of problem.
+    pub kind: Kind,
     /// The node, path or address to blame.
     pub culprit: &'a Culprit,
     /// The figures.
@@ -44,12 +42,12 @@ pub struct Headline<'a> {
 impl IncidentState {
     /// The incident in about ten words.
     pub fn headline(&self, tense: Tense) -> String {
-        self.headline_facts().text(tense).unwrap_or_default()
+        self.headline_facts().text(tense)
     }
 
     /// The headline as a clause inside another sentence.
     pub fn clause(&self, tense: Tense) -> String {
-        self.headline_facts().clause(tense).unwrap_or_default()
+        self.headline_facts().clause(tense)
     }
 
     /// The diagnosis as the reason for a symptom, such as `because a5 is unreachable`.
@@ -61,7 +59,7 @@ impl IncidentState {
             format!("from packet loss {way}{network}")
         } else if parts.latency.is_some() {
             format!("from high latency {way}{network}")
-        } else if self.subkind == Some(Subkind::SomeConnectionsFail) {
+        } else if matches!(self.kind, Kind::SomeConnectionsFail(_)) {
             format!("on the paths {way}{network}")
         } else {
             format!("because {}", self.clause(tense))
@@ -69,25 +67,22 @@ impl IncidentState {
     }
 
     fn headline_facts(&self) -> Headline<'_> {
-        let Self { kind, subkind, culprit, text, .. } = self;
-        Headline { kind: Some(*kind), subkind: *subkind, culprit, parts: &text.parts }
+        let Self { kind, culprit, text, .. } = self;
+        Headline { kind: *kind, culprit, parts: &text.parts }
     }
 }
 
 impl Headline<'_> {
-    /// The headline. `None` if neither the kind nor the subkind is known.
-    pub fn text(&self, tense: Tense) -> Option<String> {
-        let clause = self.clause(tense)?;
+    /// The headline.
+    pub fn text(&self, tense: Tense) -> String {
+        let clause = self.clause(tense);
         let first_word = clause.split([' ', ',']).next().unwrap_or_default();
-        Some(if self.is_name(first_word) { clause } else { capitalized(clause) })
+        if self.is_name(first_word) { clause } else { capitalized(clause) }
     }
 
-    fn clause(&self, tense: Tense) -> Option<String> {
+    fn clause(&self, tense: Tense) -> String {
         let names = Names::new(self.culprit, self.parts);
-        let mut text = match self.subkind {
-            Some(subkind) => self.describe_subkind(subkind, &names, tense),
-            None => self.describe_kind(self.kind?, &names, tense),
-        };
+        let mut text = self.describe_kind(&names, tense);
         if let Some(loss) = &self.parts.loss {
             text = format!("about {loss} {} lost", tense.verb("are being", "were"));
         }
@@ -95,7 +90,7 @@ impl Headline<'_> {
         if let Some(latency) = &self.parts.latency {
             text += &format!(": {latency}");
         }
-        Some(text)
+        text
     }
 
     /// Whether a word is the name of a node or a service, whose spelling mustn't change.
@@ -116,13 +111,15 @@ impl Headline<'_> {
         is_culprit || service.is_some_and(|service| service.name.starts_with(word))
     }
 
-    fn describe_kind(&self, kind: Kind, names: &Names, tense: Tense) -> String {
+    fn describe_kind(&self, names: &Names, tense: Tense) -> String {
         let Names { who, way, both, from, to, .. } = names;
         let is = tense.is(names.count);
         let are = tense.verb("are", "were");
         let cannot = tense.verb("can't", "couldn't");
         let is_shared = self.culprit.is_shared();
-        match kind {
+        let keep = tense.verb("keep", "kept");
+        let among = if from == to { format!("among {from}") } else { way.clone() };
+        match self.kind {
             Kind::BotDown => {
                 format!("the {} on {who} {is} down", inflect(names.count, "bot", "bots"))
             }
@@ -136,8 +133,10 @@ impl Headline<'_> {
                 format!("{both} {cannot} reach each other")
             }
             Kind::OneWay | Kind::PathFailing => format!("{from} {cannot} connect to {to}"),
-            Kind::NodeLossy => format!("{who} {is} losing packets"),
-            Kind::GroupLossy | Kind::PathLossy => format!("packets {way} {are} being lost"),
+            Kind::NodeLossy | Kind::BeatsLost(Spread::Node) => format!("{who} {is} losing packets"),
+            Kind::GroupLossy | Kind::PathLossy | Kind::BeatsLost(_) => {
+                format!("packets {way} {are} being lost")
+            }
             Kind::NodeSlow => format!("{who} {is} slow"),
             Kind::GroupSlow | Kind::PathSlow => format!("connections {way} {are} slow"),
             Kind::ObserverUnreliable => format!("{who} {is} starved of CPU"),
@@ -150,6 +149,50 @@ impl Headline<'_> {
             }
             Kind::VersionSkew => format!("{who} {is} running a different version from the rest"),
             Kind::OriginalStuck => format!("the Go bot on {who} {is} stuck"),
+            Kind::NodeRefused => format!("{who} {cannot} join the mesh"),
+            Kind::NodeNotBack => format!(
+                "{who} {} after a restart",
+                tense.verb("didn't come back", "was slow to come back")
+            ),
+            Kind::LargePacketsLost(_) => format!("large packets {way} {are} being dropped"),
+            Kind::ShortBreaks(_) => format!("connections {way} {keep} stalling briefly"),
+            Kind::ConnectionsCut(_) => format!("established connections {way} {keep} dropping"),
+            Kind::MachinePaused(_) => {
+                format!("the host {who} {} freezing", tense.verb("keeps", "kept"))
+            }
+            Kind::TransfersSlow(_) => format!("bulk transfers {way} {are} slow"),
+            Kind::ClockWrong => format!("the clock on {who} {} wrong", tense.is(1)),
+            Kind::NamesNotResolved | Kind::PathsNotResolved(_)
+                if matches!(self.culprit, Culprit::Groups { .. }) =>
+            {
+                format!("DNS lookups for connections {way} {are} failing")
+            }
+            Kind::NamesNotResolved | Kind::PathsNotResolved(_) => {
+                format!("DNS lookups {are} failing on {who}")
+            }
+            Kind::NoNewConnections => format!("new connections to and from {who} {are} failing"),
+            Kind::SomeConnectionsFail(_) => format!("some connections {way} {are} failing"),
+            Kind::HostExhausted(_) => {
+                format!("{who} {is} short of file descriptors, ports or other resources")
+            }
+            Kind::AddressConflict => format!("two hosts {are} using the address of {who}"),
+            Kind::CertificateExpired => {
+                format!("the certificate for {who} {} expired", tense.verb("has", "had"))
+            }
+            Kind::NeverWorked => {
+                format!("some connections {among} {} never worked", tense.verb("have", "had"))
+            }
+            Kind::ManyPairsFail => format!("many connections {among} {are} failing"),
+            Kind::ForbiddenConnection => {
+                let can = tense.verb("can", "could");
+                let should = tense.verb("should be", "should have been");
+                format!("{from} {can} connect to {to}, which {should} blocked")
+            }
+            Kind::LossLimitExceeded => {
+                format!("connections {among} {are} over their packet loss limit")
+            }
+            Kind::RttLimitExceeded => format!("connections {among} {are} over their latency limit"),
+            Kind::CheckFailed => self.describe_checks(names, tense),
         }
     }
 
@@ -165,66 +208,6 @@ impl Headline<'_> {
             format!("{text}, or one side {} down", tense.is(1))
         } else {
             text
-        }
-    }
-
-    fn describe_subkind(&self, subkind: Subkind, names: &Names, tense: Tense) -> String {
-        let Names { who, way, from, to, .. } = names;
-        let is = tense.is(names.count);
-        let are = tense.verb("are", "were");
-        let keep = tense.verb("keep", "kept");
-        let among = if from == to { format!("among {from}") } else { way.clone() };
-        match subkind {
-            Subkind::NodeRefused => {
-                format!("{who} {} join the mesh", tense.verb("can't", "couldn't"))
-            }
-            Subkind::NodeNotBack => format!(
-                "{who} {} after a restart",
-                tense.verb("didn't come back", "was slow to come back")
-            ),
-            Subkind::LargePacketsLost => format!("large packets {way} {are} being dropped"),
-            Subkind::ShortBreaks => format!("connections {way} {keep} stalling briefly"),
-            Subkind::ConnectionsCut => format!("established connections {way} {keep} dropping"),
-            Subkind::MachinePaused => {
-                format!("the host {who} {} freezing", tense.verb("keeps", "kept"))
-            }
-            Subkind::BeatsLost if matches!(self.culprit, Culprit::Node(_)) => {
-                format!("{who} {is} losing packets")
-            }
-            Subkind::BeatsLost => format!("packets {way} {are} being lost"),
-            Subkind::TransfersSlow => format!("bulk transfers {way} {are} slow"),
-            Subkind::ClockWrong => format!("the clock on {who} {} wrong", tense.is(1)),
-            Subkind::NamesNotResolved if matches!(self.culprit, Culprit::Groups { .. }) => {
-                format!("DNS lookups for connections {way} {are} failing")
-            }
-            Subkind::NamesNotResolved => format!("DNS lookups {are} failing on {who}"),
-            Subkind::NoNewConnections => format!("new connections to and from {who} {are} failing"),
-            Subkind::SomeConnectionsFail => format!("some connections {way} {are} failing"),
-            Subkind::HostExhausted => {
-                format!("{who} {is} short of file descriptors, ports or other resources")
-            }
-            Subkind::AddressConflict => format!("two hosts {are} using the address of {who}"),
-            Subkind::CertificateExpired => {
-                format!("the certificate for {who} {} expired", tense.verb("has", "had"))
-            }
-            Subkind::NeverWorked => {
-                format!("some connections {among} {} never worked", tense.verb("have", "had"))
-            }
-            Subkind::ManyPairsFail => format!("many connections {among} {are} failing"),
-            Subkind::ForbiddenConnection => {
-                let can = tense.verb("can", "could");
-                let should = tense.verb("should be", "should have been");
-                format!("{from} {can} connect to {to}, which {should} blocked")
-            }
-            Subkind::LimitExceeded => {
-                let metric = match self.kind {
-                    Some(Kind::GroupLossy) => "packet loss",
-                    Some(Kind::GroupSlow) => "latency",
-                    _ => "latency or loss",
-                };
-                format!("connections {among} {are} over their {metric} limit")
-            }
-            Subkind::CheckFailed => self.describe_checks(names, tense),
         }
     }
 

@@ -17,10 +17,10 @@ pub(crate) fn add_to_incident(
     now: Wall,
     incident: &mut IncidentState,
 ) {
-    let IncidentState { kind, subkind, culprit, since, text, .. } = incident;
+    let IncidentState { kind, culprit, since, text, .. } = incident;
     // It doesn't name the network, and hosts outside the network get the incident without it.
     text.parts.lead.clear();
-    if !matches!(kind, Kind::NodeUnreachable | Kind::Partition) || subkind.is_some() {
+    if !matches!(kind, Kind::NodeUnreachable | Kind::Partition) {
         text.summary = format!("On the {network} network: {}", text.summary);
         return;
     }
@@ -30,8 +30,8 @@ pub(crate) fn add_to_incident(
         text.evidence.push(format!("only the {network} network is affected"));
     }
     text.parts.side_may_be_down = false;
-    let headline = Headline { kind: Some(*kind), subkind: None, culprit, parts: &text.parts };
-    let lead = lead(&headline.text(Tense::Present).unwrap_or_default(), network, *since, now);
+    let headline = Headline { kind: *kind, culprit, parts: &text.parts };
+    let lead = lead(&headline.text(Tense::Present), network, *since, now);
     let mut advice = Vec::from_iter(text.parts.found.clone().map(capitalized));
     if main_works {
         advice.insert(0, "The main network is fine".to_owned());

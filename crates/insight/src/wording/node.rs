@@ -9,7 +9,7 @@ use super::sentence::Draft;
 use crate::format::{count, inflect, list, rounded_latency};
 use crate::types::facts::pairs::{BadPairs, FailureSummary, NodeFacts, Reach, Shortage};
 use crate::types::finding::Finding;
-use crate::types::incident::{Kind, Subkind, Way};
+use crate::types::incident::{Cut, Kind, Way};
 
 const CHECK_REFUSER: &str = "Check its firewall, and look for another host with the same address";
 const LACKS_RESOURCES: &str =
@@ -20,21 +20,21 @@ pub(super) fn describe(facts: &BadPairs, node: &NodeFacts, finding: &Finding) ->
     let summary = &facts.summary;
     let name = &node.name;
     let who = with_address(node);
-    match (finding.kind, finding.subkind) {
-        (Kind::InboundBroken, Some(Subkind::NoNewConnections)) => Draft::new(
+    match finding.kind {
+        Kind::NoNewConnections => Draft::new(
             format!("{who} is up, but no new connection to or from it has worked"),
             no_new_connections_advice(node, summary),
         ),
-        (Kind::BotDown, _) => unreachable(node, bot_down_advice(node, summary)),
-        (Kind::NodeUnreachable, _) => unreachable(node, unreachable_advice(node, summary)),
-        (Kind::HostCutOff, _) => cut_off(node, summary),
-        (Kind::InboundBroken, _) => inbound_broken(node, summary),
-        (Kind::OutboundBroken, _) => outbound_broken(node, summary),
-        (_, Some(Subkind::AddressConflict)) => Draft::new(
+        Kind::BotDown => unreachable(node, bot_down_advice(node, summary)),
+        Kind::NodeUnreachable => unreachable(node, unreachable_advice(node, summary)),
+        Kind::HostCutOff => cut_off(node, summary),
+        Kind::InboundBroken | Kind::HostExhausted(Cut::Inbound) => inbound_broken(node, summary),
+        Kind::OutboundBroken | Kind::HostExhausted(_) => outbound_broken(node, summary),
+        Kind::AddressConflict => Draft::new(
             format!("Two hosts have been responding at the address of {who}"),
             "Give one of them a different address",
         ),
-        (_, Some(Subkind::SomeConnectionsFail)) => some_connections(
+        Kind::SomeConnectionsFail(_) => some_connections(
             facts,
             &way(&who, facts.impacted),
             match facts.impacted {
@@ -42,14 +42,14 @@ pub(super) fn describe(facts: &BadPairs, node: &NodeFacts, finding: &Finding) ->
                 None => "Check for a flapping link, or a broken one among parallel paths to it",
             },
         ),
-        (Kind::NodeLossy, _) => {
+        Kind::NodeLossy => {
             let advice = match facts.impacted {
                 Some(_) => CHECK_FILTER,
                 None => "Check its network interface and uplink",
             };
             packets_lost(facts, &way(&who, facts.lost), &way(name, facts.lost), advice)
         }
-        (Kind::ObserverUnreliable, _) => Draft::new(
+        Kind::ObserverUnreliable => Draft::new(
             format!("{who} has been starved of CPU"),
             "It responds late, but the network isn't the cause. Check the host's load and CPU limits",
         ),

@@ -13,12 +13,12 @@ use crate::types::facts::pairs::{
     SharedFacts,
 };
 use crate::types::finding::Finding;
-use crate::types::incident::{Kind, Pairs, Subkind, Way};
+use crate::types::incident::{Cut, Kind, Pairs, PathSymptom, Way};
 
 const CHECK_LINK: &str = "Check the link between them";
 
 pub(super) fn describe(facts: &BadPairs, finding: &Finding) -> Draft {
-    let some_fail = finding.subkind == Some(Subkind::SomeConnectionsFail);
+    let some_fail = matches!(finding.kind, Kind::SomeConnectionsFail(_));
     let mut draft = match (&facts.culprit, facts.summary.rates.same_ports) {
         (_, Some(ports)) if some_fail => parallel_link(facts, ports),
         _ if facts.layer == Layer::Large => large_lost(facts),
@@ -80,7 +80,8 @@ fn evidence(facts: &BadPairs, finding: &Finding) -> Vec<String> {
     if !summary.failures.is_empty() {
         lines.push(how_they_fail(&summary.failures));
     }
-    let is_broken = matches!(finding.kind, Kind::InboundBroken | Kind::OutboundBroken);
+    let is_broken =
+        matches!(finding.kind.symptom(), PathSymptom::Failing(Cut::Inbound | Cut::Outbound));
     if let CulpritFacts::Node(node) = &facts.culprit
         && (is_broken || finding.kind.is_down())
     {
@@ -175,9 +176,11 @@ fn describe_shared(facts: &BadPairs, shared: &SharedFacts, finding: &Finding) ->
     };
     let advice = format!("Check {}", outside_network(facts).unwrap_or(part));
     match finding.kind {
-        Kind::Partition => Draft::new(format!("New connections {way} have been failing"), advice),
+        Kind::Partition | Kind::PathsNotResolved(_) => {
+            Draft::new(format!("New connections {way} have been failing"), advice)
+        }
         Kind::GroupSlow => slow(facts, &way, advice),
-        _ if finding.subkind.is_some() => some_connections(facts, &way, advice),
+        Kind::SomeConnectionsFail(_) => some_connections(facts, &way, advice),
         _ => packets_lost(facts, &way, &way, advice),
     }
 }
@@ -210,9 +213,7 @@ fn describe_path(facts: &BadPairs, path: &PathFacts, finding: &Finding) -> Draft
                 format!("{back}{others}. Check the firewall between them"),
             )
         }
-        Kind::PathLossy if finding.subkind == Some(Subkind::SomeConnectionsFail) => {
-            some_connections(facts, &ends.way(None), advice)
-        }
+        Kind::SomeConnectionsFail(_) => some_connections(facts, &ends.way(None), advice),
         Kind::PathLossy => {
             let way = ends.way(facts.lost);
             packets_lost(facts, &way, &way, advice)
@@ -224,8 +225,10 @@ fn describe_path(facts: &BadPairs, path: &PathFacts, finding: &Finding) -> Draft
 fn describe_groups(facts: &BadPairs, groups: &GroupsFacts, finding: &Finding) -> Draft {
     let ends = Ends::of_groups(groups, side);
     match finding.kind {
-        Kind::Partition => partition(facts, groups, &finding.pairs),
-        Kind::OneWay => {
+        Kind::Partition | Kind::PathsNotResolved(Cut::Partition) => {
+            partition(facts, groups, &finding.pairs)
+        }
+        Kind::OneWay | Kind::PathsNotResolved(_) => {
             let location = outside_network(facts).unwrap_or("the firewall between them");
             let back = if groups.has_way_back { "The other direction works. " } else { "" };
             Draft::new(
@@ -233,7 +236,7 @@ fn describe_groups(facts: &BadPairs, groups: &GroupsFacts, finding: &Finding) ->
                 format!("{back}Check {location}"),
             )
         }
-        Kind::GroupLossy if finding.subkind == Some(Subkind::SomeConnectionsFail) => {
+        Kind::SomeConnectionsFail(_) => {
             let advice = match facts.impacted {
                 Some(_) => CHECK_FILTER,
                 None => "Check for a flapping link, or a broken one among parallel paths",

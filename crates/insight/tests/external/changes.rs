@@ -114,7 +114,7 @@ fn a_mild_loss_on_all_paths_explains_only_rare_failures_of_a_service() {
         assert!(only(&outside.watch(60, DB, |_, _| WORKS)).culprit.is_shared());
         let last = play(&mut outside, 200, fails).pop().unwrap();
         let all = last.open.iter().chain(&last.closed);
-        let of_checks = all.filter(|incident| incident.subkind == Some(Subkind::CheckFailed));
+        let of_checks = all.filter(|incident| incident.kind == Kind::CheckFailed);
         let culprits: Vec<_> = of_checks.map(|incident| incident.culprit.to_string()).collect();
         assert_eq!(culprits, expected);
     }
@@ -125,5 +125,5 @@ fn the_dead_bot_of_the_only_peer_does_not_hide_a_service_that_keeps_refusing() {
     let mut outside = mesh(2);
     outside.lab.lose(1, Failure::Refused);
     let open = outside.watch(150, DB, |_, _| CheckState::Failed(Failure::Refused)).open;
-    assert!(open.iter().any(|incident| incident.subkind == Some(Subkind::CheckFailed)));
+    assert!(open.iter().any(|incident| incident.kind == Kind::CheckFailed));
 }

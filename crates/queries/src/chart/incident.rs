@@ -6,7 +6,7 @@ use std::time::Duration;
 use canary_core::check_path::has_path;
 use canary_core::{NodeName, ServiceCheck, Snapshot, Wall, ZONE};
 use canary_history::{Minute, zone};
-use canary_insight::{Impairment, Kind, Subkind, format};
+use canary_insight::{Impairment, Kind, PathSymptom, format};
 use futures_util::future::join_all;
 
 use super::Drawing;
@@ -69,15 +69,16 @@ fn check_of<'a>(episode: &'a Episode, wanted: Option<&Service>) -> Option<&'a Se
 fn metrics_of(episode: &Episode) -> Vec<ChartMetric> {
     use ChartMetric::{Failures, Latency, LookUp, Loss, Server};
     let incident = &episode.incident;
-    match (episode.impairment(), incident.known_kind(), incident.known_subkind()) {
+    let kind = incident.known_kind();
+    match (episode.impairment(), kind, kind.map(Kind::symptom)) {
         (Some(Impairment::SlowAnswer), ..) => vec![Server, Latency],
         (Some(Impairment::SlowLookUp), ..) => vec![LookUp, Latency],
         (Some(Impairment::SlowPath), ..) => vec![Latency, Loss],
         (Some(Impairment::Loss), ..) => vec![Loss, Latency],
         _ if incident.services.is_some() => vec![Failures, Server, Latency],
-        (.., Some(Subkind::SomeConnectionsFail)) => vec![Failures, Loss, Latency],
-        (_, Some(Kind::NodeLossy | Kind::GroupLossy | Kind::PathLossy), _) => vec![Loss, Latency],
-        (_, Some(Kind::NodeSlow | Kind::GroupSlow | Kind::PathSlow), _) => vec![Latency, Loss],
+        (_, Some(Kind::SomeConnectionsFail(_)), _) => vec![Failures, Loss, Latency],
+        (.., Some(PathSymptom::Lossy(_))) => vec![Loss, Latency],
+        (.., Some(PathSymptom::Slow(_))) => vec![Latency, Loss],
         (_, Some(Kind::ObserverUnreliable), _) => vec![Latency, Failures],
         _ => vec![Failures, Latency],
     }

@@ -2,24 +2,17 @@
 
 use canary_core::NodeName;
 use canary_insight::{
-    Headline, Id, Impairment, IncidentState, SUBKINDS, ServiceSymptom, Severity, Subkind,
-    SummaryParts, Tense,
+    Headline, Id, Impairment, IncidentState, ServiceSymptom, Severity, SummaryParts, Tense,
 };
 
 use crate::json::{Culprit, FailingService, Group, Incident, OrNewer, parse_time};
 use crate::sentences;
 
 impl Incident {
-    /// `None` if it has none, or one of a newer release.
-    pub fn known_subkind(&self) -> Option<Subkind> {
-        let exact = self.subkind.as_ref().unwrap_or(&self.kind);
-        SUBKINDS.iter().copied().find(|subkind| subkind.as_str() == exact)
-    }
-
     /// The parts of its summary, also if it was stored without them.
     pub fn summary_parts(&self) -> SummaryParts {
         let Some(parts) = self.parts.clone() else {
-            return sentences::summary_parts(self.known_subkind(), &self.summary, &self.advice);
+            return sentences::summary_parts(self.known_kind(), &self.summary, &self.advice);
         };
         SummaryParts {
             loss: parts.loss,
@@ -54,7 +47,6 @@ impl Incident {
         incident.id = Id(u64::from_str_radix(&self.id, 16).ok()?);
         incident.culprit = culprit.parse()?;
         incident.kind = self.known_kind().unwrap_or(incident.kind);
-        incident.subkind = self.known_subkind();
         incident.severity = if self.is_critical() { Severity::Critical } else { Severity::Warning };
         incident.since = parse_time(&self.since)?;
         incident.pairs.sources = parse_names(&self.pairs.sources)?;
@@ -68,12 +60,11 @@ impl Incident {
     fn new_headline(&self, tense: Tense) -> Option<String> {
         let OrNewer::Known(culprit) = &self.culprit else { return None };
         let headline = Headline {
-            kind: self.known_kind(),
-            subkind: self.known_subkind(),
+            kind: self.known_kind()?,
             culprit: &culprit.parse()?,
             parts: &self.summary_parts(),
         };
-        headline.text(tense)
+        Some(headline.text(tense))
     }
 }
 

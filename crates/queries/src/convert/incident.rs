@@ -1,7 +1,7 @@
 //! Converts incidents to their JSON shapes.
 
 use canary_core::{NodeName, Wall};
-use canary_insight::{Culprit as Blamed, Group as Nodes, Kind, Severity, Subkind, SummaryParts};
+use canary_insight::{Culprit as Blamed, Group as Nodes, Kind, Severity, SummaryParts};
 
 use crate::json::{
     AffectedServices, Culprit, ExplainedPairs, FailingService, Gap, Group, Incident, IncidentParts,
@@ -17,7 +17,7 @@ impl Incident {
     pub fn degrades(&self, source: &str, target: &str) -> bool {
         let ExplainedPairs { sources, targets, both_ways, .. } = &self.pairs;
         let leads = |from, to| has(sources, from) && has(targets, to);
-        self.known_kind().is_some_and(|kind| kind.degrades_paths(self.known_subkind()))
+        self.known_kind().is_some_and(Kind::degrades_paths)
             && (leads(source, target) || *both_ways && leads(target, source))
     }
 
@@ -30,10 +30,7 @@ impl Incident {
         let mut shape = Self {
             id: incident.id.to_string(),
             kind: incident.kind_name().to_owned(),
-            subkind: incident
-                .subkind
-                .filter(|subkind| !Subkind::KINDS.contains(subkind))
-                .map(|subkind| subkind.as_str().to_owned()),
+            subkind: incident.kind.listed_subkind().map(str::to_owned),
             severity: incident.severity.as_str().to_owned(),
             confidence: incident.confidence.as_str().to_owned(),
             state: state(incident.closed),
@@ -70,9 +67,9 @@ impl Incident {
         shape
     }
 
-    /// `None` for the kinds that are subkinds in the library, and for those of newer releases.
+    /// `None` if a newer release has added its kind.
     pub fn known_kind(&self) -> Option<Kind> {
-        Kind::all().find(|kind| kind.as_str() == self.kind)
+        Kind::from_names(&self.kind, self.subkind.as_deref().unwrap_or_default())
     }
 
     pub(crate) fn set_times(&mut self, since: Wall, until: Option<Wall>) {

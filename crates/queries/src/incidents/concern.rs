@@ -35,7 +35,6 @@ fn concern(episode: &Episode, names: [&NodeName; 2], layout: &Layout) -> Option<
     }
     Some(Concern {
         kind: incident.known_kind(),
-        subkind: incident.known_subkind(),
         blames_party: incident.blamed_nodes().iter().any(|node| pair.contains(&node.as_str())),
         blames_address: matches!(incident.culprit, OrNewer::Known(Culprit::Target { .. })),
         encloses_pair,
@@ -60,6 +59,6 @@ fn sets_apart(episode: &Episode, names: [&NodeName; 2], layout: &Layout) -> bool
         _ => episode.incident.blamed_nodes(),
     };
     let [one, other] = names.map(|name| side.iter().any(|node| node == name.as_str()));
-    IncidentKind::of(concern.kind, concern.subkind) != IncidentKind::Other
+    concern.kind.is_some_and(|kind| IncidentKind::of(kind) != IncidentKind::Other)
         && (concern.encloses_pair || concern.blames_party || one != other)
 }

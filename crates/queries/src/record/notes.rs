@@ -91,8 +91,8 @@ fn differ(before: &Open, now: &Open) -> bool {
         // The first estimate of a loss rests on few packets.
         || before.text.parts.loss != now.text.parts.loss
         || (&before.checks, &before.check_hosts) != (&now.checks, &now.check_hosts)
-        || (before.confidence, before.subkind, &before.culprit)
-            != (now.confidence, now.subkind, &now.culprit)
+        || (before.confidence, before.kind.detail(), &before.culprit)
+            != (now.confidence, now.kind.detail(), &now.culprit)
 }
 
 /// Traces the route of an incident, if this bot is one of the few that record it.

@@ -7,7 +7,7 @@ use canary_history::{
     Cell, Figures, Quality, Selection, Summary, Trouble, ZoneFigures, Zones, clipped, zone,
 };
 use canary_insight::pulse::BreakKind::{MachinePaused, ProcessPaused};
-use canary_insight::{Subkind, format};
+use canary_insight::{Kind, format};
 use futures_util::{StreamExt as _, stream};
 
 use super::bars::{self, Bars};
@@ -79,7 +79,7 @@ pub(super) async fn make(
 
     let figures = quality.figures();
     if figures.up > 0 && figures.down == 0 && figures.ways.iter().all(|way| way.failures == 0) {
-        incidents.retain(|of| of.scattered().is_none_or(|kind| kind == Subkind::LimitExceeded));
+        incidents.retain(|of| of.scattered().is_none_or(Kind::exceeds_limit));
     }
     let notices = pulse.notices();
     let breaks = pulse.breaks.into_iter().map(|(_, found)| found);

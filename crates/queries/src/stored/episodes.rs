@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use canary_core::{NodeName, ServiceCheck, Wall};
 use canary_history::{Minute, Record, Spans, StoredEvent, when};
-use canary_insight::{Assessment, Impairment, Kind, Subkind};
+use canary_insight::{Assessment, Impairment, Kind, PathSymptom};
 use serde::{Deserialize, Serialize};
 
 use crate::json::{AffectedServices, Event, Incident, NodeRoute, parse_time};
@@ -20,17 +20,10 @@ const INCLUDED_AFTER: Duration = Duration::from_secs(120);
 /// An incident goes on if the next run finds it within this time, as its alert does.
 const FOUND_AGAIN_WITHIN: Duration = Duration::from_secs(300);
 
-/// The kinds of incidents in which pairs fail, unless a subkind says more.
-pub(crate) const FAILING: [Kind; 8] = [
-    Kind::BotDown,
-    Kind::NodeUnreachable,
-    Kind::HostCutOff,
-    Kind::InboundBroken,
-    Kind::OutboundBroken,
-    Kind::Partition,
-    Kind::OneWay,
-    Kind::PathFailing,
-];
+/// Whether the probes of an incident's paths fail. Small probes pass if only large packets are lost.
+pub(crate) fn fails_probes(kind: Kind) -> bool {
+    matches!(kind.symptom(), PathSymptom::Failing(_)) && !matches!(kind, Kind::LargePacketsLost(_))
+}
 
 /// Which state of an incident is wanted.
 #[derive(Clone, Copy, Debug)]
@@ -173,16 +166,16 @@ impl Episode {
         self.since <= to && self.until.is_none_or(|until| until >= from)
     }
 
-    /// Its subkind, if its sources and targets also enclose pairs that it is not about.
-    pub(crate) fn scattered(&self) -> Option<Subkind> {
-        use Subkind::{LimitExceeded, ManyPairsFail, NeverWorked};
-        let subkind = self.incident.known_subkind();
-        let subkind =
-            subkind.filter(|of| [NeverWorked, ManyPairsFail, LimitExceeded].contains(of))?;
+    /// Its kind, if its sources and targets also enclose pairs that it is not about.
+    pub(crate) fn scattered(&self) -> Option<Kind> {
+        let kind = self.incident.known_kind()?;
+        if !matches!(kind, Kind::NeverWorked | Kind::ManyPairsFail) && !kind.exceeds_limit() {
+            return None;
+        }
         let pairs = &self.incident.pairs;
         let targets: BTreeSet<_> = pairs.targets.iter().collect();
         let shared = pairs.sources.iter().filter(|source| targets.contains(source)).count();
-        (pairs.explained + shared < pairs.sources.len() * targets.len()).then_some(subkind)
+        (pairs.explained + shared < pairs.sources.len() * targets.len()).then_some(kind)
     }
 
     /// Whether it explains the pair of these nodes, in any direction.
@@ -317,7 +310,7 @@ pub struct AffectedChecks {
 
 impl AffectedChecks {
     fn of(incident: &Incident) -> Self {
-        if incident.known_subkind() != Some(Subkind::CheckFailed) {
+        if incident.known_kind() != Some(Kind::CheckFailed) {
             return Self::default();
         }
         if let Some(AffectedServices { checks, nodes }) = &incident.services {

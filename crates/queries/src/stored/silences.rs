@@ -7,9 +7,9 @@ use canary_core::check_path::target_name;
 use canary_core::{NodeName, Record, ServiceCheck, Snapshot, Wall};
 use canary_history::{Maintenance, Outage, Planned, Spans};
 use canary_insight::silences::{covers_node, covers_service, severity};
-use canary_insight::{Impairment, Subkind};
+use canary_insight::{Impairment, Kind};
 
-use super::episodes::{Episode, FAILING, events, parse_all};
+use super::episodes::{Episode, events, fails_probes, parse_all};
 use super::layout::Layout;
 use crate::json::{Event, Silence, parse_time};
 
@@ -108,12 +108,12 @@ pub fn planned(
 }
 
 fn has_failures(episode @ Episode { incident, .. }: &Episode) -> bool {
-    match incident.known_subkind() {
+    match incident.known_kind() {
         _ if incident.is_critical() => true,
-        Some(Subkind::CheckFailed) => {
+        Some(Kind::CheckFailed) => {
             matches!(episode.impairment(), None | Some(Impairment::Errors))
         }
-        Some(Subkind::ShortBreaks | Subkind::SomeConnectionsFail) => true,
-        _ => incident.known_kind().is_some_and(|kind| FAILING.contains(&kind)),
+        Some(Kind::ShortBreaks(_) | Kind::SomeConnectionsFail(_)) => true,
+        kind => kind.is_some_and(fails_probes),
     }
 }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use canary_alerts::{MessageKind, Notification};
 use canary_core::NodeName;
-use canary_insight::{Culprit, Group, IncidentState, Subkind};
+use canary_insight::{Culprit, Group, IncidentState, Kind};
 
 use super::company::Company;
 use super::record::{Fault, Record};
@@ -149,7 +149,7 @@ pub(super) fn blamed_paths(alert: &Notification, company: &Company) -> Paths {
 }
 
 fn blames(incident: &IncidentState, path: Path, company: &Company) -> bool {
-    let is_about_checks = incident.subkind == Some(Subkind::CheckFailed);
+    let is_about_checks = incident.kind == Kind::CheckFailed;
     let is_about_storage = incident.network.is_some();
     match path {
         Path::Main(one, other) => {

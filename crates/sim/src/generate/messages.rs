@@ -9,7 +9,7 @@ mod sides;
 use std::time::Duration;
 
 use canary_alerts::MessageKind;
-use canary_insight::{Culprit, IncidentState, Kind, Severity, Subkind, Way};
+use canary_insight::{Culprit, Cut, IncidentState, Kind, PathSymptom, Severity, Way};
 
 use self::sides::{SentMessage, SideMessages};
 use super::case::{Case, Location, Planted};
@@ -213,12 +213,13 @@ fn fits_direction(incident: &IncidentState, fault: &Planted) -> bool {
 
 /// The direction that an incident names, seen from the first node or group of its culprit.
 fn direction(incident: &IncidentState) -> Option<Way> {
-    match (incident.kind, &incident.culprit) {
-        _ if incident.subkind == Some(Subkind::NoNewConnections) => None,
-        (Kind::InboundBroken, _) if incident.pairs.both_ways => None,
-        (Kind::InboundBroken, _) => Some(Way::To),
-        (Kind::OutboundBroken | Kind::OneWay, _) => Some(Way::From),
-        (Kind::PathFailing, Culprit::Path { both_ways: false, .. }) => Some(Way::From),
+    let PathSymptom::Failing(cut) = incident.kind.symptom() else { return incident.way };
+    match (cut, &incident.culprit) {
+        _ if incident.kind == Kind::NoNewConnections => None,
+        (Cut::Inbound, _) if incident.pairs.both_ways => None,
+        (Cut::Inbound, _) => Some(Way::To),
+        (Cut::Outbound | Cut::OneWay, _) => Some(Way::From),
+        (Cut::Path, Culprit::Path { both_ways: false, .. }) => Some(Way::From),
         _ => incident.way,
     }
 }

@@ -97,8 +97,5 @@ impl Observer {
 }
 
 fn say_the_same(one: &IncidentState, other: &IncidentState) -> bool {
-    one.culprit == other.culprit
-        && one.kind == other.kind
-        && one.subkind == other.subkind
-        && one.confidence == other.confidence
+    one.culprit == other.culprit && one.kind == other.kind && one.confidence == other.confidence
 }

@@ -94,7 +94,7 @@ impl Past {
                 has(source, target) || has(target, source)
             });
             let known = known.map(|incident| Known {
-                kind: IncidentKind::of(Some(incident.kind), incident.subkind),
+                kind: IncidentKind::of(incident.kind),
                 since: incident.since,
                 until: incident.closed,
                 summary: incident.text.summary.clone(),

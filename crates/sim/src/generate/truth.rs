@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use canary_core::NodeName;
 use canary_core::limits::LARGE_EVERY;
-use canary_insight::{Culprit, IncidentState, Kind, Subkind};
+use canary_insight::{Culprit, IncidentState, Kind, PathSymptom};
 
 use super::case::{Case, Location, Pattern, Planted};
 use crate::world::{Effect, SPIKES_SHARE};
@@ -225,11 +225,7 @@ impl<'a> Truth<'a> {
         let hosts = |names: &[NodeName]| names.iter().filter_map(host).collect::<Vec<_>>();
         let one = |name: &NodeName| hosts(std::slice::from_ref(name));
         let (all, service) = ((0..self.case.hosts()).collect::<Vec<_>>(), self.case.hosts());
-        let others = if incident.subkind == Some(Subkind::CheckFailed) {
-            vec![service]
-        } else {
-            all.clone()
-        };
+        let others = if incident.kind == Kind::CheckFailed { vec![service] } else { all.clone() };
         let (from, to) = match &incident.culprit {
             Culprit::Node(node) => (one(node), others),
             Culprit::Nodes(group) => (hosts(&group.nodes), others),
@@ -262,7 +258,7 @@ impl<'a> Truth<'a> {
         let is_named = |(number, (own, ignored)): &(usize, &(Pairs, Pairs))| {
             // A host without CPU time is no fault of the network, and the reverse.
             let is_starved = self.case.faults[*number].effect.is_none();
-            is_starved == (incident.kind == Kind::ObserverUnreliable)
+            is_starved == (incident.kind.symptom() == PathSymptom::Unreliable)
                 && blamed.difference(ignored).eq(own.difference(ignored))
         };
         self.pairs.iter().enumerate().filter(is_named).map(|(number, _)| number).collect()
@@ -285,8 +281,8 @@ impl<'a> Truth<'a> {
     /// The fault that an incident is about, whether or not it names the right culprit.
     pub(super) fn subject_of(&self, incident: &IncidentState) -> Option<usize> {
         let (blamed, named) = (self.blamed(incident), self.named_by(incident));
-        let is_slow = matches!(incident.kind, Kind::NodeSlow | Kind::GroupSlow | Kind::PathSlow);
-        let is_large = incident.subkind == Some(Subkind::LargePacketsLost);
+        let is_slow = matches!(incident.kind.symptom(), PathSymptom::Slow(_));
+        let is_large = matches!(incident.kind, Kind::LargePacketsLost(_));
         let rank = |number: &usize| {
             let effect = self.case.faults[*number].effect;
             let is_alike = is_slow == matches!(effect, Some(Effect::Delay(_) | Effect::Spikes(_)))

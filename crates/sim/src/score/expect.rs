@@ -157,3 +157,8 @@ pub(super) const fn healthy(fault: Fault) -> Fault {
 pub(super) const fn from(nodes_min: usize, fault: Fault) -> Fault {
     Fault { nodes_min, ..fault }
 }
+
+/// Whether a kind is among the `expected` ones, or says more exactly why one of them occurs.
+pub(super) fn allows(expected: &[Kind], kind: Kind) -> bool {
+    expected.contains(&Kind::plain(kind.symptom()).unwrap_or(kind))
+}

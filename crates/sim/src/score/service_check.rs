@@ -12,7 +12,7 @@ use super::{Blame, Mesh, Outcome, Scorer, play};
 use crate::world::HostId;
 
 /// The kind of all incidents about checks.
-const CHECK: &[Kind] = &[Kind::TargetUnanswered];
+const CHECK: &[Kind] = &[Kind::CheckFailed];
 
 const NAME_SERVERS: [&str; 2] = ["name-server:10.0.0.2", "name-server:10.0.0.3"];
 const NAME: &str = "dns:db.example";

@@ -82,7 +82,7 @@ path_lossy/transfers_slow path_lossy/transfers_slow
 /// An incident's line in [`FORMS`].
 fn forms(incident: &IncidentState) -> String {
     let mut bytes = Vec::new();
-    packed::put_kind(&mut bytes, incident.kind, incident.subkind);
+    packed::put_kind(&mut bytes, incident.kind);
     let mut reader = Reader(&bytes);
     let first = packed::read_text(&mut reader).unwrap();
     let second = packed::read_text(&mut reader).unwrap();
@@ -98,8 +98,8 @@ fn unpacked(names: &str) -> IncidentState {
         bytes.push(name.len() as u8);
         bytes.extend(name.bytes());
     }
-    let (kind, subkind) = packed::read_kind(&mut Reader(&bytes)).unwrap();
-    IncidentState { kind, subkind, ..IncidentState::unknown(Id(1), Wall::default()) }
+    let kind = packed::read_kind(&mut Reader(&bytes)).unwrap();
+    IncidentState { kind, ..IncidentState::unknown(Id(1), Wall::default()) }
 }
 
 #[test]

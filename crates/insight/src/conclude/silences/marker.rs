@@ -14,7 +14,7 @@ use crate::find::service_check::is_called;
 use crate::model::limits::{CHECK_ATTEMPT, RESOLVING_HOSTS_MAX};
 use crate::types::assessment::Assessment;
 use crate::types::clock::wall;
-use crate::types::incident::{Culprit, Group, Id, IncidentState, Severity, Subkind};
+use crate::types::incident::{Culprit, Group, Id, IncidentState, Kind, Severity};
 use crate::wording::silences as wording;
 
 /// Covers the whole mesh.
@@ -211,7 +211,7 @@ impl<'a> SilencedPart<'a> {
         self.has_culprit(&incident.culprit)
             || self.has_entry(EVERYTHING)
             || self.has_side()
-            || incident.subkind == Some(Subkind::CheckFailed) && self.has_checks(&incident.checks)
+            || incident.kind == Kind::CheckFailed && self.has_checks(&incident.checks)
     }
 
     /// A bot that hears only covered nodes cannot tell their outage from that of all others.

@@ -10,7 +10,7 @@ use crate::read::block::Block;
 use crate::read::empty;
 use crate::read::matrix::{Index, Matrix, NodeState};
 use crate::types::facts::coverage::{Coverage, Sight};
-use crate::types::incident::{Culprit, IncidentState, Subkind};
+use crate::types::incident::{Culprit, IncidentState, Kind};
 
 /// The numbers from which the verdict is made.
 #[derive(Debug, Default)]
@@ -186,10 +186,8 @@ impl ExplainedPart {
         let mut part = Self { blamed: empty(matrix), blocks: Vec::new(), degraded: Vec::new() };
         // These incidents explain no failure of a pair.
         for incident in open.iter().filter(|one| {
-            !matches!(
-                one.subkind,
-                Some(Subkind::CheckFailed | Subkind::ForbiddenConnection | Subkind::LimitExceeded)
-            )
+            !matches!(one.kind, Kind::CheckFailed | Kind::ForbiddenConnection)
+                && !one.kind.exceeds_limit()
         }) {
             part.blamed.union_with(&match &incident.culprit {
                 Culprit::Path { source, target, .. } => indexes([source, target], matrix),
@@ -205,7 +203,7 @@ impl ExplainedPart {
                 part.blocks.push(Block::one_way(targets.clone(), sources.clone()));
             }
             part.blocks.push(Block::one_way(sources, targets));
-            if incident.kind.degrades_paths(incident.subkind) {
+            if incident.kind.degrades_paths() {
                 part.degraded.extend(first..part.blocks.len());
             }
         }

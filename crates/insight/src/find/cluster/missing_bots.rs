@@ -7,7 +7,7 @@ use crate::model::limits::LASTS_MIN;
 use crate::types::facts::Statement;
 use crate::types::facts::cluster::{Census, Missing, MissingBots, Phase};
 use crate::types::finding::{Finding, Key};
-use crate::types::incident::{Culprit, Kind, Severity, Subkind};
+use crate::types::incident::{Culprit, Kind, Severity};
 
 /// If more nodes lack a bot, they are one incident.
 const APART_MAX: usize = 2;
@@ -19,7 +19,7 @@ pub(super) fn findings<'a>(
 ) -> Vec<Finding> {
     let mut findings: Vec<Finding> = Vec::new();
     // A bot that is cut off knows nothing about the others.
-    if earlier.iter().any(|finding| finding.kind == Kind::HostCutOff) {
+    if earlier.iter().any(|finding| finding.kind.is_cut_off()) {
         return findings;
     }
     for census in censuses {
@@ -43,7 +43,7 @@ pub(super) fn findings<'a>(
 fn explains(fault: &Finding, node: &NodeName) -> bool {
     match &fault.culprit {
         Culprit::Node(name) => {
-            name == node && (fault.is_outage() || fault.subkind == Some(Subkind::NodeRefused))
+            name == node && (fault.is_outage() || fault.kind == Kind::NodeRefused)
         }
         _ => fault.is_outage() && fault.pairs.have_node(node),
     }

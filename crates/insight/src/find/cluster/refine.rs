@@ -17,7 +17,7 @@ use crate::types::facts::cluster::{ClusterRemark, Phase, State};
 use crate::types::facts::pairs::PairsRemark;
 use crate::types::facts::{Doubt, Hold, Remark};
 use crate::types::finding::{Finding, Key};
-use crate::types::incident::{Culprit, Group, Kind, Severity, Subkind};
+use crate::types::incident::{Culprit, Group, Kind, Severity};
 
 /// How long an outage waits for the answer of the node's own address.
 const NODE_WAIT: Duration = Duration::from_secs(8);
@@ -80,7 +80,7 @@ impl Clusters {
     }
 
     fn refine_outage(&self, finding: &mut Finding, outage: ClusterOutage, snapshot: &Snapshot) {
-        if finding.kind == Kind::HostCutOff && outage.nodes_answer {
+        if finding.kind.is_cut_off() && outage.nodes_answer {
             finding.key = Key::pod_network();
             return;
         }
@@ -145,7 +145,7 @@ impl Clusters {
         });
         if let Some(pod) = reason {
             remark(finding, ClusterRemark::PodIsReason { pod: pod.clone(), node_answers });
-        } else if node_answers && finding.subkind == Some(Subkind::NoNewConnections) {
+        } else if node_answers && finding.kind == Kind::NoNewConnections {
             // Open connections show that the overlay works. A full table lets a few new ones pass.
             remark(finding, ClusterRemark::OnlyNewConnectionsFail);
         } else if node_answers && finding.kind != Kind::BotDown {
@@ -163,7 +163,7 @@ impl Clusters {
 
     /// Blames the network of the pods, if this bot is cut off while that of the nodes works.
     fn blame_pod_network(&mut self, findings: &mut [Finding], snapshot: &Snapshot) {
-        let Some(cut) = findings.iter_mut().find(|one| one.kind == Kind::HostCutOff) else {
+        let Some(cut) = findings.iter_mut().find(|one| one.kind.is_cut_off()) else {
             self.reaches_no_pods = false;
             return;
         };

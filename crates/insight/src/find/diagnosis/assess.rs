@@ -10,7 +10,7 @@ mod intermittent;
 use canary_core::{NodeName, Snapshot, Status, Time};
 use fixedbitset::FixedBitSet;
 
-use super::classify::{Classified, subkind};
+use super::classify::{Classified, exact_kind};
 use super::quorum::majorities;
 use crate::find::route;
 use crate::model::Layer;
@@ -21,7 +21,7 @@ use crate::types::clock::wall;
 use crate::types::facts::pairs::{CulpritFacts, FailureSummary, PairsRemark};
 use crate::types::facts::{Doubt, Remark, Statement};
 use crate::types::finding::{Finding, Key, MatrixCause};
-use crate::types::incident::{Culprit, Kind, Pairs, Severity, Subkind};
+use crate::types::incident::{Culprit, Kind, Pairs, Severity};
 
 /// The inputs for the findings of one layer.
 #[derive(Clone, Copy)]
@@ -56,9 +56,7 @@ impl Scene<'_> {
         let facts = self.facts(classified, summary)?;
         let has_shortage =
             matches!(&facts.culprit, CulpritFacts::Node(node) if node.shortage.is_some());
-        let is_exhausted = has_shortage
-            && cause.node().is_some()
-            && matches!(kind, Kind::InboundBroken | Kind::OutboundBroken);
+        let kind = exact_kind(cause, *kind, summary, layer, has_shortage);
         // Store a two-way cut as one, even if only one direction is visible.
         let stored = match cause {
             Cause::Block(_) if block.both => Cause::Block(block.clone()),
@@ -67,8 +65,6 @@ impl Scene<'_> {
         let mut finding = Finding {
             key: Key::pairs(layer, culprit),
             cause: Some(MatrixCause { layer, cause: stored }),
-            subkind: subkind(cause, *kind, summary, layer)
-                .or(is_exhausted.then_some(Subkind::HostExhausted)),
             since: self.began(culprit, summary).map(|at| wall(at, self.snapshot.now)),
             pairs: Pairs {
                 sources: self.names(&block.from),
@@ -77,12 +73,9 @@ impl Scene<'_> {
                 explained: counts.bad,
                 contradicting: counts.good,
             },
-            ..Finding::new(*kind, culprit.clone(), Statement::Pairs(Box::new(facts)))
+            ..Finding::new(kind, culprit.clone(), Statement::Pairs(Box::new(facts)))
         };
-        let some_fail = matches!(
-            finding.subkind,
-            Some(Subkind::SomeConnectionsFail | Subkind::AddressConflict)
-        );
+        let some_fail = matches!(kind, Kind::SomeConnectionsFail(_) | Kind::AddressConflict);
         if some_fail && summary.impact.is_critical() && !matches!(cause, Cause::Path { .. }) {
             finding.severity = Severity::Critical;
         }
@@ -102,7 +95,7 @@ impl Scene<'_> {
         let mut remarks = Vec::new();
         remarks.extend(self.jump_host(classified, summary));
         remarks.extend(majorities(classified, summary.since, self.evidence, self.snapshot));
-        if finding.is_outage() || finding.subkind == Some(Subkind::SomeConnectionsFail) {
+        if finding.is_outage() || matches!(finding.kind, Kind::SomeConnectionsFail(_)) {
             remarks
                 .extend(route::locate(finding, self.snapshot).into_iter().map(PairsRemark::Route));
         }

@@ -11,10 +11,11 @@ use crate::read::groups::{LabelGroups, SideName};
 use crate::read::matrix::Index;
 use crate::types::cause::Cause;
 use crate::types::facts::pairs::FailureSummary;
-use crate::types::incident::{Culprit, Group, Kind, Subkind};
+use crate::types::incident::{Culprit, Cut, Group, Kind, PathSymptom};
 
 /// A cause in the terms of incidents.
 pub(super) struct Classified {
+    /// A plain kind, which [`exact_kind`] may refine.
     pub(super) kind: Kind,
     pub(super) culprit: Culprit,
     /// Its pairs. Those of a cut have both directions, even if only one is visible.
@@ -188,32 +189,38 @@ impl Classifier<'_> {
     }
 }
 
-/// The exact problem, if the kind is not specific enough.
-pub(super) fn subkind(
+/// The kind that says most about a cause that was classified as `plain`.
+pub(super) fn exact_kind(
     cause: &Cause,
-    kind: Kind,
+    plain: Kind,
     summary: &FailureSummary,
     layer: Layer,
-) -> Option<Subkind> {
+    has_shortage: bool,
+) -> Kind {
     let failure = summary.main_failure();
     let some_fail = summary.impact.fails_often() || summary.rates.same_ports.is_some();
-    match (layer, cause) {
-        (Layer::Failing, Cause::Node(_)) if kind == Kind::InboundBroken => {
-            Some(Subkind::NoNewConnections)
-        }
-        (Layer::Failing, Cause::Block(_) | Cause::Shared { .. })
+    match (plain.symptom(), cause) {
+        (PathSymptom::Failing(cut), _) if layer == Layer::Large => Kind::LargePacketsLost(cut),
+        (PathSymptom::Failing(Cut::Inbound), Cause::Node(_)) => Kind::NoNewConnections,
+        (PathSymptom::Failing(cut), Cause::Block(_) | Cause::Shared { .. })
             if failure == Some(Failure::Dns) =>
         {
-            Some(Subkind::NamesNotResolved)
+            Kind::PathsNotResolved(cut)
+        }
+        (PathSymptom::Failing(cut @ (Cut::Inbound | Cut::Outbound)), _)
+            if has_shortage && cause.node().is_some() =>
+        {
+            Kind::HostExhausted(cut)
         }
         // A host that refuses has no such bot, but the same process answers again later. So another
         // host at the same address refuses.
-        (Layer::Lossy, Cause::Node(_)) if some_fail && failure.is_some_and(Failure::is_refusal) => {
-            Some(Subkind::AddressConflict)
+        (PathSymptom::Lossy(_), Cause::Node(_))
+            if some_fail && failure.is_some_and(Failure::is_refusal) =>
+        {
+            Kind::AddressConflict
         }
-        (Layer::Large, _) => Some(Subkind::LargePacketsLost),
-        (Layer::Lossy, _) if some_fail => Some(Subkind::SomeConnectionsFail),
-        _ => None,
+        (PathSymptom::Lossy(spread), _) if some_fail => Kind::SomeConnectionsFail(spread),
+        _ => plain,
     }
 }
 

@@ -20,7 +20,7 @@ use crate::types::facts::pairs::FailureCount;
 use crate::types::facts::reach::Pattern;
 use crate::types::facts::{Doubt, Hold, Statement};
 use crate::types::finding::{Finding, Key};
-use crate::types::incident::{Culprit, Group, Kind, Pairs, Subkind};
+use crate::types::incident::{Culprit, Group, Kind, Pairs};
 
 /// A pair fails steadily after so many failures in a row.
 const STREAK_MIN: u8 = 3;
@@ -108,7 +108,7 @@ impl PairSet {
 
     /// The finding about pairs that have never worked.
     pub(super) fn never_worked(&self, matrix: &Matrix, snapshot: &Snapshot) -> Option<Finding> {
-        let mut finding = self.finding(Subkind::NeverWorked, matrix, snapshot)?;
+        let mut finding = self.finding(Kind::NeverWorked, matrix, snapshot)?;
         if !self.is_steady(matrix) {
             finding.hold(Hold::MayBeChance);
         }
@@ -117,16 +117,16 @@ impl PairSet {
 
     /// The finding about pairs that no cause fits.
     pub(super) fn without_cause(&self, matrix: &Matrix, snapshot: &Snapshot) -> Option<Finding> {
-        let mut finding = self.finding(Subkind::ManyPairsFail, matrix, snapshot)?;
+        let mut finding = self.finding(Kind::ManyPairsFail, matrix, snapshot)?;
         finding.doubt(Doubt::PossibleCause);
         Some(finding)
     }
 
-    fn finding(&self, subkind: Subkind, matrix: &Matrix, snapshot: &Snapshot) -> Option<Finding> {
+    fn finding(&self, kind: Kind, matrix: &Matrix, snapshot: &Snapshot) -> Option<Finding> {
         let mut firsts: Vec<Time> = self.pairs.iter().map(|(_, pair)| pair.first).collect();
         firsts.sort_unstable();
         let since = *firsts.get(firsts.len() / MODEL.nearly)?;
-        let never_worked = subkind == Subkind::NeverWorked;
+        let never_worked = kind == Kind::NeverWorked;
         let mut sides = [empty(matrix), empty(matrix)];
         for (source, pair) in &self.pairs {
             sides[0].insert(*source);
@@ -136,11 +136,9 @@ impl PairSet {
         let from = Group { label: None, is_rest: false, nodes: sources.clone() };
         let to = Group { label: None, is_rest: false, nodes: targets.clone() };
         let culprit = Culprit::Groups { from, to, both_ways: false };
-        let kind = if never_worked { Kind::PathFailing } else { Kind::Partition };
         let statement = Statement::Pattern(self.pattern(never_worked, matrix));
         Some(Finding {
-            key: Key::pattern(subkind),
-            subkind: Some(subkind),
+            key: Key::pattern(kind),
             since: Some(wall(since, snapshot.now)),
             pairs: Pairs { sources, targets, explained: self.len(), ..Pairs::default() },
             ..Finding::new(kind, culprit, statement)

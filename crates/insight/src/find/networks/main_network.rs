@@ -5,7 +5,7 @@ use canary_core::{NodeName, Snapshot, Status};
 
 use crate::track::Tracker;
 use crate::types::finding::Finding;
-use crate::types::incident::{Course, IncidentState, Kind};
+use crate::types::incident::{Course, IncidentState, Kind, PathSymptom};
 
 /// The state and the problems of the main network.
 #[derive(Clone, Copy, Debug)]
@@ -25,7 +25,8 @@ impl<'a> MainNetwork<'a> {
 
     /// Whether a problem of a host or of the main network is the cause of such an incident, too.
     pub(super) fn explains(self, incident: &IncidentState, network: &str) -> bool {
-        matches!(incident.kind, Kind::ObserverUnreliable | Kind::VersionSkew)
+        incident.kind.symptom() == PathSymptom::Unreliable
+            || incident.kind == Kind::VersionSkew
             || self.has_same_finding(incident, network)
             || self.has_lost_culprit(incident)
             || self.has_broken_pairs(incident)
@@ -71,7 +72,8 @@ impl<'a> MainNetwork<'a> {
 }
 
 fn is_as_bad(fault: &Finding, incident: &IncidentState) -> bool {
-    let is_same_impact = fault.course() == incident.course && fault.subkind == incident.subkind;
-    let is_outage = fault.course() == Course::Outage && fault.subkind.is_none();
+    let is_same_impact =
+        fault.course() == incident.course && fault.kind.detail() == incident.kind.detail();
+    let is_outage = fault.course() == Course::Outage && fault.kind.is_plain();
     (is_same_impact || is_outage) && fault.severity >= incident.severity
 }

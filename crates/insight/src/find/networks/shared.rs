@@ -109,7 +109,7 @@ pub(super) fn finding(
 /// The incident in which no packet passes, as this bot sees it.
 fn own_outage<'a>(network: &'a MeasuredNetwork<'_>) -> Option<&'a IncidentState> {
     let mut open = network.assessment.open.iter().map(|incident| &**incident);
-    open.find(|incident| incident.course == Course::Outage && incident.subkind.is_none())
+    open.find(|incident| incident.course == Course::Outage && incident.kind.is_plain())
 }
 
 /// `None` if the bots that see more report the fault.

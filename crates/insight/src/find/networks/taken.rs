@@ -10,7 +10,7 @@ use crate::model::limits::{OPEN_MAX, RESUMED_WITHIN};
 use crate::read::removals::is_removed;
 use crate::types::facts::networks::Origin;
 use crate::types::finding::Finding;
-use crate::types::incident::{Culprit, IncidentState, Subkind};
+use crate::types::incident::{Culprit, IncidentState, Kind};
 
 /// The incidents of the bots whose results this one does not get. It also follows those that it has
 /// taken over already, until it has found them itself.
@@ -49,7 +49,7 @@ pub(super) fn candidates<'a>(
 /// Whether all bots that can see an incident are away, or have only just come back. A missing row is
 /// no repair.
 fn lacks_witness(incident: &IncidentState, main: &Snapshot) -> bool {
-    let is_breach = incident.subkind == Some(Subkind::ForbiddenConnection);
+    let is_breach = incident.kind == Kind::ForbiddenConnection;
     let nodes: Vec<_> = match &incident.culprit {
         Culprit::Path { source, .. } if is_breach => vec![source],
         Culprit::Groups { from, .. } if is_breach => from.nodes.iter().collect(),

@@ -13,7 +13,7 @@ use crate::model::limits::CLOSED_MAX;
 use crate::track::same_fault::{FaultFacts, Link, is_same_fault};
 use crate::types::facts::pulse::Break;
 use crate::types::finding::Finding;
-use crate::types::incident::{Id, IncidentState, Subkind};
+use crate::types::incident::{Id, IncidentState, Kind};
 
 /// Breaks that are further apart than this are no series.
 pub(super) const REPEATS_WITHIN: Duration = Duration::from_secs(1800);
@@ -37,7 +37,7 @@ impl Explanations {
     pub(super) fn update(&mut self, open: Vec<Arc<IncidentState>>, now: Now) {
         self.now = now.time;
         for incident in open {
-            if incident.pairs.explained == 0 || is_of_pulse(incident.subkind) {
+            if incident.pairs.explained == 0 || is_of_pulse(incident.kind) {
                 continue;
             }
             let start = match self.incidents.get(&incident.id) {
@@ -63,7 +63,7 @@ impl Explanations {
     pub(super) fn replace(&self, finding: &Finding) -> bool {
         let open = self.incidents.values().filter(|known| known.period.end == self.now);
         let mut open = open.map(|known| FaultFacts::from(&*known.incident));
-        is_of_pulse(finding.subkind)
+        is_of_pulse(finding.kind)
             && open.any(|incident| is_same_fault(Link::SeenByProbes, finding.into(), incident))
     }
 
@@ -82,10 +82,10 @@ impl Explanation {
     }
 }
 
-fn is_of_pulse(subkind: Option<Subkind>) -> bool {
-    use Subkind::{BeatsLost, ConnectionsCut, MachinePaused, ShortBreaks, TransfersSlow};
+fn is_of_pulse(kind: Kind) -> bool {
+    use Kind::{BeatsLost, ConnectionsCut, MachinePaused, ShortBreaks, TransfersSlow};
     matches!(
-        subkind,
-        Some(ShortBreaks | ConnectionsCut | MachinePaused | BeatsLost | TransfersSlow)
+        kind,
+        ShortBreaks(_) | ConnectionsCut(_) | MachinePaused(_) | BeatsLost(_) | TransfersSlow(_)
     )
 }

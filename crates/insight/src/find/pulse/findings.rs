@@ -13,50 +13,47 @@ use crate::read::matrix::Matrix;
 use crate::types::facts::pulse::{Break, BreakKind, Location, PulseRemark};
 use crate::types::facts::{Remark, Statement};
 use crate::types::finding::{Finding, Key};
-use crate::types::incident::{Culprit, Group, Kind, Pairs, Subkind};
+use crate::types::incident::{Culprit, Group, Kind, Pairs, Spread};
 
 /// After this time, a connection with heavy loss has counted some, or has stalled by itself.
 const LOSS_SHOWS_WITHIN: Duration = Duration::from_secs(10);
 
 /// A finding with the key that the probes give to a loss there, so that both are one incident.
 pub(super) fn finding(
-    subkind: Subkind,
+    kind: fn(Spread) -> Kind,
     location: &Location,
     statement: Statement,
     snapshot: &Snapshot,
 ) -> Finding {
     let named = location.nodes();
     let rest = other_nodes(named, snapshot);
-    let (kind, culprit, pairs) = match location {
-        Location::Node(name) => {
-            (Kind::NodeLossy, Culprit::Node(name.clone()), between(named, &rest))
-        }
+    let (spread, culprit, pairs) = match location {
+        Location::Node(name) => (Spread::Node, Culprit::Node(name.clone()), between(named, &rest)),
         Location::Path([source, target]) => {
             let path =
                 Culprit::Path { source: source.clone(), target: target.clone(), both_ways: true };
-            (Kind::PathLossy, path, between(&named[..1], &named[1..]))
+            (Spread::Path, path, between(&named[..1], &named[1..]))
         }
         Location::Sides(sides) => {
             let pairs = between(&sides[0], &sides[1]);
-            (Kind::GroupLossy, line(sides, &statement), pairs)
+            (Spread::Group, line(sides, &statement), pairs)
         }
         Location::Group(..) => {
             let from = Group { label: location.label(), is_rest: false, nodes: named.to_vec() };
             let to = Group { label: None, is_rest: true, nodes: rest.clone() };
-            (Kind::GroupLossy, Culprit::Groups { from, to, both_ways: true }, between(named, &rest))
+            (Spread::Group, Culprit::Groups { from, to, both_ways: true }, between(named, &rest))
         }
         Location::Between(_) | Location::Everywhere => {
             let label = location.label();
             let all = Group { is_rest: label.is_none(), label, nodes: rest.clone() };
             let shared = Culprit::Groups { from: all.clone(), to: all, both_ways: true };
-            (Kind::GroupLossy, shared, between(&rest, &rest))
+            (Spread::Group, shared, between(&rest, &rest))
         }
     };
     Finding {
         key: Key::pairs(Layer::Lossy, &culprit),
-        subkind: Some(subkind),
         pairs,
-        ..Finding::new(kind, culprit, statement)
+        ..Finding::new(kind(spread), culprit, statement)
     }
 }
 
@@ -138,14 +135,14 @@ fn series_finding(
     snapshot: &Snapshot,
 ) -> Option<Finding> {
     let latest = Arc::clone(series.last()?);
-    let subkind = match latest.kind {
-        BreakKind::Stalled => Subkind::ShortBreaks,
-        BreakKind::Cut | BreakKind::ServiceCut => Subkind::ConnectionsCut,
-        BreakKind::MachinePaused => Subkind::MachinePaused,
+    let kind = match latest.kind {
+        BreakKind::Stalled => Kind::ShortBreaks,
+        BreakKind::Cut | BreakKind::ServiceCut => Kind::ConnectionsCut,
+        BreakKind::MachinePaused => Kind::MachinePaused,
         BreakKind::Partial | BreakKind::ProcessPaused => return None,
     };
     let statement = Statement::RepeatedBreaks(Arc::clone(&latest));
-    let mut finding = finding(subkind, &latest.location, statement, snapshot);
+    let mut finding = finding(kind, &latest.location, statement, snapshot);
     // Breaks continue an incident about the same culprit, and are the evidence of any other.
     let outage = Key::pairs(Layer::Failing, &finding.culprit);
     let own = [outage.id(), finding.key.id()];

@@ -24,7 +24,7 @@ use crate::types::clock::wall;
 use crate::types::facts::pulse::{FactKind, LastingFault, Location, PulseSymptom};
 use crate::types::facts::{Doubt, Hold, Statement};
 use crate::types::finding::Finding;
-use crate::types::incident::Subkind;
+use crate::types::incident::{Kind, Spread};
 
 /// From this loss on, bursts are not judged: single packets are lost too, and the probes find the
 /// cause.
@@ -370,17 +370,17 @@ impl LastingFault {
         if !self.has_impact {
             return None;
         }
-        let (subkind, lasts_min) = match (self.symptom, &self.location) {
+        let (kind, lasts_min): (fn(Spread) -> Kind, _) = match (self.symptom, &self.location) {
             (PulseSymptom::Loss, Location::Path(_)) if snapshot.nodes().count() > 1 => return None,
-            (PulseSymptom::Loss, _) => (Subkind::BeatsLost, PROBES_FIRST),
-            _ => (Subkind::TransfersSlow, PROBES_FIRST.max(self.tolerance.lasting_for(1.0))),
+            (PulseSymptom::Loss, _) => (Kind::BeatsLost, PROBES_FIRST),
+            _ => (Kind::TransfersSlow, PROBES_FIRST.max(self.tolerance.lasting_for(1.0))),
         };
         let mut found = Finding {
             since: self.since.map(|since| wall(since, snapshot.now)),
             last_sign: self.latest.map(|latest| wall(latest, snapshot.now)),
             lasts_min,
             holds: Vec::from_iter(self.hold),
-            ..finding(subkind, &self.location, Statement::LastingPulse(self.clone()), snapshot)
+            ..finding(kind, &self.location, Statement::LastingPulse(self.clone()), snapshot)
         };
         if self.has_rival {
             found.doubt(Doubt::PossibleCause);

@@ -22,7 +22,7 @@ use crate::types::clock::wall;
 use crate::types::facts::Statement;
 use crate::types::facts::reach::{Exceeded, Excess, ReachProblem};
 use crate::types::finding::{Finding, Key};
-use crate::types::incident::{Culprit, Kind, Pairs, Subkind};
+use crate::types::incident::{Culprit, Kind, Pairs};
 
 /// A slow probe adds 1 to the score of its pair, and any other takes off this. So more than two
 /// thirds of the probes must be slow.
@@ -295,14 +295,13 @@ impl FoundExcess {
             self.pairs.iter().filter_map(|pair| matrix.named_pair(*pair)).collect();
         listed.sort_unstable();
         let (key, kind) = match self.exceeded {
-            Exceeded::Rtt(_) => (Key::rule_rtt(rule.id()), Kind::GroupSlow),
-            Exceeded::Loss(_) => (Key::rule_loss(rule.id()), Kind::GroupLossy),
+            Exceeded::Rtt(_) => (Key::rule_rtt(rule.id()), Kind::RttLimitExceeded),
+            Exceeded::Loss(_) => (Key::rule_loss(rule.id()), Kind::LossLimitExceeded),
         };
         let (culprit, pairs) = (Culprit::from_pairs(&listed), Pairs::around(&listed));
         let excess = Excess { rule: rule.clone(), exceeded: self.exceeded, listed, all: self.all };
         Finding {
             key,
-            subkind: Some(Subkind::LimitExceeded),
             since: Some(wall(self.since, snapshot.now)),
             last_sign: Some(wall(self.latest, snapshot.now)),
             lasts_min: LASTS_MIN,

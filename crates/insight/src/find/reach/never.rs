@@ -17,7 +17,7 @@ use crate::types::clock::wall;
 use crate::types::facts::Statement;
 use crate::types::facts::reach::{Breaches, ReachProblem};
 use crate::types::finding::{Finding, Key};
-use crate::types::incident::{Culprit, Kind, Severity, Subkind};
+use crate::types::incident::{Culprit, Kind, Severity};
 
 /// A breach stays open for this long after one of its nodes has left. That covers a reboot.
 const LEFT_KEPT: Duration = Duration::from_secs(3600);
@@ -92,12 +92,11 @@ fn finding(
     let statement = Statement::Reach(ReachProblem::Breaches(breaches));
     Some(Finding {
         key: Key::rule_never(id),
-        subkind: Some(Subkind::ForbiddenConnection),
         severity: Severity::Critical,
         since: Some(wall(since, snapshot.now)),
         // The first message names all sources, once each has had its turn.
         lasts_min: NEVER_INTERVAL + PROPAGATION,
-        ..Finding::new(Kind::TargetUnanswered, culprit, statement)
+        ..Finding::new(Kind::ForbiddenConnection, culprit, statement)
     })
 }
 

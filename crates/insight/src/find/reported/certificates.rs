@@ -9,7 +9,7 @@ use crate::model::limits::{LASTS_MIN, SETUP_LASTS_MIN};
 use crate::read::matrix::{Index, Matrix, NodeState};
 use crate::types::facts::reported::Reported;
 use crate::types::finding::{Finding, Key};
-use crate::types::incident::{Culprit, Kind, Severity, Subkind};
+use crate::types::incident::{Culprit, Kind, Severity};
 
 /// The certificate of a node.
 struct NodeCertificate<'a> {
@@ -40,12 +40,11 @@ pub(super) fn refused(matrix: &Matrix, snapshot: &Snapshot) -> Vec<Finding> {
         let problem = Reported::CertificateRefused(certificate.expires);
         findings.push(Finding {
             key: Key::expired_certificate(name),
-            subkind: Some(Subkind::CertificateExpired),
             since: Some(certificate.expires),
             lasts_min: LASTS_MIN,
             // The same kind as for any other reason why no new connection works, so that the same
             // alert fires.
-            ..Finding::reported(Kind::InboundBroken, Culprit::Node(name.clone()), problem)
+            ..Finding::reported(Kind::CertificateExpired, Culprit::Node(name.clone()), problem)
         });
     }
     findings

@@ -8,7 +8,7 @@ use canary_core::{NodeName, Now, Row, Snapshot, Version, Wall};
 use crate::model::limits::{CLOCK_WRONG, CLOCKS_MIN, REPORTED_LASTS_MIN};
 use crate::types::facts::reported::Reported;
 use crate::types::finding::{Finding, Key};
-use crate::types::incident::{Culprit, Kind, Subkind};
+use crate::types::incident::{Culprit, Kind};
 
 /// A correction changes only if the measured offset differs from it by more than this. Rows have
 /// timestamps in eighths of a second, and they take time to arrive.
@@ -111,9 +111,8 @@ impl Clocks {
             let problem = Reported::WrongClock { ahead_millis: *ahead_millis };
             Finding {
                 key: Key::wrong_clock(node),
-                subkind: Some(Subkind::ClockWrong),
                 lasts_min: REPORTED_LASTS_MIN,
-                ..Finding::reported(Kind::ObserverUnreliable, Culprit::Node(node.clone()), problem)
+                ..Finding::reported(Kind::ClockWrong, Culprit::Node(node.clone()), problem)
             }
         })
     }

@@ -12,7 +12,7 @@ use crate::types::clock::wall;
 use crate::types::facts::Hold;
 use crate::types::facts::reported::{JoinerIdentity, RefusedJoiner, Reported};
 use crate::types::finding::{Finding, Key};
-use crate::types::incident::{Culprit, Kind, Severity, Subkind};
+use crate::types::incident::{Culprit, Kind, Severity};
 
 /// One node refuses one host.
 struct RefusalReport<'a> {
@@ -70,10 +70,9 @@ fn finding(
     // It opens at once, because the problem has already lasted at the nodes that refuse the host.
     let mut finding = Finding {
         key: Key::refused_host(&culprit),
-        subkind: Some(Subkind::NodeRefused),
         severity: if name.is_some() { Severity::Critical } else { Severity::Warning },
         since: Some(wall(since, snapshot.now)),
-        ..Finding::reported(Kind::TargetUnanswered, culprit, Reported::RefusedHost(joiner))
+        ..Finding::reported(Kind::NodeRefused, culprit, Reported::RefusedHost(joiner))
     };
     let may_be_new = host.why == RefusedFor::Unreachable && is_service(snapshot.me.target.host());
     if may_be_new && snapshot.now.time.since(since) < NEW_SERVICE_WAIT {

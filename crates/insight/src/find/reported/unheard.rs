@@ -6,7 +6,7 @@ use canary_core::{Snapshot, Status};
 use super::clocks::Clocks;
 use crate::track::Tracker;
 use crate::types::finding::Finding;
-use crate::types::incident::{Culprit, Kind, Subkind};
+use crate::types::incident::{Culprit, Kind};
 
 /// The findings that are not `present` only because rows are missing.
 pub(crate) fn findings(
@@ -27,13 +27,13 @@ pub(crate) fn findings(
 }
 
 fn supersedes(new: &Finding, old: &Finding) -> bool {
-    new.culprit == old.culprit && new.subkind == Some(Subkind::CertificateExpired)
+    new.culprit == old.culprit && new.kind == Kind::CertificateExpired
 }
 
 /// Whether the node of a finding is dead, or so many others are that no clock can be checked.
 fn is_unknown(finding: &Finding, clocks: &Clocks, snapshot: &Snapshot) -> bool {
     let Culprit::Node(name) = &finding.culprit else { return false };
-    let is_of_clock = finding.subkind == Some(Subkind::ClockWrong);
+    let is_of_clock = finding.kind == Kind::ClockWrong;
     if !is_of_clock && finding.kind != Kind::CertificateExpiring {
         return false;
     }

@@ -17,7 +17,7 @@ use crate::find::cluster::is_service;
 use crate::types::facts::service_check::{CheckLocation, CheckRemark, ClusterPart};
 use crate::types::facts::{Hold, Remark};
 use crate::types::finding::{Finding, Knowledge, SourceOutput};
-use crate::types::incident::{Culprit, Kind, Severity};
+use crate::types::incident::{Culprit, Severity};
 
 /// Pods of DNS and kube-proxy are replaced, and it takes time until the bots know that. So a fault
 /// that may be such a change must last this long.
@@ -202,7 +202,7 @@ fn listed_record<'a>(node: &NodeName, snapshot: &'a Snapshot) -> Option<&'a Arc<
 fn is_behind_cut(check: &ServiceCheck, faults: &[Finding]) -> bool {
     let Some(node) = check.node() else { return false };
     faults.iter().filter(|fault| fault.is_outage()).any(|fault| match &fault.culprit {
-        Culprit::Node(name) => *name == node || fault.kind == Kind::HostCutOff,
+        Culprit::Node(name) => *name == node || fault.kind.is_cut_off(),
         _ => fault.pairs.have_node(&node),
     })
 }

@@ -16,15 +16,16 @@ use crate::types::clock::{apart, wall};
 use crate::types::facts::service_check::{CheckLocation, CheckRemark};
 use crate::types::facts::{Hold, Statement};
 use crate::types::finding::{Finding, SourceOutput};
-use crate::types::incident::{Culprit, Kind, Pairs, Subkind};
+use crate::types::incident::{Culprit, Cut, Kind, Pairs, PathSymptom, Spread};
 
 /// The hosts whose network a fault breaks. All services must fail for them, too.
 pub(super) fn cut_off_hosts(fault: &Finding) -> Option<BTreeSet<NodeName>> {
-    use Kind::{HostCutOff, NodeUnreachable, OneWay, OutboundBroken, Partition};
+    use Cut::{Node, OneWay, Outbound, Partition, ThisHost};
     let is_hard = matches!(fault.layer(), None | Some(Layer::Failing));
-    let is_cut =
-        matches!(fault.kind, NodeUnreachable | HostCutOff | OutboundBroken | Partition | OneWay)
-            || fault.subkind == Some(Subkind::NoNewConnections);
+    let is_cut = matches!(
+        fault.kind.symptom(),
+        PathSymptom::Failing(Node | ThisHost | Outbound | Partition | OneWay)
+    ) || fault.kind == Kind::NoNewConnections;
     let hosts = match &fault.culprit {
         _ if !is_hard || !is_cut => return None,
         Culprit::Path { .. } | Culprit::Target(_) => return None,
@@ -154,8 +155,7 @@ pub(super) fn remove_explained(
 /// cut, while other checks only follow from it.
 fn name_gateway(gateway: &FailingCheck<'_>, faults: &[Finding], output: &mut SourceOutput) {
     for (position, fault) in faults.iter().enumerate() {
-        let is_cut =
-            matches!(fault.kind, Kind::Partition | Kind::HostCutOff) && fault.subkind.is_none();
+        let is_cut = matches!(fault.kind, Kind::Partition | Kind::HostCutOff);
         if is_cut && is_on_one_side(gateway, fault) {
             let hosts = gateway.hosts.len();
             remark(
@@ -179,7 +179,7 @@ fn can_cause_failure(check: &FailingCheck<'_>, fault: &Finding, now: Now) -> boo
     }
     match fault.layer() {
         Some(Layer::Failing) => true,
-        Some(Layer::Lossy) if fault.subkind.is_none() => {
+        Some(Layer::Lossy) if fault.kind.is_plain() => {
             follows_from_loss(check, fault) && may_open(fault, now)
         }
         Some(Layer::Lossy) => {
@@ -214,7 +214,8 @@ fn fits_hosts(check: &FailingCheck<'_>, fault: &Finding, now: Now) -> bool {
             is_own_outage(check, fault, now)
         }
         Culprit::Node(node) => {
-            (fault.kind == Kind::NodeLossy || fault.layer() == Some(Layer::Large))
+            (fault.kind.symptom() == PathSymptom::Lossy(Spread::Node)
+                || fault.layer() == Some(Layer::Large))
                 && check.is_within(std::slice::from_ref(node))
         }
         // The only path of a mesh stands for the links of both hosts.
@@ -249,5 +250,5 @@ fn is_on_one_side(check: &FailingCheck<'_>, fault: &Finding) -> bool {
 
 /// Whether a fault is a loss between many hosts under which few connections fail.
 fn is_mild_loss(fault: &Finding) -> bool {
-    fault.kind == Kind::GroupLossy && fault.subkind.is_none()
+    fault.kind == Kind::GroupLossy
 }

@@ -19,7 +19,7 @@ use crate::types::facts::service_check::{
 };
 use crate::types::facts::{Doubt, Hold, Statement};
 use crate::types::finding::{Finding, Key};
-use crate::types::incident::{Culprit, Group, Kind, Severity, Subkind};
+use crate::types::incident::{Culprit, Group, Kind, Severity};
 
 /// Checks with the same key have one cause. A check that began to fail together with others has the
 /// key of their `leader`.
@@ -101,17 +101,11 @@ pub(super) fn from_checks(
     let failures = together.iter().flat_map(|one| &one.hosts);
     let mut finding = Finding {
         key,
-        subkind: Some(Subkind::CheckFailed),
         severity: if is_critical { Severity::Critical } else { Severity::Warning },
         since: Some(wall(since, now)),
         last_sign: failures.map(|host| wall(host.result.at, now)).max(),
         lasts_min: LASTS_MIN,
-        // The closest kind that programs know.
-        ..Finding::new(
-            Kind::TargetUnanswered,
-            culprit,
-            Statement::Check(CheckProblem::Failing(facts)),
-        )
+        ..Finding::new(Kind::CheckFailed, culprit, Statement::Check(CheckProblem::Failing(facts)))
     };
     let lasted = now.time.since(since);
     let awaits_loss = together.iter().all(|one| one.awaits_loss(checks, now.time));

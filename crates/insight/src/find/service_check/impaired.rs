@@ -22,7 +22,7 @@ use crate::types::facts::service_check::{
 };
 use crate::types::facts::{Doubt, Hold, Statement};
 use crate::types::finding::{Finding, Key, SourceOutput};
-use crate::types::incident::{Culprit, Impairment, Kind, Pairs, Severity, Subkind};
+use crate::types::incident::{Culprit, Impairment, Kind, Pairs, PathSymptom, Severity};
 
 /// The paths behind one lossy link lose their first packets within this time of each other.
 const TOGETHER: Duration = Duration::from_secs(120);
@@ -315,7 +315,7 @@ fn is_alike(fault: &Finding, cause: &Cause) -> bool {
         }
         (Some(Layer::Failing | Layer::Lossy), _) if may_be_loss(cause) || is_refusal => true,
         (Some(Layer::Slow), _) if impairment.is_delay() => true,
-        _ => fault.kind == Kind::ObserverUnreliable && impairment.is_delay(),
+        _ => fault.kind.symptom() == PathSymptom::Unreliable && impairment.is_delay(),
     }
 }
 
@@ -398,17 +398,11 @@ fn finding(
     let culprit = culprit_of(BTreeSet::from_iter(together.iter().map(|cause| &cause.facts.check)));
     let mut finding = Finding {
         key,
-        subkind: Some(Subkind::CheckFailed),
         since: Some(wall(since, now)),
         last_sign: together.iter().map(|cause| wall(cause.last_sign, now)).max(),
         lasts_min: LASTS_MIN,
         holds: Vec::from_iter(first.hold.filter(|_| !is_open)),
-        // The closest kind that programs know.
-        ..Finding::new(
-            Kind::TargetUnanswered,
-            culprit,
-            Statement::Check(CheckProblem::Impaired(facts)),
-        )
+        ..Finding::new(Kind::CheckFailed, culprit, Statement::Check(CheckProblem::Impaired(facts)))
     };
     if first.lead < 0.0 && now.time.since(since) < MODEL.undecided_max {
         finding.hold(Hold::CulpritUnclear);

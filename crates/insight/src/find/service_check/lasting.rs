@@ -16,7 +16,7 @@ use crate::types::clock::wall;
 use crate::types::facts::Statement;
 use crate::types::facts::service_check::CheckProblem;
 use crate::types::finding::{Finding, Key};
-use crate::types::incident::{Culprit, Kind, Severity, Subkind};
+use crate::types::incident::{Culprit, Kind, Severity};
 
 /// A check without any result is an incident after this time. Each host has tried several times.
 const UNMEASURED_MAX: Duration = Duration::from_secs(60);
@@ -128,14 +128,9 @@ impl LastingProblems {
                     CheckProblem::Unmeasured { checks: checks.to_vec(), reason: reason.clone() };
                 findings.push(Finding {
                     key: Key::checks(&checks[0]),
-                    subkind: Some(Subkind::CheckFailed),
                     since: since.map(|since| wall(*since, snapshot.now)),
                     lasts_min: LASTS_MIN,
-                    ..Finding::new(
-                        Kind::TargetUnanswered,
-                        culprit_of(checks),
-                        Statement::Check(problem),
-                    )
+                    ..Finding::new(Kind::CheckFailed, culprit_of(checks), Statement::Check(problem))
                 });
             }
         }

@@ -13,7 +13,7 @@ use crate::model::limits::{CHECK_ATTEMPT, CHECKS_MISSING_MAX, ENDED_KEPT};
 use crate::types::clock::apart;
 use crate::types::facts::service_check::CheckRemark;
 use crate::types::finding::{Finding, Key, Knowledge, SourceOutput};
-use crate::types::incident::{Kind, Subkind};
+use crate::types::incident::Kind;
 
 /// The recent faults of the network.
 #[derive(Debug, Default)]
@@ -52,7 +52,7 @@ impl Repairs {
             if fault.kind != Kind::NodeUnreachable && cut_off_hosts(fault).is_some() {
                 self.cut = RecentFault::new(fault, now);
             }
-            if !fault.is_outage() && fault.subkind != Some(Subkind::SomeConnectionsFail) {
+            if !fault.is_outage() && !matches!(fault.kind, Kind::SomeConnectionsFail(_)) {
                 continue;
             }
             if fault.culprit.is_shared() {

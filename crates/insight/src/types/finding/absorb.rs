@@ -20,7 +20,7 @@ use crate::types::clock::apart;
 use crate::types::facts::reported::Reported;
 use crate::types::facts::service_check::CheckRemark;
 use crate::types::facts::{Remark, Statement};
-use crate::types::incident::{Culprit, Pairs, Subkind};
+use crate::types::incident::{Culprit, Kind, Pairs};
 
 /// The result of one source.
 #[derive(Debug, Default)]
@@ -136,8 +136,8 @@ fn absorbs(absorber: Absorber<'_>, symptom: &Finding) -> bool {
         // To the probes, repeated breaks look like a steady loss, and pauses like a broken link.
         (ByFinding(RepeatedBreaks, breaks), Outage | Impairment) => {
             breaks.culprit == symptom.culprit
-                && breaks.kind == symptom.kind
-                && (symptom.subkind.is_none() || breaks.subkind == Some(Subkind::MachinePaused))
+                && breaks.kind.symptom() == symptom.kind.symptom()
+                && (symptom.kind.is_plain() || matches!(breaks.kind, Kind::MachinePaused(_)))
         }
         // Look-ups cross the fault. A bot repeats them only some time after its repair.
         (ByKnowledge(Knowledge::RecentSharedFault), UnresolvedNames) => true,

@@ -10,7 +10,7 @@ use canary_core::{NodeName, Release, ServiceCheck, stable_hash};
 
 use crate::model::Layer;
 use crate::types::facts::networks::Extent;
-use crate::types::incident::{Culprit, Id, Impairment, Kind, Subkind};
+use crate::types::incident::{Culprit, Id, Impairment, Kind};
 
 /// Names a culprit and its problem. It stays the same when the kind of the incident changes.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -62,8 +62,8 @@ impl Key {
     }
 
     /// A mesh has one pattern of each kind, whichever pairs it has.
-    pub(crate) fn pattern(subkind: Subkind) -> Self {
-        Self::new(subkind.as_str().to_owned())
+    pub(crate) fn pattern(kind: Kind) -> Self {
+        Self::new(kind.as_str().to_owned())
     }
 
     /// A rule whose limit on packet loss is exceeded, on whichever paths.

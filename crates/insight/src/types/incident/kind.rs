@@ -1,8 +1,10 @@
-//! The kinds of incidents.
+//! The kinds of incidents, and the table of their properties.
 
-use super::Severity;
+mod names;
 
-/// The kind of problem.
+use super::{Cut, PathSymptom, Severity, Spread};
+
+/// The kind of problem. One that can affect different sets of paths also says which.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Kind {
     /// The host answers that nothing listens at the bot's port.
@@ -39,15 +41,61 @@ pub enum Kind {
     CertificateExpiring,
     /// Another living node has this bot's name.
     NameConflict,
-    /// A target does not admit this bot.
+    /// A join target does not admit this bot.
     TargetUnanswered,
     /// Some nodes run another release than most, and the upgrade does not continue.
     VersionSkew,
     /// An old bot answers, but its own loops are stuck.
     OriginalStuck,
+    /// A host asks to join and is refused: it has a wrong mesh token, or its certificate is not
+    /// accepted.
+    NodeRefused,
+    /// Small packets arrive, large ones do not.
+    LargePacketsLost(Cut),
+    /// The clock of the host is wrong.
+    ClockWrong,
+    /// DNS lookups fail, so the bots use the addresses that they resolved last.
+    NamesNotResolved,
+    /// Connections fail because the DNS server denies that the nodes' names exist.
+    PathsNotResolved(Cut),
+    /// The node is alive, but no new connection to or from it works.
+    NoNewConnections,
+    /// Some connections fail while others work.
+    SomeConnectionsFail(Spread),
+    /// Two machines answer at the address of the node.
+    AddressConflict,
+    /// The certificate of the node has expired, so no new connection to it works.
+    CertificateExpired,
+    /// A service outside the mesh does not work for some or all hosts.
+    CheckFailed,
+    /// The host lacks descriptors, ports, memory or CPU time, so its connections fail.
+    HostExhausted(Cut),
+    /// Held connections stand still for a moment, again and again.
+    ShortBreaks(Spread),
+    /// Open connections are cut again and again, while new ones work.
+    ConnectionsCut(Spread),
+    /// The whole machine is paused again and again.
+    MachinePaused(Spread),
+    /// Held connections lose packets. The loss may be too low for probes.
+    BeatsLost(Spread),
+    /// Bursts of packets fail or are slow, while single packets pass.
+    TransfersSlow(Spread),
+    /// Pairs have failed ever since their bots started, and no single cause fits them.
+    NeverWorked,
+    /// Many pairs fail, and no single cause fits them.
+    ManyPairsFail,
+    /// A connection succeeds that a never rule forbids.
+    ForbiddenConnection,
+    /// Paths lose more packets than their reachability rule allows.
+    LossLimitExceeded,
+    /// Paths are slower than their reachability rule allows.
+    RttLimitExceeded,
+    /// A bot stopped for a restart or a reboot, and has not come back.
+    NodeNotBack,
 }
 
-const KINDS: [Kind; 20] = [
+/// One kind for each name, in the order of the metrics.
+const KINDS: &[Kind] = &[
     Kind::BotDown,
     Kind::NodeUnreachable,
     Kind::HostCutOff,
@@ -68,197 +116,157 @@ const KINDS: [Kind; 20] = [
     Kind::TargetUnanswered,
     Kind::VersionSkew,
     Kind::OriginalStuck,
+    Kind::NodeRefused,
+    Kind::LargePacketsLost(Cut::Path),
+    Kind::ClockWrong,
+    Kind::NamesNotResolved,
+    Kind::NoNewConnections,
+    Kind::SomeConnectionsFail(Spread::Node),
+    Kind::AddressConflict,
+    Kind::CertificateExpired,
+    Kind::CheckFailed,
+    Kind::HostExhausted(Cut::Outbound),
+    Kind::ShortBreaks(Spread::Node),
+    Kind::ConnectionsCut(Spread::Node),
+    Kind::MachinePaused(Spread::Node),
+    Kind::BeatsLost(Spread::Node),
+    Kind::TransfersSlow(Spread::Node),
+    Kind::NeverWorked,
+    Kind::ManyPairsFail,
+    Kind::ForbiddenConnection,
+    Kind::LossLimitExceeded,
+    Kind::NodeNotBack,
 ];
 
+/// The properties of a kind.
+struct Profile {
+    name: &'static str,
+    symptom: PathSymptom,
+    listed: Listed,
+}
+
+/// How metrics and JSON list a kind.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Listed {
+    /// By its name, which every release knows. A new kind can't be plain, because 0.6.0 would
+    /// refuse its alerts.
+    Plain,
+    /// By its name, as a problem of its own.
+    ByName,
+    /// Under the plain kind with the same symptom, so that alerting rules for that kind cover it.
+    BySymptom,
+}
+
 impl Kind {
-    /// Whether all paths of such an incident are lossy or slow, although their probes may succeed.
-    pub fn degrades_paths(self, subkind: Option<Subkind>) -> bool {
-        use Kind::{GroupLossy, GroupSlow, NodeLossy, NodeSlow, PathLossy, PathSlow};
-        // The sources and targets of an exceeded limit also enclose healthy paths.
-        subkind != Some(Subkind::LimitExceeded)
-            && matches!(self, NodeLossy | GroupLossy | PathLossy | NodeSlow | GroupSlow | PathSlow)
+    fn profile(self) -> Profile {
+        use Listed::{ByName, BySymptom, Plain};
+        use PathSymptom::{Failing, Lossy, Slow, Unreliable};
+        #[rustfmt::skip]
+        let (name, symptom, listed) = match self {
+            Self::BotDown => ("bot_down", Failing(Cut::Bot), Plain),
+            Self::NodeUnreachable => ("node_unreachable", Failing(Cut::Node), Plain),
+            Self::HostCutOff => ("host_cut_off", Failing(Cut::ThisHost), Plain),
+            Self::InboundBroken => ("inbound_broken", Failing(Cut::Inbound), Plain),
+            Self::OutboundBroken => ("outbound_broken", Failing(Cut::Outbound), Plain),
+            Self::Partition => ("partition", Failing(Cut::Partition), Plain),
+            Self::OneWay => ("one_way", Failing(Cut::OneWay), Plain),
+            Self::PathFailing => ("path_failing", Failing(Cut::Path), Plain),
+            Self::NodeLossy => ("node_lossy", Lossy(Spread::Node), Plain),
+            Self::GroupLossy => ("group_lossy", Lossy(Spread::Group), Plain),
+            Self::PathLossy => ("path_lossy", Lossy(Spread::Path), Plain),
+            Self::NodeSlow => ("node_slow", Slow(Spread::Node), Plain),
+            Self::GroupSlow => ("group_slow", Slow(Spread::Group), Plain),
+            Self::PathSlow => ("path_slow", Slow(Spread::Path), Plain),
+            Self::ObserverUnreliable => ("observer_unreliable", Unreliable, Plain),
+            Self::CertificateExpiring => ("certificate_expiring", PathSymptom::None, Plain),
+            Self::NameConflict => ("name_conflict", PathSymptom::None, Plain),
+            Self::TargetUnanswered => ("target_unanswered", PathSymptom::None, Plain),
+            Self::VersionSkew => ("version_skew", PathSymptom::None, Plain),
+            Self::OriginalStuck => ("original_stuck", PathSymptom::None, Plain),
+            Self::NodeRefused => ("node_refused", PathSymptom::None, ByName),
+            Self::LargePacketsLost(cut) => ("large_packets_lost", Failing(cut), ByName),
+            Self::ClockWrong => ("clock_wrong", Unreliable, ByName),
+            Self::NamesNotResolved => ("names_not_resolved", Unreliable, ByName),
+            Self::PathsNotResolved(cut) => ("names_not_resolved", Failing(cut), ByName),
+            Self::NoNewConnections => ("no_new_connections", Failing(Cut::Inbound), BySymptom),
+            Self::SomeConnectionsFail(spread) => ("some_connections_fail", Lossy(spread), BySymptom),
+            Self::AddressConflict => ("address_conflict", Lossy(Spread::Node), BySymptom),
+            Self::CertificateExpired => ("certificate_expired", Failing(Cut::Inbound), BySymptom),
+            Self::CheckFailed => ("check_failed", PathSymptom::None, ByName),
+            Self::HostExhausted(cut) => ("host_exhausted", Failing(cut), BySymptom),
+            Self::ShortBreaks(spread) => ("short_breaks", Lossy(spread), BySymptom),
+            Self::ConnectionsCut(spread) => ("connections_cut", Lossy(spread), BySymptom),
+            Self::MachinePaused(spread) => ("machine_paused", Lossy(spread), BySymptom),
+            Self::BeatsLost(spread) => ("beats_lost", Lossy(spread), BySymptom),
+            Self::TransfersSlow(spread) => ("transfers_slow", Lossy(spread), BySymptom),
+            Self::NeverWorked => ("never_worked", Failing(Cut::Path), BySymptom),
+            Self::ManyPairsFail => ("many_pairs_fail", Failing(Cut::Partition), BySymptom),
+            Self::ForbiddenConnection => ("forbidden_connection", PathSymptom::None, ByName),
+            Self::LossLimitExceeded => ("limit_exceeded", Lossy(Spread::Group), BySymptom),
+            Self::RttLimitExceeded => ("limit_exceeded", Slow(Spread::Group), BySymptom),
+            Self::NodeNotBack => ("node_not_back", PathSymptom::None, ByName),
+        };
+        Profile { name, symptom, listed }
     }
 
-    /// All kinds.
+    /// One kind for each name.
     pub fn all() -> impl Iterator<Item = Self> {
-        KINDS.into_iter()
+        KINDS.iter().copied()
     }
 
-    /// The lower-case name, as in metrics and APIs.
+    /// The kind that has this symptom and says no more. There is none for [`PathSymptom::None`].
+    pub fn plain(symptom: PathSymptom) -> Option<Self> {
+        let found = Self::all().find(|kind| kind.is_plain() && kind.symptom() == symptom);
+        found.filter(|_| symptom != PathSymptom::None)
+    }
+
+    /// Its own lower-case name. Metrics and JSON use [`Self::listed_name`].
     pub fn as_str(self) -> &'static str {
-        match self {
-            Self::BotDown => "bot_down",
-            Self::NodeUnreachable => "node_unreachable",
-            Self::HostCutOff => "host_cut_off",
-            Self::InboundBroken => "inbound_broken",
-            Self::OutboundBroken => "outbound_broken",
-            Self::Partition => "partition",
-            Self::OneWay => "one_way",
-            Self::PathFailing => "path_failing",
-            Self::NodeLossy => "node_lossy",
-            Self::GroupLossy => "group_lossy",
-            Self::PathLossy => "path_lossy",
-            Self::NodeSlow => "node_slow",
-            Self::GroupSlow => "group_slow",
-            Self::PathSlow => "path_slow",
-            Self::ObserverUnreliable => "observer_unreliable",
-            Self::CertificateExpiring => "certificate_expiring",
-            Self::NameConflict => "name_conflict",
-            Self::TargetUnanswered => "target_unanswered",
-            Self::VersionSkew => "version_skew",
-            Self::OriginalStuck => "original_stuck",
-        }
+        self.profile().name
     }
 
-    /// The usual severity. A certificate that expires within a day is more severe than this.
+    /// What it does to the paths of the mesh.
+    pub fn symptom(self) -> PathSymptom {
+        self.profile().symptom
+    }
+
+    /// Whether it's one of the basic kinds. For a fault of paths, those only name the symptom.
+    pub fn is_plain(self) -> bool {
+        self.profile().listed == Listed::Plain
+    }
+
+    /// Its name unless it's plain. Unlike the kind, this doesn't depend on which paths it affects.
+    pub fn detail(self) -> Option<&'static str> {
+        (!self.is_plain()).then(|| self.as_str())
+    }
+
+    /// The usual severity. A finding may raise it, as for a certificate that expires within a day.
     pub fn severity(self) -> Severity {
-        match self {
-            Self::BotDown
-            | Self::NodeUnreachable
-            | Self::HostCutOff
-            | Self::InboundBroken
-            | Self::OutboundBroken
-            | Self::Partition
-            | Self::OneWay => Severity::Critical,
-            Self::PathFailing
-            | Self::NodeLossy
-            | Self::GroupLossy
-            | Self::PathLossy
-            | Self::NodeSlow
-            | Self::GroupSlow
-            | Self::PathSlow
-            | Self::ObserverUnreliable
-            | Self::CertificateExpiring
-            | Self::NameConflict
-            | Self::TargetUnanswered
-            | Self::VersionSkew
-            | Self::OriginalStuck => Severity::Warning,
+        match self.symptom() {
+            PathSymptom::Failing(cut) if cut != Cut::Path => Severity::Critical,
+            _ => Severity::Warning,
         }
     }
 
-    /// The name of this kind with a subkind, as in metrics and APIs.
-    pub(crate) fn name_with(self, subkind: Option<Subkind>) -> &'static str {
-        match subkind {
-            Some(subkind) if Subkind::KINDS.contains(&subkind) => subkind.as_str(),
-            _ => self.as_str(),
-        }
+    /// Whether all paths of such an incident are lossy or slow, although their probes may succeed.
+    pub fn degrades_paths(self) -> bool {
+        // The sources and targets of an exceeded limit also enclose healthy paths.
+        matches!(self.symptom(), PathSymptom::Lossy(_) | PathSymptom::Slow(_))
+            && !self.exceeds_limit()
+    }
+
+    /// Whether paths are worse than their reachability rule allows.
+    pub fn exceeds_limit(self) -> bool {
+        matches!(self, Self::LossLimitExceeded | Self::RttLimitExceeded)
     }
 
     /// Whether a node or its bot does not answer at all.
     pub fn is_down(self) -> bool {
         matches!(self, Self::BotDown | Self::NodeUnreachable)
     }
-}
 
-/// The exact problem, if [`Kind`] is not specific enough. Programs match `Kind` exhaustively, so
-/// new problems are added here and not there.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-#[non_exhaustive]
-pub enum Subkind {
-    /// A host asks to join and is refused: it has a wrong mesh token, or its certificate is not
-    /// accepted.
-    NodeRefused,
-    /// Small packets arrive, large ones do not.
-    LargePacketsLost,
-    /// The clock of the host is wrong.
-    ClockWrong,
-    /// Host names are not resolved. The bots use the addresses that they resolved last, or
-    /// fail to connect if the name server denies that the names exist.
-    NamesNotResolved,
-    /// The node is alive, but no new connection to or from it works.
-    NoNewConnections,
-    /// Some connections fail while others work.
-    SomeConnectionsFail,
-    /// Two machines answer at the address of the node.
-    AddressConflict,
-    /// The certificate of the node has expired, so no new connection to it works.
-    CertificateExpired,
-    /// A service outside the mesh does not work for some or all hosts.
-    CheckFailed,
-    /// The host lacks descriptors, ports, memory or CPU time, so its connections fail.
-    HostExhausted,
-    /// Held connections stand still for a moment, again and again.
-    ShortBreaks,
-    /// Open connections are cut again and again, while new ones work.
-    ConnectionsCut,
-    /// The whole machine is paused again and again.
-    MachinePaused,
-    /// Held connections lose packets. The loss may be too low for probes.
-    BeatsLost,
-    /// Bursts of packets fail or are slow, while single packets pass.
-    TransfersSlow,
-    /// Pairs have failed ever since their bots started, and no single cause fits them.
-    NeverWorked,
-    /// Many pairs fail, and no single cause fits them.
-    ManyPairsFail,
-    /// A connection succeeds that a never rule forbids.
-    ForbiddenConnection,
-    /// Pairs are slower, or lose more packets, than their rule allows.
-    LimitExceeded,
-    /// A bot stopped for a restart or a reboot, and has not come back.
-    NodeNotBack,
-}
-
-/// All subkinds.
-pub const SUBKINDS: &[Subkind] = &[
-    Subkind::NodeRefused,
-    Subkind::LargePacketsLost,
-    Subkind::ClockWrong,
-    Subkind::NamesNotResolved,
-    Subkind::NoNewConnections,
-    Subkind::SomeConnectionsFail,
-    Subkind::AddressConflict,
-    Subkind::CertificateExpired,
-    Subkind::CheckFailed,
-    Subkind::HostExhausted,
-    Subkind::ShortBreaks,
-    Subkind::ConnectionsCut,
-    Subkind::MachinePaused,
-    Subkind::BeatsLost,
-    Subkind::TransfersSlow,
-    Subkind::NeverWorked,
-    Subkind::ManyPairsFail,
-    Subkind::ForbiddenConnection,
-    Subkind::LimitExceeded,
-    Subkind::NodeNotBack,
-];
-
-impl Subkind {
-    /// Subkinds that people, alerts and APIs see as a kind of their own. The others only add detail
-    /// to an incident of a known kind.
-    pub const KINDS: &[Self] = &[
-        Self::NodeRefused,
-        Self::LargePacketsLost,
-        Self::ClockWrong,
-        Self::NamesNotResolved,
-        Self::CheckFailed,
-        Self::ForbiddenConnection,
-        Self::NodeNotBack,
-    ];
-
-    /// The lower-case name, as in metrics and APIs.
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::NodeRefused => "node_refused",
-            Self::LargePacketsLost => "large_packets_lost",
-            Self::ClockWrong => "clock_wrong",
-            Self::NamesNotResolved => "names_not_resolved",
-            Self::NoNewConnections => "no_new_connections",
-            Self::SomeConnectionsFail => "some_connections_fail",
-            Self::AddressConflict => "address_conflict",
-            Self::CertificateExpired => "certificate_expired",
-            Self::CheckFailed => "check_failed",
-            Self::HostExhausted => "host_exhausted",
-            Self::ShortBreaks => "short_breaks",
-            Self::ConnectionsCut => "connections_cut",
-            Self::MachinePaused => "machine_paused",
-            Self::BeatsLost => "beats_lost",
-            Self::TransfersSlow => "transfers_slow",
-            Self::NeverWorked => "never_worked",
-            Self::ManyPairsFail => "many_pairs_fail",
-            Self::ForbiddenConnection => "forbidden_connection",
-            Self::LimitExceeded => "limit_exceeded",
-            Self::NodeNotBack => "node_not_back",
-        }
+    /// Whether this host has lost all other nodes.
+    pub fn is_cut_off(self) -> bool {
+        self.symptom() == PathSymptom::Failing(Cut::ThisHost)
     }
 }

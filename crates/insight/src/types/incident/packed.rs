@@ -9,7 +9,7 @@ use std::time::Duration;
 use canary_core::{NodeName, Reader, Wall, put_varint};
 
 pub(crate) use self::state::{put_state, read_state, shifted};
-use super::{Culprit, Group, Kind, SUBKINDS, Severity, Subkind};
+use super::{Culprit, Group, Kind, Severity};
 
 /// Writes bytes after their length.
 pub fn put_bytes(out: &mut Vec<u8>, bytes: &[u8]) {
@@ -86,18 +86,15 @@ pub fn read_severity(reader: &mut Reader<'_>) -> Option<Severity> {
     Some(if read_flag(reader)? { Severity::Critical } else { Severity::Warning })
 }
 
-/// Writes a kind and its subkind.
-pub fn put_kind(out: &mut Vec<u8>, kind: Kind, subkind: Option<Subkind>) {
-    put_text(out, kind.as_str());
-    put_text(out, subkind.map_or("", Subkind::as_str));
+/// Writes a kind as two names: one that every release knows, and its own if that is another.
+pub fn put_kind(out: &mut Vec<u8>, kind: Kind) {
+    put_text(out, kind.packed_kind().as_str());
+    put_text(out, kind.detail().unwrap_or_default());
 }
 
-/// A subkind of a later release is left out.
-pub fn read_kind(reader: &mut Reader<'_>) -> Option<(Kind, Option<Subkind>)> {
-    let name = read_text(reader)?;
-    let kind = Kind::all().find(|kind| kind.as_str() == name)?;
-    let name = read_text(reader)?;
-    Some((kind, SUBKINDS.iter().copied().find(|subkind| subkind.as_str() == name)))
+/// Reads what [`put_kind`] wrote. The kind of a later release becomes the one of its first name.
+pub fn read_kind(reader: &mut Reader<'_>) -> Option<Kind> {
+    Kind::from_names(read_text(reader)?, read_text(reader)?)
 }
 
 /// Writes at most `names_max` names of each group.

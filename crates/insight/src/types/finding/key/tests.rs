@@ -4,7 +4,7 @@
 
 use super::*;
 use crate::find::service_check::culprit_of;
-use crate::types::incident::{Group, SUBKINDS};
+use crate::types::incident::Group;
 
 fn node(name: &str) -> NodeName {
     name.parse().unwrap()
@@ -52,7 +52,7 @@ fn the_text_behind_an_incident_id_never_changes() {
         (Key::pairs(Layer::Lossy, culprit), "lossy a1"),
         (Key::pairs(Layer::Slow, culprit), "slow a1"),
         (Key::kind(Kind::CertificateExpiring, culprit), "certificate_expiring a1"),
-        (Key::pattern(Subkind::NeverWorked), "never_worked"),
+        (Key::pattern(Kind::NeverWorked), "never_worked"),
         (Key::rule_loss(RuleId(7)), "rule loss 7"),
         (Key::rule_rtt(RuleId(7)), "rule rtt 7"),
         (Key::rule_never(RuleId(7)), "rule never 7"),
@@ -84,7 +84,7 @@ fn the_text_behind_an_incident_id_never_changes() {
 
 #[test]
 fn the_names_of_kinds_never_change() {
-    let kinds = Vec::from_iter(Kind::all().map(Kind::as_str));
+    let kinds = Vec::from_iter(Kind::all().filter(|kind| kind.is_plain()).map(Kind::as_str));
     assert_eq!(
         kinds.join(" "),
         "bot_down node_unreachable host_cut_off inbound_broken outbound_broken partition \
@@ -92,10 +92,10 @@ fn the_names_of_kinds_never_change() {
          path_slow observer_unreliable certificate_expiring name_conflict target_unanswered \
          version_skew original_stuck"
     );
-    // New subkinds go at the end of this list.
-    let subkinds = Vec::from_iter(SUBKINDS.iter().map(|subkind| subkind.as_str()));
+    // New kinds go at the end of this list.
+    let details = Vec::from_iter(Kind::all().filter_map(Kind::detail));
     assert_eq!(
-        subkinds.join(" "),
+        details.join(" "),
         "node_refused large_packets_lost clock_wrong names_not_resolved no_new_connections \
          some_connections_fail address_conflict certificate_expired check_failed \
          host_exhausted short_breaks connections_cut machine_paused beats_lost transfers_slow \

@@ -17,7 +17,7 @@ const WAYS: [Option<Way>; 3] = [None, Some(Way::From), Some(Way::To)];
 
 /// Leaves out the id, the network and the checks. Writes at most `names_max` names of each list.
 pub(crate) fn put_state(out: &mut Vec<u8>, incident: &IncidentState, names_max: usize) {
-    put_kind(out, incident.kind, incident.subkind);
+    put_kind(out, incident.kind);
     put_culprit(out, &incident.culprit, names_max);
     put_severity(out, incident.severity);
     put_choice(out, &CONFIDENCES, &incident.confidence);
@@ -43,11 +43,9 @@ pub(crate) fn read_state(
     id: Id,
     ahead_millis: i64,
 ) -> Option<IncidentState> {
-    let (kind, subkind) = read_kind(reader)?;
     let mut incident = IncidentState {
         id,
-        kind,
-        subkind,
+        kind: read_kind(reader)?,
         culprit: read_culprit(reader)?,
         severity: read_severity(reader)?,
         confidence: read_choice(reader, &CONFIDENCES)?,
