@@ -4,8 +4,8 @@
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-/// The commit of 0.5.0, the only release that this version has to share a mesh with.
-pub(crate) const LAST_RELEASE: &str = "0dc43224";
+/// The commit of 0.6.0, the only release that this version has to share a mesh with.
+pub(crate) const LAST_RELEASE: &str = "7531ea95";
 
 /// Where the released program is built.
 const TARGET: &str = "target/upgrade/target";

@@ -5,6 +5,10 @@
 
 mod support;
 
+mod compatibility {
+    mod upgrade_with_mesh_file;
+}
+
 use std::path::PathBuf;
 use std::process::Command;
 use std::time::{Duration, Instant};
@@ -469,13 +473,12 @@ fn a_mixed_mesh_sends_one_alert_and_one_resolution_whichever_version_is_the_send
     assert_ne!(first, second, "the same version sent both alerts");
 }
 
-/// Silences a node or an incident for an hour, and returns what the command printed.
-fn silence(bot: &Bot, subject: &str, token_file: &str) -> String {
+/// Silences a node or a check for an hour.
+fn silence(program: Program, bot: &Bot, subject: &str, token_file: &str) {
     let server = ["--server", &bot.api().to_string(), "--token-file", token_file];
     let words = ["silence", subject, "--for=1h", "new disks"];
-    let (is_set, text) = said(bot_command().args(words).args(server));
+    let (is_set, text) = said(program.command().args(words).args(server));
     assert!(is_set, "{text}");
-    text
 }
 
 fn silences(bot: &Bot) -> Vec<Value> {
@@ -499,7 +502,7 @@ fn a_silence_and_an_open_alert_beside_it_survive_the_upgrade() {
     wait_for_messages(&receivers, 1);
     let opened = messages(&receivers[0]).remove(0);
     let mut silenced = bots.pop().unwrap();
-    silence(&bots[0], silenced.name(), &operators);
+    silence(Program::Current, &bots[0], silenced.name(), &operators);
     let expected = json!({ "id": silences(&bots[0])[0]["id"], "covers": [silenced.name()] });
     silenced.kill();
     throughout(STEP / 3, || assert_messages(&receivers, &[&opened]));
@@ -510,29 +513,4 @@ fn a_silence_and_an_open_alert_beside_it_survive_the_upgrade() {
         eventually!(patience(STEP), has_it, "{} has lost the silence", bot.name());
     }
     throughout(REPEATED_WITHIN, || assert_messages(&receivers, &[&opened]));
-}
-
-#[test]
-#[ignore = "full tier: needs the binary of the last release"]
-fn a_released_bot_relays_the_severity_of_a_silence() {
-    let _turn = beside_others();
-    let directory = Directory::new();
-    let operators = directory.write("operators", "a-token-of-an-operator\n");
-    let plans = plans_with(3, &["--operator-token-file", &operators]);
-    let mut bots =
-        [plans[0].start(), plans[1].start_by(Program::Released.command()), plans[2].start()];
-    settle(&bots);
-    let [current, relay, dead] = &mut bots;
-    dead.kill();
-    let critical = || current.incidents().into_iter().find(|one| one["severity"] == "critical");
-    eventually!(patience(MESSAGE), || critical().is_some());
-    silence(current, critical().unwrap()["id"].as_str().unwrap(), &operators);
-    eventually!(patience(STEP), || !silences(relay).is_empty());
-
-    // Without a data directory, it can get the silence back only from the released bot.
-    restart_as_current(current);
-    eventually!(patience(STEP), || !silences(current).is_empty());
-    assert_eq!(silences(current)[0]["severity_limits"], json!({ dead.name(): "critical" }));
-    let answer = get_json(current.api(), "/api/v2/silences").unwrap();
-    assert_eq!(answer["severity_ignored_by"], json!([]));
 }
