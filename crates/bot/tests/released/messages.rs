@@ -1,15 +1,13 @@
-//! The mesh protocol: this version answers the recorded requests of 0.5.0 and understands its
+//! The mesh protocol: this version answers the recorded requests of 0.6.0 and understands its
 //! recorded answers.
 //!
 //! Each file in `messages` is the body of one call, captured in a mesh of four bots: owl, duck,
 //! swan and wren. Here the owl is a bot of this version, and doubles replay the others. Files
-//! without a bot's name come from the duck. During the recording, the duck lost packets and refused
-//! a host, the wren hung and was removed, a service went down, and the swan left for a restart.
-//! Refusals, fast probe requests, and the answers to joins and indirect probes come from a second
-//! mesh, whose swan is the twin.
+//! without a bot's name come from the duck. The README beside them says what happened during the
+//! recording, and how to make a new one.
 //!
 //! The rows have the sections 2, 3, 5 to 10, 13, 14, 272 and 273, and the entries 274, 276, 277,
-//! 512, 514, 515, 517, 519 to 521, 523, 525 to 527, and 529 to 533. The `v1-` files are the
+//! 512, 514, 515, 517 to 521, 523, 525 to 527, 529 to 534, 536 and 537. The `v1-` files are the
 //! protocol of the Go program.
 
 use std::collections::BTreeMap;
@@ -22,7 +20,7 @@ use std::time::Duration;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use canary_core::pulse;
-use canary_history::{Minute, Record, Wanted};
+use canary_history::{Minute, Record, Selection, Summary, Wanted};
 use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::runtime::Runtime;
@@ -35,8 +33,8 @@ use crate::support::puppet::{Message, call, packed_roster};
 use crate::support::{Bot, Plan, counted, free_ports, get_json, wait};
 
 /// The instances of the recorded owl and duck, as their bytes in messages.
-const OWL: &[u8] = b"\x19\xa5\x9e\xf3y\xbdX\x9c";
-const DUCK: &[u8; 8] = b"t\xa9k\xe0\x9cV\xa8\xc2";
+const OWL: &[u8] = b"\xd7\x6f\xed\x27\x8d\xbe\x53\x4d";
+const DUCK: &[u8; 8] = b"\x2e\x39\x0f\x6b\xe6\x80\xac\x6a";
 /// The recorded targets of owl, duck, swan and wren.
 const TARGETS: [&str; 4] = [
     "127.111.111.111:22001",
@@ -55,6 +53,9 @@ const SHARED_SETTINGS: [&str; 4] = [
     "--alert-url=http://127.111.111.254:4/hook",
     "--watchdog-url=http://127.111.111.254:4/watchdog",
 ];
+/// Makes a bot trust the key that signed the recorded mesh file.
+const ADMIN_KEY: &str =
+    "--admin-public-key=canary_public1_jjJJ0lr9k8RoPE1FKaZ2OYwA9JyX_P7ScbLoJwAuXSCQ0KKu";
 /// The HTTP/2 setting that marks a fast probe: one packet, answered by one packet.
 const MARK: &[u8] = &[0xf0, 0xcb, 0, 0, 0, 1];
 
@@ -309,27 +310,33 @@ fn every_part_of_a_released_row_is_shown() {
     mesh.exchange("exchange-row-outage");
 
     let (loss, outage, refusal) = ("0af366e57c8d40d5", "54c5bae0a4fcab6a", "c016b88e83f0a8c6");
+    // This owl has no mesh file, so it can't name the file's receiver.
+    let other = "another receiver (e51e)";
     let alerts = json!({
-        "receivers": [{ "open": [
-            { "id": loss, "severity": "warning" },
-            { "id": outage, "severity": "critical" },
-            { "id": refusal, "severity": "warning" },
-        ] }],
+        "receivers": [
+            { "open": [
+                { "id": loss, "severity": "warning" },
+                { "id": outage, "severity": "critical" },
+                { "id": refusal, "severity": "warning" },
+            ] },
+            { "receiver": other, "open": [{ "id": outage }] },
+        ],
         "messages": [
-            { "id": loss, "effect": "opened", "sender": "swan" },
+            { "id": outage, "effect": "opened", "receiver": other },
+            { "id": loss, "effect": "opened", "sender": "duck" },
             { "id": outage, "effect": "opened", "headline": "wren is unreachable and db is down" },
-            { "id": refusal, "effect": "opened", "sender": "swan" },
+            { "id": refusal, "effect": "opened", "sender": "duck" },
         ],
         "watchdog": { "state": "ok", "caller": "duck" },
     });
     let checks = json!({ "checks": [
         { "name": "db", "results": [{ "node": "duck", "failure": "timeout" }] },
-        { "name": "router", "kind": "ping", "results": [{ "rtt_seconds": 0.000_071 }] },
+        { "name": "router", "kind": "ping", "results": [{ "rtt_seconds": 0.000_055 }] },
         { "name": "shop", "results": [{ "status": 204, "address": "127.111.111.254" }] },
     ] });
     let silences = json!({ "silences": [
-        { "id": "02591bd0", "covers": ["shop"], "reason": "new disks", "by": "ann" },
-        { "id": "59a80c06", "covers": ["duck"], "severity_limits": { "duck": "warning" } },
+        { "id": "8d47442a", "covers": ["shop"], "reason": "new disks", "by": "ann" },
+        { "id": "17a2b600", "covers": ["duck"], "severity_limits": { "duck": "warning" } },
     ] });
     let addresses = ["127.111.111.112", "192.0.2.112"];
     for (path, expected) in [
@@ -338,8 +345,8 @@ fn every_part_of_a_released_row_is_shown() {
         ("silences", silences),
         // The owl tests two of these paths itself, and the duck has a result for one more.
         ("reach", json!({ "rules": [{ "kind": "never", "pairs": 4, "holding": 3 }] })),
-        ("nodes/duck", json!({ "version": "0.5.0", "addresses": addresses })),
-        ("pairs/duck/owl", json!({ "state": "ok", "detail": { "successes": 9 } })),
+        ("nodes/duck", json!({ "version": "0.6.0", "revision": 6, "addresses": addresses })),
+        ("pairs/duck/owl", json!({ "state": "ok", "detail": { "successes": 48 } })),
         ("pairs/duck/wren", json!({ "failure": "timeout", "failure_note": "accepted" })),
     ] {
         mesh.shows(path, expected);
@@ -381,14 +388,73 @@ fn the_other_calls_of_a_released_bot_are_understood() {
         ("IndirectProbe", "indirect-probe-request"),
         ("Mark", "mark-request"),
         ("Recall", "recall-request"),
+        ("Summarize", "summarize-request"),
         ("Trace", "trace-request"),
     ] {
         mesh.ask(method, name);
     }
     let events = || get_json(mesh.owl.api(), "/api/v2/events").unwrap_or_default().to_string();
     assert!(wait(LIMIT, || events().contains("deploy 118")).is_some(), "{}", events());
-    let route = json!({ "there": { "now": { "source_port": 57880, "end": "reached" } } });
+    let route = json!({ "there": { "now": { "source_port": 34690, "end": "reached" } } });
     mesh.shows("route?source=duck&target=swan", route);
+    assert_understood(&mesh.owl);
+}
+
+#[test]
+fn the_mesh_file_that_a_released_bot_offers_is_put_into_force() {
+    let mesh = Mesh::start(&[ADMIN_KEY]);
+    for step in ["1-offer", "2-revision"] {
+        let answer = mesh.ask("SyncFile", &format!("sync-file-request-{step}"));
+        assert_eq!(answer, mesh.messages.read(&format!("owl-sync-file-answer-{step}")), "{step}");
+    }
+    mesh.shows("config", json!({ "revision": { "number": 1, "id": "17f82f38" }, "problems": [] }));
+    assert_understood(&mesh.owl);
+}
+
+#[test]
+fn the_mesh_file_that_a_released_row_announces_is_fetched() {
+    let mesh = Mesh::start(&[ADMIN_KEY]);
+    mesh.duck.answers.lock().unwrap().insert("SyncFile", mesh.messages.all("sync-file-answer"));
+    mesh.exchange("exchange-row-outage");
+
+    let revision = json!({ "number": 6, "id": "8cb968d5", "by": "ann at vm" });
+    mesh.shows("config", json!({ "revision": revision, "problems": [] }));
+    // Each check is listed once, so both versions give it the same identity.
+    let checks = json!([
+        { "name": "db", "check": "tcp:127.111.111.254:6#every=2s", "labels": { "team": "dba" } },
+        { "name": "router", "check": "ping:127.111.111.254" },
+        { "name": "shop", "check": "http://127.111.111.254:10/" },
+    ]);
+    mesh.shows("checks", json!({ "checks": checks }));
+    // The owl finds the alert of the file's receiver in the duck's row.
+    let open = json!([{ "id": "54c5bae0a4fcab6a", "sender": "duck" }]);
+    let receiver = json!({ "receiver": "dba (http://127.111.111.254:4)", "open": open });
+    mesh.shows("alerts", json!({ "receivers": [receiver, { "options": null }] }));
+    let silences = json!([
+        { "id": "59818c2b", "covers": ["router"], "every": "Sunday 02:00" },
+        { "covers": ["shop"] },
+        { "covers": ["duck"] },
+    ]);
+    mesh.shows("silences", json!({ "silences": silences }));
+    assert_understood(&mesh.owl);
+}
+
+#[test]
+fn rules_are_listed_as_a_released_bot_lists_them() {
+    let owl = started(&plan("owl", &[], &SHARED_SETTINGS));
+    let released = Messages(Vec::new()).read("list-rules-answer");
+    assert_eq!(call(owl.plan.mesh(), "ListRules", &[]).unwrap(), (200, released));
+}
+
+#[test]
+fn a_mark_and_a_silence_are_stored_for_a_released_bot() {
+    let directory = Directory::new();
+    let mesh = Mesh::start(&["--data-dir", &directory.path("owl")]);
+    mesh.ask("Mark", "mark-request");
+    mesh.exchange("exchange-row-outage");
+    for name in Messages::names("store-request") {
+        assert_eq!(mesh.ask("Store", &name), mesh.messages.read("owl-store-answer"), "{name}");
+    }
     assert_understood(&mesh.owl);
 }
 
@@ -468,6 +534,22 @@ fn the_history_that_released_bots_answer_with_is_read() {
         pairs.dedup();
         assert_eq!(pairs, [expected], "{name}");
     }
+}
+
+/// Like the history, this answer is about minutes that a bot would no longer ask for.
+#[test]
+fn the_summary_that_a_released_bot_answers_with_is_read() {
+    let request = Messages(Vec::new()).read("summarize-request");
+    // The selection follows two instances, and its own number and length.
+    let selection = Selection::unpack(&request[21..21 + 137]).unwrap();
+    assert_eq!((selection.source.as_str(), selection.cells.len()), ("owl", 61));
+
+    let answer = Messages(Vec::new()).read("owl-summarize-answer");
+    let summary = Summary::unpack(&answer[3..], &selection.cells).unwrap();
+    let (target, series) = summary.series.first_key_value().unwrap();
+    let answered: u64 = series.cells.iter().map(|cell| cell.counts.answered()).sum();
+    assert_eq!((target.as_str(), answered), ("swan", 75), "{summary:#?}");
+    assert!(series.cells.iter().any(|cell| cell.has_spread()), "{summary:#?}");
 }
 
 #[test]
