@@ -22,7 +22,7 @@ fn large_packets_that_are_lost_are_one_incident_with_their_size() {
     let table: [(Break, Kind, &str); 5] = [
         (
             |lab| lose_large(lab, 1..2, 4..5),
-            Kind::PathFailing,
+            Kind::LargePacketsLost(Cut::Path),
             "Packets larger than 1,400 bytes from host-0001 to host-0004 have been dropped since",
         ),
         (
@@ -30,13 +30,13 @@ fn large_packets_that_are_lost_are_one_incident_with_their_size() {
                 lose_large(lab, 1..2, 4..5);
                 lose_large(lab, 4..5, 1..2);
             },
-            Kind::PathFailing,
+            Kind::LargePacketsLost(Cut::Path),
             "Packets larger than 1,400 bytes between host-0001 and host-0004 have been dropped \
              since",
         ),
         (
             |lab| lose_large(lab, 0..8, 5..6),
-            Kind::InboundBroken,
+            Kind::LargePacketsLost(Cut::Inbound),
             "Packets larger than 1,400 bytes to host-0005 have been dropped since",
         ),
         (
@@ -44,7 +44,7 @@ fn large_packets_that_are_lost_are_one_incident_with_their_size() {
                 lose_large(lab, 0..8, 5..6);
                 lose_large(lab, 5..6, 0..8);
             },
-            Kind::InboundBroken,
+            Kind::LargePacketsLost(Cut::Inbound),
             "Packets larger than 1,400 bytes to and from host-0005 have been dropped since",
         ),
         (
@@ -52,7 +52,7 @@ fn large_packets_that_are_lost_are_one_incident_with_their_size() {
                 lose_large(lab, 0..4, 4..8);
                 lose_large(lab, 4..8, 0..4);
             },
-            Kind::Partition,
+            Kind::LargePacketsLost(Cut::Partition),
             "Packets larger than 1,400 bytes between zone 0 (4 nodes) and",
         ),
     ];
@@ -135,7 +135,8 @@ fn a_node_is_no_longer_blamed_once_only_one_path_to_it_fails() {
         lab.notes.retain(|(source, _), _| *source == 1);
         let report = watch(&mut lab, &mut insight, 60);
         let [incident] = &report.open[..] else { panic!("{nodes} {is_large}: {:?}", report.open) };
-        assert_eq!(incident.kind, Kind::PathFailing, "{nodes} {is_large}: {}", report.verdict);
+        let kind = if is_large { Kind::LargePacketsLost(Cut::Path) } else { Kind::PathFailing };
+        assert_eq!(incident.kind, kind, "{nodes} {is_large}: {}", report.verdict);
     }
 }
 
